@@ -49,7 +49,9 @@ import type { ControllerDrivers } from "./cluster-volumes/controller-driver.ts";
 import { runVolumes } from "./cluster-volumes/volumes.ts";
 import { openAuthority } from "./sites/acme.ts";
 import { runCertificates } from "./sites/certificates.ts";
-import { callName } from "./sites/name-check.ts";
+import { nameCaller } from "./sites/name-check.ts";
+import { runVisits } from "./sites/visits/visits.ts";
+import type { Web } from "./sites/web.ts";
 import { runProxyUpdates } from "./sites/proxy-updates.ts";
 
 export interface LeaderOptions {
@@ -76,6 +78,8 @@ export interface LeaderModules extends WithStore {
   readonly openRepository: OpenRepository;
   readonly state: SwarmState;
   readonly readMetric: MetricReader;
+  /** For calls to the names of sites. */
+  readonly web: Web;
   /** Reads the passphrase of scheduled backups. @default they are not encrypted */
   readonly backupPassphrase?: (() => Promise<string | undefined>) | undefined;
 }
@@ -214,6 +218,8 @@ export class Leader implements StandbyApi {
     const taskAccess: AccessBroker = new AccessBroker({}, { ...modules, work });
     const schedulers = new ExternalSchedulers(modules);
     this.#serving = { dispatcher, autoscaler, logs, taskAccess, schedulers };
+    const isSite = (name: string): boolean => store.view.service.by("site", name).size > 0;
+    const callName = nameCaller(modules.web, modules.clock, isSite);
     const loops: Record<string, LeaderLoop> = {
       allocator: (inner) => runAllocator(modules, inner),
       scheduler: (inner) => runScheduler({ ...modules, placements: schedulers.placements }, inner),
@@ -238,6 +244,7 @@ export class Leader implements StandbyApi {
       proxies: (inner) => runProxyUpdates({ ...modules, nodeId, taskAccess }, inner),
       handovers: (inner) => runHandovers(modules, inner),
       certificates: (inner) => runCertificates({ ...modules, openAuthority, callName }, inner),
+      visits: (inner) => runVisits({ ...modules, nodeId }, inner),
       roles: (inner) => runRoles(modules, inner),
       volumes: (inner) => runVolumes({ ...modules, drivers: modules.csi }, inner),
       rootRotation: (inner) => runRootRotation(modules, inner),

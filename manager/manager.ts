@@ -41,6 +41,7 @@ import { ControlServer, type ManagerApis } from "./control-server.ts";
 import type { NodeHealth } from "./dispatcher/node-health.ts";
 import { runRollCalls, type FollowerLink } from "./roll-calls.ts";
 import { readMetric } from "./metric/read-metric.ts";
+import { systemWeb } from "./sites/web.ts";
 import { Leader, type LeaderModules, type LeaderOptions } from "./leader.ts";
 import { LeaderLink, leaderOnly } from "./leader-link.ts";
 import { resumingLogs } from "./logs/resume.ts";
@@ -159,7 +160,7 @@ export class Manager {
     this.#link = new LeaderLink({ ...modules, raft: this.raft });
     const audit = new AuditLog({ path: options.auditPath });
     const csi = csiControllers(modules.csiPlugins);
-    const own = { store: this.store, raft: this.raft, audit, csi, readMetric };
+    const own = { store: this.store, raft: this.raft, audit, csi, readMetric, web: systemWeb };
     const offsite: Pick<LeaderModules, "openRepository" | "state"> = {
       openRepository: (access) => new Restic(access),
       state: {

@@ -3951,6 +3951,10 @@ export const descriptor = JSON.parse(`{
          "type": "bool",
          "id": 9
         },
+        "awaitsVisit": {
+         "type": "bool",
+         "id": 1220
+        },
         "urlPort": {
          "type": "uint32",
          "id": 1240
@@ -8777,6 +8781,35 @@ export const descriptor = JSON.parse(`{
         "text": {
          "type": "string",
          "id": 2
+        },
+        "silentAddresses": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1220
+        }
+       }
+      },
+      "SiteVisit": {
+       "fields": {
+        "path": {
+         "type": "string",
+         "id": 1
+        },
+        "routeDigest": {
+         "type": "string",
+         "id": 2
+        },
+        "release": {
+         "type": "string",
+         "id": 3
+        },
+        "problem": {
+         "type": "SiteProblem",
+         "id": 4
+        },
+        "isBroken": {
+         "type": "bool",
+         "id": 5
         }
        }
       },
@@ -8833,6 +8866,11 @@ export const descriptor = JSON.parse(`{
         "reach": {
          "type": "SiteProblem",
          "id": 13
+        },
+        "visits": {
+         "rule": "repeated",
+         "type": "SiteVisit",
+         "id": 1220
         }
        }
       },

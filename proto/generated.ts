@@ -2201,6 +2201,8 @@ export interface SiteState {
   readonly problem: SiteProblem | null;
   /** The proxies have it, but its service has no ready task. */
   readonly lacksOnlyTask: boolean;
+  /** The leader has yet to visit this route, or this release of its service. */
+  readonly awaitsVisit: boolean;
   /** The port in its URL; 0 = 443. */
   readonly urlPort: number;
   /** 0 unless it shows the maintenance page. */
@@ -3960,6 +3962,21 @@ export interface SiteProblem {
   /** The code of its finding. */
   readonly code: string;
   readonly text: string;
+  /** Set if all that is wrong is that these addresses of the name do not answer, while others do. */
+  readonly silentAddresses: readonly string[];
+}
+
+/** What the leader found when it last called a site as a visitor. It is written when it changes, not for each call. */
+export interface SiteVisit {
+  readonly path: string;
+  /** It says nothing about another route. */
+  readonly routeDigest: string;
+  /** The version of the service's spec, and the state of its update. */
+  readonly release: string;
+  /** Null if all was well. */
+  readonly problem: SiteProblem | null;
+  /** Whether that keeps all visitors from an answer. */
+  readonly isBroken: boolean;
 }
 
 /** Written by manager/sites. It stays after its site is removed, until it expires. */
@@ -3982,6 +3999,8 @@ export interface SiteCertificate {
   readonly retryAtMs: number;
   /** What the leader found when it last called the name; null if all was well. */
   readonly reach: SiteProblem | null;
+  /** One for each path of the name that has been visited. */
+  readonly visits: readonly SiteVisit[];
 }
 
 /** Where the settings of a service came from. The settings themselves are in its spec. */
@@ -6241,6 +6260,7 @@ export interface Messages {
   ProxyStatus: ProxyStatus;
   CertificateOrder: CertificateOrder;
   SiteProblem: SiteProblem;
+  SiteVisit: SiteVisit;
   SiteCertificate: SiteCertificate;
   StackService: StackService;
   StackVolume: StackVolume;

@@ -10,9 +10,15 @@ import { timeOf } from "../translate/data.ts";
 const REMEDIES: Readonly<Record<string, string>> = {
   "proxy-failing": "swarm service ps skep-proxy",
   "site-dns-wrong":
-    "point the name at the nodes, and open their port 80. If only the managers cannot reach it: swarm proxy enable --skip-dns-check",
+    "point the name at the nodes, and open their ports 80 and 443. If only the managers cannot reach it: swarm proxy enable --skip-dns-check",
   "site-port-closed":
-    "open port 80 of that node in your firewall, and see whether it has a proxy: swarm service ps skep-proxy",
+    "if that node is up, open the port in its firewall, and see whether it has a proxy: swarm service ps skep-proxy",
+  "site-redirect-loop":
+    "if a CDN or balancer forwards plain HTTP, switch it to full TLS. Or name it with swarm proxy enable --trusted-proxy RANGE, and give the service the label skep.https.tls=front. Otherwise let the application trust X-Forwarded-Proto",
+  "site-wrong-protocol":
+    "set the label skep.https.protocol to what the service speaks: http, h2c, grpc or https. If that is right, see whether the request has crashed it: swarm logs",
+  "site-unanswered":
+    "check the port in skep.https, the label skep.https.protocol, and that the service listens on 0.0.0.0. Then see its log: swarm logs",
   "site-handover":
     "if the new service does not get ready, fix it and deploy again, or: swarm stack rollback",
   "site-certificate-failed": "fix the cause. To try again at once: swarm proxy enable",
@@ -23,12 +29,14 @@ const REMEDIES: Readonly<Record<string, string>> = {
 function stateOf({
   isServed,
   lacksOnlyTask,
+  awaitsVisit,
   problem,
   maintenanceSinceMs,
 }: SiteState): Site["State"] {
   if (maintenanceSinceMs > 0 && (isServed || lacksOnlyTask)) return "maintenance";
   if (isServed) return problem ? "warning" : "ready";
   if (lacksOnlyTask) return "down";
+  if (awaitsVisit) return "pending";
   return problem && problem.code !== "site-handover" ? "failing" : "pending";
 }
 
@@ -36,22 +44,32 @@ function urlOf({ name, urlPort, path }: SiteState): string {
   return `https://${name}${urlPort === 0 || urlPort === HTTPS_PORT ? "" : `:${urlPort}`}${path}`;
 }
 
+function awaitedBy(site: SiteState): Site["WaitsFor"] {
+  if (site.awaitsVisit) return "a test request";
+  const isPassing = site.problem?.code === "site-handover" && site.isServed;
+  const state = stateOf(site);
+  if (state === "down" || isPassing) return "a ready task";
+  return state === "pending" ? "its certificate" : undefined;
+}
+
 export function siteJson(site: SiteState): Site {
   const { problem } = site;
-  const State = stateOf(site);
-  const isPassing = problem?.code === "site-handover" && site.isServed;
-  const awaited = site.lacksOnlyTask || isPassing ? "a ready task" : "its certificate";
   return {
     URL: urlOf(site),
     ServiceID: site.serviceId,
     ServiceName: site.serviceName,
     Port: some(site.port),
-    State,
-    WaitsFor: State === "pending" || State === "down" || isPassing ? awaited : undefined,
+    State: stateOf(site),
+    WaitsFor: awaitedBy(site),
     MaintenanceSince: timeOf(site.maintenanceSinceMs),
     ExpiresAt: timeOf(site.expiresAtMs),
     Problem: problem
-      ? { Code: problem.code, Text: problem.text, Next: REMEDIES[problem.code] ?? "" }
+      ? {
+          Code: problem.code,
+          Text: problem.text,
+          Next: REMEDIES[problem.code] ?? "",
+          SilentAddresses: some(problem.silentAddresses),
+        }
       : undefined,
   };
 }

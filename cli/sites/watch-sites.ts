@@ -9,10 +9,13 @@ import { QuietExit } from "../exit.ts";
 import { printable } from "../render/printable.ts";
 import { wantsNoTasks } from "../../client/views/stopped.ts";
 
-const POLL_MS = 500;
+const POLL_MS = 250;
+
+/** A test request usually takes less, and is then not worth a line. */
+const QUIET_MS = 2_000;
 const WAIT_MS = 120_000;
 
-/** Waits for the certificates of a stack's sites, and prints their URLs. Throws {@link QuietExit} if one is not served. */
+/** Waits until a stack's sites have their certificates and have answered a test request, and prints their URLs. Throws {@link QuietExit} if one is not served. */
 export async function watchSites(
   api: Api,
   stack: string,
@@ -27,10 +30,16 @@ export async function watchSites(
   const read = async (): Promise<readonly Site[]> =>
     (await send(api, "GET /skep/v1/sites")).filter(({ ServiceID }) => ids.includes(ServiceID));
   const isPending = ({ WaitsFor }: Site): boolean => WaitsFor !== undefined;
-  const endMs = clock.monotonic() + WAIT_MS;
+  const startMs = clock.monotonic();
+  const isSlow = ({ WaitsFor }: Site): boolean =>
+    WaitsFor === "a test request" ? clock.monotonic() - startMs > QUIET_MS : Boolean(WaitsFor);
+  let isAnnounced = false;
   let sites = await read();
-  if (sites.some(isPending)) err.write("Waiting for the sites\n");
-  while (sites.some(isPending) && clock.monotonic() < endMs) {
+  while (sites.some(isPending) && clock.monotonic() < startMs + WAIT_MS) {
+    if (!isAnnounced && sites.some(isSlow)) {
+      err.write("Waiting for the sites\n");
+      isAnnounced = true;
+    }
     await sleep(clock, POLL_MS, signal);
     sites = await read();
   }

@@ -51,6 +51,8 @@ export interface SiteProblem {
   readonly Code: string;
   readonly Text: string;
   readonly Next: string;
+  /** Present if all that is wrong is that these addresses of the name do not answer, while others do. */
+  readonly SilentAddresses?: readonly string[];
 }
 
 export interface Site {
@@ -59,10 +61,10 @@ export interface Site {
   readonly ServiceName: string;
   /** Absent for a redirect from `www`. */
   readonly Port?: number;
-  /** `ready`: it is served. `warning`: it is, but has a problem. `failing`: it is not, because of one. `down`: its service has no ready task, so visitors get an error. `pending`: it waits for its certificate. `maintenance`: visitors get the maintenance page. */
+  /** `ready`: visitors get an answer. `warning`: it is served, but has a problem. `failing`: it is not, because of one. `down`: its service has no ready task, so visitors get an error. `pending`: it waits for its certificate, or for the leader's first test request. `maintenance`: visitors get the maintenance page. */
   readonly State: "ready" | "warning" | "failing" | "down" | "pending" | "maintenance";
-  /** While it is pending or down, or the service that had it before still serves it. */
-  readonly WaitsFor?: "a ready task" | "its certificate";
+  /** While it is pending or down, or the service that had it before still serves it. Also from the end of an update until its test request. */
+  readonly WaitsFor?: "a ready task" | "its certificate" | "a test request";
   /** Since when its maintenance page is switched on. */
   readonly MaintenanceSince?: string;
   readonly ExpiresAt?: string;

@@ -13,7 +13,7 @@ import { Isolation } from "../store/isolation.ts";
 import type { StoreView } from "../store/tables.ts";
 import { BusyAuthority, type OpenAuthority } from "./acme.ts";
 import { CHALLENGE_PATH, thumbprintOf } from "./caddy/challenge.ts";
-import { blocksOrder, reachProblem, type CallName } from "./name-check.ts";
+import { blocksOrder, holdingFirstOrder, reachProblem, type CallName } from "./name-check.ts";
 import { dueAt, failed, issued } from "./renewal.ts";
 import { hostsOf, NAMES_MAX, proxyOf, type EnabledProxy, type Host } from "./site-lookup.ts";
 import { serves } from "../../model/task-state.ts";
@@ -113,9 +113,10 @@ class Certificates implements Controller {
     });
   }
 
-  async #tend({ name, isOwn }: Host, proxy: EnabledProxy, signal: AbortSignal): Promise<void> {
+  async #tend(host: Host, proxy: EnabledProxy, signal: AbortSignal): Promise<void> {
+    const { name, isOwn } = host;
     const { store, clock, log } = this.#modules;
-    const isReached = await this.#call(name, proxy, signal);
+    const isReached = await this.#call(host, proxy, signal);
     const record = recordOf(store.view, name);
     if (isOwn || dueAt(record, proxy, clock.now()) > clock.now()) return;
     if (proxy.spec.acmeDirectory === "") return this.#sign(name, proxy, signal);
@@ -135,7 +136,7 @@ class Certificates implements Controller {
   }
 
   /** Notes where the name leads. Returns whether the authority may be asked. */
-  async #call(name: string, proxy: EnabledProxy, signal: AbortSignal): Promise<boolean> {
+  async #call({ name, isOwn }: Host, proxy: EnabledProxy, signal: AbortSignal): Promise<boolean> {
     const { store, clock, random, callName } = this.#modules;
     const token = newId(random);
     const expected = `${token}.${thumbprintOf(proxy.accountKey)}`;
@@ -144,9 +145,11 @@ class Certificates implements Controller {
       : await callName(name, CHALLENGE_PATH + token, expected, signal);
     this.#calledAt.set(name, clock.monotonic());
     const nodes = new Set([...store.view.node.all()].map(({ status }) => status?.addr ?? ""));
-    const reach = answers ? reachProblem(name, answers, nodes) : null;
+    const isFirst = !isOwn && proxy.spec.acmeDirectory !== "" && !recordOf(store.view, name).chain;
+    const problem = answers ? reachProblem(name, answers, nodes, 80) : null;
+    const reach = isFirst ? holdingFirstOrder(problem) : problem;
     await this.#write(name, (old) => ({ ...old, reach }), signal);
-    return !answers || !blocksOrder(answers);
+    return !answers || !blocksOrder(answers, isFirst);
   }
 
   async #sign(

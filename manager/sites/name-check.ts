@@ -1,15 +1,13 @@
 /** Calls a name as the certificate authority will. Its limits allow only a few failed challenges. */
-import { lookup } from "node:dns/promises";
-import { get } from "node:http";
-import { abortable } from "../../lib/abort.ts";
-import { systemClock } from "../../lib/clock.ts";
+import type { Clock } from "../../lib/clock.ts";
 import { deadline } from "../../lib/deadline.ts";
+import { make } from "../../proto/codec.ts";
 import type { SiteProblem } from "../../proto/generated.ts";
+import { portOf, redirectOf, REDIRECTS_MAX, type Web } from "./web.ts";
 
-const ADDRESSES_MAX = 16;
 const ANSWER_LIMIT_MS = 5_000;
 
-/** What an address of the name has answered on port 80: the expected text, something else, or nothing. */
+/** What an address of the name has answered: the expected text, something else, or nothing. */
 export interface Answer {
   readonly address: string;
   readonly result: "expected" | "other" | "none";
@@ -23,73 +21,84 @@ export type CallName = (
   signal: AbortSignal,
 ) => Promise<readonly Answer[]>;
 
-function ask(
-  host: string,
-  name: string,
-  path: string,
-  signal: AbortSignal,
-): Promise<string | undefined> {
-  return new Promise((resolve) => {
-    const options = { host, path, headers: { Host: name }, agent: false, signal };
-    // The expected answer is short enough to arrive in one piece.
-    const request = get(options, (reply) => {
-      const end = (text: unknown = ""): void => {
-        resolve(String(text));
-        request.destroy();
-      };
-      reply
-        .once("data", end)
-        .once("end", end)
-        .on("error", () => {});
-    });
-    request.on("error", () => {}).once("close", () => resolve(undefined));
-  });
-}
+export const isIpv4 = (address: string): boolean => !address.includes(":");
 
-export const callName: CallName = async (name, path, expected, signal) => {
-  const found = await abortable(
-    lookup(name, { all: true }).catch(() => []),
-    signal,
-  );
-  const addresses = [...new Set(found.map(({ address }) => address))].toSorted();
-  using limit = deadline(systemClock, ANSWER_LIMIT_MS, signal);
-  const answerOf = async (address: string): Promise<Answer> => {
-    const text = await ask(address, name, path, limit.signal);
-    if (text === undefined) return { address, result: "none" };
-    return { address, result: text === expected ? "expected" : "other" };
+/**
+ * Follows redirects as Let's Encrypt does, since a CDN may send the challenge to HTTPS. Only those that keep the path and lead to a
+ * site are followed: no other could end at a proxy's answer.
+ */
+export function nameCaller(web: Web, clock: Clock, isSite: (name: string) => boolean): CallName {
+  return async (name, path, expected, signal) => {
+    async function ask(first: string): Promise<Answer["result"]> {
+      using limit = deadline(clock, ANSWER_LIMIT_MS, signal);
+      let url = new URL(`http://${name}${path}`);
+      let address: string | undefined = first;
+      for (let hops = 0; hops <= REDIRECTS_MAX && address; hops++) {
+        const request = { url, address, port: portOf(url), textStatus: 200 };
+        const reply = await web.send(request, limit.signal);
+        if (!reply) return hops === 0 ? "none" : "other";
+        if (reply.text === expected) return "expected";
+        const next = redirectOf(reply, url);
+        if (next?.pathname !== path || !isSite(next.hostname)) break;
+        if (next.hostname !== url.hostname) [address] = await web.resolve(next.hostname, signal);
+        url = new URL(path, next.origin);
+      }
+      return "other";
+    }
+    async function answerOf(address: string): Promise<Answer> {
+      const result = await ask(address);
+      // One lost call is no finding.
+      return { address, result: result === "expected" ? result : await ask(address) };
+    }
+    const answers = await Promise.all((await web.resolve(name, signal)).map(answerOf));
+    signal.throwIfAborted();
+    return answers;
   };
-  const answers = await Promise.all(addresses.slice(0, ADDRESSES_MAX).map(answerOf));
-  signal.throwIfAborted();
-  return answers;
-};
-
-/** Whether the authority would fail too. One address that is down does not keep it from trying another. */
-export function blocksOrder(answers: readonly Answer[]): boolean {
-  const results = answers.map(({ result }) => result);
-  return !results.includes("expected") || results.includes("other");
 }
 
-/** Null if all is well. */
+function addressesWith(answers: readonly Answer[], result: Answer["result"]): readonly string[] {
+  return answers.filter((one) => one.result === result).map(({ address }) => address);
+}
+
+/**
+ * Whether the authority would probably fail. Let's Encrypt falls back from IPv6, but tries only one IPv4 address. A renewal has
+ * weeks of attempts, and must not wait for a node that is down. A first order would use up the few that are allowed in an hour.
+ */
+export function blocksOrder(answers: readonly Answer[], isFirst: boolean): boolean {
+  const results = answers.map(({ result }) => result);
+  if (!results.includes("expected") || results.includes("other")) return true;
+  return isFirst && addressesWith(answers, "none").some(isIpv4);
+}
+
+/** What is wrong with the addresses of a name, which were called at `port`. Null if all is well. */
 export function reachProblem(
   name: string,
   answers: readonly Answer[],
   nodeAddresses: ReadonlySet<string>,
+  port: number,
 ): SiteProblem | null {
-  const listOf = (result: Answer["result"]): readonly string[] =>
-    answers.filter((one) => one.result === result).map(({ address }) => address);
-  const others = listOf("other");
-  // The leader may have no IPv6 itself.
-  const silent = listOf("none").filter((address) => blocksOrder(answers) || !address.includes(":"));
-  if (answers.length === 0)
-    return { code: "site-dns-wrong", text: `${name} has no address in DNS` };
+  const wrong = (text: string): SiteProblem =>
+    make("SiteProblem", { code: "site-dns-wrong", text });
+  if (answers.length === 0) return wrong(`${name} has no address in DNS`);
+  const others = addressesWith(answers, "other");
   if (others.length > 0)
-    return {
-      code: "site-dns-wrong",
-      text: `${name} leads to ${others.join(", ")}, where another server answers`,
-    };
+    return wrong(
+      `${name} leads to ${others.join(", ")}, where another server answers on port ${port}`,
+    );
+  const isReached = answers.some(({ result }) => result === "expected");
+  // The leader may have no IPv6 itself.
+  const silent = addressesWith(answers, "none").filter((one) => !isReached || isIpv4(one));
   if (silent.length === 0) return null;
-  const text = `${name} leads to ${silent.join(", ")}, where port 80 does not answer`;
+  const text = `${name} leads to ${silent.join(", ")}, where port ${port} does not answer`;
+  const silentAddresses = isReached ? silent : [];
   return silent.some((address) => nodeAddresses.has(address))
-    ? { code: "site-port-closed", text }
-    : { code: "site-dns-wrong", text: `${text}. No node has joined with that address` };
+    ? { code: "site-port-closed", text, silentAddresses }
+    : { ...wrong(`${text}. No node has joined with that address`), silentAddresses };
+}
+
+/** The problem of a name that has no certificate yet, and gets none because of it. */
+export function holdingFirstOrder(problem: SiteProblem | null): SiteProblem | null {
+  if (!problem?.silentAddresses.length) return problem;
+  const text = `${problem.text}. Its first certificate waits, because the authority may try only that address. If it stays down, remove it from DNS, or order anyway: swarm proxy enable --skip-dns-check`;
+  return { ...problem, text, silentAddresses: [] };
 }

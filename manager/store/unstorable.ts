@@ -104,9 +104,10 @@ export function heldBack(status: RaftStatus, view: StoreView): Unstorable {
 
 /**
  * These keep no older manager out. The generations of volumes only add checks, and nodes report them again, like the paths of images' volumes. The name
- * beside a login's subject decides nothing.
+ * beside a login's subject decides nothing. The leader calls sites again.
  */
-const DISPENSABLE = /^(VolumeCopy\.(67[0-3]|1100)|RestoreOperation\.1100|AccessTokenSpec\.680)$/;
+const DISPENSABLE =
+  /^(VolumeCopy\.(67[0-3]|1100)|RestoreOperation\.1100|AccessTokenSpec\.680|(SiteCertificate|SiteProblem)\.1220|SiteVisit\.\d+)$/;
 
 /** The `keys` that are in use in a specification or as a kind of object, each with an example. */
 export function inUse(keys: ReadonlySet<FieldKey>, view: StoreView): ReadonlyMap<FieldKey, string> {

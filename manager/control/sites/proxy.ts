@@ -19,6 +19,7 @@ import { PROXY_NAME, proxyService } from "./proxy-service.ts";
 import { siteStates } from "./site-states.ts";
 import { withCheckedTrust } from "./trusted-proxies.ts";
 import { proxyOf } from "../../sites/site-lookup.ts";
+import { VISITS_FIELD } from "../../sites/visits/visit-record.ts";
 import type { Transaction } from "../../store/transaction.ts";
 import { readView, type ControlModules } from "../context.ts";
 import { redactProxy } from "../redact.ts";
@@ -154,7 +155,8 @@ export function proxyApi(
     getProxy: async ({ consistency }, call) => {
       const view = await readView(modules, consistency, call);
       const [proxy] = view.proxy.all();
-      const sites = siteStates(view, call.caller.team ?? "", clock.now());
+      const hasVisits = !store.heldBack.has(VISITS_FIELD);
+      const sites = siteStates(view, call.caller.team ?? "", clock.now(), hasVisits);
       const clashes = call.caller.team ? [] : portClashes(view);
       return { proxy: proxy ? redactProxy(proxy) : null, sites, portClashes: clashes };
     },

@@ -1,17 +1,10 @@
 /** Whether each site is served, and what is wrong with it. */
 import { claims, entranceText, HANDOVER_MS_MAX } from "../../../model/handover.ts";
 import { nameOf, ownerOf } from "../../../model/owner.ts";
-import { isBehindProxy } from "../../../model/sites.ts";
-import { serves } from "../../../model/task-state.ts";
-import type {
-  Handover,
-  Passage,
-  Service,
-  SiteProblem,
-  SiteState,
-  Task,
-} from "../../../proto/generated.ts";
+import { make } from "../../../proto/codec.ts";
+import type { Handover, Passage, SiteProblem, SiteState } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
+import { isAnswered, isLoaded, servingTasks } from "../../sites/serving.ts";
 import {
   hostsOf,
   proxyOf,
@@ -19,6 +12,7 @@ import {
   type Host,
   type Route,
 } from "../../sites/site-lookup.ts";
+import { awaitsVisit, lastVisit, needsVisits } from "../../sites/visits/visit-record.ts";
 import { NO_TRUSTED_PROXY } from "./trusted-proxies.ts";
 
 /** From then on, a user has to replace their own certificate. */
@@ -26,6 +20,9 @@ const OWN_WARNING_MS = 14 * 24 * 3_600_000;
 
 const timeText = (ms: number): string =>
   `${new Date(ms).toISOString().slice(0, 16).replace("T", " ")} UTC`;
+
+const problemWith = (code: string, text: string): SiteProblem =>
+  make("SiteProblem", { code, text });
 
 /** Says who still serves a site or port, and for how long. */
 export function handoverText(view: StoreView, handover: Handover, passage: Passage): string {
@@ -36,21 +33,6 @@ export function handoverText(view: StoreView, handover: Handover, passage: Passa
       ? `${nameOf(receiver)} is ready, and at most until ${end}`
       : `${end}, and then by no service`;
   return `${entranceText(passage)} is served by the old tasks of ${handover.annotations?.name} until ${until}`;
-}
-
-function servingTasks(view: StoreView, serviceId: string): readonly Task[] {
-  return [...view.task.by("service", serviceId)].filter((task) =>
-    serves(task, (id) => view.node.get(id)),
-  );
-}
-
-/** Tasks from before the site are not on the proxy's network, and those from before a change of its port listen elsewhere. */
-function isAnswered(view: StoreView, { id, spec }: Service): boolean {
-  const { target } = spec?.task?.readiness ?? {};
-  const fits = (task: Task): boolean =>
-    isBehindProxy(task.spec) &&
-    (!task.spec?.readiness?.forSites || task.spec.readiness.target === target);
-  return servingTasks(view, id).some(fits);
 }
 
 /** The problem to fix first; null if there is none. */
@@ -66,11 +48,11 @@ function problemOf(
     ? `its certificate ${expiresAtMs > nowMs ? "expires" : "expired"} on ${timeText(expiresAtMs)}`
     : "";
   const withExpiry = (text: string): string => [text, expiry].filter(Boolean).join("; ");
-  if (proxy.status?.error) return { code: "proxy-failing", text: proxy.status.error };
-  if (!hasProxy) return { code: "proxy-failing", text: "no proxy runs" };
+  if (proxy.status?.error) return problemWith("proxy-failing", proxy.status.error);
+  if (!hasProxy) return problemWith("proxy-failing", "no proxy runs");
   // An update that fails may return to such a spec after the last trusted proxy is gone.
   if (leavesTls && proxy.spec.trustedProxies.length === 0)
-    return { code: "proxy-failing", text: NO_TRUSTED_PROXY };
+    return problemWith("proxy-failing", NO_TRUSTED_PROXY);
   if (leavesTls) return null;
   // A renewal is late when half of the time for it has passed.
   const renewAtMs = Math.min(record?.renewAtMs ?? Infinity, expiresAtMs);
@@ -79,28 +61,32 @@ function problemOf(
     : nowMs > (renewAtMs + expiresAtMs) / 2;
   if (record?.error && !isOwn && !record.reach) {
     const text = `the certificate authority has issued nothing: ${record.error}. The next attempt is at ${timeText(record.retryAtMs)}`;
-    return { code: "site-certificate-failed", text: withExpiry(text) };
+    return problemWith("site-certificate-failed", withExpiry(text));
   }
   if (record?.reach && !(isOwn && isLate))
-    return { ...record.reach, text: isLate ? withExpiry(record.reach.text) : record.reach.text };
-  return isLate ? { code: "site-certificate-expiring", text: expiry } : null;
+    return isLate ? problemWith(record.reach.code, withExpiry(record.reach.text)) : record.reach;
+  return isLate ? problemWith("site-certificate-expiring", expiry) : null;
 }
 
 function handoverProblem(view: StoreView, { giver }: Route): SiteProblem | null {
   return giver
-    ? { code: "site-handover", text: handoverText(view, giver.handover, giver.passage) }
+    ? problemWith("site-handover", handoverText(view, giver.handover, giver.passage))
     : null;
 }
 
 /** The sites of a team, or with an empty name all. */
-export function siteStates(view: StoreView, team: string, nowMs: number): readonly SiteState[] {
+export function siteStates(
+  view: StoreView,
+  team: string,
+  nowMs: number,
+  hasVisits: boolean,
+): readonly SiteState[] {
   const proxy = proxyOf(view);
   if (!proxy) return [];
   const hasProxy = servingTasks(view, proxy.serviceId).length > 0;
   return hostsOf(view, proxy).flatMap((host) => {
     const { expiresAtMs = 0 } = host.certificate ?? {};
-    const hasTls = host.leavesTls ? proxy.spec.trustedProxies.length > 0 : expiresAtMs > nowMs;
-    const isLoaded = hasProxy && proxy.status?.served[host.name] === host.digest && hasTls;
+    const isInPlace = hasProxy && isLoaded(proxy, host, nowMs);
     const problem = problemOf(view, host, { proxy, hasProxy }, nowMs);
     const routes = host.routes.filter(
       ({ service }) => team === "" || ownerOf(service.spec) === team,
@@ -110,6 +96,12 @@ export function siteStates(view: StoreView, team: string, nowMs: number): readon
       const hasTask = giver
         ? servingTasks(view, giver.handover.id).length > 0
         : isAnswered(view, service);
+      const isVisited = hasVisits && hasProxy && hasTask && needsVisits(route);
+      const visit = isVisited ? lastVisit(view, route) : undefined;
+      const isAnswering = !isVisited || (visit !== undefined && !visit.isBroken);
+      // Silent addresses are the lesser problem, and the doctor may fold them into a node's finding.
+      const isVisitWorse = visit?.isBroken || problem?.silentAddresses.length;
+      const worse = isVisitWorse && !visit?.problem?.silentAddresses.length ? visit?.problem : null;
       return {
         name,
         path,
@@ -118,10 +110,11 @@ export function siteStates(view: StoreView, team: string, nowMs: number): readon
         urlPort: proxy.spec.httpsPort,
         serviceId: service.id,
         serviceName: nameOf(service),
-        isServed: isLoaded && hasTask,
-        lacksOnlyTask: isLoaded && !hasTask,
+        isServed: isInPlace && hasTask && isAnswering,
+        lacksOnlyTask: isInPlace && !hasTask,
+        awaitsVisit: isInPlace && isVisited && awaitsVisit(route, visit),
         expiresAtMs,
-        problem: problem ?? handoverProblem(view, route),
+        problem: worse ?? problem ?? visit?.problem ?? handoverProblem(view, route),
       };
     });
   });

@@ -4,6 +4,9 @@ import { answer } from "./answers.ts";
 
 export const CHALLENGE_PATH = "/.well-known/acme-challenge/";
 
+/** It gets the same answer, and tells the leader that a name leads to a proxy. A server in front may keep the other path for itself. */
+export const PROOF_PATH = "/.well-known/skep-proxy/";
+
 /** What follows the token in the answer to an HTTP challenge: the thumbprint of the account's key (RFC 7638). */
 export function thumbprintOf(accountKey: string): string {
   const { crv, kty, x, y } = createPublicKey(accountKey).export({ format: "jwk" });
@@ -12,7 +15,7 @@ export function thumbprintOf(accountKey: string): string {
 
 /** The answer to a challenge depends only on its token, so every proxy has it without being told (RFC 8555, 8.3). */
 export function challengeRoute(names: readonly string[], thumbprint: string): object {
-  const pattern = `^${CHALLENGE_PATH.replace(".", "[.]")}([A-Za-z0-9_-]+)$`;
+  const pattern = `^(?:${CHALLENGE_PATH}|${PROOF_PATH})([A-Za-z0-9_-]+)$`.replaceAll(".", "[.]");
   return {
     match: [{ host: names, path_regexp: { name: "token", pattern } }],
     handle: answer(200, { body: `{http.regexp.token.1}.${thumbprint}` }),

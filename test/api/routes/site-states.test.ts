@@ -8,7 +8,7 @@ describe("the state of a site that is not served", () => {
     const { State, WaitsFor } = siteJson(make("SiteState", site));
     return [State, WaitsFor];
   }
-  const problem = { code: "site-certificate-expiring", text: "it expires" };
+  const problem = { code: "site-certificate-expiring", text: "it expires", silentAddresses: [] };
 
   it("is down while its service has no ready task, whatever else is wrong", () => {
     assert.deepEqual(shown({ lacksOnlyTask: true }), ["down", "a ready task"]);

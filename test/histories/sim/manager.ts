@@ -35,6 +35,7 @@ import { checkTransitions } from "../../sim/transitions.ts";
 import { noteDecision } from "./decisions.ts";
 import { MANAGER, type SimNode } from "./node.ts";
 import { NO_OFFSITE } from "../../fakes/repository.ts";
+import { NO_WEB } from "../../fakes/web.ts";
 
 /** The longest time until a proposal is committed, µs. */
 const COMMIT_MAX_US = 8_000;
@@ -118,7 +119,7 @@ export class SimManager implements Process, Server {
     const audit = { record: () => Promise.resolve() };
     this.leader = new Leader(
       { nodeId: MANAGER, bootstrap: world.bootstrap },
-      { ...modules, ...NO_OFFSITE, audit, csi: new Map(), readMetric: notLeader },
+      { ...modules, ...NO_OFFSITE, web: NO_WEB, audit, csi: new Map(), readMetric: notLeader },
     );
     this.lane.guard(this.leader.run(new AbortController().signal));
   }

@@ -180,11 +180,35 @@ describe("the certificates of sites", () => {
     await after(0, "that is noted", () => record()?.reach);
   });
 
-  it("are ordered while one of the name's addresses is down", async () => {
+  it("wait for a silent IPv4 address at first, but not in a renewal", async () => {
+    const oneDown: readonly Answer[] = [RIGHT, { address: "10.0.0.2", result: "none" }];
+    answers = oneDown;
+    await lead();
+    await eventually("that is noted", () => Boolean(record()?.reach));
+    assert.match(
+      record()!.reach!.text,
+      /10.0.0.2, where port 80 .* first certificate waits.*--skip-dns-check/,
+    );
+    await after(0, "it is called again", () => calls > 1);
+    assert.deepEqual(orders, []);
+    answers = [RIGHT, { address: "fd00::2", result: "none" }];
+    await after(0, "it is issued", () => record()?.chain);
+    const { chain } = record()!;
+    answers = oneDown;
+    clock.set(61 * DAY_MS);
+    await clock.advance(11 * MINUTE_MS);
+    await eventually("it is renewed", () => record()?.chain !== chain);
+    assert.deepEqual(record()!.reach!.silentAddresses, ["10.0.0.2"]);
+  });
+
+  it("are ordered although an address is silent, once the check is skipped", async () => {
     answers = [RIGHT, { address: "10.0.0.2", result: "none" }];
     await lead();
+    await eventually("that is noted", () => Boolean(record()?.reach));
+    await setProxy({
+      spec: make("ProxySpec", { acmeDirectory: "https://ca", skipsDnsCheck: true }),
+    });
     await eventually("it is issued", () => Boolean(record()?.chain));
-    assert.match(record()!.reach!.text, /10.0.0.2, where port 80 does not answer/);
   });
 
   it("wait longer after each failure, also under a new leader, until an admin sets the proxy again", async () => {

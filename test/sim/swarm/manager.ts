@@ -29,6 +29,7 @@ import { SessionChecks } from "./session-checks.ts";
 import type { StoreWatch } from "./store-watch.ts";
 import type { Connection, Server, Wire } from "./wire.ts";
 import { NO_OFFSITE } from "../../fakes/repository.ts";
+import { NO_WEB } from "../../fakes/web.ts";
 import { revokeViews } from "../../fakes/revocable-view.ts";
 
 revokeViews();
@@ -115,7 +116,14 @@ export class SimManager implements Application, Server {
     const audit = { record: () => Promise.resolve() };
     const leader = new Leader(
       { nodeId: this.name, bootstrap },
-      { ...modules, ...NO_OFFSITE, audit, csi: new Map(), readMetric: this.#world.readMetric },
+      {
+        ...modules,
+        ...NO_OFFSITE,
+        web: NO_WEB,
+        audit,
+        csi: new Map(),
+        readMetric: this.#world.readMetric,
+      },
     );
     this.leader = leader;
     this.#serve(local, leader, new Membership({ store, raft: host }));

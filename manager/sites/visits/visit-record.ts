@@ -1,0 +1,38 @@
+/** Whether what is stored of a site's last visit still holds. */
+import { createHash } from "node:crypto";
+import { isUpdating } from "../../../model/update-options.ts";
+import type { Service, SiteVisit } from "../../../proto/generated.ts";
+import type { StoreView } from "../../store/tables.ts";
+import type { Route } from "../site-lookup.ts";
+
+/** `SiteCertificate.visits`; see `Store.heldBack`. While it is held back, no site is visited, and none waits for that. */
+export const VISITS_FIELD = "SiteCertificate.1220";
+
+/** A wildcard has no name to call. A site that is being handed over, or is in maintenance, is visited afterwards. */
+export function needsVisits({ name, giver, maintenance }: Route): boolean {
+  return !name.startsWith("*.") && !giver && !maintenance;
+}
+
+/** Unlike the digest of a host, it outlasts a renewal, and a change of the name's other paths. */
+export function routeDigest({ address, port, service }: Route): string {
+  const parts = [service.id, address, port, { ...service.spec?.https, sites: undefined }];
+  return createHash("sha256").update(JSON.stringify(parts)).digest("hex").slice(0, 16);
+}
+
+/** Changes with the spec, and again when its update ends. */
+export function releaseOf({ specVersion, updateStatus }: Service): string {
+  return `${specVersion?.index ?? 0} ${updateStatus?.state ?? 0}`;
+}
+
+/** Undefined if the route has had none as it is now. */
+export function lastVisit(view: StoreView, route: Route): SiteVisit | undefined {
+  const visit = view.siteCertificate
+    .get(route.name)
+    ?.visits.find(({ path }) => path === route.path);
+  return visit && visit.routeDigest === routeDigest(route) ? visit : undefined;
+}
+
+/** Whether a deployment has to wait for a visit: the route is new, or another release answers there. */
+export function awaitsVisit({ service }: Route, last: SiteVisit | undefined): boolean {
+  return !last || (last.release !== releaseOf(service) && !isUpdating(service));
+}

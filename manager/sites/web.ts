@@ -1,0 +1,100 @@
+/** The leader's calls to the names of sites. Teams choose those names, so whatever answers is a stranger. */
+import { lookup } from "node:dns/promises";
+import http from "node:http";
+import https from "node:https";
+import { abortable } from "../../lib/abort.ts";
+
+const ADDRESSES_MAX = 16;
+const TEXT_BYTES_MAX = 1_024;
+
+const REDIRECTS: ReadonlySet<number> = new Set([301, 302, 303, 307, 308]);
+
+/** As many as Let's Encrypt follows. */
+export const REDIRECTS_MAX = 10;
+
+export interface WebRequest {
+  readonly url: URL;
+  /** Where the connection goes. The URL gives only the scheme, the name and the path. */
+  readonly address: string;
+  readonly port: number;
+  readonly method?: "POST";
+  readonly headers?: Readonly<Record<string, string>>;
+  /** The body is read only with this status. */
+  readonly textStatus?: number;
+}
+
+export interface WebReply {
+  readonly status: number;
+  readonly headers: http.IncomingHttpHeaders;
+  /** The start of the body. It is only compared, and never stored, logged or shown. */
+  readonly text: string;
+}
+
+export interface Web {
+  /** Sorted. Empty if the name does not resolve. */
+  resolve(name: string, signal: AbortSignal): Promise<readonly string[]>;
+  /** Undefined if nothing has answered when the connection ends, or `signal` aborts. */
+  send(request: WebRequest, signal: AbortSignal): Promise<WebReply | undefined>;
+}
+
+export const portOf = ({ protocol }: URL): number => (protocol === "https:" ? 443 : 80);
+
+/** Where a reply redirects to, if that is HTTP or HTTPS on its usual port, or on `ownPort`. */
+export function redirectOf(
+  { status, headers: { location } }: WebReply,
+  from: URL,
+  ownPort?: number,
+): URL | undefined {
+  if (!REDIRECTS.has(status) || !location || !URL.canParse(location, from.href)) return undefined;
+  const url = new URL(location, from);
+  return /^https?:$/.test(url.protocol) && (url.port === "" || Number(url.port) === ownPort)
+    ? url
+    : undefined;
+}
+
+async function textOf(reply: http.IncomingMessage): Promise<string> {
+  let text = "";
+  try {
+    for await (const chunk of reply.setEncoding("latin1")) {
+      text += chunk;
+      if (text.length >= TEXT_BYTES_MAX) break;
+    }
+  } catch {
+    // What has arrived counts.
+  }
+  return text.slice(0, TEXT_BYTES_MAX);
+}
+
+export const systemWeb: Web = {
+  async resolve(name, signal) {
+    const found = await abortable(
+      lookup(name, { all: true }).catch(() => []),
+      signal,
+    );
+    return [...new Set(found.map(({ address }) => address))].toSorted().slice(0, ADDRESSES_MAX);
+  },
+
+  async send({ url, address, port, method, headers, textStatus }, signal) {
+    const request = (url.protocol === "https:" ? https : http).request({
+      host: address,
+      port,
+      method,
+      path: url.pathname + url.search,
+      headers: { ...headers, Host: url.hostname, "User-Agent": "Skep site check" },
+      servername: url.hostname,
+      // The certificate may be a CDN's, a private CA's, or expired. The request has no secret.
+      rejectUnauthorized: false,
+      agent: false,
+      signal,
+    });
+    const reply = await new Promise<http.IncomingMessage | undefined>((resolve) => {
+      request.on("error", () => {}).once("close", () => resolve(undefined));
+      request.once("response", (one) => resolve(one.on("error", () => {}))).end();
+    });
+    if (!reply) return undefined;
+    const status = reply.statusCode ?? 0;
+    const text = status === textStatus ? await textOf(reply) : "";
+    request.destroy();
+    return { status, headers: reply.headers, text };
+  },
+};

@@ -1,0 +1,239 @@
+import assert from "node:assert/strict";
+import { siteJson } from "../../../api/routes/sites.ts";
+import { createCsr } from "../../../ca/csr.ts";
+import { silentLog } from "../../../lib/log.ts";
+import { SeededRandom } from "../../../lib/random.ts";
+import { siteStates } from "../../../manager/control/sites/site-states.ts";
+import { PROOF_PATH, thumbprintOf } from "../../../manager/sites/caddy/challenge.ts";
+import { hostsOf, proxyOf } from "../../../manager/sites/site-lookup.ts";
+import { runVisits } from "../../../manager/sites/visits/visits.ts";
+import type { Web, WebReply, WebRequest } from "../../../manager/sites/web.ts";
+import { Store } from "../../../manager/store/store.ts";
+import { withSiteParts } from "../../../model/sites.ts";
+import { make } from "../../../proto/codec.ts";
+import { NodeState, TaskState, UpdateStatusState, type Service } from "../../../proto/generated.ts";
+import { LocalRaft } from "../../fakes/local-raft.ts";
+import { aNode, aService, aTask } from "../../fakes/objects.ts";
+import { SimClock } from "../../fakes/sim-clock.ts";
+
+const NAME = "shop.example.com";
+const MINUTE_MS = 60_000;
+const OK: WebReply = { status: 200, headers: {}, text: "" };
+const FAILED: WebReply = { ...OK, status: 502, headers: { "skep-proxy": "failed" } };
+const redirect = (location: string): WebReply => ({ ...OK, status: 302, headers: { location } });
+
+describe("the leader's visits of sites", () => {
+  const random = new SeededRandom("visits");
+  let accountKey: string;
+  let clock: SimClock;
+  let store: Store;
+  let addresses: readonly string[];
+  /** The addresses at which no proxy answers. */
+  let strangers: Record<string, WebReply | undefined>;
+  let page: (request: WebRequest) => WebReply | undefined;
+  let closedPort: number;
+  let requests: WebRequest[];
+  let endLeadership: () => Promise<unknown>;
+
+  const web: Web = {
+    resolve: async () => addresses,
+    async send(request) {
+      requests.push(request);
+      if (request.port === closedPort) return undefined;
+      if (request.address in strangers) return strangers[request.address];
+      const [, token] = request.url.pathname.split(PROOF_PATH);
+      return token ? { ...OK, text: `${token}.${thumbprintOf(accountKey)}` } : page(request);
+    },
+  };
+  const site = (hasVisits = true) =>
+    siteStates(store.view, "", clock.now(), hasVisits)
+      .map(siteJson)
+      .find(({ ServiceID }) => ServiceID === "web")!;
+  const shown = () => [site().State, site().WaitsFor, site().Problem?.Code].filter(Boolean).join();
+
+  function siteService(id: string, name: string, fields = {}): Service {
+    const https = make("Https", { sites: [{ name, path: "", port: 80 }] });
+    const service = aService(id, { spec: { https, ...fields } });
+    return { ...service, spec: withSiteParts(service.spec!, "net") };
+  }
+  const addTask = (id: string, serviceId: string) =>
+    store.update((tx) => {
+      const { task: spec } = tx.view.service.get(serviceId)!.spec!;
+      const status = make("TaskStatus", { state: TaskState.RUNNING });
+      const fields = { serviceId, nodeId: "n", desiredState: TaskState.RUNNING, status, spec };
+      tx.create("task", aTask(id, null, fields));
+    });
+  const change = (id: string, fields: Partial<Service>) =>
+    store.update((tx) => tx.update("service", { ...tx.view.service.get(id)!, ...fields }));
+  const setProxy = (fields: object) =>
+    store.update((tx) => tx.update("proxy", { ...proxyOf(tx.view)!, ...fields }));
+
+  async function lead(): Promise<void> {
+    const life = new AbortController();
+    const modules = { store, clock, random, log: silentLog, nodeId: "n", web };
+    const running = runVisits(modules, life.signal).catch((error) => {
+      if (!life.signal.aborted) throw error;
+    });
+    endLeadership = () => (life.abort(), running);
+    await clock.advance(1_000);
+  }
+
+  before(async () => ({ key: accountKey } = await createCsr()));
+  beforeEach(async () => {
+    clock = new SimClock();
+    store = new Store({ clock, random });
+    store.attach(new LocalRaft(store));
+    [addresses, strangers, closedPort, requests, page] = [["10.0.0.1"], {}, 0, [], () => OK];
+    await store.update((tx) => {
+      const annotations = { name: "net", labels: {} };
+      tx.create(
+        "network",
+        make("Network", { id: "net", spec: make("NetworkSpec", { annotations }) }),
+      );
+      const status = make("NodeStatus", { state: NodeState.READY, addr: "10.0.0.1" });
+      tx.create("node", { ...aNode("n"), status });
+      tx.create("service", aService("proxy"));
+      tx.create("service", siteService("web", NAME));
+      const ids = { id: "p", serviceId: "proxy", networkId: "net" };
+      tx.create("proxy", make("Proxy", { ...ids, spec: make("ProxySpec"), accountKey }));
+      const certificate = { id: NAME, chain: "chain", expiresAtMs: 2e12, renewAtMs: 2e12 };
+      tx.create("siteCertificate", make("SiteCertificate", certificate));
+    });
+    await addTask("proxy.1", "proxy");
+    await addTask("web.1", "web");
+    const [host] = hostsOf(store.view, proxyOf(store.view)!);
+    await setProxy({ status: make("ProxyStatus", { served: { [NAME]: host!.digest } }) });
+  });
+  afterEach(() => endLeadership());
+
+  it("come before a site is ready, and write nothing while all stays well, also under a new leader", async () => {
+    assert.equal(shown(), "pending,a test request");
+    assert.equal(site(false).State, "ready", "while an older manager could not store them");
+    await lead();
+    assert.equal(shown(), "ready");
+    const { version } = store;
+    await clock.advance(30 * MINUTE_MS);
+    await endLeadership();
+    await lead();
+    assert.deepEqual([requests.length, store.version], [2 * 5, version]);
+  });
+
+  for (const status of [401, 403, 404, 500, 502])
+    it(`take the application's ${status} for an answer`, async () => {
+      page = () => ({ ...OK, status });
+      await lead();
+      assert.equal(shown(), "ready");
+    });
+
+  it("ignore one lost call, report two, and notice the repair soon", async () => {
+    await lead();
+    const replies = [undefined, OK];
+    page = () => (replies.length > 0 ? replies.shift() : FAILED);
+    const { version } = store;
+    await clock.advance(11 * MINUTE_MS);
+    assert.deepEqual([replies, store.version], [[], version]);
+    await clock.advance(10 * MINUTE_MS);
+    assert.equal(shown(), "failing,site-wrong-protocol");
+    page = () => OK;
+    await clock.advance(15_000);
+    assert.equal(shown(), "ready");
+  });
+
+  it("give the proxies time to open a site whose service has just started", async () => {
+    page = () => ({ ...OK, status: 503, headers: { "skep-proxy": "down" } });
+    await lead();
+    await clock.advance(5_000);
+    assert.equal(shown(), "pending,a test request");
+    await clock.advance(5_000);
+    assert.equal(shown(), "failing,site-unanswered");
+  });
+
+  it("do not flap while an update replaces tasks, and judge the release when it has ended", async () => {
+    await lead();
+    const status = (state: UpdateStatusState) => ({
+      updateStatus: make("UpdateStatus", { state }),
+    });
+    await change("web", status(UpdateStatusState.UPDATING));
+    page = () => FAILED;
+    await setProxy({ setAtMs: 1 });
+    for (let task = 2; task < 8; task++) {
+      await clock.advance(10_000);
+      await addTask(`web.${task}`, "web");
+      assert.equal(shown(), "ready");
+    }
+    await endLeadership();
+    await change("web", status(UpdateStatusState.COMPLETED));
+    assert.equal(shown(), "ready,a test request");
+    await lead();
+    assert.equal(shown(), "failing,site-wrong-protocol");
+  });
+
+  it("name a silent address, and do not let the next deployment wait for it", async () => {
+    [addresses, strangers] = [["10.0.0.1", "10.0.0.2"], { "10.0.0.2": undefined }];
+    await lead();
+    assert.equal(site().State, "warning");
+    assert.match(site().Problem!.Text, /10.0.0.2, where port 443 does not answer/);
+    assert.deepEqual(site().Problem!.SilentAddresses, ["10.0.0.2"]);
+    requests = [];
+    await change("web", { specVersion: { index: 99 } });
+    await clock.advance(1);
+    assert.deepEqual([...new Set(requests.map(({ address }) => address))], ["10.0.0.1"]);
+    assert.equal(site().WaitsFor, undefined);
+  });
+
+  it("name a foreign server, send it only their fixed request, and keep nothing of its answer", async () => {
+    [addresses, strangers] = [["10.9.9.9"], { "10.9.9.9": { ...OK, text: "private" } }];
+    await lead();
+    assert.equal(shown(), "warning,site-dns-wrong");
+    assert.match(site().Problem!.Text, /10.9.9.9, where another server answers/);
+    const sent = requests.filter(({ address }) => address === "10.9.9.9");
+    assert.deepEqual(
+      sent.map(({ url }) => url.pathname.startsWith(PROOF_PATH)),
+      [true, true],
+    );
+    assert.doesNotMatch(JSON.stringify(store.view.siteCertificate.get(NAME)), /private/);
+  });
+
+  for (const target of ["https://elsewhere.test/", `https://${NAME}:2377/`, "https://blue.test/"])
+    it(`follow no redirect to ${target}, which is no site of the same owner`, async () => {
+      const annotations = { name: "blue", labels: { "skep.team": "blue" } };
+      await store.update((tx) =>
+        tx.create("service", siteService("blue", "blue.test", { annotations })),
+      );
+      page = () => redirect(target);
+      await lead();
+      assert.deepEqual([shown(), requests.length], ["ready", 2]);
+    });
+
+  it("find a loop between two names", async () => {
+    await store.update((tx) => tx.create("service", siteService("www", "www.test")));
+    page = ({ url }) => redirect(url.hostname === NAME ? "https://www.test/" : `https://${NAME}/`);
+    await lead();
+    assert.equal(shown(), "failing,site-redirect-loop");
+  });
+
+  it("try the usual port too if the proxy has another", async () => {
+    await setProxy({ spec: make("ProxySpec", { httpsPort: 8443 }) });
+    closedPort = 8443;
+    await lead();
+    assert.deepEqual([shown(), requests.map(({ port }) => port)], ["ready", [8443, 443, 443]]);
+  });
+
+  it("go to a node's published port if DNS is skipped, or a login stands in front", async () => {
+    page = () => FAILED;
+    [addresses, strangers] = [["10.9.9.9"], { "10.9.9.9": redirect("https://login.test/") }];
+    await lead();
+    assert.equal(shown(), "failing,site-wrong-protocol");
+    requests = [];
+    await setProxy({
+      spec: make("ProxySpec", { skipsDnsCheck: true, httpsPort: 8443 }),
+      setAtMs: 1,
+    });
+    await clock.advance(1);
+    assert.deepEqual(
+      requests.map(({ address, port }) => `${address}:${port}`),
+      ["10.0.0.1:8443", "10.0.0.1:8443"],
+    );
+    assert.equal(shown(), "failing,site-wrong-protocol");
+  });
+});
