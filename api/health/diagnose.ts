@@ -1,5 +1,6 @@
 import type { Finding, Health, KnownFinding } from "../../contract/api/skep-types.ts";
 import { accessPort, knownManagers, ownAddresses } from "./address-checks.ts";
+import { foldIntoAwayNodes } from "./away-nodes.ts";
 import { backups } from "./backup-checks.ts";
 import { offsiteCopies } from "./offsite-checks.ts";
 import { CLUSTER, type Check, type Checked } from "./check.ts";
@@ -93,7 +94,8 @@ function resultOf(check: Check, facts: Facts): Checked | undefined {
   }
 }
 
-export function diagnose(facts: Facts): Health {
+/** With each effect of a node that is down as a finding of its own. Notifications follow each one until it is resolved. */
+export function diagnoseInFull(facts: Facts): Health {
   // The other checks would report faults of the past.
   const checks = facts.swarm.CatchingUp ? [quorum] : CHECKS;
   const results = checks.flatMap((check) => resultOf(check, facts) ?? []);
@@ -106,4 +108,9 @@ export function diagnose(facts: Facts): Health {
     Well: Passed,
     Unknown: unchecked(facts),
   };
+}
+
+export function diagnose(facts: Facts): Health {
+  const health = diagnoseInFull(facts);
+  return { ...health, Findings: foldIntoAwayNodes(health.Findings, facts) };
 }

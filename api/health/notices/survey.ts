@@ -2,7 +2,7 @@
 import type { Finding } from "../../../contract/api/skep-types.ts";
 import { ruleOf } from "../../../contract/node-conditions.ts";
 import { aboutNode, CLUSTER, SHOW_LOG } from "../check.ts";
-import { diagnose } from "../diagnose.ts";
+import { diagnoseInFull } from "../diagnose.ts";
 import type { Facts } from "../facts.ts";
 import { STARTING_MS } from "../failures.ts";
 
@@ -59,7 +59,7 @@ export function failedSurvey(Evidence: string): Survey {
 /** The survey of a manager that knows no leader. Its copy of everything else may be outdated. */
 export function leaderlessSurvey(facts: Facts): Survey {
   const { Name } = aboutNode(facts, facts.swarm.NodeID);
-  const findings = diagnose(facts)
+  const findings = diagnoseInFull(facts)
     .Findings.filter(({ Code }) => LEADERLESS.has(Code))
     .map((one) => ({
       ...one,
@@ -135,7 +135,7 @@ function checkedIn(facts: Facts, findings: readonly Finding[]): Survey["isChecke
 }
 
 export function leaderSurvey(facts: Facts): Survey {
-  const all = diagnose({ ...facts, isReadElsewhere: true }).Findings;
+  const all = diagnoseInFull({ ...facts, isReadElsewhere: true }).Findings;
   return {
     findings: all.filter(isReported),
     patienceMs: patienceIn(facts),

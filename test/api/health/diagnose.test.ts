@@ -211,6 +211,58 @@ describe("the checks of nodes and managers", () => {
     assert.deepEqual(voting.steps, ["broken: journalctl --unit swarmd --lines 50"]);
   });
 
+  describe("for a manager that is down", () => {
+    const at = (one: Node, Addr: string): Node => ({ ...one, Status: { ...one.Status, Addr } });
+    const nodes = [at(node("m1"), "10.0.0.1"), node("m2"), at(node("m3", "down"), "10.0.0.3")];
+    const managers = [manager("m1"), manager("m2", { Unreachable: ["m3"] }), silent("m3")];
+    function withSilent(...SilentAddresses: readonly string[]): Facts {
+      const Problem = {
+        Code: "site-port-closed",
+        Text: "silent",
+        Next: "open it",
+        SilentAddresses,
+      };
+      const sites = ["shop", "blog"].map((id) => ({
+        URL: `https://${id}.test/a`,
+        ServiceID: id,
+        ServiceName: id,
+        State: "warning" as const,
+        Problem,
+      }));
+      return { ...WELL, nodes, managers, sites };
+    }
+    const codesOf = (facts: Facts) => diagnose(facts).Findings.map(({ Code }) => Code);
+
+    it("give one finding, which still tells of the quorum, the proxy and DNS", () => {
+      const meta = { Version: { Index: 1 }, CreatedAt: "", UpdatedAt: "" };
+      const Spec = { Name: "skep-proxy", Mode: { Global: {} }, TaskTemplate: {} };
+      const ServiceStatus = { RunningTasks: 2, DesiredTasks: 3, CompletedTasks: 0 };
+      const task = { ID: "t", ServiceID: "p", NodeID: "m3", DesiredState: "running" };
+      const proxy = {
+        services: [{ ...meta, ID: "p", Spec, ServiceStatus }],
+        tasks: [{ ...meta, ...task, Spec: {}, Status: { State: "running" } }],
+      } as unknown as Partial<Facts>;
+      assert.match(
+        found({ ...withSilent("10.0.0.3"), ...proxy }).text,
+        /^node host-m3 is down, and one more manager failure loses quorum: .*; 2 of 3 managers are up, 2 needed; its tasks of skep-proxy are missing; DNS still leads visitors of shop.test, blog.test to 10.0.0.3\. [^\n]*$/,
+      );
+      assert.deepEqual(codesOf(withSilent("203.0.113.3")), ["node-away"], "its public address");
+    });
+
+    it("keep what it does not explain, and every notification", () => {
+      const all = ["node-away", "site-port-closed", "site-port-closed"];
+      for (const other of [[], ["10.0.0.1"], ["10.0.0.3", "203.0.113.9"]])
+        assert.deepEqual(codesOf(withSilent(...other)), all);
+      const cut = [manager("m1"), { ...manager("m2"), RaftReachable: false }, silent("m3")];
+      assert.deepEqual(codesOf({ ...WELL, nodes, managers: cut }), [
+        "quorum-at-risk",
+        "manager-unreachable",
+        "node-away",
+      ]);
+      assert.equal(leaderSurvey(withSilent("10.0.0.3")).findings.length, 5);
+    });
+  });
+
   it("report a manager and a worker that the leader cannot reach", () => {
     const managers = [manager("m1", { LeaderID: undefined }), manager("m2"), manager("m3")];
     assert.match(found({ managers }).text, /^the other managers have a leader, but it does not/);

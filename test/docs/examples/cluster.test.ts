@@ -129,7 +129,7 @@ describe("the examples for several machines", function () {
     assertShows(
       out,
       doctor.output,
-      /(?<=disk |versions |networks )\(.*?\)|(?<=engine |down: for )[^,]+|(?<=no suitable node )\(.*?\)/g,
+      /(?<=disk |versions |networks )\(.*?\)|(?<=engine |quorum: for )[^,]+|(?<=no suitable node )\(.*?\)/g,
     );
     assert.equal(code, 2);
   });
