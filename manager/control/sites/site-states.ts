@@ -107,7 +107,7 @@ export function siteStates(
         path,
         port,
         maintenanceSinceMs: route.maintenance?.sinceMs ?? 0,
-        urlPort: proxy.spec.httpsPort,
+        urlPort: host.leavesTls ? 0 : proxy.spec.httpsPort,
         serviceId: service.id,
         serviceName: nameOf(service),
         isServed: isInPlace && hasTask && isAnswering,
