@@ -16,6 +16,7 @@ import { CHALLENGE_PATH, thumbprintOf } from "./caddy/challenge.ts";
 import { blocksOrder, holdingFirstOrder, reachProblem, type CallName } from "./name-check.ts";
 import { dueAt, failed, issued } from "./renewal.ts";
 import { hostsOf, NAMES_MAX, proxyOf, type EnabledProxy, type Host } from "./site-lookup.ts";
+import { HTTP_PORT, portsOf } from "../../model/proxy-ports.ts";
 import { serves } from "../../model/task-state.ts";
 
 const AT_ONCE_MAX = 4;
@@ -140,13 +141,16 @@ class Certificates implements Controller {
     const { store, clock, random, callName } = this.#modules;
     const token = newId(random);
     const expected = `${token}.${thumbprintOf(proxy.accountKey)}`;
+    const isOrdered = !isOwn && proxy.spec.acmeDirectory !== "";
+    // An authority knows no other port than the usual one.
+    const port = isOrdered ? HTTP_PORT : portsOf(proxy.spec).http;
     const answers = proxy.spec.skipsDnsCheck
       ? undefined
-      : await callName(name, CHALLENGE_PATH + token, expected, signal);
+      : await callName(name, CHALLENGE_PATH + token, expected, signal, port);
     this.#calledAt.set(name, clock.monotonic());
     const nodes = new Set([...store.view.node.all()].map(({ status }) => status?.addr ?? ""));
-    const isFirst = !isOwn && proxy.spec.acmeDirectory !== "" && !recordOf(store.view, name).chain;
-    const problem = answers ? reachProblem(name, answers, nodes, 80) : null;
+    const isFirst = isOrdered && !recordOf(store.view, name).chain;
+    const problem = answers ? reachProblem(name, answers, nodes, port) : null;
     const reach = isFirst ? holdingFirstOrder(problem) : problem;
     await this.#write(name, (old) => ({ ...old, reach }), signal);
     return !answers || !blocksOrder(answers, isFirst);

@@ -1,6 +1,7 @@
 /** Calls a name as the certificate authority will. Its limits allow only a few failed challenges. */
 import type { Clock } from "../../lib/clock.ts";
 import { deadline } from "../../lib/deadline.ts";
+import { HTTP_PORT } from "../../model/proxy-ports.ts";
 import { make } from "../../proto/codec.ts";
 import type { SiteProblem } from "../../proto/generated.ts";
 import { portOf, redirectOf, REDIRECTS_MAX, type Web } from "./web.ts";
@@ -19,6 +20,7 @@ export type CallName = (
   path: string,
   expected: string,
   signal: AbortSignal,
+  port?: number,
 ) => Promise<readonly Answer[]>;
 
 export const isIpv4 = (address: string): boolean => !address.includes(":");
@@ -28,13 +30,13 @@ export const isIpv4 = (address: string): boolean => !address.includes(":");
  * site are followed: no other could end at a proxy's answer.
  */
 export function nameCaller(web: Web, clock: Clock, isSite: (name: string) => boolean): CallName {
-  return async (name, path, expected, signal) => {
+  return async (name, path, expected, signal, port = HTTP_PORT) => {
     async function ask(first: string): Promise<Answer["result"]> {
       using limit = deadline(clock, ANSWER_LIMIT_MS, signal);
       let url = new URL(`http://${name}${path}`);
       let address: string | undefined = first;
       for (let hops = 0; hops <= REDIRECTS_MAX && address; hops++) {
-        const request = { url, address, port: portOf(url), textStatus: 200 };
+        const request = { url, address, port: hops === 0 ? port : portOf(url), textStatus: 200 };
         const reply = await web.send(request, limit.signal);
         if (!reply) return hops === 0 ? "none" : "other";
         if (reply.text === expected) return "expected";

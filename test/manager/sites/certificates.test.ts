@@ -7,7 +7,7 @@ import { silentLog } from "../../../lib/log.ts";
 import { SeededRandom } from "../../../lib/random.ts";
 import { BusyAuthority, type Authority, type OrderState } from "../../../manager/sites/acme.ts";
 import { runCertificates } from "../../../manager/sites/certificates.ts";
-import type { Answer } from "../../../manager/sites/name-check.ts";
+import type { Answer, CallName } from "../../../manager/sites/name-check.ts";
 import { Store } from "../../../manager/store/store.ts";
 import { withSiteParts } from "../../../model/sites.ts";
 import { make } from "../../../proto/codec.ts";
@@ -27,6 +27,7 @@ describe("the certificates of sites", () => {
   let store: Store;
   let answers: readonly Answer[];
   let calls: number;
+  let calledPort: number | undefined;
   let orders: string[];
   /** What the authority does with an order, unless it issues the certificate. */
   let outcome: () => OrderState | undefined;
@@ -50,9 +51,10 @@ describe("the certificates of sites", () => {
         };
       },
     };
-    const callName = async (name: string) => {
+    const callName = async (...[name, , , , port]: Parameters<CallName>) => {
       if (name !== NAME) return sleep(clock, 5_000, life.signal).then(() => []);
       calls++;
+      calledPort = port;
       return answers;
     };
     const modules = {
@@ -289,6 +291,19 @@ describe("the certificates of sites", () => {
     await after(89 * DAY_MS, "it is still there", record);
     await after(2 * DAY_MS, "it is gone", () => !record());
   });
+
+  for (const [acmeDirectory, port] of [
+    ["https://ca.test", 80],
+    ["", 8080],
+  ] as const)
+    it(`need port ${port} of a proxy on port 8080, if they come from ${acmeDirectory || "its own CA"}`, async () => {
+      answers = [{ ...RIGHT, result: "none" }];
+      await setProxy({ spec: make("ProxySpec", { acmeDirectory, httpPort: 8080 }) });
+      await lead();
+      await eventually("the name is called", () => Boolean(record()?.reach));
+      assert.equal(calledPort, port);
+      assert.match(record()!.reach!.text, new RegExp(`port ${port} does`));
+    });
 
   it("leave the cluster's CA working, although the ACME library brings another version of its X.509 library", async () => {
     await lead();
