@@ -13,7 +13,14 @@ const MANAGER_PARTS: Readonly<Record<string, readonly string[]>> = {
   backup: ["store"],
   changes: ["store"],
   // The scheduler only for forecasts: another test keeps its loop out.
-  control: ["store", "scheduler", "sites/site-lookup.ts", "sites/own-certificate.ts"],
+  control: [
+    "store",
+    "scheduler",
+    "sites/site-lookup.ts",
+    "sites/own-certificate.ts",
+    "sites/serving.ts",
+    "sites/visits/visit-record.ts",
+  ],
   "node-work": ["store"],
   images: ["store", "node-work"],
   // The scheduler's filters say where data can go. A move sends the replica's images ahead.

@@ -23,7 +23,7 @@ export type CallName = (
   port?: number,
 ) => Promise<readonly Answer[]>;
 
-export const isIpv4 = (address: string): boolean => !address.includes(":");
+const isIpv4 = (address: string): boolean => !address.includes(":");
 
 /**
  * Follows redirects as Let's Encrypt does, since a CDN may send the challenge to HTTPS. Only those that keep the path and lead to a
