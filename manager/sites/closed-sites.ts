@@ -1,6 +1,6 @@
 /**
  * Which sites show a page instead of calling their service. That must not reload Caddy, so each proxy has a file for such a site.
- * A request for an open site costs one look for a file.
+ * Caddy looks for it only if the service counts as unsteady (unsteady-services.ts).
  */
 import { createHash } from "node:crypto";
 import { isStoppedOrAtZero } from "../../model/scale.ts";

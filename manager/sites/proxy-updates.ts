@@ -16,9 +16,9 @@ import { thumbprintOf } from "./caddy/challenge.ts";
 import { caddyConfig } from "./caddy/config.ts";
 import { closedFilesOf } from "./closed-sites.ts";
 import { holdFilesOf } from "./held-requests.ts";
-import { noReuseFilesOf } from "./new-connections.ts";
 import { hostsOf, proxyOf, type Host } from "./site-lookup.ts";
 import { TEMPORARY_FILE, temporaryCertificate } from "./temporary-certificate.ts";
+import { unsteadyFilesOf } from "./unsteady-services.ts";
 
 const AT_ONCE_MAX = 8;
 const COMMAND_LIMIT_MS = 60_000;
@@ -91,7 +91,7 @@ function wantedIn(view: StoreView, temporary: string | undefined): Wanted | unde
   const hosts = hostsOf(view, proxy);
   const holds = [
     ...holdFilesOf(view, hosts),
-    ...noReuseFilesOf(view, hosts),
+    ...unsteadyFilesOf(view, hosts),
     ...closedFilesOf(hosts),
   ];
   const digests = Object.fromEntries([

@@ -2,7 +2,7 @@
 import { CERTIFICATES_DIR } from "../../../model/sites.ts";
 import { HttpsProtocol } from "../../../proto/generated.ts";
 import { holdFileOf } from "../held-requests.ts";
-import { noReuseFileOf } from "../new-connections.ts";
+import { unsteadyFileOf } from "../unsteady-services.ts";
 import type { Route } from "../site-lookup.ts";
 import { affinityOf } from "./affinity.ts";
 import { FORWARDED_HEADERS } from "./front.ts";
@@ -72,19 +72,15 @@ function hasFile(name: string): object {
   return { file: { root: CERTIFICATES_DIR, try_files: [`/${name}`] } };
 }
 
-/**
- * @param closed the handler for a site that is closed. Such a site has the file against reuse too, so that a request on a
- * reused connection costs one look for a file.
- */
+/** @param closed the handler that answers for a site that is closed */
 export function upstreamOf(route: Route, closed: object): readonly object[] {
   const { address } = route;
-  // Only a service that works lacks the file, and an update may begin before it is there. So these requests are held.
-  const pooled = {
-    match: [{ not: [...NO_REUSE, hasFile(noReuseFileOf(address))] }],
-    handle: proxyTo(route, HOLD, true),
-  };
+  const unsteady = hasFile(unsteadyFileOf(address));
+  const pooled = { match: [{ not: [...NO_REUSE, unsteady] }], handle: proxyTo(route, HOLD, true) };
   const routes = [
+    // Requests for a steady service are held, because an update may begin before the proxy has its files.
     ...(speaksH2c(route) || affinityOf(route) ? [] : [pooled]),
+    { match: [{ not: [unsteady] }], handle: proxyTo(route, HOLD) },
     { handle: [closed] },
     { match: [hasFile(holdFileOf(address))], handle: proxyTo(route, HOLD) },
     { handle: proxyTo(route, WAIT) },

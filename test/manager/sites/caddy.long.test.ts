@@ -6,7 +6,7 @@ import { createServer, request as send } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { holdFileOf } from "../../../manager/sites/held-requests.ts";
-import { noReuseFileOf } from "../../../manager/sites/new-connections.ts";
+import { unsteadyFileOf } from "../../../manager/sites/unsteady-services.ts";
 import { CERTIFICATES_DIR } from "../../../model/sites.ts";
 import { reservePort } from "../../fakes/reserve-port.ts";
 import { skipWhere } from "../../skip-where.ts";
@@ -70,6 +70,7 @@ for (const [file, configOf] of Object.entries(CONFIGS))
       [url, log, received] = [`http://127.0.0.1:${port}`, "", []];
       dir = fs.mkdtempSync(join(tmpdir(), "skep-caddy-"));
       fs.writeFileSync(join(dir, file), configOf(port, servicePort));
+      fs.writeFileSync(join(dir, unsteadyFileOf("127.0.0.1")), "held");
       if (file === "held.json") fs.writeFileSync(join(dir, HOLD_FILE), "held");
       caddy = spawn(CADDY, ["run", "--config", file], { cwd: dir, env: { HOME: dir } });
       caddy.stderr?.on("data", (data) => (log += data));
@@ -102,7 +103,6 @@ for (const [file, configOf] of Object.entries(CONFIGS))
         const answer = fetch(`${url}/early`);
         await logged("connection refused");
         fs.rmSync(join(dir, HOLD_FILE));
-        fs.writeFileSync(join(dir, noReuseFileOf("127.0.0.1")), "held");
         assert.equal((await fetch(`${url}/late`)).status, 503);
         await listen();
         assert.equal((await answer).status, 200);

@@ -7,7 +7,7 @@ import https from "node:https";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { caddyConfig } from "../../../manager/sites/caddy/config.ts";
-import { noReuseFileOf } from "../../../manager/sites/new-connections.ts";
+import { unsteadyFileOf } from "../../../manager/sites/unsteady-services.ts";
 import type { Host, Route } from "../../../manager/sites/site-lookup.ts";
 import { CERTIFICATES_DIR } from "../../../model/sites.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
@@ -68,8 +68,8 @@ export async function startCaddy(
     .replace('":80"', `"127.0.0.1:${ports.http}"`)
     .replaceAll(/127\.0\.0\.1:2020\b/g, `127.0.0.1:${await reservePort()}`)
     .replaceAll(CERTIFICATES_DIR, dir);
-  // Without it, a GET is held as for a service that works.
-  fs.writeFileSync(join(dir, noReuseFileOf("127.0.0.1")), "");
+  // Without it, Caddy looks for no other file, and holds each request as for a service that works.
+  fs.writeFileSync(join(dir, unsteadyFileOf("127.0.0.1")), "");
   const file = join(dir, ".config.json");
   fs.writeFileSync(
     file,

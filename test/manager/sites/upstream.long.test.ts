@@ -11,7 +11,7 @@ import type { TLSSocket } from "node:tls";
 import * as grpc from "@grpc/grpc-js";
 import dnsPacket from "dns-packet";
 import { NAME_SERVER } from "../../../manager/sites/caddy/affinity.ts";
-import { noReuseFileOf } from "../../../manager/sites/new-connections.ts";
+import { unsteadyFileOf } from "../../../manager/sites/unsteady-services.ts";
 import type { Route } from "../../../manager/sites/site-lookup.ts";
 import { make } from "../../../proto/codec.ts";
 import {
@@ -46,7 +46,7 @@ describe("how real Caddy reaches a service", function () {
   async function proxyFor(route: Route, edit?: (config: string) => string) {
     const caddy = await startCaddy([hostWith(route)], {}, edit);
     cleanups.push(caddy.stop);
-    fs.rmSync(join(caddy.dir, noReuseFileOf(route.address)));
+    fs.rmSync(join(caddy.dir, unsteadyFileOf(route.address)));
     return caddy;
   }
 
@@ -148,7 +148,7 @@ describe("how real Caddy reaches a service", function () {
       assert.equal(await connection({ method: "POST" }), "2");
       assert.equal(await connection({ body: "a", headers: { "Content-Length": 1 } }), "3");
       assert.equal(await connection(), "0");
-      fs.writeFileSync(join(dir, noReuseFileOf("127.0.0.1")), "");
+      fs.writeFileSync(join(dir, unsteadyFileOf("127.0.0.1")), "");
       assert.deepEqual([await connection(), await connection()], ["4", "5"]);
     });
 
@@ -190,6 +190,21 @@ describe("how real Caddy reaches a service", function () {
       server.listen(port, "127.0.0.1");
       assert.equal((await answer).text, "1");
       assert.equal(received.get("/late"), 2);
+    });
+
+    it("holds a POST for a steady service until it listens", async () => {
+      const { visit, server, log } = await site((config) =>
+        JSON.stringify({
+          ...JSON.parse(config.replaceAll('"10s"', '"0s"')),
+          logging: { logs: { default: { level: "DEBUG" } } },
+        }),
+      );
+      const { port } = server.address() as AddressInfo;
+      await once(server.close(), "close");
+      const answer = visit("/", { method: "POST" });
+      await until("Caddy has tried", async () => log().includes("connection refused"));
+      server.listen(port, "127.0.0.1");
+      assert.equal((await answer).status, 200);
     });
 
     for (const isLoaded of [false, true])

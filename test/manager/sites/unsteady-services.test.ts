@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
-import { noReuseFilesOf } from "../../../manager/sites/new-connections.ts";
+import { unsteadyFilesOf } from "../../../manager/sites/unsteady-services.ts";
 import type { Route } from "../../../manager/sites/site-lookup.ts";
 import type { StoreView } from "../../../manager/store/tables.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import { NodeState, TaskState, UpdateStatusState, type Service } from "../../../proto/generated.ts";
 import { hostWith, routeTo } from "./real-caddy.ts";
 
-const FILES = ["no-reuse@127.0.0.1"];
+const FILES = ["unsteady@127.0.0.1"];
 
 /** The files for a service with one task. */
 function filesFor(state: TaskState, service: Fields<Service> = {}, more: Partial<Route> = {}) {
@@ -15,7 +15,7 @@ function filesFor(state: TaskState, service: Fields<Service> = {}, more: Partial
   const node = make("Node", { status: make("NodeStatus", { state: NodeState.READY }) });
   const view = { task: { by: () => tasks }, node: { get: () => node } } as unknown as StoreView;
   const host = hostWith(routeTo(80, {}, { service: make("Service", service), ...more }));
-  return noReuseFilesOf(view, [host, host]);
+  return unsteadyFilesOf(view, [host, host]);
 }
 
 describe("the connections to a service", () => {
