@@ -47,12 +47,13 @@ import { runController, type WithStore } from "./store/controller.ts";
 import { isLeadershipLoss } from "./store/store.ts";
 import type { ControllerDrivers } from "./cluster-volumes/controller-driver.ts";
 import { runVolumes } from "./cluster-volumes/volumes.ts";
-import { openAuthority } from "./sites/acme.ts";
+import { askAdvice, openAuthority } from "./sites/acme.ts";
 import { runCertificates } from "./sites/certificates.ts";
 import { nameCaller } from "./sites/name-check.ts";
 import { runVisits } from "./sites/visits/visits.ts";
 import type { Web } from "./sites/web.ts";
 import { runProxyUpdates } from "./sites/proxy-updates.ts";
+import { runRenewalAdvice } from "./sites/renewal-advice.ts";
 
 export interface LeaderOptions {
   readonly nodeId: string;
@@ -245,6 +246,7 @@ export class Leader implements StandbyApi {
       handovers: (inner) => runHandovers(modules, inner),
       certificates: (inner) => runCertificates({ ...modules, openAuthority, callName }, inner),
       visits: (inner) => runVisits({ ...modules, nodeId }, inner),
+      renewalAdvice: (inner) => runRenewalAdvice({ ...modules, askAdvice }, inner),
       roles: (inner) => runRoles(modules, inner),
       volumes: (inner) => runVolumes({ ...modules, drivers: modules.csi }, inner),
       rootRotation: (inner) => runRootRotation(modules, inner),

@@ -35,6 +35,7 @@ import { ReplicatedCaStore } from "./ca-store.ts";
 import { ClusterCounts } from "./cluster-counts.ts";
 import { ChangeRecord } from "./changes/change-record.ts";
 import { openControl } from "./control/control.ts";
+import { openAuthority } from "./sites/acme.ts";
 import { forwardingControl, outvoted } from "./control/forward.ts";
 import type { Agreement } from "../model/state-comparison.ts";
 import { ControlServer, type ManagerApis } from "./control-server.ts";
@@ -178,6 +179,7 @@ export class Manager {
         changes: parts.changes,
         scalePlan: (serviceId) => this.#leader.serving?.autoscaler.planOf(serviceId),
         usage: this.#leader.usage,
+        openAuthority,
         evict: (nodeIds, call) => this.#leader.serving?.dispatcher.evict(nodeIds, call),
       }),
     );

@@ -4020,6 +4020,81 @@ export const descriptor = JSON.parse(`{
         }
        }
       },
+      "CheckProxyAccountRequest": {
+       "fields": {}
+      },
+      "CheckProxyAccountResponse": {
+       "fields": {
+        "error": {
+         "type": "string",
+         "id": 1
+        },
+        "isRefused": {
+         "type": "bool",
+         "id": 2
+        }
+       }
+      },
+      "RenewSitesRequest": {
+       "fields": {
+        "names": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1
+        }
+       }
+      },
+      "RenewSitesResponse": {
+       "fields": {
+        "names": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1
+        },
+        "skipped": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 2
+        }
+       }
+      },
+      "ListRenewalsRequest": {
+       "fields": {
+        "consistency": {
+         "type": "ReadConsistency",
+         "id": 1
+        }
+       }
+      },
+      "SiteRenewal": {
+       "fields": {
+        "name": {
+         "type": "string",
+         "id": 1
+        },
+        "isDone": {
+         "type": "bool",
+         "id": 2
+        },
+        "error": {
+         "type": "string",
+         "id": 3
+        },
+        "expiresAtMs": {
+         "type": "int64",
+         "id": 4
+        }
+       }
+      },
+      "ListRenewalsResponse": {
+       "fields": {
+        "renewals": {
+         "rule": "repeated",
+         "type": "SiteRenewal",
+         "id": 1
+        }
+       }
+      },
       "GrantDomainsRequest": {
        "fields": {
         "team": {
@@ -4487,6 +4562,18 @@ export const descriptor = JSON.parse(`{
         "GetProxy": {
          "requestType": "GetProxyRequest",
          "responseType": "GetProxyResponse"
+        },
+        "CheckProxyAccount": {
+         "requestType": "CheckProxyAccountRequest",
+         "responseType": "CheckProxyAccountResponse"
+        },
+        "RenewSites": {
+         "requestType": "RenewSitesRequest",
+         "responseType": "RenewSitesResponse"
+        },
+        "ListRenewals": {
+         "requestType": "ListRenewalsRequest",
+         "responseType": "ListRenewalsResponse"
         },
         "GrantDomains": {
          "requestType": "GrantDomainsRequest",
@@ -8633,6 +8720,30 @@ export const descriptor = JSON.parse(`{
         }
        }
       },
+      "AccountBinding": {
+       "fields": {
+        "id": {
+         "type": "string",
+         "id": 1
+        },
+        "key": {
+         "type": "string",
+         "id": 2
+        }
+       }
+      },
+      "FormerAccount": {
+       "fields": {
+        "bindingId": {
+         "type": "string",
+         "id": 1
+        },
+        "key": {
+         "type": "string",
+         "id": 2
+        }
+       }
+      },
       "ProxySpec": {
        "fields": {
         "email": {
@@ -8646,6 +8757,10 @@ export const descriptor = JSON.parse(`{
         "acmeRoots": {
          "type": "string",
          "id": 3
+        },
+        "binding": {
+         "type": "AccountBinding",
+         "id": 1270
         },
         "skipsDnsCheck": {
          "type": "bool",
@@ -8699,6 +8814,15 @@ export const descriptor = JSON.parse(`{
         "accountKey": {
          "type": "string",
          "id": 7
+        },
+        "accountBindingId": {
+         "type": "string",
+         "id": 1270
+        },
+        "formerAccounts": {
+         "rule": "repeated",
+         "type": "FormerAccount",
+         "id": 1271
         },
         "caCertificate": {
          "type": "string",
@@ -8769,6 +8893,10 @@ export const descriptor = JSON.parse(`{
         "url": {
          "type": "string",
          "id": 3
+        },
+        "renewal": {
+         "type": "uint32",
+         "id": 1270
         }
        }
       },
@@ -8842,6 +8970,23 @@ export const descriptor = JSON.parse(`{
         "renewAtMs": {
          "type": "int64",
          "id": 7
+        },
+        "issuedAtMs": {
+         "rule": "repeated",
+         "type": "int64",
+         "id": 1270
+        },
+        "renewalsAsked": {
+         "type": "uint32",
+         "id": 1271
+        },
+        "renewalsFailed": {
+         "type": "uint32",
+         "id": 1272
+        },
+        "renewalsDone": {
+         "type": "uint32",
+         "id": 1273
         },
         "order": {
          "type": "CertificateOrder",

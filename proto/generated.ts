@@ -2237,6 +2237,45 @@ export interface GetProxyResponse {
   readonly portClashes: readonly PortClash[];
 }
 
+export interface CheckProxyAccountRequest {}
+
+export interface CheckProxyAccountResponse {
+  /** Empty if the authority has accepted the account. */
+  readonly error: string;
+  /** Whether the error is the authority's refusal. Otherwise it has not answered, or is busy. */
+  readonly isRefused: boolean;
+}
+
+export interface RenewSitesRequest {
+  /** Empty = all names of the caller's team, or of the swarm. */
+  readonly names: readonly string[];
+}
+
+export interface RenewSitesResponse {
+  readonly names: readonly string[];
+  /** For each name that was left out of all, a sentence that says why. */
+  readonly skipped: readonly string[];
+}
+
+export interface ListRenewalsRequest {
+  readonly consistency: ReadConsistency;
+}
+
+/** The last request for a new certificate of a name. */
+export interface SiteRenewal {
+  readonly name: string;
+  /** Whether the proxies serve the new certificate. */
+  readonly isDone: boolean;
+  /** Why they do not; empty while nothing has failed. */
+  readonly error: string;
+  readonly expiresAtMs: number;
+}
+
+export interface ListRenewalsResponse {
+  /** Those of the caller's team, or all. */
+  readonly renewals: readonly SiteRenewal[];
+}
+
 export interface GrantDomainsRequest {
   readonly team: string;
   readonly add: readonly string[];
@@ -3893,13 +3932,29 @@ export interface OffsiteTreeWork {
   readonly witnessId: string;
 }
 
+/** Ties an ACME account to a customer of the authority (RFC 8555 §7.3.4). */
+export interface AccountBinding {
+  readonly id: string;
+  /** Base64. No call returns it. */
+  readonly key: string;
+}
+
+/** The key of the ACME account that was used with a binding, or with an empty id without one. */
+export interface FormerAccount {
+  readonly bindingId: string;
+  /** PEM. No call returns it. */
+  readonly key: string;
+}
+
 export interface ProxySpec {
-  /** Where the certificate authority sends its notices; may be empty. */
+  /** The contact of the ACME account; may be empty. */
   readonly email: string;
   /** The URL of an ACME server. Empty = the swarm signs the certificates with a CA of its own. */
   readonly acmeDirectory: string;
   /** PEM: the CAs of that server's HTTPS certificate. Empty = those of the leader's machine. */
   readonly acmeRoots: string;
+  /** In a request, null keeps the binding while the directory stays, and an empty id removes it. */
+  readonly binding: AccountBinding | null;
   /** Whether the leader asks the authority without calling the name first. */
   readonly skipsDnsCheck: boolean;
   /** The published ports. 0 = 80 and 443; in a request, 0 keeps the present one. */
@@ -3923,6 +3978,10 @@ export interface Proxy {
   readonly setAtMs: number;
   /** The key of the ACME account, in PEM. No call returns it. */
   readonly accountKey: string;
+  /** An account is bound only when it is created, so each binding has its own key. This is the binding of `account_key`. */
+  readonly accountBindingId: string;
+  /** Many bindings work only once, so going back to one needs its key. The oldest first. */
+  readonly formerAccounts: readonly FormerAccount[];
   /** The swarm's own CA for sites, in PEM. No call returns its key. */
   readonly caCertificate: string;
   readonly caKey: string;
@@ -3955,6 +4014,8 @@ export interface CertificateOrder {
   readonly key: string;
   /** Empty until the server has accepted the order. */
   readonly url: string;
+  /** `SiteCertificate.renewals_asked` when the key was made. */
+  readonly renewal: number;
 }
 
 /** What is wrong with a site. */
@@ -3979,7 +4040,7 @@ export interface SiteVisit {
   readonly isBroken: boolean;
 }
 
-/** Written by manager/sites. It stays after its site is removed, until it expires. */
+/** Written by manager/sites, except for `renewals_asked`. It stays after its site is removed, until it expires. */
 export interface SiteCertificate {
   /** The DNS name. */
   readonly id: string;
@@ -3991,6 +4052,13 @@ export interface SiteCertificate {
   readonly issuer: string;
   readonly expiresAtMs: number;
   readonly renewAtMs: number;
+  /** When the last few certificates were issued, the oldest first. Empty if that is not known. */
+  readonly issuedAtMs: readonly number[];
+  /** Counts the requests of users for a new certificate. Written by control. */
+  readonly renewalsAsked: number;
+  /** That count when the last attempt began that has failed or was held back, and when the certificate's key was made. */
+  readonly renewalsFailed: number;
+  readonly renewalsDone: number;
   readonly order: CertificateOrder | null;
   /** Attempts that have failed in a row, with the time and the cause of the last one. */
   readonly failures: number;
@@ -6097,6 +6165,13 @@ export interface Messages {
   SetMaintenanceResponse: SetMaintenanceResponse;
   PortClash: PortClash;
   GetProxyResponse: GetProxyResponse;
+  CheckProxyAccountRequest: CheckProxyAccountRequest;
+  CheckProxyAccountResponse: CheckProxyAccountResponse;
+  RenewSitesRequest: RenewSitesRequest;
+  RenewSitesResponse: RenewSitesResponse;
+  ListRenewalsRequest: ListRenewalsRequest;
+  SiteRenewal: SiteRenewal;
+  ListRenewalsResponse: ListRenewalsResponse;
   GrantDomainsRequest: GrantDomainsRequest;
   GrantDomainsResponse: GrantDomainsResponse;
   ListDataOperationsRequest: ListDataOperationsRequest;
@@ -6254,6 +6329,8 @@ export interface Messages {
   CopyOffsiteWork: CopyOffsiteWork;
   RestoreImagesWork: RestoreImagesWork;
   OffsiteTreeWork: OffsiteTreeWork;
+  AccountBinding: AccountBinding;
+  FormerAccount: FormerAccount;
   ProxySpec: ProxySpec;
   Proxy: Proxy;
   SiteMaintenance: SiteMaintenance;
@@ -6586,6 +6663,10 @@ export interface ControlApi {
   setProxy(request: SetProxyRequest, call: Call): Promise<SetProxyResponse>;
   setMaintenance(request: SetMaintenanceRequest, call: Call): Promise<SetMaintenanceResponse>;
   getProxy(request: GetProxyRequest, call: Call): Promise<GetProxyResponse>;
+  /** Registers the ACME account, unless it exists. */
+  checkProxyAccount(request: CheckProxyAccountRequest, call: Call): Promise<CheckProxyAccountResponse>;
+  renewSites(request: RenewSitesRequest, call: Call): Promise<RenewSitesResponse>;
+  listRenewals(request: ListRenewalsRequest, call: Call): Promise<ListRenewalsResponse>;
   grantDomains(request: GrantDomainsRequest, call: Call): Promise<GrantDomainsResponse>;
   listDataOperations(request: ListDataOperationsRequest, call: Call): Promise<ListDataOperationsResponse>;
   listVolumeCopies(request: ListVolumeCopiesRequest, call: Call): Promise<ListVolumeCopiesResponse>;
@@ -6683,6 +6764,9 @@ export const ControlService: RpcService<ControlApi> = {
     setProxy: method("skep.v1.Control/SetProxy", "SetProxyRequest", "SetProxyResponse", false, false),
     setMaintenance: method("skep.v1.Control/SetMaintenance", "SetMaintenanceRequest", "SetMaintenanceResponse", false, false),
     getProxy: method("skep.v1.Control/GetProxy", "GetProxyRequest", "GetProxyResponse", false, false),
+    checkProxyAccount: method("skep.v1.Control/CheckProxyAccount", "CheckProxyAccountRequest", "CheckProxyAccountResponse", false, false),
+    renewSites: method("skep.v1.Control/RenewSites", "RenewSitesRequest", "RenewSitesResponse", false, false),
+    listRenewals: method("skep.v1.Control/ListRenewals", "ListRenewalsRequest", "ListRenewalsResponse", false, false),
     grantDomains: method("skep.v1.Control/GrantDomains", "GrantDomainsRequest", "GrantDomainsResponse", false, false),
     listDataOperations: method("skep.v1.Control/ListDataOperations", "ListDataOperationsRequest", "ListDataOperationsResponse", false, false),
     listVolumeCopies: method("skep.v1.Control/ListVolumeCopies", "ListVolumeCopiesRequest", "ListVolumeCopiesResponse", false, false),

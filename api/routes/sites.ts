@@ -1,8 +1,8 @@
 /** The swarm's HTTPS proxy. The leader does the work (`manager/sites`). */
-import type { Site } from "../../contract/sites/site-types.ts";
+import type { Renewal, Site } from "../../contract/sites/site-types.ts";
 import { HTTPS_PORT, portsOf } from "../../model/proxy-ports.ts";
 import { make } from "../../proto/codec.ts";
-import type { SiteState } from "../../proto/generated.ts";
+import type { SiteRenewal, SiteState } from "../../proto/generated.ts";
 import { empty, json, type Handlers } from "../route.ts";
 import { some } from "../translate/common.ts";
 import { timeOf } from "../translate/data.ts";
@@ -21,7 +21,7 @@ const REMEDIES: Readonly<Record<string, string>> = {
     "check the port in skep.https, the label skep.https.protocol, and that the service listens on 0.0.0.0. Then see its log: swarm logs",
   "site-handover":
     "if the new service does not get ready, fix it and deploy again, or: swarm stack rollback",
-  "site-certificate-failed": "fix the cause. To try again at once: swarm proxy enable",
+  "site-certificate-failed": "fix the cause. To try again at once: swarm proxy renew NAME",
   "site-certificate-expiring":
     "if it is your own, give the service a secret with a new one. Otherwise see the leader's clock and log",
 };
@@ -74,6 +74,11 @@ export function siteJson(site: SiteState): Site {
   };
 }
 
+function renewalJson({ name, isDone, error, expiresAtMs }: SiteRenewal): Renewal {
+  const State = isDone ? "done" : error === "" ? "pending" : "failed";
+  return { Name: name, State, Error: some(error), ExpiresAt: timeOf(expiresAtMs) };
+}
+
 export const proxyRoutes = {
   "GET /skep/v1/proxy": async ({ control, consistency, call }) => {
     const { proxy, portClashes } = await control().getProxy({ consistency }, call);
@@ -84,6 +89,7 @@ export const proxyRoutes = {
       Email: some(email),
       ACMEDirectory: some(acmeDirectory),
       ACMERoots: some(acmeRoots),
+      ACMEBindingID: proxy?.spec?.binding?.id,
       SkipDNSCheck: skipsDnsCheck,
       HTTPPort: ports.http,
       HTTPSPort: ports.https,
@@ -108,6 +114,7 @@ export const proxyRoutes = {
       email: body.Email,
       acmeDirectory: body.ACMEDirectory,
       acmeRoots: body.ACMERoots,
+      binding: body.ACMEBinding ? { id: body.ACMEBinding.ID, key: body.ACMEBinding.Key } : null,
       skipsDnsCheck: body.SkipDNSCheck,
       httpPort: body.HTTPPort,
       httpsPort: body.HTTPSPort,
@@ -128,6 +135,23 @@ export const proxyRoutes = {
   "POST /skep/v1/sites/maintenance": async ({ control, call }, { body }) => {
     const { sites } = await control().setMaintenance({ target: body.Target, isOn: body.On }, call);
     return json({ Sites: sites });
+  },
+
+  "POST /skep/v1/proxy/account": async ({ control, call }) => {
+    const { error, isRefused } = await control().checkProxyAccount({}, call);
+    if (error === "") return json({ State: "accepted" });
+    return json({ State: isRefused ? "refused" : "unknown", Error: error });
+  },
+
+  "POST /skep/v1/renewals": async (request, { body }) => {
+    const asked = { names: body.Names };
+    const { names, skipped } = await request.control().renewSites(asked, request.call);
+    return json({ Names: names, Skipped: skipped });
+  },
+
+  "GET /skep/v1/renewals": async ({ control, consistency, call }) => {
+    const { renewals } = await control().listRenewals({ consistency }, call);
+    return json(renewals.map(renewalJson));
   },
 
   "GET /skep/v1/sites": async ({ control, consistency, call }) => {

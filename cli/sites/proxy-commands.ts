@@ -1,10 +1,7 @@
 import { send, type Api } from "../../client/api.ts";
-import { imageOf, pinImages } from "../../client/calls/pin-image.ts";
 import { readService } from "../../client/calls/services.ts";
-import { tasksOf } from "../../client/calls/tasks.ts";
-import { isRunningAsWanted } from "../../client/progress/tally.ts";
 import { entriesOf } from "../../contract/api/host-access.ts";
-import type { Service } from "../../contract/api/service-types.ts";
+import { CADDY_IMAGE } from "../../contract/sites/caddy-image.ts";
 import type { ProxySettings, Site } from "../../contract/sites/site-types.ts";
 import { failedPrecondition, invalid, isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { PORT_MAX } from "../../lib/host-port.ts";
@@ -22,13 +19,14 @@ import {
   type Row,
 } from "../render/listing.ts";
 import { workOf } from "../work.ts";
+import { bindingOf, checkAccount, LETS_ENCRYPT, type BindingFlags } from "./account.ts";
 import { addMaintenanceCommands } from "./maintenance-commands.ts";
+import { isDefaultImage, proxyImage } from "./proxy-image.ts";
+import { addRenew } from "./renew.ts";
 
-const IMAGE = "caddy:2";
 const ACME_PORT = 80;
-const LETS_ENCRYPT = "https://acme-v02.api.letsencrypt.org/directory";
 
-interface EnableFlags {
+interface EnableFlags extends BindingFlags {
   readonly email?: string;
   readonly acmeDirectory?: string;
   readonly acmeCa?: string;
@@ -91,13 +89,6 @@ async function settingsOf(
   };
 }
 
-/** A new digest replaces the proxies, so it is looked up only on request, or if none runs with the default image. */
-async function keptImage(api: Api, { ID, Spec }: Service): Promise<string | undefined> {
-  const image = imageOf(Spec);
-  const isDefault = image.split("@")[0] === IMAGE;
-  return isDefault && !(await tasksOf(api, ID)).some(isRunningAsWanted) ? undefined : image;
-}
-
 async function watchProxy(api: Api, id: string, image: string, context: Context): Promise<void> {
   try {
     await watchService(api, id, context, { isQuiet: false, givesUp: true });
@@ -110,7 +101,7 @@ async function watchProxy(api: Api, id: string, image: string, context: Context)
       );
     const [name] = image.split("@");
     throw failedPrecondition(
-      `${cause.message}\nIf the image ${name} is the cause: swarm proxy enable --image ${name === IMAGE ? "IMAGE" : IMAGE}\n` +
+      `${cause.message}\nIf the image ${name} is the cause: swarm proxy enable --image ${isDefaultImage(image) ? "IMAGE" : CADDY_IMAGE}\n` +
         "After fixing another cause: swarm service restart skep-proxy",
       { cause },
     );
@@ -130,13 +121,13 @@ async function enable(command: SwarmCommand, flags: EnableFlags, context: Contex
     live ? before : { ACMEDirectory: LETS_ENCRYPT },
     context,
   );
-  const named = { TaskTemplate: { ContainerSpec: { Image: flags.image || IMAGE } } };
-  const kept = live && !flags.image ? await keptImage(api, live) : undefined;
-  const Image = kept ?? imageOf(await pinImages(workOf(api, context), named, {}));
+  const ACMEBinding = await bindingOf(flags, settings, context);
+  const Image = await proxyImage(workOf(api, context), flags.image, live);
   const Constraints =
     flags.constraint?.filter(Boolean) ?? live?.Spec.TaskTemplate.Placement?.Constraints;
-  const body = { ...settings, Image, Constraints };
+  const body = { ...settings, ACMEBinding, Image, Constraints };
   const { ServiceID } = await send(api, "POST /skep/v1/proxy", { body });
+  if (!flags.detach || ACMEBinding) await checkAccount(workOf(api, context), body);
   if (!flags.detach) await watchProxy(api, ServiceID, Image, context);
   // After Ctrl-C, the proxy may not run.
   if (context.signal.aborted) return;
@@ -180,15 +171,17 @@ export function addProxyCommands(proxy: SwarmCommand, context: Context): void {
     .description("Run Caddy on ports 80 and 443 of the nodes, or change its settings")
     .addOption(textFlag("acme-ca", "Trust these CAs for the ACME server's own HTTPS", "file"))
     .addOption(textFlag("acme-directory", "ACME server to use instead of Let's Encrypt", "url"))
+    .addOption(textFlag("acme-eab-id", 'Key ID of an external account binding; "" for none', "id"))
+    .addOption(textFlag("acme-eab-key-file", "File with the HMAC key of that binding", "file"))
     .addOption(listFlag("constraint", 'Run only on these nodes; "" for all'))
     .addOption(boolFlag("d,detach", "Exit immediately instead of waiting for the proxies to run"))
     .addOption(listFlag("trusted-proxy", 'Address range of a CDN or balancer; "" for none'))
     .addOption(boolFlag("proxy-protocol", "Accept the PROXY protocol from trusted proxies"))
     .addOption(boolFlag("skip-dns-check", "Ask for certificates without calling their names first"))
-    .addOption(textFlag("email", "Address for the certificate authority's notices"))
+    .addOption(textFlag("email", 'Contact for an authority that requires one; "" for none'))
     .addOption(valueFlag("http-port", "port", "Publish this port instead of 80", parsePort))
     .addOption(valueFlag("https-port", "port", "Publish this port instead of 443", parsePort))
-    .addOption(textFlag("image", `Image of Caddy (default ${IMAGE})`))
+    .addOption(textFlag("image", `Image of Caddy (default ${CADDY_IMAGE})`))
     .addOption(
       boolFlag(
         "own-ca",
@@ -206,4 +199,5 @@ export function addProxyCommands(proxy: SwarmCommand, context: Context): void {
     });
 
   addMaintenanceCommands(proxy, context);
+  addRenew(proxy.command("renew"), context);
 }

@@ -383,6 +383,12 @@ export const SKEP_ROUTES = {
   "POST /skep/v1/sites/maintenance": route<
     Post<Sites.MaintenanceRequest, { Sites: readonly string[] }>
   >(operate("team")),
+  /** checkProxyAccount: Registers the proxy's account at the certificate authority, unless it exists. */
+  "POST /skep/v1/proxy/account": route<{ response: Sites.AccountCheck }>(ADMIN),
+  /** renewSites: Asks for new certificates with new keys, and does not wait for them. If it refuses one of `Names`, it renews none. */
+  "POST /skep/v1/renewals": route<Post<Sites.RenewalRequest, Sites.RenewalsBegun>>(ADMIN_OR_OWNER),
+  /** listRenewals: How far the requested renewals have come. */
+  "GET /skep/v1/renewals": route<Get<readonly Sites.Renewal[]>>(view("team")),
   /** grantDomains: Changes the names that a team's sites may have. Its present sites stay. */
   "POST /skep/v1/teams/:name/domains": route<{
     body: { Add?: readonly string[]; Remove?: readonly string[] };

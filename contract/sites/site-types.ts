@@ -1,7 +1,7 @@
 /** The swarm's HTTPS proxy and its sites. */
 
 export interface ProxySettings {
-  /** Where the certificate authority sends its notices. */
+  /** The contact of the ACME account. Some authorities require one. */
   readonly Email?: string;
   /** The URL of an ACME server. Without it, the swarm's own CA signs the certificates. */
   readonly ACMEDirectory?: string;
@@ -19,7 +19,17 @@ export interface ProxySettings {
   readonly ProxyProtocol?: boolean;
 }
 
+/** An external account binding, which some authorities require. */
+export interface AccountBinding {
+  /** Empty removes the binding. */
+  readonly ID?: string;
+  /** The HMAC key, in base64 or base64url. No route returns it. */
+  readonly Key?: string;
+}
+
 export interface ProxyRequest extends ProxySettings {
+  /** Without it, the present one stays as long as `ACMEDirectory` does. */
+  readonly ACMEBinding?: AccountBinding;
   readonly Image: string;
   readonly Constraints?: readonly string[];
 }
@@ -29,6 +39,7 @@ export interface Proxy extends ProxySettings {
   readonly ServiceID?: string;
   /** The swarm's own CA for sites, in PEM. */
   readonly CACertificate?: string;
+  readonly ACMEBindingID?: string;
   /** Empty for a team's members. */
   readonly PortClashes?: readonly PortClash[];
 }
@@ -44,6 +55,33 @@ export interface MaintenanceRequest {
   /** A site such as `shop.example.com/api`, or a service for all of its sites. */
   readonly Target: string;
   readonly On: boolean;
+}
+
+export interface AccountCheck {
+  /** `unknown`: the authority has not answered, or is busy. */
+  readonly State: "accepted" | "refused" | "unknown";
+  readonly Error?: string;
+}
+
+export interface RenewalRequest {
+  /** By default, all names of the caller's team, or of the swarm. */
+  readonly Names?: readonly string[];
+}
+
+export interface RenewalsBegun {
+  readonly Names: readonly string[];
+  /** For each name that was left out of all, a sentence that says why. */
+  readonly Skipped: readonly string[];
+}
+
+/** The last request for a new certificate of a name. */
+export interface Renewal {
+  readonly Name: string;
+  /** `done`: the proxies serve the new certificate. After `failed`, the swarm keeps trying. */
+  readonly State: "pending" | "failed" | "done";
+  readonly Error?: string;
+  /** Of the newest certificate. */
+  readonly ExpiresAt?: string;
 }
 
 export interface SiteProblem {

@@ -14,6 +14,7 @@ import {
   type ReportUsageResponse,
 } from "../../proto/generated.ts";
 import type { RaftNode } from "../../raft/index.ts";
+import type { OpenAuthority } from "../sites/acme.ts";
 import type { Store } from "../store/store.ts";
 import { versionOf, type Identified } from "../store/table.ts";
 import type { StoreView } from "../store/tables.ts";
@@ -66,6 +67,8 @@ export interface ControlModules extends Pick<BaseModules, "clock" | "random"> {
     report(request: ReportUsageRequest, team?: string): ReportUsageResponse;
     copy(request: CopyUsageRequest): CopyUsageResponse;
   };
+  /** Reaches the certificate authority of the sites. @default it is not asked */
+  readonly openAuthority?: OpenAuthority;
   /** The leader's `Dispatcher.evict`; undefined on other managers. @default this manager is not leader */
   readonly evict?: (
     nodeIds: readonly string[],

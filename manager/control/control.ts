@@ -12,7 +12,9 @@ import { explainCalls } from "./explain.ts";
 import { explainScale } from "./explain-scale.ts";
 import { extensionCalls } from "./extensions.ts";
 import { identityProviderApi } from "./identity-provider.ts";
+import { checkProxyAccount } from "./sites/account.ts";
 import { proxyApi } from "./sites/proxy.ts";
+import { listRenewals, renewSites } from "./sites/renewals.ts";
 import { redactOffsite } from "./redact.ts";
 import { joinTokenCalls } from "./join-tokens.ts";
 import { networkApi } from "./networks.ts";
@@ -55,7 +57,10 @@ export function openControl({
       ...resourceCalls,
       ...taskCalls,
       ...volumeCalls,
+      checkProxyAccount,
       explainScale,
+      listRenewals,
+      renewSites,
       watch,
     }),
     ...nodeApi(modules),

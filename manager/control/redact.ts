@@ -44,7 +44,9 @@ export function redactOffsite(offsite: Offsite): Offsite {
 }
 
 export function redactProxy(proxy: Proxy): Proxy {
-  return { ...proxy, accountKey: "", caKey: "" };
+  const binding = proxy.spec?.binding ? { ...proxy.spec.binding, key: "" } : null;
+  const spec = proxy.spec && { ...proxy.spec, binding };
+  return { ...proxy, spec, accountKey: "", formerAccounts: [], caKey: "" };
 }
 
 /** A spec without registry credentials, and without what was added for its sites. */

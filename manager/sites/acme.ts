@@ -1,26 +1,51 @@
-/** The steps of an order at an ACME server (RFC 8555). Each can be repeated, by any leader. */
+/** The steps of an order at an ACME server (RFC 8555), and its advice on renewals (RFC 9773). Each can be repeated, by any leader. */
 import { Agent } from "node:https";
+import type * as Acme from "acme-client";
 import { abortable } from "../../lib/abort.ts";
 import { machineTrust } from "../../contract/webhook.ts";
+import type { ProxySpec } from "../../proto/generated.ts";
+import { certificateId } from "./certificate-id.ts";
 import type { EnabledProxy } from "./site-lookup.ts";
 
 const REQUEST_LIMIT_MS = 30_000;
 const ANSWER_BYTES_MAX = 1 << 20;
+const PROBLEM_CHARS_MAX = 500;
+const BAD_NONCE = "urn:ietf:params:acme:error:badNonce";
 
 export type OrderState =
-  | { readonly kind: "waiting" }
+  /** With the `error` of a check that has failed, and which the server may repeat. */
+  | { readonly kind: "waiting"; readonly error?: string }
   | { readonly kind: "issued"; readonly chain: string }
   /** The order will never give a certificate. */
   | { readonly kind: "ended"; readonly reason: string };
 
 export interface Authority {
-  /** Returns the URL of a new order. */
-  order(name: string): Promise<string>;
+  /**
+   * Returns the URL of a new order.
+   * @param replaced the chain that this authority has issued for the name before; empty if there is none
+   */
+  order(name: string, replaced: string): Promise<string>;
   /** Takes the next step of an order for a certificate with that key. */
   advance(url: string, name: string, key: string): Promise<OrderState>;
 }
 
+/** Registers the account, unless it exists. */
 export type OpenAuthority = (proxy: EnabledProxy, signal: AbortSignal) => Promise<Authority>;
+
+/** When the authority wants a certificate renewed. */
+export interface RenewalWindow {
+  readonly startMs: number;
+  readonly endMs: number;
+}
+
+export interface Advice {
+  /** Undefined if the authority offers none. */
+  readonly window: RenewalWindow | undefined;
+  /** The server's header, or empty. */
+  readonly retryAfter: string;
+}
+
+export type AskAdvice = (spec: ProxySpec, chain: string, signal: AbortSignal) => Promise<Advice>;
 
 /** The server is overloaded or limits this account, and may say for how long. */
 export class BusyAuthority extends Error {
@@ -32,39 +57,124 @@ export class BusyAuthority extends Error {
   }
 }
 
-export const openAuthority: OpenAuthority = async ({ spec, accountKey }, signal) => {
-  // Loaded on demand, as most swarms need it once in two months.
+/** The server has understood a request, and refuses it. */
+export class Refusal extends Error {}
+
+/** RFC 8555 §6.7. It is another program's JSON, so any field may be missing or of another type. */
+interface Problem {
+  readonly type?: unknown;
+  readonly detail?: unknown;
+  readonly subproblems?: unknown;
+}
+
+/** The problem with its subproblems, in one line. Empty if it says nothing. */
+function problemText(problem: Problem | undefined): string {
+  const parts: readonly (Problem | undefined)[] = [
+    problem,
+    ...(Array.isArray(problem?.subproblems) ? problem.subproblems : []),
+  ];
+  const texts = parts.map((part) => part?.detail || part?.type);
+  return [...new Set(texts.filter((text) => typeof text === "string"))]
+    .join(": ")
+    .replaceAll(/\s+/g, " ")
+    .slice(0, PROBLEM_CHARS_MAX);
+}
+
+type Library = Pick<typeof Acme, "axios" | "Client" | "crypto">;
+
+async function loadLibrary({ acmeRoots }: ProxySpec): Promise<Library> {
+  // Loaded on demand, as only the leader of a swarm with sites needs it.
   const { default: acme } = await import("acme-client");
   const { defaults, interceptors } = acme.axios;
-  const trust = spec.acmeRoots
-    ? { ca: spec.acmeRoots }
-    : { secureContext: await machineTrust(process.env) };
+  const trust = acmeRoots ? { ca: acmeRoots } : { secureContext: await machineTrust(process.env) };
   Object.assign(defaults, {
     timeout: REQUEST_LIMIT_MS,
     maxContentLength: ANSWER_BYTES_MAX,
     httpsAgent: new Agent(trust),
+    validateStatus: null,
   });
   // The library's own retries would repeat a new order, and wait for hours where no other leader knows of it.
   interceptors.request.clear();
   interceptors.response.clear();
   interceptors.response.use((response) => {
-    const { status, data, headers } = response;
-    if (status !== 429 && status < 500) return response;
-    throw new BusyAuthority(data?.detail ?? `status ${status}`, headers["retry-after"] ?? "");
+    const { status, data, headers, config } = response;
+    // The library repeats a request with a bad nonce.
+    if (status < 400 || data?.type === BAD_NONCE) return response;
+    const text = problemText(data) || `${config.url} answers with status ${status}`;
+    if (status !== 429 && status < 500) throw new Refusal(text);
+    throw new BusyAuthority(text, headers["retry-after"] ?? "");
   });
-  const client = new acme.Client({ directoryUrl: spec.acmeDirectory, accountKey });
-  const contact = spec.email ? [`mailto:${spec.email}`] : [];
-  await abortable(client.createAccount({ termsOfServiceAgreed: true, contact }), signal);
+  return acme;
+}
+
+/** Where the server gives its advice; undefined if it gives none. */
+async function adviceUrl(
+  { axios }: Library,
+  { acmeDirectory }: ProxySpec,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  const url: unknown = (await abortable(axios.get(acmeDirectory), signal)).data?.renewalInfo;
+  return typeof url === "string" ? url.replace(/\/$/, "") : undefined;
+}
+
+export const askAdvice: AskAdvice = async (spec, chain, signal) => {
+  const acme = await loadLibrary(spec);
+  const url = await adviceUrl(acme, spec, signal);
+  const id = certificateId(chain);
+  if (!url || !id) return { window: undefined, retryAfter: "" };
+  const { data, headers } = await abortable(acme.axios.get(`${url}/${id}`), signal);
+  const { start, end } = data?.suggestedWindow ?? {};
+  const window = { startMs: Date.parse(start), endMs: Date.parse(end) };
+  if (!(window.startMs < window.endMs)) throw new Error("the answer has no valid window");
+  return { window, retryAfter: headers["retry-after"] ?? "" };
+};
+
+async function register(client: Acme.Client, { email, binding }: ProxySpec): Promise<unknown> {
+  const account = { termsOfServiceAgreed: true, contact: email ? [`mailto:${email}`] : [] };
+  if (!binding) return client.createAccount(account);
+  // Many bindings work only once or for some days, so one is sent only for an account that does not exist.
+  return client.createAccount({ ...account, onlyReturnExisting: true }).catch((error: unknown) => {
+    if (!(error instanceof Refusal)) throw error;
+    return client.createAccount(account);
+  });
+}
+
+export const openAuthority: OpenAuthority = async ({ spec, accountKey }, signal) => {
+  const acme = await loadLibrary(spec);
+  const { acmeDirectory: directoryUrl, binding } = spec;
+  const client = new acme.Client({
+    directoryUrl,
+    accountKey,
+    ...(binding && { externalAccountBinding: { kid: binding.id, hmacKey: binding.key } }),
+  });
+  await abortable(register(client, spec), signal).catch((error: unknown) => {
+    if (!(error instanceof Refusal)) throw error;
+    throw new Refusal(`the account is refused: ${error.message}`);
+  });
+
+  async function create(name: string, replaced: string): Promise<Acme.Order> {
+    const plain = { identifiers: [{ type: "dns", value: name }] };
+    const replaces = replaced && (await adviceUrl(acme, spec, signal)) && certificateId(replaced);
+    if (!replaces) return client.createOrder(plain);
+    const replacing = { ...plain, replaces };
+    return client.createOrder(replacing).catch((error: unknown) => {
+      // Servers refuse a certificate of another account, or one that has a successor, with all kinds of errors, also with 500.
+      const isRefused =
+        error instanceof Refusal || (error instanceof BusyAuthority && error.retryAfter === "");
+      if (!isRefused || signal.aborted) throw error;
+      return client.createOrder(plain);
+    });
+  }
 
   async function advance(url: string, name: string, key: string): Promise<OrderState> {
     const order = await client
       .getOrder({ url } as Parameters<typeof client.getOrder>[0])
-      .catch((error: Error) => {
-        // The server has just accepted the account, so any other refusal means that it has forgotten the order.
-        if (error instanceof BusyAuthority || "isAxiosError" in error) throw error;
+      .catch((error: unknown) => {
+        // The server has just accepted the account, so a refusal means that it has forgotten the order.
+        if (!(error instanceof Refusal)) throw error;
         return error;
       });
-    if (order instanceof Error)
+    if (order instanceof Refusal)
       return { kind: "ended", reason: `the order is gone: ${order.message}` };
     signal.throwIfAborted();
     if (order.status === "valid")
@@ -83,20 +193,17 @@ export const openAuthority: OpenAuthority = async ({ spec, accountKey }, signal)
           const [latest] = await client.getAuthorizations(order);
           if (latest?.status === "pending") throw error;
         });
-      return { kind: "waiting" };
+      return { kind: "waiting", error: problemText(challenge.error) };
     }
-    const { detail } = (challenge?.error ?? order.error ?? {}) as { readonly detail?: string };
+    const reason = problemText(challenge?.error) || problemText(order.error);
     return {
       kind: "ended",
-      reason: detail ?? `the order is ${order.status}, without an HTTP challenge that has passed`,
+      reason: reason || `the order is ${order.status}, without an HTTP challenge that has passed`,
     };
   }
 
   return {
-    order: async (name) => {
-      const identifiers = [{ type: "dns", value: name }];
-      return (await abortable(client.createOrder({ identifiers }), signal)).url;
-    },
+    order: async (name, replaced) => (await abortable(create(name, replaced), signal)).url,
     advance: (url, name, key) => abortable(advance(url, name, key), signal),
   };
 };

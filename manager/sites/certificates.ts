@@ -28,6 +28,8 @@ const RECHECK_MS = 15_000;
 /** An order that takes longer counts as a failed attempt, and is continued by the next. */
 const POLL_MS = 1_000;
 const POLLS_MAX = 120;
+/** Some servers keep a challenge pending however often its check fails. The attempt ends after so many reports of that. */
+const FAILED_CHECKS_MAX = 10;
 
 const OWN_CA_LIFETIME_MS = 90 * 24 * 3_600_000;
 
@@ -121,16 +123,17 @@ class Certificates implements Controller {
     const record = recordOf(store.view, name);
     if (isOwn || dueAt(record, proxy, clock.now()) > clock.now()) return;
     if (proxy.spec.acmeDirectory === "") return this.#sign(name, proxy, signal);
-    if (!isReached) return;
+    const renewalsFailed = record.renewalsAsked;
+    if (!isReached) return this.#write(name, (old) => ({ ...old, renewalsFailed }), signal);
     try {
-      await this.#order(name, proxy, signal);
+      await this.#order(record, proxy, signal);
     } catch (error) {
       signal.throwIfAborted();
       log.warn({ name, reason: messageOf(error) }, "no certificate was issued");
       const retryAfter = error instanceof BusyAuthority ? error.retryAfter : "";
       await this.#write(
         name,
-        (old) => failed(old, messageOf(error), retryAfter, clock.now()),
+        (old) => failed({ ...old, renewalsFailed }, messageOf(error), retryAfter, clock.now()),
         signal,
       );
     }
@@ -161,13 +164,14 @@ class Certificates implements Controller {
     { caCertificate, caKey }: EnabledProxy,
     signal: AbortSignal,
   ): Promise<void> {
+    const renewalsDone = recordOf(this.#modules.store.view, name).renewalsAsked;
     const { key, csr } = await createCsr();
     const issuer = openIssuer({ certificate: caCertificate, key: caKey, intermediates: "" });
     const subject = { hosts: [name], commonName: "Skep site" };
     const chain = await signLeaf(csr, subject, issuer, OWN_CA_LIFETIME_MS, this.#modules);
     await this.#write(
       name,
-      (old) => issued(old, { chain, key, issuer: "" }, this.#modules.clock.now()),
+      (old) => issued(old, { chain, key, issuer: "", renewalsDone }, this.#modules.clock.now()),
       signal,
     );
   }
@@ -176,34 +180,39 @@ class Certificates implements Controller {
    * Invariant: the authority issues a certificate only for an order whose URL and key are stored. Whoever leads next
    * therefore fetches that certificate instead of ordering another.
    */
-  async #order(name: string, proxy: EnabledProxy, signal: AbortSignal): Promise<void> {
-    const { store, clock, log, openAuthority } = this.#modules;
+  async #order(record: SiteCertificate, proxy: EnabledProxy, signal: AbortSignal): Promise<void> {
+    const { clock, log, openAuthority } = this.#modules;
+    const { id: name, order: open, renewalsAsked: renewal } = record;
     const { acmeDirectory: directory } = proxy.spec;
     const authority = await openAuthority(proxy, signal);
-    const { order: open } = recordOf(store.view, name);
-    const isOpen = open?.directory === directory && open.url !== "";
+    // Whoever asks for a renewal may distrust every key from before.
+    const isOpen = open?.directory === directory && open.url !== "" && open.renewal === renewal;
     const key = isOpen ? open.key : (await createCsr()).key;
     const note = (url: string): Promise<void> =>
-      this.#write(name, (old) => ({ ...old, order: { directory, key, url } }), signal);
+      this.#write(name, (old) => ({ ...old, order: { directory, key, url, renewal } }), signal);
     // A leader that cannot write, as without a quorum or on a full disk, fails here and does not ask.
     if (!isOpen) await note("");
-    const url = isOpen ? open.url : await authority.order(name);
+    const replaced = record.issuer === directory ? record.chain : "";
+    const url = isOpen ? open.url : await authority.order(name, replaced);
     await note(url);
+    let failedChecks = 0;
     for (let polls = 0; polls < POLLS_MAX; polls++) {
       const state = await authority.advance(url, name, key);
       if (state.kind === "issued") {
-        const certificate = { chain: state.chain, key, issuer: directory };
+        const certificate = { chain: state.chain, key, issuer: directory, renewalsDone: renewal };
         await this.#write(name, (old) => issued(old, certificate, clock.now()), signal);
         return log.info({ name }, "a certificate was issued");
       }
       if (state.kind === "ended") {
         await this.#write(
           name,
-          (old) => failed({ ...old, order: null }, state.reason, "", clock.now()),
+          (old) =>
+            failed({ ...old, order: null, renewalsFailed: renewal }, state.reason, "", clock.now()),
           signal,
         );
         return log.warn({ name, reason: state.reason }, "no certificate was issued");
       }
+      if (state.error && ++failedChecks >= FAILED_CHECKS_MAX) throw new Error(state.error);
       await sleep(clock, POLL_MS, signal);
     }
     throw new Error("the authority has not finished the order");

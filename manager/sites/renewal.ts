@@ -1,7 +1,9 @@
 /** When a name needs a certificate, and what its record becomes after an attempt. */
+import { createHash, X509Certificate } from "node:crypto";
 import { checkServerCertificate } from "../../ca/server-certificate.ts";
 import { normalizePem } from "../../ca/root.ts";
 import type { SiteCertificate } from "../../proto/generated.ts";
+import type { RenewalWindow } from "./acme.ts";
 import type { EnabledProxy } from "./site-lookup.ts";
 
 const MINUTE_MS = 60_000;
@@ -14,6 +16,59 @@ const RETRY_AFTER_MAX_MS = 7 * DAY_MS;
 
 const ERROR_CHARS_MAX = 500;
 
+/**
+ * Neither a window nor a team brings a renewal forward while a name has had so many certificates in a week. Let's Encrypt
+ * issues five, which leaves two for admins.
+ */
+export const ISSUES_MAX = 3;
+const WEEK_MS = 7 * DAY_MS;
+
+/** No window delays a renewal until less than this share of the certificate's time is left. */
+const LEFT_MIN = 1 / 4;
+
+/** @param retryAfter the server's header: seconds, a date, or empty, which gives 0 */
+export function askedWaitMs(retryAfter: string, nowMs: number): number {
+  return Number(retryAfter) * 1_000 || Date.parse(retryAfter) - nowMs || 0;
+}
+
+/** Whether a user has asked for a new certificate, and no attempt has ended since. */
+export function isRenewalOpen(record: SiteCertificate): boolean {
+  return record.renewalsAsked > Math.max(record.renewalsDone, record.renewalsFailed);
+}
+
+/** When the record's certificate was issued. Authorities date it back, and the clock may have been ahead. */
+function startOf({ chain, issuedAtMs }: SiteCertificate, nowMs: number): number {
+  const known = issuedAtMs.filter((ms) => ms <= nowMs);
+  return Math.max(Date.parse(new X509Certificate(chain).validFrom), ...known);
+}
+
+/** From when a renewal ahead of time keeps within {@link ISSUES_MAX}. For certificates that last less than a week, their lifetime counts. */
+export function spareAt(record: SiteCertificate, nowMs: number): number {
+  if (record.chain === "") return 0;
+  const startMs = startOf(record, nowMs);
+  const lifetimeMs = record.expiresAtMs - startMs;
+  // With a clock that is far ahead, it seems to have none.
+  const periodMs = lifetimeMs > 0 ? Math.min(WEEK_MS, lifetimeMs) : WEEK_MS;
+  if (record.issuedAtMs.length === 0) return startMs + Math.round(periodMs / ISSUES_MAX);
+  return Math.min(record.issuedAtMs.at(-ISSUES_MAX) ?? -Infinity, startMs) + periodMs;
+}
+
+/** The record with a time of renewal in the window, as far as that is safe. Every leader picks the same for a certificate. */
+export function advised(
+  record: SiteCertificate,
+  { startMs, endMs }: RenewalWindow,
+  nowMs: number,
+): SiteCertificate {
+  const { chain, renewAtMs, expiresAtMs } = record;
+  // A renewal that is due goes on. If the certificate looks expired, the clock may be wrong, and every window in the past.
+  if (Math.min(renewAtMs, expiresAtMs) <= nowMs) return record;
+  const share = createHash("sha256").update(chain).digest().readUInt32BE() / 2 ** 32;
+  const issuedMs = startOf(record, nowMs);
+  const wantedMs = Math.max(startMs + share * (endMs - startMs), issuedMs, spareAt(record, nowMs));
+  const latestMs = expiresAtMs - (expiresAtMs - issuedMs) * LEFT_MIN;
+  return { ...record, renewAtMs: Math.round(Math.min(wantedMs, latestMs)) };
+}
+
 /** When the next attempt may begin, or an open order may go on. */
 export function dueAt(
   record: SiteCertificate,
@@ -21,7 +76,9 @@ export function dueAt(
   nowMs: number,
 ): number {
   const { chain, issuer, order, expiresAtMs, renewAtMs, failedAtMs } = record;
-  const isCurrent = chain !== "" && issuer === spec.acmeDirectory && !order;
+  if (isRenewalOpen(record)) return 0;
+  const isAsked = record.renewalsAsked > record.renewalsDone;
+  const isCurrent = chain !== "" && issuer === spec.acmeDirectory && !order && !isAsked;
   // It was issued while the clock was far ahead, and the clock has been corrected since.
   const isMistimed = renewAtMs > expiresAtMs && expiresAtMs > nowMs;
   // An admin who sets the proxy again has probably fixed something. Another manager's clock may have been ahead then.
@@ -32,15 +89,18 @@ export function dueAt(
 /** The record with a new certificate, which is renewed when a third of its time is left. Throws if it does not fit. */
 export function issued(
   record: SiteCertificate,
-  { chain, key, issuer }: Pick<SiteCertificate, "chain" | "key" | "issuer">,
+  certificate: Pick<SiteCertificate, "chain" | "key" | "issuer" | "renewalsDone">,
   nowMs: number,
 ): SiteCertificate {
+  const { chain, key, issuer } = certificate;
   const expiresAtMs = Date.parse(checkServerCertificate(chain, key, [record.id]).validTo);
   // With a clock that is far ahead, every new certificate looks expired. That must not use up the authority's limits.
   const renewAtMs =
     nowMs + (expiresAtMs > nowMs ? Math.round(((expiresAtMs - nowMs) * 2) / 3) : DAY_MS);
   const cleared = { order: null, failures: 0, failedAtMs: 0, error: "", retryAtMs: 0 };
-  return { ...record, ...cleared, chain: normalizePem(chain), key, issuer, expiresAtMs, renewAtMs };
+  const earlier = issuer === record.issuer ? record.issuedAtMs : [];
+  const times = { expiresAtMs, renewAtMs, issuedAtMs: [...earlier, nowMs].slice(-ISSUES_MAX) };
+  return { ...record, ...cleared, ...certificate, ...times, chain: normalizePem(chain) };
 }
 
 /** @param retryAfter the server's header: seconds, a date, or empty */
@@ -50,7 +110,7 @@ export function failed(
   retryAfter: string,
   nowMs: number,
 ): SiteCertificate {
-  const askedMs = Number(retryAfter) * 1_000 || Date.parse(retryAfter) - nowMs || 0;
+  const askedMs = askedWaitMs(retryAfter, nowMs);
   const ownMs = Math.min(RETRY_MIN_MS * 2 ** record.failures, RETRY_MAX_MS);
   const retryAtMs = nowMs + Math.round(Math.max(ownMs, Math.min(askedMs, RETRY_AFTER_MAX_MS)));
   const error = reason.slice(0, ERROR_CHARS_MAX);

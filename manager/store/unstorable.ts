@@ -60,13 +60,16 @@ const STARTS: readonly FieldKey[] = ["Service.1010", "Task.1010"];
 
 /**
  * Fields without which a setting cannot work: `Service.pre_start` and `Service.step_of` for `TaskSpec.pre_start`, and
- * `Node.is_drain_forced` for `ServiceSpec.min_available`, `Service.drill_status` for `VolumeBackup.check`.
+ * `Node.is_drain_forced` for `ServiceSpec.min_available`, `Service.drill_status` for `VolumeBackup.check`, the accounts for
+ * `ProxySpec.binding`, and the counts that end a request in `SiteCertificate.renewals_asked`.
  */
 const PROGRESS: Readonly<Record<FieldKey, readonly FieldKey[]>> = {
   "TaskSpec.501": ["Service.560", "Service.561"],
   "ServiceSpec.650": ["Node.650"],
   "VolumeBackup.663": ["Service.670"],
   "ClusterSpec.1100": ["Cluster.1100", "Cluster.1101", "Service.1030"],
+  "ProxySpec.1270": ["Proxy.1270", "Proxy.1271"],
+  "SiteCertificate.1271": ["SiteCertificate.1272", "SiteCertificate.1273", "CertificateOrder.1270"],
   "ServiceSpec.1010": [...STARTS, "Service.1012"],
 };
 
@@ -104,10 +107,10 @@ export function heldBack(status: RaftStatus, view: StoreView): Unstorable {
 
 /**
  * These keep no older manager out. The generations of volumes only add checks, and nodes report them again, like the paths of images' volumes. The name
- * beside a login's subject decides nothing. The leader calls sites again.
+ * beside a login's subject decides nothing. The leader calls sites again. Without the times of a site's certificates, early renewals only wait longer.
  */
 const DISPENSABLE =
-  /^(VolumeCopy\.(67[0-3]|1100)|RestoreOperation\.1100|AccessTokenSpec\.680|(SiteCertificate|SiteProblem)\.1220|SiteVisit\.\d+)$/;
+  /^(VolumeCopy\.(67[0-3]|1100)|RestoreOperation\.1100|AccessTokenSpec\.680|(SiteCertificate|SiteProblem)\.1220|SiteVisit\.\d+|SiteCertificate\.1270)$/;
 
 /** The `keys` that are in use in a specification or as a kind of object, each with an example. */
 export function inUse(keys: ReadonlySet<FieldKey>, view: StoreView): ReadonlyMap<FieldKey, string> {

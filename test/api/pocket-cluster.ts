@@ -6,6 +6,7 @@ import { systemRandom } from "../../lib/random.ts";
 import { runAllocator } from "../../manager/allocator/allocator.ts";
 import { bootstrapObjects, createObjects } from "../../manager/control/bootstrap.ts";
 import { openControl } from "../../manager/control/control.ts";
+import type { OpenAuthority } from "../../manager/sites/acme.ts";
 import { ORCHESTRATORS } from "../../manager/orchestrator/orchestrators.ts";
 import { runController } from "../../manager/store/controller.ts";
 import { Store } from "../../manager/store/store.ts";
@@ -44,6 +45,8 @@ export class PocketCluster {
   /** Answers all requests for access to tasks and nodes, in place of {@link volumes}. */
   access: ReachApi | undefined;
   logs: LogsApi | undefined;
+  /** How its control API reaches a certificate authority. */
+  openAuthority: OpenAuthority = () => Promise.reject(new Error("this test has no authority"));
   readonly #raft = new LocalRaft(this.store);
   readonly #abort = new AbortController();
   #running: Promise<unknown> = Promise.resolve();
@@ -68,6 +71,7 @@ export class PocketCluster {
       },
       clock: systemClock,
       random: systemRandom,
+      openAuthority: (...args) => this.openAuthority(...args),
     });
     const { node } = this;
     const init = node.init.bind(node);

@@ -1,7 +1,8 @@
-/** Stock Caddy as the image `caddy:2`, and Pebble as the certificate authority, on the machines of a lab. */
+/** Stock Caddy as the proxy's default image, and Pebble as the certificate authority, on the machines of a lab. */
 import { execFileSync } from "node:child_process";
 import fs from "node:fs";
 import { join } from "node:path";
+import { CADDY_IMAGE } from "../../contract/sites/caddy-image.ts";
 import { makeBusyboxTar } from "../docker/busybox-image.ts";
 import { until } from "../system/until.ts";
 import type { Machine } from "./machine.ts";
@@ -27,7 +28,7 @@ export async function addCaddy(machine: Machine, dir: string): Promise<void> {
   execFileSync("sh", ["-c", 'cp --parents --dereference /lib64/ld-* "$0"', root]);
   execFileSync("tar", ["-C", root, "-cf", tar, "."]);
   await machine.copy([tar]);
-  await machine.run("docker import image.tar caddy:2 && rm image.tar");
+  await machine.run(`docker import image.tar ${CADDY_IMAGE} && rm image.tar`);
   fs.rmSync(own, { recursive: true });
 }
 

@@ -28,7 +28,7 @@ export interface Team {
   readonly site: Site;
   /** It runs no engine, and its `curl` trusts the certificates in /root/root.crt. */
   readonly laptop: Machine;
-  /** machine1 and so on. They have rsync, and the images `busybox`, `postgres:17`, `postgres:18` and `caddy:2`, but no Skep. */
+  /** machine1 and so on. They have rsync, and the images `busybox`, `postgres:17`, `postgres:18` and Caddy's, but no Skep. */
   readonly nodes: readonly Machine[];
   /** Make `swarm proxy enable` use the laptop's ACME server. */
   readonly acmeFlags: string;

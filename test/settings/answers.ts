@@ -143,6 +143,7 @@ const ANSWERS: Readonly<Record<string, unknown>> = {
   "GET /v1/receivers": [{ ID: id("r1"), Name: "chat", Host: "chat.test", CreatedAt: TIME }],
   "GET /v1/proxy": { HTTPPort: 80, TrustedProxies: [] },
   "POST /v1/proxy": { ServiceID: id("web") },
+  "POST /v1/proxy/account": { State: "accepted" },
   "GET /v1/sites": [{ URL: "https://a.test", ServiceName: "web", State: "ready" }],
   "GET /v1/offsite": { Repository: "/r" },
   "POST /v1/oidc": { Issuer: "https://id.test" },

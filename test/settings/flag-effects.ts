@@ -352,6 +352,12 @@ export const FLAG_EFFECTS: Readonly<Record<string, Effects>> = {
     "--image caddy:3": "Image:caddy:3",
     "--own-ca": "!letsencrypt",
   },
+  "proxy enable | -d --acme-directory https://ca.test --acme-eab-key-file pass": {
+    "--acme-eab-id k1": "ID:k1",
+  },
+  "proxy enable | -d --acme-directory https://ca.test --acme-eab-id k1": {
+    "--acme-eab-key-file pass": "Key:from-file",
+  },
   "proxy ls": list("State", "ready", "https://a.test"),
   "team update | web": {
     "--domain a.test": "Add:[a.test]",

@@ -74,7 +74,7 @@ export async function adoptSwarm(host: Host, maySwitch: boolean, context: Contex
     if (name !== before)
       out.write(`The current context is ${name}. To go back: swarm context use ${before}\n`);
     warnOfVariables(context);
-    out.write("Next: swarm proxy enable --email ADDRESS for HTTPS, and swarm up in your project\n");
+    out.write("Next: swarm proxy enable for HTTPS, and swarm up in your project\n");
   } catch (error) {
     if (!isSwarmError(error) || signal.aborted) throw error;
     const cause = errorText(error, context.env);

@@ -15,6 +15,7 @@ import type {
 } from "../../../proto/generated.ts";
 import { setMaintenance } from "./maintenance.ts";
 import { portClashes, refuseClashes } from "./port-clashes.ts";
+import { withAccount } from "./account.ts";
 import { PROXY_NAME, proxyService } from "./proxy-service.ts";
 import { siteStates } from "./site-states.ts";
 import { withCheckedTrust } from "./trusted-proxies.ts";
@@ -146,8 +147,9 @@ export function proxyApi(
         const spec = withCheckedTrust(tx.view, withPorts(asked, old?.spec ?? null));
         const fields = { ...deploy(tx, request, modules), spec, setAtMs: clock.now() };
         const keys = { accountKey, caCertificate, caKey };
-        if (old) tx.update("proxy", { ...old, ...fields });
-        else tx.create("proxy", make("Proxy", { id: newId(random), ...keys, ...fields }));
+        const proxy = { ...(old ?? make("Proxy", { id: newId(random), ...keys })), ...fields };
+        if (old) tx.update("proxy", withAccount(proxy, old.spec, accountKey));
+        else tx.create("proxy", withAccount(proxy, null, accountKey));
         return { serviceId: fields.serviceId };
       }, call);
     },

@@ -18,7 +18,7 @@ import { NO_TRUSTED_PROXY } from "./trusted-proxies.ts";
 /** From then on, a user has to replace their own certificate. */
 const OWN_WARNING_MS = 14 * 24 * 3_600_000;
 
-const timeText = (ms: number): string =>
+export const timeText = (ms: number): string =>
   `${new Date(ms).toISOString().slice(0, 16).replace("T", " ")} UTC`;
 
 const problemWith = (code: string, text: string): SiteProblem =>
@@ -63,8 +63,12 @@ function problemOf(
     const text = `the certificate authority has issued nothing: ${record.error}. The next attempt is at ${timeText(record.retryAtMs)}`;
     return problemWith("site-certificate-failed", withExpiry(text));
   }
-  if (record?.reach && !(isOwn && isLate))
-    return isLate ? problemWith(record.reach.code, withExpiry(record.reach.text)) : record.reach;
+  if (record?.reach && !(isOwn && isLate)) {
+    // Renewals go on while one address is silent, and may fail for another reason.
+    const failure = record.error && !isOwn ? `; the last order has failed: ${record.error}` : "";
+    if (!failure && !isLate) return record.reach;
+    return problemWith(record.reach.code, withExpiry(record.reach.text + failure));
+  }
   return isLate ? problemWith("site-certificate-expiring", expiry) : null;
 }
 

@@ -56,6 +56,8 @@ const NOT_CALLED: Partial<Record<Key, string>> = {
   "POST /skep/v1/login": "needs a token over TLS; test/cli/login.test.ts calls it",
   "POST /skep/v1/login/keys": "needs a token over TLS; test/cli/login.test.ts calls it",
   "DELETE /skep/v1/login": "needs a token over TLS; test/cli/login.test.ts calls it",
+  "POST /skep/v1/proxy/account": "needs an ACME server; test/cli/sites/account.test.ts calls it",
+  "POST /skep/v1/renewals": "needs a site; test/cli/sites/renew.test.ts calls it",
   "POST /skep/v1/recovery": "needs a swarm that has lost its quorum",
   "POST /skep/v1/restore": "needs a node outside the swarm",
 };
@@ -278,6 +280,7 @@ describe("the OpenAPI document and a real swarmd", () => {
     });
     await call("GET /skep/v1/proxy");
     await call("GET /skep/v1/sites");
+    await call("GET /skep/v1/renewals");
     await call("DELETE /skep/v1/proxy");
     await call("POST /skep/v1/teams/:name/notify", {
       ref: "limited",

@@ -172,6 +172,8 @@ export const ROUTE_TRIALS: Partial<Record<RouteKey, Trial>> = {
     limited: "teams",
     input: ({ ref }) => ({ body: { Target: ref, On: true } }),
   }),
+  "GET /skep/v1/renewals": DATA_LIST,
+  "POST /skep/v1/renewals": DATA_WORK,
   "GET /skep/v1/images": DATA_LIST,
   "GET /skep/v1/images/kept": DATA_LIST,
   "GET /skep/v1/offsite/contents": DATA_LIST,

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { CADDY_IMAGE } from "../../../contract/sites/caddy-image.ts";
 import { systemClock, type Clock } from "../../../lib/clock.ts";
 import { TaskState } from "../../../proto/generated.ts";
 import { FakeDockerApi, type Json } from "../../fakes/docker-api.ts";
@@ -25,7 +26,7 @@ describe("swarm proxy enable, with a broken image", function () {
       assert.match(text, /^swarm: skep-proxy\.\w+ failed \d+ times: /m);
       assert.match(
         text,
-        /^If the image broken:1 is the cause: swarm proxy enable --image caddy:2$/m,
+        /^If the image broken:1 is the cause: swarm proxy enable --image caddy:2\.\d+\.\d+$/m,
       );
       assert.doesNotMatch(text, /service update|Next: swarm up/);
       assert.match(await rig.swarm("proxy enable --image caddy:2"), /Next: swarm up/);
@@ -70,13 +71,36 @@ describe("a repeated swarm proxy enable", () => {
 
   for (const [title, before, state, after] of [
     ["keeps the digest of a proxy that runs", OLD, "running", OLD],
-    ["looks the default image up again if no proxy runs", OLD, "failed", "caddy:2@sha256:new"],
+    [
+      "looks the default image up again if no proxy runs",
+      OLD,
+      "failed",
+      `${CADDY_IMAGE}@sha256:new`,
+    ],
     ["keeps an image that the user has chosen", "own:1@sha256:old", "failed", "own:1@sha256:old"],
   ] as const)
     it(title, async () => {
       proxyHas(before, task("t1", PLACE, state));
       await enable("-d");
       assert.equal((api.received("POST", "/skep/v1/proxy")[0]!.body as Json)["Image"], after);
+    });
+
+  for (const [loaded, isSaid] of [
+    [CADDY_IMAGE, false],
+    ["caddy:2", true],
+  ] as const)
+    it(`takes ${loaded} if the nodes have only that, and no registry answers`, async () => {
+      proxyHas(OLD);
+      api.script(({ path, query }) => {
+        if (path.startsWith("/distribution/"))
+          return { status: 500, json: { message: "no route" } };
+        if (path !== "/skep/v1/images") return undefined;
+        const Images = query["reference"] === loaded ? [{ Digests: ["caddy@sha256:1"] }] : [];
+        return { json: { Images, SkippedNodes: [] } };
+      });
+      const { err } = await enable("-d");
+      assert.equal((api.received("POST", "/skep/v1/proxy")[0]!.body as Json)["Image"], loaded);
+      assert.equal(/is tested with caddy:2\.\d.*using caddy:2\. /.test(err), isSaid);
     });
 
   it("does not wait for the next crash, which the back-off delays", async () => {

@@ -29,6 +29,8 @@ describe("the certificates of sites", () => {
   let calls: number;
   let calledPort: number | undefined;
   let orders: string[];
+  /** The chain that each order has named as replaced. */
+  let replaced: string[];
   /** What the authority does with an order, unless it issues the certificate. */
   let outcome: () => OrderState | undefined;
   let endLeadership: () => Promise<unknown>;
@@ -39,7 +41,7 @@ describe("the certificates of sites", () => {
     const life = new AbortController();
     const issuer = openIssuer({ ...(await createRoot({ clock, random })), intermediates: "" });
     const authority: Authority = {
-      order: async (name) => `order ${orders.push(name)}`,
+      order: async (name, chain) => (replaced.push(chain), `order ${orders.push(name)}`),
       advance: async (url, name, key) => {
         assert.deepEqual([record()?.order?.url, record()?.order?.key], [url, key]);
         const other = outcome();
@@ -86,6 +88,7 @@ describe("the certificates of sites", () => {
     answers = [RIGHT];
     calls = 0;
     orders = [];
+    replaced = [];
     outcome = () => undefined;
     const { key: accountKey } = await createCsr();
     const { certificate: caCertificate, key: caKey } = await createRoot({ clock, random });
@@ -249,6 +252,65 @@ describe("the certificates of sites", () => {
     await eventually("it has failed", () => Boolean(record()?.failures));
     await after(2 * MINUTE_MS, "it has failed again", () => record()!.failures > 1);
     assert.equal(orders.length, 2);
+  });
+
+  const askRenewal = () =>
+    store.update((tx) =>
+      tx.update("siteCertificate", { ...record()!, renewalsAsked: record()!.renewalsAsked + 1 }),
+    );
+
+  it("replace their predecessor only at the authority that has issued it", async () => {
+    await lead();
+    await eventually("it is issued", () => Boolean(record()?.chain));
+    const { chain } = record()!;
+    await askRenewal();
+    await eventually("it is renewed", () => record()!.renewalsDone === 1);
+    await setProxy({ spec: make("ProxySpec", { acmeDirectory: "https://other" }) });
+    await eventually("it is issued again", () => record()!.issuer === "https://other");
+    assert.deepEqual(replaced, ["", chain, ""]);
+  });
+
+  it("get a new key on request, at once, even if an order is open and waits for its next attempt", async () => {
+    outcome = () => {
+      throw new BusyAuthority("try later", "");
+    };
+    await lead();
+    await eventually("it has failed", () => record()?.failures === 1);
+    const { key } = record()!.order!;
+    outcome = () => undefined;
+    await askRenewal();
+    await eventually("it is issued", () => record()!.renewalsDone === 1);
+    assert.notEqual(record()!.key, key);
+  });
+
+  it("back off after a requested renewal has failed, and go on trying", async () => {
+    await lead();
+    await eventually("it is issued", () => Boolean(record()?.chain));
+    outcome = () => ({ kind: "ended", reason: "no" });
+    await askRenewal();
+    await eventually("it has failed", () => record()!.renewalsFailed === 1);
+    outcome = () => undefined;
+    await clock.advance(MINUTE_MS);
+    assert.equal(orders.length, 2);
+    await after(MINUTE_MS, "it is renewed", () => record()!.renewalsDone === 1);
+    assert.equal(orders.length, 3);
+  });
+
+  it("end the wait for a requested renewal if the name leads elsewhere", async () => {
+    await lead();
+    await eventually("it is issued", () => Boolean(record()?.chain));
+    answers = [];
+    await askRenewal();
+    await eventually("that is noted", () => record()!.renewalsFailed === 1);
+    assert.deepEqual([orders.length, record()!.reach?.code], [1, "site-dns-wrong"]);
+  });
+
+  it("show the error of a challenge that stays pending", async () => {
+    outcome = () => ({ kind: "waiting", error: "could not connect" });
+    await lead();
+    await eventually("the order is stored", () => Boolean(record()?.order?.url));
+    await after(0, "it has failed", () => record()!.failures);
+    assert.equal(record()!.error, "could not connect");
   });
 
   it("are renewed once a clock is corrected that was a year ahead when they were issued", async () => {

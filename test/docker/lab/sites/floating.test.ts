@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import fs from "node:fs";
 import { join } from "node:path";
+import { CADDY_IMAGE } from "../../../../contract/sites/caddy-image.ts";
 import { blockWith, ROOT } from "../../../docs/blocks.ts";
 import { addCaddy, missingForHttps } from "../../../lab/https.ts";
 import { useLab } from "../../../lab/lab.ts";
@@ -95,7 +96,7 @@ describe("one address for all nodes, as in docs/https.md", function () {
     await host.copy([join(ROOT, "contrib/stacks")]);
     await swarm("proxy enable --own-ca --constraint node.labels.edge!=false");
     await swarm(`service create --quiet --name web --mode global --no-resolve-image --https ${NAME}:8000 \
-      --publish ${address()}:8080:8000 caddy:2 caddy respond --listen :8000 '{http.request.header.X-Forwarded-For}'`);
+      --publish ${address()}:8080:8000 ${CADDY_IMAGE} caddy respond --listen :8000 '{http.request.header.X-Forwarded-For}'`);
     fs.writeFileSync(ca(), await swarm("proxy ca"));
     for (const one of hosts()) await served(one.address);
   });

@@ -82,7 +82,7 @@ describe("the swarm's proxy, with Caddy and Pebble on three managers", function 
     await host.copy([join(import.meta.dirname, "server.mjs")], "/root/shop");
     await resolveTo(`${lab.site.lan.address(outside.index)} ${NAME}`);
     await run(
-      `${blockWith(PAGE, "--email").text} --acme-directory ${pebble.directory} --acme-ca pebble.crt`,
+      `${blockWith(PAGE, "swarm proxy enable").text} --acme-directory ${pebble.directory} --acme-ca pebble.crt`,
     );
   });
 

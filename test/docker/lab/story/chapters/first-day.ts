@@ -10,7 +10,7 @@ export async function formSwarm(story: Story, packageFile: string): Promise<void
   await story.type("apt install ~/skep_*.deb && rm ~/skep_*.deb && systemctl disable --now swarmd");
   const hosts = nodes.map(({ address }) => `root@${address}`).join(" ");
   await story.type(`swarm node add --init --role manager --yes ${hosts}`);
-  await story.type(`swarm proxy enable --email ops@example.com ${acmeFlags}`);
+  await story.type(`swarm proxy enable ${acmeFlags}`);
 }
 
 export async function openShop(story: Story): Promise<void> {

@@ -1,0 +1,57 @@
+/** The part of `swarm proxy enable` that concerns the account at the certificate authority. */
+import { send } from "../../client/api.ts";
+import type { Work } from "../../client/work.ts";
+import type {
+  AccountBinding,
+  ProxyRequest,
+  ProxySettings,
+} from "../../contract/sites/site-types.ts";
+import { failedPrecondition, hasReason, invalid, isSwarmError } from "../../lib/errors.ts";
+import { textOf } from "../../lib/text-file.ts";
+import type { Context } from "../context.ts";
+import { printable } from "../render/printable.ts";
+
+export const LETS_ENCRYPT = "https://acme-v02.api.letsencrypt.org/directory";
+
+export interface BindingFlags {
+  readonly acmeEabId?: string;
+  readonly acmeEabKeyFile?: string;
+}
+
+/** Undefined without the flags, which keeps the present binding. */
+export async function bindingOf(
+  { acmeEabId: ID, acmeEabKeyFile: file }: BindingFlags,
+  { ACMEDirectory }: ProxySettings,
+  { readFile }: Context,
+): Promise<AccountBinding | undefined> {
+  if (!ID && file === undefined) return ID === undefined ? undefined : { ID };
+  if (!ID || !file) throw invalid("--acme-eab-id and --acme-eab-key-file need each other");
+  if (!ACMEDirectory || ACMEDirectory === LETS_ENCRYPT)
+    throw invalid("--acme-eab-id needs the --acme-directory of the authority that has issued it");
+  return { ID, Key: textOf(await readFile(file), file).trim() };
+}
+
+/** Fails if the authority refuses the account, which would otherwise show only at the first site. */
+export async function checkAccount(
+  { api, onWarning }: Work,
+  { ACMEDirectory, Email, ACMEBinding }: ProxyRequest,
+): Promise<void> {
+  // Let's Encrypt has nothing to refuse then, and need not hear of a swarm without sites.
+  if (!ACMEDirectory || (ACMEDirectory === LETS_ENCRYPT && !Email)) return;
+  const check = await send(api, "POST /skep/v1/proxy/account").catch((cause: unknown) => {
+    if (!hasReason(cause, "unknown-request") && !isSwarmError(cause, "unimplemented")) throw cause;
+    if (!ACMEBinding?.ID) return undefined;
+    throw failedPrecondition(
+      "the proxy is enabled, but without the binding, as an older version of swarmd runs there. Upgrade all managers, then try again",
+      { cause },
+    );
+  });
+  const { host } = new URL(ACMEDirectory);
+  if (check?.State === "unknown")
+    onWarning(`The account at ${host} could not be checked: ${check.Error}`);
+  if (check?.State === "refused")
+    throw failedPrecondition(
+      `the proxy is enabled, but ${host} will issue no certificate: ${printable(check.Error ?? "")}\n` +
+        "Next: swarm proxy enable, with another --email, --acme-directory, or --acme-eab-id and --acme-eab-key-file",
+    );
+}
