@@ -5,6 +5,7 @@ import { claims, HANDOVER_MS_MAX, isOpen, publishesAlike } from "../model/handov
 import { ownerOf } from "../model/owner.ts";
 import { isRolledBack } from "../model/pre-start.ts";
 import { replicasOf } from "../model/scale.ts";
+import { overlapping } from "../model/sites.ts";
 import { serves } from "../model/task-state.ts";
 import { upToDate } from "../model/up-to-date.ts";
 import type { Handover, Passage, Service } from "../proto/generated.ts";
@@ -28,7 +29,7 @@ const DRAIN_MS_MAX = 30_000;
 function isUnclaimed(view: StoreView, handover: Handover, passage: Passage): boolean {
   if (passage.entrance !== "site")
     return ![...view.service.all()].some(({ spec }) => claims(spec, passage));
-  return [...view.service.by("site", passage.site.name)].every(
+  return overlapping(view.service, passage.site.name).every(
     ({ spec }) => !claims(spec, passage) && ownerOf(spec) === ownerOf(handover),
   );
 }

@@ -1,7 +1,16 @@
 /** What a service needs for the swarm's proxy to serve it. */
+import { isWildcardName } from "../contract/sites/site-option.ts";
 import { make } from "../proto/codec.ts";
-import type { Service, ServiceSpec, Site, TaskSpec } from "../proto/generated.ts";
+import type {
+  Https,
+  SecretReference,
+  Service,
+  ServiceSpec,
+  Site,
+  TaskSpec,
+} from "../proto/generated.ts";
 import { ownerOf } from "./owner.ts";
+import { allOf } from "./workload.ts";
 
 /** In the proxy's tasks: a file for each name, with its chain and key. */
 export const CERTIFICATES_DIR = "/run/skep-certificates";
@@ -9,12 +18,62 @@ export const CERTIFICATES_DIR = "/run/skep-certificates";
 /** For how long a proxy may still send requests to a task that its node has taken out of the rotation. */
 export const PROXY_LAG_MS = 1_000;
 
+/** The logger under which Caddy writes requests. */
+export const ACCESS_LOGGER = "http.log.access";
+
+/** That for the sites of one service. */
+export function loggerOf(serviceId: string): string {
+  return `${ACCESS_LOGGER}.${serviceId}`;
+}
+
+/** The name of the file with a certificate. A `*` would be a pattern to shells and to Caddy, and no name has a `_`. */
+export function certificateFileOf(name: string): string {
+  return name.replace("*", "_");
+}
+
+/** The wildcard that covers `name`, or is `name`. */
+export function wildcardOf(name: string): string {
+  return name.replace(/^[^.]*/, "*");
+}
+
+/** The secret with the service's certificate, if its tasks have that secret too. */
+export function mountedCertificate(spec: ServiceSpec | null): SecretReference | undefined {
+  const name = spec?.https?.certificate;
+  if (!name) return undefined;
+  return allOf(spec.task, "secrets").find(
+    ({ secretName, file }) => secretName === name || file?.name === name,
+  );
+}
+
+/** The names of the secrets that the service needs for its sites, beside those of its tasks. */
+export function siteSecretNames(spec: ServiceSpec | null): readonly string[] {
+  const { password = "", certificate = "" } = spec?.https ?? {};
+  return [password, mountedCertificate(spec) ? "" : certificate].filter(Boolean);
+}
+
+/** Their ids, once control has looked them up. */
+export function siteSecretIds(https: Https | null | undefined): readonly string[] {
+  return https ? [https.passwordId, https.certificateId].filter(Boolean) : [];
+}
+
 /** All names and paths that the service claims. A redirect from `www` has the port 0. */
 export function sitesOf(spec: ServiceSpec | null): readonly Site[] {
   const { sites = [], redirectsWww = false } = spec?.https ?? {};
   if (!redirectsWww) return sites;
-  const roots = sites.filter(({ name, path }) => path === "" && !name.startsWith("www."));
+  const roots = sites.filter(
+    ({ name, path }) => path === "" && !name.startsWith("www.") && !isWildcardName(name),
+  );
   return [...sites, ...roots.map(({ name }) => ({ name: `www.${name}`, path: "", port: 0 }))];
+}
+
+/** The services that get requests for `name` or would lose some to it: a wildcard overlaps with the names that it covers. */
+export function overlapping(
+  services: { by(index: "site" | "siteWildcard", key: string): Iterable<Service> },
+  name: string,
+): readonly Service[] {
+  return isWildcardName(name)
+    ? [...services.by("siteWildcard", name)]
+    : [...services.by("site", name), ...services.by("site", wildcardOf(name))];
 }
 
 /**

@@ -8003,6 +8003,35 @@ export const descriptor = JSON.parse(`{
         "certificate": {
          "type": "string",
          "id": 3
+        },
+        "password": {
+         "type": "string",
+         "id": 1250
+        },
+        "allow": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1251
+        },
+        "compresses": {
+         "type": "bool",
+         "id": 1252
+        },
+        "logs": {
+         "type": "bool",
+         "id": 1253
+        },
+        "passwordId": {
+         "type": "string",
+         "id": 1254
+        },
+        "certificateId": {
+         "type": "string",
+         "id": 1255
+        },
+        "hasWildcards": {
+         "type": "bool",
+         "id": 1256
         }
        },
        "nested": {
@@ -9272,6 +9301,10 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "Passage",
          "id": 25
+        },
+        "https": {
+         "type": "Https",
+         "id": 1250
         }
        }
       },
@@ -11399,6 +11432,10 @@ export const descriptor = JSON.parse(`{
         "options": {
          "type": "LogOptions",
          "id": 2
+        },
+        "withRequests": {
+         "type": "bool",
+         "id": 1250
         }
        }
       },

@@ -3629,7 +3629,7 @@ export type ServiceSpec = {
 } & ({ readonly mode: "replicated"; readonly replicated: ReplicatedMode } | { readonly mode: "global"; readonly global: GlobalMode } | { readonly mode: "replicatedJob"; readonly replicatedJob: ReplicatedJobMode } | { readonly mode: "globalJob"; readonly globalJob: GlobalJobMode } | { readonly mode?: undefined });
 
 export interface Site {
-  /** A DNS name in lower case. */
+  /** A DNS name in lower case. Its first label may be `*`. */
   readonly name: string;
   /** Empty, or a prefix such as `/api`. */
   readonly path: string;
@@ -3646,8 +3646,20 @@ export interface Https {
   readonly redirectsWww: boolean;
   /** Whether a trusted proxy in front ends TLS, so that the swarm needs no certificate. */
   readonly leavesTls: boolean;
-  /** The name or target of one of the service's secrets, with a chain and its key. Empty = the swarm gets certificates. */
+  /** The name of a secret with a chain and its key, or its target in the service. Empty = the swarm gets certificates. */
   readonly certificate: string;
+  /** The name of a secret with the users who may visit the sites. Empty = no password is asked for. */
+  readonly password: string;
+  /** The address ranges of those who may visit them. None = all. */
+  readonly allow: readonly string[];
+  readonly compresses: boolean;
+  /** Whether the proxies log the requests. */
+  readonly logs: boolean;
+  /** Control writes the next three. The ids of those secrets; that of the certificate only if the tasks do not have it. */
+  readonly passwordId: string;
+  readonly certificateId: string;
+  /** Nothing reads it. It keeps a wildcard from being stored while a manager would take it for a plain name. */
+  readonly hasWildcards: boolean;
 }
 
 export interface VolumeBackup {
@@ -4180,6 +4192,8 @@ export interface Handover {
   readonly virtualIp: VirtualIp | null;
   readonly clientPolicy: ClientPolicy | null;
   readonly passages: readonly Passage[];
+  /** The options of the giver's sites, always with the id of its certificate. Null if it hands over no site. */
+  readonly https: Https | null;
 }
 
 /** One object of any kind. */
@@ -4965,6 +4979,8 @@ export interface LogMessage {
 export interface SubscribeLogsRequest {
   readonly selector: LogSelector | null;
   readonly options: LogOptions | null;
+  /** Adds what the proxies have logged for the sites of the selected services. */
+  readonly withRequests: boolean;
 }
 
 export interface SubscribeLogsMessage {

@@ -71,8 +71,12 @@ export const OPERATOR_RULES: { readonly [K in keyof Messages]?: Row<Messages[K]>
       "dependsOn networksBesideTask release clientPolicy autoscale replaceAfter volumeBackup " +
       "priority preemptible minAvailable needsNoBackup stopped stopTimeoutNs https fixedAddresses",
   },
-  // The leader checks the names against what the team has been granted.
-  Https: { any: "sites protocol affinity redirectsWww certificate leavesTls" },
+  // The leader checks the names against what the team has been granted, and scope.ts whose secrets they are.
+  Https: {
+    any:
+      "password passwordId certificateId hasWildcards allow compresses logs " +
+      "sites protocol affinity redirectsWww certificate leavesTls",
+  },
   Site: { any: "name path port" },
   TaskSpec: {
     any:

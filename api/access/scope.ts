@@ -1,4 +1,6 @@
 import { assert } from "../../lib/assert.ts";
+import { invalid, isSwarmError } from "../../lib/errors.ts";
+import { shellWord } from "../../lib/words.ts";
 import type { Labels } from "../../contract/api/base-types.ts";
 import type { Right } from "../../contract/routes/route.ts";
 import { codec, make } from "../../proto/codec.ts";
@@ -36,7 +38,7 @@ import { TEAM_LABEL } from "../../contract/api/labels.ts";
 import { boundVolumes } from "./volumes.ts";
 import { forbidden } from "../request-error.ts";
 import { replicaOf } from "../../model/data/volume-mounts.ts";
-import { hasSite, sitesOf } from "../../model/sites.ts";
+import { hasSite, siteSecretNames, sitesOf } from "../../model/sites.ts";
 
 /** Creates a refusal; `why` completes a sentence whose subject is the person. */
 export type Refuse = (why: string) => Error;
@@ -317,6 +319,18 @@ class ScopeCheck {
     };
     for (const { secretId, secretName } of allOf(spec.task, "secrets"))
       check(await findSecret(this.#request, secretId), `the secret ${secretName}`);
+    // What an admin has given to its sites stays out of `kept`, or the tasks could mount and read it.
+    const given = team ? siteSecretNames(stored) : [];
+    for (const name of siteSecretNames(spec).filter((one) => !given.includes(one))) {
+      const secret = await findSecret(this.#request, name).catch((error: unknown) => {
+        throw isSwarmError(error, "not-found")
+          ? invalid(
+              `there is no such secret: ${name}. Next: swarm secret create ${shellWord(name)} FILE`,
+            )
+          : error;
+      });
+      check(secret, `the secret ${name}`);
+    }
     for (const { configId, configName } of allOf(spec.task, "configs"))
       check(await findConfig(this.#request, configId), `the config ${configName}`);
     if (!team) return;

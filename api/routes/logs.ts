@@ -78,9 +78,10 @@ function follow(request: ApiRequest, selector: LogSelector, task: TaskSpec | nul
     details: looseFlag(query, "details"),
     raw,
   };
-  const source = request
-    .logs()
-    .subscribeLogs({ selector, options: readOptions(query, task) }, call);
+  const options = readOptions(query, task);
+  // Docker's client looks up the task of each line, and a team may not see the proxy's.
+  const withRequests = looseFlag(query, "requests") && options.containers.length === 0;
+  const source = request.logs().subscribeLogs({ selector, options, withRequests }, call);
   const isTyped = can(request.version, "log types");
   const type = raw || !isTyped ? "raw-stream" : "multiplexed-stream";
   return {

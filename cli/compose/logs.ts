@@ -3,6 +3,7 @@ import { hasEnded } from "../../client/progress/snapshot.ts";
 import { MAIN_CONTAINER, stepName } from "../../contract/api/extra-containers.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Task } from "../../contract/api/types.ts";
+import { REQUESTS_CONTAINER } from "../../contract/sites/site-option.ts";
 import { sleep } from "../../lib/clock.ts";
 import { Scope } from "../../lib/scope.ts";
 import type { Context } from "../context.ts";
@@ -225,9 +226,14 @@ class ProjectLog {
         continue;
       }
       const { container = MAIN_CONTAINER, taskId } = line;
-      const writer = container.startsWith(STEP_PREFIX) ? MAIN_CONTAINER : container;
+      const isRequest = container === REQUESTS_CONTAINER;
+      const writer = isRequest || container.startsWith(STEP_PREFIX) ? MAIN_CONTAINER : container;
       const key = own.find((one) => one.container === writer)?.key;
       if (key === undefined || Date.parse(line.timestamp) > this.#untilMs) continue;
+      if (isRequest) {
+        if (!only) yield [`${key}${REQUESTS_CONTAINER}`, line];
+        continue;
+      }
       if (!this.#replicas.has(taskId)) await this.#readTasks([service]);
       const index = this.#replicas.get(taskId);
       this.#replicas.set(taskId, index);

@@ -1,5 +1,6 @@
 import { shortId } from "../../lib/ids.ts";
 import { send, ifFound, type Api } from "../../client/api.ts";
+import { REQUESTS_CONTAINER } from "../../contract/sites/site-option.ts";
 import { slotOf } from "../../client/views/task-place.ts";
 import type { LogLine } from "../../client/logs/line.ts";
 
@@ -20,17 +21,21 @@ export function openLogNames(api: Api, flags: LogNameFlags, slotDigits: number):
   const known = new Map<string, Promise<string>>();
   const nameOf = async (line: LogLine): Promise<string> => {
     const isPlain = flags.resolve === false;
+    // Its task is one of the proxy's, which a team may not see.
+    const isRequest = line.container === REQUESTS_CONTAINER;
     const [task, service, node] = await Promise.all([
-      ifFound(send(api, "GET /tasks/:id", { id: line.taskId })),
+      isRequest ? undefined : ifFound(send(api, "GET /tasks/:id", { id: line.taskId })),
       isPlain ? undefined : ifFound(send(api, "GET /services/:id", { id: line.serviceId })),
       isPlain ? undefined : ifFound(send(api, "GET /nodes/:id", { id: line.nodeId })),
     ]);
+    const host = node?.Description.Hostname ?? line.nodeId;
+    if (isRequest) return `${service?.Spec.Name ?? line.serviceId}@${host}`;
     const shorten = (id: string): string => (flags.trunc === false ? id : shortId(id));
     const place = String((task && slotOf(task)) ?? line.nodeId);
     const name = `${service?.Spec.Name ?? line.serviceId}.${place}`;
     const full = flags.taskIds === false ? name : `${name}.${shorten(line.taskId)}`;
     const padding = " ".repeat(Math.max(slotDigits - place.length, 0));
-    return `${full}@${node?.Description.Hostname ?? line.nodeId}${padding}`;
+    return `${full}@${host}${padding}`;
   };
   return (line) => {
     let name = known.get(line.taskId);

@@ -3,6 +3,7 @@ import type { Readable } from "node:stream";
 import { callTo, ifFound, type Api } from "../../client/api.ts";
 import { parseLogLine, type LogLine } from "../../client/logs/line.ts";
 import type { Service } from "../../contract/api/service-types.ts";
+import { LOG_LABEL } from "../../contract/sites/site-option.ts";
 import { onAbort } from "../../lib/abort.ts";
 import { FrameReader, type LogFrame } from "./frames.ts";
 
@@ -45,7 +46,16 @@ export async function* serviceLines(
   asked: LineQuery,
   signal: AbortSignal,
 ): AsyncIterable<ServiceLine | string> {
-  const query = { ...asked, details: 1, timestamps: 1, stdout: 1, stderr: 1, warnings: 1 } as const;
+  const requests = Spec.Labels?.[LOG_LABEL] ? 1 : undefined;
+  const query = {
+    ...asked,
+    requests,
+    details: 1,
+    timestamps: 1,
+    stdout: 1,
+    stderr: 1,
+    warnings: 1,
+  } as const;
   const source = await ifFound(api.stream(callTo("GET /services/:id/logs", { id: ID, query })));
   if (!source) return;
   const release = onAbort(signal, () => source.destroy());

@@ -40,6 +40,7 @@ export interface ApplyFlags {
   readonly data?: readonly string[];
   readonly detach?: boolean;
   readonly https?: readonly string[];
+  readonly httpsOption?: readonly string[];
   readonly plan?: boolean;
   /** The id of the only plan that may be applied. */
   readonly planned?: string;
@@ -113,6 +114,7 @@ export async function applyStack(
     hasFiles,
     engineVolumes: engineVolumesOf(api, work, context),
     https: flags.https,
+    httpsOptions: flags.httpsOption,
     notesOn: async (plan) => [
       ...(stack.compose?.notes ?? []),
       ...(await explainDirectories(work, plan, context)),

@@ -1,4 +1,5 @@
 import { containersIn, MAIN_CONTAINER, withTask } from "../../contract/api/extra-containers.ts";
+import { withSiteSecrets } from "../views/site-secrets.ts";
 import { withPortLabels } from "../../contract/api/port-labels.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { isSkepLabel, optionOf, unknownLabel } from "../../contract/options/labels.ts";
@@ -94,7 +95,8 @@ export function serviceSpec(
   const skepLabels = Object.keys(spec.Labels ?? {}).filter(isSkepLabel);
   const unknown = skepLabels.find((label) => !optionOf(SERVICE_OPTIONS, label));
   if (unknown) deploy.error("labels", unknownLabel(SERVICE_OPTIONS, unknown));
-  const result = withKeys(withAddresses(spec, service), service, context);
+  const named = withSiteSecrets(spec, (name) => context.file("secrets", name)?.name);
+  const result = withKeys(withAddresses(named, service), service, context);
   // Only a service that the file leaves open becomes a job, which has no updates.
   const isOpen = ["mode", "update_config", "rollback_config"].every((one) => !deploy.value(one));
   const job = isOpen && context.isAwaited(key) ? asJob(result.spec) : undefined;

@@ -7,6 +7,7 @@ import { send, type Api } from "../api.ts";
 import { revisionsIfKept } from "../calls/services.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { containerSpecs } from "../views/containers.ts";
+import { siteSecrets, withSiteSecrets } from "../views/site-secrets.ts";
 import type { StackWork } from "./steps.ts";
 import type { SecretOrConfig } from "../../contract/api/types.ts";
 
@@ -146,7 +147,8 @@ export async function writeVersions(
 
 /** Puts the ids and names of the versions of secrets and configs into a spec. References that have an id stay. */
 export function withVersions(spec: ServiceSpec, versions: FileVersions): ServiceSpec {
-  return mapContainers(spec, (container) => withOwnVersions(container, versions));
+  const named = withSiteSecrets(spec, (name) => versions.get(`secrets/${name}`)?.name);
+  return mapContainers(named, (container) => withOwnVersions(container, versions));
 }
 
 function withOwnVersions(spec: ServiceSpec, versions: FileVersions): ServiceSpec {
@@ -186,18 +188,20 @@ export async function removeOldVersions(
   removed: readonly ServiceSpec[],
 ): Promise<void> {
   const kept = new Set([...versions.values()].map(({ ID }) => ID));
-  const old: { readonly kind: Kind; readonly id: string }[] = [];
+  const old: { readonly kind: Kind; readonly id: string; readonly name: string }[] = [];
   for (const kind of ["secrets", "configs"] as const)
     for (const { name, isExternal } of stack[kind])
       for (const { ID, Spec } of isExternal ? [] : await versionsOf(api, kind, name))
-        if (!kept.has(ID) && Spec.Labels?.[STACK_LABEL] === stack.name) old.push({ kind, id: ID });
+        if (!kept.has(ID) && Spec.Labels?.[STACK_LABEL] === stack.name)
+          old.push({ kind, id: ID, name: Spec.Name });
   if (old.length === 0) return;
   const specs = [...removed];
   for (const id of serviceIds)
     specs.push(...(await revisionsIfKept(api, id)).map(({ Spec }) => Spec));
   const needed = filesUsedBy(specs);
+  const named = new Set(specs.flatMap(siteSecrets).map(([, name]) => name));
   // The manager refuses to remove one that a service outside the stack uses.
-  for (const { kind, id } of old.filter((one) => !needed.has(one.id)))
+  for (const { kind, id } of old.filter((one) => !needed.has(one.id) && !named.has(one.name)))
     await send(api, `DELETE /${kind}/:id`, { id }).catch(onCode(undefined, "invalid", "not-found"));
 }
 

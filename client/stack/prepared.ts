@@ -6,6 +6,13 @@ import { entriesOf, NODE_NETWORKS } from "../../contract/api/host-access.ts";
 import { TARGETS } from "../../contract/options/files.ts";
 import { DEPENDS_LABEL, WRITABLE_SECRETS_LABEL } from "../../contract/api/labels.ts";
 import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
+import {
+  CERTIFICATE_LABEL,
+  HTTPS_LABEL,
+  isWildcardName,
+  PASSWORD_LABEL,
+} from "../../contract/sites/site-option.ts";
+import { containerSpecs } from "../views/containers.ts";
 import type { Absorbed } from "./absorbed.ts";
 import { withVersions, type FileVersions } from "./file-versions.ts";
 import { neededBy } from "./order.ts";
@@ -113,8 +120,27 @@ function withoutNewFiles(spec: ServiceSpec): ServiceSpec {
     Labels[WRITABLE_SECRETS_LABEL] = TARGETS.format(
       TARGETS.parse(writable).filter((target) => !missing.has(target)),
     );
-  if (missing.has(Labels["skep.https.certificate"] ?? "")) delete Labels["skep.https.certificate"];
   return { ...existing, Labels };
+}
+
+/** The spec without the options of its sites whose secrets are still to be made, and without the wildcards that need one. */
+function withoutNewSiteSecrets(spec: ServiceSpec, versions: FileVersions): ServiceSpec {
+  const coming = [...versions].filter(([key, { ID }]) => key.startsWith("secrets/") && ID === "");
+  const targets = containerSpecs(spec).flatMap(({ Secrets = [] }) =>
+    Secrets.flatMap(({ SecretID, File }) => (SecretID === "" ? File?.Name : [])),
+  );
+  const names = new Set<string | undefined>(coming.map(([, { name }]) => name));
+  const Labels = { ...spec.Labels };
+  if (names.has(Labels[PASSWORD_LABEL])) delete Labels[PASSWORD_LABEL];
+  const certificate = Labels[CERTIFICATE_LABEL];
+  if (!certificate || !(names.has(certificate) || targets.includes(certificate)))
+    return { ...spec, Labels };
+  delete Labels[CERTIFICATE_LABEL];
+  const hasWildcard = sitesIn(spec).some(isWildcardName);
+  const kept = Object.entries(Labels).filter(
+    ([key]) => !(hasWildcard && key.startsWith(HTTPS_LABEL)),
+  );
+  return { ...spec, Labels: Object.fromEntries(kept) };
 }
 
 /** The spec without its dependencies, if one of them waits for it now. The deployment may turn that round. */
@@ -142,7 +168,8 @@ function takesAddress({ Name, Labels }: ServiceSpec, { services }: StackObjects)
  * service of the stack is about to give up. The leader checks those when it gets the whole deployment.
  */
 export function judgeable(plain: ServiceSpec, { present, versions }: Prepared): ServiceSpec {
-  const { TaskTemplate, ...spec } = mapContainers(withVersions(plain, versions), withoutNewFiles);
+  const versioned = withoutNewSiteSecrets(withVersions(plain, versions), versions);
+  const { TaskTemplate, ...spec } = mapContainers(versioned, withoutNewFiles);
   const { Networks = [], ...task } = TaskTemplate;
   const known = new Set([...NODE_NETWORKS, ...present.networkNames.values()]);
   const networks = Networks.filter(({ Target = "" }) => known.has(Target));

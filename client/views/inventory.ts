@@ -6,6 +6,7 @@ import { STACK_FILES_LABEL } from "../../contract/api/labels.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { SecretOrConfig } from "../../contract/api/types.ts";
 import { containerSpecs } from "./containers.ts";
+import { siteSecrets } from "./site-secrets.ts";
 
 export interface SwarmImage {
   readonly Name: string;
@@ -49,7 +50,12 @@ function refersTo(reference: string, { ID, Name, copies }: SwarmImage): boolean 
   return pinned === ID || copies.some(isMeant);
 }
 
-export function usesObject({ Spec }: Service, id: string): boolean {
+export function usesObject(
+  { Spec }: Service,
+  kind: "secret" | "config",
+  { ID: id, Spec: { Name } }: SecretOrConfig,
+): boolean {
+  if (kind === "secret" && siteSecrets(Spec).some(([, name]) => name === Name)) return true;
   return containerSpecs(Spec).some(
     ({ Secrets = [], Configs = [] }) =>
       Secrets.some((one) => one.SecretID === id) || Configs.some((one) => one.ConfigID === id),

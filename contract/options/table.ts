@@ -5,7 +5,7 @@ import { AUTOSCALE } from "./autoscale.ts";
 import { DIRECTORIES, TARGETS } from "./files.ts";
 import { HOOKS } from "./hooks.ts";
 import { METRIC_GATE, STEPS } from "./release.ts";
-import { SITES } from "../sites/site-option.ts";
+import { ALLOWED_RANGES, SITES } from "../sites/site-option.ts";
 import * as values from "./values.ts";
 import { PROBE_HEADERS, PROBE_TARGET } from "./probe.ts";
 
@@ -374,7 +374,37 @@ export const SERVICE_OPTIONS: OptionTable = {
     field: "https.certificate",
     type: values.TEXT,
     flag: "https-certificate",
-    help: "One of the service's secrets, with your own certificate and its key",
+    help: "A secret with your own certificate and its key",
+    needs: "skep.https",
+  },
+  "skep.https.password": {
+    field: "https.password",
+    type: values.TEXT,
+    flag: "https-password",
+    help: "Ask visitors for a password from this secret, which has lines USER:PASSWORD",
+    needs: "skep.https",
+    explicitRemoval: true,
+  },
+  "skep.https.allow": {
+    field: "https.allow",
+    type: ALLOWED_RANGES,
+    flag: "https-allow",
+    help: "Admit only visitors from these address ranges",
+    needs: "skep.https",
+    explicitRemoval: true,
+  },
+  "skep.https.compress": {
+    field: "https.compresses",
+    type: values.BOOLEAN,
+    flag: "https-compress",
+    help: "Compress the texts that its sites send",
+    needs: "skep.https",
+  },
+  "skep.https.log": {
+    field: "https.logs",
+    type: values.BOOLEAN,
+    flag: "https-log",
+    help: "Show the requests to its sites in its log",
     needs: "skep.https",
   },
   "skep.network.addresses": {

@@ -24,7 +24,7 @@ type ServiceUpdate = {
   startAgain?: Flag;
 };
 type Rotation = `rotate${"WorkerToken" | "ManagerToken" | "ManagerUnlockKey"}`;
-type LogFlag = "stdout" | "stderr" | "follow" | "timestamps" | "details" | "warnings";
+type LogFlag = "stdout" | "stderr" | "follow" | "timestamps" | "details" | "warnings" | "requests";
 type Logs = {
   query: Partial<Record<LogFlag, Flag> & Record<"tail" | "since" | "container", string | number>>;
 };

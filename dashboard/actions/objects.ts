@@ -2,6 +2,7 @@ import { namesText } from "../../lib/counted.ts";
 import { containerSpecs } from "../../client/views/containers.ts";
 import { withReplaced } from "../../client/calls/edit-service.ts";
 import { usesObject } from "../../client/views/inventory.ts";
+import { siteSecrets, withSiteSecrets } from "../../client/views/site-secrets.ts";
 import { stackOf } from "../../client/views/stacks.ts";
 import { serviceName, type Swarm } from "../../client/views/swarm.ts";
 import { SHARED_LABEL, TEAM_LABEL } from "../../contract/api/labels.ts";
@@ -68,7 +69,11 @@ function updateLine(kind: ObjectKind, service: Service, old: SecretOrConfig, nam
     `--${kind}-add`,
     `source=${name},target=${Name},uid=${UID || 0},gid=${GID || 0},mode=0${Mode.toString(8)}`,
   ]);
-  return swarmLine(`service update --${kind}-rm`, old.Spec.Name, ...added, serviceName(service));
+  const labels = siteSecrets(service.Spec)
+    .filter(([, one]) => kind === "secret" && one === old.Spec.Name)
+    .flatMap(([label]) => ["--label-add", `${label}=${name}`]);
+  const removed = all.length === 0 && labels.length > 0 ? [] : [`--${kind}-rm`, old.Spec.Name];
+  return swarmLine("service update", ...removed, ...added, ...labels, serviceName(service));
 }
 
 /** Secrets and configs are immutable, so their services get a new one. */
@@ -104,11 +109,13 @@ function rotate(kind: ObjectKind, old: SecretOrConfig, users: readonly Service[]
       const Name = values("name");
       const Labels = Object.fromEntries(labels);
       const ID = await create(kind, { ...old.Spec, Name, Labels, Data: values("content") }, work);
+      const renamed = (name: string): string =>
+        kind === "secret" && name === old.Spec.Name ? Name : name;
       const left: string[] = [];
       for (const service of users)
-        await edit(service, work, (spec) => withReplaced(spec, old.ID, { ID, Name })).catch(
-          (error: unknown) => left.push(`${serviceName(service)} (${messageOf(error)})`),
-        );
+        await edit(service, work, (spec) =>
+          withReplaced(withSiteSecrets(spec, renamed), old.ID, { ID, Name }),
+        ).catch((error: unknown) => left.push(`${serviceName(service)} (${messageOf(error)})`));
       const text = `${Name} was created, but these services still have the old ${kind}: ${left.join(", ")}`;
       if (left.length > 0) throw new SwarmError("aborted", text);
     },
@@ -123,7 +130,7 @@ export function objectActions(
   ownLabel: string,
 ): readonly Action[] {
   if (!isOwn(object.Spec.Labels, ownLabel)) return [];
-  const users = services.filter((service) => usesObject(service, object.ID));
+  const users = services.filter((service) => usesObject(service, kind, object));
   if (users.length > 0) return object.Spec.Driver ? [] : [rotate(kind, object, users)];
   const remove: Action = {
     label: "Remove",

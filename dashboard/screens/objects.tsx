@@ -40,8 +40,11 @@ export function ObjectsScreen({
     },
     {
       title: "Used by",
-      cell: ({ ID }) => (
-        <ServiceLinks of={swarm.services.filter((one) => usesObject(one, ID))} none="unused" />
+      cell: (object) => (
+        <ServiceLinks
+          of={swarm.services.filter((one) => usesObject(one, kind, object))}
+          none="unused"
+        />
       ),
     },
     ageColumn("Created", ({ CreatedAt }) => CreatedAt, now),

@@ -154,7 +154,7 @@ function checkUnused(view: StoreView, network: Network, running: RunningContaine
   }
   const isOn = (task: TaskSpec | null): boolean =>
     task?.networks.some(({ target }) => target === network.id) ?? false;
-  const [service] = usersOf(view, isOn).rollback;
+  const [service] = usersOf(view, (spec) => isOn(spec?.task ?? null)).rollback;
   if (service)
     throw failedPrecondition(
       `network ${network.id} is kept for a rollback of service ${service.id}, until its update has completed`,

@@ -1,9 +1,11 @@
 import { isDeepStrictEqual } from "node:util";
 import { SwarmError, invalid } from "../../lib/errors.ts";
+import { isOpen } from "../../model/handover.ts";
 import { nameOf } from "../../model/owner.ts";
+import { siteSecretIds } from "../../model/sites.ts";
 import { configIds, secretIds } from "../../model/workload.ts";
 import type { Call } from "../../proto/call.ts";
-import type { Annotations, Service } from "../../proto/generated.ts";
+import type { Annotations, Service, ServiceSpec } from "../../proto/generated.ts";
 import type { Objects } from "../store/schema.ts";
 import type { Transaction } from "../store/transaction.ts";
 import type { ControlStore } from "./context.ts";
@@ -61,8 +63,11 @@ const nounOf = ({ length }: readonly Service[]): string => (length === 1 ? "serv
 export function removeUnused(noun: Noun, tx: Transaction, ref: string): void {
   const object = tx.view[noun].resolve(ref);
   const name = nameOf(object);
-  const idsOf = noun === "secret" ? secretIds : configIds;
-  const { now, rollback } = usersOf(tx.view, (task) => idsOf(task).includes(object.id));
+  const idsOf = (spec: ServiceSpec | null): readonly string[] =>
+    noun === "secret"
+      ? [...secretIds(spec?.task ?? null), ...siteSecretIds(spec?.https)]
+      : configIds(spec?.task ?? null);
+  const { now, rollback } = usersOf(tx.view, (spec) => idsOf(spec).includes(object.id));
   const users = [...now, ...rollback];
   if (now.length > 0)
     throw invalid(
@@ -72,6 +77,15 @@ export function removeUnused(noun: Noun, tx: Transaction, ref: string): void {
     throw invalid(
       `${noun} '${name}' is kept for a rollback of the following ${nounOf(rollback)}, until the update there ` +
         `has completed: ${namesOf(rollback)}. "docker service inspect --pretty" shows how far it is`,
+    );
+  const giver = [...tx.view.handover.all()].find(
+    ({ https, passages }) =>
+      siteSecretIds(https).includes(object.id) &&
+      passages.some((one) => isOpen(one) && tx.view.service.get(one.receiverId)),
+  );
+  if (giver)
+    throw invalid(
+      `${noun} '${name}' is in use by a site that the old tasks of ${giver.annotations?.name} still serve: see swarm proxy ls`,
     );
   tx.remove(noun, object);
 }

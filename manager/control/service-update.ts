@@ -8,7 +8,6 @@ import {
   type JobStatus,
   type Service,
   type ServiceSpec,
-  type TaskSpec,
   type UpdateStatus,
   type Version,
 } from "../../proto/generated.ts";
@@ -122,13 +121,12 @@ export interface Users {
   readonly rollback: readonly Service[];
 }
 
-export function usersOf(view: StoreView, isUsed: (task: TaskSpec | null) => boolean): Users {
+export function usersOf(view: StoreView, isUsed: (spec: ServiceSpec | null) => boolean): Users {
   const now: Service[] = [];
   const rollback: Service[] = [];
   for (const service of view.service.all()) {
-    if (isUsed(service.spec?.task ?? null)) now.push(service);
-    else if (isUsed(service.previousSpec?.task ?? null) && !isProven(service, view))
-      rollback.push(service);
+    if (isUsed(service.spec)) now.push(service);
+    else if (isUsed(service.previousSpec) && !isProven(service, view)) rollback.push(service);
   }
   return { now, rollback };
 }

@@ -18,6 +18,8 @@ import {
 } from "../../proto/generated.ts";
 import type { WithStore } from "../store/controller.ts";
 import type { StoreEvent } from "../store/tables.ts";
+import { proxyOf } from "../sites/site-lookup.ts";
+import { withOwnRequests } from "./requests.ts";
 import { Subscription } from "./subscription.ts";
 import { selectsTask } from "../../model/log-selector.ts";
 import { checkSelector, endsOfReplaced, mayAnswer, targetsOf } from "./targets.ts";
@@ -77,7 +79,9 @@ export class LogBroker implements LogsApi, LogBrokerApi {
   ): AsyncIterable<SubscribeLogsMessage> {
     if (this.#stopped) throw this.#stopped;
     const { store, random, clock } = this.#modules;
-    const selector = checkSelector(store.view, request.selector);
+    const own = checkSelector(store.view, request.selector);
+    const proxyId = this.#proxyFor(request, own.serviceIds);
+    const selector = proxyId ? { ...own, serviceIds: [...own.serviceIds, proxyId] } : own;
     if (this.#subscriptions.size >= SUBSCRIPTIONS_MAX)
       throw new SwarmError("exhausted", `${SUBSCRIPTIONS_MAX} log streams are already open`);
     const asked = request.options ?? make("LogOptions");
@@ -87,7 +91,10 @@ export class LogBroker implements LogsApi, LogBrokerApi {
     this.#subscriptions.set(subscription.id, subscription);
     try {
       this.#open(subscription);
-      yield* subscription.read(call.signal);
+      for await (const batch of subscription.read(call.signal))
+        yield proxyId
+          ? { ...batch, messages: withOwnRequests(batch.messages, proxyId, own.serviceIds) }
+          : batch;
     } finally {
       this.#close(subscription);
     }
@@ -151,6 +158,13 @@ export class LogBroker implements LogsApi, LogBrokerApi {
       subscription?.interrupted(nodeId, round);
     }
     return {};
+  }
+
+  /** The id of the proxy's service, if its output has to be read for the requests to the services' sites. */
+  #proxyFor({ withRequests }: SubscribeLogsRequest, ids: readonly string[]): string | undefined {
+    const { view } = this.#modules.store;
+    const isLogged = withRequests && ids.some((id) => view.service.get(id)?.spec?.https?.logs);
+    return isLogged ? proxyOf(view)?.serviceId : undefined;
   }
 
   #subscriptionOf({ subscriptionId }: PublishLogsMessage): Subscription {

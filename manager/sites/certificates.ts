@@ -2,6 +2,7 @@
 import { isDeepStrictEqual } from "node:util";
 import { createCsr } from "../../ca/csr.ts";
 import { openIssuer, signLeaf } from "../../ca/leaf.ts";
+import { isWildcardName } from "../../contract/sites/site-option.ts";
 import { lookIn, sleep } from "../../lib/clock.ts";
 import { messageOf } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
@@ -79,7 +80,7 @@ class Certificates implements Controller {
     const turnOf = ({ name }: Host): number => this.#calledAt.get(name) ?? -1;
     for (const host of hostsOf(store.view, proxy).toSorted((a, b) => turnOf(a) - turnOf(b))) {
       if (!proxy.status?.served[host.name] || this.#busy.has(host.name)) continue;
-      if (host.leavesTls || this.isolation.has(host.name)) continue;
+      if (host.leavesTls || isWildcardName(host.name) || this.isolation.has(host.name)) continue;
       const inMs = this.#dueIn(host, proxy);
       if (inMs > 0) waitMs = Math.min(waitMs, inMs);
       else if (this.#busy.size < AT_ONCE_MAX) this.#start(host, proxy);

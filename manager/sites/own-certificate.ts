@@ -1,11 +1,10 @@
-/** A certificate that a user has put into one of a service's secrets. */
+/** A certificate that a user has put into a secret. */
 import { normalizePem } from "../../ca/root.ts";
 import { checkServerCertificate } from "../../ca/server-certificate.ts";
 import { isKeyAccepted } from "../../ca/x509.ts";
 import { messageOf, invalid } from "../../lib/errors.ts";
-import { sitesOf } from "../../model/sites.ts";
-import { allOf } from "../../model/workload.ts";
-import type { ServiceSpec } from "../../proto/generated.ts";
+import { mountedCertificate, sitesOf } from "../../model/sites.ts";
+import type { Https, ServiceSpec } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 
 export interface Keyed {
@@ -19,16 +18,12 @@ const BYTES_MAX = 32 << 10;
 
 const KEY_BLOCK = /-----BEGIN (?:RSA |EC )?PRIVATE KEY-----[^-]+-----END [A-Z ]+-----/;
 
-/** Secrets never change, so a spec's certificate is parsed once. */
-const parsed = new WeakMap<ServiceSpec, Keyed>();
+/** Secrets never change, so the certificate for some sites is parsed once. */
+const parsed = new WeakMap<Https, { readonly id: string; readonly keyed: Keyed }>();
 
-function parse(view: StoreView, spec: ServiceSpec, name: string): Keyed {
-  const reference = allOf(spec.task, "secrets").find(
-    ({ secretName, file }) => secretName === name || file?.name === name,
-  );
-  const data = view.secret.get(reference?.secretId ?? "")?.spec?.data;
-  if (!data)
-    throw new Error("the service has no such secret: add it with --secret, or under secrets");
+function parse(view: StoreView, spec: ServiceSpec, id: string): Keyed {
+  const data = view.secret.get(id)?.spec?.data;
+  if (!data) throw new Error("there is no such secret: create it with swarm secret create");
   if (data.length > BYTES_MAX)
     throw new Error(
       `it is larger than ${BYTES_MAX >> 10} KiB: leave out all but the chain and the key`,
@@ -48,13 +43,15 @@ function parse(view: StoreView, spec: ServiceSpec, name: string): Keyed {
 
 /** Undefined if the service names none. Throws `invalid` unless it is valid for all of the service's sites. */
 export function ownCertificate(view: StoreView, spec: ServiceSpec | null): Keyed | undefined {
-  const name = spec?.https?.certificate;
-  if (!spec || !name) return undefined;
+  const { https } = spec ?? {};
+  if (!spec || !https?.certificate) return undefined;
+  const id = mountedCertificate(spec)?.secretId ?? https.certificateId;
   try {
-    const keyed = parsed.get(spec) ?? parse(view, spec, name);
-    parsed.set(spec, keyed);
+    const known = parsed.get(https);
+    const keyed = known?.id === id ? known.keyed : parse(view, spec, id);
+    parsed.set(https, { id, keyed });
     return keyed;
   } catch (error) {
-    throw invalid(`skep.https.certificate ${name}: ${messageOf(error)}`);
+    throw invalid(`skep.https.certificate ${https.certificate}: ${messageOf(error)}`);
   }
 }

@@ -5,10 +5,10 @@ import { deadline } from "../../lib/deadline.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { Limit } from "../../lib/limit.ts";
 import { Scope } from "../../lib/scope.ts";
-import { CERTIFICATES_DIR } from "../../model/sites.ts";
+import { certificateFileOf, CERTIFICATES_DIR } from "../../model/sites.ts";
 import { hostnameOf, isSilent, isWanted, stateOf } from "../../model/task-state.ts";
 import { trustedAmong } from "../../model/trusted-proxies.ts";
-import { TaskState, type Task } from "../../proto/generated.ts";
+import { TaskState, type Secret, type Task } from "../../proto/generated.ts";
 import { runController, type Controller, type WithStore } from "../store/controller.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import { runCommand, type CommandModules } from "../task-access/run-command.ts";
@@ -16,6 +16,7 @@ import { thumbprintOf } from "./caddy/challenge.ts";
 import { caddyConfig } from "./caddy/config.ts";
 import { closedFilesOf } from "./closed-sites.ts";
 import { holdFilesOf } from "./held-requests.ts";
+import { hashAhead } from "./passwords.ts";
 import { hostsOf, proxyOf, type Host } from "./site-lookup.ts";
 import { TEMPORARY_FILE, temporaryCertificate } from "./temporary-certificate.ts";
 import { unsteadyFilesOf } from "./unsteady-services.ts";
@@ -74,15 +75,21 @@ export function inputsOf(wanted: Wanted, before: Digests): readonly string[] {
     ...hosts.map(({ name, digest, certificate }) => ({ name, digest, pem: certificate?.pem })),
     { name: TEMPORARY_FILE, digest: TEMPORARY_FILE, pem: temporary },
   ].filter(({ pem }) => pem);
-  const names = [...keyed.map(({ name }) => name), ...holds].join(" ");
+  const names = [...keyed.map(({ name }) => certificateFileOf(name)), ...holds].join(" ");
   const files = keyed
     .filter(({ name, digest }) => before[name] !== digest)
-    .map(({ name, pem }) => `${name} ${pem?.replaceAll(/\r?\n/g, "\\n")}`);
+    .map(({ name, pem }) => `${certificateFileOf(name)} ${pem?.replaceAll(/\r?\n/g, "\\n")}`);
   files.push(...holds.filter((name) => !before[name]).map((name) => `${name} ${HELD}`));
   const inputs: string[] = [];
   while (files.length > FILES_AT_ONCE)
     inputs.push([names, ...files.splice(0, FILES_AT_ONCE), "more\n"].join("\n"));
   return [...inputs, [names, ...files, "", config].join("\n")];
+}
+
+function passwordsIn(view: StoreView): readonly Secret[] {
+  return [...view.service.by("network", proxyOf(view)?.networkId ?? "")].flatMap(
+    ({ spec }) => view.secret.get(spec?.https?.passwordId ?? "") ?? [],
+  );
 }
 
 function wantedIn(view: StoreView, temporary: string | undefined): Wanted | undefined {
@@ -162,6 +169,7 @@ class ProxyUpdates implements Controller {
     const proxy = proxyOf(this.#modules.store.view);
     if (proxy) this.#temporary ??= await temporaryCertificate(proxy, this.#modules);
     const { view } = this.#modules.store;
+    await hashAhead(passwordsIn(view), this.#modules.clock, signal);
     const latest = wantedIn(view, this.#temporary);
     const isSame =
       latest?.config === this.#wanted?.config &&

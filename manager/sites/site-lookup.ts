@@ -1,14 +1,18 @@
 /** What the proxies should serve, read from the store. */
 import { createHash } from "node:crypto";
+import { isWildcardName } from "../../contract/sites/site-option.ts";
+import { groupBy } from "../../lib/group-by.ts";
 import { isOpen } from "../../model/handover.ts";
 import { ownerOf } from "../../model/owner.ts";
-import { sitesOf } from "../../model/sites.ts";
+import { sitesOf, wildcardOf } from "../../model/sites.ts";
+import { trustedAmong } from "../../model/trusted-proxies.ts";
 import { make } from "../../proto/codec.ts";
 import type {
   Handover,
   Passage,
   Proxy,
   ProxySpec,
+  Secret,
   Service,
   Site,
   SiteMaintenance,
@@ -19,7 +23,19 @@ import { ownCertificate, type Keyed } from "./own-certificate.ts";
 /** Maximum number of sites in a swarm. Each handshake and request is matched against all of them. */
 export const NAMES_MAX = 1_000;
 
+/** Who may visit a site. */
+export interface Guard {
+  /** The addresses that may; undefined if all may. */
+  readonly allow?: readonly string[] | undefined;
+  /** Set if a password is asked for. Without its secret, nobody gets in. */
+  readonly password?: { readonly secret: Secret | undefined };
+}
+
 export interface Route extends Site {
+  /** Absent if everybody may. */
+  readonly guard?: Guard;
+  /** For a wildcard: the names that it covers, but that have sites of their own. */
+  readonly except?: readonly string[];
   readonly service: Service;
   /** The service's virtual address on the proxy's network; empty until it has one. */
   readonly address: string;
@@ -55,10 +71,27 @@ function optionsOf({ spec }: Service): object {
   return { ...spec?.https, sites: undefined, byAddress: spec?.clientPolicy?.sessionAffinity };
 }
 
+/**
+ * Each protection is the route's own, or else that of its giver, or else that of the nearest path above it.
+ * @param routes of its name, the longest path first
+ */
+function withGuard(view: StoreView, route: Route, routes: readonly Route[]): Route {
+  const options = routes
+    .filter(({ path }) => `${route.path}/`.startsWith(`${path}/`))
+    .flatMap(({ service, giver }) => [service.spec?.https, giver?.handover.https]);
+  const ranges = options.find((one) => one?.allow.length)?.allow;
+  // A visitor from anywhere may arrive with an address of the ingress network.
+  const allow = ranges && trustedAmong(ranges, view.network.all());
+  const asking = options.find((one) => one?.password);
+  if (!asking) return allow ? { ...route, guard: { allow } } : route;
+  return { ...route, guard: { allow, password: { secret: view.secret.get(asking.passwordId) } } };
+}
+
 function hostOf(view: StoreView, name: string, given: readonly Route[]): Host {
-  const routes = given.toSorted(
+  const sorted = given.toSorted(
     (a, b) => b.path.length - a.path.length || (a.path < b.path ? -1 : 1),
   );
+  const routes = sorted.map((route) => withGuard(view, route, sorted));
   const owner = routes.findLast(({ service }) => service.spec?.https?.certificate);
   const own = ownCertificate(view, owner?.service.spec ?? null);
   const { chain = "", key = "", expiresAtMs = 0 } = view.siteCertificate.get(name) ?? {};
@@ -67,11 +100,19 @@ function hostOf(view: StoreView, name: string, given: readonly Route[]): Host {
   const certificate = own ?? ordered;
   const parts = [
     routes.map(({ path, address, port, service }) => [path, address, port, optionsOf(service)]),
+    routes.map(({ guard, except }) => [guard?.allow, guard?.password?.secret?.id, except]),
     certificate?.pem,
     ...routes.filter(({ maintenance }) => maintenance).map(({ path }) => path),
   ];
   const digest = createHash("sha256").update(JSON.stringify(parts)).digest("hex").slice(0, 16);
   return { name, routes, certificate, isOwn: own !== undefined, leavesTls, digest };
+}
+
+/** A certificate that is gone must not keep the configuration from the other sites. */
+function giverOptions(view: StoreView, { https }: Handover): Handover["https"] {
+  return https?.certificate && !view.secret.get(https.certificateId)
+    ? { ...https, certificate: "" }
+    : https;
 }
 
 /** Leads the sites that are being handed over to their givers. */
@@ -83,7 +124,10 @@ function leadToGivers(view: StoreView, byName: Map<string, Route[]>): void {
       const routes = byName.get(site.name) ?? [];
       const claimed = routes.find(({ path }) => path === site.path);
       // After a failed receiver was rolled back, no service has the site.
-      const spec = make("ServiceSpec", { annotations: handover.annotations });
+      const spec = make("ServiceSpec", {
+        annotations: handover.annotations,
+        https: giverOptions(view, handover),
+      });
       const service = claimed?.service ?? make("Service", { id: handover.id, spec });
       const [address = ""] = handover.virtualIp?.addr.split("/") ?? [];
       const route = { ...site, service, address, giver: { handover, passage } };
@@ -118,5 +162,13 @@ export function hostsOf(view: StoreView, { networkId, maintenance }: Proxy): rea
   }
   leadToGivers(view, byName);
   noteMaintenance(maintenance, byName);
-  return [...byName.keys()].toSorted().map((name) => hostOf(view, name, byName.get(name) ?? []));
+  const names = [...byName.keys()].toSorted();
+  const covered = groupBy(
+    names.filter((name) => !isWildcardName(name)),
+    wildcardOf,
+  );
+  return names.map((name) => {
+    const [routes, except] = [byName.get(name) ?? [], covered.get(name)];
+    return hostOf(view, name, except ? routes.map((route) => ({ ...route, except })) : routes);
+  });
 }

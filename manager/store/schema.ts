@@ -38,7 +38,7 @@ import {
 } from "../../proto/generated.ts";
 import { isOnNode, isUnready } from "../../model/task-state.ts";
 import { machineGroupOf } from "../../model/data/linked-services.ts";
-import { sitesOf } from "../../model/sites.ts";
+import { siteSecretIds, sitesOf, wildcardOf } from "../../model/sites.ts";
 import { replicaInName } from "../../contract/image-volume.ts";
 import { hasImageVolumes, imageOwnerOf, imageReplicaOf } from "../../model/data/image-volumes.ts";
 
@@ -310,6 +310,13 @@ export const SCHEMAS = {
         keysOf: ({ spec }: Service) => [...new Set(sitesOf(spec).map(({ name }) => name))],
         isSame: isSameSpec,
       },
+      /** By the wildcards that are, or would cover, its names. */
+      siteWildcard: {
+        keysOf: ({ spec }: Service) => [
+          ...new Set(sitesOf(spec).map(({ name }) => wildcardOf(name))),
+        ],
+        isSame: isSameSpec,
+      },
       machineGroup: {
         keysOf: (service: Service) => [machineGroupOf(service)].filter(Boolean),
         isSame: isSameSpec,
@@ -337,7 +344,9 @@ export const SCHEMAS = {
     references: (service: Service) => {
       const task = service.spec?.task ?? null;
       return [
-        ...secretIds(task).map((id) => `secret/${id}`),
+        ...[...new Set([...secretIds(task), ...siteSecretIds(service.spec?.https)])].map(
+          (id) => `secret/${id}`,
+        ),
         ...configIds(task).map((id) => `config/${id}`),
         ...networkIds(task).map((id) => `network/${id}`),
       ];

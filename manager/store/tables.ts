@@ -20,7 +20,7 @@ import {
   type Schema,
 } from "./schema.ts";
 import { Table, versionOf, type TableView } from "./table.ts";
-import { foreignSite } from "../../model/sites.ts";
+import { foreignSite, overlapping } from "../../model/sites.ts";
 
 /**
  * Read access to all kinds of objects. Valid until the next `await`: later commits change it in place, so that what
@@ -197,7 +197,7 @@ export class Tables {
     }
     const foreign =
       kind === "service"
-        ? foreignSite(object as Service, (name) => this.view.service.by("site", name))
+        ? foreignSite(object as Service, (name) => overlapping(this.view.service, name))
         : undefined;
     if (foreign) return refuse("exists", `the name ${foreign.name} has another owner`);
     return this.#claims.conflict(claims);

@@ -95,6 +95,64 @@ describe("the sites of services", function () {
     assert.deepEqual([stored().networks, stored().readiness], [[], null]);
   });
 
+  const secret = (api: Api, Name: string, text: string) =>
+    send(api, "POST /secrets/create", { body: { Name, Data: btoa(text) } });
+
+  it("take passwords only from a secret of their team, which then stays", async () => {
+    await secret(red, "staff", "ann:hush");
+    await secret(red, "bare", "hush");
+    const locked = (api: Api, name: string) =>
+      create(api, "locked", "locked.example.com:80", { "skep.https.password": name });
+    await assert.rejects(locked(blue, "staff"), { code: "denied" });
+    await assert.rejects(
+      create(blue, "locked", "locked.example.com:80", { "skep.https.certificate": "staff" }),
+      { code: "denied" },
+    );
+    await assert.rejects(locked(red, "none"), /swarm secret create none/);
+    await assert.rejects(locked(red, "bare"), /bare: its line 1 is not USER:PASSWORD$/);
+    await locked(red, "staff");
+    await assert.rejects(send(red, "DELETE /secrets/:id", { id: "staff" }), /in use by .* locked/);
+    const { Spec, Version } = await readService(red, "locked");
+    const { "skep.https.password": _, ...Labels } = Spec.Labels!;
+    const update = { id: "locked", query: { version: Version.Index }, body: { ...Spec, Labels } };
+    await assert.rejects(send(red, "POST /services/:id/update", update), /omits and would remove/);
+  });
+
+  it("refuse ranges that are none", async () => {
+    for (const allow of [",", "office", "10.0.0.0/33", "{env.X}"])
+      await assert.rejects(
+        create(red, "bad", "bad.example.com:80", { "skep.https.allow": allow }),
+        {
+          code: "invalid",
+          message: /skep.https.allow/,
+        },
+      );
+  });
+
+  it("give a wildcard and the names that it covers to one owner", async () => {
+    const wild = async (api: Api, name: string, wildcard: string, certified = wildcard) => {
+      const { chain, key } = await serverCertificate(certified);
+      await secret(api, name, chain + key);
+      return create(api, name, `${wildcard}:80`, { "skep.https.certificate": name });
+    };
+    await create(blue, "first", "first.taken.example.com:80");
+    await assert.rejects(wild(red, "w1", "*.taken.example.com"), /has another owner/);
+    await assert.rejects(wild(red, "w2", "*.example.org"), { code: "denied" });
+    await assert.rejects(wild(red, "w3", "*.a.example.com", "b.a.example.com"), /not valid for \*/);
+    await wild(red, "w4", "*.a.example.com");
+    await create(red, "mine", "mine.a.example.com:80");
+    await assert.rejects(create(blue, "thief", "b.a.example.com/x:80"), /has another owner/);
+    const { view } = swarm.cluster.store;
+    const first = view.service.resolve("first");
+    const https = {
+      ...first.spec!.https!,
+      sites: [{ name: "b.a.example.com", path: "", port: 80 }],
+    };
+    const raced = view.refusal("service", { ...first, spec: { ...first.spec!, https } });
+    assert.match(raced!.message, /has another owner/);
+    assert.ok(view.service.resolve("w4").spec!.https!.hasWildcards);
+  });
+
   it("keep teams away from the proxy and its network", async () => {
     const TaskTemplate = {
       ContainerSpec: { Image: "web:1" },
@@ -114,7 +172,9 @@ describe("the sites of services", function () {
 
   for (const [site, message, more] of [
     ["a.example.com", /with the service's port/],
-    ["*.example.com:80", /Wildcards/],
+    ["*.example.com:80", /cannot order a certificate for the wildcard/],
+    ["*.com:80", /a wildcard looks like/],
+    ["a.*.example.com:80", /a wildcard looks like/],
     ["10.0.0.1:80", /IP addresses/],
     ["{env.HOME}.example.com:80", /not a DNS name/],
     ["a.example.com/{file.x}:80", /not a path/],

@@ -348,6 +348,7 @@ swarm compose logs
   cli/compose-show: --follow --index --no-color --no-log-prefix --since --tail --timestamps --until
 swarm up
   cli/compose: --no-deps
+  cli/site-options: --https-option
   cli/compose-up: --abort-on-container-exit --abort-on-container-failure --always-recreate-deps --attach --attach-dependencies --detailed-exit
     --dry-run --exit-code-from --force-recreate --no-attach --no-build --no-color --no-log-prefix --no-recreate --no-start --pull --quiet-pull
     --scale --timestamps --wait-timeout

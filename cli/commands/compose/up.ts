@@ -217,6 +217,7 @@ function commonFlags(): readonly Option[] {
       "forceRecreate",
       "alwaysRecreateDeps",
       "https",
+      "httpsOption",
       "planned",
       "exitCodeFrom",
       "abortOnContainerExit",
@@ -245,6 +246,10 @@ export function addComposeUp(command: SwarmCommand, context: Context): void {
     boolFlag("always-recreate-deps", "Also replace the tasks of what the named services depend on"),
     detailedExitFlag(),
     listFlag("https", "Serve a service at a name, as SERVICE=NAME:PORT. The stack remembers this"),
+    listFlag(
+      "https-option",
+      "Set a label skep.https.NAME, as SERVICE.NAME=VALUE. The stack remembers this, until an empty VALUE",
+    ),
     boolFlag("no-deps", "Do not deploy the services that the named ones depend on"),
     boolFlag("no-start", "Create the services, but do not start them"),
     boolFlag("wait", "Wait for the services to run, even with --detach, and show no logs"),

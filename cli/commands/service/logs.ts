@@ -4,6 +4,7 @@ import { callTo, type Api } from "../../../client/api.ts";
 import { slotOf } from "../../../client/views/task-place.ts";
 import { readTask } from "../../../client/calls/tasks.ts";
 import type { Task } from "../../../contract/api/types.ts";
+import { LOG_LABEL } from "../../../contract/sites/site-option.ts";
 import { apiOf, givenFlags, UsageError, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { QuietExit } from "../../exit.ts";
@@ -113,6 +114,7 @@ export async function runLogs(
     container: flags.container,
     details: flags.raw && !flags.details ? undefined : 1,
     follow: flags.follow ? 1 : undefined,
+    requests: source.hasRequests ? 1 : undefined,
     since: flags.since === undefined ? undefined : sinceSeconds(flags.since, context.clock.now()),
     stdout: 1,
     stderr: 1,
@@ -134,6 +136,8 @@ interface Source {
   readonly kind: "services" | "tasks";
   readonly id: string;
   readonly tty: boolean;
+  /** Whether the proxies log the requests to its sites. @default false */
+  readonly hasRequests?: boolean;
   /** Number of digits of the largest slot, to align the names. */
   readonly slotDigits: number;
 }
@@ -150,6 +154,7 @@ export function serviceSource(service: Service): Source {
     kind: "services",
     id: service.ID,
     tty: service.Spec.TaskTemplate.ContainerSpec?.TTY ?? false,
+    hasRequests: Boolean(service.Spec.Labels?.[LOG_LABEL]),
     slotDigits: String(replicas).length,
   };
 }

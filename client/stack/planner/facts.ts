@@ -27,6 +27,8 @@ export interface Wishes {
   readonly changesMode?: boolean | undefined;
   /** Sites beside those in the files, like `web=shop.example.com:8000`. @default those of the last deployment */
   readonly https?: readonly string[] | undefined;
+  /** Options of sites beside the files, like `web.password=users`. @default those of the last deployment */
+  readonly httpsOptions?: readonly string[] | undefined;
 }
 
 export interface RunningTask {

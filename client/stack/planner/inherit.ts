@@ -4,7 +4,17 @@ import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { Stack } from "../../compose/load.ts";
 import type { Cast } from "./cast.ts";
 import type { Facts } from "./facts.ts";
-import { givenSites, sitesIn, withGivenSites, withKeptSettings, type Source } from "./settings.ts";
+import {
+  givenOptions,
+  givenSites,
+  sitesIn,
+  withGivenOptions,
+  withGivenSites,
+  withKeptProtection,
+  withKeptSettings,
+  withSecretsOfFiles,
+  type Source,
+} from "./settings.ts";
 import { nameOf } from "./storage.ts";
 
 /** The volumes of a service's image are named after its first name, which no other service may then use for its own. */
@@ -27,7 +37,17 @@ function withFormerName(
 export function inherit(
   facts: Facts,
   { earlier, namesakes, displaced }: Cast,
-  { stack, renames, https }: { stack: Stack; renames: Cast["renames"]; https: readonly string[] },
+  {
+    stack,
+    renames,
+    https,
+    httpsOptions,
+  }: {
+    stack: Stack;
+    renames: Cast["renames"];
+    https: readonly string[];
+    httpsOptions: readonly string[];
+  },
   isGone: (spec: ServiceSpec) => boolean,
 ): readonly ServiceSpec[] {
   const entries = new Map(facts.services.map((one) => [one.Name, one]));
@@ -36,6 +56,8 @@ export function inherit(
     written: entries.get(nameOf(spec))?.Written ?? [],
   });
   const given = givenSites(facts.loaded, https);
+  const options = givenOptions(facts.loaded, httpsOptions);
+  const holders = facts.live.map(sourceOf);
   const specs = stack.services.map((spec) => withGivenSites(spec, given.get(nameOf(spec))));
   const claimed = new Set(specs.flatMap(sitesIn));
   const around = { isCompose: Boolean(stack.compose), claimed, networkNames: facts.networkNames };
@@ -48,7 +70,11 @@ export function inherit(
     const former = renames.get(name);
     const ended = former && isGone(former) ? [former] : [];
     const sources = [...(own ? [own] : []), ...ended].map(sourceOf);
-    const next = withKeptSettings(spec, sources, given.has(name), around);
+    const kept = withKeptProtection(
+      withKeptSettings(spec, sources, given.has(name), around),
+      holders,
+    );
+    const next = withSecretsOfFiles(withGivenOptions(kept, options.get(name), stack), stack);
     return stack.compose ? withFormerName(next, own ?? ended[0], withFirstName) : next;
   });
 }

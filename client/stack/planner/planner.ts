@@ -85,7 +85,14 @@ function forgottenServices({ stack, live, removed, volumes = [] }: Facts): reado
  */
 export function planDeployment(facts: Facts, wishes: Wishes): Plan {
   const { loaded, live, volumes } = facts;
-  const { prune = false, handOver = [], data = {}, shared = [], https = [] } = wishes;
+  const {
+    prune = false,
+    handOver = [],
+    data = {},
+    shared = [],
+    https = [],
+    httpsOptions = [],
+  } = wishes;
   checkAnswers(wishes);
   checkMode(loaded, live, volumes, { isChosen: wishes.changesMode ?? false, prune });
   const cast = castOf(facts);
@@ -145,7 +152,7 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan {
   const inherited = inherit(
     facts,
     cast,
-    { stack, renames, https },
+    { stack, renames, https, httpsOptions },
     (spec) => !staying.includes(spec) && !unselected.includes(spec),
   );
   const wanted = withUpdateOrders(facts, inherited);

@@ -6,15 +6,22 @@ import type { Labels } from "../../../contract/api/base-types.ts";
 import { containersIn } from "../../../contract/api/extra-containers.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { entriesOf } from "../../../contract/api/host-access.ts";
-import { HTTPS_LABEL, SITES } from "../../../contract/sites/site-option.ts";
+import {
+  ALLOW_LABEL,
+  HTTPS_LABEL,
+  PASSWORD_LABEL,
+  SITES,
+} from "../../../contract/sites/site-option.ts";
 import { SERVICE_OPTIONS } from "../../../contract/options/table.ts";
-import { invalid } from "../../../lib/errors.ts";
+import { invalid, messageOf } from "../../../lib/errors.ts";
 import { isJobSpec } from "../../calls/services.ts";
 import type { Stack } from "../../compose/load.ts";
 import { serviceNameOf } from "../../compose/objects.ts";
+import { withSiteSecrets } from "../../views/site-secrets.ts";
 import { localVolumes } from "../../views/volumes.ts";
+import { versionOf } from "../file-versions.ts";
 import { hostAccessChange } from "../host-access.ts";
-import { usesOf } from "./storage.ts";
+import { nameOf, usesOf } from "./storage.ts";
 
 /** A copy of `skep.https`, if that came from the command line. The `swarm` of 0.5.0 keeps a site by it. */
 export const GIVEN_SITES_LABEL = "com.docker.stack.https";
@@ -24,6 +31,7 @@ export const NO_BACKUP_LABEL = "skep.backup.none";
 const COMMAND_LABELS = ["skep.backup.command", "skep.backup.check"];
 
 const isSiteLabel = (label: string): boolean => /^skep\.https(\.|$)/.test(label);
+const isProtection = (label: string): boolean => [PASSWORD_LABEL, ALLOW_LABEL].includes(label);
 const isBackupLabel = (label: string): boolean => label.startsWith("skep.backup.");
 
 /** Whether a label can be set beside the files. */
@@ -62,6 +70,84 @@ export function givenSites(
   return given;
 }
 
+/** The label and its value for an entry `SERVICE.NAME=VALUE`. No error quotes the value, which may be a password by mistake. */
+function optionIn(
+  { name, services, unselected = [] }: Stack,
+  entry: string,
+): readonly [service: string, label: string, text: string] {
+  const [, key = "", option = "", text = ""] = /^([^=]+)\.([^=.]+)=(.*)$/s.exec(entry) ?? [];
+  const isMeant = ({ Name }: ServiceSpec): boolean => Name === serviceNameOf(name, key);
+  const spec = services.find(isMeant);
+  if (unselected.some(isMeant))
+    throw invalid(`--https-option names ${key}, which this command does not deploy`);
+  if (!spec)
+    throw invalid("--https-option names no service of the file: write it like web.password=SECRET");
+  const label = `${HTTPS_LABEL}.${option}`;
+  const flag = `--https-option ${key}.${option}`;
+  const { type } = SERVICE_OPTIONS[label] ?? {};
+  const known = Object.keys(SERVICE_OPTIONS).filter((one) => one.startsWith(`${HTTPS_LABEL}.`));
+  if (!type)
+    throw invalid(
+      `${flag}: use one of ${known.map((one) => one.slice(HTTPS_LABEL.length + 1)).join(", ")}`,
+    );
+  if (spec.Labels?.[label])
+    throw invalid(`service ${key} has ${label} in its file: change that instead of ${flag}`);
+  if (label === PASSWORD_LABEL && text.includes(":"))
+    throw invalid(
+      `${flag} takes the name of a secret. Put USER:PASSWORD into a file, and run: swarm secret create NAME FILE`,
+    );
+  try {
+    const value = text === "" ? undefined : type.parse(text);
+    return [nameOf(spec), label, value ? type.format(value) : ""];
+  } catch (error) {
+    throw invalid(`${flag}: ${messageOf(error)}`);
+  }
+}
+
+/** Reads entries like `web.password=users`. Returns the labels for each service by its name; an empty one is removed. */
+export function givenOptions(
+  stack: Stack,
+  entries: readonly string[],
+): ReadonlyMap<string, Labels> {
+  const given = new Map<string, Labels>();
+  for (const entry of entries) {
+    const [service, label, text] = optionIn(stack, entry);
+    const labels = given.get(service);
+    const earlier = SERVICE_OPTIONS[label]?.type.kind === "list" ? labels?.[label] : "";
+    given.set(service, { ...labels, [label]: [earlier, text].filter(Boolean).join(",") });
+  }
+  return given;
+}
+
+/** `spec` with the options of the command line. A secret of the files may be named by its key. */
+export function withGivenOptions(
+  spec: ServiceSpec,
+  given: Labels | undefined,
+  { name, secrets }: Stack,
+): ServiceSpec {
+  if (!given) return spec;
+  const all = Object.entries({ ...spec.Labels, ...given });
+  const Labels = Object.fromEntries(all.filter(([label]) => given[label] !== ""));
+  if (!Labels[HTTPS_LABEL] && Object.values(given).some(Boolean))
+    throw invalid(
+      `--https-option needs a site: add --https ${nameOf(spec).slice(name.length + 1)}=NAME:PORT`,
+    );
+  return withSiteSecrets({ ...spec, Labels }, (key) =>
+    Object.values(given).includes(key)
+      ? secrets.find((one) => one.name === `${name}_${key}`)?.name
+      : undefined,
+  );
+}
+
+/** A kept option names a version of its secret. By the files' name for it, the site gets their present content. */
+export function withSecretsOfFiles(spec: ServiceSpec, { secrets }: Stack): ServiceSpec {
+  return withSiteSecrets(spec, (name) =>
+    secrets.some((one) => one.name === name)
+      ? undefined
+      : secrets.find((one) => !one.isExternal && versionOf(name, one.name))?.name,
+  );
+}
+
 /** An earlier spec of a service, and those of its labels that came from the files. */
 export interface Source {
   readonly spec: ServiceSpec;
@@ -85,7 +171,7 @@ function withoutOrphans(labels: Labels, carried: Labels): Labels {
 
 function siteLabels(source: Source, { claimed, isCompose }: Surroundings): Labels {
   const wasGiven = source.spec.Labels?.[GIVEN_SITES_LABEL] !== undefined;
-  if (!isCompose && !wasGiven) return {};
+  if (!isCompose && !wasGiven) return besideFiles(source, isProtection);
   const { [HTTPS_LABEL]: all, ...others } = besideFiles(source, isSiteLabel);
   const sites = entriesOf(all)
     .filter((entry) => !claimed.has(siteOf(entry)))
@@ -157,4 +243,14 @@ export function withKeptSettings(
   if (added.length === 0) return spec;
   const own = Object.fromEntries(added);
   return { ...spec, Labels: withoutOrphans({ ...spec.Labels, ...own }, own) };
+}
+
+/** `spec` with the password and the ranges that its sites had beside the files, at whichever service. Its own win. */
+export function withKeptProtection(spec: ServiceSpec, earlier: readonly Source[]): ServiceSpec {
+  const sites = sitesIn(spec);
+  const holders = earlier.filter((one) => sitesIn(one.spec).some((site) => sites.includes(site)));
+  const kept = holders.flatMap((one) => Object.entries(besideFiles(one, isProtection)));
+  return kept.length === 0
+    ? spec
+    : { ...spec, Labels: { ...Object.fromEntries(kept), ...spec.Labels } };
 }

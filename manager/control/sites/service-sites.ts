@@ -1,18 +1,34 @@
 /** Admits the sites of a service. The store checks the claims again when it applies the change. */
-import { failedPrecondition, invalid, SwarmError } from "../../../lib/errors.ts";
-import { parseSite, siteText } from "../../../contract/sites/site-option.ts";
+import { isDeepStrictEqual } from "node:util";
+import { failedPrecondition, invalid, isSwarmError, SwarmError } from "../../../lib/errors.ts";
+import {
+  ALLOWED_RANGES,
+  isWildcardName,
+  parseSite,
+  siteText,
+} from "../../../contract/sites/site-option.ts";
 import { shellWord } from "../../../lib/words.ts";
-import { ownerOf } from "../../../model/owner.ts";
-import { foreignSite, hasSite, isGranted, sitesOf, withSiteParts } from "../../../model/sites.ts";
+import { nameOf, ownerOf } from "../../../model/owner.ts";
+import {
+  foreignSite,
+  hasSite,
+  isGranted,
+  mountedCertificate,
+  overlapping,
+  sitesOf,
+  withSiteParts,
+} from "../../../model/sites.ts";
 import { isJob } from "../../../model/workload.ts";
 import {
   EndpointSpecMode,
   HttpsAffinity,
   HttpsProtocol,
+  type Https,
   type Service,
   type ServiceSpec,
 } from "../../../proto/generated.ts";
 import { ownCertificate } from "../../sites/own-certificate.ts";
+import { usersIn } from "../../sites/passwords.ts";
 import { NAMES_MAX, proxyOf } from "../../sites/site-lookup.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { checkEnum, duplicate } from "../validate/check.ts";
@@ -22,6 +38,24 @@ const SITES_MAX = 50;
 
 const UNAVAILABLE = { details: { reason: "site-unavailable" } } as const;
 
+/** Empty unless a secret has exactly that name. It is looked up as the API does when it checks whose it is. */
+function secretIdOf(view: StoreView, name: string): string {
+  if (view.secret.named(name).size === 0) return "";
+  const secret = view.secret.resolve(name);
+  return nameOf(secret) === name && !secret.internal ? secret.id : "";
+}
+
+function withDerivedOptions(view: StoreView, spec: ServiceSpec): ServiceSpec {
+  const { https } = spec;
+  if (!https) return spec;
+  const derived = {
+    passwordId: secretIdOf(view, https.password),
+    certificateId: mountedCertificate(spec) ? "" : secretIdOf(view, https.certificate),
+    hasWildcards: https.sites.some(({ name }) => isWildcardName(name)),
+  };
+  return { ...spec, https: { ...https, ...derived } };
+}
+
 /** `spec` with what its sites need. Throws `failed-precondition` if it has any, and the swarm has no proxy. */
 export function behindProxy(view: StoreView, spec: ServiceSpec): ServiceSpec {
   const proxy = proxyOf(view);
@@ -30,7 +64,7 @@ export function behindProxy(view: StoreView, spec: ServiceSpec): ServiceSpec {
       "skep.https needs the swarm's proxy. Next, as an admin: swarm proxy enable",
       UNAVAILABLE,
     );
-  return withSiteParts(spec, proxy?.networkId ?? "");
+  return withSiteParts(withDerivedOptions(view, spec), proxy?.networkId ?? "");
 }
 
 /** Why the proxy could not reach the service; empty if it can. */
@@ -61,12 +95,12 @@ function checkClaims(view: StoreView, spec: ServiceSpec, selfId: string): void {
     )
       throw new SwarmError(
         "denied",
-        `team ${owner} may not use the name ${name}. Next, as an admin: swarm team update ${shellWord(owner)} --domain ${name}`,
+        `team ${owner} may not use the name ${name}. Next, as an admin: swarm team update ${shellWord(owner)} --domain ${shellWord(name)}`,
       );
-  const foreign = foreignSite({ id: selfId, spec }, holdersOf);
+  const foreign = foreignSite({ id: selfId, spec }, (name) => overlapping(view.service, name));
   if (foreign)
     throw failedPrecondition(
-      `the name ${foreign.name} has another owner, and all its paths must have the same. An admin sees it in swarm proxy ls`,
+      `the name ${foreign.name} has another owner, and all its paths must have the same, as must a wildcard and the names that it covers. An admin sees it in swarm proxy ls`,
       UNAVAILABLE,
     );
   for (const site of sitesOf(spec)) {
@@ -76,6 +110,26 @@ function checkClaims(view: StoreView, spec: ServiceSpec, selfId: string): void {
         `service ${other.spec?.annotations?.name} is served at ${site.name}${site.path} already`,
         UNAVAILABLE,
       );
+  }
+}
+
+function checkProtection(view: StoreView, { allow, password, passwordId }: Https): void {
+  const ranges = ALLOWED_RANGES.format(allow);
+  // One range that Caddy cannot read would keep the configuration from all sites.
+  if (allow.length > 0 && !isDeepStrictEqual(ALLOWED_RANGES.parse(ranges), [...allow]))
+    throw invalid("write each range of skep.https.allow in its shortest form");
+  if (password === "") return;
+  const secret = view.secret.get(passwordId);
+  try {
+    if (!secret)
+      throw invalid(
+        `there is no such secret. Next: swarm secret create ${shellWord(password)} FILE`,
+      );
+    usersIn(secret);
+  } catch (error) {
+    throw isSwarmError(error)
+      ? invalid(`skep.https.password ${password}: ${error.message}`)
+      : error;
   }
 }
 
@@ -93,7 +147,12 @@ export function checkSites(view: StoreView, spec: ServiceSpec, selfId: string): 
   const [twice] = duplicate(sites, ({ name, path }) => name + path) ?? [];
   if (twice) throw invalid(`skep.https has ${twice.name}${twice.path} twice`);
   if (https.redirectsWww && sites.length === https.sites.length)
-    throw invalid("skep.https.www needs a name without a path that does not begin with www");
+    throw invalid("skep.https.www needs a name without a path that begins with neither www nor *");
+  const wildcard = sites.find(({ name }) => isWildcardName(name));
+  if (wildcard && https.certificate === "" && !https.leavesTls)
+    throw invalid(
+      `the swarm cannot order a certificate for the wildcard ${wildcard.name}: put yours into a secret, and name that in skep.https.certificate`,
+    );
   const obstacle = obstacleIn(view, spec);
   if (obstacle !== "") throw invalid(`the service cannot have skep.https: ${obstacle}`);
   checkFront(view, https);
@@ -102,4 +161,5 @@ export function checkSites(view: StoreView, spec: ServiceSpec, selfId: string): 
   const all = [...sites, ...others.flatMap((one) => sitesOf(one.spec))];
   if (all.length > NAMES_MAX) throw failedPrecondition(`a swarm has ${NAMES_MAX} sites at most`);
   ownCertificate(view, spec);
+  checkProtection(view, https);
 }

@@ -3,11 +3,12 @@ import { isDeepStrictEqual } from "node:util";
 import { STACK_LABEL, TEAM_LABEL } from "../../../contract/api/labels.ts";
 import { claims, entranceText, isOpen, publishesAlike } from "../../../model/handover.ts";
 import { labelOf, nameOf, ownerOf } from "../../../model/owner.ts";
-import { sitesOf } from "../../../model/sites.ts";
+import { mountedCertificate, sitesOf } from "../../../model/sites.ts";
 import { make } from "../../../proto/codec.ts";
 import {
   PublishMode,
   type Handover,
+  type Https,
   type Passage,
   type Service,
 } from "../../../proto/generated.ts";
@@ -36,6 +37,13 @@ function newHandover(giver: Service, stack: string): Handover {
     annotations,
     clientPolicy: giver.spec?.clientPolicy ?? null,
   });
+}
+
+/** The options of the giver's sites in a form that needs nothing else of its spec. */
+function optionsOf({ spec }: Service): Https | null {
+  if (!spec?.https) return null;
+  const certificateId = mountedCertificate(spec)?.secretId ?? spec.https.certificateId;
+  return { ...spec.https, certificateId };
 }
 
 /** No quota counts the tasks of a removed service. So a team that has one keeps those of one deployment at a time. */
@@ -92,7 +100,10 @@ function handoversAfter(
       ...handover.passages.filter((one) => !texts.has(entranceText(one))),
       ...added,
     ];
-    handovers.set(giver.id, { ...handover, virtualIp, passages });
+    // The tasks that serve for an earlier deployment were made for its options.
+    const isServing = handover.passages.some((one) => one.entrance === "site" && isOpen(one));
+    const https = isServing ? handover.https : optionsOf(giver);
+    handovers.set(giver.id, { ...handover, virtualIp, passages, https });
   }
   return [...handovers.values()];
 }

@@ -1,8 +1,10 @@
 /** Caddy's JSON for the swarm's sites. Users contribute only names, paths and ports that contract/sites/site-option.ts has accepted. */
-import { CERTIFICATES_DIR } from "../../../model/sites.ts";
+import { isWildcardName } from "../../../contract/sites/site-option.ts";
+import { certificateFileOf, CERTIFICATES_DIR } from "../../../model/sites.ts";
 import type { ProxySpec } from "../../../proto/generated.ts";
 import type { Host } from "../site-lookup.ts";
 import { TEMPORARY_FILE } from "../temporary-certificate.ts";
+import { accessLogs } from "./access-log.ts";
 import { answer } from "./answers.ts";
 import { challengeRoute } from "./challenge.ts";
 import { ERROR_PAGES } from "./pages.ts";
@@ -25,10 +27,13 @@ function certificateRoute(names: readonly string[]): object {
     handler: "map",
     source: "{http.request.uri.query.server_name}",
     destinations: ["{file_name}", "{spare_name}"],
-    mappings: names.map((name) => ({
-      input_regexp: `(?i)^${name.replaceAll(".", "[.]")}$`,
-      outputs: [name, TEMPORARY_FILE],
-    })),
+    // The first match counts, and an exact name wins over a wildcard.
+    mappings: names
+      .toSorted((a, b) => Number(isWildcardName(a)) - Number(isWildcardName(b)))
+      .map((name) => ({
+        input_regexp: `(?i)^${name.replaceAll(".", "[.]").replace("*", "[^.]+")}$`,
+        outputs: [certificateFileOf(name), TEMPORARY_FILE],
+      })),
     defaults: ["none", "none"],
   };
   const file = { handler: "file_server", root: CERTIFICATES_DIR };
@@ -46,12 +51,14 @@ function certificateRoute(names: readonly string[]): object {
 export function caddyConfig(hosts: readonly Host[], { thumbprint, spec }: Settings): string {
   const names = hosts.map(({ name }) => name);
   const url = `http://${CERTIFICATES_ADDRESS}/`;
+  const logs = accessLogs(hosts);
   const server = (listen: string, routes: readonly object[]): object => ({
     listen: [listen],
     routes: [...routes, { handle: answer(404) }],
     errors: ERROR_PAGES,
     protocols: ["h1", "h2"],
     automatic_https: { disable: true },
+    ...logs.server,
   });
   const sites = hosts.flatMap(({ routes }) => routes.map(routeOf));
   const challenges = names.length > 0 ? [challengeRoute(names, thumbprint)] : [];
@@ -74,5 +81,5 @@ export function caddyConfig(hosts: readonly Host[], { thumbprint, spec }: Settin
     on_demand: { permission: { module: "http", endpoint: url } },
   };
   const admin = { config: { persist: false } };
-  return JSON.stringify({ admin, apps: { http: { servers }, tls: { automation } } });
+  return JSON.stringify({ admin, ...logs.root, apps: { http: { servers }, tls: { automation } } });
 }

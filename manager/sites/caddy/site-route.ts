@@ -1,5 +1,8 @@
 /** What Caddy does with a request for one site. */
 import type { Route } from "../site-lookup.ts";
+import { logRoutes } from "./access-log.ts";
+import { COMPRESSION_ROUTE } from "./compression.ts";
+import { guardRoutes } from "./guard.ts";
 import { closedPages, DOWN_PAGE } from "./pages.ts";
 import { redirectToName } from "./redirects.ts";
 import { upstreamOf } from "./upstream.ts";
@@ -11,8 +14,29 @@ function handlersOf(route: Route): readonly object[] {
   return address === "" ? [closed, ...DOWN_PAGE] : upstreamOf(route, closed);
 }
 
+/** What the site's options do before it answers. */
+function optionRoutes(route: Route): readonly object[] {
+  const { guard, port, service } = route;
+  return [
+    ...logRoutes(route),
+    // A redirect from `www` shows nothing, and its target asks for the password.
+    ...(guard ? guardRoutes(port === 0 ? { allow: guard.allow } : guard) : []),
+    ...(service.spec?.https?.compresses ? [COMPRESSION_ROUTE] : []),
+  ];
+}
+
+/** Caddy matches a path without regard to case, after it has decoded it and resolved `..` and `//`. */
+function matchersOf({ name, path, guard, except }: Route): readonly object[] {
+  const host = { host: [name], ...(except && { not: [{ host: except }] }) };
+  if (path === "") return [host];
+  const plain = { ...host, path: [path, `${path}/*`] };
+  // To some servers, `/admin;x` and `/admin\x` are below `/admin`. They must not reach the service of an open path above.
+  const pattern = `(?i)^${path.replaceAll(".", "[.]")}[;\\\\]`;
+  return guard ? [plain, { ...host, path_regexp: { pattern } }] : [plain];
+}
+
 export function routeOf(route: Route): object {
-  const { name, path } = route;
-  const match = { host: [name], ...(path !== "" && { path: [path, `${path}/*`] }) };
-  return { match: [match], handle: handlersOf(route), terminal: true };
+  const [before, last] = [optionRoutes(route), handlersOf(route)];
+  const all = { handler: "subroute", routes: [...before, { handle: last }] };
+  return { match: matchersOf(route), handle: before.length > 0 ? [all] : last, terminal: true };
 }

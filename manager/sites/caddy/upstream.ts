@@ -17,8 +17,8 @@ const WAIT = "10s";
 /** The same during the gap of an update, in which a program uses its grace period, and another starts. */
 const HOLD = "60s";
 
-const protocolOf = ({ service }: Route): HttpsProtocol =>
-  service.spec?.https?.protocol ?? HttpsProtocol.HTTP;
+const protocolOf = ({ service, giver }: Route): HttpsProtocol =>
+  (giver?.handover.https ?? service.spec?.https)?.protocol ?? HttpsProtocol.HTTP;
 
 const speaksH2c = (route: Route): boolean =>
   protocolOf(route) === HttpsProtocol.H2C || protocolOf(route) === HttpsProtocol.GRPC;

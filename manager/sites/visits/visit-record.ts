@@ -1,4 +1,5 @@
 /** Whether what is stored of a site's last visit still holds. */
+import { isWildcardName } from "../../../contract/sites/site-option.ts";
 import { createHash } from "node:crypto";
 import { isUpdating } from "../../../model/update-options.ts";
 import type { Service, SiteVisit } from "../../../proto/generated.ts";
@@ -10,7 +11,7 @@ export const VISITS_FIELD = "SiteCertificate.1220";
 
 /** A wildcard has no name to call. A site that is being handed over, or is in maintenance, is visited afterwards. */
 export function needsVisits({ name, giver, maintenance }: Route): boolean {
-  return !name.startsWith("*.") && !giver && !maintenance;
+  return !isWildcardName(name) && !giver && !maintenance;
 }
 
 /** Unlike the digest of a host, it outlasts a renewal, and a change of the name's other paths. */

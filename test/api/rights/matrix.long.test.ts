@@ -174,6 +174,9 @@ describe("every role", () => {
     swarm = await openTeamCluster();
     const { chain, key } = await serverCertificate("a.test");
     certificate = chain + key;
+    await send(swarm.admin, "POST /secrets/create", {
+      body: { Name: "users", Labels: { dept: "red", "skep.team": "red" }, Data: btoa("a:b") },
+    });
     await send(swarm.admin, "POST /skep/v1/proxy", {
       body: { Image: "caddy:2", TrustedProxies: ["192.0.2.1"] },
     });

@@ -9,6 +9,7 @@ import { Store } from "../../../manager/store/store.ts";
 import type { Call } from "../../../proto/call.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import {
+  LogStream,
   NodeState,
   TaskState,
   type LogMessage,
@@ -159,6 +160,55 @@ describe("log broker", () => {
     await reading.ended;
     assert.deepEqual(texts(reading), ["one", "two"]);
     assert.deepEqual(warnings(reading), []);
+  });
+
+  it("adds the requests to a service's sites, and nothing else of the proxy's output", async () => {
+    const proxy = aService("p");
+    await store.update((tx) => {
+      const stored = tx.view.service.get("s1")!;
+      tx.update("service", {
+        ...stored,
+        spec: { ...stored.spec!, https: make("Https", { logs: true }) },
+      });
+      tx.create("service", proxy);
+      tx.create("task", aTask("tp", proxy, { nodeId: "n1", ...RUNNING }));
+      tx.create("proxy", make("Proxy", { id: "proxy", serviceId: "p", spec: make("ProxySpec") }));
+    });
+    const context = { nodeId: "n1", taskId: "tp", serviceId: "p", container: "" };
+    const printed = (text: string) => line(text, "n1", "tp", { context, stream: LogStream.STDOUT });
+    const request = (logger: string, uri: string) =>
+      printed(
+        JSON.stringify({
+          logger,
+          request: { method: "GET", host: "a.test", uri },
+          status: 200,
+          size: 1,
+        }),
+      );
+    const asked = listen("n1");
+    const selector = make("LogSelector", { serviceIds: ["s1"] });
+    const wish = make("SubscribeLogsRequest", { selector, withRequests: true });
+    const reading = new Reading(broker.subscribeLogs(wish, callOf("m1")));
+    read(selector);
+    await settle();
+    assert.deepEqual(
+      asked.items.map((one) => one.selector?.serviceIds),
+      [["s1", "p"], ["s1"]],
+    );
+    const { id } = asked.items[0]!;
+    const foreign = [
+      request("http.log.access.s12", "/http.log.access.s1"),
+      request("http.log.error.s1", "/"),
+      printed("null"),
+      printed("started"),
+    ];
+    await publish(
+      "n1",
+      lines(id, line("one"), ...foreign, request("http.log.access.s1", "/\u001b[2J")),
+      closing(id),
+    );
+    await reading.ended;
+    assert.deepEqual(texts(reading), ["one", "- - GET a.test/%1B[2J 200 1B 0ms"]);
   });
 
   it("subscribes to a node that connects a little later", async () => {

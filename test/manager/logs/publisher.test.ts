@@ -174,7 +174,10 @@ describe("log broker and agents together", () => {
       const selector = make("LogSelector", { serviceIds: ["s1"] });
       const request = { selector, options: make("LogOptions", { follow: true }) };
       const call = { signal: leave.signal, caller: callerOf("m1") };
-      for await (const { messages } of broker.subscribeLogs(request, call))
+      for await (const { messages } of broker.subscribeLogs(
+        { ...request, withRequests: false },
+        call,
+      ))
         for (const { data } of messages) lines.push(Buffer.from(data).toString());
     })();
     const sessions: WeakRef<LogNode>[] = [];

@@ -51,7 +51,10 @@ describe("logs across leaders", () => {
     const options = make("LogOptions", { follow: true, tail: { value: tail } });
     const texts: string[] = [];
     const reading = (async () => {
-      for await (const { messages } of logs.subscribeLogs({ selector: null, options }, call))
+      for await (const { messages } of logs.subscribeLogs(
+        { selector: null, options, withRequests: false },
+        call,
+      ))
         texts.push(...messages.map(({ data }) => data.toString()));
     })();
     let over = false;

@@ -53,6 +53,12 @@ describe("the command that updates a proxy", () => {
     ]);
   });
 
+  it("gives a wildcard a file that is no pattern, and removes it again", () => {
+    const exact = host("a.test", "A\n");
+    assert.deepEqual(run([host("*.test", "W\n"), exact])[2], { "_.test": "W\n", "a.test": "A\n" });
+    assert.deepEqual(run([exact])[2], { "a.test": "A\n" });
+  });
+
   it("keeps a file for each service whose requests are held, for as long as they are", () => {
     const hosts = [host("a.test", "A\n")];
     const files = { "a.test": "A\n", "hold@10.0.0.2": "held" };

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { caddyConfig } from "../../../manager/sites/caddy/config.ts";
 import { unsteadyFileOf } from "../../../manager/sites/unsteady-services.ts";
 import type { Host, Route } from "../../../manager/sites/site-lookup.ts";
-import { CERTIFICATES_DIR } from "../../../model/sites.ts";
+import { certificateFileOf, CERTIFICATES_DIR } from "../../../model/sites.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import type { Https, ProxySpec } from "../../../proto/generated.ts";
 import { reservePort } from "../../fakes/reserve-port.ts";
@@ -62,7 +62,8 @@ export async function startCaddy(
 ) {
   const dir = fs.mkdtempSync(join(tmpdir(), "skep-caddy-"));
   const ports = { http: await reservePort(), https: await reservePort() };
-  for (const { name } of hosts) fs.writeFileSync(join(dir, name), selfSigned(name));
+  for (const { name } of hosts)
+    fs.writeFileSync(join(dir, certificateFileOf(name)), selfSigned(name));
   const config = caddyConfig(hosts, { thumbprint: THUMBPRINT, spec: make("ProxySpec", spec) })
     .replace('":443"', `"127.0.0.1:${ports.https}"`)
     .replace('":80"', `"127.0.0.1:${ports.http}"`)

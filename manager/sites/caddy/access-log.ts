@@ -1,0 +1,54 @@
+/**
+ * Caddy writes the requests of all sites to its own output, which only admins read and the engine limits. Each line names
+ * its service, and manager/logs/requests.ts shows it to the readers of that service's log.
+ */
+import { ACCESS_LOGGER, loggerOf } from "../../../model/sites.ts";
+import type { Host, Route } from "../site-lookup.ts";
+
+/** For each service and proxy: this many lines in a second, and then one of a hundred. A flood leaves the others' lines. */
+const SAMPLING = { interval: 1e9, first: 100, thereafter: 100 } as const;
+
+const DELETE = { filter: "delete" } as const;
+
+/** Cuts at the query, which may have passwords. */
+const cutAt = (charsMax: number): object => ({
+  filter: "regexp",
+  regexp: `(?s)^([^?]{0,${charsMax}}).*`,
+  value: "$1",
+});
+
+const FIELDS = {
+  "request>headers": DELETE,
+  "request>tls": DELETE,
+  resp_headers: DELETE,
+  "request>method": cutAt(20),
+  "request>host": cutAt(260),
+  "request>uri": cutAt(500),
+};
+
+const isLogged = ({ service }: Route): boolean => service.spec?.https?.logs ?? false;
+
+export function logRoutes(route: Route): readonly object[] {
+  const naming = { handler: "vars", access_logger_names: [route.service.id] };
+  return isLogged(route) ? [{ handle: [naming] }] : [];
+}
+
+/** What the configuration and each server of sites need for that. Nothing, unless some site is logged. */
+export function accessLogs(hosts: readonly Host[]): {
+  readonly root: object;
+  readonly server: object;
+} {
+  const logged = hosts.flatMap(({ routes }) => routes.filter(isLogged));
+  if (logged.length === 0) return { root: {}, server: {} };
+  const logOf = (id: string): object => ({
+    include: [loggerOf(id)],
+    writer: { output: "stdout" },
+    encoder: { format: "filter", wrap: { format: "json" }, fields: FIELDS },
+    sampling: SAMPLING,
+  });
+  const own = Object.fromEntries(logged.map(({ service: { id } }) => [`site-${id}`, logOf(id)]));
+  return {
+    root: { logging: { logs: { default: { exclude: [ACCESS_LOGGER] }, ...own } } },
+    server: { logs: {} },
+  };
+}

@@ -1,0 +1,46 @@
+/** The routes that keep visitors out of a site. They come before all that answers for it. */
+import { accountsIn, type Account } from "../passwords.ts";
+import type { Guard } from "../site-lookup.ts";
+import { answer } from "./answers.ts";
+
+/** A pattern for how the Base64 of `name:PASSWORD` begins. Its last digit may hold bits of the password too. */
+function encodedStart(name: string): string {
+  const start = Buffer.from(`${name}:`);
+  const whole = Math.floor((start.length * 8) / 6);
+  const fixed = start.toString("base64").slice(0, whole).replaceAll("+", "[+]");
+  const digitBefore = (high: number): string =>
+    Buffer.concat([start, Buffer.of(high << 4)])
+      .toString("base64")
+      .charAt(whole);
+  const digits = new Set(Array.from({ length: 16 }, (_, high) => digitBefore(high)));
+  return start.length % 3 === 0 ? fixed : `${fixed}[${[...digits].join("")}]`;
+}
+
+function loginOf(accounts: readonly Account[]): readonly object[] {
+  const known = accounts.map(({ name }) => encodedStart(name)).join("|");
+  const onlyKnown = { search_regexp: `^(?:((?i:basic) (?:${known}).*)|.*)$`, replace: "$1" };
+  const basic = {
+    hash: { algorithm: "bcrypt" },
+    accounts: accounts.map(({ name, hash }) => ({ username: name, password: hash })),
+    hash_cache: {},
+  };
+  return [
+    // For an unknown user, Caddy would compute a hash that takes a second of all sites' processor.
+    { handler: "headers", request: { replace: { Authorization: [onlyKnown] } } },
+    { handler: "authentication", providers: { http_basic: basic } },
+    // The service could log the password, or take it for one of its own.
+    { handler: "headers", request: { delete: ["Authorization"] } },
+  ];
+}
+
+export function guardRoutes({ allow, password }: Guard): readonly object[] {
+  const strangers = { match: [{ not: [{ client_ip: { ranges: allow } }] }], handle: answer(403) };
+  const ranges = allow ? [strangers] : [];
+  if (!password) return ranges;
+  const accounts = password.secret ? accountsIn(password.secret) : [];
+  const closed = answer(503, {
+    headers: { "Skep-Proxy": ["failed"] },
+    body: "The passwords of this site cannot be read.\n",
+  });
+  return [...ranges, { handle: accounts.length > 0 ? loginOf(accounts) : closed }];
+}

@@ -1,0 +1,113 @@
+/** The users of a site, from a secret. No error here quotes the secret: any part of a line may be a password. */
+import { createHmac } from "node:crypto";
+import { encodeBase64, hashSync } from "bcryptjs";
+import type { Clock } from "../../lib/clock.ts";
+import { invalid, isSwarmError } from "../../lib/errors.ts";
+import { linesOf, textOf } from "../../lib/text-file.ts";
+import type { Secret } from "../../proto/generated.ts";
+
+const USERS_MAX = 100;
+const BYTES_MAX = 64 << 10;
+
+/** bcrypt ignores the rest. */
+const PASSWORD_BYTES_MAX = 72;
+
+/** Each wrong guess costs the proxy, which all teams share, a quarter of a second at this cost. */
+const COST_MAX = 12;
+const COST_MIN = 4;
+
+/** The default of htpasswd, about 3 ms here. These hashes are only in memory, beside the sites' private keys. */
+const OWN_COST = "05";
+const SALT_BYTES = 16;
+
+/** Caddy would expand braces, and a backslash escapes them. */
+const NAME = /^[^\p{Cc}{}\\]{1,100}$/u;
+const BCRYPT = /^\$2[aby]\$(\d\d)\$[./A-Za-z\d]{53}$/;
+
+/** Other hashes, damaged ones, and those with the doubled `$` of Compose files. Taken for a password, they would lock their user out. */
+const OTHER_HASH = /^(?:\$\$?(?:\d[a-z]?|apr1|g?y|argon2\w*|sha1|scrypt)\$|\{S?SHA\d*\})/;
+
+export interface User {
+  readonly name: string;
+  /** As it is in the secret, perhaps already a hash. */
+  readonly password: string;
+}
+
+export interface Account {
+  readonly name: string;
+  readonly hash: string;
+}
+
+/** What is wrong with a line; empty if nothing is. */
+function faultOf({ name, password }: User): string {
+  if (name === "" || password === "") return "is not USER:PASSWORD";
+  if (!NAME.test(name)) return "has a user name with {, } or \\, or with more than 100 characters";
+  const cost = Number(BCRYPT.exec(password)?.[1]);
+  if (cost >= COST_MIN && cost <= COST_MAX) return "";
+  if (!Number.isNaN(cost) || OTHER_HASH.test(password))
+    return `has a hash that is not bcrypt with a cost of ${COST_MIN} to ${COST_MAX}: make the line with htpasswd -nB USER, or write the password itself`;
+  const isTooLong = Buffer.byteLength(password) > PASSWORD_BYTES_MAX;
+  return isTooLong ? `has a password of more than ${PASSWORD_BYTES_MAX} bytes` : "";
+}
+
+/** Throws `invalid` unless the secret has users, and nothing else but comments. */
+export function usersIn({ spec }: Secret): readonly User[] {
+  if (!spec || spec.driver?.name || spec.templating?.name)
+    throw invalid("the proxy cannot read a secret with a driver or a template");
+  if (spec.data.length > BYTES_MAX) throw invalid(`it is larger than ${BYTES_MAX >> 10} KiB`);
+  const users = new Map<string, User>();
+  for (const [at, text] of linesOf(textOf(spec.data, "its")).entries()) {
+    const line = text.trim();
+    if (line === "" || line.startsWith("#")) continue;
+    const [, name = "", password = ""] = /^([^:]*):(.*)$/.exec(line) ?? [];
+    const fault = users.has(name) ? "repeats a user" : faultOf({ name, password });
+    if (fault !== "") throw invalid(`its line ${at + 1} ${fault}`);
+    users.set(name, { name, password });
+  }
+  if (users.size === 0 || users.size > USERS_MAX)
+    throw invalid(`it must have 1 to ${USERS_MAX} lines USER:PASSWORD`);
+  return [...users.values()];
+}
+
+/** The salt is derived, because a leader that wrote another hash would make every proxy reload. */
+function accountOf({ id }: Secret, { name, password }: User): Account {
+  if (BCRYPT.test(password)) return { name, hash: password };
+  const salt = encodeBase64(createHmac("sha256", id).update(name).digest(), SALT_BYTES);
+  return { name, hash: hashSync(password, `$2b$${OWN_COST}$${salt}`) };
+}
+
+function usersOrNone(secret: Secret): readonly User[] {
+  try {
+    return usersIn(secret);
+  } catch (error) {
+    if (!isSwarmError(error, "invalid")) throw error;
+    return [];
+  }
+}
+
+const hashed = new WeakMap<Secret, readonly Account[]>();
+
+/** None if the secret cannot be read. */
+export function accountsIn(secret: Secret): readonly Account[] {
+  const accounts = hashed.get(secret) ?? usersOrNone(secret).map((user) => accountOf(secret, user));
+  hashed.set(secret, accounts);
+  return accounts;
+}
+
+/** Does the work of {@link accountsIn} beforehand, with a turn of the event loop after each hash. */
+export async function hashAhead(
+  secrets: readonly Secret[],
+  clock: Pick<Clock, "turn">,
+  signal: AbortSignal,
+): Promise<void> {
+  for (const secret of secrets) {
+    if (hashed.has(secret)) continue;
+    const accounts: Account[] = [];
+    for (const user of usersOrNone(secret)) {
+      accounts.push(accountOf(secret, user));
+      await clock.turn();
+      signal.throwIfAborted();
+    }
+    hashed.set(secret, accounts);
+  }
+}

@@ -1,0 +1,124 @@
+import assert from "node:assert/strict";
+import { join } from "node:path";
+import { Readable } from "node:stream";
+import { openLogNames } from "../../cli/logs/names.ts";
+import { serviceLines, type ServiceLine } from "../../cli/logs/service-lines.ts";
+import { send, type Api } from "../../client/api.ts";
+import { readService } from "../../client/calls/services.ts";
+import { make } from "../../proto/codec.ts";
+import { aTask } from "../fakes/objects.ts";
+import { serverCertificate } from "../fakes/certificates.ts";
+import { openProjectRig, type ProjectRig } from "./project-rig.ts";
+
+const PASSWORD = "skep.https.password";
+const ALLOW = "skep.https.allow";
+const SITE = "--https web=shop.test:80";
+const web = (name = "web", more = "") => `  ${name}: { image: "app:1", command: serve, ${more} }\n`;
+
+describe("the options of a project's sites", function () {
+  this.timeout(30_000);
+  let rig: ProjectRig;
+  beforeEach(async () => {
+    rig = await openProjectRig();
+    await send(rig.admin, "POST /secrets/create", { body: { Name: "staff", Data: btoa("a:b") } });
+  });
+  afterEach(() => rig.close());
+  const protection = async () => [await rig.labels(PASSWORD), await rig.labels(ALLOW)];
+
+  it("are given with the first deployment, and follow the site until they are removed", async () => {
+    const options = ["password=staff", "allow=10.0.0.1", "allow=10.1.0.0/16"];
+    await rig.up(web(), `${SITE} ${options.map((one) => `--https-option web.${one}`).join(" ")}`);
+    const at = (name: string) => [`${name}=staff`, `${name}=10.0.0.1/32,10.1.0.0/16`];
+    assert.deepEqual(await protection(), at("shop_web"));
+    assert.match(await rig.up(web(), "--plan"), /Nothing would change/);
+    await rig.swarm("stack rm shop");
+    await rig.up(web());
+    assert.deepEqual(await protection(), at("shop_web"));
+    const both = web() + web("front", "entrypoint: other");
+    await rig.up(both, "--https front=shop.test:80");
+    assert.deepEqual(await protection(), at("shop_front"));
+    await rig.up(both, "--https-option front.password=");
+    await rig.up(both);
+    assert.deepEqual(await protection(), ["", at("shop_front")[1]]);
+  });
+
+  it("deploy nothing if one is wrong", async () => {
+    for (const [flags, message] of [
+      ["--https-option web.password=staff", /needs a site: add --https web=/],
+      [`${SITE} --https-option web.password=ann:hush`, /takes the name of a secret/],
+      [`${SITE} --https-option web.password=typo`, /no such secret/],
+      [`${SITE} --https-option web.pasword=staff`, /use one of .*password/],
+      [`${SITE} --https-option db.log=true`, /names no service/],
+      [`${SITE} --https-option web.allow=office`, /not an address/],
+    ] as const) {
+      const said = await rig.up(web(), flags, 1);
+      assert.match(said, message);
+      assert.doesNotMatch(said, /hush/);
+    }
+    assert.deepEqual(await rig.specs(), []);
+  });
+
+  for (const [where, more, flags] of [
+    ["in the file", `deploy: { labels: { skep.https: "shop.test:80", ${PASSWORD}: users } }`, ""],
+    ["beside the file", "", `${SITE} --https-option web.password=users`],
+  ] as const)
+    it(`follow the content of a secret of the file that is named ${where}`, async () => {
+      const file = `${web("web", more)}secrets: { users: { file: ./users } }`;
+      rig.write("shop/users", "ann:one");
+      await rig.up(file, flags);
+      assert.equal(await rig.labels(PASSWORD), "shop_web=shop_users");
+      rig.write("shop/users", "ann:two");
+      await rig.up(file);
+      assert.equal(await rig.labels(PASSWORD), "shop_web=shop_users.2");
+      assert.match(await rig.up(file, "--plan"), /Nothing would change/);
+      assert.match(await rig.swarm("secret ls"), /shop_users\s/, "a rollback needs it");
+    });
+
+  it("show requests in the log of the project, and to a team that may not see the proxy", async () => {
+    const [red, blue] = [await rig.as("viewer", "red"), await rig.as("viewer", "blue")];
+    await rig.swarm("team update red --domain shop.test");
+    await rig.up(
+      web("web", "deploy: { labels: { skep.team: red } }"),
+      `${SITE} --https-option web.log=true`,
+    );
+    const taskId = "of-the-proxy";
+    await rig.cluster.store.update((tx) =>
+      tx.create("task", aTask(taskId, tx.view.service.resolve("skep-proxy"))),
+    );
+    rig.cluster.logs = {
+      async *subscribeLogs({ selector, withRequests }) {
+        const context = {
+          serviceId: selector!.serviceIds[0]!,
+          nodeId: "n1",
+          taskId,
+          container: "@proxy",
+        };
+        const line = make("LogMessage", {
+          context,
+          timestamp: "2020-01-01T00:00:00Z",
+          data: Buffer.from("GET /"),
+        });
+        if (withRequests) yield make("SubscribeLogsMessage", { messages: [line] });
+      },
+    };
+    assert.match(
+      await rig.swarm(`compose -f ${join(rig.root, rig.file)} logs`),
+      /^web@proxy +\| GET \/\n$/,
+    );
+    const service = await readService(red, "shop_web");
+    const read = (api: Api) =>
+      Readable.from(serviceLines(api, service, {}, new AbortController().signal)).toArray();
+    const [line] = (await read(red)) as ServiceLine[];
+    assert.match(await openLogNames(red, {}, 1)(line!), /^shop_web@/);
+    await assert.rejects(read(blue), { code: "denied" });
+  });
+
+  it("give a wildcard a certificate that the same deployment stores, and no task mounts", async () => {
+    const { chain, key } = await serverCertificate("*.shop.test");
+    rig.write("shop/tls.pem", chain + key);
+    const file = `${web()}secrets: { tls: { file: ./tls.pem } }`;
+    await rig.up(file, "--https 'web=*.shop.test:80' --https-option web.certificate=tls");
+    assert.equal(await rig.labels("skep.https.certificate"), "shop_web=shop_tls");
+    assert.match(await rig.swarm("secret rm shop_tls", 1), /in use by the following service/);
+  });
+});
