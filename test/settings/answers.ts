@@ -144,6 +144,8 @@ const ANSWERS: Readonly<Record<string, unknown>> = {
   "GET /v1/proxy": { HTTPPort: 80, TrustedProxies: [] },
   "POST /v1/proxy": { ServiceID: id("web") },
   "POST /v1/proxy/account": { State: "accepted" },
+  "POST /v1/renewals": { Names: ["a.test"], Skipped: [] },
+  "GET /v1/renewals": [{ Name: "a.test", State: "done", ExpiresAt: TIME }],
   "GET /v1/sites": [{ URL: "https://a.test", ServiceName: "web", State: "ready" }],
   "GET /v1/offsite": { Repository: "/r" },
   "POST /v1/oidc": { Issuer: "https://id.test" },

@@ -363,6 +363,7 @@ export const FLAG_EFFECTS: Readonly<Record<string, Effects>> = {
     "--acme-eab-key-file pass": "Key:from-file",
   },
   "proxy ls": list("State", "ready", "https://a.test"),
+  "proxy renew": { "--detach": "!GET /skep/v1/renewals" },
   "team update | web": {
     "--domain a.test": "Add:[a.test]",
     "--domain-rm a.test": "Remove:[a.test]",

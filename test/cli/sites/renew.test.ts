@@ -7,6 +7,7 @@ import type { SiteCertificate } from "../../../proto/generated.ts";
 import { systemClock } from "../../../lib/clock.ts";
 import { serverCertificate } from "../../fakes/certificates.ts";
 import { eventually } from "../../fakes/eventually.ts";
+import { until } from "../../system/until.ts";
 import { openReleaseRig, type ReleaseRig } from "../release-rig.ts";
 
 const DIRECTORY = "https://ca.test";
@@ -67,6 +68,13 @@ describe("swarm proxy renew", function () {
     assert.equal((await send(red, "GET /skep/v1/renewals"))[0]!.State, "pending");
     await note((old) => ({ ...old, renewalsFailed: 1, error: "CAA forbids it" }));
     assert.match(await command, /red.test: .* CAA forbids it\nThe swarm keeps trying/);
+  });
+
+  it("leaves the authority's error in the list, although an address of the name is silent", async () => {
+    await until("a proxy runs", async () => !(await rig.swarm("proxy ls")).includes("no proxy"));
+    const reach = make("SiteProblem", { code: "site-port-closed", text: "one is silent" });
+    await note((old) => ({ ...old, reach, error: "CAA forbids it" }));
+    assert.match(await rig.swarm("proxy ls"), /one is silent; the last order has failed: CAA/);
   });
 
   it("lets a team's operators renew and see only the team's names", async () => {
