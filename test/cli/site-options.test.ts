@@ -75,7 +75,7 @@ describe("the options of a project's sites", function () {
     });
 
   it("show requests in the log of the project, and to a team that may not see the proxy", async () => {
-    const [red, blue] = [await rig.as("viewer", "red"), await rig.as("viewer", "blue")];
+    const [red, blue] = [await rig.as("operator", "red"), await rig.as("operator", "blue")];
     await rig.swarm("team update red --domain shop.test");
     await rig.up(
       web("web", "deploy: { labels: { skep.team: red } }"),
