@@ -26,6 +26,10 @@ const FIELDS = {
   "request>uri": cutAt(500),
 };
 
+const ENCODER = { format: "filter", wrap: { format: "json" }, fields: FIELDS } as const;
+
+const ERROR_LOGGER = "http.log.error";
+
 const isLogged = ({ service }: Route): boolean => service.spec?.https?.logs ?? false;
 
 export function logRoutes(route: Route): readonly object[] {
@@ -33,22 +37,27 @@ export function logRoutes(route: Route): readonly object[] {
   return isLogged(route) ? [{ handle: [naming] }] : [];
 }
 
-/** What the configuration and each server of sites need for that. Nothing, unless some site is logged. */
+/** Caddy lowers an error for which it shows a page to the level `DEBUG`. Admins still need its cause. */
+const FAILURES = {
+  include: [ERROR_LOGGER],
+  level: "DEBUG",
+  encoder: ENCODER,
+  sampling: SAMPLING,
+} as const;
+
+/** What the configuration and each server of sites need for that. */
 export function accessLogs(hosts: readonly Host[]): {
   readonly root: object;
   readonly server: object;
 } {
   const logged = hosts.flatMap(({ routes }) => routes.filter(isLogged));
-  if (logged.length === 0) return { root: {}, server: {} };
   const logOf = (id: string): object => ({
     include: [loggerOf(id)],
     writer: { output: "stdout" },
-    encoder: { format: "filter", wrap: { format: "json" }, fields: FIELDS },
+    encoder: ENCODER,
     sampling: SAMPLING,
   });
   const own = Object.fromEntries(logged.map(({ service: { id } }) => [`site-${id}`, logOf(id)]));
-  return {
-    root: { logging: { logs: { default: { exclude: [ACCESS_LOGGER] }, ...own } } },
-    server: { logs: {} },
-  };
+  const logs = { default: { exclude: [ACCESS_LOGGER, ERROR_LOGGER] }, failures: FAILURES, ...own };
+  return { root: { logging: { logs } }, server: logged.length > 0 ? { logs: {} } : {} };
 }

@@ -9,6 +9,7 @@ import type { Route } from "../../../manager/sites/site-lookup.ts";
 import { make } from "../../../proto/codec.ts";
 import { reservePort } from "../../fakes/reserve-port.ts";
 import { skipWhere } from "../../skip-where.ts";
+import { until } from "../../system/until.ts";
 import { hostWith, MISSING_CADDY, NAME, routeTo, startCaddy, THUMBPRINT } from "./real-caddy.ts";
 
 describe("Caddy on other published ports", function () {
@@ -56,6 +57,7 @@ describe("the proxy's own pages", function () {
   this.timeout(30_000);
   let caddy: Awaited<ReturnType<typeof startCaddy>>;
   let site: Route;
+  let guarded: Route;
   let received = 0;
   const service = http.createServer((request, response) => {
     received++;
@@ -68,10 +70,12 @@ describe("the proxy's own pages", function () {
     await once(service.listen(0, "127.0.0.1"), "listening");
     const { port } = service.address() as AddressInfo;
     site = routeTo(port);
+    guarded = { ...site, path: "/admin", guard: { allow: ["192.0.2.0/24"] } };
     const others = [
       routeTo(await reservePort(), {}, { path: "/down" }),
       routeTo(port, {}, { path: "/new", address: "" }),
       routeTo(port, {}, { path: "/api" }),
+      guarded,
     ];
     caddy = await startCaddy([hostWith(...others, site)], {}, (config) =>
       config.replaceAll('"try_duration":"10s"', '"try_duration":"300ms"'),
@@ -88,7 +92,7 @@ describe("the proxy's own pages", function () {
     const kind = headers["skep-proxy"];
     assert.equal(headers["cache-control"], kind && "no-store");
     assert.match(text, kind ? /^This site/ : /^own$/);
-    return `${status} ${kind ?? "own"}`;
+    return `${status} ${String(kind ?? "own")}`;
   }
 
   async function whileClosed(route: Route, check: () => Promise<void>): Promise<void> {
@@ -109,6 +113,10 @@ describe("the proxy's own pages", function () {
     received = 0;
     assert.equal(await seen("/crash"), "502 failed");
     assert.equal(received, 1);
+    await until(
+      "the cause is logged",
+      async () => /connection refused/.test(caddy.log()) || undefined,
+    );
   });
 
   it("leave the service's own errors alone", async () => {
@@ -120,6 +128,12 @@ describe("the proxy's own pages", function () {
     const stopped = make("Service", { spec: make("ServiceSpec", { stopped: true }) });
     await whileClosed({ ...site, service: stopped }, async () => {
       assert.equal(await seen("/"), "503 down");
+    });
+  });
+
+  it("come after a site's guard", async () => {
+    await whileClosed({ ...guarded, maintenance: make("SiteMaintenance") }, async () => {
+      assert.equal((await caddy.visit("/admin")).status, 403);
     });
   });
 
