@@ -28,6 +28,7 @@ function securing(name: string): object {
 /** Undefined if any task may get a request. */
 export function affinityOf({ service, giver, path, port }: Route): Affinity | undefined {
   const serviceId = giver?.handover.id ?? service.id;
+  const { https, clientPolicy } = giver?.handover ?? service.spec ?? {};
   const tasks = {
     source: "a",
     name: `tasks.${serviceId}.`,
@@ -36,14 +37,13 @@ export function affinityOf({ service, giver, path, port }: Route): Affinity | un
     resolver: { addresses: [NAME_SERVER] },
     versions: { ipv4: true, ipv6: false },
   };
-  if (service.spec?.https?.affinity === HttpsAffinity.COOKIE) {
+  if (https?.affinity === HttpsAffinity.COOKIE) {
     // Each path of a name may lead to another service.
     const name = `skep-affinity-${createHash("sha256").update(path).digest("hex").slice(0, 8)}`;
     // The secret only veils the task's address. Whatever the cookie says, Caddy chooses among these tasks.
     const policy = { policy: "cookie", name, secret: serviceId };
     return { before: [securing(name)], tasks, policy };
   }
-  const { clientPolicy } = giver?.handover ?? service.spec ?? {};
   return clientPolicy?.sessionAffinity === ClientPolicySessionAffinity.CLIENT_ADDRESS
     ? { before: [], tasks, policy: { policy: "client_ip_hash" } }
     : undefined;

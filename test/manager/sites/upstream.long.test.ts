@@ -299,6 +299,17 @@ describe("how real Caddy reaches a service", function () {
       assert.equal((await one.visit("/")).text, "127.0.0.1");
     });
 
+    it("is that of the giver, like the protocol, while a site is handed over", async () => {
+      const { one } = await site((port) => {
+        const options = make("Https", { affinity: HttpsAffinity.COOKIE });
+        const handover = make("Handover", { id: "web", https: options });
+        const route = routeTo(port, { protocol: HttpsProtocol.GRPC });
+        const service = { ...route.service, id: "receiver" };
+        return { ...route, service, giver: { handover, passage: make("Passage") } };
+      });
+      assert.match((await one.visit("/")).text, /^127\.0\.0\.[234]$/);
+    });
+
     it("gives a task as many new visitors as it has turns", async () => {
       const { one, listed } = await site(withCookie);
       listed.tasks = [TASKS[0]!, ...Array.from({ length: 9 }, () => TASKS[1]!)];
