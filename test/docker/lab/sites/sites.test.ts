@@ -50,6 +50,13 @@ describe("the swarm's proxy, with Caddy and Pebble on three managers", function 
       .match(/Added order/g)?.length;
   const sites = () => run("swarm proxy ls --format '{{.URL}} {{.State}} {{.Error}}'");
 
+  /** The command returns while the rollback is still monitored, and the next update would report it as its own. */
+  async function rollBack(): Promise<void> {
+    await run("swarm service rollback --quiet shop_web");
+    const state = () => run("swarm service inspect --format '{{.UpdateStatus.State}}' shop_web");
+    await until("the rollback is over", async () => (await state()) === "rollback_completed");
+  }
+
   async function resolveTo(...lines: readonly string[]): Promise<void> {
     for (const host of lab.site.machines)
       await host.run(
@@ -164,7 +171,7 @@ describe("the swarm's proxy, with Caddy and Pebble on three managers", function 
       const share = await canaryShare(version);
       assert.ok(share >= 0.05 && share <= 0.15, `${version}: ${share}`);
     }
-    await run("swarm service rollback --quiet shop_web");
+    await rollBack();
   });
 
   it("keeps visitors with their replicas by a cookie, also with a canary and in an update", async () => {
@@ -187,7 +194,7 @@ describe("the swarm's proxy, with Caddy and Pebble on three managers", function 
     await run('swarm service update --quiet --env-add V=new --update-steps "10%, wait" shop_web');
     const share = await canaryShare("");
     assert.ok(share >= 0.04 && share <= 0.17, `${share}`);
-    await run("swarm service rollback --quiet shop_web");
+    await rollBack();
     await run("swarm service update --quiet --https-affinity none shop_web");
   });
 
