@@ -1,5 +1,5 @@
 import { containersIn, MAIN_CONTAINER, withTask } from "../../contract/api/extra-containers.ts";
-import { withSiteSecrets } from "../views/site-secrets.ts";
+import { withSiteSecrets } from "../../contract/sites/site-secrets.ts";
 import { withPortLabels } from "../../contract/api/port-labels.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { isSkepLabel, optionOf, unknownLabel } from "../../contract/options/labels.ts";

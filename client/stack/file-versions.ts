@@ -7,7 +7,7 @@ import { send, type Api } from "../api.ts";
 import { revisionsIfKept } from "../calls/services.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { containerSpecs } from "../views/containers.ts";
-import { siteSecrets, withSiteSecrets } from "../views/site-secrets.ts";
+import { siteSecrets, withSiteSecrets } from "../../contract/sites/site-secrets.ts";
 import type { StackWork } from "./steps.ts";
 import type { SecretOrConfig } from "../../contract/api/types.ts";
 

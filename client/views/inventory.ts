@@ -6,7 +6,7 @@ import { STACK_FILES_LABEL } from "../../contract/api/labels.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { SecretOrConfig } from "../../contract/api/types.ts";
 import { containerSpecs } from "./containers.ts";
-import { siteSecrets } from "./site-secrets.ts";
+import { siteSecrets } from "../../contract/sites/site-secrets.ts";
 
 export interface SwarmImage {
   readonly Name: string;

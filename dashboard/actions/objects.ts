@@ -2,7 +2,7 @@ import { namesText } from "../../lib/counted.ts";
 import { containerSpecs } from "../../client/views/containers.ts";
 import { withReplaced } from "../../client/calls/edit-service.ts";
 import { usesObject } from "../../client/views/inventory.ts";
-import { siteSecrets, withSiteSecrets } from "../../client/views/site-secrets.ts";
+import { siteSecrets, withSiteSecrets } from "../../contract/sites/site-secrets.ts";
 import { stackOf } from "../../client/views/stacks.ts";
 import { serviceName, type Swarm } from "../../client/views/swarm.ts";
 import { SHARED_LABEL, TEAM_LABEL } from "../../contract/api/labels.ts";

@@ -204,6 +204,22 @@ for (const [kind, at] of [
       assert.deepEqual(await minute(81), ["slow > slow-old"]);
     });
 
+    if (kind === "site")
+      it("keeps its password, and that secret, for as long as the old tasks serve it", async () => {
+        const annotations = make("Annotations", { name: "staff" });
+        const spec = make("SecretSpec", { annotations, data: Buffer.from("a:b") });
+        await api.createSecret(make("CreateSecretRequest", { spec }), call);
+        const remove = () => api.removeSecret({ ref: "staff" }, call);
+        const route = () => hostsOf(view(), proxyOf(view())!)[0]!.routes[0]!;
+        await begin(service("web", "old", { https: { ...at(81).https!, password: "staff" } }));
+        await deploy(service("front", "slow", at(81)));
+        assert.equal(route().guard?.password?.secret, view().secret.resolve("staff"));
+        await assert.rejects(remove(), /the old tasks of web still serve/);
+        assert.deepEqual(await minute(81), ["old > slow"]);
+        assert.equal(route().guard, undefined);
+        await remove();
+      });
+
     for (const update of [null, START_FIRST])
       it(`stays with a service that remains and ${update ? "starts" : "stops"} first`, async () => {
         await begin(service("web", "old", { ...at(81), update }));

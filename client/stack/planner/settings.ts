@@ -17,7 +17,7 @@ import { invalid, messageOf } from "../../../lib/errors.ts";
 import { isJobSpec } from "../../calls/services.ts";
 import type { Stack } from "../../compose/load.ts";
 import { serviceNameOf } from "../../compose/objects.ts";
-import { withSiteSecrets } from "../../views/site-secrets.ts";
+import { withSiteSecrets } from "../../../contract/sites/site-secrets.ts";
 import { localVolumes } from "../../views/volumes.ts";
 import { versionOf } from "../file-versions.ts";
 import { hostAccessChange } from "../host-access.ts";

@@ -1,14 +1,16 @@
 /** The secrets that labels of a service name for its sites. Unlike those of its containers, they have no reference with an id. */
-import type { ServiceSpec } from "../../contract/api/service-types.ts";
-import { CERTIFICATE_LABEL, PASSWORD_LABEL } from "../../contract/sites/site-option.ts";
-import { containerSpecs } from "./containers.ts";
+import { containersIn } from "../api/extra-containers.ts";
+import type { ServiceSpec } from "../api/service-types.ts";
+import { CERTIFICATE_LABEL, PASSWORD_LABEL } from "./site-option.ts";
 
 /** Each such label with the name of its secret. A certificate that a container mounts is not among them. */
 export function siteSecrets(
   spec: ServiceSpec,
 ): readonly (readonly [label: string, name: string])[] {
   const isMounted = (name: string): boolean =>
-    containerSpecs(spec).some(({ Secrets }) => Secrets?.some(({ File }) => File?.Name === name));
+    [...containersIn(spec).values()].some(({ TaskTemplate }) =>
+      TaskTemplate.ContainerSpec?.Secrets?.some(({ File }) => File?.Name === name),
+    );
   return [PASSWORD_LABEL, CERTIFICATE_LABEL].flatMap((label) => {
     const name = spec.Labels?.[label];
     return !name || (label === CERTIFICATE_LABEL && isMounted(name))
