@@ -1,6 +1,6 @@
 import type { Duplex } from "node:stream";
 import type { Api } from "../client/api.ts";
-import type { Examiner } from "./health/examiner.ts";
+import type { Examiner, HealthQuery } from "./health/examiner.ts";
 import type { Facts } from "./health/facts.ts";
 import { linked } from "../lib/abort.ts";
 import type { Clock } from "../lib/clock.ts";
@@ -41,9 +41,9 @@ export class Loopback {
   }
 
   /** The findings that `person` may see. */
-  health(person: Person, isFresh: boolean, signal: AbortSignal): Promise<Health> {
+  health(person: Person, query: HealthQuery, signal: AbortSignal): Promise<Health> {
     return this.#examining(person, signal, (examiner, api, inner) =>
-      examiner.examine(api, isFresh, inner),
+      examiner.examine(api, query, inner),
     );
   }
 

@@ -222,7 +222,7 @@ export class Swarmd {
         const { openMetrics } = await import("./metrics/endpoint.ts");
         const { clock, tracer } = modules;
         const health = (signal: AbortSignal): Promise<Health> =>
-          api.loopback.health(LOCAL, false, signal);
+          api.loopback.health(LOCAL, {}, signal);
         await late.open("--metrics-addr", metricsAddr, async () => {
           endpoint = await openMetrics(metricsAddr, node, { clock, backups, tracer, health });
         });

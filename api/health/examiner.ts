@@ -7,7 +7,7 @@ import type { Health, Manager } from "../../contract/api/skep-types.ts";
 import type { Node } from "../../contract/api/types.ts";
 import { isSwarmError, messageOf } from "../../lib/errors.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
-import { diagnose } from "./diagnose.ts";
+import { diagnose, diagnoseInFull } from "./diagnose.ts";
 import type { Facts } from "./facts.ts";
 import type { RouteKey, ResponseOf } from "../../contract/routes/table.ts";
 
@@ -118,6 +118,13 @@ function leaderAheadMs(managers: readonly Manager[] = []): number {
   return Math.abs(ahead) > error ? ahead / NS_PER_MS : 0;
 }
 
+export interface HealthQuery {
+  /** No earlier probe is reused. */
+  readonly fresh?: boolean | undefined;
+  /** What only follows from a node that is down is a part of that finding. */
+  readonly grouped?: boolean | undefined;
+}
+
 /** Gathers the facts of a node through its own API, so that each caller sees only what their role may read. */
 export class Examiner {
   readonly #clock: Clock;
@@ -127,10 +134,15 @@ export class Examiner {
     this.#clock = clock;
   }
 
-  /** With `isFresh`, no earlier probe is reused. */
-  async examine(api: Api, isFresh: boolean, signal: AbortSignal): Promise<Health> {
-    const facts = await this.gather(api, isFresh, signal);
-    if (!facts.services) return diagnose(facts);
+  async examine(
+    api: Api,
+    { fresh = false, grouped }: HealthQuery,
+    signal: AbortSignal,
+  ): Promise<Health> {
+    // Programs and alerts look for the code of each finding.
+    const judge = grouped ? diagnose : diagnoseInFull;
+    const facts = await this.gather(api, fresh, signal);
+    if (!facts.services) return judge(facts);
     const reader = new Reader(api, this.#clock, signal);
     const what = "the settings of teams' services";
     const exceptions = await reader.settled(what, "GET /skep/v1/rule-exceptions", LOCAL);
@@ -140,7 +152,7 @@ export class Examiner {
       LOCAL,
     );
     const failures = { ...facts.failures, ...reader.failures };
-    return diagnose({ ...facts, exceptions, offsiteContents, failures });
+    return judge({ ...facts, exceptions, offsiteContents, failures });
   }
 
   async gather(api: Api, isFresh: boolean, signal: AbortSignal): Promise<Facts> {

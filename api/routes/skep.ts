@@ -11,7 +11,7 @@ export const skepRoutes = {
   "GET /skep/v1/openapi.json": () => json(OPENAPI),
 
   "GET /skep/v1/health": async ({ loopback, person, call }, { query }) =>
-    json(await loopback.health(person, query.fresh, call.signal)),
+    json(await loopback.health(person, query, call.signal)),
 
   "DELETE /skep/v1/tasks/:id": async (request, { id: ref }) => {
     await request.control().removeTask({ ref }, request.call);

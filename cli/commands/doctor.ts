@@ -61,7 +61,7 @@ async function examine(command: SwarmCommand, context: Context): Promise<Health>
     const api = await apiOf(command, context);
     const limitMs = searchLimitMs(api.endpoint) + ANSWER_LIMIT_MS;
     using limit = deadline(context.clock, limitMs, context.signal);
-    return await abortable(readHealth(api, true), limit.signal);
+    return await abortable(readHealth(api, true, true), limit.signal);
   } catch (error) {
     if (!isSwarmError(error, "unavailable") && !isSwarmError(error, "deadline")) throw error;
     const advice = await systemSwarmdAdvice(error, context);

@@ -26,7 +26,7 @@ const USAGE_WAIT_MS = 3_000;
 async function readSwarm(api: Api): Promise<Omit<Known, "usage" | "now">> {
   const [swarm, { Findings: findings }] = await Promise.all([
     new Mirror(api, () => undefined).refresh(),
-    readHealth(api),
+    readHealth(api, false, true),
   ]);
   return { swarm, findings, changes: await smallestChanges(api, findings) };
 }

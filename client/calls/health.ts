@@ -16,9 +16,16 @@ const TOO_OLD: Health = {
   Well: [],
 };
 
-/** Reads what is wrong with the node and its swarm. Unless `isFresh`, probes of disks and managers may be 15 s old. */
-export async function readHealth(api: Pick<Api, "request">, isFresh = false): Promise<Health> {
-  const query = { fresh: isFresh || undefined };
+/**
+ * Reads what is wrong with the node and its swarm. Unless `isFresh`, probes of disks and managers may be 15 s old.
+ * @param isGrouped for people: a node that is down gives one finding
+ */
+export async function readHealth(
+  api: Pick<Api, "request">,
+  isFresh = false,
+  isGrouped = false,
+): Promise<Health> {
+  const query = { fresh: isFresh || undefined, grouped: isGrouped || undefined };
   const health = await ifFound(send(api, "GET /skep/v1/health", { query }));
   // A swarmd of 0.3.0 sends only the deprecated name.
   return health ? { ...health, Passed: health.Passed ?? health.Well } : TOO_OLD;

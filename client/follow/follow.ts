@@ -80,7 +80,7 @@ export function followSwarm(modules: FollowModules, show: (known: Followed) => v
     return isPartial() ? LARGE_SWARM_MS : undefined;
   });
   const health = pace(async () => {
-    const { Findings: findings } = await readHealth(api);
+    const { Findings: findings } = await readHealth(api, false, true);
     // An earlier failure stays shown until the lists have been read again.
     if (known.error !== undefined) lists.request();
     update({ findings });

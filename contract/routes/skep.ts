@@ -28,8 +28,11 @@ const COMPOSITE = operate("common");
 export const SKEP_ROUTES = {
   /** getOpenApi: This API as an OpenAPI 3.1 document. */
   "GET /skep/v1/openapi.json": route<Get<object>>(view("common")),
-  /** getHealth: The findings that the caller may see. Probes of disks and managers are reused for 15 s, unless `fresh` is set. */
-  "GET /skep/v1/health": route<Get<Skep.Health, { fresh?: boolean }>>(view("common"), "dashboard"),
+  /** getHealth: The findings that the caller may see. Probes of disks and managers are reused for 15 s, unless `fresh` is set. With `grouped`, what only follows from a node that is down is a part of that finding. */
+  "GET /skep/v1/health": route<Get<Skep.Health, { fresh?: boolean; grouped?: boolean }>>(
+    view("common"),
+    "dashboard",
+  ),
   /** getCaller: Who the caller is, and what they may do. */
   "GET /skep/v1/whoami": route<Get<Skep.Caller>>(view("common"), "dashboard"),
   /** createDashboardLink: A one-time link to the dashboard, with the caller's rights. `Origin` is how the browser reaches the node, such as `https://swarm.example.com`. */
