@@ -21,6 +21,8 @@ const MANAGER_PARTS: Readonly<Record<string, readonly string[]>> = {
     "sites/serving.ts",
     "sites/visits/visit-record.ts",
     "sites/passwords.ts",
+    "sites/renewal.ts",
+    "sites/authority.ts",
   ],
   "node-work": ["store"],
   images: ["store", "node-work"],

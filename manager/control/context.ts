@@ -14,7 +14,7 @@ import {
   type ReportUsageResponse,
 } from "../../proto/generated.ts";
 import type { RaftNode } from "../../raft/index.ts";
-import type { OpenAuthority } from "../sites/acme.ts";
+import type { OpenAuthority } from "../sites/authority.ts";
 import type { Store } from "../store/store.ts";
 import { versionOf, type Identified } from "../store/table.ts";
 import type { StoreView } from "../store/tables.ts";

@@ -4,61 +4,19 @@ import type * as Acme from "acme-client";
 import { abortable } from "../../lib/abort.ts";
 import { machineTrust } from "../../contract/webhook.ts";
 import type { ProxySpec } from "../../proto/generated.ts";
+import {
+  type OrderState,
+  type OpenAuthority,
+  type AskAdvice,
+  BusyAuthority,
+  Refusal,
+} from "./authority.ts";
 import { certificateId } from "./certificate-id.ts";
-import type { EnabledProxy } from "./site-lookup.ts";
 
 const REQUEST_LIMIT_MS = 30_000;
 const ANSWER_BYTES_MAX = 1 << 20;
 const PROBLEM_CHARS_MAX = 500;
 const BAD_NONCE = "urn:ietf:params:acme:error:badNonce";
-
-export type OrderState =
-  /** With the `error` of a check that has failed, and which the server may repeat. */
-  | { readonly kind: "waiting"; readonly error?: string }
-  | { readonly kind: "issued"; readonly chain: string }
-  /** The order will never give a certificate. */
-  | { readonly kind: "ended"; readonly reason: string };
-
-export interface Authority {
-  /**
-   * Returns the URL of a new order.
-   * @param replaced the chain that this authority has issued for the name before; empty if there is none
-   */
-  order(name: string, replaced: string): Promise<string>;
-  /** Takes the next step of an order for a certificate with that key. */
-  advance(url: string, name: string, key: string): Promise<OrderState>;
-}
-
-/** Registers the account, unless it exists. */
-export type OpenAuthority = (proxy: EnabledProxy, signal: AbortSignal) => Promise<Authority>;
-
-/** When the authority wants a certificate renewed. */
-export interface RenewalWindow {
-  readonly startMs: number;
-  readonly endMs: number;
-}
-
-export interface Advice {
-  /** Undefined if the authority offers none. */
-  readonly window: RenewalWindow | undefined;
-  /** The server's header, or empty. */
-  readonly retryAfter: string;
-}
-
-export type AskAdvice = (spec: ProxySpec, chain: string, signal: AbortSignal) => Promise<Advice>;
-
-/** The server is overloaded or limits this account, and may say for how long. */
-export class BusyAuthority extends Error {
-  readonly retryAfter: string;
-
-  constructor(message: string, retryAfter: string) {
-    super(message);
-    this.retryAfter = retryAfter;
-  }
-}
-
-/** The server has understood a request, and refuses it. */
-export class Refusal extends Error {}
 
 /** RFC 8555 §6.7. It is another program's JSON, so any field may be missing or of another type. */
 interface Problem {

@@ -12,7 +12,7 @@ import type { SiteCertificate } from "../../proto/generated.ts";
 import { runController, type Controller, type WithStore } from "../store/controller.ts";
 import { Isolation } from "../store/isolation.ts";
 import type { StoreView } from "../store/tables.ts";
-import { BusyAuthority, type OpenAuthority } from "./acme.ts";
+import { BusyAuthority, type OpenAuthority } from "./authority.ts";
 import { CHALLENGE_PATH, thumbprintOf } from "./caddy/challenge.ts";
 import { blocksOrder, holdingFirstOrder, reachProblem, type CallName } from "./name-check.ts";
 import { dueAt, failed, issued } from "./renewal.ts";

@@ -3,7 +3,7 @@ import { lookIn } from "../../lib/clock.ts";
 import { messageOf } from "../../lib/errors.ts";
 import type { ProxySpec, SiteCertificate } from "../../proto/generated.ts";
 import { runController, type Controller, type WithStore } from "../store/controller.ts";
-import { BusyAuthority, type Advice, type AskAdvice } from "./acme.ts";
+import { BusyAuthority, type Advice, type AskAdvice } from "./authority.ts";
 import { advised, askedWaitMs } from "./renewal.ts";
 import { hostsOf, proxyOf } from "./site-lookup.ts";
 

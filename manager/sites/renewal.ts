@@ -3,7 +3,7 @@ import { createHash, X509Certificate } from "node:crypto";
 import { checkServerCertificate } from "../../ca/server-certificate.ts";
 import { normalizePem } from "../../ca/root.ts";
 import type { SiteCertificate } from "../../proto/generated.ts";
-import type { RenewalWindow } from "./acme.ts";
+import type { RenewalWindow } from "./authority.ts";
 import type { EnabledProxy } from "./site-lookup.ts";
 
 const MINUTE_MS = 60_000;

@@ -6,7 +6,7 @@ import { systemRandom } from "../../lib/random.ts";
 import { runAllocator } from "../../manager/allocator/allocator.ts";
 import { bootstrapObjects, createObjects } from "../../manager/control/bootstrap.ts";
 import { openControl } from "../../manager/control/control.ts";
-import type { OpenAuthority } from "../../manager/sites/acme.ts";
+import type { OpenAuthority } from "../../manager/sites/authority.ts";
 import { ORCHESTRATORS } from "../../manager/orchestrator/orchestrators.ts";
 import { runController } from "../../manager/store/controller.ts";
 import { Store } from "../../manager/store/store.ts";

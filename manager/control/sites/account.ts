@@ -2,7 +2,7 @@
 import { deadline } from "../../../lib/deadline.ts";
 import { failedPrecondition, invalid, messageOf } from "../../../lib/errors.ts";
 import { ReadConsistency, type AccountBinding, type ProxySpec } from "../../../proto/generated.ts";
-import { Refusal } from "../../sites/acme.ts";
+import { Refusal } from "../../sites/authority.ts";
 import { proxyOf, type EnabledProxy } from "../../sites/site-lookup.ts";
 import { readView, type Rpc } from "../context.ts";
 

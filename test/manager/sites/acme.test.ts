@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { createCsr } from "../../../ca/csr.ts";
-import { askAdvice, BusyAuthority, openAuthority } from "../../../manager/sites/acme.ts";
+import { askAdvice, openAuthority } from "../../../manager/sites/acme.ts";
+import { BusyAuthority } from "../../../manager/sites/authority.ts";
 import { make } from "../../../proto/codec.ts";
 import type { AccountBinding } from "../../../proto/generated.ts";
 import { openFakeAuthority, type FakeAuthority } from "./fake-authority.ts";

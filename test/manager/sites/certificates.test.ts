@@ -5,7 +5,11 @@ import { createRoot, crossSign, parseBundle } from "../../../ca/root.ts";
 import { sleep } from "../../../lib/clock.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { SeededRandom } from "../../../lib/random.ts";
-import { BusyAuthority, type Authority, type OrderState } from "../../../manager/sites/acme.ts";
+import {
+  BusyAuthority,
+  type Authority,
+  type OrderState,
+} from "../../../manager/sites/authority.ts";
 import { runCertificates } from "../../../manager/sites/certificates.ts";
 import type { Answer, CallName } from "../../../manager/sites/name-check.ts";
 import { Store } from "../../../manager/store/store.ts";

@@ -48,6 +48,7 @@ export function selfSigned(name: string): string {
 }
 
 export interface Visit extends http.RequestOptions {
+  readonly headers?: http.OutgoingHttpHeaders;
   readonly name?: string;
   /** Plain HTTP to what is port 80 in the proxy's container. */
   readonly isPlain?: boolean;

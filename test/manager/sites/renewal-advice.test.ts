@@ -4,7 +4,7 @@ import { openIssuer, signLeaf } from "../../../ca/leaf.ts";
 import { createRoot } from "../../../ca/root.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { SeededRandom } from "../../../lib/random.ts";
-import { BusyAuthority, type Advice } from "../../../manager/sites/acme.ts";
+import { BusyAuthority, type Advice } from "../../../manager/sites/authority.ts";
 import { runRenewalAdvice } from "../../../manager/sites/renewal-advice.ts";
 import { advised, issued } from "../../../manager/sites/renewal.ts";
 import { Store } from "../../../manager/store/store.ts";
