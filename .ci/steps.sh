@@ -23,7 +23,7 @@ install_tools() {
   packages debootstrap systemd-container dnsmasq-base docker-registry apache2-utils openssl \
     iproute2 nftables iptables conntrack passt curl \
     busybox-static nginx-light redis-server python3-minimal xfsprogs \
-    chromium prometheus restic rsync tcsh fish "$@"
+    chromium prometheus pebble restic rsync tcsh fish "$@"
 }
 
 # suite ARGUMENT…: runs tests that `npm test` leaves out. Without --posix-exit-codes, mocha exits with 0 after SIGINT.

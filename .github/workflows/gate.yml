@@ -18,6 +18,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
         with: { fetch-depth: 0, persist-credentials: false }
+      - uses: mamba-org/setup-micromamba@v2
       - run: chown -R root .
       - run: bash .ci/run
   client:

@@ -108,7 +108,15 @@ describe("the table of skep. options", () => {
       for (const { field, type } of Object.values(table)) {
         if (!field || typeof type.kind === "string" || type.kind.length === 1) continue;
         if (type.isPartial) continue;
-        const values = fieldAt(messageType(name), field.split("."))?.resolvedType as Enum;
+        const stored = fieldAt(messageType(name), field.split("."));
+        if (stored?.type === "bool") {
+          assert.deepEqual(
+            type.kind.map((word) => type.parse(word)),
+            [false, true],
+          );
+          continue;
+        }
+        const values = stored?.resolvedType as Enum;
         for (const word of type.kind) {
           const constant = values.valuesById[Number(type.parse(word))] ?? "";
           assert.match(constant, new RegExp(`(^|_)${word.replaceAll("-", "_")}$`, "i"));
