@@ -62,9 +62,9 @@ export async function startPebble(machine: Machine, address: string, lifetimeS: 
     certificateValidityPeriod: lifetimeS,
   };
   machine.write("/root/pebble.json", JSON.stringify({ pebble }));
-  // It waits some seconds before it checks a challenge, which gives a test time to kill the leader.
+  // It waits some seconds before it checks a challenge, which gives a test time to kill the leader. Each order has one.
   await machine.run(
-    "systemd-run --unit pebble --setenv PEBBLE_VA_SLEEPTIME=4 /root/pebble -config /root/pebble.json",
+    "systemd-run --unit pebble --setenv PEBBLE_VA_SLEEPTIME=4 --setenv PEBBLE_AUTHZREUSE=0 /root/pebble -config /root/pebble.json",
   );
   const root = await until("Pebble answers", () =>
     machine.run(`curl -fsS --cacert pebble.crt https://${address}:15000/roots/0`),

@@ -3,6 +3,7 @@ import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import path from "node:path";
 import { createInterface } from "node:readline";
+import type { Machine } from "../../../lab/machine.ts";
 import { DOMAIN, type Team } from "../../../lab/team.ts";
 import { until } from "../../../system/until.ts";
 
@@ -18,18 +19,21 @@ const SETTLE_MS = 120_000;
 /** A client outside the swarm that keeps writing through the site, and records what is acknowledged. */
 export class Customer {
   readonly #team: Team;
+  readonly #entrances: readonly Machine[];
   readonly #process: ChildProcess;
   readonly #closed: Promise<unknown>;
   readonly #acknowledged: Record<Kind, string[]> = { rows: [], files: [] };
 
-  constructor(team: Team) {
+  /** @param entrances the machines to which the domain leads */
+  constructor(team: Team, entrances: readonly Machine[]) {
+    this.#entrances = entrances;
     this.#team = team;
     const [program = "", ...args] = team.site.outside(
       process.execPath,
       path.join(import.meta.dirname, "client.mjs"),
       DOMAIN,
       team.laptop.file("/root/root.crt"),
-      ...team.nodes.map(({ address }) => address),
+      ...entrances.map(({ address }) => address),
     );
     const child = spawn(program, args, { stdio: ["pipe", "pipe", "inherit"] });
     createInterface(child.stdout).on("line", (line) => {
@@ -61,7 +65,7 @@ export class Customer {
       KINDS.every((kind) => this.mark()[kind] > before[kind]);
     await until("the site acknowledges a row and a file", hasNew, SETTLE_MS);
     const [rows, files] = [[...this.#acknowledged.rows], [...this.#acknowledged.files]];
-    for (const { name, address } of this.#team.nodes.filter(({ isRunning }) => isRunning)) {
+    for (const { name, address } of this.#entrances.filter(({ isRunning }) => isRunning)) {
       const missing = async (wanted: readonly string[], page: string): Promise<string[]> => {
         const found = await this.#read(address, page);
         return wanted.filter((one) => !found.has(one));

@@ -6,6 +6,7 @@ import type { VolumeBackup } from "../../../../contract/api/data-types.ts";
 import type { Finding, Health } from "../../../../contract/api/skep-types.ts";
 import { LAN } from "../../../docs/setting.ts";
 import { missingForHttps } from "../../../lab/https.ts";
+import type { Machine } from "../../../lab/machine.ts";
 import { useSite } from "../../../lab/site.ts";
 import { setUpTeam, type Team } from "../../../lab/team.ts";
 import { skipWhere } from "../../../skip-where.ts";
@@ -43,6 +44,8 @@ export class Story {
   database = "shop_db";
   /** The project's directory with the database's files. */
   directory = "data";
+  /** The machine to which the domain leads, if not to the nodes. */
+  front: Machine | undefined;
   /** The services that must have a backup schedule. */
   scheduled: readonly string[] = [];
   /** What the last backup has at least. */
@@ -82,7 +85,7 @@ export class Story {
 
   /** From now on, a customer writes all the time. */
   openShop(): void {
-    this.#customer = new Customer(this.team);
+    this.#customer = new Customer(this.team, this.front ? [this.front] : this.team.nodes);
   }
 
   async end(): Promise<void> {
@@ -155,6 +158,8 @@ export class Story {
 
   /** Reads the repository with restic itself. */
   async assertSetsAreOffSite(): Promise<void> {
+    // A story without backups has no repository.
+    if (this.#awaitedOffSite.length === 0) return;
     const list = `restic -r ${OFF_SITE.directory} -p ${OFF_SITE.passwordFile} snapshots --no-lock --json`;
     const areCopied = async (): Promise<boolean> => {
       const snapshots = JSON.parse(await this.team.laptop.run(list)) as { tags?: string[] }[];
