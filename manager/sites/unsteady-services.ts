@@ -1,9 +1,8 @@
 /**
  * Which services are being updated, handed over, down or closed. As in held-requests.ts, each proxy has a file for such a service.
- * Only then does Caddy look for the other files, and it reuses no connection. So an ordinary request costs one look, for a file
+ * Only then does Caddy look for the other files. So an ordinary request costs one look, for a file
  * that is missing, which is the cheapest.
  */
-import { currentShare } from "../../model/release.ts";
 import { serves } from "../../model/task-state.ts";
 import { isUpdating } from "../../model/update-options.ts";
 import type { StoreView } from "../store/tables.ts";
@@ -13,9 +12,8 @@ import type { Host, Route } from "./site-lookup.ts";
 /** The file for the service at this virtual address. No site can have such a name. */
 export const unsteadyFileOf = (address: string): string => `unsteady@${address}`;
 
-/** The swarm balances connections, so a canary gets its share of the requests only if each has a connection of its own. */
 function isSteady(view: StoreView, { service, giver }: Route): boolean {
-  if (giver || isUpdating(service) || currentShare(service) < 100) return false;
+  if (giver || isUpdating(service)) return false;
   const tasks = [...view.task.by("service", service.id)];
   return tasks.some((task) => serves(task, (id) => view.node.get(id)));
 }

@@ -6,7 +6,6 @@ import { unsteadyFileOf } from "../unsteady-services.ts";
 import type { Route } from "../site-lookup.ts";
 import { affinityOf } from "./affinity.ts";
 import { FORWARDED_HEADERS } from "./front.ts";
-import { KEEP_ALIVE, NO_REUSE, pooledAddress } from "./reuse.ts";
 
 /** A matcher that no request meets, because the empty one matches all. */
 const NO_REQUEST = { not: [{}] } as const;
@@ -28,8 +27,9 @@ function setting(more: object = {}): object {
 }
 
 /** The part of `reverse_proxy` that speaks the service's protocol. */
-function speaking(route: Route, keepAlive: object): object {
-  const transport = { protocol: "http", keep_alive: keepAlive };
+function speaking(route: Route): object {
+  // If a reused connection breaks, Go repeats a GET on the next idle one, and so on, whatever `retry_match` says.
+  const transport = { protocol: "http", keep_alive: { enabled: false } };
   if (speaksH2c(route))
     return {
       transport: { ...transport, versions: ["h2c"] },
@@ -46,14 +46,14 @@ function speaking(route: Route, keepAlive: object): object {
   };
 }
 
-/** Without `isPooled`, each request has a new connection, which the overlay passes to the task whose turn it is. */
-function proxyTo(route: Route, duration: string, isPooled = false): readonly object[] {
+/** Each request has a new connection, which the overlay passes to the task whose turn it is. */
+function proxyTo(route: Route, duration: string): readonly object[] {
   const affinity = affinityOf(route);
   const proxy = {
     handler: "reverse_proxy",
-    upstreams: [{ dial: isPooled ? pooledAddress(route) : `${route.address}:${route.port}` }],
+    upstreams: [{ dial: `${route.address}:${route.port}` }],
     dynamic_upstreams: affinity?.tasks,
-    ...speaking(route, isPooled ? KEEP_ALIVE : { enabled: false }),
+    ...speaking(route),
     load_balancing: {
       selection_policy: affinity?.policy,
       // A refused connection is tried again, which bridges the gap between a stopped task and its successor.
@@ -76,10 +76,8 @@ function hasFile(name: string): object {
 export function upstreamOf(route: Route, closed: object): readonly object[] {
   const { address } = route;
   const unsteady = hasFile(unsteadyFileOf(address));
-  const pooled = { match: [{ not: [...NO_REUSE, unsteady] }], handle: proxyTo(route, HOLD, true) };
   const routes = [
     // Requests for a steady service are held, because an update may begin before the proxy has its files.
-    ...(speaksH2c(route) || affinityOf(route) ? [] : [pooled]),
     { match: [{ not: [unsteady] }], handle: proxyTo(route, HOLD) },
     { handle: [closed] },
     { match: [hasFile(holdFileOf(address))], handle: proxyTo(route, HOLD) },

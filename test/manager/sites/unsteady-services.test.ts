@@ -18,37 +18,23 @@ function filesFor(state: TaskState, service: Fields<Service> = {}, more: Partial
   return unsteadyFilesOf(view, [host, host]);
 }
 
-describe("the connections to a service", () => {
-  it("are reused only while it works", () => {
+describe("a service", () => {
+  it("is steady only while it works", () => {
     assert.deepEqual(filesFor(TaskState.RUNNING), []);
     assert.deepEqual(filesFor(TaskState.FAILED), FILES);
   });
 
-  it("are not reused during an update or a hand-over", () => {
+  it("is unsteady during an update or a hand-over", () => {
     const updateStatus = make("UpdateStatus", { state: UpdateStatusState.UPDATING });
     assert.deepEqual(filesFor(TaskState.RUNNING, { updateStatus }), FILES);
     const giver = { handover: make("Handover"), passage: make("Passage") };
     assert.deepEqual(filesFor(TaskState.RUNNING, {}, { giver }), FILES);
   });
 
-  it("are not reused while a site shows a page, although its task still serves", () => {
+  it("is unsteady while a site shows a page, although its task still serves", () => {
     const maintenance = make("SiteMaintenance");
     assert.deepEqual(filesFor(TaskState.RUNNING, {}, { maintenance }), FILES);
     const spec = make("ServiceSpec", { stopped: true });
     assert.deepEqual(filesFor(TaskState.RUNNING, { spec }), FILES);
-  });
-
-  it("are not reused while a canary waits", () => {
-    const steps = [
-      make("ReleaseStep", { action: "perCent", perCent: 10 }),
-      make("ReleaseStep", { action: "wait", wait: {} }),
-    ];
-    const release = make("Release", { steps });
-    const updateStatus = make("UpdateStatus", {
-      state: UpdateStatusState.PAUSED,
-      release: make("ReleaseProgress", { step: 1, waits: true }),
-    });
-    const spec = make("ServiceSpec", { release });
-    assert.deepEqual(filesFor(TaskState.RUNNING, { spec, updateStatus }), FILES);
   });
 });

@@ -119,78 +119,19 @@ describe("how real Caddy reaches a service", function () {
     });
   });
 
-  describe("reused connections", () => {
-    /** Its answers name their connections. It closes that of a request for /drop, and a reused one for /stale. */
+  describe("connections", () => {
+    /** It closes the connection of a request for /drop. */
     async function site(edit = (config: string) => config) {
       const received = new Map<string, number>();
-      const numbers = new Map<object, number>();
       const server = http.createServer(({ url = "", socket }, response) => {
         received.set(url, (received.get(url) ?? 0) + 1);
-        const isReused = numbers.has(socket);
-        if (!isReused) numbers.set(socket, numbers.size);
-        if (url.startsWith("/drop") || (url === "/stale" && isReused)) socket.destroy();
-        else response.end(`${numbers.get(socket)}`);
+        if (url.startsWith("/drop")) socket.destroy();
+        else response.end();
       });
       server.keepAliveTimeout = 0;
       const caddy = await proxyFor(routeTo(await listen(server)), edit);
       return { ...caddy, received, server };
     }
-    /** Connections do not age, so that their reuse does not depend on the machine's speed. */
-    const timeless = (config: string) =>
-      config.replace("{time.now.unix}", "").replace('"500ms"', '"1h"');
-
-    it("reuses one for a visitor's GETs, but not for other requests, nor during an update", async () => {
-      const { visit, dir } = await site(timeless);
-      const [agent, other] = [visitor(), visitor()];
-      const connection = async (more = {}) => (await visit("/", { agent, ...more })).text;
-      assert.deepEqual([await connection(), await connection()], ["0", "0"]);
-      assert.equal(await connection({ agent: other }), "1");
-      assert.equal(await connection({ method: "POST" }), "2");
-      assert.equal(await connection({ body: "a", headers: { "Content-Length": 1 } }), "3");
-      assert.equal(await connection(), "0");
-      fs.writeFileSync(join(dir, unsteadyFileOf("127.0.0.1")), "");
-      assert.deepEqual([await connection(), await connection()], ["4", "5"]);
-    });
-
-    it("reuses one for a visitor with an IPv6 address", async () => {
-      const { visit } = await site((config) =>
-        timeless(config).replace("{http.request.remote.host}-", "fe80::1%eth0-"),
-      );
-      const agent = visitor();
-      for (let turn = 0; turn < 2; turn++) assert.equal((await visit("/", { agent })).text, "0");
-    });
-
-    it("gives up a connection that is always busy, and closes idle ones", async () => {
-      const { visit, server } = await site();
-      const agent = visitor();
-      await until(
-        "it has another",
-        async () => (await visit("/", { agent })).text !== "0" || undefined,
-      );
-      const open = () => new Promise((resolve) => server.getConnections((_, n) => resolve(n)));
-      await until("all are closed", async () => (await open()) === 0 || undefined);
-    });
-
-    it("loses no request to a service that closes a reused connection", async () => {
-      const { visit, received } = await site(timeless);
-      const agent = visitor();
-      await visit("/", { agent });
-      assert.equal((await visit("/stale", { agent })).status, 200);
-      assert.equal(received.get("/stale"), 2);
-    });
-
-    it("holds a GET whose task has stopped until another listens", async () => {
-      const { visit, server, received } = await site(timeless);
-      const agent = visitor();
-      await visit("/", { agent });
-      const { port } = server.address() as AddressInfo;
-      server.prependOnceListener("request", () => server.close().closeAllConnections());
-      const answer = visit("/late", { agent });
-      await once(server, "close");
-      server.listen(port, "127.0.0.1");
-      assert.equal((await answer).text, "1");
-      assert.equal(received.get("/late"), 2);
-    });
 
     it("holds a POST for a steady service until it listens", async () => {
       const { visit, server, log } = await site((config) =>
@@ -208,8 +149,8 @@ describe("how real Caddy reaches a service", function () {
     });
 
     for (const isLoaded of [false, true])
-      it(`delivers a GET twice at most and a POST once, ${isLoaded ? "under" : "after"} load`, async () => {
-        const { visit, received, ports } = await site(timeless);
+      it(`delivers each request once, ${isLoaded ? "under" : "after"} load`, async () => {
+        const { visit, received, ports } = await site();
         const agents = Array.from({ length: 16 }, visitor);
         await times(16, (index) => visit("/", { agent: agents[index] }));
         const session = http2.connect(`https://127.0.0.1:${ports.https}`, {
@@ -233,7 +174,7 @@ describe("how real Caddy reaches a service", function () {
           assert.equal((await visit(`/drop-get${turn}`, { agent })).status, 502);
           await overHttp2(`/drop-h2${turn}`);
           const counts = ["post", "get", "h2"].map((kind) => received.get(`/drop-${kind}${turn}`));
-          assert.deepEqual(counts, [1, 2, 1]);
+          assert.deepEqual(counts, [1, 1, 1]);
         }
         load.goesOn = false;
         await loading;
