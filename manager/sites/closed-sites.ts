@@ -1,6 +1,6 @@
 /**
  * Which sites show a page instead of calling their service. That must not reload Caddy, so each proxy has a file for such a site.
- * Caddy looks for it only if the service counts as unsteady (unsteady-services.ts).
+ * A request for an open site costs one look for a file.
  */
 import { createHash } from "node:crypto";
 import { isStoppedOrAtZero } from "../../model/scale.ts";
@@ -17,7 +17,7 @@ export const closedFileOf = (site: Site): string => `closed@${keyOf(site)}`;
 /** Beside the other file, it chooses the page. */
 export const maintenanceFileOf = (site: Site): string => `maintenance@${keyOf(site)}`;
 
-export function isClosed({ maintenance, giver, service }: Route): boolean {
+function isClosed({ maintenance, giver, service }: Route): boolean {
   return Boolean(maintenance) || (!giver && isStoppedOrAtZero(service));
 }
 

@@ -1,6 +1,6 @@
 /**
  * For which services the proxies hold requests longer. That changes with the state of tasks, and must not reload Caddy, so each
- * proxy has a file for such a service, and looks for it while the service is unsteady (unsteady-services.ts).
+ * proxy has a file for such a service, and looks for it with every request.
  */
 import { hasImageVolumes } from "../../model/data/image-volumes.ts";
 import { serves } from "../../model/task-state.ts";

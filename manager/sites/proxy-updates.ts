@@ -19,7 +19,6 @@ import { holdFilesOf } from "./held-requests.ts";
 import { hashAhead } from "./passwords.ts";
 import { hostsOf, proxyOf, type Host } from "./site-lookup.ts";
 import { TEMPORARY_FILE, temporaryCertificate } from "./temporary-certificate.ts";
-import { unsteadyFilesOf } from "./unsteady-services.ts";
 
 const AT_ONCE_MAX = 8;
 const COMMAND_LIMIT_MS = 60_000;
@@ -96,11 +95,7 @@ function wantedIn(view: StoreView, temporary: string | undefined): Wanted | unde
   const proxy = proxyOf(view);
   if (!proxy) return undefined;
   const hosts = hostsOf(view, proxy);
-  const holds = [
-    ...holdFilesOf(view, hosts),
-    ...unsteadyFilesOf(view, hosts),
-    ...closedFilesOf(hosts),
-  ];
+  const holds = [...holdFilesOf(view, hosts), ...closedFilesOf(hosts)];
   const digests = Object.fromEntries([
     ...hosts.map(({ name, digest }) => [name, digest] as const),
     ...holds.map((name) => [name, HELD] as const),

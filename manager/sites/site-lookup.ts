@@ -66,9 +66,24 @@ export function proxyOf(view: StoreView): EnabledProxy | undefined {
   return proxy?.spec ? (proxy as EnabledProxy) : undefined;
 }
 
-/** A service's other sites are no part of a host. */
-function optionsOf({ spec }: Service): object {
-  return { ...spec?.https, sites: undefined, byAddress: spec?.clientPolicy?.sessionAffinity };
+/**
+ * What a digest covers besides a route's target. It is empty without options, because a manager compares the leader's digests
+ * with its own, and either may be of 0.5.0.
+ */
+function optionsOf({ path, service, guard, except, maintenance }: Route): readonly unknown[] {
+  const { protocol, affinity, leavesTls, compresses, logs } = service.spec?.https ?? {};
+  const guarded = guard && [guard.allow, guard.password?.secret?.id];
+  const options = [
+    protocol,
+    affinity,
+    leavesTls,
+    compresses,
+    logs,
+    guarded,
+    except,
+    Boolean(maintenance),
+  ];
+  return options.some(Boolean) ? [[path, ...options]] : [];
 }
 
 /**
@@ -99,10 +114,9 @@ function hostOf(view: StoreView, name: string, given: readonly Route[]): Host {
   const ordered = chain === "" || leavesTls ? undefined : { pem: chain + key, expiresAtMs };
   const certificate = own ?? ordered;
   const parts = [
-    routes.map(({ path, address, port, service }) => [path, address, port, optionsOf(service)]),
-    routes.map(({ guard, except }) => [guard?.allow, guard?.password?.secret?.id, except]),
+    routes.map(({ path, address, port }) => [path, address, port]),
     certificate?.pem,
-    ...routes.filter(({ maintenance }) => maintenance).map(({ path }) => path),
+    ...routes.flatMap(optionsOf),
   ];
   const digest = createHash("sha256").update(JSON.stringify(parts)).digest("hex").slice(0, 16);
   return { name, routes, certificate, isOwn: own !== undefined, leavesTls, digest };

@@ -77,6 +77,7 @@ describe("the proxy's ports", function () {
     assert.deepEqual(await findings(), ["another program uses port 80/tcp on node old"]);
     const { Findings } = await send(swarm.admin, "GET /skep/v1/health");
     assert.ok(Findings.some(({ Code }) => Code === "proxy-port-in-use"));
+    await enabled("--skip-dns-check");
     const member = await swarm.as("viewer", "red");
     assert.deepEqual((await send(member, "GET /skep/v1/proxy")).PortClashes, []);
   });

@@ -62,9 +62,19 @@ function troubleOn(node: Node, spec: ServiceSpec): PortClash | undefined {
   );
 }
 
-/** Throws `failed-precondition` if the proxy's service, with `spec`, would cut another program off. */
-export function refuseClashes(view: StoreView, spec: ServiceSpec): void {
-  const clashes = [...view.node.all()].flatMap((node) => clashOn(node, spec) ?? []);
+/**
+ * Throws `failed-precondition` if the proxy's service, with `spec`, would cut another program off. A clash that it has with
+ * the `stored` spec is a finding, and must not block changes of other settings.
+ */
+export function refuseClashes(
+  view: StoreView,
+  spec: ServiceSpec,
+  stored: ServiceSpec | null,
+): void {
+  const clashes = [...view.node.all()].flatMap((node) => {
+    const clash = clashOn(node, spec);
+    return clash && clash.text !== (stored && clashOn(node, stored))?.text ? clash : [];
+  });
   if (clashes.length === 0) return;
   const lines = clashes.slice(0, NAMED_MAX).map(({ text, next }) => `${text}. Next: ${next}`);
   if (clashes.length > NAMED_MAX) lines.push(`and ${clashes.length - NAMED_MAX} more nodes`);

@@ -80,7 +80,7 @@ function deploy(
     throw failedPrecondition(
       `no active node meets ${constraints.join(" and ")}, so no site would be served. Label a node first: swarm node update --label-add`,
     );
-  refuseClashes(view, spec);
+  refuseClashes(view, spec, stored?.spec ?? null);
   if (stored) {
     const options = { nowMs: clock.now(), registryAuthFromPrevious: false };
     tx.update(

@@ -10,8 +10,7 @@ import { upstreamOf } from "./upstream.ts";
 function handlersOf(route: Route): readonly object[] {
   const { name, address, port } = route;
   if (port === 0) return redirectToName(name.slice("www.".length));
-  const closed = closedPages(route);
-  return address === "" ? [closed, ...DOWN_PAGE] : upstreamOf(route, closed);
+  return [closedPages(route), ...(address === "" ? DOWN_PAGE : upstreamOf(route))];
 }
 
 /** What the site's options do before it answers. */

@@ -2,7 +2,6 @@
 import { CERTIFICATES_DIR } from "../../../model/sites.ts";
 import { HttpsProtocol } from "../../../proto/generated.ts";
 import { holdFileOf } from "../held-requests.ts";
-import { unsteadyFileOf } from "../unsteady-services.ts";
 import type { Route } from "../site-lookup.ts";
 import { affinityOf } from "./affinity.ts";
 import { FORWARDED_HEADERS } from "./front.ts";
@@ -72,14 +71,9 @@ function hasFile(name: string): object {
   return { file: { root: CERTIFICATES_DIR, try_files: [`/${name}`] } };
 }
 
-/** @param closed the handler that answers for a site that is closed */
-export function upstreamOf(route: Route, closed: object): readonly object[] {
+export function upstreamOf(route: Route): readonly object[] {
   const { address } = route;
-  const unsteady = hasFile(unsteadyFileOf(address));
   const routes = [
-    // Requests for a steady service are held, because an update may begin before the proxy has its files.
-    { match: [{ not: [unsteady] }], handle: proxyTo(route, HOLD) },
-    { handle: [closed] },
     { match: [hasFile(holdFileOf(address))], handle: proxyTo(route, HOLD) },
     { handle: proxyTo(route, WAIT) },
   ];

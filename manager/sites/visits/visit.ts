@@ -14,7 +14,7 @@ import { redirectOf, REDIRECTS_MAX, type Web, type WebReply } from "../web.ts";
 
 const PROOF_LIMIT_MS = 5_000;
 
-/** For a page with its redirects. It is longer than a proxy tries to connect to a service. */
+/** For a page with its redirects. A proxy that holds requests tries to connect for longer. */
 const PAGE_LIMIT_MS = 20_000;
 
 /** With these, something in front keeps strangers out, as with a login or a test for bots. */
@@ -57,7 +57,7 @@ export type Verdict = Pick<SiteVisit, "problem" | "isBroken">;
 
 type Proof = Answer["result"] | "guarded";
 
-/** `unclear`: a CDN may have replaced the proxy's error page with its own. */
+/** `unclear`: a CDN may have replaced the proxy's error page with its own. `late` is only a warning, since a page may be slow. */
 type Page = "answered" | "unclear" | "loop" | "protocol" | "unconnected" | "late";
 
 function faultOf({ status, headers, text }: WebReply): Page | undefined {
@@ -123,13 +123,16 @@ export class Visit {
     const pages = calls.flatMap(({ page }) => (page && page !== "unclear" ? page : []));
     if (pages.length === 0) {
       const direct = await this.#directly();
-      if (direct.isBroken) return direct;
+      if (direct.isBroken || direct.problem?.code === "site-unanswered") return direct;
     }
     const failed = calls.filter(({ page }) => page && pageProblem(page, route));
     const problem = failed[0]?.page && pageProblem(failed[0].page, route);
     if (problem) {
-      const isBroken = failed.length === pages.length;
-      const where = isBroken ? "" : `at ${failed.map(({ answer }) => answer.address).join(", ")}: `;
+      const isEverywhere = failed.length === pages.length;
+      const where = isEverywhere
+        ? ""
+        : `at ${failed.map(({ answer }) => answer.address).join(", ")}: `;
+      const isBroken = isEverywhere && failed.some(({ page }) => page !== "late");
       return { problem: { ...problem, text: where + problem.text }, isBroken };
     }
     const answers = calls.map(({ answer }) => answer);
@@ -143,8 +146,9 @@ export class Visit {
     const { route, proxies } = this.#plan;
     for (const entrance of proxies) {
       if ((await this.#prove(route.name, entrance)) !== "expected") continue;
-      const problem = pageProblem(await this.#page(entrance), route) ?? null;
-      return { problem, isBroken: problem !== null };
+      const page = await this.#page(entrance);
+      const problem = pageProblem(page, route) ?? null;
+      return { problem, isBroken: problem !== null && page !== "late" };
     }
     const text = `the leader gets no answer from the proxy at ${proxies.map(({ address }) => address).join(", ")}`;
     return { problem: make("SiteProblem", { code: "site-port-closed", text }), isBroken: false };
@@ -162,7 +166,10 @@ export class Visit {
     const reply = await this.#web.send({ ...target, textStatus: 200 }, limit.signal);
     if (!reply) return "none";
     if (reply.text === `${token}.${thumbprint}`) return "expected";
-    return GUARDS.has(reply.status) ? "guarded" : "other";
+    const isLoop = redirectOf(reply, target.url)?.href === target.url.href;
+    // No challenge on port 80 shows that the name of such a site leads to this swarm.
+    const isUnproven = this.#plan.route.service.spec?.https?.leavesTls;
+    return GUARDS.has(reply.status) && !isLoop && !isUnproven ? "guarded" : "other";
   }
 
   /** What answers at an address from DNS, with the entrance if that is a proxy. */

@@ -6,7 +6,6 @@ import { createServer, request as send } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { holdFileOf } from "../../../manager/sites/held-requests.ts";
-import { unsteadyFileOf } from "../../../manager/sites/unsteady-services.ts";
 import { CERTIFICATES_DIR } from "../../../model/sites.ts";
 import { reservePort } from "../../fakes/reserve-port.ts";
 import { skipWhere } from "../../skip-where.ts";
@@ -70,7 +69,6 @@ for (const [file, configOf] of Object.entries(CONFIGS))
       [url, log, received] = [`http://127.0.0.1:${port}`, "", []];
       dir = fs.mkdtempSync(join(tmpdir(), "skep-caddy-"));
       fs.writeFileSync(join(dir, file), configOf(port, servicePort));
-      fs.writeFileSync(join(dir, unsteadyFileOf("127.0.0.1")), "held");
       if (file === "held.json") fs.writeFileSync(join(dir, HOLD_FILE), "held");
       caddy = spawn(CADDY, ["run", "--config", file], { cwd: dir, env: { HOME: dir } });
       caddy.stderr?.on("data", (data) => (log += data));

@@ -7,7 +7,6 @@ import https from "node:https";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { caddyConfig } from "../../../manager/sites/caddy/config.ts";
-import { unsteadyFileOf } from "../../../manager/sites/unsteady-services.ts";
 import type { Host, Route } from "../../../manager/sites/site-lookup.ts";
 import { certificateFileOf, CERTIFICATES_DIR } from "../../../model/sites.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
@@ -70,8 +69,6 @@ export async function startCaddy(
     .replace('":80"', `"127.0.0.1:${ports.http}"`)
     .replaceAll(/127\.0\.0\.1:2020\b/g, `127.0.0.1:${await reservePort()}`)
     .replaceAll(CERTIFICATES_DIR, dir);
-  // Without it, Caddy looks for no other file, and holds each request as for a service that works.
-  fs.writeFileSync(join(dir, unsteadyFileOf("127.0.0.1")), "");
   const file = join(dir, ".config.json");
   fs.writeFileSync(
     file,

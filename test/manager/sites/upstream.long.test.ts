@@ -11,7 +11,6 @@ import type { TLSSocket } from "node:tls";
 import * as grpc from "@grpc/grpc-js";
 import dnsPacket from "dns-packet";
 import { NAME_SERVER } from "../../../manager/sites/caddy/affinity.ts";
-import { unsteadyFileOf } from "../../../manager/sites/unsteady-services.ts";
 import type { Route } from "../../../manager/sites/site-lookup.ts";
 import { make } from "../../../proto/codec.ts";
 import {
@@ -42,11 +41,9 @@ describe("how real Caddy reaches a service", function () {
     return (server.address() as AddressInfo).port;
   }
 
-  /** A proxy for a service that works and is not being updated. */
   async function proxyFor(route: Route, edit?: (config: string) => string) {
     const caddy = await startCaddy([hostWith(route)], {}, edit);
     cleanups.push(caddy.stop);
-    fs.rmSync(join(caddy.dir, unsteadyFileOf(route.address)));
     return caddy;
   }
 
@@ -121,7 +118,7 @@ describe("how real Caddy reaches a service", function () {
 
   describe("connections", () => {
     /** It closes the connection of a request for /drop. */
-    async function site(edit = (config: string) => config) {
+    async function site() {
       const received = new Map<string, number>();
       const server = http.createServer(({ url = "", socket }, response) => {
         received.set(url, (received.get(url) ?? 0) + 1);
@@ -129,24 +126,9 @@ describe("how real Caddy reaches a service", function () {
         else response.end();
       });
       server.keepAliveTimeout = 0;
-      const caddy = await proxyFor(routeTo(await listen(server)), edit);
-      return { ...caddy, received, server };
+      const caddy = await proxyFor(routeTo(await listen(server)));
+      return { ...caddy, received };
     }
-
-    it("holds a POST for a steady service until it listens", async () => {
-      const { visit, server, log } = await site((config) =>
-        JSON.stringify({
-          ...JSON.parse(config.replaceAll('"10s"', '"0s"')),
-          logging: { logs: { default: { level: "DEBUG" } } },
-        }),
-      );
-      const { port } = server.address() as AddressInfo;
-      await once(server.close(), "close");
-      const answer = visit("/", { method: "POST" });
-      await until("Caddy has tried", async () => log().includes("connection refused"));
-      server.listen(port, "127.0.0.1");
-      assert.equal((await answer).status, 200);
-    });
 
     for (const isLoaded of [false, true])
       it(`delivers each request once, ${isLoaded ? "under" : "after"} load`, async () => {

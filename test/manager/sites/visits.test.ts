@@ -194,6 +194,44 @@ describe("the leader's visits of sites", () => {
     assert.doesNotMatch(JSON.stringify(store.view.siteCertificate.get(NAME)), /private/);
   });
 
+  it("do not take a server that redirects to itself for a login", async () => {
+    const headers = { location: "" };
+    addresses = ["10.9.9.9"];
+    strangers = {
+      get "10.9.9.9"() {
+        headers.location = requests.at(-1)!.url.href;
+        return { ...OK, status: 301, headers };
+      },
+    };
+    await lead();
+    assert.equal(shown(), "warning,site-dns-wrong");
+  });
+
+  it("do not take a refusal for a login if TLS ends in front, where no challenge proves the name", async () => {
+    const { spec } = store.view.service.get("web")!;
+    await change("web", { spec: { ...spec!, https: { ...spec!.https!, leavesTls: true } } });
+    const [host] = hostsOf(store.view, proxyOf(store.view)!);
+    await setProxy({
+      spec: make("ProxySpec", { trustedProxies: ["10.9.0.0/16"] }),
+      status: make("ProxyStatus", { served: { [NAME]: host!.digest } }),
+    });
+    [addresses, strangers] = [["10.9.9.9"], { "10.9.9.9": { ...OK, status: 403 } }];
+    await lead();
+    assert.equal(shown(), "warning,site-dns-wrong");
+  });
+
+  it("only warn of a page that is slow", async () => {
+    page = () => undefined;
+    await lead();
+    await clock.advance(30_000);
+    assert.equal(shown(), "warning,site-unanswered");
+  });
+
+  it("know a site without options by the digest that 0.5.0 gives it", () => {
+    const [host] = hostsOf(store.view, proxyOf(store.view)!);
+    assert.equal(host!.digest, "59abaed14af35c84");
+  });
+
   for (const target of ["https://elsewhere.test/", `https://${NAME}:2377/`, "https://blue.test/"])
     it(`follow no redirect to ${target}, which is no site of the same owner`, async () => {
       const annotations = { name: "blue", labels: { "skep.team": "blue" } };

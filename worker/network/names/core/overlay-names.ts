@@ -149,7 +149,7 @@ export class OverlayNames {
     if (known) return known;
     const service = this.#services.get(serviceId);
     const tasks = this.#servingByService.ids(serviceId).flatMap((id) => this.#tasks.get(id) ?? []);
-    // The swarm's proxy chooses among these addresses at random, and has to give a canary its share.
+    // Tasks only answer on the proxy's network. With a cookie for affinity, it picks one of these for a new visitor, and a canary needs its share.
     const isForProxy = service && tasks.some(({ onlyAnswers }) => onlyAnswers);
     const turns = isForProxy ? turnsOf(service, tasks) : tasks;
     const addresses = this.#addresses(turns.map(({ taskId }) => taskId));
