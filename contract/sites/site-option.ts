@@ -28,7 +28,8 @@ const PATH_CHARS_MAX = 200;
 const RANGES_MAX = 200;
 
 export function isSiteName(name: string): boolean {
-  return name.length <= NAME_CHARS_MAX && NAME.test(name);
+  // Caddy refuses its whole configuration for one name that is not valid Punycode.
+  return name.length <= NAME_CHARS_MAX && NAME.test(name) && URL.canParse(`https://${name}`);
 }
 
 /** Whether it stands for all names that have one label in place of its `*`. */

@@ -42,12 +42,21 @@ describe("the options of a project's sites", function () {
     assert.deepEqual(await protection(), ["", at("shop_front")[1]]);
   });
 
+  it("follow the site to another service while the stack is removed", async () => {
+    const both = web() + web("front", "entrypoint: other");
+    await rig.up(both, `${SITE} --https-option web.password=staff`);
+    await rig.swarm("stack rm shop");
+    await rig.up(both, "--https front=shop.test:80");
+    assert.equal((await protection())[0], "shop_front=staff");
+  });
+
   it("deploy nothing if one is wrong", async () => {
     for (const [flags, message] of [
       ["--https-option web.password=staff", /needs a site: add --https web=/],
       [`${SITE} --https-option web.password=ann:hush`, /takes the name of a secret/],
       [`${SITE} --https-option web.password=typo`, /no such secret/],
       [`${SITE} --https-option web.pasword=staff`, /use one of .*password/],
+      ["--https web=xn--0.shop.test:80", /not a DNS name/],
       [`${SITE} --https-option db.log=true`, /names no service/],
       [`${SITE} --https-option web.allow=office`, /not an address/],
     ] as const) {

@@ -57,7 +57,10 @@ export function inherit(
   });
   const given = givenSites(facts.loaded, https);
   const options = givenOptions(facts.loaded, httpsOptions);
-  const holders = facts.live.map(sourceOf);
+  // After a stack was removed, the services that had its sites still say how those are protected.
+  const served = new Set(facts.live.flatMap(sitesIn));
+  const removed = facts.removed.filter((spec) => !sitesIn(spec).some((site) => served.has(site)));
+  const holders = [...removed, ...facts.live].map(sourceOf);
   const specs = stack.services.map((spec) => withGivenSites(spec, given.get(nameOf(spec))));
   const claimed = new Set(specs.flatMap(sitesIn));
   const around = { isCompose: Boolean(stack.compose), claimed, networkNames: facts.networkNames };

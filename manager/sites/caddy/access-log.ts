@@ -1,5 +1,5 @@
 /**
- * Caddy writes the requests of all sites to its own output, which only admins read and the engine limits. Each line names
+ * Caddy writes the requests of all sites to its own output, which no team may read and the engine limits. Each line names
  * its service, and manager/logs/requests.ts shows it to the readers of that service's log.
  */
 import { ACCESS_LOGGER, loggerOf } from "../../../model/sites.ts";
@@ -58,6 +58,10 @@ export function accessLogs(hosts: readonly Host[]): {
     sampling: SAMPLING,
   });
   const own = Object.fromEntries(logged.map(({ service: { id } }) => [`site-${id}`, logOf(id)]));
-  const logs = { default: { exclude: [ACCESS_LOGGER, ERROR_LOGGER] }, failures: FAILURES, ...own };
+  const logs = {
+    default: { exclude: [ACCESS_LOGGER, ERROR_LOGGER], encoder: ENCODER },
+    failures: FAILURES,
+    ...own,
+  };
   return { root: { logging: { logs } }, server: logged.length > 0 ? { logs: {} } : {} };
 }

@@ -1,4 +1,4 @@
-/** Caddy's JSON for the swarm's sites. Users contribute only names, paths and ports that contract/sites/site-option.ts has accepted. */
+/** Caddy's JSON for the swarm's sites. All text of users in it has been accepted by contract/sites/site-option.ts or ../passwords.ts. */
 import { isWildcardName } from "../../../contract/sites/site-option.ts";
 import { certificateFileOf, CERTIFICATES_DIR } from "../../../model/sites.ts";
 import type { ProxySpec } from "../../../proto/generated.ts";

@@ -33,14 +33,28 @@ function loginOf(accounts: readonly Account[]): readonly object[] {
   ];
 }
 
+/** The same accounts serve all sites of a service, at every event. */
+const logins = new WeakMap<readonly Account[], readonly object[]>();
+
+function knownLoginOf(accounts: readonly Account[]): readonly object[] {
+  const login = logins.get(accounts) ?? loginOf(accounts);
+  logins.set(accounts, login);
+  return login;
+}
+
+/** A CDN would give what it has cached to anybody. The service's own directives stay beside this one. */
+const NOT_SHARED = {
+  handle: [{ handler: "headers", response: { add: { "Cache-Control": ["private"] } } }],
+} as const;
+
 export function guardRoutes({ allow, password }: Guard): readonly object[] {
   const strangers = { match: [{ not: [{ client_ip: { ranges: allow } }] }], handle: answer(403) };
-  const ranges = allow ? [strangers] : [];
-  if (!password) return ranges;
+  const first = allow ? [NOT_SHARED, strangers] : [NOT_SHARED];
+  if (!password) return first;
   const accounts = password.secret ? accountsIn(password.secret) : [];
   const closed = answer(503, {
     headers: { "Skep-Proxy": ["failed"] },
     body: "The passwords of this site cannot be read.\n",
   });
-  return [...ranges, { handle: accounts.length > 0 ? loginOf(accounts) : closed }];
+  return [...first, { handle: accounts.length > 0 ? knownLoginOf(accounts) : closed }];
 }

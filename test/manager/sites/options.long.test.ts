@@ -186,6 +186,15 @@ const login = (user: string, password: string) => ({
     }
   });
 
+  it("keep the answers of a protected site out of shared caches", async () => {
+    const cached = async (name: string) =>
+      (await caddy.visit("/", { name, ...bo })).headers["cache-control"];
+    assert.deepEqual(
+      [await cached("lan.test"), await cached("locked.test"), await cached("open.test")],
+      ["private", "private", undefined],
+    );
+  });
+
   it("leave challenges open", async () => {
     for (const name of ["office.test", "locked.test"])
       for (const isPlain of [true, false])
