@@ -9,9 +9,9 @@ export interface ProxySettings {
   readonly ACMERoots?: string;
   /** The leader does not call a name before it asks for a certificate. */
   readonly SkipDNSCheck?: boolean;
-  /** The published port for HTTP, at first 80. A request without it keeps the present one. @minimum 1 @maximum 65535 */
+  /** The published port for HTTP, at first 80. A request without it, or with 0, keeps the present one. @minimum 0 */
   readonly HTTPPort?: number;
-  /** The same for HTTPS, at first 443. @minimum 1 @maximum 65535 */
+  /** The same for HTTPS, at first 443. @minimum 0 */
   readonly HTTPSPort?: number;
   /** The addresses or ranges of the proxies in front, whose word on a client's address and scheme counts. A request without this field or the next keeps its value. */
   readonly TrustedProxies?: readonly string[];
