@@ -10,7 +10,7 @@ import { timeOf } from "../translate/data.ts";
 const REMEDIES: Readonly<Record<string, string>> = {
   "proxy-failing": "swarm service ps skep-proxy",
   "site-dns-wrong":
-    "point the name at the nodes, and open their ports 80 and 443. If only the managers cannot reach it: swarm proxy enable --skip-dns-check",
+    "point the name at the nodes, and open their ports 80 and 443. If another server stands in front, see that it runs and forwards everything to the proxy. If only the managers cannot reach it: swarm proxy enable --skip-dns-check",
   "site-port-closed":
     "if that node is up, open the port in its firewall, and see whether it has a proxy: swarm service ps skep-proxy",
   "site-redirect-loop":

@@ -50,6 +50,12 @@ describe("the options of a project's sites", function () {
     assert.equal((await protection())[0], "shop_front=staff");
   });
 
+  it("end with their site, which the deployment says", async () => {
+    await rig.up(web(), `${SITE} --https-option web.password=staff`);
+    const said = await rig.up(web(), "--https web=");
+    assert.match(said, /Its protection ends too: set skep\.https\.password again/);
+  });
+
   it("deploy nothing if one is wrong", async () => {
     for (const [flags, message] of [
       ["--https-option web.password=staff", /needs a site: add --https web=/],

@@ -31,7 +31,8 @@ export const NO_BACKUP_LABEL = "skep.backup.none";
 const COMMAND_LABELS = ["skep.backup.command", "skep.backup.check"];
 
 const isSiteLabel = (label: string): boolean => /^skep\.https(\.|$)/.test(label);
-const isProtection = (label: string): boolean => [PASSWORD_LABEL, ALLOW_LABEL].includes(label);
+export const isProtection = (label: string): boolean =>
+  [PASSWORD_LABEL, ALLOW_LABEL].includes(label);
 const isBackupLabel = (label: string): boolean => label.startsWith("skep.backup.");
 
 /** Whether a label can be set beside the files. */
