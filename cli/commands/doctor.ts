@@ -22,7 +22,8 @@ export function addDoctor(command: SwarmCommand, context: Context): void {
   const about = "Also write versions, findings and recent logs for a bug report, without secrets";
   command.addOption(textFlag("bundle", about, "file"));
   addAnswerFlags(command).action(async (flags: AnswerFlags & { readonly bundle?: string }) => {
-    const health = await examine(command, context);
+    // Scripts look for the code of each finding.
+    const health = await examine(command, context, !flags.format);
     const { Findings, Passed, Unknown = [] } = health;
     const text = (): string =>
       findingsText(Findings, Passed, flags.isColoured) + unknownText(Unknown);
@@ -56,12 +57,16 @@ async function roleNote(command: SwarmCommand, context: Context): Promise<string
   }
 }
 
-async function examine(command: SwarmCommand, context: Context): Promise<Health> {
+async function examine(
+  command: SwarmCommand,
+  context: Context,
+  isGrouped: boolean,
+): Promise<Health> {
   try {
     const api = await apiOf(command, context);
     const limitMs = searchLimitMs(api.endpoint) + ANSWER_LIMIT_MS;
     using limit = deadline(context.clock, limitMs, context.signal);
-    return await abortable(readHealth(api, true, true), limit.signal);
+    return await abortable(readHealth(api, true, isGrouped), limit.signal);
   } catch (error) {
     if (!isSwarmError(error, "unavailable") && !isSwarmError(error, "deadline")) throw error;
     const advice = await systemSwarmdAdvice(error, context);
