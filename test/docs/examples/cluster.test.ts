@@ -118,6 +118,8 @@ describe("the examples for several machines", function () {
   });
 
   it("troubleshooting.md: the doctor", async () => {
+    // The nodes report the firewall of the example before until their next probes.
+    await untilPrints(m1, "swarm doctor | grep -c 'cannot reach' || true", /^0$/, 120_000);
     await m1.run(
       "swarm service create --detach --name web --replicas 3 --constraint node.labels.disk==ssd nginx:1.26",
     );
