@@ -54,7 +54,8 @@ export interface PortClash {
 export interface MaintenanceRequest {
   /** A site such as `shop.example.com/api`, or a service for all of its sites. */
   readonly Target: string;
-  readonly On: boolean;
+  /** Without it, the maintenance ends. */
+  readonly On?: boolean;
 }
 
 export interface AccountCheck {
