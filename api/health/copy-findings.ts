@@ -61,21 +61,15 @@ function wayBack(copy: NodeVolume, { nodes = [] }: Facts): string {
 }
 
 function left(
-  leftCopies: readonly NodeVolume[],
+  copies: readonly NodeVolume[],
   user: User,
   all: readonly NodeVolume[],
   facts: Facts,
 ): Words | undefined {
-  const isIt = ({ Service, Slot }: User): boolean => Service === user.Service && Slot === user.Slot;
-  const now = all.find(({ Users }) => Users.some((one) => isIt(one) && !one.HasLeft));
-  // A recovery has said how old its data is, and a removed node offers no other. If its machine joins again, the finding returns.
-  const isSettled = ({ DataID, NodeID }: NodeVolume): boolean =>
-    Boolean(DataID) &&
-    DataID === now?.DataID &&
-    facts.nodes?.some(({ ID }) => ID === NodeID) === false;
-  const copies = leftCopies.filter((copy) => !isSettled(copy));
   const [old] = copies;
   if (!old) return undefined;
+  const isIt = ({ Service, Slot }: User): boolean => Service === user.Service && Slot === user.Slot;
+  const now = all.find(({ Users }) => Users.some((one) => isIt(one) && !one.HasLeft));
   if (isImageVolume(old.Name)) return leftImageVolume(old, user, now, facts);
   if (now && copies.every(({ DataID }) => !DataID))
     return {

@@ -115,8 +115,10 @@ describe("off-site copies with real restic", function () {
     assert.deepEqual(starts(), ["db:row row", "scratch:"]);
     assert.equal(await done("node ls --format {{.Hostname}}"), "new\n");
     assert.match(await done("backup offsite show"), /Copied: .* ago/);
-    assert.doesNotMatch((await swarm("doctor")).out, /not off-site yet|goes on from a backup/);
-    assert.doesNotMatch(err, /stays protected/);
+    const findings = (await swarm("doctor")).out;
+    assert.doesNotMatch(findings, /not off-site yet/);
+    assert.match(findings, /goes on from a backup/);
+    assert.match(err, /stays protected/);
     assert.equal(await done("volume backups db-wal --format {{.Added}}"), "-\n");
     await done("service backup db");
     await done("backup offsite copy");

@@ -265,8 +265,7 @@ class Recovery {
       });
     await refreshRecords(modules, target.id, client);
     await change.untilRunning();
-    const mayReturn = modules.store.view.node.get(this.#request.nodeId) !== undefined;
-    for (const { copy, to } of mayReturn && !isGlobal(group) ? all : [])
+    for (const { copy, to } of isGlobal(group) ? [] : all)
       warn(
         client,
         `The copy on ${copy.hostname} may be newer, and stays protected. To give it up: swarm volume choose ${shellWord(to.volume.name)} --node ${shellWord(hostnameOf(target))}`,

@@ -74,10 +74,7 @@ describe("the records of local volumes", () => {
     await only(...NODES);
   };
   const findings = () => {
-    const nodes = NODES.filter((id) => cluster.harness.store.view.node.get(id)).map((ID) => ({
-      ID,
-      Status: { State: "ready" },
-    }));
+    const nodes = NODES.map((ID) => ({ ID, Status: { State: "ready" } }));
     return copyFindings(cluster.listed(true), {
       nowMs: cluster.harness.clock.now(),
       nodes,
@@ -499,20 +496,6 @@ describe("the records of local volumes", () => {
     );
     await cluster.choose("node2");
     assert.deepEqual(findings(), []);
-  });
-
-  it("no longer report that a replica runs on a backup once the lost node is removed, but keep its copy protected", async () => {
-    await createOn("node3", "db", { sticky: true });
-    await set("node3", NodeState.DOWN);
-    cluster.disk("node2").add("data");
-    const on = (nodeId: string) => ({ nodeId, volume: { runtime: "docker", name: "data" } });
-    await cluster.harness.store.update((tx) =>
-      handOver(tx, on("node3"), on("node2"), 1, { isLeftBehind: true }),
-    );
-    await cluster.settle();
-    await removeNode("node3");
-    assert.deepEqual(findings(), []);
-    assert.ok(cluster.copies().includes("data node3 left-behind -db.1 !left"));
   });
 
   it("release a sticky replica whose node is removed, and report the volumes left behind", async () => {
