@@ -93,7 +93,12 @@ describe("off-site copies with real restic", function () {
     assert.match((await swarm("doctor")).out, /copying the backups off-site has failed/);
     fs.renameSync(at("away"), at("repository"));
     await done("backup offsite copy");
-    assert.doesNotMatch((await swarm("doctor")).out, /off-site/);
+    const lines = (await swarm("doctor")).out.split("\n").filter((one) => /off-site/.test(one));
+    assert.equal(lines.length, 1, lines.join("\n"));
+    assert.match(
+      lines[0]!,
+      /^note .*: all copies \(the repository is a directory on a manager's own disk\)\./,
+    );
   });
 
   it("are not restored over a swarm", async () => {
