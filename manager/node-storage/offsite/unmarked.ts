@@ -5,6 +5,7 @@
 import { expiredImages, imagesAmong } from "../../../contract/offsite/image-snapshots.ts";
 import { claimOf, statesAmong, type Entry } from "../../../contract/offsite/snapshots.ts";
 import { groupBy } from "../../../lib/group-by.ts";
+import { setOf } from "../../../model/backup-sets.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { backupsAmong } from "./copies.ts";
 import { neededImageIds } from "./copy-images.ts";
@@ -16,8 +17,8 @@ function contentOf(entry: Entry): string {
 }
 
 /**
- * The debris that claims to be a backup or an image which has no other copy, and would not have expired. Attempts may fail
- * again and again, so only the first and the last of each are kept. Damage to one changes nothing: most of its files may be readable.
+ * The debris that claims to be a backup or an image which has no other copy, and would not have expired. Any of it may be cut
+ * off, so none displaces another: only a copy that succeeds ends it. Damage changes nothing, since most files may be readable.
  * @param unreadable the IDs of the snapshots that do not count as another copy
  */
 export function unmarkedToKeep(
@@ -34,21 +35,16 @@ export function unmarkedToKeep(
     .filter((one) => !present.has(contentOf(one)))
     .sort((a, b) => a.timeMs - b.timeMs);
   if (claims.length === 0) return [];
-  const twins = [...groupBy(claims, contentOf).values()];
-  const firsts = twins.map(([first]) => first);
-  const expiredAmong = (judged: readonly Entry[]): readonly string[] => [
-    ...expiredCopies(view, backupsAmong([...entries, ...judged]), nowMs).map(({ id }) => id),
-    ...expiredImages(imagesAmong(judged), statesAmong(entries), neededImageIds(view)).map(
-      contentOf,
-    ),
-  ];
-  // A damaged snapshot displaces no readable one.
-  const damaged = new Set(firsts.filter(({ id }) => unreadable.has(id)).map(contentOf));
+  const whole = backupsAmong(entries);
+  const sets = [...groupBy(backupsAmong(claims), setOf).values()];
+  const images = expiredImages(imagesAmong(claims), statesAmong(entries), neededImageIds(view));
   const expired = new Set([
-    ...expiredAmong(firsts.filter(({ id }) => !unreadable.has(id))),
-    ...expiredAmong(firsts).filter((content) => damaged.has(content)),
+    ...sets.flatMap((set) =>
+      expiredCopies(view, [...whole, ...set], nowMs)
+        .map(({ id }) => id)
+        .filter((id) => set.some((own) => own.id === id)),
+    ),
+    ...images.map(contentOf),
   ]);
-  return twins
-    .flatMap((same) => same.filter((_, at) => at === 0 || at === same.length - 1))
-    .filter((one) => !expired.has(contentOf(one)));
+  return claims.filter((one) => !expired.has(contentOf(one)));
 }

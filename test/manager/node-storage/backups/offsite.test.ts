@@ -252,19 +252,31 @@ describe("off-site copies", () => {
       assert.deepEqual(unmarked(), []);
     });
 
-    it("are not displaced by later ones that are damaged", async () => {
-      const older = unmarked();
-      fs.rmSync(world.path("m1/backups"), { recursive: true });
-      for (const rows of ["second", "third"]) await backUp(rows);
-      await copy();
-      const later = world.repository.entries.filter(({ file }) => file.startsWith("db"));
-      const all = [...older, ...later.map((one) => ({ ...one, kind: "debris" as const }))];
-      const unreadable = new Set(later.map(({ id }) => id));
-      const kept = unmarkedToKeep(world.store.view, all, unreadable, world.clock.now());
-      assert.deepEqual(
-        kept.slice(0, 2).map(({ id }) => id),
-        older.map(({ id }) => id),
+    for (const isDamaged of [true, false])
+      it(`are not displaced by later ones that are ${isDamaged ? "damaged" : "unmarked too"}`, async () => {
+        const older = unmarked();
+        fs.rmSync(world.path("m1/backups"), { recursive: true });
+        for (const rows of ["second", "third"]) await backUp(rows);
+        await copy();
+        const later = world.repository.entries.filter(({ file }) => file.startsWith("db"));
+        const all = [
+          ...older,
+          ...later.map((one) => ({ ...one, kind: "debris" as const, about: {} })),
+        ];
+        const unreadable = new Set(isDamaged ? later.map(({ id }) => id) : []);
+        const kept = unmarkedToKeep(world.store.view, all, unreadable, world.clock.now());
+        assert.deepEqual(
+          kept.map(({ id }) => id),
+          all.map(({ id }) => id),
+        );
+      });
+
+    it("all stay if they claim the same backup, since any one may be the whole one", () => {
+      const all = ["a", "b", "c"].flatMap((attempt) =>
+        unmarked().map((one) => ({ ...one, id: attempt + one.id })),
       );
+      const kept = unmarkedToKeep(world.store.view, all, new Set(), world.clock.now());
+      assert.deepEqual(new Set(kept.map(({ id }) => id)), new Set(all.map(({ id }) => id)));
     });
 
     it("outlast the repair of other damage", async () => {
