@@ -78,7 +78,7 @@ export class BackupFiles implements BackupStore {
       await this.mustHaveRoom(bytes);
       await this.#mustHaveInodes(count);
     };
-    this.#trees = new TreeStore(this.#dir, this.#dirs, { ...modules, mustHaveRoom });
+    this.#trees = new TreeStore(stateDir, this.#dir, this.#dirs, { ...modules, mustHaveRoom });
   }
 
   async list(service: string): Promise<readonly StoredBackup[]> {

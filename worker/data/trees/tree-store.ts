@@ -54,9 +54,10 @@ export class TreeStore {
   readonly #root: string;
   readonly #roots: readonly string[];
   readonly #modules: TreeModules;
-  readonly #marks = new DamageMarks();
+  readonly #marks: DamageMarks;
 
-  constructor(dir: string, dirs: readonly string[], modules: TreeModules) {
+  constructor(stateDir: string, dir: string, dirs: readonly string[], modules: TreeModules) {
+    this.#marks = new DamageMarks(stateDir);
     this.#root = rootIn(dir);
     this.#roots = dirs.map(rootIn);
     this.#modules = modules;

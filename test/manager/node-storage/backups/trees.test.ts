@@ -2,8 +2,11 @@ import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
 import { Readable } from "node:stream";
+import { systemClock } from "../../../../lib/clock.ts";
+import { systemRandom } from "../../../../lib/random.ts";
 import { removeBackup } from "../../../../manager/node-storage/backups/catalog.ts";
 import { type StoredBackup } from "../../../../proto/generated.ts";
+import { BackupFiles } from "../../../../worker/data/backup-files.ts";
 import { copyConfined } from "../../../../worker/data/trees/named-files.ts";
 import { scan } from "../../../../worker/data/trees/scan.ts";
 import { framed } from "../../../../worker/data/trees/listing.ts";
@@ -189,6 +192,24 @@ describe("incremental sets", function () {
     world.sh("test ! -e damage; rmdir damage.new", dir);
     await world.sets();
     assert.match(world.sh("cat damage", dir), /from what was stored/);
+  });
+
+  it("stay damaged over a restart while the disk refuses the mark", async () => {
+    await open("m1");
+    const set = await world.save();
+    const dir = world.dataOf(set, "..");
+    const standIns = () =>
+      fs.readdirSync(world.path("m1")).filter((one) => one.startsWith("damaged"));
+    world.sh("rm data/rows; mkdir damage.new", dir);
+    const modules = { clock: systemClock, random: systemRandom };
+    const restarted = () => new BackupFiles({ stateDir: world.path("m1") }, modules);
+    const { signal } = new AbortController();
+    await assert.rejects(Readable.from(restarted().read(set.id, signal)).toArray(), /is damaged/);
+    assert.match((await restarted().list(""))[0]?.damage ?? "", /could not be written/);
+    assert.equal(standIns().length, 1);
+    world.sh("rmdir damage.new", dir);
+    await restarted().list("");
+    assert.deepEqual([fs.existsSync(path.join(dir, "damage")), standIns()], [true, []]);
   });
 
   it("are all marked if a file that they share cannot be examined", async () => {
