@@ -110,7 +110,7 @@ interface Known {
   readonly view: StoreView;
   /** The team to whose backups `all` is limited. */
   readonly asker?: Team | undefined;
-  /** Is told of a newer backup that is passed over. */
+  /** Is warned of a newer backup that is passed over. */
   readonly client?: Client;
 }
 

@@ -194,7 +194,7 @@ export class ScheduledSet {
     }
   }
 
-  /** The doctor shows this until the next backup. Nothing mends a set: that would have to replace files which other sets share. */
+  /** The doctor shows this until the next backup. Nothing repairs a set: that would have to replace files which other sets share. */
   #warnOfDamage(): void {
     const [file, ...more] = this.#damaged;
     if (!file) return;
@@ -208,7 +208,7 @@ export class ScheduledSet {
         !this.#damaged.some((one) => one.id === id && one.nodeId === nodeId),
     );
     const advice = twin
-      ? `Node ${nodes.nameOf(twin.nodeId)} has a copy without known damage, which restores use. The damaged one is not mended: let it expire. Or read the other with "swarm volume backups save", and then run "swarm volume backups rm --node ${shellWord(node)} ${shellWord(file.id)}"`
+      ? `Node ${nodes.nameOf(twin.nodeId)} has a copy without known damage, which restores use. The damaged one is not repaired: let it expire. Or read the other with "swarm volume backups save", and then run "swarm volume backups rm --node ${shellWord(node)} ${shellWord(file.id)}"`
       : `No other node that answers has a sound copy, so keep it until it expires: "swarm service files" can restore its other files`;
     const text = `backup ${file.id} on node ${node} is damaged (${file.damage})${others}. The new set does not share the damage. Check that node's disk. ${advice}`;
     warn(this.#client, text);

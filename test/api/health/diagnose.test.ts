@@ -233,7 +233,7 @@ describe("the checks of nodes and managers", () => {
     }
     const codesOf = (facts: Facts) => diagnose(facts).Findings.map(({ Code }) => Code);
 
-    it("give one finding, which still tells of the quorum, the proxy and DNS", () => {
+    it("give one finding, which still names the quorum, the proxy and DNS", () => {
       const meta = { Version: { Index: 1 }, CreatedAt: "", UpdatedAt: "" };
       const Spec = { Name: "skep-proxy", Mode: { Global: {} }, TaskTemplate: {} };
       const ServiceStatus = { RunningTasks: 2, DesiredTasks: 3, CompletedTasks: 0 };
