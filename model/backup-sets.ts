@@ -24,11 +24,12 @@ export function completeAmong(files: readonly StoredBackup[]): readonly StoredBa
 /**
  * The candidates that come after a file of a whole set: one that has lost none of the wanted volumes to damage. A set that
  * lacks a volume because it never had that one is whole.
+ * @param all the candidates, and the files that are sound but were passed over
  */
 function outdatedAmong(
   candidates: readonly (readonly StoredBackup[])[],
+  all: readonly StoredBackup[],
 ): ReadonlySet<StoredBackup> {
-  const all = candidates.flat();
   const wanted = new Set(all.map(volumeOf));
   const present = new Set(all.map((file) => `${setOf(file)}/${volumeOf(file)}`));
   const isWhole = (file: StoredBackup): boolean =>
@@ -41,17 +42,31 @@ function outdatedAmong(
   );
 }
 
+/** The files that are not `live`, however old they are. If there are none, a live one is better than nothing. */
+export function preferredAmong(
+  files: readonly StoredBackup[],
+  live: ReadonlySet<StoredBackup>,
+): readonly StoredBackup[] {
+  const consistent = files.filter((file) => !live.has(file));
+  return consistent.length > 0 ? consistent : files;
+}
+
 /**
  * Chooses one file for each volume so that they fit together: from the set that covers the most of them, and of such sets
  * from the best. Volumes that it does not cover are chosen in the same way. One without any file is left out.
  * Sets change their shape with schedules and images, so a set comes last if later ones have all its volumes but those of images.
- * @param candidates the files of complete sets for each volume, the best first
+ * @param offered the files of complete sets for each volume, the best first
+ * @param live those of them that were read while another service could write; see {@link preferredAmong}
  */
 export function chooseFiles<Volume>(
-  candidates: ReadonlyMap<Volume, readonly StoredBackup[]>,
+  offered: ReadonlyMap<Volume, readonly StoredBackup[]>,
+  live: ReadonlySet<StoredBackup> = new Set(),
 ): ReadonlyMap<Volume, StoredBackup> {
+  const candidates = new Map(
+    [...offered].map(([volume, files]) => [volume, preferredAmong(files, live)]),
+  );
   const chosen = new Map<Volume, StoredBackup>();
-  const outdated = outdatedAmong([...candidates.values()]);
+  const outdated = outdatedAmong([...candidates.values()], [...offered.values()].flat());
   const isReplaced = (set: ReadonlyMap<Volume, StoredBackup>): boolean => {
     const latest = [...set.values()].filter((file) => !outdated.has(file));
     return latest.length < set.size && latest.every((file) => isImageVolume(volumeOf(file)));

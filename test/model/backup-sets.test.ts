@@ -28,6 +28,21 @@ describe("the choice among sets of different shapes", () => {
     assert.deepEqual(choose(["a", "b", "c"], ["a", "b", "c"], ["a", "b"], ["c"]), [2, 2, 3]);
   });
 
+  it("takes no old set because the latest has a file that was read during writes", () => {
+    const fileOf = (service: string, name: string, day: number, ...setVolumes: string[]) =>
+      make("StoredBackup", { id: `${service}.1/${name}/2026010${day}T030000Z.tar`, setVolumes });
+    const old = (name: string) => fileOf("former", name, 1, "own", "shared");
+    const own = fileOf("reader", "own", 3, "own", "shared");
+    const live = fileOf("reader", "shared", 3, "own", "shared");
+    const writer = fileOf("writer", "shared", 2, "shared");
+    const offered = new Map([
+      ["own", [own, old("own")]],
+      ["shared", [live, writer, old("shared")]],
+    ]);
+    const chosen = chooseFiles(offered, new Set([live]));
+    assert.deepEqual([chosen.get("own"), chosen.get("shared")], [own, writer]);
+  });
+
   it("takes no old set for the volume of an earlier image", () => {
     assert.deepEqual(choose([OLD, "data"], [OLD, "data"], ["data"]), [1, 2]);
     assert.deepEqual(choose([OLD, KEPT], [OLD, KEPT], [KEPT]), [1, 2]);

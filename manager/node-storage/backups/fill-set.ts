@@ -4,7 +4,6 @@ import { type Client, warn } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import type { PlacedVolume } from "../records/copy-draft.ts";
 import { warnOfDrill } from "./catalog.ts";
-import { preferredAmong } from "./live-copies.ts";
 import { hasUnknownOrigin } from "./retention.ts";
 import { chooseFiles, setOf } from "../../../model/backup-sets.ts";
 import { fillFromFile } from "./transfer.ts";
@@ -13,8 +12,7 @@ import { inconsistencyOf } from "./live-copies.ts";
 /**
  * Unpacks backups that fit together beside the volumes, and returns the file of each. If one is damaged, the choice is made
  * again without it. Other errors may be transient, and never lead to an older set.
- * @param candidates see {@link chooseFiles}
- * @param live those of them that are the last resort; see {@link preferredAmong}
+ * @param candidates see {@link chooseFiles}, also for `live`
  */
 export async function fillFromSets(
   candidates: ReadonlyMap<PlacedVolume, readonly StoredBackup[]>,
@@ -25,9 +23,7 @@ export async function fillFromSets(
   const sound = new Map(candidates);
   const filled = new Map<PlacedVolume, StoredBackup>();
   for (;;) {
-    const chosen = chooseFiles(
-      new Map([...sound].map(([to, files]) => [to, preferredAmong(files, live)])),
-    );
+    const chosen = chooseFiles(sound, live);
     const lacking = [...sound.keys()].find((to) => !chosen.has(to));
     if (lacking)
       throw new SwarmError(

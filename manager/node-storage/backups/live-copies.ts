@@ -14,15 +14,6 @@ export function liveAmong(
   return new Set(files.filter(({ id }) => savers?.has(parseBackupId(id)?.service ?? "")));
 }
 
-/** The files that are not `live`, however old they are. If there are none, a live one is better than nothing. */
-export function preferredAmong(
-  files: readonly StoredBackup[],
-  live: ReadonlySet<StoredBackup>,
-): readonly StoredBackup[] {
-  const consistent = files.filter((file) => !live.has(file));
-  return consistent.length > 0 ? consistent : files;
-}
-
 /** The warning for whoever gets a live backup. */
 export function inconsistencyOf({ id }: StoredBackup): string {
   return `Backup ${id} was made while another service could write to the volume, so it may be inconsistent: check the data.`;

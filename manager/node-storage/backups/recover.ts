@@ -32,11 +32,11 @@ import {
   targetsFor,
   type Group,
 } from "./recover-plan.ts";
-import { liveAmong, preferredAmong } from "./live-copies.ts";
+import { liveAmong } from "./live-copies.ts";
 import { Switch, type Refilled } from "./recover-switch.ts";
 import { commitIncoming, refreshRecords } from "./restore.ts";
 import { backupsOf, latestPlausibleMs, madeAtMs } from "./retention.ts";
-import { completeAmong, misfitOf, volumeOf } from "../../../model/backup-sets.ts";
+import { completeAmong, misfitOf, volumeOf, preferredAmong } from "../../../model/backup-sets.ts";
 import { isImageVolume } from "../../../contract/image-volume.ts";
 import { heirFor } from "./recover-heir.ts";
 import { roleOf } from "../../../model/data/copy-state.ts";

@@ -37,7 +37,7 @@ import type { Attempt } from "./attempt.ts";
 import { findBackups, hiddenFrom, type Catalog } from "./catalog.ts";
 import { fillFromSets } from "./fill-set.ts";
 import { underAllNames } from "./former-names.ts";
-import { liveAmong, preferredAmong } from "./live-copies.ts";
+import { liveAmong } from "./live-copies.ts";
 import {
   Coverage,
   liveSaversOf,
@@ -47,7 +47,13 @@ import {
 import { isImageVolume } from "../../../contract/image-volume.ts";
 import { commitIncoming, noteRestore, refreshRecords } from "./restore.ts";
 import { hasUnknownOrigin, madeAtMs, newestFirst } from "./retention.ts";
-import { chooseFiles, completeAmong, misfitOf, setOf } from "../../../model/backup-sets.ts";
+import {
+  chooseFiles,
+  completeAmong,
+  misfitOf,
+  setOf,
+  preferredAmong,
+} from "../../../model/backup-sets.ts";
 import { StoppedReplicas, tasksOn } from "./stopped-replicas.ts";
 import { imageLabelsOf } from "./recover-plan.ts";
 
@@ -147,10 +153,12 @@ export function filesFor(
     const isInPlace = which.place === "" || which.place === name?.slot;
     return isOwn && name?.volume === volume.name && isInTime && isInPlace;
   };
+  const lastResort = new Set<StoredBackup>();
   const filesOf = (volume: VolumeName): readonly StoredBackup[] => {
     const files = all.filter((file) => isMeant(file, volume));
     const copy = view.volumeCopy.get(copyId(own.nodeId, volume));
-    const preferred = preferredAmong(files, liveAmong(view, copy, files));
+    const live = liveAmong(view, copy, files);
+    const preferred = preferredAmong(files, live);
     // A user who names a set gets it, whoever has made it.
     const lacksNamed =
       which.isExact && !preferred.some((file) => madeAtMs(file) === which.latestMs);
@@ -161,12 +169,13 @@ export function filesFor(
         client,
         `Volume ${volume.name} has the newer backup ${newest.id}, which was made while another service could write to it. To use it, name its set with --set.`,
       );
-    return preferred;
+    for (const file of live) lastResort.add(file);
+    return files;
   };
   const candidates: Candidates = new Map(
     own.volumes.map((volume) => [{ nodeId: own.nodeId, volume }, filesOf(volume)]),
   );
-  const chosen = chooseFiles(candidates);
+  const chosen = chooseFiles(candidates, lastResort);
   const isFound = [...chosen.values()].some(
     (file) => !which.isExact || madeAtMs(file) === which.latestMs,
   );
