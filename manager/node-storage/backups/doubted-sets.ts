@@ -12,12 +12,16 @@ import { usesOf, type CopyUse } from "../../store/volume-uses.ts";
 /** For this long after a task has failed, its replica counts as failing. */
 const FAILING_MS = 15 * 60_000;
 
-/** The time up to which sets stay because the replica keeps failing, or has failed for good; -Infinity if it does neither. */
+/** In place of a time: the replica keeps failing. Only `failingSince` knows when that began. */
+const IN_CRASH_LOOP = Infinity;
+
+/** When the replica has failed for good; -Infinity if it has not. */
 function failedAtMs(view: StoreView, service: Service, slot: number, nowMs: number): number {
   if (service.spec?.mode !== "replicated") return -Infinity;
   const tasks = [...view.task.by("slot", slotKey({ serviceId: service.id, slot, nodeId: "" }))];
   const failed = tasks.filter(({ status }) => status?.state === TaskState.FAILED);
-  if (failed.some(({ status }) => nowMs - (status?.timestampMs ?? 0) < FAILING_MS)) return Infinity;
+  if (failed.some(({ status }) => nowMs - (status?.timestampMs ?? 0) < FAILING_MS))
+    return IN_CRASH_LOOP;
   const newest = newestOf(tasks);
   if (!newest || !failed.includes(newest)) return -Infinity;
   // The later of the node's time and the leader's, since either clock may be behind.
@@ -42,14 +46,19 @@ function sharersOf(view: StoreView, saver: Service, file: StoredBackup): readonl
 }
 
 /** {@link failedAtMs} for all replicas that write to the file's data. For one that was stopped, it is the time of the stop. */
-function doubtedAtMs(view: StoreView, service: Service, file: StoredBackup, nowMs: number): number {
+function doubtsOf(
+  view: StoreView,
+  service: Service,
+  file: StoredBackup,
+  nowMs: number,
+): readonly number[] {
   // A set records only the stop of the service that it is named after. Another's stop is no later than its last change.
   const ofSharers = sharersOf(view, service, file).flatMap(({ service: other, slot }) => [
     failedAtMs(view, other, slot, nowMs),
     other.spec?.stopped ? (other.meta?.updatedAtMs ?? 0) : -Infinity,
   ]);
   const slot = Number(parseBackupId(file.id)?.slot);
-  return Math.max(failedAtMs(view, service, slot, nowMs), ...ofSharers);
+  return [failedAtMs(view, service, slot, nowMs), ...ofSharers];
 }
 
 /**
@@ -69,7 +78,7 @@ export function failingSince(
     const isFailing =
       files.length === 0
         ? place in noted
-        : files.some((file) => doubtedAtMs(view, service, file, nowMs) === Infinity);
+        : files.some((file) => doubtsOf(view, service, file, nowMs).includes(IN_CRASH_LOOP));
     // A clock that is behind must not date the failures before the last sound set.
     return isFailing ? [[place, noted[place] ?? Math.max(nowMs, madeAtMs)] as const] : [];
   });
@@ -90,7 +99,9 @@ export function mayBeLastSound(
   if (!name) return false;
   if (service.spec?.volumeBackup?.check && service.drillStatus?.passedSets.includes(setOf(file)))
     return true;
-  const atMs = doubtedAtMs(view, service, file, nowMs);
+  // Until a backup has noted the crash loop, all sets stay.
   const sinceMs = service.backupStatus?.failingSinceMs[name.slot] ?? Infinity;
-  return name.madeAtMs <= (atMs === Infinity ? sinceMs : atMs);
+  return doubtsOf(view, service, file, nowMs).some(
+    (atMs) => name.madeAtMs <= (atMs === IN_CRASH_LOOP ? sinceMs : atMs),
+  );
 }

@@ -487,6 +487,18 @@ describe("the swarm's backup schedule", () => {
       assert.deepEqual(gone(), [3, 4]);
     });
 
+    it("only those since one was stopped, although the other was in a crash loop before", async () => {
+      await change("db", ({ spec }) => ({ spec: { ...spec!, stopped: true } }));
+      const backupStatus = make("BackupStatus", { failingSinceMs: { 1: startMs } });
+      await change("app", () => ({ backupStatus }));
+      const timestampMs = startMs + 30 * DAY_MS;
+      const status = make("TaskStatus", { state: TaskState.FAILED, timestampMs });
+      await world.store.update((tx) =>
+        tx.create("task", aTask("t", tx.view.service.resolve("app"), { slot: 1, status })),
+      );
+      assert.deepEqual(gone(), [3, 4]);
+    });
+
     it("none for a later service of the same name", async () => {
       world.clock.set(5 * DAY_MS);
       await world.store.update((tx) => tx.remove("service", tx.view.service.resolve("app")));
