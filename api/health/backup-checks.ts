@@ -9,7 +9,7 @@ import {
   unsavedVolumes,
 } from "../../client/views/backups.ts";
 import type { DataOperation } from "../../contract/api/data-types.ts";
-import { directoryOf } from "../../contract/offsite/repository.ts";
+import { localPathOf } from "../../contract/offsite/repository.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { shellWord } from "../../lib/words.ts";
 import type { Facts } from "./facts.ts";
@@ -86,7 +86,7 @@ function lateness(
  */
 function isOffsite(madeAt: string | undefined, offsite: Facts["offsite"]): boolean {
   const { Repository = "", CopiedAt = "" } = offsite ?? {};
-  return directoryOf(Repository) === undefined && Date.parse(CopiedAt) >= Date.parse(madeAt ?? "");
+  return localPathOf(Repository) === undefined && Date.parse(CopiedAt) >= Date.parse(madeAt ?? "");
 }
 
 function findingsOf(

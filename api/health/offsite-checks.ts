@@ -67,7 +67,8 @@ export const offsiteCopies: Check = ({ offsite, nowMs }) => {
     : "there is no whole copy yet";
   const findings = [...damageFindings(offsite ?? {}, nowMs)];
   // The last copy of a restored swarm is the lost one's, until its own first has had time to finish.
-  const isLate = [CopiedAt, SetAt].every(
+  const isOwn = Date.parse(CopiedAt ?? "") > Date.parse(offsite?.RestoredAt ?? "1970");
+  const isLate = (isOwn ? [CopiedAt] : [CopiedAt, SetAt]).every(
     (time) => !time || Math.abs(nowMs - Date.parse(time)) > OVERDUE_MS,
   );
   if (error) {
@@ -78,11 +79,16 @@ export const offsiteCopies: Check = ({ offsite, nowMs }) => {
     findings.push(warning("offsite-copy-overdue", cause, last, "swarm volume operations"));
   }
   const { IsAppendOnly, SnapshotCount = 0 } = offsite ?? {};
-  if (IsAppendOnly && SnapshotCount > SNAPSHOTS_MAX) {
-    const cause = "the append-only repository has so many snapshots that restores become slow";
-    const evidence = `it has ${SnapshotCount}, and copies and restores fail at about 50,000. On a trusted machine that may delete there, delete all copies older than 90 days, unless you suspect a break-in`;
-    const forget = "restic forget --group-by '' --keep-within 90d --prune";
-    findings.push(warning("offsite-many-snapshots", cause, evidence, forget));
+  if (SnapshotCount > SNAPSHOTS_MAX) {
+    const cause = `the ${IsAppendOnly ? "append-only" : "off-site"} repository has so many snapshots that restores become slow`;
+    const limit = `it has ${SnapshotCount}, and copies and restores fail at about 50,000`;
+    const [advice, next] = IsAppendOnly
+      ? [
+          "On a trusted machine that may delete there, delete all copies older than 90 days, unless you suspect a break-in",
+          "restic forget --group-by '' --keep-within 90d --prune",
+        ]
+      : ["What failed copies have left stays until one succeeds. Otherwise, keep fewer sets", COPY];
+    findings.push(warning("offsite-many-snapshots", cause, `${limit}. ${advice}`, next));
   }
   if (Warning) {
     const cause = "the off-site copies would stop if another manager became the leader";

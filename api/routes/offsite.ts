@@ -1,6 +1,6 @@
 /** The off-site copies of backups. The leader does the work (`manager/node-storage/offsite`). */
 import type { Offsite, OffsiteRequest } from "../../contract/api/offsite-types.ts";
-import { checkAccess, directoryOf } from "../../contract/offsite/repository.ts";
+import { checkAccess, localPathOf } from "../../contract/offsite/repository.ts";
 import { isOnNetwork, readMounts, type MountedFileSystem } from "../../lib/mount-table.ts";
 import { briefDuration } from "../../lib/units.ts";
 import { offsiteMinAgeMs } from "../../model/backup-retention.ts";
@@ -20,7 +20,7 @@ export function readOffsite({ Repository, Password, Env }: Decoded<OffsiteReques
 
 /** Whether the repository would be lost with the machine that has these mounts. */
 export function isOnOwnDisk(repository: string, mounts: readonly MountedFileSystem[]): boolean {
-  const directory = directoryOf(repository);
+  const directory = localPathOf(repository);
   return directory !== undefined && !isOnNetwork(directory, mounts);
 }
 
@@ -61,6 +61,7 @@ export const offsiteRoutes = {
       ...(status && upkeepJson(status)),
       Error: some(status?.error ?? ""),
       Warning: some(status?.warning ?? ""),
+      RestoredAt: timeOf(restoredAtMs.at(-1) ?? 0),
       RestoringSince: isRestoring ? timeOf(restoredAtMs.at(-1) ?? 0) : undefined,
     });
   },

@@ -38,6 +38,8 @@ export interface Offsite {
   readonly Error?: string | undefined;
   /** Why some manager could not make the copies as the leader. */
   readonly Warning?: string | undefined;
+  /** When this swarm was last restored from a backup of its state. */
+  readonly RestoredAt?: string | undefined;
   /** Set from the restore of a lost swarm, at this time, until the repository is set again. */
   readonly RestoringSince?: string | undefined;
 }

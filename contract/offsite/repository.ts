@@ -8,7 +8,7 @@ export interface RepositoryAccess {
 }
 
 /** The path of a repository that is a directory; undefined for one on a server. */
-export function directoryOf(repository: string): string | undefined {
+export function localPathOf(repository: string): string | undefined {
   return /^(?!local:)\w+:/.test(repository) ? undefined : repository.replace(/^local:/, "");
 }
 

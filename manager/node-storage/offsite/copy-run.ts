@@ -150,10 +150,12 @@ class CopyRun {
       unmarkedToKeep(store.view, all, unreadable, clock.now()).map(({ id }) => id),
     );
     const debris = kept.filter(({ kind, id }) => kind === "debris" && !spared.has(id));
-    for (const { id } of own.filter((one) => spared.has(one.id)))
+    const [unmarked, ...more] = own.filter((one) => spared.has(one.id));
+    if (unmarked)
       warn(
         this.#attempt,
-        `Snapshot ${id.slice(0, 8)} has no marker, so it may be cut off, and is not used. It is kept, because the repository has no other copy of its content.`,
+        `Snapshot ${unmarked.id.slice(0, 8)} has no marker, so it may be cut off, and is not used. It is kept, because the repository has no other copy of its content.` +
+          (more.length > 0 ? ` The same holds for ${more.length} more: restic snapshots` : ""),
       );
     const ids = [...own.filter(({ id }) => surplus.has(id)), ...debris].map(({ id }) => id);
     // A user who asks for a copy may just have changed the storage, and is shown what holds now.

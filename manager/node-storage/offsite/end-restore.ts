@@ -9,6 +9,7 @@ import { nameOf } from "../../../model/owner.ts";
 import type { OffsiteStatus, Service, StoredBackup } from "../../../proto/generated.ts";
 import { type Client, warn } from "../../node-work/client.ts";
 import { decidedBy } from "../../store/asker.ts";
+import { Coverage } from "../../store/backup-coverage.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { madeAtMs } from "../backups/retention.ts";
 import { ownNamesOf } from "../backups/standing.ts";
@@ -16,14 +17,19 @@ import type { DataModules } from "../modules.ts";
 import { backupsAmong, listSnapshots, requireSite } from "./copies.ts";
 import { neededImageIds } from "./copy-images.ts";
 
-/** Whether `copies` have the last backup that each service has recorded. */
+/** Whether `copies` have, for each replica, the last backup that its service has recorded. */
 function hasLastSets(view: StoreView, copies: readonly StoredBackup[]): boolean {
   const byName = groupBy(copies, ({ id }) => parseBackupId(id)?.service ?? "");
+  const placeOf = ({ id }: StoredBackup): string => parseBackupId(id)?.slot ?? "";
+  const coverage = new Coverage(view);
   return [...view.service.all()].every((service) => {
     const lastMs = service.backupStatus?.madeAtMs ?? 0;
     const isLast = (copy: StoredBackup): boolean => madeAtMs(copy) > lastMs - ID_PRECISION_MS;
-    const names = ownNamesOf(view, service);
-    return lastMs === 0 || names.some((name) => byName.get(name)?.some(isLast));
+    const last = ownNamesOf(view, service).flatMap(
+      (name) => byName.get(name)?.filter(isLast) ?? [],
+    );
+    const places = new Set(last.map(placeOf));
+    return lastMs === 0 || (places.size > 0 && places.size >= coverage.setsOf(service).length);
   });
 }
 

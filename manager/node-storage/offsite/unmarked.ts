@@ -12,7 +12,7 @@ import { neededImageIds } from "./copy-images.ts";
 import { expiredCopies } from "./plan.ts";
 
 /** The ID of the backup or image; empty for other snapshots. */
-function contentOf(entry: Entry): string {
+function claimedIdOf(entry: Entry): string {
   return backupsAmong([entry])[0]?.id ?? imagesAmong([entry])[0]?.image.id ?? "";
 }
 
@@ -28,11 +28,11 @@ export function unmarkedToKeep(
   nowMs: number,
 ): readonly Entry[] {
   const entries = all.filter(({ id }) => !unreadable.has(id));
-  const present = new Set(["", ...entries.map(contentOf)]);
+  const present = new Set(["", ...entries.map(claimedIdOf)]);
   const claims = all
     .filter(({ kind, format }) => kind === "debris" && format === 2)
     .map(claimOf)
-    .filter((one) => !present.has(contentOf(one)))
+    .filter((one) => !present.has(claimedIdOf(one)))
     .sort((a, b) => a.timeMs - b.timeMs);
   if (claims.length === 0) return [];
   const whole = backupsAmong(entries);
@@ -44,7 +44,7 @@ export function unmarkedToKeep(
         .map(({ id }) => id)
         .filter((id) => set.some((own) => own.id === id)),
     ),
-    ...images.map(contentOf),
+    ...images.map(claimedIdOf),
   ]);
-  return claims.filter((one) => !expired.has(contentOf(one)));
+  return claims.filter((one) => !expired.has(claimedIdOf(one)));
 }

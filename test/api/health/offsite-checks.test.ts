@@ -24,16 +24,18 @@ describe("the doctor and an off-site repository", () => {
     assert.match(findings({ Damage, IsAppendOnly: true }).join(), /On a machine that may delete/);
   });
 
-  it("warns long before an append-only repository has too many snapshots to be listed", () => {
+  it("warns long before a repository has too many snapshots to be listed", () => {
     assert.deepEqual(findings({ IsAppendOnly: true, SnapshotCount: 10_000 }), []);
     assert.match(
       findings({ IsAppendOnly: true, SnapshotCount: 10_001 }).join(),
       /^warning: it has 10001/,
     );
+    assert.match(findings({ SnapshotCount: 10_001 }).join(), /What failed copies have left/);
   });
 
   it("calls the lost swarm's copy overdue only when the restored one has had time for its own", () => {
-    const restored = { CopiedAt: "2026-12-01T00:00:00Z", SetAt: AT };
+    const restored = { CopiedAt: "2026-12-01T00:00:00Z", SetAt: AT, RestoredAt: AT };
+    assert.match(findings({ ...restored, RestoredAt: undefined }).join(), /the last whole copy/);
     assert.deepEqual(findings(restored, 0.2), []);
     assert.match(findings(restored, 0.3).join(), /^warning: the last whole copy was made/);
   });

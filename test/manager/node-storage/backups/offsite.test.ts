@@ -36,6 +36,7 @@ import {
   type Offsite,
 } from "../../../../proto/generated.ts";
 import { unmarkedToKeep } from "../../../../manager/node-storage/offsite/unmarked.ts";
+import { copyId } from "../../../../model/data/volume-copies.ts";
 import { MemoryRepository } from "../../../fakes/repository.ts";
 import { BackupWorld } from "./backup-world.ts";
 
@@ -226,6 +227,25 @@ describe("off-site copies", () => {
     assert.ok(world.repository.entries.every(({ kind }) => kind !== "debris"));
     assert.equal(offsite().status?.error, "");
   });
+
+  for (const replicas of [1, 2])
+    it(`count as whole in a restored swarm only with the last set of each replica: 1 of ${replicas}`, async () => {
+      await copy();
+      await world.store.update((tx) => {
+        const service = tx.view.service.resolve("db");
+        const mode = { mode: "replicated", replicated: { replicas } } as const;
+        const spec = make("ServiceSpec", { ...service.spec, ...mode });
+        const backupStatus = make("BackupStatus", { madeAtMs: world.clock.now() });
+        tx.update("service", { ...service, spec, backupStatus });
+        const data = world.copy("w1", "data");
+        const claims = data.claims.map((claim) => ({ ...claim, slot: 2 }));
+        if (replicas === 2)
+          tx.create("volumeCopy", { ...data, id: copyId("w2", data), nodeId: "w2", claims });
+      });
+      await change({ restoredAtMs: [world.clock.now()], isRestoring: true, status: null });
+      await setOffsite(SPEC, world.modules, "m1", world.client());
+      assert.equal(offsite().status?.copiedAtMs !== 0, replicas === 1);
+    });
 
   describe("that have lost their marker", () => {
     const unmarked = () => world.repository.entries.filter(({ kind }) => kind === "debris");
