@@ -3962,6 +3962,14 @@ export const descriptor = JSON.parse(`{
         "maintenanceSinceMs": {
          "type": "int64",
          "id": 1241
+        },
+        "isStopped": {
+         "type": "bool",
+         "id": 1290
+        },
+        "isAtZero": {
+         "type": "bool",
+         "id": 1291
         }
        }
       },
@@ -8967,6 +8975,18 @@ export const descriptor = JSON.parse(`{
         "isBroken": {
          "type": "bool",
          "id": 5
+        },
+        "wasReached": {
+         "type": "bool",
+         "id": 1290
+        },
+        "deadEnd": {
+         "type": "string",
+         "id": 1291
+        },
+        "deadEndState": {
+         "type": "string",
+         "id": 1292
         }
        }
       },

@@ -2207,6 +2207,9 @@ export interface SiteState {
   readonly urlPort: number;
   /** 0 unless it shows the maintenance page. */
   readonly maintenanceSinceMs: number;
+  /** Whether a user has stopped its service, or else has scaled it to 0. */
+  readonly isStopped: boolean;
+  readonly isAtZero: boolean;
 }
 
 export interface SetMaintenanceRequest {
@@ -4050,6 +4053,11 @@ export interface SiteVisit {
   readonly problem: SiteProblem | null;
   /** Whether that keeps all visitors from an answer. */
   readonly isBroken: boolean;
+  /** Whether this visit or an earlier one of the name got an answer at an address from DNS. */
+  readonly wasReached: boolean;
+  /** The name at which a redirect has ended in the proxy's error page, and the state of that name's services then. */
+  readonly deadEnd: string;
+  readonly deadEndState: string;
 }
 
 /** Written by manager/sites, except for `renewals_asked`. It stays after its site is removed, until it expires. */

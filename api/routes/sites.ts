@@ -1,5 +1,6 @@
 /** The swarm's HTTPS proxy. The leader does the work (`manager/sites`). */
 import type { Renewal, Site } from "../../contract/sites/site-types.ts";
+import { shellWord } from "../../lib/words.ts";
 import { HTTPS_PORT, portsOf } from "../../model/proxy-ports.ts";
 import { make } from "../../proto/codec.ts";
 import type { SiteRenewal, SiteState } from "../../proto/generated.ts";
@@ -10,7 +11,15 @@ import { timeOf } from "../translate/data.ts";
 const REMEDIES: Readonly<Record<string, string>> = {
   "proxy-failing": "swarm service ps skep-proxy",
   "site-dns-wrong":
-    "point the name at the nodes, and open their ports 80 and 443. If another server stands in front, see that it runs and forwards everything to the proxy. If only the managers cannot reach it: swarm proxy enable --skip-dns-check",
+    "point the name at the nodes, and open the proxy's ports there. If a CDN or another server stands in front, point the name at that, and see that it runs and forwards everything to the proxy. If only the managers cannot reach it: swarm proxy enable --skip-dns-check",
+  "site-front-failing":
+    "see that the CDN or balancer in front runs, has that address, and forwards everything to the proxy. If only the managers cannot reach it: swarm proxy enable --skip-dns-check",
+  "site-challenge-not-forwarded":
+    "let the server on port 80 of that address forward /.well-known/acme-challenge/ to the proxy's HTTP port, with the header Host. If the address is not yours, correct it in DNS",
+  "site-redirect-broken":
+    "start or repair the site that it redirects to, or change the redirect: swarm proxy ls",
+  "site-passwords-unreadable":
+    "name a secret with lines USER:PASSWORD in skep.https.password, and deploy again",
   "site-port-closed":
     "if that node is up, open the port in its firewall, and see whether it has a proxy: swarm service ps skep-proxy",
   "site-redirect-loop":
@@ -44,11 +53,18 @@ function urlOf({ name, urlPort, path }: SiteState): string {
   return `https://${name}${urlPort === 0 || urlPort === HTTPS_PORT ? "" : `:${urlPort}`}${path}`;
 }
 
+function stopOf({ isStopped, isAtZero, serviceName }: SiteState): Site["Stopped"] {
+  if (isStopped)
+    return { Text: "its service is stopped", Next: `swarm start ${shellWord(serviceName)}` };
+  const Next = `swarm service scale ${shellWord(`${serviceName}=1`)}`;
+  return isAtZero ? { Text: "its service is scaled to 0", Next } : undefined;
+}
+
 function awaitedBy(site: SiteState): Site["WaitsFor"] {
   if (site.awaitsVisit) return "a test request";
   const isPassing = site.problem?.code === "site-handover" && site.isServed;
   const state = stateOf(site);
-  if (state === "down" || isPassing) return "a ready task";
+  if ((state === "down" && !stopOf(site)) || isPassing) return "a ready task";
   return state === "pending" ? "its certificate" : undefined;
 }
 
@@ -61,6 +77,7 @@ export function siteJson(site: SiteState): Site {
     Port: some(site.port),
     State: stateOf(site),
     WaitsFor: awaitedBy(site),
+    Stopped: stopOf(site),
     MaintenanceSince: timeOf(site.maintenanceSinceMs),
     ExpiresAt: timeOf(site.expiresAtMs),
     Problem: problem

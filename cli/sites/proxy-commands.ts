@@ -54,7 +54,11 @@ function rowOf(site: Site): Row {
     Service: site.Port ? `${site.ServiceName}:${site.Port}` : `${site.ServiceName} (redirect)`,
     State: site.State,
     Expires: site.ExpiresAt?.slice(0, "2000-01-01".length) ?? "",
-    Error: [site.WaitsFor && `it waits for ${site.WaitsFor}`, site.Problem?.Text]
+    Error: [
+      site.Stopped && `${site.Stopped.Text}. To start it: ${site.Stopped.Next}`,
+      site.WaitsFor && `it waits for ${site.WaitsFor}`,
+      site.Problem?.Text,
+    ]
       .filter(Boolean)
       .join("; "),
   };

@@ -94,6 +94,12 @@ export interface SiteProblem {
   readonly SilentAddresses?: readonly string[];
 }
 
+export interface SiteStop {
+  readonly Text: string;
+  /** The command that starts the service. */
+  readonly Next: string;
+}
+
 export interface Site {
   readonly URL: string;
   readonly ServiceID: string;
@@ -104,6 +110,8 @@ export interface Site {
   readonly State: "ready" | "warning" | "failing" | "down" | "pending" | "maintenance";
   /** While it is pending or down, or the service that had it before still serves it. Also from the end of an update until its test request. */
   readonly WaitsFor?: "a ready task" | "its certificate" | "a test request";
+  /** Present if a user has stopped its service, or scaled it to 0. It then waits for no task. */
+  readonly Stopped?: SiteStop;
   /** Since when its maintenance page is switched on. */
   readonly MaintenanceSince?: string;
   readonly ExpiresAt?: string;

@@ -43,8 +43,12 @@ const COLUMNS: readonly Column<Site>[] = [
   },
   {
     title: "Problem",
-    cell: ({ Problem, WaitsFor }) =>
-      [WaitsFor && `It waits for ${WaitsFor}`, Problem && `${Problem.Text}. Next: ${Problem.Next}`]
+    cell: ({ Problem, Stopped, WaitsFor }) =>
+      [
+        Stopped && `${Stopped.Text}. To start it: ${Stopped.Next}`,
+        WaitsFor && `It waits for ${WaitsFor}`,
+        Problem && `${Problem.Text}. Next: ${Problem.Next}`,
+      ]
         .filter(Boolean)
         .join("; "),
   },

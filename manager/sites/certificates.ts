@@ -14,7 +14,13 @@ import { Isolation } from "../store/isolation.ts";
 import type { StoreView } from "../store/tables.ts";
 import { BusyAuthority, type OpenAuthority } from "./authority.ts";
 import { CHALLENGE_PATH, thumbprintOf } from "./caddy/challenge.ts";
-import { blocksOrder, holdingFirstOrder, reachProblem, type CallName } from "./name-check.ts";
+import {
+  blocksOrder,
+  frontOf,
+  holdingFirstOrder,
+  reachProblem,
+  type CallName,
+} from "./name-check.ts";
 import { dueAt, failed, issued } from "./renewal.ts";
 import { hostsOf, NAMES_MAX, proxyOf, type EnabledProxy, type Host } from "./site-lookup.ts";
 import { HTTP_PORT, portsOf } from "../../model/proxy-ports.ts";
@@ -146,15 +152,18 @@ class Certificates implements Controller {
     const token = newId(random);
     const expected = `${token}.${thumbprintOf(proxy.accountKey)}`;
     const isOrdered = !isOwn && proxy.spec.acmeDirectory !== "";
+    const { http } = portsOf(proxy.spec);
     // An authority knows no other port than the usual one.
-    const port = isOrdered ? HTTP_PORT : portsOf(proxy.spec).http;
+    const port = isOrdered ? HTTP_PORT : http;
     const answers = proxy.spec.skipsDnsCheck
       ? undefined
       : await callName(name, CHALLENGE_PATH + token, expected, signal, port);
     this.#calledAt.set(name, clock.monotonic());
     const nodes = new Set([...store.view.node.all()].map(({ status }) => status?.addr ?? ""));
     const isFirst = isOrdered && !recordOf(store.view, name).chain;
-    const problem = answers ? reachProblem(name, answers, nodes, port) : null;
+    const forwardedTo = port === http ? undefined : http;
+    const way = { port, nodeAddresses: nodes, front: frontOf(proxy.spec), forwardedTo };
+    const problem = answers ? reachProblem(name, answers, way) : null;
     const reach = isFirst ? holdingFirstOrder(problem) : problem;
     await this.#write(name, (old) => ({ ...old, reach }), signal);
     return !answers || !blocksOrder(answers, isFirst);

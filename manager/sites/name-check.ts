@@ -3,7 +3,7 @@ import type { Clock } from "../../lib/clock.ts";
 import { deadline } from "../../lib/deadline.ts";
 import { HTTP_PORT } from "../../model/proxy-ports.ts";
 import { make } from "../../proto/codec.ts";
-import type { SiteProblem } from "../../proto/generated.ts";
+import type { ProxySpec, SiteProblem } from "../../proto/generated.ts";
 import { portOf, redirectOf, REDIRECTS_MAX, type Web } from "./web.ts";
 
 const ANSWER_LIMIT_MS = 5_000;
@@ -72,30 +72,57 @@ export function blocksOrder(answers: readonly Answer[], isFirst: boolean): boole
   return isFirst && addressesWith(answers, "none").some(isIpv4);
 }
 
-/** What is wrong with the addresses of a name, which were called at `port`. Null if all is well. */
+/** How a name was called, and what is known of the way from its addresses to the proxies. */
+export interface Way {
+  readonly port: number;
+  readonly nodeAddresses: ReadonlySet<string>;
+  /** `certain` if the site leaves TLS to it, `likely` if the swarm has trusted proxies. */
+  readonly front?: "certain" | "likely" | undefined;
+  /** The proxy's HTTP port, if another server has to forward the authority's challenges to it. */
+  readonly forwardedTo?: number | undefined;
+}
+
+export function frontOf({ trustedProxies }: ProxySpec, leavesTls = false): Way["front"] {
+  if (leavesTls) return "certain";
+  return trustedProxies.length > 0 ? "likely" : undefined;
+}
+
+/** What is wrong with the addresses of a name. Null if all is well. The code chooses the advice. */
 export function reachProblem(
   name: string,
   answers: readonly Answer[],
-  nodeAddresses: ReadonlySet<string>,
-  port: number,
+  { port, nodeAddresses, front, forwardedTo }: Way,
 ): SiteProblem | null {
-  const wrong = (text: string): SiteProblem =>
-    make("SiteProblem", { code: "site-dns-wrong", text });
-  if (answers.length === 0) return wrong(`${name} has no address in DNS`);
+  if (answers.length === 0)
+    return make("SiteProblem", { code: "site-dns-wrong", text: `${name} has no address in DNS` });
   const others = addressesWith(answers, "other");
-  if (others.length > 0)
-    return wrong(
-      `${name} leads to ${others.join(", ")}, where another server answers on port ${port}`,
-    );
   const isReached = answers.some(({ result }) => result === "expected");
   // The leader may have no IPv6 itself.
   const silent = addressesWith(answers, "none").filter((one) => !isReached || isIpv4(one));
-  if (silent.length === 0) return null;
-  const text = `${name} leads to ${silent.join(", ")}, where port ${port} does not answer`;
-  const silentAddresses = isReached ? silent : [];
-  return silent.some((address) => nodeAddresses.has(address))
-    ? { code: "site-port-closed", text, silentAddresses }
-    : { ...wrong(`${text}. No node has joined with that address`), silentAddresses };
+  const isForeign = others.length > 0;
+  const failing = isForeign ? others : silent;
+  if (failing.length === 0) return null;
+  const found = isForeign
+    ? `another server answers on port ${port}`
+    : `port ${port} does not answer`;
+  const silentAddresses = isReached && !isForeign ? silent : [];
+  const problem = (code: string, more = ""): SiteProblem => ({
+    code,
+    text: `${name} leads to ${failing.join(", ")}, where ${found}${more}`,
+    silentAddresses,
+  });
+  if (forwardedTo && silentAddresses.length === 0)
+    return problem(
+      "site-challenge-not-forwarded",
+      `. The certificate authority calls only that port, and the proxy has port ${forwardedTo}`,
+    );
+  const hasNode = failing.some((address) => nodeAddresses.has(address));
+  if (front === "certain" || (front === "likely" && !hasNode && !isReached))
+    return problem("site-front-failing");
+  if (isForeign) return problem("site-dns-wrong");
+  return hasNode
+    ? problem("site-port-closed")
+    : problem("site-dns-wrong", ". No node has joined with that address");
 }
 
 /** The problem of a name that has no certificate yet, and gets none because of it. */

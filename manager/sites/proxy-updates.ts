@@ -104,6 +104,7 @@ function wantedIn(view: StoreView, temporary: string | undefined): Wanted | unde
   const trustedProxies = trustedAmong(proxy.spec.trustedProxies, view.network.all());
   const config = caddyConfig(hosts, {
     thumbprint: thumbprintOf(proxy.accountKey),
+    accountKey: proxy.accountKey,
     spec: { ...proxy.spec, trustedProxies },
   });
   return { hosts, holds, digests, config, temporary };

@@ -4,6 +4,8 @@ import http from "node:http";
 import https from "node:https";
 import { abortable } from "../../lib/abort.ts";
 
+export const USER_AGENT = "Skep site check";
+
 const ADDRESSES_MAX = 16;
 const TEXT_BYTES_MAX = 1_024;
 
@@ -80,9 +82,9 @@ export const systemWeb: Web = {
       port,
       method,
       path: url.pathname + url.search,
-      headers: { ...headers, Host: url.hostname, "User-Agent": "Skep site check" },
+      headers: { ...headers, Host: url.hostname, "User-Agent": USER_AGENT },
       servername: url.hostname,
-      // The certificate may be a CDN's, a private CA's, or expired. The request has no secret.
+      // The certificate may be a CDN's, a private CA's, or expired. No request has a secret that shows any content.
       rejectUnauthorized: false,
       agent: false,
       signal,

@@ -1,6 +1,8 @@
 /** Whether each site is served, and what is wrong with it. */
 import { claims, entranceText, HANDOVER_MS_MAX } from "../../../model/handover.ts";
 import { nameOf, ownerOf } from "../../../model/owner.ts";
+import { HTTP_PORT, portsOf } from "../../../model/proxy-ports.ts";
+import { isStoppedOrAtZero } from "../../../model/scale.ts";
 import { make } from "../../../proto/codec.ts";
 import type { Handover, Passage, SiteProblem, SiteState } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
@@ -60,7 +62,13 @@ function problemOf(
     ? expiresAtMs - nowMs < OWN_WARNING_MS
     : nowMs > (renewAtMs + expiresAtMs) / 2;
   if (record?.error && !isOwn && !record.reach) {
-    const text = `the certificate authority has issued nothing: ${record.error}. The next attempt is at ${timeText(record.retryAtMs)}`;
+    // Without the leader's own call, nothing else names this cause.
+    const { http } = portsOf(proxy.spec);
+    const forward =
+      proxy.spec.skipsDnsCheck && http !== HTTP_PORT
+        ? `. The server on port ${HTTP_PORT} has to forward /.well-known/acme-challenge/ to port ${http}`
+        : "";
+    const text = `the certificate authority has issued nothing: ${record.error}${forward}. The next attempt is at ${timeText(record.retryAtMs)}`;
     return problemWith("site-certificate-failed", withExpiry(text));
   }
   if (record?.reach && !(isOwn && isLate)) {
@@ -106,6 +114,7 @@ export function siteStates(
       // Silent addresses are the lesser problem, and the doctor may fold them into a node's finding.
       const isVisitWorse = visit?.isBroken || problem?.silentAddresses.length;
       const worse = isVisitWorse && !visit?.problem?.silentAddresses.length ? visit?.problem : null;
+      const isStopped = !giver && Boolean(service.spec?.stopped);
       return {
         name,
         path,
@@ -116,6 +125,8 @@ export function siteStates(
         serviceName: nameOf(service),
         isServed: isInPlace && hasTask && isAnswering,
         lacksOnlyTask: isInPlace && !hasTask,
+        isStopped,
+        isAtZero: !giver && !isStopped && isStoppedOrAtZero(service),
         awaitsVisit: isInPlace && isVisited && awaitsVisit(route, visit),
         expiresAtMs,
         problem: worse ?? problem ?? visit?.problem ?? handoverProblem(view, route),

@@ -9,12 +9,15 @@ import { answer } from "./answers.ts";
 import { challengeRoute } from "./challenge.ts";
 import { ERROR_PAGES } from "./pages.ts";
 import { redirectRoutes, trustOf } from "./front.ts";
+import { checkRoutes } from "./service-check.ts";
 import { routeOf } from "./site-route.ts";
 
 /** What holds for all sites. */
 export interface Settings {
   /** Of the ACME account's key. */
   readonly thumbprint: string;
+  /** Without it, the services of protected sites cannot be checked. */
+  readonly accountKey?: string;
   readonly spec: ProxySpec;
 }
 
@@ -48,7 +51,8 @@ function certificateRoute(names: readonly string[]): object {
  * Each reload drops the requests that arrive at that moment. So the configuration has neither tasks nor certificates: it
  * names virtual addresses, and Caddy reads a certificate for each handshake. Only a change of the sites reloads it.
  */
-export function caddyConfig(hosts: readonly Host[], { thumbprint, spec }: Settings): string {
+export function caddyConfig(hosts: readonly Host[], settings: Settings): string {
+  const { thumbprint, accountKey, spec } = settings;
   const names = hosts.map(({ name }) => name);
   const url = `http://${CERTIFICATES_ADDRESS}/`;
   const logs = accessLogs(hosts);
@@ -62,6 +66,7 @@ export function caddyConfig(hosts: readonly Host[], { thumbprint, spec }: Settin
   });
   const sites = hosts.flatMap(({ routes }) => routes.map(routeOf));
   const challenges = names.length > 0 ? [challengeRoute(names, thumbprint)] : [];
+  const checks = accountKey ? checkRoutes(hosts, accountKey) : [];
   const redirects = names.length > 0 ? redirectRoutes(hosts, spec) : [];
   // Both ports serve the same routes in the same way, so that no option of a site can be bypassed.
   const forVisitors = (listen: string, routes: readonly object[]): object => ({
@@ -73,7 +78,7 @@ export function caddyConfig(hosts: readonly Host[], { thumbprint, spec }: Settin
   const servers = {
     certificates: server(CERTIFICATES_ADDRESS, [certificateRoute(names)]),
     http: forVisitors(":80", [...redirects, ...(spec.trustedProxies.length > 0 ? sites : [])]),
-    https: { ...forVisitors(":443", sites), tls_connection_policies: [{}] },
+    https: { ...forVisitors(":443", [...checks, ...sites]), tls_connection_policies: [{}] },
   };
   const automation = {
     policies: [{ get_certificate: [{ via: "http", url }] }],

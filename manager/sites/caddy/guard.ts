@@ -2,6 +2,7 @@
 import { accountsIn, type Account } from "../passwords.ts";
 import type { Guard } from "../site-lookup.ts";
 import { answer } from "./answers.ts";
+import { LOCKED_PAGE } from "./pages.ts";
 
 /** A pattern for how the Base64 of `name:PASSWORD` begins. Its last digit may hold bits of the password too. */
 function encodedStart(name: string): string {
@@ -47,14 +48,15 @@ const NOT_SHARED = {
   handle: [{ handler: "headers", response: { add: { "Cache-Control": ["private"] } } }],
 } as const;
 
+/** Whether nobody gets in, because the passwords cannot be read. */
+export function isLocked({ password }: Guard): boolean {
+  return password !== undefined && (!password.secret || accountsIn(password.secret).length === 0);
+}
+
 export function guardRoutes({ allow, password }: Guard): readonly object[] {
   const strangers = { match: [{ not: [{ client_ip: { ranges: allow } }] }], handle: answer(403) };
   const first = allow ? [NOT_SHARED, strangers] : [NOT_SHARED];
   if (!password) return first;
   const accounts = password.secret ? accountsIn(password.secret) : [];
-  const closed = answer(503, {
-    headers: { "Skep-Proxy": ["failed"] },
-    body: "The passwords of this site cannot be read.\n",
-  });
-  return [...first, { handle: accounts.length > 0 ? knownLoginOf(accounts) : closed }];
+  return [...first, { handle: accounts.length > 0 ? knownLoginOf(accounts) : LOCKED_PAGE }];
 }

@@ -19,7 +19,8 @@ const MAINTENANCE_PAGE = page(
   "maintenance",
   "This site is down for maintenance. Please try again later.",
 );
-const FAILED_PAGE = page(502, "failed", "This site has failed to answer your request.");
+export const LOCKED_PAGE = page(503, "locked", "The passwords of this site cannot be read.");
+export const FAILED_PAGE = page(502, "failed", "This site has failed to answer your request.");
 
 function ifFile(name: string, handle: readonly object[]): object {
   return { match: [{ file: { root: CERTIFICATES_DIR, try_files: [`/${name}`] } }], handle };

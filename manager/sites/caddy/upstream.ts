@@ -3,7 +3,7 @@ import { CERTIFICATES_DIR } from "../../../model/sites.ts";
 import { HttpsProtocol } from "../../../proto/generated.ts";
 import { holdFileOf } from "../held-requests.ts";
 import type { Route } from "../site-lookup.ts";
-import { affinityOf } from "./affinity.ts";
+import { affinityOf, type Affinity } from "./affinity.ts";
 import { FORWARDED_HEADERS } from "./front.ts";
 
 /** A matcher that no request meets, because the empty one matches all. */
@@ -46,9 +46,8 @@ function speaking(route: Route): object {
 }
 
 /** Each request has a new connection, which the overlay passes to the task whose turn it is. */
-function proxyTo(route: Route, duration: string): readonly object[] {
-  const affinity = affinityOf(route);
-  const proxy = {
+export function reverseProxy(route: Route, duration = WAIT, affinity?: Affinity): object {
+  return {
     handler: "reverse_proxy",
     upstreams: [{ dial: `${route.address}:${route.port}` }],
     dynamic_upstreams: affinity?.tasks,
@@ -64,7 +63,11 @@ function proxyTo(route: Route, duration: string): readonly object[] {
     // Otherwise a new site would close the WebSockets of all others.
     stream_close_delay: "720h",
   };
-  return [...(affinity?.before ?? []), proxy];
+}
+
+function proxyTo(route: Route, duration: string): readonly object[] {
+  const affinity = affinityOf(route);
+  return [...(affinity?.before ?? []), reverseProxy(route, duration, affinity)];
 }
 
 function hasFile(name: string): object {

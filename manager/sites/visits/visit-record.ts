@@ -1,17 +1,17 @@
 /** Whether what is stored of a site's last visit still holds. */
-import { isWildcardName } from "../../../contract/sites/site-option.ts";
 import { createHash } from "node:crypto";
 import { isUpdating } from "../../../model/update-options.ts";
 import type { Service, SiteVisit } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
+import { isAnswered } from "../serving.ts";
 import type { Route } from "../site-lookup.ts";
 
 /** `SiteCertificate.visits`; see `Store.heldBack`. While it is held back, no site is visited, and none waits for that. */
 export const VISITS_FIELD = "SiteCertificate.1220";
 
-/** A wildcard has no name to call. A site that is being handed over, or is in maintenance, is visited afterwards. */
-export function needsVisits({ name, giver, maintenance }: Route): boolean {
-  return !isWildcardName(name) && !giver && !maintenance;
+/** A site that is being handed over, or is in maintenance, is visited afterwards. */
+export function needsVisits({ giver, maintenance }: Route): boolean {
+  return !giver && !maintenance;
 }
 
 /** Unlike the digest of a host, it outlasts a renewal, and a change of the name's other paths. */
@@ -25,12 +25,23 @@ export function releaseOf({ specVersion, updateStatus }: Service): string {
   return `${specVersion?.index ?? 0} ${updateStatus?.state ?? 0}`;
 }
 
-/** Undefined if the route has had none as it is now. */
+/** Changes when a service of that name gets a ready task, loses its last one, or has a new release. */
+export function stateOfName(view: StoreView, name: string): string {
+  return [...view.service.by("site", name)]
+    .map((service) => `${service.id} ${releaseOf(service)} ${isAnswered(view, service)}`)
+    .toSorted()
+    .join();
+}
+
+/** Undefined if the route has had none as it is now. A deployment must not fail for a redirect to a service that only started later. */
 export function lastVisit(view: StoreView, route: Route): SiteVisit | undefined {
   const visit = view.siteCertificate
     .get(route.name)
     ?.visits.find(({ path }) => path === route.path);
-  return visit && visit.routeDigest === routeDigest(route) ? visit : undefined;
+  if (!visit || visit.routeDigest !== routeDigest(route)) return undefined;
+  return visit.deadEnd && visit.deadEndState !== stateOfName(view, visit.deadEnd)
+    ? undefined
+    : visit;
 }
 
 /** Whether a deployment has to wait for a visit: the route is new, or another release answers there. */

@@ -2,13 +2,21 @@
  * One visit of a site. Teams choose names, paths and redirects, and must not probe other hosts through the leader. So an address gets
  * only a fixed request until it has shown that it leads to a proxy of this swarm, and a verdict has nothing that a server has sent.
  */
+import { isWildcardName } from "../../../contract/sites/site-option.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { deadline } from "../../../lib/deadline.ts";
 import { HTTP_PORT, type ProxyPorts } from "../../../model/proxy-ports.ts";
 import { make } from "../../../proto/codec.ts";
-import { HttpsProtocol, type SiteProblem, type SiteVisit } from "../../../proto/generated.ts";
+import { HttpsProtocol, type SiteVisit } from "../../../proto/generated.ts";
 import { PROOF_PATH } from "../caddy/challenge.ts";
-import { reachProblem, type Answer } from "../name-check.ts";
+import {
+  CHECK_HEADER,
+  CHECK_PATH,
+  GRPC_HEADERS,
+  GRPC_METHOD,
+  needsCheck,
+} from "../caddy/service-check.ts";
+import { reachProblem, type Answer, type Way } from "../name-check.ts";
 import type { Route } from "../site-lookup.ts";
 import { redirectOf, REDIRECTS_MAX, type Web, type WebReply } from "../web.ts";
 
@@ -24,12 +32,8 @@ const GUARDS: ReadonlySet<number> = new Set([301, 302, 303, 307, 308, 401, 403, 
 const WANTS_TLS =
   /HTTP request to an HTTPS server|HTTP request was sent to HTTPS port|plain HTTP to an SSL-enabled|and port requires TLS/;
 
-/** Some gRPC servers break off any other request. They all answer that they do not have this method. */
-const GRPC_METHOD = "/skep.Site/Check";
-const GRPC_CALL = {
-  method: "POST",
-  headers: { "Content-Type": "application/grpc", TE: "trailers" },
-} as const;
+/** The label with which a wildcard is called. */
+const MADE_UP_LABEL = "skep-check";
 
 export interface Entrance {
   readonly address: string;
@@ -41,7 +45,12 @@ export interface VisitPlan {
   readonly token: string;
   /** Of the account's key, with which proxies answer for a token. */
   readonly thumbprint: string;
+  /** For the check of a protected site's service. Only the nodes' own addresses get it. */
+  readonly checkKey: string;
   readonly skipsDns: boolean;
+  readonly front: Way["front"];
+  /** Whether an earlier visit got an answer at an address from DNS. */
+  readonly wasReached: boolean;
   /** The ports at which visitors may arrive. The first one is that of the site's URL. */
   readonly publicPorts: readonly [number, ...number[]];
   /** They are tried in turn if DNS does not lead to a proxy. */
@@ -53,42 +62,82 @@ export interface VisitPlan {
   readonly mayFollow: (name: string) => boolean;
 }
 
-export type Verdict = Pick<SiteVisit, "problem" | "isBroken">;
+export interface Verdict extends Pick<SiteVisit, "problem" | "isBroken"> {
+  /** The name at which a redirect has ended in the proxy's error page. */
+  readonly deadEnd?: string;
+  /** Whether an address from DNS has answered for the site. */
+  readonly isReached?: boolean;
+}
 
 type Proof = Answer["result"] | "guarded";
 
 /** `unclear`: a CDN may have replaced the proxy's error page with its own. `late` is only a warning, since a page may be slow. */
-type Page = "answered" | "unclear" | "loop" | "protocol" | "unconnected" | "late";
+type Page =
+  | "answered"
+  | "unclear"
+  | "loop"
+  | "protocol"
+  | "unconnected"
+  | "locked"
+  | "late"
+  | { readonly deadEnd: string };
+
+/** What the proxy's own pages mean, by their header. Maintenance is no fault. */
+const OWN_PAGES: ReadonlyMap<unknown, Page> = new Map([
+  ["failed", "protocol"],
+  ["down", "unconnected"],
+  ["locked", "locked"],
+] as const);
 
 function faultOf({ status, headers, text }: WebReply): Page | undefined {
-  if (headers["skep-proxy"] === "failed" || WANTS_TLS.test(text)) return "protocol";
-  if (headers["skep-proxy"] === "down") return "unconnected";
-  return status >= 502 && !headers["skep-proxy"] ? "unclear" : undefined;
+  if (WANTS_TLS.test(text)) return "protocol";
+  const own = headers["skep-proxy"];
+  return status >= 502 && !own ? "unclear" : OWN_PAGES.get(own);
 }
 
-function pageProblem(page: Page, { name, path, port }: Route): SiteProblem | undefined {
-  const problem = (code: string, text: string): SiteProblem => make("SiteProblem", { code, text });
+function verdictOn(page: Page, { name, path, port }: Route): Verdict {
+  const failure = (code: string, text: string): Verdict => ({
+    problem: make("SiteProblem", { code, text }),
+    isBroken: page !== "late",
+  });
+  if (typeof page === "object") {
+    const text = `${name}${path} redirects its visitors to a page of ${page.deadEnd} that is not served`;
+    return { ...failure("site-redirect-broken", text), ...page };
+  }
   switch (page) {
     case "loop":
-      return problem("site-redirect-loop", `${name}${path} redirects its visitors in a loop`);
+      return failure("site-redirect-loop", `${name}${path} redirects its visitors in a loop`);
     case "protocol":
-      return problem(
+      return failure(
         "site-wrong-protocol",
         `a task is ready, but its port ${port} does not answer in the protocol that the proxy speaks`,
       );
     case "unconnected":
-      return problem(
+      return failure(
         "site-unanswered",
         `a task is ready, but the proxy gets no connection to its port ${port}`,
       );
+    case "locked":
+      return failure(
+        "site-passwords-unreadable",
+        `the secret with the passwords of ${name}${path} cannot be read, so nobody can log in`,
+      );
     case "late":
-      return problem(
+      return failure(
         "site-unanswered",
         `a task is ready, but ${name}${path} has not answered within ${PAGE_LIMIT_MS / 1_000} s`,
       );
     default:
-      return undefined;
+      return { problem: null, isBroken: false };
   }
+}
+
+/** For a wildcard, a name that it covers and that has no site of its own. */
+function calledName({ name, except = [] }: Route): string {
+  let called = name.replace("*", MADE_UP_LABEL);
+  for (let count = 2; isWildcardName(name) && except.includes(called); count++)
+    called = name.replace("*", `${MADE_UP_LABEL}-${count}`);
+  return called;
 }
 
 export class Visit {
@@ -105,13 +154,21 @@ export class Visit {
   }
 
   async run(): Promise<Verdict> {
-    const verdict = await (this.#plan.skipsDns ? this.#directly() : this.#throughDns());
+    const { route, skipsDns } = this.#plan;
+    // DNS need not have the made-up name of a wildcard.
+    let verdict = await (skipsDns || isWildcardName(route.name)
+      ? this.#directly((entrance) => this.#page(entrance))
+      : this.#throughDns());
+    if (needsCheck(route) && !verdict.isBroken) {
+      const checked = await this.#directly((entrance) => this.#check(entrance));
+      if (checked.isBroken || !verdict.problem) verdict = { ...verdict, ...checked };
+    }
     this.#signal.throwIfAborted();
     return verdict;
   }
 
   async #throughDns(): Promise<Verdict> {
-    const { route, nodeAddresses, silent, publicPorts } = this.#plan;
+    const { route, silent } = this.#plan;
     const call = async (address: string): Promise<{ answer: Answer; page: Page | undefined }> => {
       const [proof, entrance] = silent.includes(address)
         ? ["none" as const]
@@ -120,36 +177,45 @@ export class Visit {
       return { answer: { address, result: proof === "guarded" ? "expected" : proof }, page };
     };
     const calls = await Promise.all((await this.#web.resolve(route.name, this.#signal)).map(call));
-    const pages = calls.flatMap(({ page }) => (page && page !== "unclear" ? page : []));
-    if (pages.length === 0) {
-      const direct = await this.#directly();
-      if (direct.isBroken || direct.problem?.code === "site-unanswered") return direct;
-    }
-    const failed = calls.filter(({ page }) => page && pageProblem(page, route));
-    const problem = failed[0]?.page && pageProblem(failed[0].page, route);
-    if (problem) {
-      const isEverywhere = failed.length === pages.length;
-      const where = isEverywhere
-        ? ""
-        : `at ${failed.map(({ answer }) => answer.address).join(", ")}: `;
-      const isBroken = isEverywhere && failed.some(({ page }) => page !== "late");
-      return { problem: { ...problem, text: where + problem.text }, isBroken };
-    }
     const answers = calls.map(({ answer }) => answer);
-    return {
-      problem: reachProblem(route.name, answers, nodeAddresses, publicPorts[0]),
-      isBroken: false,
-    };
+    const isReached = answers.some(({ result }) => result === "expected");
+    const pages = calls.flatMap(({ answer: { address }, page }) =>
+      page && page !== "unclear" ? { address, verdict: verdictOn(page, route) } : [],
+    );
+    if (pages.length === 0) {
+      const direct = await this.#directly((entrance) => this.#page(entrance));
+      if (direct.isBroken || direct.problem?.code === "site-unanswered")
+        return { ...direct, isReached };
+    }
+    const failed = pages.filter(({ verdict }) => verdict.problem);
+    const first = failed[0]?.verdict;
+    if (!first?.problem) return { ...this.#verdictOnAddresses(answers), isReached };
+    const isEverywhere = failed.length === pages.length;
+    const where = isEverywhere ? "" : `at ${failed.map(({ address }) => address).join(", ")}: `;
+    const problem = { ...first.problem, text: where + first.problem.text };
+    const isBroken = isEverywhere && failed.some(({ verdict }) => verdict.isBroken);
+    return { ...first, problem, isBroken, isReached };
   }
 
-  async #directly(): Promise<Verdict> {
+  /** Behind some routers, the leader never reaches an address that visitors do. So silence is an outage only after an answer. */
+  #verdictOnAddresses(answers: readonly Answer[]): Verdict {
+    const { route, nodeAddresses, front, publicPorts, wasReached } = this.#plan;
+    const way = { port: publicPorts[0], nodeAddresses, front };
+    const problem = reachProblem(route.name, answers, way);
+    if (!problem || answers.some(({ result }) => result !== "none"))
+      return { problem, isBroken: false };
+    const meaning = wasReached
+      ? "The site has answered before, so visitors probably get nothing now"
+      : "Visitors get nothing, unless only the managers cannot reach the site";
+    return { problem: { ...problem, text: `${problem.text}. ${meaning}` }, isBroken: wasReached };
+  }
+
+  /** Calls the first node whose proxy answers. */
+  async #directly(call: (entrance: Entrance) => Promise<Page>): Promise<Verdict> {
     const { route, proxies } = this.#plan;
-    for (const entrance of proxies) {
-      if ((await this.#prove(route.name, entrance)) !== "expected") continue;
-      const page = await this.#page(entrance);
-      const problem = pageProblem(page, route) ?? null;
-      return { problem, isBroken: problem !== null && page !== "late" };
-    }
+    for (const entrance of proxies)
+      if ((await this.#prove(calledName(route), entrance)) === "expected")
+        return verdictOn(await call(entrance), route);
     const text = `the leader gets no answer from the proxy at ${proxies.map(({ address }) => address).join(", ")}`;
     return { problem: make("SiteProblem", { code: "site-port-closed", text }), isBroken: false };
   }
@@ -191,15 +257,28 @@ export class Visit {
     return address ? (await this.#enter(name, address))[1] : undefined;
   }
 
+  /** A password or ranges keep the leader from the page, so the proxy calls the service for it. */
+  async #check(entrance: Entrance): Promise<Page> {
+    const { route, checkKey } = this.#plan;
+    using limit = deadline(this.#clock, PAGE_LIMIT_MS, this.#signal);
+    const target = this.#target(new URL(`https://${calledName(route)}${CHECK_PATH}`), entrance);
+    const headers = { [CHECK_HEADER]: checkKey };
+    const reply = await this.#web.send({ ...target, headers }, limit.signal);
+    if (!reply) return "late";
+    const own = reply.headers["skep-proxy"];
+    return own === "answered" ? own : (OWN_PAGES.get(own) ?? "unconnected");
+  }
+
   async #page(first: Entrance): Promise<Page> {
     const { route, mayFollow } = this.#plan;
     using limit = deadline(this.#clock, PAGE_LIMIT_MS, this.#signal);
     let entrance: Entrance | undefined = first;
-    let url = new URL(`https://${route.name}${route.path}`);
+    const name = calledName(route);
+    let url = new URL(`https://${name}${route.path}`);
     if (route.port !== 0 && route.service.spec?.https?.protocol === HttpsProtocol.GRPC) {
       const target = this.#target(new URL(route.path + GRPC_METHOD, url), first);
       const reply = await this.#web.send(
-        { ...target, ...GRPC_CALL, textStatus: 400 },
+        { ...target, method: "POST", headers: GRPC_HEADERS, textStatus: 400 },
         limit.signal,
       );
       if (!reply || !redirectOf(reply, url)) return reply ? (faultOf(reply) ?? "answered") : "late";
@@ -211,11 +290,11 @@ export class Visit {
       if (cookies.size > 0) headers["Cookie"] = [...cookies.values()].join("; ");
       const request = { ...this.#target(url, entrance), headers, textStatus: 400 };
       const reply = await this.#web.send(request, limit.signal);
-      // What is wrong behind a redirect may be another site's fault.
       const fault = reply ? faultOf(reply) : "late";
       if (fault && hops === 0) return fault;
+      if (fault && fault !== "late" && fault !== "unclear") return { deadEnd: url.hostname };
       const next = reply && redirectOf(reply, url, entrance.ports.https);
-      if (!next || !mayFollow(next.hostname)) return "answered";
+      if (!next || (next.hostname !== name && !mayFollow(next.hostname))) return "answered";
       if (next.hostname !== url.hostname)
         entrance = await this.#entranceOf(next.hostname, entrance);
       if (!entrance) return "answered";

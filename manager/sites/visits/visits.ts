@@ -12,6 +12,8 @@ import { runController, type Controller, type WithStore } from "../../store/cont
 import { Isolation } from "../../store/isolation.ts";
 import type { StoreEvent, StoreView } from "../../store/tables.ts";
 import { thumbprintOf } from "../caddy/challenge.ts";
+import { checkKeyOf } from "../caddy/service-check.ts";
+import { frontOf } from "../name-check.ts";
 import { isAnswered, isLoaded, servingTasks } from "../serving.ts";
 import { hostsOf, proxyOf, type EnabledProxy, type Route } from "../site-lookup.ts";
 import type { Web } from "../web.ts";
@@ -21,6 +23,7 @@ import {
   needsVisits,
   releaseOf,
   routeDigest,
+  stateOfName,
   VISITS_FIELD,
 } from "./visit-record.ts";
 import { Visit, type Entrance, type VisitPlan } from "./visit.ts";
@@ -186,13 +189,17 @@ class Visits implements Controller {
     const { store, random, nodeId } = this.#modules;
     const owner = ownerOf(route.service.spec);
     const { https } = portsOf(proxy.spec);
+    const visits = store.view.siteCertificate.get(route.name)?.visits ?? [];
     return {
       route,
       // Another server may have the usual port, and pass the site on.
       publicPorts: https === HTTPS_PORT ? [https] : [https, HTTPS_PORT],
       token: newId(random),
       thumbprint: thumbprintOf(proxy.accountKey),
+      checkKey: checkKeyOf(proxy.accountKey, route),
       skipsDns: proxy.spec.skipsDnsCheck,
+      front: frontOf(proxy.spec, route.service.spec?.https?.leavesTls),
+      wasReached: !proxy.spec.skipsDnsCheck && visits.some(({ wasReached }) => wasReached),
       proxies: entrancesOf(store.view, proxy, nodeId),
       nodeAddresses: new Set([...store.view.node.all()].map(({ status }) => status?.addr ?? "")),
       silent: (awaitsVisit(route, last) && last?.problem?.silentAddresses) || [],
@@ -208,13 +215,18 @@ class Visits implements Controller {
     const last = lastVisit(store.view, route);
     const sinceMs = clock.monotonic();
     const before = circumstancesOf(store.view, route);
-    const verdict = await new Visit(this.#planOf(route, proxy, last), this.#modules, signal).run();
+    const plan = this.#planOf(route, proxy, last);
+    const {
+      isReached,
+      deadEnd = "",
+      ...verdict
+    } = await new Visit(plan, this.#modules, signal).run();
     const isNew = !isDeepStrictEqual(verdict.problem, last?.problem);
     if (verdict.problem && isNew) {
       const doubt = this.#memories.get(keyOf(route))?.doubt;
       if (doubt?.circumstances !== before || circumstancesOf(store.view, route) !== before)
         return { circumstances: before, sinceMs };
-      const mayBeOpening = verdict.problem.code === "site-unanswered";
+      const mayBeOpening = verdict.problem.code === "site-unanswered" || deadEnd !== "";
       if (mayBeOpening && sinceMs - doubt.sinceMs < OPENING_MS) return doubt;
       log.warn(
         { site: keyOf(route), reason: verdict.problem.text },
@@ -222,7 +234,14 @@ class Visits implements Controller {
       );
     }
     const { path, service } = route;
-    const visit = { path, routeDigest: routeDigest(route), release: releaseOf(service) };
+    const visit = {
+      path,
+      routeDigest: routeDigest(route),
+      release: releaseOf(service),
+      wasReached: isReached || plan.wasReached,
+      deadEnd,
+      deadEndState: deadEnd && stateOfName(store.view, deadEnd),
+    };
     await this.#write(route.name, { ...visit, ...verdict }, signal);
     return undefined;
   }

@@ -358,16 +358,16 @@ describe("the certificates of sites", () => {
     await after(2 * DAY_MS, "it is gone", () => !record());
   });
 
-  for (const [acmeDirectory, port] of [
-    ["https://ca.test", 80],
-    ["", 8080],
+  for (const [acmeDirectory, port, code] of [
+    ["https://ca.test", 80, "site-challenge-not-forwarded"],
+    ["", 8080, "site-dns-wrong"],
   ] as const)
     it(`need port ${port} of a proxy on port 8080, if they come from ${acmeDirectory || "its own CA"}`, async () => {
       answers = [{ ...RIGHT, result: "none" }];
       await setProxy({ spec: make("ProxySpec", { acmeDirectory, httpPort: 8080 }) });
       await lead();
       await eventually("the name is called", () => Boolean(record()?.reach));
-      assert.equal(calledPort, port);
+      assert.deepEqual([calledPort, record()!.reach!.code], [port, code]);
       assert.match(record()!.reach!.text, new RegExp(`port ${port} does`));
     });
 

@@ -16,6 +16,7 @@ import { until } from "../../system/until.ts";
 
 const CADDY = process.env["SKEP_CADDY"] ?? "";
 export const NAME = "shop.example.com";
+export const ACCOUNT_KEY = "account key";
 export const THUMBPRINT = "thumbprint";
 
 /** Why these tests cannot run here; empty if they can. */
@@ -64,7 +65,11 @@ export async function startCaddy(
   const ports = { http: await reservePort(), https: await reservePort() };
   for (const { name } of hosts)
     fs.writeFileSync(join(dir, certificateFileOf(name)), selfSigned(name));
-  const config = caddyConfig(hosts, { thumbprint: THUMBPRINT, spec: make("ProxySpec", spec) })
+  const config = caddyConfig(hosts, {
+    thumbprint: THUMBPRINT,
+    accountKey: ACCOUNT_KEY,
+    spec: make("ProxySpec", spec),
+  })
     .replace('":443"', `"127.0.0.1:${ports.https}"`)
     .replace('":80"', `"127.0.0.1:${ports.http}"`)
     .replaceAll(/127\.0\.0\.1:2020\b/g, `127.0.0.1:${await reservePort()}`)

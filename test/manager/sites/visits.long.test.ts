@@ -3,15 +3,22 @@ import { once } from "node:events";
 import http from "node:http";
 import http2 from "node:http2";
 import https from "node:https";
-import type { AddressInfo, Server } from "node:net";
+import net, { type AddressInfo, type Server } from "node:net";
 import { systemClock as clock } from "../../../lib/clock.ts";
 import { CHALLENGE_PATH } from "../../../manager/sites/caddy/challenge.ts";
+import {
+  CHECK_HEADER,
+  CHECK_PATH,
+  checkKeyOf,
+} from "../../../manager/sites/caddy/service-check.ts";
 import { nameCaller } from "../../../manager/sites/name-check.ts";
 import { Visit } from "../../../manager/sites/visits/visit.ts";
 import { systemWeb, type Web } from "../../../manager/sites/web.ts";
+import { make } from "../../../proto/codec.ts";
 import { HttpsProtocol } from "../../../proto/generated.ts";
 import { skipWhere } from "../../skip-where.ts";
 import {
+  ACCOUNT_KEY,
   hostWith,
   MISSING_CADDY,
   NAME,
@@ -20,6 +27,8 @@ import {
   startCaddy,
   THUMBPRINT,
 } from "./real-caddy.ts";
+
+const TLS_HANDSHAKE = 22;
 
 interface Ports {
   readonly http: number;
@@ -30,6 +39,8 @@ describe("calls of the leader to real Caddy", function () {
   this.timeout(30_000);
   const { signal } = new AbortController();
   const servers: Server[] = [];
+  /** What the service of the site /private has received. */
+  const received: unknown[] = [];
   let tls: { key: string; cert: string };
   let caddy: Awaited<ReturnType<typeof startCaddy>>;
   let routes: readonly ReturnType<typeof routeTo>[];
@@ -64,8 +75,12 @@ describe("calls of the leader to real Caddy", function () {
   }
 
   async function visit(path: string, ports: Ports = caddy.ports, skipsDns = false) {
+    const route = routes.find((one) => one.path === path)!;
     const plan = {
-      route: routes.find((route) => route.path === path)!,
+      route,
+      checkKey: checkKeyOf(ACCOUNT_KEY, route),
+      front: undefined,
+      wasReached: false,
       token: "token",
       thumbprint: THUMBPRINT,
       skipsDns,
@@ -87,6 +102,8 @@ describe("calls of the leader to real Caddy", function () {
     const app = await listen(
       http.createServer(({ url, headers }, response) => {
         if (url === "/insecure") response.writeHead(301, { Location: `http://${NAME}${url}` });
+        if (url === "/away") response.writeHead(302, { Location: "/h2" });
+        if (url?.endsWith("/picky")) response.writeHead(400);
         if (url === "/error") response.writeHead(502);
         if (url === "/cookie" && headers.cookie !== "seen=1")
           response.writeHead(302, { Location: url, "Set-Cookie": "seen=1; Path=/" });
@@ -107,15 +124,65 @@ describe("calls of the leader to real Caddy", function () {
         else stream.respond({ ":status": 200, "grpc-status": 12 }, { endStream: true });
       }),
     );
+    const secretive = await listen(
+      http.createServer((request, response) => {
+        const { method, url, headers } = request;
+        let body = "";
+        request
+          .on("data", (data) => (body += data))
+          .on("end", () => {
+            received.push([method, url, headers.cookie, headers["skep-check"], body]);
+            response.writeEarlyHints({ link: "</secret>; rel=preload" });
+            response.writeHead(418, { "X-Secret": "secret" }).end("secret");
+          });
+      }),
+    );
+    const refusing = await listen(
+      net.createServer((socket) => {
+        socket.on("error", () => {});
+        socket.once("readable", () => {
+          const start = socket.read();
+          if (start?.[0] !== TLS_HANDSHAKE) return socket.end("HTTP/1.0 400 Bad Request\r\n\r\n");
+          socket.unshift(start);
+          return socket
+            .pipe(net.connect(others["/tls"], "127.0.0.1").on("error", () => {}))
+            .pipe(socket);
+        });
+      }),
+    );
+    const secret = make("Secret", { spec: make("SecretSpec", { data: Buffer.from("ann:word") }) });
+    const guards = { "/ranges": { allow: ["192.0.2.0/24"] }, "/login": { password: { secret } } };
+    const locked = { password: { secret: undefined } };
+    const wildcards = [
+      routeTo(others["/h2"], {}, { name: "*.example.com", path: "/any-h2" }),
+      routeTo(
+        others["/h2"],
+        {},
+        { name: "*.example.com", path: "/any-login", guard: guards["/login"] },
+      ),
+      routeTo(app, {}, { name: "*.example.com", path: "/any" }),
+    ].map((route) => ({ ...route, except: [NAME] }));
     routes = [
+      ...Object.entries(guards).flatMap(([start, guard]) => [
+        routeTo(app, {}, { path: `${start}/well`, guard }),
+        routeTo(app, {}, { path: `${start}/picky`, guard }),
+        routeTo(grpc, { protocol: HttpsProtocol.GRPC }, { path: `${start}/grpc`, guard }),
+        routeTo(others["/tls"], { protocol: HttpsProtocol.HTTPS }, { path: `${start}/tls`, guard }),
+        routeTo(others["/h2"], {}, { path: `${start}/h2`, guard }),
+        routeTo(refusing, {}, { path: `${start}/go`, guard }),
+      ]),
+      routeTo(secretive, {}, { path: "/private", guard: guards["/login"] }),
+      routeTo(app, {}, { path: "/locked", guard: locked }),
+      routeTo(app, {}, { path: "/locked-ranges", guard: { ...locked, ...guards["/ranges"] } }),
       routeTo(grpc, { protocol: HttpsProtocol.GRPC }, { path: "/grpc" }),
       routeTo(others["/tls"], { protocol: HttpsProtocol.HTTPS }, { path: "/named-tls" }),
       ...Object.entries(others).map(([path, port]) => routeTo(port, {}, { path })),
-      ...["/insecure", "/error", "/cookie", "/go", "/stream", ""].map((path) =>
+      ...["/away", "/insecure", "/error", "/cookie", "/go", "/stream", ""].map((path) =>
         routeTo(app, {}, { path }),
       ),
     ];
-    caddy = await startCaddy([hostWith(...routes)]);
+    caddy = await startCaddy([hostWith(...wildcards), hostWith(...routes)]);
+    routes = [...routes, ...wildcards];
   });
   after(async () => {
     await caddy?.stop();
@@ -145,6 +212,45 @@ describe("calls of the leader to real Caddy", function () {
 
   it("get an answer once the protocol is named", async () => {
     for (const path of ["/grpc", "/named-tls"]) assert.deepEqual(await visit(path), WELL, path);
+  });
+
+  it("reach the service behind a password, ranges or a wildcard", async () => {
+    const both = (...ends: string[]) => ends.flatMap((end) => [`/ranges${end}`, `/login${end}`]);
+    for (const path of ["/any", ...both("/well", "/picky", "/grpc", "/tls")])
+      assert.deepEqual(await visit(path), WELL, path);
+    for (const path of ["/any-h2", "/any-login", ...both("/h2", "/go")])
+      assert.deepEqual(await visit(path), ["site-wrong-protocol", true], path);
+  });
+
+  it("name passwords that cannot be read, and a redirect to the proxy's error page", async () => {
+    for (const path of ["/locked", "/locked-ranges"])
+      assert.deepEqual(await visit(path), ["site-passwords-unreadable", true], path);
+    assert.deepEqual(await visit("/away"), ["site-redirect-broken", true]);
+  });
+
+  it("have a key with which nobody chooses the request, or sees the answer", async () => {
+    const key = checkKeyOf(ACCOUNT_KEY, { name: NAME, path: "/private", port: 0 });
+    const withKey = (value: string) => ({ headers: { [CHECK_HEADER]: value, Cookie: "a=b" } });
+    for (const wrong of ["*", "a", checkKeyOf("other", { name: NAME, path: "/private", port: 0 })])
+      assert.equal((await caddy.visit(CHECK_PATH, withKey(wrong))).status, 404);
+    assert.equal((await caddy.visit("/private", withKey(key))).status, 401);
+    assert.deepEqual(received, []);
+    const sent = https.request({
+      host: "127.0.0.1",
+      port: caddy.ports.https,
+      servername: NAME,
+      rejectUnauthorized: false,
+      agent: false,
+      method: "POST",
+      path: `${CHECK_PATH}?delete=all`,
+      headers: { ...withKey(key).headers, Host: NAME },
+    });
+    const hints: unknown[] = [];
+    sent.on("information", ({ headers }) => hints.push(headers));
+    const [reply] = (await once(sent.end("body"), "response")) as [http.IncomingMessage];
+    assert.deepEqual([reply.statusCode, await reply.toArray()], [200, []]);
+    assert.doesNotMatch(JSON.stringify([hints, reply.headers]), /secret/);
+    assert.deepEqual(received, [["GET", "/private", undefined, undefined, ""]]);
   });
 
   it("find a foreign server", async () => {

@@ -5,6 +5,7 @@ import { silentLog } from "../../../lib/log.ts";
 import { SeededRandom } from "../../../lib/random.ts";
 import { siteStates } from "../../../manager/control/sites/site-states.ts";
 import { PROOF_PATH, thumbprintOf } from "../../../manager/sites/caddy/challenge.ts";
+import { CHECK_HEADER, CHECK_PATH } from "../../../manager/sites/caddy/service-check.ts";
 import { hostsOf, proxyOf } from "../../../manager/sites/site-lookup.ts";
 import { runVisits } from "../../../manager/sites/visits/visits.ts";
 import type { Web, WebReply, WebRequest } from "../../../manager/sites/web.ts";
@@ -41,6 +42,7 @@ describe("the leader's visits of sites", () => {
       requests.push(request);
       if (request.port === closedPort) return undefined;
       if (request.address in strangers) return strangers[request.address];
+      if (request.url.pathname === CHECK_PATH) return page(request);
       const [, token] = request.url.pathname.split(PROOF_PATH);
       return token ? { ...OK, text: `${token}.${thumbprintOf(accountKey)}` } : page(request);
     },
@@ -217,7 +219,88 @@ describe("the leader's visits of sites", () => {
     });
     [addresses, strangers] = [["10.9.9.9"], { "10.9.9.9": { ...OK, status: 403 } }];
     await lead();
-    assert.equal(shown(), "warning,site-dns-wrong");
+    assert.equal(shown(), "warning,site-front-failing");
+  });
+
+  it("only warn while no address has ever answered, and report an outage once one has, also under a new leader", async () => {
+    await setProxy({ spec: make("ProxySpec", { trustedProxies: ["10.9.0.0/16"] }) });
+    [addresses, strangers] = [["10.9.9.9"], { "10.9.9.9": undefined }];
+    await lead();
+    assert.equal(shown(), "warning,site-front-failing");
+    assert.match(site().Problem!.Text, /unless only the managers cannot reach/);
+    assert.doesNotMatch(site().Problem!.Next, /point the name/);
+    strangers = {};
+    await clock.advance(15_000);
+    assert.equal(shown(), "ready");
+    await endLeadership();
+    strangers = { "10.9.9.9": undefined };
+    await change("web", { specVersion: { index: 99 } });
+    await lead();
+    assert.equal(shown(), "failing,site-front-failing");
+    await clock.advance(30 * MINUTE_MS);
+    assert.equal(shown(), "failing,site-front-failing");
+    await setProxy({ spec: make("ProxySpec", { skipsDnsCheck: true }), setAtMs: 1 });
+    await clock.advance(1);
+    assert.equal(shown(), "ready");
+  });
+
+  async function setOptions(options: object): Promise<void> {
+    const { spec } = store.view.service.get("web")!;
+    await change("web", { spec: { ...spec!, https: { ...spec!.https!, ...options } } });
+    const hosts = hostsOf(store.view, proxyOf(store.view)!);
+    const served = Object.fromEntries(hosts.map(({ name, digest }) => [name, digest]));
+    await setProxy({ status: make("ProxyStatus", { served }) });
+  }
+
+  it("have the proxy check a protected service, and give its key to no address from DNS", async () => {
+    await setOptions({ allow: ["192.0.2.0/24"] });
+    addresses = ["10.9.9.9"];
+    page = ({ url }) => (url.pathname === CHECK_PATH ? FAILED : { ...OK, status: 403 });
+    await lead();
+    assert.equal(shown(), "failing,site-wrong-protocol");
+    const keyed = requests.filter(({ headers }) => headers?.[CHECK_HEADER]);
+    assert.deepEqual([...new Set(keyed.map(({ address }) => address))], ["10.0.0.1"]);
+  });
+
+  it("call a wildcard at a node, with a name that it covers", async () => {
+    await setProxy({ spec: make("ProxySpec", { trustedProxies: ["10.9.0.0/16"] }) });
+    await store.update((tx) => tx.create("service", siteService("own", "skep-check.example.com")));
+    await setOptions({ sites: [{ name: "*.example.com", path: "", port: 80 }], leavesTls: true });
+    [addresses, page] = [[], () => FAILED];
+    await lead();
+    assert.equal(shown(), "failing,site-wrong-protocol");
+    assert.deepEqual(
+      [...new Set(requests.map(({ url, address }) => `${url.hostname} ${address}`))],
+      ["skep-check-2.example.com 10.0.0.1"],
+    );
+  });
+
+  it("report a redirect to a site that is down, and judge it anew as soon as that has a task", async () => {
+    await store.update((tx) => tx.create("service", siteService("login", "login.test")));
+    let target: WebReply = { ...OK, status: 503, headers: { "skep-proxy": "down" } };
+    page = ({ url }) => (url.hostname === NAME ? redirect("https://login.test/") : target);
+    await lead();
+    await clock.advance(11_000);
+    assert.equal(shown(), "failing,site-redirect-broken");
+    assert.match(site().Problem!.Text, /to a page of login.test/);
+    await endLeadership();
+    await addTask("login.1", "login");
+    assert.equal(shown(), "pending,a test request");
+    target = { ...target, headers: { "skep-proxy": "maintenance" } };
+    await lead();
+    assert.equal(shown(), "ready");
+  });
+
+  it("leave a service alone that was stopped on purpose, whose site names the command that starts it", async () => {
+    await store.update((tx) => tx.remove("task", tx.view.task.get("web.1")!));
+    await lead();
+    assert.deepEqual([shown(), site().Stopped], ["down,a ready task", undefined]);
+    const spec = store.view.service.get("web")!.spec!;
+    const atZero = { ...spec, mode: "replicated", replicated: make("ReplicatedMode") } as const;
+    await change("web", { spec: atZero });
+    assert.deepEqual([shown(), site().Stopped?.Next], ["down", "swarm service scale web=1"]);
+    await change("web", { spec: { ...spec, stopped: true } });
+    assert.deepEqual([shown(), site().Stopped?.Next, requests], ["down", "swarm start web", []]);
   });
 
   it("only warn of a page that is slow", async () => {

@@ -1,0 +1,91 @@
+/**
+ * How the leader learns whether the service behind a password or ranges answers. Even with the key, a caller chooses nothing of the
+ * request, and gets nothing of the answer.
+ */
+import { createHmac } from "node:crypto";
+import { HttpsProtocol, type Site } from "../../../proto/generated.ts";
+import type { Host, Route } from "../site-lookup.ts";
+import { USER_AGENT } from "../web.ts";
+import { answer } from "./answers.ts";
+import { PROOF_PATH } from "./challenge.ts";
+import { isLocked } from "./guard.ts";
+import { closedPages, DOWN_PAGE, FAILED_PAGE, LOCKED_PAGE } from "./pages.ts";
+import { reverseProxy } from "./upstream.ts";
+
+/** No token has a slash. */
+export const CHECK_PATH = `${PROOF_PATH}service/check`;
+export const CHECK_HEADER = "Skep-Check";
+
+/** Some gRPC servers break off any other request. They all answer that they do not have this method. */
+export const GRPC_METHOD = "/skep.Site/Check";
+export const GRPC_HEADERS = { "Content-Type": "application/grpc", TE: "trailers" } as const;
+
+/** A server without TLS may wait for the end of a line. */
+const TLS_WAIT = "3s";
+
+const ANSWERED = answer(200, { headers: { "Skep-Proxy": ["answered"] } });
+
+export const needsCheck = ({ guard, port }: Route): boolean => guard !== undefined && port !== 0;
+
+/** It follows from the account's private key, so that a new leader causes no reload. */
+export function checkKeyOf(accountKey: string, { name, path }: Site): string {
+  return createHmac("sha256", accountKey).update(`check ${name}${path}`).digest("hex");
+}
+
+const always = (handle: readonly object[]): object => ({ routes: [{ handle }] });
+
+/** Many servers for TLS refuse plain HTTP with status 400. Caddy cannot read their reason, so it tries TLS. */
+function ifSpeaksTls(route: Route, rewrite: object): object {
+  const attempt = {
+    ...reverseProxy(route),
+    transport: {
+      protocol: "http",
+      keep_alive: { enabled: false },
+      tls: { insecure_skip_verify: true, handshake_timeout: TLS_WAIT },
+    },
+    load_balancing: undefined,
+    rewrite,
+    handle_response: [always(FAILED_PAGE)],
+  };
+  const subroute = { handler: "subroute", ...always([attempt]), errors: always(ANSWERED) };
+  return { match: { status_code: [400] }, ...always([subroute]) };
+}
+
+function handlersOf(route: Route): readonly object[] {
+  if (route.guard && isLocked(route.guard)) return LOCKED_PAGE;
+  if (route.address === "") return DOWN_PAGE;
+  const protocol = route.service.spec?.https?.protocol ?? HttpsProtocol.HTTP;
+  const isGrpc = protocol === HttpsProtocol.GRPC;
+  // The question mark removes the query. For a GET, Caddy also drops the body.
+  const rewrite = isGrpc
+    ? { method: "POST", uri: `${route.path}${GRPC_METHOD}?` }
+    : { method: "GET", uri: `${route.path || "/"}?` };
+  const fixed = Object.entries({ "User-Agent": USER_AGENT, ...(isGrpc && GRPC_HEADERS) });
+  const set = Object.fromEntries(fixed.map(([name, value]) => [name, [value]]));
+  const refusals = protocol === HttpsProtocol.HTTP ? [ifSpeaksTls(route, rewrite)] : [];
+  return [
+    closedPages(route),
+    { handler: "headers", request: { delete: ["*"] } },
+    // Caddy passes early hints on before it looks at `handle_response`.
+    {
+      handler: "headers",
+      request: { set },
+      response: { require: { status_code: [1] }, delete: ["*"] },
+    },
+    { ...reverseProxy(route), rewrite, handle_response: [...refusals, always(ANSWERED)] },
+  ];
+}
+
+/** They come before the sites' routes. Without protected sites there are none. */
+export function checkRoutes(hosts: readonly Host[], accountKey: string): readonly object[] {
+  const checks = hosts
+    .flatMap(({ routes }) => routes.filter(needsCheck))
+    .map((route) => ({
+      match: [{ host: [route.name], header: { [CHECK_HEADER]: [checkKeyOf(accountKey, route)] } }],
+      handle: handlersOf(route),
+    }));
+  if (checks.length === 0) return [];
+  const handle = [{ handler: "subroute", routes: [...checks, { handle: answer(404) }] }];
+  const match = [{ path: [CHECK_PATH], header: { [CHECK_HEADER]: ["*"] } }];
+  return [{ match, handle, terminal: true }];
+}
