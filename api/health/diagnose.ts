@@ -77,6 +77,8 @@ const RANKS: Readonly<Record<Finding["Level"], number>> = {
   mended: 3,
 };
 
+const byLevel = (a: Finding, b: Finding): number => RANKS[a.Level] - RANKS[b.Level];
+
 /** A check that throws must neither pass nor hide the others. */
 function resultOf(check: Check, facts: Facts): Checked | undefined {
   try {
@@ -101,9 +103,7 @@ export function diagnoseInFull(facts: Facts): Health {
   const results = checks.flatMap((check) => resultOf(check, facts) ?? []);
   const Passed = results.flatMap(({ well, findings }) => (findings.length === 0 && well) || []);
   return {
-    Findings: results
-      .flatMap(({ findings }) => findings)
-      .toSorted((a, b) => RANKS[a.Level] - RANKS[b.Level]),
+    Findings: results.flatMap(({ findings }) => findings).toSorted(byLevel),
     Passed,
     Well: Passed,
     Unknown: unchecked(facts),
@@ -112,5 +112,5 @@ export function diagnoseInFull(facts: Facts): Health {
 
 export function diagnose(facts: Facts): Health {
   const health = diagnoseInFull(facts);
-  return { ...health, Findings: foldIntoAwayNodes(health.Findings, facts) };
+  return { ...health, Findings: foldIntoAwayNodes(health.Findings, facts).toSorted(byLevel) };
 }

@@ -249,6 +249,42 @@ describe("the checks of nodes and managers", () => {
       assert.deepEqual(codesOf(withSilent("203.0.113.3")), ["node-away"], "its public address");
     });
 
+    it("name the sites that are down with it", () => {
+      const task = (ServiceID: string, NodeID: string, DesiredState: string, second = 0) => ({
+        ID: `${ServiceID}${second}`,
+        ServiceID,
+        NodeID,
+        DesiredState,
+        Slot: 1,
+        CreatedAt: `2026-01-01T00:00:0${second}Z`,
+        Spec: {},
+        Status: { State: NodeID ? "running" : "pending" },
+      });
+      const tasks = [
+        task("there", "m3", "running"),
+        task("pinned", "m3", "shutdown"),
+        task("pinned", "", "running", 1),
+        task("moved", "m3", "shutdown"),
+        task("moved", "m1", "running", 1),
+        task("stopped", "m3", "shutdown"),
+        task("served", "m3", "running"),
+      ];
+      const sites = ["there", "pinned", "moved", "stopped", "served"].map((id) => ({
+        URL: `https://${id}.test`,
+        ServiceID: id,
+        ServiceName: id,
+        State: id === "served" ? "ready" : "down",
+        Stopped: id === "stopped" ? { Text: "", Next: "" } : undefined,
+      }));
+      const { Findings } = diagnose({ ...WELL, nodes, managers, sites, tasks } as unknown as Facts);
+      assert.deepEqual(
+        Findings.map(({ Level, Cause }) => `${Level}: ${Cause}`),
+        [
+          "broken: node host-m3 is down, so visitors of https://there.test, https://pinned.test get status 503, and one more manager failure loses quorum",
+        ],
+      );
+    });
+
     it("keep what it does not explain, and every notification", () => {
       const all = ["node-away", "site-port-closed", "site-port-closed"];
       for (const other of [[], ["10.0.0.1"], ["10.0.0.3", "203.0.113.9"]])
