@@ -10,6 +10,7 @@ import {
   type LogMessage,
   type LogBrokerApi,
   type LogsApi,
+  type LogSelector,
   type PublishLogsMessage,
   type PublishLogsResponse,
   type SubscribeLogsMessage,
@@ -22,7 +23,7 @@ import { proxyOf } from "../sites/site-lookup.ts";
 import { withOwnRequests } from "./requests.ts";
 import { Subscription } from "./subscription.ts";
 import { selectsTask } from "../../model/log-selector.ts";
-import { checkSelector, endsOfReplaced, mayAnswer, targetsOf } from "./targets.ts";
+import { checkSelector, endsOfReplaced, mayAnswer, proxyNodes, targetsOf } from "./targets.ts";
 
 /** Maximum number of concurrent readers. */
 const SUBSCRIPTIONS_MAX = 256;
@@ -87,10 +88,15 @@ export class LogBroker implements LogsApi, LogBrokerApi {
     const asked = request.options ?? make("LogOptions");
     const ends = asked.tail ? endsOfReplaced(store.view, selector, clock.now()) : [];
     const options = { ...asked, positions: [...ends, ...asked.positions] };
-    const subscription = new Subscription({ id: newId(random), selector, options }, this.#modules);
+    const hasOnlyRequests = (nodeId: string): boolean =>
+      proxyId !== undefined && !targetsOf(store.view, own, asked.follow).nodeIds.has(nodeId);
+    const subscription = new Subscription(
+      { id: newId(random), selector, options, hasOnlyRequests },
+      this.#modules,
+    );
     this.#subscriptions.set(subscription.id, subscription);
     try {
-      this.#open(subscription);
+      this.#open(subscription, own, proxyId);
       for await (const batch of subscription.read(call.signal))
         yield proxyId
           ? { ...batch, messages: withOwnRequests(batch.messages, proxyId, own.serviceIds) }
@@ -193,10 +199,11 @@ export class LogBroker implements LogsApi, LogBrokerApi {
     }
   }
 
-  #open(subscription: Subscription): void {
+  #open(subscription: Subscription, own: LogSelector, proxyId: string | undefined): void {
     const { view } = this.#modules.store;
-    const { nodeIds, unplaced } = targetsOf(view, subscription.selector, subscription.follow);
-    for (const nodeId of nodeIds) this.#expect(subscription, nodeId);
+    const { nodeIds, unplaced } = targetsOf(view, own, subscription.follow);
+    const proxies = proxyId ? proxyNodes(view, proxyId, subscription.follow) : [];
+    for (const nodeId of [...nodeIds, ...proxies]) this.#expect(subscription, nodeId);
     for (const taskId of unplaced) {
       // A follower gets the task's lines once it is placed.
       if (!subscription.follow) subscription.reportMissing(`task ${taskId} has not been scheduled`);

@@ -23,6 +23,9 @@ const OVERHEAD_BYTES = 64;
 const INCOMPLETE =
   "warning: incomplete log stream. some logs could not be retrieved for the following reasons: ";
 
+const REQUESTS_MISSING =
+  "warning: the service's own lines are not affected, but some requests to its sites are missing: ";
+
 function sizeOf({ messages, warning }: SubscribeLogsMessage): number {
   let bytes = OVERHEAD_BYTES + warning.length;
   for (const { data } of messages) bytes += data.length + OVERHEAD_BYTES;
@@ -41,12 +44,15 @@ export interface SubscriptionOptions {
   readonly id: string;
   readonly selector: LogSelector;
   readonly options: LogOptions;
+  /** Whether the node is asked only for the requests that its proxy has logged. */
+  readonly hasOnlyRequests: (nodeId: string) => boolean;
 }
 
 export class Subscription {
   readonly id: string;
   readonly selector: LogSelector;
   readonly #options: LogOptions;
+  readonly #hasOnlyRequests: SubscriptionOptions["hasOnlyRequests"];
   readonly #modules: WithStore<"clock">;
   readonly #sources = new Map<string, Source>();
   /** Reasons why lines are missing, each with the id of the affected node, or an empty string. */
@@ -56,10 +62,14 @@ export class Subscription {
   readonly #queue = new BoundedQueue<SubscribeLogsMessage>(BUFFER_BYTES_MAX, sizeOf);
   #sealed = false;
 
-  constructor({ id, selector, options }: SubscriptionOptions, modules: WithStore<"clock">) {
+  constructor(
+    { id, selector, options, hasOnlyRequests }: SubscriptionOptions,
+    modules: WithStore<"clock">,
+  ) {
     this.id = id;
     this.selector = selector;
     this.#options = options;
+    this.#hasOnlyRequests = hasOnlyRequests;
     this.#modules = modules;
   }
 
@@ -230,7 +240,9 @@ export class Subscription {
   }
 
   #warn(reasons: readonly string[]): void {
-    const warning = INCOMPLETE + reasons.join(", ");
+    const nodeIds = reasons.map((reason) => this.#reasons.get(reason) ?? "");
+    const lacksOnlyRequests = nodeIds.every((id) => id !== "" && this.#hasOnlyRequests(id));
+    const warning = (lacksOnlyRequests ? REQUESTS_MISSING : INCOMPLETE) + reasons.join(", ");
     this.#queue.add(make("SubscribeLogsMessage", { warning }));
   }
 }

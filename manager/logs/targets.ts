@@ -98,3 +98,13 @@ export function mayAnswer(view: StoreView, nodeId: string): boolean {
   const state = view.node.get(nodeId)?.status?.state;
   return state === NodeState.READY || state === NodeState.UNKNOWN;
 }
+
+/** The nodes to ask for the requests that proxies have logged. One that is down counts only if it went down with a proxy. */
+export function proxyNodes(view: StoreView, proxyId: string, follow: boolean): readonly string[] {
+  const { nodeIds } = targetsOf(view, make("LogSelector", { serviceIds: [proxyId] }), follow);
+  const serving = [...view.task.by("service", proxyId)].filter((task) =>
+    [TaskState.RUNNING, TaskState.ORPHANED].some((state) => state === stateOf(task)),
+  );
+  const withProxy = new Set(serving.map(({ nodeId }) => nodeId));
+  return [...nodeIds].filter((id) => mayAnswer(view, id) || withProxy.has(id));
+}

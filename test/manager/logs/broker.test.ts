@@ -211,6 +211,36 @@ describe("log broker", () => {
     assert.deepEqual(texts(reading), ["one", "- - GET a.test/%1B[2J 200 1B 0ms"]);
   });
 
+  it("says that only requests are missing from a node that went down with a proxy", async () => {
+    const proxy = aService("p");
+    const down = { status: make("NodeStatus", { state: NodeState.DOWN }) };
+    const ended = make("TaskStatus", { state: TaskState.SHUTDOWN });
+    await store.update((tx) => {
+      const stored = tx.view.service.get("s1")!;
+      const spec = { ...stored.spec!, https: make("Https", { logs: true }) };
+      tx.update("service", { ...stored, spec });
+      tx.create("service", proxy);
+      for (const id of ["n3", "n4"]) tx.create("node", aNode(id, down));
+      tx.create("task", aTask("serving", proxy, { nodeId: "n3", ...RUNNING }));
+      tx.create("task", aTask("former", proxy, { nodeId: "n4", status: ended }));
+      tx.create("proxy", make("Proxy", { id: "proxy", serviceId: "p", spec: make("ProxySpec") }));
+    });
+    const asked = listen("n1");
+    const selector = make("LogSelector", { serviceIds: ["s1"] });
+    const wish = make("SubscribeLogsRequest", { selector, withRequests: true });
+    const warned = async (warning: string) => {
+      const reading = new Reading(broker.subscribeLogs(wish, callOf("m1")));
+      await settle();
+      await publish("n1", closing(asked.items.at(-1)!.id, warning));
+      await reading.ended;
+      return warnings(reading);
+    };
+    assert.deepEqual(await warned(""), [
+      "warning: the service's own lines are not affected, but some requests to its sites are missing: node n3 is not available",
+    ]);
+    assert.deepEqual(await warned("lost"), [`${INCOMPLETE}node n3 is not available, lost`]);
+  });
+
   it("subscribes to a node that connects a little later", async () => {
     const reading = read({ taskIds: ["t1"] });
     await settle();
