@@ -8,7 +8,7 @@ import { accessLogs } from "./access-log.ts";
 import { answer } from "./answers.ts";
 import { challengeRoute } from "./challenge.ts";
 import { ERROR_PAGES } from "./pages.ts";
-import { redirectRoutes, trustOf } from "./front.ts";
+import { hiddenVisitorRoutes, redirectRoutes, trustOf } from "./front.ts";
 import { checkRoutes } from "./service-check.ts";
 import { routeOf } from "./site-route.ts";
 
@@ -70,7 +70,7 @@ export function caddyConfig(hosts: readonly Host[], settings: Settings): string 
   const redirects = names.length > 0 ? redirectRoutes(hosts, spec) : [];
   // Both ports serve the same routes in the same way, so that no option of a site can be bypassed.
   const forVisitors = (listen: string, routes: readonly object[]): object => ({
-    ...server(listen, [...challenges, ...routes]),
+    ...server(listen, [...challenges, ...hiddenVisitorRoutes(spec), ...routes]),
     ...trustOf(spec),
     // Otherwise Caddy cuts an upload over HTTP/1.1 off if the service begins to answer before it has all of it.
     enable_full_duplex: true,

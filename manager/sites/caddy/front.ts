@@ -38,6 +38,15 @@ export const FORWARDED_HEADERS = {
   "X-Forwarded-Host": ["{http.request.hostport}"],
 } as const;
 
+/** Matches a request whose client is still a trusted proxy, which has therefore not named its visitor. */
+export const HIDDEN_VISITOR = { vars: { hidden_visitor: ["yes"] } } as const;
+
+/** Marks those requests, so that no site has to repeat the ranges. */
+export function hiddenVisitorRoutes({ trustedProxies: ranges }: ProxySpec): readonly object[] {
+  const handle = [{ handler: "vars", hidden_visitor: "yes" }];
+  return ranges.length === 0 ? [] : [{ match: [{ client_ip: { ranges } }], handle }];
+}
+
 /** For port 80: redirects to HTTPS, unless a trusted proxy has ended TLS. Only such a request gets past these routes. */
 export function redirectRoutes(hosts: readonly Host[], spec: ProxySpec): readonly object[] {
   const { trustedProxies: ranges } = spec;

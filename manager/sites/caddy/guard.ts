@@ -2,6 +2,7 @@
 import { accountsIn, type Account } from "../passwords.ts";
 import type { Guard } from "../site-lookup.ts";
 import { answer } from "./answers.ts";
+import { HIDDEN_VISITOR } from "./front.ts";
 import { LOCKED_PAGE } from "./pages.ts";
 
 /** A pattern for how the Base64 of `name:PASSWORD` begins. Its last digit may hold bits of the password too. */
@@ -53,9 +54,17 @@ export function isLocked({ password }: Guard): boolean {
   return password !== undefined && (!password.secret || accountsIn(password.secret).length === 0);
 }
 
+/** A range that has a balancer's own address would otherwise admit all its visitors. */
+const NOT_HIDDEN = {
+  match: [HIDDEN_VISITOR],
+  handle: answer(403, {
+    body: "This site admits only some addresses, and yours is not known: the request comes from a trusted proxy that has named no visitor outside the trusted ranges.\n",
+  }),
+} as const;
+
 export function guardRoutes({ allow, password }: Guard): readonly object[] {
   const strangers = { match: [{ not: [{ client_ip: { ranges: allow } }] }], handle: answer(403) };
-  const first = allow ? [NOT_SHARED, strangers] : [NOT_SHARED];
+  const first = allow ? [NOT_SHARED, NOT_HIDDEN, strangers] : [NOT_SHARED];
   if (!password) return first;
   const accounts = password.secret ? accountsIn(password.secret) : [];
   return [...first, { handle: accounts.length > 0 ? knownLoginOf(accounts) : LOCKED_PAGE }];

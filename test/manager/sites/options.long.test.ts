@@ -186,6 +186,31 @@ const login = (user: string, password: string) => ({
     }
   });
 
+  it("admit nobody by the address of a trusted proxy that hides its visitor", async () => {
+    for (const isPlain of [true, false]) {
+      const through = (more = {}): Visit => ({
+        isPlain,
+        localAddress: FRONT,
+        headers: { "X-Forwarded-Proto": "https", ...more },
+      });
+      for (const more of [{}, { "X-Forwarded-For": "unknown" }, { "X-Forwarded-For": FRONT }]) {
+        const { status, text } = await caddy.visit("/", { name: "lan.test", ...through(more) });
+        assert.equal(status, 403);
+        assert.match(text, /trusted proxy that has named no visitor/);
+      }
+      assert.equal(await answerTo("lan.test", through({ "X-Forwarded-For": "127.0.0.2" })), "lan");
+      assert.equal(await answerTo("open.test", through()), "open");
+    }
+  });
+
+  it("answer 404 on port 80 to a request that no site takes", async () => {
+    const headers = { "X-Forwarded-Proto": "https" };
+    for (const localAddress of [FRONT, "127.0.0.2"])
+      assert.equal(await answerTo("unknown.test", { isPlain: true, localAddress, headers }), 404);
+    const fronted = { isPlain: true, localAddress: FRONT, headers };
+    assert.equal(await answerTo("exact.wild.test/other", fronted), 404);
+  });
+
   it("keep the answers of a protected site out of shared caches", async () => {
     const cached = async (name: string) =>
       (await caddy.visit("/", { name, ...bo })).headers["cache-control"];
