@@ -90,6 +90,8 @@ export type ErrorReason =
   /** Volumes were not read within the time for which their tasks may be paused. */
   | "pause-too-long"
   | "quota-exceeded"
+  /** With `name`, the service whose site would lose the protection that it inherits. */
+  | "site-protects"
   /** Another service has the site, or the swarm has no proxy. */
   | "site-unavailable"
   /** The request, or its transaction, exceeds a limit of size. Smaller parts of it may succeed. */

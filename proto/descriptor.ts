@@ -3894,6 +3894,14 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "string",
          "id": 3
+        },
+        "clearsTrustedProxies": {
+         "type": "bool",
+         "id": 1300
+        },
+        "endsProxyProtocol": {
+         "type": "bool",
+         "id": 1301
         }
        }
       },
@@ -3970,6 +3978,27 @@ export const descriptor = JSON.parse(`{
         "isAtZero": {
          "type": "bool",
          "id": 1291
+        },
+        "password": {
+         "type": "SiteProtection",
+         "id": 1300
+        },
+        "allow": {
+         "type": "SiteProtection",
+         "id": 1301
+        }
+       }
+      },
+      "SiteProtection": {
+       "fields": {
+        "values": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1
+        },
+        "inheritedFrom": {
+         "type": "string",
+         "id": 2
         }
        }
       },

@@ -2176,6 +2176,9 @@ export interface SetProxyRequest {
   /** Of its service. */
   readonly image: string;
   readonly constraints: readonly string[];
+  /** Without these, a spec that has no trusted proxies or no PROXY protocol keeps the present setting. */
+  readonly clearsTrustedProxies: boolean;
+  readonly endsProxyProtocol: boolean;
 }
 
 export interface SetProxyResponse {
@@ -2210,6 +2213,16 @@ export interface SiteState {
   /** Whether a user has stopped its service, or else has scaled it to 0. */
   readonly isStopped: boolean;
   readonly isAtZero: boolean;
+  /** Null if it has no such protection. */
+  readonly password: SiteProtection | null;
+  readonly allow: SiteProtection | null;
+}
+
+export interface SiteProtection {
+  /** The name of the secret, or the ranges. */
+  readonly values: readonly string[];
+  /** The name and path of the site above that has it; empty if it is the site's own. */
+  readonly inheritedFrom: string;
 }
 
 export interface SetMaintenanceRequest {
@@ -6185,6 +6198,7 @@ export interface Messages {
   SetProxyResponse: SetProxyResponse;
   GetProxyRequest: GetProxyRequest;
   SiteState: SiteState;
+  SiteProtection: SiteProtection;
   SetMaintenanceRequest: SetMaintenanceRequest;
   SetMaintenanceResponse: SetMaintenanceResponse;
   PortClash: PortClash;

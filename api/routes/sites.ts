@@ -69,7 +69,7 @@ function awaitedBy(site: SiteState): Site["WaitsFor"] {
 }
 
 export function siteJson(site: SiteState): Site {
-  const { problem } = site;
+  const { problem, password, allow } = site;
   return {
     URL: urlOf(site),
     ServiceID: site.serviceId,
@@ -80,6 +80,10 @@ export function siteJson(site: SiteState): Site {
     Stopped: stopOf(site),
     MaintenanceSince: timeOf(site.maintenanceSinceMs),
     ExpiresAt: timeOf(site.expiresAtMs),
+    Password: password
+      ? { Secret: password.values.join(), InheritedFrom: some(password.inheritedFrom) }
+      : undefined,
+    Allow: allow ? { Ranges: allow.values, InheritedFrom: some(allow.inheritedFrom) } : undefined,
     Problem: problem
       ? {
           Code: problem.code,
@@ -122,11 +126,6 @@ export const proxyRoutes = {
   },
 
   "POST /skep/v1/proxy": async (request, { body }) => {
-    // The swarm command of 0.5.0 does not know these settings, and must not end them.
-    const { proxy } = await request
-      .control()
-      .getProxy({ consistency: request.consistency }, request.call);
-    const kept = request.body.has("TrustedProxies") ? undefined : proxy?.spec;
     const spec = {
       email: body.Email,
       acmeDirectory: body.ACMEDirectory,
@@ -135,12 +134,16 @@ export const proxyRoutes = {
       skipsDnsCheck: body.SkipDNSCheck,
       httpPort: body.HTTPPort,
       httpsPort: body.HTTPSPort,
-      trustedProxies: kept?.trustedProxies ?? body.TrustedProxies,
-      acceptsProxyProtocol: request.body.has("ProxyProtocol")
-        ? body.ProxyProtocol
-        : (proxy?.spec?.acceptsProxyProtocol ?? false),
+      trustedProxies: body.TrustedProxies,
+      acceptsProxyProtocol: body.ProxyProtocol,
     };
-    const asked = { spec, image: body.Image, constraints: body.Constraints };
+    const asked = {
+      spec,
+      image: body.Image,
+      constraints: body.Constraints,
+      clearsTrustedProxies: request.body.has("TrustedProxies") && body.TrustedProxies.length === 0,
+      endsProxyProtocol: request.body.has("ProxyProtocol") && !body.ProxyProtocol,
+    };
     return json({ ServiceID: (await request.control().setProxy(asked, request.call)).serviceId });
   },
 

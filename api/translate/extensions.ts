@@ -15,8 +15,18 @@ import {
 } from "../../contract/api/labels.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import type { Tree } from "../../lib/json-tree.ts";
-import { isSkepLabel, optionOf, unknownLabel } from "../../contract/options/labels.ts";
-import { SERVICE_OPTIONS, SWARM_OPTIONS, type SkepOption } from "../../contract/options/table.ts";
+import {
+  isSkepLabel,
+  omittedLabels,
+  optionOf,
+  unknownLabel,
+} from "../../contract/options/labels.ts";
+import {
+  SERVICE_OPTIONS,
+  SWARM_OPTIONS,
+  type OptionTable,
+  type SkepOption,
+} from "../../contract/options/table.ts";
 import { refuse } from "../../contract/options/values.ts";
 import { leftDirectoriesOf, leftVolumesOf } from "../../model/data/task-notes.ts";
 import { make, messageType } from "../../proto/codec.ts";
@@ -62,6 +72,15 @@ function withField(type: Type, message: unknown, path: readonly string[], value:
   return { ...fields, [key]: withField(resolvedType as Type, old, rest, value) };
 }
 
+/** How to remove `label`. The flag that clears what it needs leaves it, if it ends only on purpose. */
+function removalOf(table: OptionTable, labels: Labels, label: string): string {
+  if (!table[label]?.explicitRemoval) return "remove this label";
+  const flags = omittedLabels(table, labels, {})
+    .filter((one) => table[one]?.needs === table[label]?.needs)
+    .map((one) => `--${table[one]?.flag}=`);
+  return `end it on purpose, with an empty label or: ${flags.join(" ")}`;
+}
+
 /** Moves the `skep.` labels of `spec` into their fields. Throws 400. */
 export function withOptions<K extends SpecName>(name: K, spec: Messages[K]): Messages[K] {
   const labels = spec.annotations?.labels ?? {};
@@ -82,7 +101,7 @@ export function withOptions<K extends SpecName>(name: K, spec: Messages[K]): Mes
     try {
       const value = type.parse(labels[label]);
       if (needs && !labels[needs] && value !== false)
-        refuse(`it needs ${needs}. Set that, or remove this label`);
+        refuse(`it needs ${needs}. Set that, or ${removalOf(TABLES[name], labels, label)}`);
       if (!field || !isSet(value)) continue;
       const parts = type.isPartial ? Object.entries(value as Tree) : [[undefined, value] as const];
       for (const [key, part] of parts)

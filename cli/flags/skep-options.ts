@@ -32,8 +32,8 @@ export function addOptionFlags(command: Command, table: OptionTable): void {
 /** The labels for the flags that were given. An empty value clears the option. */
 export function optionLabels(table: OptionTable, flags: object): Labels {
   const labels: Record<string, string> = {};
-  for (const [label, { flag, type, needs }] of Object.entries(table)) {
-    if (needs && labels[needs] === "") labels[label] = "";
+  for (const [label, { flag, type, needs, explicitRemoval }] of Object.entries(table)) {
+    if (needs && labels[needs] === "" && !explicitRemoval) labels[label] = "";
     const value = flag && (flags as FlagValues)[new Option(`--${flag}`).attributeName()];
     if (value === undefined) continue;
     // The swarm's zeros are sent, because `init --force-new-cluster` keeps the old value of an empty label.

@@ -2,6 +2,7 @@ import { send, type Api } from "../../client/api.ts";
 import { readService } from "../../client/calls/services.ts";
 import { entriesOf } from "../../contract/api/host-access.ts";
 import { CADDY_IMAGE } from "../../contract/sites/caddy-image.ts";
+import { protectionText } from "../../contract/sites/protection-text.ts";
 import type { ProxySettings, Site } from "../../contract/sites/site-types.ts";
 import { failedPrecondition, invalid, isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { PORT_MAX } from "../../lib/host-port.ts";
@@ -42,8 +43,15 @@ interface EnableFlags extends BindingFlags {
 }
 
 const LISTING: Listing<Site> = {
-  table: "{{.URL}}\t{{.Service}}\t{{.State}}\t{{.Expires}}\t{{.Error}}",
-  headers: { URL: "URL", Service: "SERVICE", State: "STATE", Expires: "EXPIRES", Error: "ERROR" },
+  table: "{{.URL}}\t{{.Service}}\t{{.State}}\t{{.Protection}}\t{{.Expires}}\t{{.Error}}",
+  headers: {
+    URL: "URL",
+    Service: "SERVICE",
+    State: "STATE",
+    Protection: "PROTECTION",
+    Expires: "EXPIRES",
+    Error: "ERROR",
+  },
   quiet: "{{.URL}}",
 };
 
@@ -53,6 +61,7 @@ function rowOf(site: Site): Row {
     URL: site.URL,
     Service: site.Port ? `${site.ServiceName}:${site.Port}` : `${site.ServiceName} (redirect)`,
     State: site.State,
+    Protection: protectionText(site),
     Expires: site.ExpiresAt?.slice(0, "2000-01-01".length) ?? "",
     Error: [
       site.Stopped && `${site.Stopped.Text}. To start it: ${site.Stopped.Next}`,

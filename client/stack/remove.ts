@@ -1,7 +1,7 @@
 import { containerSpecs } from "../views/containers.ts";
 import { DETACHED_LABEL, FILES_OF_LABEL } from "../../contract/api/labels.ts";
 import type { StackStep } from "../../contract/api/stack-types.ts";
-import { unavailable } from "../../lib/errors.ts";
+import { hasReason, unavailable } from "../../lib/errors.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Node, Task } from "../../contract/api/types.ts";
@@ -67,6 +67,27 @@ export async function removeStack(
   await removeStackObjects(work, objects);
 }
 
+/** Removes `service` and takes it out of `left`. Those of `left` whose sites inherit a protection from it go first. */
+async function removeWithPaths(
+  work: StackWork,
+  service: Service,
+  left: Set<Service>,
+): Promise<void> {
+  const { ID, Spec } = service;
+  left.delete(service);
+  work.onStep({ Action: "remove", Kind: "service", Name: Spec.Name ?? ID, ID });
+  for (;;)
+    try {
+      await send(work.api, "DELETE /services/:id", { id: ID });
+      return;
+    } catch (error) {
+      const name = hasReason(error, "site-protects") ? error.details["name"] : "";
+      const below = [...left].find((one) => one.Spec.Name === name);
+      if (!below) throw error;
+      await removeWithPaths(work, below, left);
+    }
+}
+
 /** Removes services of a stack, each before those that it depends on. */
 export async function removeServices(
   work: StackWork,
@@ -74,13 +95,14 @@ export async function removeServices(
   services: readonly Service[],
   waiting: Waiting,
 ): Promise<void> {
-  for (const service of inOrder(services, ({ Spec }) => Spec).toReversed()) {
+  const left = new Set(inOrder(services, ({ Spec }) => Spec).toReversed());
+  for (const service of left) {
     const name = service.Spec.Name ?? service.ID;
     const users = services.filter(({ Spec }) => neededBy(Spec).includes(name));
     const running = waiting === "none" ? 0 : await stopped(work, stackFilters(stack), users);
     if (running > 0)
       work.onWarning(`${name} is removed although ${running} tasks that use it are still running`);
-    await remove(work, "service", service.ID, name);
+    await removeWithPaths(work, service, left);
   }
   if (waiting !== "all" || services.length === 0) return;
   const running = await stopped(work, stackFilters(stack), services);

@@ -23,6 +23,7 @@ import { readPlaces } from "./plan.ts";
 import { isInComposeMode } from "./planner/mode.ts";
 import { formerNamesOf, noticesAfter } from "./planner/next-record.ts";
 import { planRollback, specsAfter, type RollbackPlan } from "./planner/rollback.ts";
+import { keepingProtection } from "./planner/settings.ts";
 import { nameOf, sourcesOf } from "./planner/storage.ts";
 import { withoutHeldClaims } from "./prepared.ts";
 import {
@@ -71,7 +72,8 @@ function refusal(stack: string, reasons: readonly string[], isForceable = false)
 
 /** The spec that a service returns to; undefined if it has none. */
 function targetOf(earlier: Earlier, live: Live | undefined): ServiceSpec | undefined {
-  return earlier.Spec ?? specAt(earlier, live, earlier.Revision);
+  const spec = earlier.Spec ?? specAt(earlier, live, earlier.Revision);
+  return spec && live ? keepingProtection(spec, live.spec) : spec;
 }
 
 /** What makes the rollback of a service doubtful, so that only the user can decide. */

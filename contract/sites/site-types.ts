@@ -116,4 +116,21 @@ export interface Site {
   readonly MaintenanceSince?: string;
   readonly ExpiresAt?: string;
   readonly Problem?: SiteProblem;
+  /** Absent if visitors need no password. */
+  readonly Password?: SitePassword;
+  /** Absent if visitors may come from any address. */
+  readonly Allow?: SiteRanges;
+}
+
+export interface SitePassword {
+  /** The name of the secret with the users. */
+  readonly Secret: string;
+  /** The site above that has it, unless it is the site's own. */
+  readonly InheritedFrom?: string;
+}
+
+export interface SiteRanges {
+  readonly Ranges: readonly string[];
+  /** The site above that has them, unless they are the site's own. */
+  readonly InheritedFrom?: string;
 }

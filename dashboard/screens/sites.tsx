@@ -1,4 +1,5 @@
 import type { JSX } from "preact";
+import { protectionText } from "../../contract/sites/protection-text.ts";
 import type { Site } from "../../contract/sites/site-types.ts";
 import type { Tone } from "../core/states.ts";
 import { serviceLink } from "../route.ts";
@@ -36,6 +37,7 @@ const COLUMNS: readonly Column<Site>[] = [
     cell: ({ ServiceName }) => <a href={serviceLink(ServiceName)}>{ServiceName}</a>,
   },
   { title: "State", cell: ({ State }) => <StateLabel tone={TONES[State]} text={State} /> },
+  { title: "Protection", class: "minor", cell: protectionText },
   {
     title: "Certificate expires",
     class: "minor",

@@ -22,6 +22,7 @@ import { ownerOf, withLabel } from "../../model/owner.ts";
 import { newestOf } from "../../model/newest-task.ts";
 import { withoutStop, withStopOf } from "../../model/stopped.ts";
 import { hasStarted } from "../../model/data/volume-use.ts";
+import { withProtectionOf } from "../../model/site-protection.ts";
 import { differsOnlyInStop, withStopNoted } from "./stop-and-start.ts";
 
 /** The initial status of a job. A job with a schedule has not run yet. */
@@ -197,7 +198,7 @@ export function rolledBackService(service: Service, nowMs: number): Service {
   if (!previousSpec) throw noPreviousSpec(service);
   return {
     ...service,
-    spec: withStopOf(previousSpec, service.spec),
+    spec: withStopOf(withProtectionOf(previousSpec, service.spec), service.spec),
     specVersion: service.previousSpecVersion,
     previousSpec: service.spec && withoutStop(service.spec),
     previousSpecVersion: service.specVersion,

@@ -31,6 +31,7 @@ import {
   writeRemoval,
   type Draft,
 } from "./service-writes.ts";
+import { checkInheritance } from "./sites/protection.ts";
 import { withFormerName } from "./stacks/former-name.ts";
 import { withSafeOrder } from "./stacks/inferred-order.ts";
 import { checkKeptVolumes } from "./stacks/kept-volumes.ts";
@@ -75,6 +76,7 @@ async function writeOne(
   const write = (tx: Transaction): Service => {
     const draft = withFormerName(tx.view, withSafeOrder(tx.view, draftIn(tx.view)));
     checkKeptVolumes(tx.view, draft);
+    checkInheritance(tx.view, [[draft.service.id, draft.service]]);
     notes = draft.warnings ?? [];
     return writeDraft(tx, draft, { modules, call, view: tx.view });
   };
@@ -103,6 +105,7 @@ const steerUpdate: Rpc<"steerUpdate"> = async (modules, { ref, action }, call) =
     const timeMs = clock.now();
     const next = withScheduleNoted(steered(stored, action, timeMs), stored, timeMs);
     const service = action === SteerUpdateRequestAction.CONTINUE ? withStepRetried(tx, next) : next;
+    checkInheritance(tx.view, [[stored.id, service]]);
     const revisions = withRevision(
       stored,
       service.spec,
@@ -122,6 +125,7 @@ const steerUpdate: Rpc<"steerUpdate"> = async (modules, { ref, action }, call) =
 const removeService: Rpc<"removeService"> = async ({ store }, request, call) => {
   const remove = (tx: Transaction): void => {
     const service = tx.view.service.resolve(request.ref);
+    checkInheritance(tx.view, [[service.id, null]]);
     writeRemoval(tx, service);
     if (!store.heldBack.has(STACK_FIELD)) noteRemoval(tx, service);
   };

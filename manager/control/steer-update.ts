@@ -11,6 +11,7 @@ import {
   type UpdateStatus,
 } from "../../proto/generated.ts";
 import { withStopOf } from "../../model/stopped.ts";
+import { withProtectionOf } from "../../model/site-protection.ts";
 
 const { UPDATING, PAUSED, ROLLBACK_STARTED, ROLLBACK_PAUSED } = UpdateStatusState;
 
@@ -120,7 +121,7 @@ function aborted({ service, status, nowMs }: Steering): Service {
   if (!service.previousSpec) throw refusal(service, "has no previous spec to go back to");
   return {
     ...service,
-    spec: withStopOf(service.previousSpec, service.spec),
+    spec: withStopOf(withProtectionOf(service.previousSpec, service.spec), service.spec),
     specVersion: service.previousSpecVersion,
     previousSpec: null,
     previousSpecVersion: null,

@@ -85,6 +85,15 @@ function usersOrNone(secret: Secret): readonly User[] {
   }
 }
 
+const counted = new WeakMap<Secret, number>();
+
+/** 0 if the secret cannot be read. */
+export function userCountOf(secret: Secret): number {
+  const count = counted.get(secret) ?? usersOrNone(secret).length;
+  counted.set(secret, count);
+  return count;
+}
+
 const hashed = new WeakMap<Secret, readonly Account[]>();
 
 /** None if the secret cannot be read. */

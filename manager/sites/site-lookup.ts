@@ -4,11 +4,13 @@ import { isWildcardName } from "../../contract/sites/site-option.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { isOpen } from "../../model/handover.ts";
 import { ownerOf } from "../../model/owner.ts";
+import { isAtOrBelow } from "../../model/site-protection.ts";
 import { sitesOf, wildcardOf } from "../../model/sites.ts";
 import { trustedAmong } from "../../model/trusted-proxies.ts";
 import { make } from "../../proto/codec.ts";
 import type {
   Handover,
+  Https,
   Passage,
   Proxy,
   ProxySpec,
@@ -86,20 +88,40 @@ function optionsOf({ path, service, guard, except, maintenance }: Route): readon
   return options.some(Boolean) ? [[path, ...options]] : [];
 }
 
+/** The options from which a route has a protection, and the path that has them. */
+interface Protector {
+  readonly path: string;
+  readonly https: Https;
+}
+
 /**
  * Each protection is the route's own, or else that of its giver, or else that of the nearest path above it.
  * @param routes of its name, the longest path first
  */
+export function protectorsOf(
+  route: Route,
+  routes: readonly Route[],
+): Readonly<Record<keyof Guard, Protector | undefined>> {
+  const all = routes
+    .filter(({ path }) => isAtOrBelow(route.path, path))
+    .flatMap(({ path, service, giver }) =>
+      [service.spec?.https, giver?.handover.https].flatMap((https) =>
+        https ? { path, https } : [],
+      ),
+    );
+  return {
+    allow: all.find(({ https }) => https.allow.length > 0),
+    password: all.find(({ https }) => https.password),
+  };
+}
+
 function withGuard(view: StoreView, route: Route, routes: readonly Route[]): Route {
-  const options = routes
-    .filter(({ path }) => `${route.path}/`.startsWith(`${path}/`))
-    .flatMap(({ service, giver }) => [service.spec?.https, giver?.handover.https]);
-  const ranges = options.find((one) => one?.allow.length)?.allow;
+  const { allow: limiting, password: asking } = protectorsOf(route, routes);
   // A visitor from anywhere may arrive with an address of the ingress network.
-  const allow = ranges && trustedAmong(ranges, view.network.all());
-  const asking = options.find((one) => one?.password);
+  const allow = limiting && trustedAmong(limiting.https.allow, view.network.all());
   if (!asking) return allow ? { ...route, guard: { allow } } : route;
-  return { ...route, guard: { allow, password: { secret: view.secret.get(asking.passwordId) } } };
+  const password = { secret: view.secret.get(asking.https.passwordId) };
+  return { ...route, guard: { allow, password } };
 }
 
 function hostOf(view: StoreView, name: string, given: readonly Route[]): Host {

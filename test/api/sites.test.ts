@@ -118,6 +118,39 @@ describe("the sites of services", function () {
     await assert.rejects(send(red, "POST /services/:id/update", update), /omits and would remove/);
   });
 
+  it("have a limit on their users and ranges, which counts inherited ones", async () => {
+    const many = (count: number, text: (at: number) => string) =>
+      Array.from({ length: count }, (_, at) => text(at));
+    await secret(red, "crowd", many(100, (at) => `user${at}:hush`).join("\n"));
+    const labels = {
+      "skep.https.password": "crowd",
+      "skep.https.allow": many(200, (at) => `10.${at}.0.1/32`).join(","),
+    };
+    const paths = (name: string) => many(50, (at) => `big.example.com/${name}${at}:80`).join(",");
+    await create(red, "big", "big.example.com:80", labels);
+    await create(red, "big-a", paths("a"));
+    await assert.rejects(create(red, "big-b", paths("b")), /users and allowed ranges.* 20000/);
+    for (const id of ["big-a", "big"]) await send(red, "DELETE /services/:id", { id });
+  });
+
+  it("keep the trust that an admin sets while another request changes something else", async () => {
+    const post = (body: object) =>
+      send(swarm.admin, "POST /skep/v1/proxy", { body: { Image: "caddy:2", ...body } });
+    const trust = async () => {
+      const { TrustedProxies, ProxyProtocol } = await send(swarm.admin, "GET /skep/v1/proxy");
+      return [TrustedProxies, Boolean(ProxyProtocol)];
+    };
+    const Constraints = ["node.role==manager"];
+    await Promise.all([
+      post({ Constraints, TrustedProxies: ["192.0.2.0/24"], ProxyProtocol: true }),
+      post({ Constraints }),
+    ]);
+    await post({ Constraints });
+    assert.deepEqual(await trust(), [["192.0.2.0/24"], true]);
+    await post({ Constraints, TrustedProxies: [], ProxyProtocol: false });
+    assert.deepEqual(await trust(), [[], false]);
+  });
+
   it("refuse ranges that are none", async () => {
     for (const allow of [",", "office", "10.0.0.0/33", "{env.X}"])
       await assert.rejects(

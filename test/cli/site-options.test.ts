@@ -50,10 +50,67 @@ describe("the options of a project's sites", function () {
     assert.equal((await protection())[0], "shop_front=staff");
   });
 
-  it("end with their site, which the deployment says", async () => {
-    await rig.up(web(), `${SITE} --https-option web.password=staff`);
-    const said = await rig.up(web(), "--https web=");
-    assert.match(said, /Its protection ends too: set skep\.https\.password again/);
+  const LOCK = "--https-option web.password=staff --https-option web.allow=10.0.0.0/8";
+  const LOCKED = ["shop_web=staff", "shop_web=10.0.0.0/8"];
+
+  it("end with their site only if they are named", async () => {
+    await rig.up(web(), `${SITE} ${LOCK}`);
+    const unlock = "--https-option web.password= --https-option web.allow=";
+    assert.ok((await rig.up(web(), "--https web=", 1)).includes(unlock));
+    const update = "service update -d shop_web";
+    for (const flag of ["--https=", "--label-rm skep.https"])
+      assert.match(await rig.swarm(`${update} ${flag}`, 1), /--https-password= --https-allow=/);
+    await rig.swarm("stack rm shop");
+    assert.ok((await rig.up(web(), "--https web=", 1)).includes(unlock));
+    await rig.up(web());
+    assert.deepEqual(await protection(), LOCKED);
+    await rig.up(web(), `--https web= ${unlock}`);
+    assert.deepEqual(await protection(), ["", ""]);
+    await rig.up(web(), `${SITE} ${LOCK}`);
+    await rig.swarm(`${update} --https= --https-password= --https-allow=`);
+    assert.deepEqual(await protection(), ["", ""]);
+  });
+
+  it("do not end because the file drops the site, unless it names them", async () => {
+    const labelled = (label: string) => web("web", `deploy: { labels: { ${label} } }`);
+    await rig.up(labelled('skep.https: "shop.test:80"'), "--https-option web.password=staff");
+    assert.match(await rig.up(web(), "", 1), /--https-option web.password=,/);
+    await rig.up(labelled(`${PASSWORD}: ""`));
+    assert.deepEqual(await protection(), ["", ""]);
+  });
+
+  it("outlast a rollback to a release without them", async () => {
+    await rig.up(web(), SITE);
+    await rig.up(web("web", "hostname: new"), LOCK);
+    await rig.swarm("stack rollback -d --force shop");
+    assert.equal((await rig.specs())[0]!.TaskTemplate.ContainerSpec!.Hostname, undefined);
+    assert.deepEqual(await protection(), LOCKED);
+    await rig.swarm("service rollback -d --to 1 shop_web");
+    assert.deepEqual(await protection(), LOCKED);
+  });
+
+  it("go on protecting a path below, until it is removed or has its own", async () => {
+    const api = web("api", "entrypoint: api");
+    const both = api + web("web", "depends_on: [api]");
+    await rig.up(both, `${SITE} --https api=shop.test/api:80 ${LOCK}`);
+    assert.equal(
+      await rig.swarm("proxy ls --format '{{.Protection}}'"),
+      "password, 10.0.0.0/8\npassword (from shop.test), 10.0.0.0/8 (from shop.test)\n",
+    );
+    for (const said of [
+      await rig.swarm("service rm shop_web", 1),
+      await rig.swarm("service update -d --https-password= shop_web", 1),
+      await rig.swarm("service update -d --https other.test:80 shop_web", 1),
+      await rig.up(both, "--https-option web.password=", 1),
+      await rig.up(api, "--remove-orphans", 1),
+    ])
+      assert.match(said, /shop.test\/api .* would lose .* --https-password staff shop_api/);
+    assert.deepEqual(await protection(), LOCKED);
+    await rig.swarm("stack rm shop");
+    assert.deepEqual(await rig.specs(), []);
+    await rig.up(both, "--https-option web.password= --https-option api.password=staff");
+    await rig.up(both, "--https-option api.password=");
+    assert.deepEqual(await protection(), ["", LOCKED[1]]);
   });
 
   it("deploy nothing if one is wrong", async () => {

@@ -5,6 +5,7 @@ import type { Stack } from "../../compose/load.ts";
 import type { Cast } from "./cast.ts";
 import type { Facts } from "./facts.ts";
 import {
+  checkProtectionEnds,
   givenOptions,
   givenSites,
   sitesIn,
@@ -77,6 +78,8 @@ export function inherit(
       withKeptSettings(spec, sources, given.has(name), around),
       holders,
     );
+    const named = { ...spec.Labels, ...options.get(name) };
+    checkProtectionEnds(kept, sources, named, { stack: stack.name, claimed });
     const next = withSecretsOfFiles(withGivenOptions(kept, options.get(name), stack), stack);
     return stack.compose ? withFormerName(next, own ?? ended[0], withFirstName) : next;
   });

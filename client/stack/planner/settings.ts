@@ -13,7 +13,7 @@ import {
   SITES,
 } from "../../../contract/sites/site-option.ts";
 import { SERVICE_OPTIONS } from "../../../contract/options/table.ts";
-import { invalid, messageOf } from "../../../lib/errors.ts";
+import { failedPrecondition, invalid, messageOf } from "../../../lib/errors.ts";
 import { isJobSpec } from "../../calls/services.ts";
 import type { Stack } from "../../compose/load.ts";
 import { serviceNameOf } from "../../compose/objects.ts";
@@ -31,8 +31,7 @@ export const NO_BACKUP_LABEL = "skep.backup.none";
 const COMMAND_LABELS = ["skep.backup.command", "skep.backup.check"];
 
 const isSiteLabel = (label: string): boolean => /^skep\.https(\.|$)/.test(label);
-export const isProtection = (label: string): boolean =>
-  [PASSWORD_LABEL, ALLOW_LABEL].includes(label);
+const isProtection = (label: string): boolean => [PASSWORD_LABEL, ALLOW_LABEL].includes(label);
 const isBackupLabel = (label: string): boolean => label.startsWith("skep.backup.");
 
 /** Whether a label can be set beside the files. */
@@ -254,4 +253,37 @@ export function withKeptProtection(spec: ServiceSpec, earlier: readonly Source[]
   return kept.length === 0
     ? spec
     : { ...spec, Labels: { ...Object.fromEntries(kept), ...spec.Labels } };
+}
+
+/**
+ * Throws if `spec` loses its last site, and with it a protection that was set beside the files. The site would come back open.
+ * @param named the labels that the files or the command line give to it, also empty ones
+ * @param claimed the sites of all services. A protection follows a site that one of them takes over
+ */
+export function checkProtectionEnds(
+  spec: ServiceSpec,
+  sources: readonly Source[],
+  named: Labels,
+  { stack, claimed }: { readonly stack: string; readonly claimed: ReadonlySet<string> },
+): void {
+  if (sitesIn(spec).length > 0) return;
+  for (const source of sources) {
+    const site = sitesIn(source.spec).find((one) => !claimed.has(one));
+    const lost = Object.keys(besideFiles(source, isProtection)).filter((one) => !(one in named));
+    if (!site || lost.length === 0) continue;
+    const key = nameOf(spec).slice(stack.length + 1);
+    const flags = lost.map((label) => `--https-option ${key}${label.slice(HTTPS_LABEL.length)}=`);
+    throw failedPrecondition(
+      `the site ${site} would end with its ${lost.join(" and ")}, and be open to everybody if it came back. So nothing was deployed. ` +
+        `To end its protection too, run swarm up with ${flags.join(" ")}, or write each label with an empty value in the file`,
+    );
+  }
+}
+
+/** What the managers make of `earlier` in a rollback: it keeps the password and the ranges of `present`, unless it has its own. */
+export function keepingProtection(earlier: ServiceSpec, present: ServiceSpec): ServiceSpec {
+  const kept = Object.entries(present.Labels ?? {}).filter(([label]) => isProtection(label));
+  return kept.length === 0 || sitesIn(earlier).length === 0
+    ? earlier
+    : { ...earlier, Labels: { ...Object.fromEntries(kept), ...earlier.Labels } };
 }

@@ -52,6 +52,18 @@ function withPorts(asked: ProxySpec, before: ProxySpec | null): ProxySpec {
   return spec;
 }
 
+/** The same holds for the trust in proxies in front. */
+function withTrust(asked: ProxySpec, before: ProxySpec | null, ends: SetProxyRequest): ProxySpec {
+  if (!before) return asked;
+  const keepsRanges = asked.trustedProxies.length === 0 && !ends.clearsTrustedProxies;
+  const keepsProtocol = before.acceptsProxyProtocol && !ends.endsProxyProtocol;
+  return {
+    ...asked,
+    trustedProxies: (keepsRanges ? before : asked).trustedProxies,
+    acceptsProxyProtocol: asked.acceptsProxyProtocol || keepsProtocol,
+  };
+}
+
 /** Creates the service and the network, or updates the service. Returns their ids. */
 function deploy(
   tx: Transaction,
@@ -144,7 +156,9 @@ export function proxyApi(
       const { certificate: caCertificate, key: caKey } = await createRoot(modules, "Skep sites");
       return store.update((tx) => {
         const [old] = tx.view.proxy.all();
-        const spec = withCheckedTrust(tx.view, withPorts(asked, old?.spec ?? null));
+        const before = old?.spec ?? null;
+        const wanted = withTrust(withPorts(asked, before), before, request);
+        const spec = withCheckedTrust(tx.view, wanted);
         const fields = { ...deploy(tx, request, modules), spec, setAtMs: clock.now() };
         const keys = { accountKey, caCertificate, caKey };
         const proxy = { ...(old ?? make("Proxy", { id: newId(random), ...keys })), ...fields };

@@ -32,6 +32,7 @@ import { usersIn } from "../../sites/passwords.ts";
 import { NAMES_MAX, proxyOf } from "../../sites/site-lookup.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { checkEnum, duplicate } from "../validate/check.ts";
+import { checkGuardSize } from "./protection.ts";
 import { checkFront } from "./trusted-proxies.ts";
 
 const SITES_MAX = 50;
@@ -162,4 +163,5 @@ export function checkSites(view: StoreView, spec: ServiceSpec, selfId: string): 
   if (all.length > NAMES_MAX) throw failedPrecondition(`a swarm has ${NAMES_MAX} sites at most`);
   ownCertificate(view, spec);
   checkProtection(view, https);
+  checkGuardSize(view, spec, others);
 }

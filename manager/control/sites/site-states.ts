@@ -9,6 +9,7 @@ import type { StoreView } from "../../store/tables.ts";
 import { isAnswered, isLoaded, servingTasks } from "../../sites/serving.ts";
 import {
   hostsOf,
+  protectorsOf,
   proxyOf,
   type EnabledProxy,
   type Host,
@@ -86,6 +87,19 @@ function handoverProblem(view: StoreView, { giver }: Route): SiteProblem | null 
     : null;
 }
 
+function protectionOf(route: Route, { routes }: Host): Pick<SiteState, "password" | "allow"> {
+  const { password, allow } = protectorsOf(route, routes);
+  const from = (path: string): string => (path === route.path ? "" : route.name + path);
+  return {
+    // A redirect leaves the password to its target.
+    password:
+      password && route.port !== 0
+        ? { values: [password.https.password], inheritedFrom: from(password.path) }
+        : null,
+    allow: allow ? { values: allow.https.allow, inheritedFrom: from(allow.path) } : null,
+  };
+}
+
 /** The sites of a team, or with an empty name all. */
 export function siteStates(
   view: StoreView,
@@ -121,6 +135,7 @@ export function siteStates(
         port,
         maintenanceSinceMs: route.maintenance?.sinceMs ?? 0,
         urlPort: host.leavesTls ? 0 : proxy.spec.httpsPort,
+        ...protectionOf(route, host),
         serviceId: service.id,
         serviceName: nameOf(service),
         isServed: isInPlace && hasTask && isAnswering,

@@ -31,6 +31,7 @@ import {
   writeRemoval,
   type Draft,
 } from "../service-writes.ts";
+import { checkInheritance } from "../sites/protection.ts";
 import { passingPorts, viewAtEnd, type EndState } from "./end-state.ts";
 import { withoutOutdated } from "./outdated.ts";
 import { deployedRecord, servicesOf } from "./record.ts";
@@ -160,6 +161,7 @@ function deploy(
     ...gone.map(({ id }) => [id, null] as const),
     ...drafts.map(({ service }) => [service.id, service] as const),
   ]);
+  checkInheritance(view, end);
   // 3. Removals come first, because they free names and claims. Each other service is checked against the end state.
   for (const service of gone) writeRemoval(tx, service);
   const written = drafts.map((draft) => {

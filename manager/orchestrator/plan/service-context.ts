@@ -38,6 +38,7 @@ import { mayStartAt } from "./restart-policy.ts";
 import { newestTask, type Slot } from "./slot.ts";
 import { isForSpec } from "./update-origin.ts";
 import { precedesStart } from "../../../model/stopped.ts";
+import { lostInheritance } from "../../../model/site-protection.ts";
 
 /** How long a task waits for room on the node with its data, while that node is up. */
 export const DATA_NODE_WAIT_MS = 30_000;
@@ -55,7 +56,7 @@ export interface ServiceContext extends TaskSource, BindingContext, StoredRuleCo
   readonly canPrepareFirst: boolean;
   /** The dependencies that `held` is about. */
   readonly unmet: readonly Unmet[];
-  /** Why the store would refuse the given state of the service; empty if it would not. */
+  /** Why the store would refuse the given state of the service, or which site it would leave open; empty if neither. */
   readonly refusal: (service: Service) => string;
   /** The context for slots that keep the previous spec until the update reaches them; undefined if there are none. */
   readonly heldBack: ServiceContext | undefined;
@@ -90,7 +91,11 @@ export function contextOf(
       canPrepareFirst,
       unmet,
       held: heldText(unmet),
-      refusal: (wanted) => view.refusal("service", wanted)?.message ?? "",
+      refusal: (wanted) =>
+        (
+          view.refusal("service", wanted) ??
+          lostInheritance(view.service, new Map([[wanted.id, wanted]]))
+        )?.message ?? "",
       heldBack: undefined,
     };
   };

@@ -16,6 +16,7 @@ import {
   type ServiceSpec,
   type Task,
   type UpdateConfig,
+  type Https,
 } from "../../../proto/generated.ts";
 import { aService } from "../../fakes/objects.ts";
 import type { Fate } from "../../fakes/scripted-agents.ts";
@@ -279,6 +280,35 @@ describe("rolling update", () => {
     );
     await cluster.add(aService("other", { replicas: 1 }));
     await cluster.converged("other", 1);
+  });
+
+  describe("with a protection that came with the failed update", () => {
+    const siteAt = (path: string, allow: readonly string[] = []) =>
+      make("Https", { sites: [{ name: "a.test", path, port: 80 }], allow });
+    async function fail(earlier: Https | null): Promise<void> {
+      await open(1, { failureAction: UpdateConfigFailureAction.ROLLBACK });
+      await cluster.add(aService("api", { replicas: 0 }));
+      await cluster.respec("api", (spec) => ({ ...spec, https: siteAt("/api") }));
+      fates.v2 = { ends: { state: TaskState.FAILED, afterMs: 1_000 } };
+      await cluster.newImage("web", "v2");
+      await cluster.change("web", (web) => ({
+        ...web,
+        spec: { ...web.spec!, https: siteAt("", ["10.0.0.0/8"]) },
+        previousSpec: { ...web.previousSpec!, https: earlier },
+      }));
+    }
+
+    it("keeps it in the rollback", async () => {
+      await fail(siteAt(""));
+      await until(UpdateStatusState.ROLLBACK_COMPLETED);
+      assert.deepEqual(cluster.store.view.service.get("web")!.spec!.https!.allow, ["10.0.0.0/8"]);
+    });
+
+    it("pauses if the rollback would end the site, and leave a path below it open", async () => {
+      await fail(null);
+      await until(UpdateStatusState.PAUSED);
+      assert.match(status()!.message, /cannot be rolled back: a.test\/api .* would lose/);
+    });
   });
 
   it("pauses a rollback that fails too", async () => {

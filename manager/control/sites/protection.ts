@@ -1,0 +1,47 @@
+/** Checks what the passwords and ranges of all sites come to. */
+import { failedPrecondition } from "../../../lib/errors.ts";
+import { groupBy } from "../../../lib/group-by.ts";
+import { claimsOf, lostInheritance, protectorOf } from "../../../model/site-protection.ts";
+import type { Service, ServiceSpec } from "../../../proto/generated.ts";
+import { userCountOf } from "../../sites/passwords.ts";
+import type { StoreView } from "../../store/tables.ts";
+
+/** Caddy's configuration repeats the users and the ranges for each site. An entry takes about 100 bytes, and twice that behind a trusted proxy. */
+const GUARD_ENTRIES_MAX = 20_000;
+
+/**
+ * Throws if a site that remains would lose a protection that it inherits.
+ * @param changes the new services by id; null for one that is removed
+ */
+export function checkInheritance(
+  view: StoreView,
+  changes: Iterable<readonly [string, Service | null]>,
+): void {
+  const error = lostInheritance(view.service, new Map(changes));
+  if (error) throw error;
+}
+
+function entriesFor(view: StoreView, services: Iterable<Pick<Service, "spec">>): number {
+  let count = 0;
+  for (const claims of groupBy(claimsOf(services), ({ name }) => name).values())
+    for (const site of claims) {
+      const { passwordId = "" } = protectorOf(site, claims, "password")?.spec?.https ?? {};
+      const secret = site.port === 0 ? undefined : view.secret.get(passwordId);
+      count += secret ? userCountOf(secret) : 0;
+      count += protectorOf(site, claims, "allow")?.spec?.https?.allow.length ?? 0;
+    }
+  return count;
+}
+
+/** Throws if `spec`, beside the `others`, takes the swarm beyond {@link GUARD_ENTRIES_MAX}, or further beyond it. */
+export function checkGuardSize(
+  view: StoreView,
+  spec: ServiceSpec,
+  others: readonly Service[],
+): void {
+  const count = entriesFor(view, [{ spec }, ...others]);
+  if (count > GUARD_ENTRIES_MAX && count > entriesFor(view, view.service.all()))
+    throw failedPrecondition(
+      `the swarm's sites would have ${count} users and allowed ranges, each counted for every site that it protects, and the limit is ${GUARD_ENTRIES_MAX}. Use fewer of them, or fewer sites. See: swarm proxy ls`,
+    );
+}
