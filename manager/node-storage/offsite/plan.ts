@@ -4,7 +4,7 @@ import { offsiteMinAgeMs } from "../../../model/backup-retention.ts";
 import { completeAmong, setOf } from "../../../model/backup-sets.ts";
 import type { StoredBackup } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
-import { expired, newestFirst } from "../backups/retention.ts";
+import { directoryOf, expired, madeAtMs, newestFirst } from "../backups/retention.ts";
 import { retentionsIn } from "../backups/standing.ts";
 import { OFFSITE } from "./copies.ts";
 
@@ -27,6 +27,14 @@ export function expiredCopies(
   return [...retentions].flatMap(([files, retention]) => expired(files, retention));
 }
 
+/** A damaged file cannot be copied. That is a failure only until its volume has a later sound set. */
+function withoutReplacedDamage(files: readonly StoredBackup[]): readonly StoredBackup[] {
+  const sound = groupBy(completeAmong(files.filter(({ damage }) => damage === "")), directoryOf);
+  const isReplaced = (file: StoredBackup): boolean =>
+    sound.get(directoryOf(file))?.some((one) => madeAtMs(one) > madeAtMs(file)) ?? false;
+  return files.filter((file) => file.damage === "" || !isReplaced(file));
+}
+
 /** The files on nodes that the repository lacks and would keep: for each set its backups, and for each backup its files. The newest set is first. */
 export function setsToCopy(
   view: StoreView,
@@ -35,7 +43,7 @@ export function setsToCopy(
   nowMs: number,
 ): readonly (readonly (readonly StoredBackup[])[])[] {
   const there = new Set(copies.map(({ id }) => id));
-  const lacking = completeAmong(onNodes).filter(({ id }) => !there.has(id));
+  const lacking = completeAmong(withoutReplacedDamage(onNodes)).filter(({ id }) => !there.has(id));
   const afterwards = [...copies, ...lacking.map((file) => ({ ...file, nodeId: OFFSITE }))];
   const surplus = new Set(expiredCopies(view, afterwards, nowMs).map(({ id }) => id));
   const wanted = newestFirst(lacking, nowMs).filter(({ id }) => !surplus.has(id));

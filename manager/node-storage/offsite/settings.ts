@@ -90,6 +90,8 @@ export async function setOffsite(
       // New credentials may have other rights.
       const status = make("OffsiteStatus", {
         ...(isSamePlace ? old?.status : inherited),
+        // The restore may have met damage.
+        ...(endsRestore && { damage: old?.status?.damage }),
         warning,
         deletionTriedAtMs: 0,
       });

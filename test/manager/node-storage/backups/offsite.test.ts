@@ -9,6 +9,7 @@ import { chooseState, statesAmong } from "../../../../contract/offsite/snapshots
 import {
   findBackups,
   listBackups,
+  readCatalog,
   removeBackup,
 } from "../../../../manager/node-storage/backups/catalog.ts";
 import type { Operations } from "../../../../manager/node-storage/backups/operations.ts";
@@ -36,6 +37,8 @@ import {
   type Offsite,
 } from "../../../../proto/generated.ts";
 import { unmarkedToKeep } from "../../../../manager/node-storage/offsite/unmarked.ts";
+import { setsToCopy } from "../../../../manager/node-storage/offsite/plan.ts";
+import { setOf } from "../../../../model/backup-sets.ts";
 import { copyId } from "../../../../model/data/volume-copies.ts";
 import { MemoryRepository } from "../../../fakes/repository.ts";
 import { BackupWorld } from "./backup-world.ts";
@@ -226,6 +229,18 @@ describe("off-site copies", () => {
     assert.deepEqual(copies(), onNodes());
     assert.ok(world.repository.entries.every(({ kind }) => kind !== "debris"));
     assert.equal(offsite().status?.error, "");
+  });
+
+  it("leave out a set that is damaged on its nodes, once there is a later one", async () => {
+    await backUp("second");
+    const { backups } = await readCatalog(world.modules, "", world.client().signal);
+    const [first, second] = new Set(backups.map(setOf).toSorted());
+    const wantedWith = (damaged?: string) => {
+      const files = backups.map((one) => ({ ...one, damage: setOf(one) === damaged ? "x" : "" }));
+      const sets = setsToCopy(world.store.view, files, [], world.clock.now());
+      return sets.map((set) => setOf(set[0]![0]!));
+    };
+    assert.deepEqual([wantedWith(first), wantedWith(second)], [[second], [second, first]]);
   });
 
   for (const replicas of [1, 2])
@@ -675,6 +690,18 @@ describe("off-site copies", () => {
       assert.ok(
         world.told.some(({ message }) => /on off-site cannot be used.*damaged/.test(message ?? "")),
       );
+      assert.match(offsite().status?.damage?.cause ?? "", /cannot be read/);
+    });
+
+    it("stay reported when the restore of a swarm that has met them ends", async () => {
+      await backUp("second");
+      await copy();
+      fs.rmSync(world.path("m1/backups"), { recursive: true });
+      damage(copies().at(-1));
+      await change({ restoredAtMs: [world.clock.now()], isRestoring: true, status: null });
+      await world.lose("w1");
+      await world.recover({ to: "w2" });
+      await setOffsite(SPEC, world.modules, "m1", world.client());
       assert.match(offsite().status?.damage?.cause ?? "", /cannot be read/);
     });
 
