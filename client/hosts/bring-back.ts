@@ -152,22 +152,23 @@ export async function retiredNodes(api: Api, restoredAtMs: number): Promise<Read
 
 /**
  * The volumes of global services that no node has got. Nothing waits for them, so their recovery only warns.
- * @param retired the nodes that were removed before the loss, so that the lost swarm ran without their volumes too
+ * @param isMeant chooses among the volumes of removed nodes
  */
 export async function notPlaced(
   api: Api,
-  retired: ReadonlySet<string>,
+  isMeant: (volume: NodeVolume) => boolean,
 ): Promise<readonly string[]> {
   const nodes = new Set((await listNodes(api)).map(({ ID }) => ID));
   const saved = new Set((await send(api, "GET /services")).filter(isBackedUp).map(serviceName));
   const { Volumes } = await listVolumes(api, { recorded: true, size: false });
-  return Volumes.filter(
-    ({ Name, IsEmpty, NodeID, Users }) =>
-      !nodes.has(NodeID) &&
-      !retired.has(NodeID) &&
-      !(IsEmpty && isImageVolume(Name)) &&
-      Users.some(({ Service: name, Slot, HasLeft }) => !Slot && !HasLeft && saved.has(name)),
-  ).map(({ Name, Node: host, NodeID }) => `volume ${Name} of the former node ${host} (${NodeID})`);
+  return Volumes.filter(isMeant)
+    .filter(
+      ({ Name, IsEmpty, NodeID, Users }) =>
+        !nodes.has(NodeID) &&
+        !(IsEmpty && isImageVolume(Name)) &&
+        Users.some(({ Service: name, Slot, HasLeft }) => !Slot && !HasLeft && saved.has(name)),
+    )
+    .map(({ Name, Node: host, NodeID }) => `volume ${Name} of the former node ${host} (${NodeID})`);
 }
 
 /** Waits until all services have their replicas. Throws `deadline` with those that do not. */

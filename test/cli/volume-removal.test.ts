@@ -99,6 +99,25 @@ describe("commands that remove data", () => {
     assert.equal(await recover("nope"), "swarm: there is no node\n");
   });
 
+  it("volume recover fails if a global service's volume of the removed node is on no node", async () => {
+    const Users = [{ Service: "agent", Slot: 0, TaskID: "" }];
+    const answers: Readonly<Record<string, unknown>> = {
+      "/nodes": [],
+      "/services": [{ Spec: { Name: "agent" }, BackupCoverage: { Schedule: "@daily" } }],
+      "/skep/v1/volumes": { Volumes: [copy("own", { Node: "gamma", Users })] },
+    };
+    api.script(({ path }) => ({ json: answers[path] }));
+    const connect: Context["connect"] = async (...args) => ({
+      ...(await openApi(...args)),
+      upgrade: async () => new PassThrough().end(encodeFrame(EXEC_FRAMES.exit, Buffer.alloc(0))),
+    });
+    let text = "";
+    const context = { ...contextOf(api, {}, (_, more) => (text += more)), connect };
+    assert.equal(await runProgram(["volume", "recover", "beta"], context), 0);
+    assert.equal(await runProgram(["volume", "recover", "gamma"], context), 1);
+    assert.match(text, /not recovered: volume own .* recover gamma --to NODE/);
+  });
+
   it("node rm asks on a terminal before a service starts without its data", async () => {
     const serve = (Labels: object): void =>
       api.script(({ path }) => {

@@ -43,7 +43,7 @@ describe("the end of a restore after a disaster", () => {
         { ...volume(imageVolumeAt("agent.0", "", "/tmp"), "lost", AGENT), IsEmpty: true },
       ],
     );
-    const unplaced = await notPlaced(api, new Set(["retired"]));
+    const unplaced = await notPlaced(api, ({ NodeID }) => NodeID !== "retired");
     assert.deepEqual(unplaced, ["volume own of the former node w1 (lost)"]);
     assert.throws(
       () => mustLackNothing({ images: [], volumes: [], unplaced }),

@@ -160,7 +160,9 @@ export function addOffsiteRestore(command: SwarmCommand, context: Context): void
         operate(data, "POST /skep/v1/offsite", { body: accessBody(access) }),
         AGAIN,
       );
-      mustLackNothing({ images, volumes, unplaced: await notPlaced(api, retired) });
+      // The lost swarm ran without the volumes of retired nodes too.
+      const unplaced = await notPlaced(api, ({ NodeID }) => !retired.has(NodeID));
+      mustLackNothing({ images, volumes, unplaced });
       await about(
         "the swarm, its images and its volumes are back",
         untilServicesRun(work, api),

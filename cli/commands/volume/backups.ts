@@ -104,7 +104,11 @@ function rowsOf(
       Size: formatBytes(backup.Size),
       ...kindOf(backup),
       SourceNode: backup.SourceNode || "-",
-      StoredOn: backup.StoredOn.map(({ Node, Damage }) => (Damage ? `${Node} (damaged)` : Node))
+      StoredOn: [
+        ...new Set(
+          backup.StoredOn.map(({ Node, Damage }) => (Damage ? `${Node} (damaged)` : Node)),
+        ),
+      ]
         .toSorted(byName)
         .join(", "),
       Set: `${backup.Set ?? "-"}${backup.IsSetIncomplete ? " (incomplete)" : ""}`,

@@ -6,7 +6,8 @@ import { boolFlag, textFlag } from "../../flags/option.ts";
 import { operate } from "../../../client/calls/operation.ts";
 import type { Api } from "../../../client/api.ts";
 import { listVolumes } from "../../../client/calls/inventory.ts";
-import { isSwarmError, onCode, SwarmError } from "../../../lib/errors.ts";
+import { notPlaced } from "../../../client/hosts/bring-back.ts";
+import { failedPrecondition, isSwarmError, onCode, SwarmError } from "../../../lib/errors.ts";
 import { shellWord } from "../../../lib/words.ts";
 
 interface RecoverFlags extends PassphraseFlags {
@@ -50,5 +51,10 @@ export function addVolumeRecover(command: SwarmCommand, context: Context): void 
         if (!isSwarmError(cause, "aborted")) throw cause;
         throw new SwarmError(cause.code, cause.message + (await nodeHint(api, node)), { cause });
       }
+      const left = await notPlaced(api, (one) => one.Node === node || one.NodeID.startsWith(node));
+      if (left.length > 0)
+        throw failedPrecondition(
+          `not recovered: ${left.join(", ")}. Next: swarm volume recover ${shellWord(node)} --to NODE`,
+        );
     });
 }
