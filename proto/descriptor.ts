@@ -5212,6 +5212,10 @@ export const descriptor = JSON.parse(`{
         "keptCounts": {
          "type": "KeptCounts",
          "id": 1201
+        },
+        "damage": {
+         "type": "string",
+         "id": 1310
         }
        }
       },

@@ -2594,6 +2594,8 @@ export interface BackupStatus {
   readonly failingSinceMs: { readonly [key: string]: number };
   /** By which numbers its sets have been kept. These follow lower ones only with the first backup after the grace. */
   readonly keptCounts: KeptCounts | null;
+  /** A backup on a node that a reader has found damaged since the latest success. */
+  readonly damage: string;
 }
 
 /** How many sets stay: the newest, and the last of this many days, weeks and months. */

@@ -94,7 +94,7 @@ function findingsOf(
   operations: readonly DataOperation[],
   { nowMs, offsite }: Facts,
 ): readonly KnownFinding[] {
-  const { Error: error, LastSuccessAt, Warning, NotCopied } = service.BackupStatus ?? {};
+  const { Error: error, LastSuccessAt, Warning, NotCopied, Damage } = service.BackupStatus ?? {};
   const name = serviceName(service);
   const schedule = scheduleOf(service);
   const last =
@@ -132,6 +132,12 @@ function findingsOf(
       `the last backup of service ${name} is only on the same machine as its volume`,
       isOffsite(LastSuccessAt, offsite) ? undefined : NotCopied,
       "swarm node ls",
+    ),
+    ...found(
+      "volume-backup-damaged",
+      `a backup of service ${name} is damaged`,
+      Damage && `${Damage}. Check that node's disk. "${LIST}" shows the other copies`,
+      `swarm service backup ${shellWord(name)}`,
     ),
     ...found(
       "volume-backup-warning",

@@ -99,6 +99,7 @@ function backupStatusJson({ backupStatus: status }: Service): Docker.Service["Ba
     Error: some(status.error),
     Warning: some(status.warning),
     NotCopied: some(status.notCopied),
+    Damage: some(status.damage),
   };
 }
 

@@ -69,6 +69,7 @@ export type FindingCode =
   | "volume-backup-failed"
   | "volume-backup-overdue"
   | "volume-backup-not-copied"
+  | "volume-backup-damaged"
   | "volume-backup-warning"
   | "volume-backups-lowered"
   | "volumes-left-behind"

@@ -80,6 +80,8 @@ export interface Service extends Stored {
     readonly Warning?: string;
     /** Why a backup is only on the machine of its volume. */
     readonly NotCopied?: string;
+    /** A backup on a node that was found damaged since the last success. */
+    readonly Damage?: string;
   };
   /** Of the restore drills with its present `skep.backup.check`. */
   readonly DrillStatus?: {

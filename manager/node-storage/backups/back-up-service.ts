@@ -154,6 +154,7 @@ export async function backUpService(
       madeAtMs,
       error,
       notCopied,
+      ...(error === "" && { damage: "" }),
       failingSinceMs: failingSince(tx.view, now, { places, made: files }, clock.now()),
       keptCounts: keptCountsOf(now, rule, cluster, clock.now()),
       warning: withWarning(earlier?.warning ?? "", attempt.warning),

@@ -30,6 +30,7 @@ import { listCopies, OFFSITE, readCopy, requireSite, siteOf } from "../offsite/c
 import { minAgeMsIn } from "../offsite/plan.ts";
 import { madeAtMs } from "./retention.ts";
 import { withReasons } from "./standing.ts";
+import { noteDamage } from "./found-damage.ts";
 
 const ASKED_AT_ONCE = 32;
 const LIST_WAIT_MS = 60_000;
@@ -178,8 +179,13 @@ export async function* readFile(
 ): AsyncIterable<Uint8Array> {
   if (backup.nodeId === OFFSITE) return yield* readCopy(modules, backup, signal);
   const end = onFiles(backup.nodeId, { step: Step.READ, backup });
-  for await (const output of modules.nodes.outputs(end, signal))
-    if (output.kind === "stdout") yield output.stdout;
+  try {
+    for await (const output of modules.nodes.outputs(end, signal))
+      if (output.kind === "stdout") yield output.stdout;
+  } catch (error) {
+    if (isSwarmError(error, "invalid")) await noteDamage(backup, error, modules, signal);
+    throw error;
+  }
 }
 
 /** Deletes the file of a backup on one node, or its off-site copy. */

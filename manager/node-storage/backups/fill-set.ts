@@ -4,6 +4,7 @@ import { type Client, warn } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import type { PlacedVolume } from "../records/copy-draft.ts";
 import { warnOfDrill } from "./catalog.ts";
+import { noteDamage } from "./found-damage.ts";
 import { hasUnknownOrigin } from "./retention.ts";
 import { chooseFiles, setOf } from "../../../model/backup-sets.ts";
 import { fillFromFile } from "./transfer.ts";
@@ -40,6 +41,7 @@ export async function fillFromSets(
       filled.set(to, file);
     } catch (error) {
       if (!isSwarmError(error, "invalid")) throw error;
+      await noteDamage(file, error, modules, client.signal);
       warn(client, `Backup ${file.id} on ${file.hostname} cannot be used: ${error.message}`);
       sound.set(
         to,

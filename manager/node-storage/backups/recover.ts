@@ -212,11 +212,11 @@ class Recovery {
         const [newest] = this.#allFilesOf(copy);
         if (!newest || newest.id === used.get(to)?.id) continue;
         const flaw = live.has(newest)
-          ? "was made while another service could write to it"
-          : "is not from a sound set of all these volumes";
+          ? "was made while another service could write to it. To use it"
+          : "is not from a sound set of all these volumes. To use it, unless it is damaged itself";
         warn(
           client,
-          `Volume ${copy.name} has the newer backup ${newest.id}, which ${flaw}. To use it: swarm volume backups save, and swarm volume restore`,
+          `Volume ${copy.name} has the newer backup ${newest.id}, which ${flaw}: swarm volume backups save, and swarm volume restore`,
         );
       }
       for (const task of group.tasks) {

@@ -23,6 +23,7 @@ import { warnOfDrill } from "./catalog.ts";
 import { replicaVolumesOf, type ReplicaVolumes } from "../../store/backup-coverage.ts";
 import { inconsistencyOf, liveAmong } from "./live-copies.ts";
 import { filesFor, restorableOf } from "./restore-service.ts";
+import { noteDamage } from "./found-damage.ts";
 import { hasUnknownOrigin } from "./retention.ts";
 import { SetContent } from "./set-content.ts";
 import { upload } from "./upload.ts";
@@ -96,6 +97,7 @@ async function backupsOf(
 /** Runs `use` on the first copy that is not damaged, for as long as `mayRepeat`. */
 async function withSoundCopy(
   files: readonly StoredBackup[],
+  modules: DataModules,
   client: Client,
   use: (file: StoredBackup) => Promise<void>,
   mayRepeat: () => boolean = () => true,
@@ -105,6 +107,7 @@ async function withSoundCopy(
       return await use(file);
     } catch (cause) {
       if (!isSwarmError(cause, "invalid")) throw cause;
+      await noteDamage(file, cause, modules, client.signal);
       const text = `backup ${file.id} on ${file.hostname} cannot be used: ${cause.message}`;
       if (file === files.at(-1) || !mayRepeat()) throw invalid(text, { cause });
       warn(client, `Trying another copy, because ${text}`);
@@ -146,7 +149,7 @@ export async function readFiles(
         await client.send({ kind: "stdout", stdout });
       }
     };
-    await withSoundCopy(copiesOf(place), client, send, () => !hasSent);
+    await withSoundCopy(copiesOf(place), modules, client, send, () => !hasSent);
   }
 }
 
@@ -176,7 +179,7 @@ export async function restoreFiles(
   });
   let backup = "";
   try {
-    await withSoundCopy(copiesOf(place), client, async (file) => {
+    await withSoundCopy(copiesOf(place), modules, client, async (file) => {
       const content = new SetContent(file, place, withPassphrase(request, modules), client);
       const neededBytes = await content.neededBytes(signal);
       await nodes.onVolume(to, { step: Step.PREPARE, overwrite: true, neededBytes }, signal);

@@ -44,11 +44,15 @@ describe("the findings about scheduled backups", () => {
   });
 
   it("report failures, warnings, and backups that exist on only one machine", () => {
-    assert.deepEqual(madeAgo(0, { Error: "full", Warning: "changed", NotCopied: "alone" }), [
-      "volume-backup-failed",
-      "volume-backup-not-copied",
-      "volume-backup-warning",
-    ]);
+    assert.deepEqual(
+      madeAgo(0, { Error: "full", Warning: "changed", NotCopied: "alone", Damage: "f5" }),
+      [
+        "volume-backup-failed",
+        "volume-backup-not-copied",
+        "volume-backup-damaged",
+        "volume-backup-warning",
+      ],
+    );
   });
 
   it("count an off-site copy as another machine, once it has the last backup", () => {

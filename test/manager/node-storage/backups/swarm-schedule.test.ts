@@ -364,6 +364,17 @@ describe("the swarm's backup schedule", () => {
       assert.match(warnings(), /newer backup exporter\.1\/data\S+ which was made while/);
     });
 
+    it("records the damage that a restore meets, until the next backup", async () => {
+      const damage = () => view().service.resolve("db").backupStatus?.damage;
+      for (const file of world.backupsOn("m1").filter((one) => one.includes("/db.1/")))
+        fs.appendFileSync(file, "x");
+      await assert.rejects(restore("db"), /no backup that is sound/);
+      assert.match(damage() ?? "", /^db\.1\/data\S+ on m1/);
+      await world.clock.advance(5_000);
+      await backUp("db");
+      assert.equal(damage(), "");
+    });
+
     it("recovers from the reader's set if the writer's is damaged, with a warning", async () => {
       for (const file of world.backupsOn("m1").filter((one) => one.includes("/db.1/")))
         fs.writeFileSync(
