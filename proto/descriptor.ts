@@ -4921,6 +4921,10 @@ export const descriptor = JSON.parse(`{
         "failedTaskId": {
          "type": "string",
          "id": 9
+        },
+        "isChangedSince": {
+         "type": "bool",
+         "id": 10
         }
        },
        "nested": {

@@ -2466,6 +2466,8 @@ export interface UpdateStatus {
   readonly failure: string;
   /** The task that made the update fail, if it got far enough to have output. */
   readonly failedTaskId: string;
+  /** A user has changed or started the service since this rollback began, so it has not undone the last request. */
+  readonly isChangedSince: boolean;
 }
 
 export interface JobStatus {

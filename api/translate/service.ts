@@ -56,6 +56,7 @@ function updateStatusJson(service: Service): Docker.Service["UpdateStatus"] {
     HasConverged: status.hasConverged || undefined,
     Failure: some(status.failure),
     FailedTaskID: some(status.failedTaskId),
+    ChangedSince: status.isChangedSince || undefined,
   };
 }
 

@@ -29,6 +29,8 @@ export interface ProgressState {
   /** Monotonic time in milliseconds since which every task runs; undefined while one does not. */
   readonly convergedSince: number | undefined;
   readonly isRollingBack: boolean;
+  /** Whether a rollback has undone the last change. One that began before that change has not. */
+  readonly isUndone: boolean;
   /** The final message of the rollback. */
   readonly rollbackNote: string | undefined;
   /** Why the update failed, as far as it was seen: the message of a completed rollback no longer says it. */
@@ -65,6 +67,7 @@ export interface ProgressStep {
 export const PROGRESS_START: ProgressState = {
   convergedSince: undefined,
   isRollingBack: false,
+  isUndone: false,
   rollbackNote: undefined,
   isRollbackWanted: false,
   failures: undefined,
@@ -119,10 +122,11 @@ function afterUpdateStatus(
   const status = service.UpdateStatus;
   const message = status?.Message ?? "";
   const isWaitingForTasks = state.convergedSince === undefined;
+  const isUndone = state.isUndone || !status?.ChangedSince;
   const fail = (what: string): Outcome => ({ kind: "failed", message: `${what}: ${message}` });
   switch (status?.State) {
     case "updating":
-      return { state: { ...state, isRollingBack: false }, outcome: WAITING };
+      return { state: { ...state, isRollingBack: false, isUndone: false }, outcome: WAITING };
     case "completed":
       return { state, outcome: isWaitingForTasks ? CONVERGED : WAITING };
     case "paused":
@@ -133,6 +137,7 @@ function afterUpdateStatus(
         state: {
           ...state,
           isRollingBack: true,
+          isUndone,
           rollbackNote: message || state.rollbackNote,
           cause: message || state.cause,
         },
@@ -145,6 +150,7 @@ function afterUpdateStatus(
         state: {
           ...state,
           isRollingBack: true,
+          isUndone,
           rollbackNote: isWaitingForTasks && message !== "" ? message : state.rollbackNote,
         },
         outcome: WAITING,
@@ -164,7 +170,7 @@ function isReleasing({ service: { Spec, UpdateStatus } }: Snapshot): boolean {
 
 /** The outcome when every task runs: on the new spec, or on the previous one because the update failed. */
 function stableOutcome(state: ProgressState): Outcome {
-  if (!state.isRollingBack || state.isRollbackWanted) return CONVERGED;
+  if (!state.isUndone || state.isRollbackWanted) return CONVERGED;
   const cause = state.cause ?? state.rollbackNote;
   const why = cause === undefined ? "" : `: ${cause}`;
   return { kind: "failed", message: `the service was rolled back${why}` };

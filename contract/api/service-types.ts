@@ -22,6 +22,8 @@ export interface Service extends Stored {
     /** Why the update failed, if its rollback began by itself, and the task whose output may say more. */
     readonly Failure?: string;
     readonly FailedTaskID?: string;
+    /** The service was changed or started after this rollback began, so that change is in force. */
+    readonly ChangedSince?: boolean;
   };
   /** The replicas that are stopped while their volumes are copied, and start again afterwards. */
   readonly HeldSlots?: readonly number[];

@@ -23,7 +23,7 @@ import { newestOf } from "../../model/newest-task.ts";
 import { withoutStop, withStopOf } from "../../model/stopped.ts";
 import { hasStarted } from "../../model/data/volume-use.ts";
 import { withProtectionOf } from "../../model/site-protection.ts";
-import { differsOnlyInStop, withStopNoted } from "./stop-and-start.ts";
+import { differsOnlyInStop, withChangeNoted, withStopNoted } from "./stop-and-start.ts";
 
 /** The initial status of a job. A job with a schedule has not run yet. */
 export function firstJobStatus(spec: ServiceSpec, nowMs: number): JobStatus | null {
@@ -162,7 +162,7 @@ export function updatedService(
     // A rollback keeps the owner.
     previousSpec: previous && withLabel(withoutStop(previous), TEAM_LABEL, ownerOf(spec)),
     ...(options.isProven && { previousSpecVersion: service.specVersion }),
-    updateStatus: staysUnderWay(service, spec) ? service.updateStatus : null,
+    updateStatus: staysUnderWay(service, spec) ? withChangeNoted(service.updateStatus) : null,
     jobStatus: nextJobStatus(service, spec, options.nowMs),
   };
   return withStopNoted(updated, service, options.nowMs);

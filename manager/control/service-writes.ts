@@ -24,7 +24,7 @@ import { checkVersion, type ControlModules } from "./context.ts";
 import { withDataAccess } from "./data-access.ts";
 import { withStepRetried } from "./retry-step.ts";
 import { specOfRevision, withRevision } from "./revisions.ts";
-import { checkReferences } from "./service-references.ts";
+import { checkReferences, resolveNetworks } from "./service-references.ts";
 import { behindProxy } from "./sites/service-sites.ts";
 import {
   firstJobStatus,
@@ -104,7 +104,11 @@ function planned(
   const wanted = isUpdate ? withMode(checkService(request.spec, stored.spec)) : undefined;
   checkVersion(stored, request.version);
   if (!wanted) return rolledBackService(stored, nowMs);
-  const updated = updatedService(stored, behindProxy(view, wanted), {
+  const asked = behindProxy(view, wanted);
+  // Otherwise the name of a network would count as a change of the tasks, and end a running update. A stopped service has
+  // nothing to monitor, and its deployment should not inherit a paused rollback.
+  const comparable = stored.spec?.stopped ? asked : resolveNetworks(view, asked);
+  const updated = updatedService(stored, comparable, {
     nowMs,
     registryAuthFromPrevious,
     isProven: isProven(stored, view),

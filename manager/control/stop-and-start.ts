@@ -20,6 +20,12 @@ export function differsOnlyInStop(before: ServiceSpec | null, after: ServiceSpec
   return encoded(before).equals(encoded(after));
 }
 
+/** The status of an update that outlasts a user's change. Clients would take its rollback for that of the change. */
+export function withChangeNoted(status: UpdateStatus | null): UpdateStatus | null {
+  const isBack = status?.state === UpdateStatusState.ROLLBACK_STARTED;
+  return isBack ? { ...status, isChangedSince: true } : status;
+}
+
 /** The time of the stop counts towards no deadline, and the tasks that start now are watched from the beginning. */
 function continued(status: UpdateStatus, nowMs: number): UpdateStatus {
   const release = status.release && { ...status.release, stepSinceMs: nowMs, gatesSinceMs: 0 };
@@ -48,7 +54,7 @@ export function withStopNoted(service: Service, stored: Service, nowMs: number):
   }
   // Clients would take the result of an earlier update for that of the start.
   const open = service.updateStatus?.completedAtMs ? null : service.updateStatus;
-  const updateStatus = status ? continued(status, nowMs) : open;
+  const updateStatus = status ? withChangeNoted(continued(status, nowMs)) : open;
   const lastStopTimeoutNs = stored.spec?.stopTimeoutNs ?? null;
   return { ...service, updateStatus, starts: stored.starts + 1, lastStopTimeoutNs };
 }

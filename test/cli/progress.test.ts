@@ -151,6 +151,14 @@ describe("progress of a service", () => {
     assert.deepEqual(stepProgress(wanted.state, settled, 5000).outcome, { kind: "converged" });
   });
 
+  it("does not fail for a rollback that began before the change, unless it has seen the change undone", () => {
+    const back = (ChangedSince: boolean) =>
+      snapshot(1, ["running"], { UpdateStatus: { State: "rollback_completed", ChangedSince } });
+    const after = (first: Seen) =>
+      stepProgress(stepProgress(PROGRESS_START, first, 0).state, back(true), 5000).outcome.kind;
+    assert.deepEqual([after(back(true)), after(back(false))], ["converged", "failed"]);
+  });
+
   describe("whose tasks are not restarted", () => {
     const ended = (base: Seen, desired: string, ...reasons: readonly string[]): Seen => ({
       ...base,

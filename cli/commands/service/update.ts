@@ -104,13 +104,13 @@ async function steer(
   api: Api,
   context: Context,
 ): Promise<void> {
-  const { ID: id } = await readService(api, name);
+  const { ID: id, UpdateStatus } = await readService(api, name);
   await send(api, `POST /skep/v1/services/:id/${action}`, { id });
   context.out.write(`${name}\n`);
   if (detach || action === "pause") return;
   await watchService(api, id, context, {
     isQuiet: quiet === true,
-    isRollback: action === "abort",
+    isRollback: action === "abort" || UpdateStatus?.State === "rollback_paused",
   });
 }
 

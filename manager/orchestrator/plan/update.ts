@@ -383,6 +383,7 @@ function withStatus(
     hasConverged: false,
     failure: rollback?.failure ?? "",
     failedTaskId: rollback?.failedTaskId ?? "",
+    isChangedSince: rollback?.isChangedSince ?? false,
   };
   return { ...service, updateStatus: make("UpdateStatus", fields) };
 }

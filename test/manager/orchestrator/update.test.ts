@@ -341,6 +341,18 @@ describe("rolling update", () => {
     assert.deepEqual(images(), Array(3).fill("busybox"));
   });
 
+  it("remembers to the end of a rollback that the service was changed meanwhile", async () => {
+    await open(3, { parallelism: 1 });
+    await cluster.newImage("web", "v2");
+    await until(UpdateStatusState.COMPLETED);
+    const nowMs = cluster.clock.now();
+    const options = { nowMs, registryAuthFromPrevious: false, isProven: true };
+    await cluster.change("web", (web) => rolledBackService(web, nowMs));
+    await cluster.change("web", (web) => updatedService(web, web.spec!, options));
+    await until(UpdateStatusState.ROLLBACK_COMPLETED);
+    assert.equal(status()?.isChangedSince, true);
+  });
+
   it("rolls back to the target of a manual rollback when the bad image is deployed again meanwhile", async () => {
     await open(3, { parallelism: 1 });
     fates.bad = { ends: { state: TaskState.FAILED, afterMs: 1_000 } };
