@@ -5,12 +5,13 @@ import { useLab } from "../../../lab/lab.ts";
 import { skipWhere } from "../../../skip-where.ts";
 import { until } from "../../../system/until.ts";
 import { IMAGE } from "../../busybox-image.ts";
-import { blockWith } from "../../../docs/blocks.ts";
+import { blocksOf, blockWith } from "../../../docs/blocks.ts";
 import { assertHasExcerpt } from "../../../docs/example.ts";
 
 const NAME = "shop.example.com";
 const PAGE = "docs/https.md";
-const EXAMPLE = blockWith(PAGE, "--https web=shop");
+/** The page's first deployment of a site. Later ones add options. */
+const EXAMPLE = blocksOf(PAGE).find(({ text }) => text.includes("--https web=shop"))!;
 /** Of a certificate. It is renewed after two thirds of that. */
 const LIFETIME_S = 120;
 
@@ -49,13 +50,7 @@ describe("the swarm's proxy, with Caddy and Pebble on three managers", function 
       .journal("pebble")
       .match(/Added order/g)?.length;
   const sites = () => run("swarm proxy ls --format '{{.URL}} {{.State}} {{.Error}}'");
-
-  /** The command returns while the rollback is still monitored, and the next update would report it as its own. */
-  async function rollBack(): Promise<void> {
-    await run("swarm service rollback --quiet shop_web");
-    const state = () => run("swarm service inspect --format '{{.UpdateStatus.State}}' shop_web");
-    await until("the rollback is over", async () => (await state()) === "rollback_completed");
-  }
+  const rollBack = () => run("swarm service rollback --quiet shop_web");
 
   async function resolveTo(...lines: readonly string[]): Promise<void> {
     for (const host of lab.site.machines)
