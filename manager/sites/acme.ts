@@ -84,7 +84,9 @@ export const askAdvice: AskAdvice = async (spec, chain, signal) => {
   const { start, end } = data?.suggestedWindow ?? {};
   const window = { startMs: Date.parse(start), endMs: Date.parse(end) };
   if (!(window.startMs < window.endMs)) throw new Error("the answer has no valid window");
-  return { window, retryAfter: headers["retry-after"] ?? "" };
+  const page: unknown = data.explanationURL;
+  const more = typeof page === "string" && { explanation: page.slice(0, PROBLEM_CHARS_MAX) };
+  return { window, retryAfter: headers["retry-after"] ?? "", ...more };
 };
 
 async function register(client: Acme.Client, { email, binding }: ProxySpec): Promise<unknown> {

@@ -33,6 +33,8 @@ export interface Advice {
   readonly window: RenewalWindow | undefined;
   /** The server's header, or empty. */
   readonly retryAfter: string;
+  /** The URL of a page with the reason for the window, such as a coming revocation. */
+  readonly explanation?: string;
 }
 
 export type AskAdvice = (spec: ProxySpec, chain: string, signal: AbortSignal) => Promise<Advice>;

@@ -22,7 +22,7 @@ export interface AdviceModules extends WithStore<"clock" | "log"> {
 class RenewalAdvice implements Controller {
   readonly kinds = ["proxy", "siteCertificate"] as const;
   readonly #modules: AdviceModules;
-  /** When each name is due, by the monotonic clock. A new leader asks about all, one after the other. */
+  /** When each chain is due, by the monotonic clock. A new one is due at once (§4.3), and a new leader asks about all, one after the other. */
   #dueAt = new Map<string, number>();
 
   constructor(modules: AdviceModules) {
@@ -37,11 +37,11 @@ class RenewalAdvice implements Controller {
       const record = store.view.siteCertificate.get(name);
       return !isOwn && !leavesTls && record?.issuer === proxy.spec.acmeDirectory ? [record] : [];
     });
-    this.#dueAt = new Map(records.map(({ id }) => [id, this.#dueAt.get(id) ?? -Infinity]));
+    this.#dueAt = new Map(records.map(({ chain }) => [chain, this.#dueAt.get(chain) ?? -Infinity]));
     for (const record of records) {
-      if ((this.#dueAt.get(record.id) ?? -Infinity) > clock.monotonic()) continue;
+      if ((this.#dueAt.get(record.chain) ?? -Infinity) > clock.monotonic()) continue;
       const waitMs = await this.#ask(record, proxy.spec, signal);
-      this.#dueAt.set(record.id, clock.monotonic() + waitMs);
+      this.#dueAt.set(record.chain, clock.monotonic() + waitMs);
     }
     if (records.length === 0) return undefined;
     return lookIn(clock, clock.now() + Math.min(...this.#dueAt.values()) - clock.monotonic());
@@ -49,11 +49,13 @@ class RenewalAdvice implements Controller {
 
   /** Returns the time until the next question. Without a window, the time of renewal stays as it is. */
   async #ask(
-    { id, chain }: SiteCertificate,
+    { id, chain, expiresAtMs }: SiteCertificate,
     spec: ProxySpec,
     signal: AbortSignal,
   ): Promise<number> {
     const { store, clock, log, askAdvice } = this.#modules;
+    // §4.3 forbids the question. It stays in the schedule, because the clock may be wrong.
+    if (expiresAtMs <= clock.now()) return ASK_AFTER_FAILURE_MS;
     const bounded = (retryAfter: string, ownMs: number): number =>
       Math.min(Math.max(askedWaitMs(retryAfter, clock.now()) || ownMs, ASK_MIN_MS), ASK_MAX_MS);
     let advice: Advice;
@@ -64,7 +66,9 @@ class RenewalAdvice implements Controller {
       log.warn({ name: id, reason: messageOf(error) }, "no window for a renewal was given");
       return bounded(error instanceof BusyAuthority ? error.retryAfter : "", ASK_AFTER_FAILURE_MS);
     }
-    const { window, retryAfter } = advice;
+    const { window, retryAfter, explanation } = advice;
+    if (explanation)
+      log.info({ name: id, url: explanation }, "the authority explains its window for a renewal");
     await store.update((tx) => {
       const old = tx.view.siteCertificate.get(id);
       // A window is for one certificate, and would have its successor renewed at once.

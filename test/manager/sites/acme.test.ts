@@ -37,10 +37,15 @@ describe("the ACME client", function () {
 
   it("asks for a certificate's window, without an account", async () => {
     const suggestedWindow = { start: "2030-01-02T04:00:00Z", end: "2030-01-03T04:00:00.5+00:00" };
-    ca.answers[`/renewalInfo/${ID}`] = () => [200, { suggestedWindow }, { "Retry-After": "21600" }];
+    ca.answers[`/renewalInfo/${ID}`] = () => [
+      200,
+      { suggestedWindow, explanationURL: "https://ca.test/why" },
+      { "Retry-After": "21600" },
+    ];
     assert.deepEqual(await askAdvice(spec(), CHAIN, signal), {
       window: { startMs: Date.UTC(2030, 0, 2, 4), endMs: Date.UTC(2030, 0, 3, 4) + 500 },
       retryAfter: "21600",
+      explanation: "https://ca.test/why",
     });
     assert.deepEqual(ca.payloadsOf("/newAccount"), []);
   });

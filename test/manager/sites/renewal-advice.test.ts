@@ -108,9 +108,21 @@ describe("the authority's advice on renewals", () => {
     assert.deepEqual([questions, record()], [3, before]);
   });
 
+  it("is asked at once about a new certificate, and not about one that has expired", async () => {
+    answer = () => ({ window: days(30, 32), retryAfter: "86400" });
+    await lead();
+    const next = { ...(await renewed(record())), expiresAtMs: beginMs + HOUR_MS };
+    await store.update((tx) => tx.update("siteCertificate", next));
+    await clock.advance(1_000);
+    assert.equal(questions, 2);
+    await clock.advance(3 * DAY_MS);
+    assert.equal(questions, 2);
+  });
+
   it("is not applied to a certificate that has replaced the one in question", async () => {
     const next = await renewed(record());
     answer = async () => {
+      answer = () => ({ window: undefined, retryAfter: "" });
       await store.update((tx) => tx.update("siteCertificate", next));
       return { window: PAST, retryAfter: "" };
     };
