@@ -8951,6 +8951,10 @@ export const descriptor = JSON.parse(`{
         "error": {
          "type": "string",
          "id": 2
+        },
+        "outdatedCaddy": {
+         "type": "string",
+         "id": 3
         }
        }
       },

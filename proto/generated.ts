@@ -4037,6 +4037,8 @@ export interface ProxyStatus {
   readonly served: { readonly [key: string]: string };
   /** Why a proxy does not have them all; empty if none has refused. */
   readonly error: string;
+  /** The version that a proxy runs, if that is too old to hold requests with a body. */
+  readonly outdatedCaddy: string;
 }
 
 /** An order at an ACME server that has not ended. It is stored before each step that depends on it. */

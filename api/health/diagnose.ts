@@ -17,7 +17,7 @@ import { beyondOperators } from "./operator-checks.ts";
 import { receivers } from "./receiver-checks.ts";
 import { pauses } from "./pause-checks.ts";
 import { services } from "./service-checks.ts";
-import { maintenancePages, proxyPorts } from "./proxy-checks.ts";
+import { maintenancePages, proxyPorts, proxyVersion } from "./proxy-checks.ts";
 import { sites } from "./site-checks.ts";
 import { databaseTwins, stackNotices } from "./stack-checks.ts";
 import { unchecked, whileLed, withoutCondition } from "./unchecked.ts";
@@ -52,6 +52,7 @@ const CHECKS: readonly Check[] = [
   whileLed(addresses),
   whileLed(fixedAddresses),
   whileLed(proxyPorts),
+  whileLed(proxyVersion),
   whileLed(sites),
   whileLed(maintenancePages),
   stackNotices,

@@ -1,3 +1,4 @@
+import { CADDY_IMAGE } from "../../contract/sites/caddy-image.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { shellWord } from "../../lib/words.ts";
 import { aboutNode, type Check } from "./check.ts";
@@ -13,6 +14,22 @@ export const proxyPorts: Check = (facts) => ({
     Evidence: Text,
     Next,
   })),
+});
+
+/** Finds a Caddy that takes the configuration, but does not keep all its promises. */
+export const proxyVersion: Check = ({ proxy, services = [] }) => ({
+  well: "",
+  findings: services
+    .filter(({ ID }) => ID === proxy?.ServiceID && proxy.OutdatedCaddy)
+    .map(({ ID, Spec }) => ({
+      Code: "proxy-outdated",
+      Level: "warning",
+      Subject: { Kind: "service", ID, Name: Spec.Name ?? ID },
+      Cause:
+        "while a replica is replaced, a request with a body may get status 502 instead of waiting",
+      Evidence: `a proxy runs Caddy ${proxy?.OutdatedCaddy}`,
+      Next: `swarm proxy enable --image ${CADDY_IMAGE}`,
+    })),
 });
 
 /** Reminds of maintenance pages, with one finding for each service. */

@@ -111,6 +111,7 @@ export const proxyRoutes = {
       ACMEDirectory: some(acmeDirectory),
       ACMERoots: some(acmeRoots),
       ACMEBindingID: proxy?.spec?.binding?.id,
+      OutdatedCaddy: some(proxy?.status?.outdatedCaddy ?? ""),
       SkipDNSCheck: skipsDnsCheck,
       HTTPPort: ports.http,
       HTTPSPort: ports.https,

@@ -87,6 +87,7 @@ export type FindingCode =
   | "task-held"
   | "service-needs-admin"
   | "proxy-failing"
+  | "proxy-outdated"
   | "proxy-port-in-use"
   | "site-dns-wrong"
   | "site-front-failing"

@@ -40,6 +40,8 @@ export interface Proxy extends ProxySettings {
   /** The swarm's own CA for sites, in PEM. */
   readonly CACertificate?: string;
   readonly ACMEBindingID?: string;
+  /** The version of Caddy that a proxy runs, if that is too old to hold requests with a body. */
+  readonly OutdatedCaddy?: string;
   /** Empty for a team's members. */
   readonly PortClashes?: readonly PortClash[];
 }

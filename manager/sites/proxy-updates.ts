@@ -8,12 +8,14 @@ import { Scope } from "../../lib/scope.ts";
 import { certificateFileOf, CERTIFICATES_DIR } from "../../model/sites.ts";
 import { hostnameOf, isSilent, isWanted, stateOf } from "../../model/task-state.ts";
 import { trustedAmong } from "../../model/trusted-proxies.ts";
+import { make } from "../../proto/codec.ts";
 import { TaskState, type Secret, type Task } from "../../proto/generated.ts";
 import { runController, type Controller, type WithStore } from "../store/controller.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import { runCommand, type CommandModules } from "../task-access/run-command.ts";
 import { thumbprintOf } from "./caddy/challenge.ts";
 import { caddyConfig } from "./caddy/config.ts";
+import { outdatedCaddy } from "./caddy/version.ts";
 import { closedFilesOf } from "./closed-sites.ts";
 import { holdFilesOf } from "./held-requests.ts";
 import { hashAhead } from "./passwords.ts";
@@ -40,6 +42,7 @@ read -r names
 while read -r name pem || exit; [ -n "$pem" ]; do printf %b "$pem" >.new; mv .new "$name"; done
 [ "$name" != more ] || exit 0
 for file in *; do case " $names " in *" $file "*) ;; *) rm -f "$file" ;; esac; done
+caddy version </dev/null >&2
 exec caddy reload --config -`;
 
 /** The content and the digest of a file that counts only by being there. */
@@ -64,6 +67,8 @@ interface Sent {
   wanted: Wanted | undefined;
   failures: number;
   error: string;
+  /** Undefined until it has taken a configuration. */
+  outdatedCaddy?: string;
   isBusy: boolean;
 }
 
@@ -217,6 +222,7 @@ class ProxyUpdates implements Controller {
         const { exit, printed } = await runCommand(update, this.#modules, limit.signal);
         // Caddy's log lines before its error have times, which would change the status each time.
         if (exit !== 0) return printed.replace(/^.*Error: /, "") || `exit status ${exit}`;
+        if (printed !== "") sent.outdatedCaddy = outdatedCaddy(printed);
       }
       return "";
     } catch (error) {
@@ -234,14 +240,23 @@ class ProxyUpdates implements Controller {
     const error = [...this.#sent.values()].find((one) => one.error !== "")?.error ?? "";
     await this.#modules.store.update((tx) => {
       const proxy = proxyOf(tx.view);
-      const before = proxy?.status ?? { served: {}, error: "" };
+      const before = proxy?.status ?? make("ProxyStatus");
+      // A new leader keeps the finding until it has heard all proxies.
+      const versions = running.map(
+        ({ id }) => this.#sent.get(id)?.outdatedCaddy ?? before.outdatedCaddy,
+      );
+      const outdated = versions.find(Boolean) ?? "";
       const served: Record<string, string> = {};
       for (const { name, digest } of this.#wanted?.hosts ?? []) {
         const known = isEverywhere(name, digest) ? digest : before.served[name];
         if (known) served[name] = known;
       }
-      const isSame = error === before.error && isDeepStrictEqual(served, { ...before.served });
-      if (proxy && !isSame) tx.update("proxy", { ...proxy, status: { served, error } });
+      const isSame =
+        error === before.error &&
+        outdated === before.outdatedCaddy &&
+        isDeepStrictEqual(served, { ...before.served });
+      if (proxy && !isSame)
+        tx.update("proxy", { ...proxy, status: { served, error, outdatedCaddy: outdated } });
     }, signal);
   }
 }

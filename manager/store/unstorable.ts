@@ -41,7 +41,7 @@ export const HANDOVER_FIELD: FieldKey = "StoreObject.920";
  * Fields that managers write into users' objects: `Service.revisions`, `VirtualIp.ipv6`, `Service.traceparent`,
  * `Task.traceparent`, `Service.load_scale`, `Service.volume_access`, `Service.backup_schedule_set_at_ms`,
  * `Service.backup_rule_changed_at_ms`, `BackupOperation.requested_by`, `Node.is_drain_forced`,
- * `UpdateStatus.is_changed_since`. They are left out, never refused.
+ * `UpdateStatus.is_changed_since`, `ProxyStatus.outdated_caddy`. They are left out, never refused.
  */
 const NOTED: ReadonlySet<FieldKey> = new Set([
   "Service.20",
@@ -55,6 +55,7 @@ const NOTED: ReadonlySet<FieldKey> = new Set([
   "BackupOperation.1080",
   "Node.650",
   "UpdateStatus.10",
+  "ProxyStatus.3",
 ]);
 
 /** `Service.starts` and `Task.starts`. They are compared, so one is never left out without the other. */

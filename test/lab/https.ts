@@ -7,7 +7,7 @@ import { makeBusyboxTar } from "../docker/busybox-image.ts";
 import { until } from "../system/until.ts";
 import type { Machine } from "./machine.ts";
 
-/** The directory with the program `caddy`, which must be 2.7 or later. */
+/** The directory with the program `caddy`, which must be 2.8 or later. */
 const PROXIES = process.env["SKEP_PROXIES"] ?? "";
 const PEBBLE = "/usr/bin/pebble";
 

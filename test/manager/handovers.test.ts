@@ -412,7 +412,11 @@ for (const [kind, at] of [
         await harness.clock.advance(15_000);
         assert.deepEqual([reached(81), alive()], ["slow", ["old", "slow"]]);
         const proxy = proxyOf(view())!;
-        const status = { error: "", served: { "s81.test": hostsOf(view(), proxy)[0]!.digest } };
+        const status = {
+          error: "",
+          outdatedCaddy: "",
+          served: { "s81.test": hostsOf(view(), proxy)[0]!.digest },
+        };
         await harness.store.update((tx) => tx.update("proxy", { ...proxy, status }));
         await harness.clock.advance(1_000);
         assert.deepEqual(alive(), ["slow"]);

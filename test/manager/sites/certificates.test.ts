@@ -109,7 +109,7 @@ describe("the certificates of sites", () => {
       tx.create("service", aService("proxy"));
       tx.create("service", { ...web, spec: withSiteParts(web.spec!, "net") });
       const spec = make("ProxySpec", { acmeDirectory: "https://ca" });
-      const status = { served: { [NAME]: "any" }, error: "" };
+      const status = make("ProxyStatus", { served: { [NAME]: "any" } });
       const ids = { id: "p", serviceId: "proxy", networkId: "net" };
       tx.create("proxy", make("Proxy", { ...ids, spec, status, accountKey, caCertificate, caKey }));
     });

@@ -3,6 +3,7 @@ import { spawnSync } from "node:child_process";
 import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { outdatedCaddy } from "../../../manager/sites/caddy/version.ts";
 import { inputsOf, SCRIPT } from "../../../manager/sites/proxy-updates.ts";
 
 const host = (name: string, pem: string) => {
@@ -87,5 +88,15 @@ describe("the command that updates a proxy", () => {
         "",
         { "a.test": "A\n" },
       ]);
+  });
+});
+
+describe("the version of a proxy's Caddy", () => {
+  it("is outdated before 2.11.2", () => {
+    const log = '{"level":"info","ts":1798982799.2,"msg":"using config from stdin"}';
+    const of = (version: string) => outdatedCaddy(`${version} ${log}`);
+    assert.deepEqual(["v2.8.4 h1:q3pe=", "2.9.0", "v2.11.1"].map(of), ["2.8.4", "2.9.0", "2.11.1"]);
+    for (const version of ["v2.11.2 h1:iOlp=", "v2.11.10", "v2.12.0-beta.1", "v3.0.0", "unknown"])
+      assert.equal(of(version), "");
   });
 });

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
+import { outdatedCaddy } from "../../../../manager/sites/caddy/version.ts";
 import { addCaddy, missingForHttps, startPebble } from "../../../lab/https.ts";
 import { useLab } from "../../../lab/lab.ts";
 import { skipWhere } from "../../../skip-where.ts";
@@ -132,6 +133,12 @@ describe("the swarm's proxy, with Caddy and Pebble on three managers", function 
     }
     await outsider().run("truncate -s 1G large");
     assert.match(await curl(addresses()[0]!, `-T large https://${NAME}/`), / 1073741824$/);
+  });
+
+  it("is a finding exactly if its Caddy is outdated", async () => {
+    const version = outdatedCaddy(await run("swarm service exec skep-proxy caddy version"));
+    const { out } = await lab.member("m1").host.try("swarm doctor");
+    assert.equal(/a proxy runs Caddy ([\d.]*\d)/.exec(out)?.[1] ?? "", version, out);
   });
 
   it("loses no request and no open connection in ten updates and a renewal", async () => {
