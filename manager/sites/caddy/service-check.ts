@@ -1,6 +1,6 @@
 /**
- * How the leader learns whether the service behind a password or ranges answers. Even with the key, a caller chooses nothing of the
- * request, and gets nothing of the answer.
+ * How the leader learns whether the service behind a password or ranges answers. Even with the key, a caller gets nothing of the
+ * answer, and chooses nothing of the request but the body of a gRPC call, whose method no service has.
  */
 import { createHmac } from "node:crypto";
 import { HttpsProtocol, type Site } from "../../../proto/generated.ts";
@@ -65,7 +65,8 @@ function handlersOf(route: Route): readonly object[] {
   const refusals = protocol === HttpsProtocol.HTTP ? [ifSpeaksTls(route, rewrite)] : [];
   return [
     closedPages(route),
-    { handler: "headers", request: { delete: ["*"] } },
+    // The star takes the host too, and a service may drop requests for a name that it does not know.
+    { handler: "headers", request: { delete: ["*"], set: { Host: ["{http.request.hostport}"] } } },
     // Caddy passes early hints on before it looks at `handle_response`.
     {
       handler: "headers",

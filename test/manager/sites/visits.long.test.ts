@@ -131,7 +131,14 @@ describe("calls of the leader to real Caddy", function () {
         request
           .on("data", (data) => (body += data))
           .on("end", () => {
-            received.push([method, url, headers.cookie, headers["skep-check"], body]);
+            received.push([
+              method,
+              headers.host?.split(":")[0],
+              url,
+              headers.cookie,
+              headers["skep-check"],
+              body,
+            ]);
             response.writeEarlyHints({ link: "</secret>; rel=preload" });
             response.writeHead(418, { "X-Secret": "secret" }).end("secret");
           });
@@ -250,7 +257,7 @@ describe("calls of the leader to real Caddy", function () {
     const [reply] = (await once(sent.end("body"), "response")) as [http.IncomingMessage];
     assert.deepEqual([reply.statusCode, await reply.toArray()], [200, []]);
     assert.doesNotMatch(JSON.stringify([hints, reply.headers]), /secret/);
-    assert.deepEqual(received, [["GET", "/private", undefined, undefined, ""]]);
+    assert.deepEqual(received, [["GET", routes[0]!.name, "/private", undefined, undefined, ""]]);
   });
 
   it("find a foreign server", async () => {
