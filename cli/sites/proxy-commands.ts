@@ -43,7 +43,7 @@ interface EnableFlags extends BindingFlags {
 }
 
 const LISTING: Listing<Site> = {
-  table: "{{.URL}}\t{{.Service}}\t{{.State}}\t{{.Protection}}\t{{.Expires}}\t{{.Error}}",
+  table: "{{.URL}}\t{{.Service}}\t{{.State}}\t{{.Expires}}\t{{.Error}}\t{{.Protection}}",
   headers: {
     URL: "URL",
     Service: "SERVICE",
