@@ -1,7 +1,10 @@
 /** The passwords and ranges of sites. A path inherits those that it lacks from the sites above it. Only a user ends one, by name. */
 import { failedPrecondition, type SwarmError } from "../lib/errors.ts";
+import { groupBy } from "../lib/group-by.ts";
 import { shellWord } from "../lib/words.ts";
-import type { Service, ServiceSpec, Site } from "../proto/generated.ts";
+import { make } from "../proto/codec.ts";
+import type { Handover, Service, ServiceSpec, Site } from "../proto/generated.ts";
+import { isOpen } from "./handover.ts";
 import { nameOf } from "./owner.ts";
 import { sitesOf } from "./sites.ts";
 
@@ -13,23 +16,27 @@ export interface Claim extends Site {
   readonly spec: ServiceSpec | null;
 }
 
+type ByUrl = ReadonlyMap<string, readonly Claim[]>;
+
 const has = (spec: ServiceSpec | null, kind: Kind): boolean => Boolean(spec?.https?.[kind].length);
 const isProtected = (spec: ServiceSpec | null): boolean => KINDS.some((kind) => has(spec, kind));
 
-export function isAtOrBelow(path: string, above: string): boolean {
-  return `${path}/`.startsWith(`${above}/`);
+export const urlOf = ({ name, path }: Site): string => name + path;
+
+/** The site and all that could be above it, the nearest first. */
+export function urlsAbove({ name, path }: Site): readonly string[] {
+  const parts = (name + path).split("/");
+  return parts.map((_, less) => parts.slice(0, parts.length - less).join("/"));
 }
 
-/** The sites of `services`, the longest path first. */
 export function claimsOf(services: Iterable<Pick<Service, "spec">>): readonly Claim[] {
-  return [...services]
-    .flatMap(({ spec }) => sitesOf(spec).map((site) => ({ ...site, spec })))
-    .toSorted((a, b) => b.path.length - a.path.length);
+  return [...services].flatMap(({ spec }) => sitesOf(spec).map((site) => ({ ...site, spec })));
 }
 
-/** The site itself, or the nearest one above it, that has this protection. `claims` are those of its name. */
-export function protectorOf(site: Site, claims: readonly Claim[], kind: Kind): Claim | undefined {
-  return claims.find(({ path, spec }) => isAtOrBelow(site.path, path) && has(spec, kind));
+/** The site itself, or the nearest one above it, that has this protection. `claims` are by {@link urlOf}. */
+export function protectorOf(site: Site, claims: ByUrl, kind: Kind): Claim | undefined {
+  const candidates = urlsAbove(site).flatMap((url) => claims.get(url) ?? []);
+  return candidates.find(({ spec }) => has(spec, kind));
 }
 
 /** What a rollback returns to. It keeps a password and ranges that `earlier` lacks. */
@@ -51,32 +58,63 @@ function refusal(site: Claim, above: Claim, kind: Kind): SwarmError {
   );
 }
 
+interface Stored {
+  readonly service: {
+    get(id: string): Service | undefined;
+    by(index: "site", key: string): Iterable<Service>;
+  };
+  readonly handover: { all(): Iterable<Handover> };
+}
+
+/** The sites that former services still serve. Their own protection ends soon, so no path may rely on it. */
+function handedOver({ handover }: Stored): readonly Claim[] {
+  return [...handover.all()].flatMap(({ passages, annotations }) =>
+    passages.flatMap((one) =>
+      one.entrance === "site" && isOpen(one)
+        ? { ...one.site, spec: make("ServiceSpec", { annotations }) }
+        : [],
+    ),
+  );
+}
+
 /**
- * The error for a change after which a site that remains lacks a protection that it has inherited; undefined if none does.
+ * The error for a change after which a site lacks a protection that it has inherited; undefined if none does. It may remain
+ * while the site above goes, or its service may move it away from there.
  * @param changes the new services by id; null for one that is removed
  */
 export function lostInheritance(
-  stored: {
-    get(id: string): Service | undefined;
-    by(index: "site", key: string): Iterable<Service>;
-  },
+  stored: Stored,
   changes: ReadonlyMap<string, Service | null>,
 ): SwarmError | undefined {
-  const changed = [...changes.keys()].flatMap((id) => stored.get(id) ?? []);
-  const protecting = claimsOf(changed.filter(({ spec }) => isProtected(spec)));
+  const changed = [...changes.keys()].flatMap((id) => stored.service.get(id) ?? []);
+  if (claimsOf(changed).length === 0) return undefined;
   const written = [...changes.values()].flatMap((service) => service ?? []);
-  for (const name of new Set(protecting.map((site) => site.name))) {
-    const holders = [...stored.by("site", name)];
-    const remaining = [...holders.filter(({ id }) => !changes.has(id)), ...written];
-    const before = claimsOf(holders).filter((one) => one.name === name);
-    const after = claimsOf(remaining).filter((one) => one.name === name);
-    for (const site of after)
-      for (const kind of KINDS) {
-        const earlier = before.find(({ path }) => path === site.path);
-        const above = earlier && protectorOf(earlier, before, kind);
-        if (above && above !== earlier && !protectorOf(site, after, kind))
-          return refusal(site, above, kind);
-      }
-  }
+  const names = new Set(claimsOf([...changed, ...written]).map(({ name }) => name));
+  const holders = [...new Set([...names].flatMap((name) => [...stored.service.by("site", name)]))];
+  const remaining = [...holders.filter(({ id }) => !changes.has(id)), ...written];
+  const given = handedOver(stored);
+  const before = groupBy([...claimsOf(holders), ...given], urlOf);
+  const after = groupBy([...claimsOf(remaining), ...given], urlOf);
+  // Each pair is a site as it was, and as it will be.
+  const staying = [...after].flatMap(([url, [site]]) =>
+    names.has(site.name)
+      ? (before
+          .get(url)
+          ?.slice(0, 1)
+          .map((was) => [was, site] as const) ?? [])
+      : [],
+  );
+  const moving = changed.flatMap((service) => {
+    const left = claimsOf([service]).filter((site) => !after.has(urlOf(site)));
+    const next = claimsOf([{ spec: changes.get(service.id)?.spec ?? null }]);
+    const reached = next.filter((site) => site.port !== 0 && !before.has(urlOf(site)));
+    return left.flatMap((was) => reached.map((site) => [was, site] as const));
+  });
+  for (const [was, site] of [...staying, ...moving])
+    for (const kind of KINDS) {
+      const above = protectorOf(was, before, kind);
+      if (above && above.path !== was.path && !protectorOf(site, after, kind))
+        return refusal(site, above, kind);
+    }
   return undefined;
 }

@@ -23,7 +23,7 @@ import { readPlaces } from "./plan.ts";
 import { isInComposeMode } from "./planner/mode.ts";
 import { formerNamesOf, noticesAfter } from "./planner/next-record.ts";
 import { planRollback, specsAfter, type RollbackPlan } from "./planner/rollback.ts";
-import { keepingProtection } from "./planner/settings.ts";
+import { keepingProtection, sharesSite } from "./planner/settings.ts";
 import { nameOf, sourcesOf } from "./planner/storage.ts";
 import { withoutHeldClaims } from "./prepared.ts";
 import {
@@ -119,8 +119,14 @@ async function planReturn(
   distrust: string | undefined,
 ): Promise<Return | string | undefined> {
   const { Name: name, Revision: revision } = earlier;
-  const target = targetOf(earlier, live);
-  if (!target) return live ? "its earlier revision is no longer kept" : "it has been removed since";
+  const own = targetOf(earlier, live);
+  if (!own) return live ? "its earlier revision is no longer kept" : "it has been removed since";
+  // Another service may have its sites now.
+  const holders = present.services.filter(({ Spec }) => sharesSite(Spec, own));
+  const target = holders.reduce((spec, { Spec }) => keepingProtection(spec, Spec), own);
+  // The managers take a live service's spec from its revision.
+  if (live && differs(target, own))
+    return "it would take back a site without the password or the ranges that this has now";
   if (live && !differs(target, live.spec) && (earlier.Spec || !isPaused(live.service)))
     return undefined;
   if (live && earlier.Spec) return "it was removed and has been created again";

@@ -4,7 +4,7 @@ import { isWildcardName } from "../../contract/sites/site-option.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { isOpen } from "../../model/handover.ts";
 import { ownerOf } from "../../model/owner.ts";
-import { isAtOrBelow } from "../../model/site-protection.ts";
+import { urlOf, urlsAbove } from "../../model/site-protection.ts";
 import { sitesOf, wildcardOf } from "../../model/sites.ts";
 import { trustedAmong } from "../../model/trusted-proxies.ts";
 import { make } from "../../proto/codec.ts";
@@ -96,14 +96,14 @@ interface Protector {
 
 /**
  * Each protection is the route's own, or else that of its giver, or else that of the nearest path above it.
- * @param routes of its name, the longest path first
+ * @param routes of its name, by {@link urlOf}
  */
 export function protectorsOf(
   route: Route,
-  routes: readonly Route[],
+  routes: ReadonlyMap<string, readonly Route[]>,
 ): Readonly<Record<keyof Guard, Protector | undefined>> {
-  const all = routes
-    .filter(({ path }) => isAtOrBelow(route.path, path))
+  const all = urlsAbove(route)
+    .flatMap((url) => routes.get(url) ?? [])
     .flatMap(({ path, service, giver }) =>
       [service.spec?.https, giver?.handover.https].flatMap((https) =>
         https ? { path, https } : [],
@@ -115,7 +115,11 @@ export function protectorsOf(
   };
 }
 
-function withGuard(view: StoreView, route: Route, routes: readonly Route[]): Route {
+function withGuard(
+  view: StoreView,
+  route: Route,
+  routes: ReadonlyMap<string, readonly Route[]>,
+): Route {
   const { allow: limiting, password: asking } = protectorsOf(route, routes);
   // A visitor from anywhere may arrive with an address of the ingress network.
   const allow = limiting && trustedAmong(limiting.https.allow, view.network.all());
@@ -128,7 +132,8 @@ function hostOf(view: StoreView, name: string, given: readonly Route[]): Host {
   const sorted = given.toSorted(
     (a, b) => b.path.length - a.path.length || (a.path < b.path ? -1 : 1),
   );
-  const routes = sorted.map((route) => withGuard(view, route, sorted));
+  const byUrl = groupBy(sorted, urlOf);
+  const routes = sorted.map((route) => withGuard(view, route, byUrl));
   const owner = routes.findLast(({ service }) => service.spec?.https?.certificate);
   const own = ownCertificate(view, owner?.service.spec ?? null);
   const { chain = "", key = "", expiresAtMs = 0 } = view.siteCertificate.get(name) ?? {};

@@ -89,6 +89,33 @@ describe("the options of a project's sites", function () {
     assert.deepEqual(await protection(), LOCKED);
   });
 
+  it("outlast a rollback to a service that had the site before", async () => {
+    await rig.up(web("old"), "--https old=shop.test:80");
+    await rig.up(web(), `${SITE} ${LOCK} --remove-orphans`);
+    await rig.swarm("stack rollback -d --force --yes shop");
+    assert.deepEqual(
+      (await rig.specs()).map(({ Name, Labels }) => [Name, Labels?.[PASSWORD], Labels?.[ALLOW]]),
+      [["shop_old", "staff", "10.0.0.0/8"]],
+    );
+  });
+
+  it("keep a rollback from giving the site to another service that lacks them", async () => {
+    const both = web() + web("old", "entrypoint: old");
+    await rig.up(both, "--https old=shop.test:80");
+    await rig.up(both, `--https old= ${SITE} ${LOCK}`);
+    assert.match(
+      await rig.swarm("stack rollback -d --force --yes shop", 1),
+      /shop_old cannot go back .* without the password/,
+    );
+  });
+
+  it("keep a path from returning to a name that nothing protects any more", async () => {
+    const both = web() + web("api", "entrypoint: api");
+    await rig.up(both, `--https web=old.test:80 --https api=old.test/api:80 ${LOCK}`);
+    await rig.up(both, `${SITE} --https api=shop.test/api:80`);
+    assert.match(await rig.swarm("service rollback -d shop_api", 1), /old.test\/api .* would lose/);
+  });
+
   it("go on protecting a path below, until it is removed or has its own", async () => {
     const api = web("api", "entrypoint: api");
     const both = api + web("web", "depends_on: [api]");

@@ -10,7 +10,7 @@ import { isSpread } from "../../../contract/spread.ts";
 import { shellWord } from "../../../lib/words.ts";
 import { hasSeveralCopies, localDirectories, localVolumes } from "../../views/volumes.ts";
 import { questionText, type DataQuestion } from "./questions.ts";
-import { BACKUP_LABEL, NO_BACKUP_LABEL, sitesIn } from "./settings.ts";
+import { isProtection, BACKUP_LABEL, NO_BACKUP_LABEL, sitesIn } from "./settings.ts";
 import {
   contentOf,
   imageOwnerOf,
@@ -256,6 +256,14 @@ function* backupEffects(change: Change): Iterable<PlanEffect> {
   }
 }
 
+/** The options of a site end with it, so it would come back open to all. */
+function lostProtection({ Labels }: ServiceSpec): string {
+  const labels = Object.keys(Labels ?? {}).filter(isProtection);
+  return labels.length === 0
+    ? ""
+    : `. Its protection ends too: set ${labels.join(" and ")} again, or it is open to everybody`;
+}
+
 function* siteEffects({ live, removed, wanted, staying }: Change): Iterable<PlanEffect> {
   const before = holdersOf([...live, ...removed], sitesIn);
   const after = holdersOf([...wanted, ...staying], sitesIn);
@@ -274,7 +282,7 @@ function* siteEffects({ live, removed, wanted, staying }: Change): Iterable<Plan
   for (const [site, spec] of before) {
     if (after.has(site)) continue;
     const entry = entriesOf(spec.Labels?.[HTTPS_LABEL])[sitesIn(spec).indexOf(site)];
-    const text = `The site ${site} of ${nameOf(spec)} ends. To go on serving it, give a service the label ${HTTPS_LABEL}=${shellWord(entry ?? site)}`;
+    const text = `The site ${site} of ${nameOf(spec)} ends. To go on serving it, give a service the label ${HTTPS_LABEL}=${shellWord(entry ?? site)}${lostProtection(spec)}`;
     yield effect("site", "end", "risky")(nameOf(spec), site, text);
   }
 }

@@ -31,7 +31,8 @@ export const NO_BACKUP_LABEL = "skep.backup.none";
 const COMMAND_LABELS = ["skep.backup.command", "skep.backup.check"];
 
 const isSiteLabel = (label: string): boolean => /^skep\.https(\.|$)/.test(label);
-const isProtection = (label: string): boolean => [PASSWORD_LABEL, ALLOW_LABEL].includes(label);
+export const isProtection = (label: string): boolean =>
+  [PASSWORD_LABEL, ALLOW_LABEL].includes(label);
 const isBackupLabel = (label: string): boolean => label.startsWith("skep.backup.");
 
 /** Whether a label can be set beside the files. */
@@ -245,10 +246,14 @@ export function withKeptSettings(
   return { ...spec, Labels: withoutOrphans({ ...spec.Labels, ...own }, own) };
 }
 
+export function sharesSite(a: ServiceSpec, b: ServiceSpec): boolean {
+  const sites = new Set(sitesIn(a));
+  return sitesIn(b).some((site) => sites.has(site));
+}
+
 /** `spec` with the password and the ranges that its sites had beside the files, at whichever service. Its own win. */
 export function withKeptProtection(spec: ServiceSpec, earlier: readonly Source[]): ServiceSpec {
-  const sites = sitesIn(spec);
-  const holders = earlier.filter((one) => sitesIn(one.spec).some((site) => sites.includes(site)));
+  const holders = earlier.filter((one) => sharesSite(one.spec, spec));
   const kept = holders.flatMap((one) => Object.entries(besideFiles(one, isProtection)));
   return kept.length === 0
     ? spec

@@ -1,7 +1,7 @@
 /** Checks what the passwords and ranges of all sites come to. */
 import { failedPrecondition } from "../../../lib/errors.ts";
 import { groupBy } from "../../../lib/group-by.ts";
-import { claimsOf, lostInheritance, protectorOf } from "../../../model/site-protection.ts";
+import { claimsOf, lostInheritance, protectorOf, urlOf } from "../../../model/site-protection.ts";
 import type { Service, ServiceSpec } from "../../../proto/generated.ts";
 import { userCountOf } from "../../sites/passwords.ts";
 import type { StoreView } from "../../store/tables.ts";
@@ -17,19 +17,20 @@ export function checkInheritance(
   view: StoreView,
   changes: Iterable<readonly [string, Service | null]>,
 ): void {
-  const error = lostInheritance(view.service, new Map(changes));
+  const error = lostInheritance(view, new Map(changes));
   if (error) throw error;
 }
 
 function entriesFor(view: StoreView, services: Iterable<Pick<Service, "spec">>): number {
   let count = 0;
-  for (const claims of groupBy(claimsOf(services), ({ name }) => name).values())
-    for (const site of claims) {
-      const { passwordId = "" } = protectorOf(site, claims, "password")?.spec?.https ?? {};
-      const secret = site.port === 0 ? undefined : view.secret.get(passwordId);
-      count += secret ? userCountOf(secret) : 0;
-      count += protectorOf(site, claims, "allow")?.spec?.https?.allow.length ?? 0;
-    }
+  const sites = claimsOf(services);
+  const claims = groupBy(sites, urlOf);
+  for (const site of sites) {
+    const { passwordId = "" } = protectorOf(site, claims, "password")?.spec?.https ?? {};
+    const secret = site.port === 0 ? undefined : view.secret.get(passwordId);
+    count += secret ? userCountOf(secret) : 0;
+    count += protectorOf(site, claims, "allow")?.spec?.https?.allow.length ?? 0;
+  }
   return count;
 }
 

@@ -1,4 +1,6 @@
 /** Whether each site is served, and what is wrong with it. */
+import { groupBy } from "../../../lib/group-by.ts";
+import { urlOf } from "../../../model/site-protection.ts";
 import { claims, entranceText, HANDOVER_MS_MAX } from "../../../model/handover.ts";
 import { nameOf, ownerOf } from "../../../model/owner.ts";
 import { HTTP_PORT, portsOf } from "../../../model/proxy-ports.ts";
@@ -87,7 +89,10 @@ function handoverProblem(view: StoreView, { giver }: Route): SiteProblem | null 
     : null;
 }
 
-function protectionOf(route: Route, { routes }: Host): Pick<SiteState, "password" | "allow"> {
+function protectionOf(
+  route: Route,
+  routes: ReadonlyMap<string, readonly Route[]>,
+): Pick<SiteState, "password" | "allow"> {
   const { password, allow } = protectorsOf(route, routes);
   const from = (path: string): string => (path === route.path ? "" : route.name + path);
   return {
@@ -117,6 +122,7 @@ export function siteStates(
     const routes = host.routes.filter(
       ({ service }) => team === "" || ownerOf(service.spec) === team,
     );
+    const byUrl = groupBy(host.routes, urlOf);
     return routes.toReversed().map((route) => {
       const { name, path, port, service, giver } = route;
       const hasTask = giver
@@ -135,7 +141,7 @@ export function siteStates(
         port,
         maintenanceSinceMs: route.maintenance?.sinceMs ?? 0,
         urlPort: host.leavesTls ? 0 : proxy.spec.httpsPort,
-        ...protectionOf(route, host),
+        ...protectionOf(route, byUrl),
         serviceId: service.id,
         serviceName: nameOf(service),
         isServed: isInPlace && hasTask && isAnswering,

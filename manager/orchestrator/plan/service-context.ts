@@ -92,10 +92,8 @@ export function contextOf(
       unmet,
       held: heldText(unmet),
       refusal: (wanted) =>
-        (
-          view.refusal("service", wanted) ??
-          lostInheritance(view.service, new Map([[wanted.id, wanted]]))
-        )?.message ?? "",
+        (view.refusal("service", wanted) ?? lostInheritance(view, new Map([[wanted.id, wanted]])))
+          ?.message ?? "",
       heldBack: undefined,
     };
   };
