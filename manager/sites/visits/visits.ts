@@ -188,7 +188,8 @@ class Visits implements Controller {
   #planOf(route: Route, proxy: EnabledProxy, last: SiteVisit | undefined): VisitPlan {
     const { store, random, nodeId } = this.#modules;
     const owner = ownerOf(route.service.spec);
-    const { https } = portsOf(proxy.spec);
+    // Visitors of such a site reach what is in front, whatever ports the proxy has.
+    const https = route.service.spec?.https?.leavesTls ? HTTPS_PORT : portsOf(proxy.spec).https;
     const visits = store.view.siteCertificate.get(route.name)?.visits ?? [];
     return {
       route,
