@@ -3,9 +3,9 @@ import { failedPrecondition, type SwarmError } from "../lib/errors.ts";
 import { groupBy } from "../lib/group-by.ts";
 import { shellWord } from "../lib/words.ts";
 import { make } from "../proto/codec.ts";
-import type { Handover, Service, ServiceSpec, Site } from "../proto/generated.ts";
+import type { Handover, Service, ServiceSpec, Site, Stack } from "../proto/generated.ts";
 import { isOpen } from "./handover.ts";
-import { nameOf } from "./owner.ts";
+import { nameOf, ownerOf } from "./owner.ts";
 import { sitesOf } from "./sites.ts";
 
 /** By the names of their options. */
@@ -48,12 +48,18 @@ export function withProtectionOf(earlier: ServiceSpec, present: ServiceSpec | nu
   return { ...earlier, https: { ...https, password, passwordId, allow } };
 }
 
+/** The protections of `above`, as options of a command. */
+function optionsOf({ spec }: Claim, flag: string, separator: string): string {
+  const valueOf = (kind: Kind): string => shellWord([spec?.https?.[kind]].flat().join(","));
+  const kinds = KINDS.filter((kind) => has(spec, kind));
+  return kinds.map((kind) => `${flag}${kind}${separator}${valueOf(kind)}`).join(" ");
+}
+
 function refusal(site: Claim, above: Claim, kind: Kind): SwarmError {
   const name = nameOf(site);
-  const value = [above.spec?.https?.[kind]].flat().join(",");
   return failedPrecondition(
-    `${site.name}${site.path} of service ${name} would lose the skep.https.${kind} that it inherits from ${above.name}${above.path}. ` +
-      `Remove that path first, or give it its own, which you can end afterwards: swarm service update --https-${kind} ${shellWord(value)} ${name}`,
+    `${urlOf(site)} of service ${name} would lose the skep.https.${kind} that it inherits from ${urlOf(above)}. ` +
+      `Remove that path first, with --https SERVICE= in a project. Or give it its own, which you can end afterwards: swarm service update ${optionsOf(above, "--https-", " ")} ${name}`,
     { details: { reason: "site-protects", name } },
   );
 }
@@ -64,6 +70,7 @@ interface Stored {
     by(index: "site", key: string): Iterable<Service>;
   };
   readonly handover: { all(): Iterable<Handover> };
+  readonly stack: { all(): Iterable<Stack> };
 }
 
 /** The sites that former services still serve. Their own protection ends soon, so no path may rely on it. */
@@ -77,9 +84,32 @@ function handedOver({ handover }: Stored): readonly Claim[] {
   );
 }
 
+/** The error for a path that was removed together with the protected site above it, and comes back alone. */
+function returnsAlone(
+  { stack }: Stored,
+  paths: readonly Claim[],
+  after: ByUrl,
+): SwarmError | undefined {
+  if (paths.length === 0) return undefined;
+  const specs = [...stack.all()].flatMap(({ removed }) => removed.map((spec) => ({ spec })));
+  const removed = groupBy(claimsOf(specs), urlOf);
+  for (const site of paths.filter((one) => removed.has(urlOf(one))))
+    for (const kind of KINDS) {
+      const above = protectorOf(site, removed, kind);
+      if (!above || above.path === site.path || ownerOf(above.spec) !== ownerOf(site.spec))
+        continue;
+      if (!after.has(urlOf(above)) && !protectorOf(site, after, kind))
+        return failedPrecondition(
+          `${urlOf(site)} of service ${nameOf(site)} would come back without the skep.https.${kind} that it inherited from ${urlOf(above)}. ` +
+            `Deploy ${nameOf(above)} first or with it. Or give it its own, which you can end afterwards: swarm up ${optionsOf(above, "--https-option SERVICE.", "=")}`,
+        );
+    }
+  return undefined;
+}
+
 /**
  * The error for a change after which a site lacks a protection that it has inherited; undefined if none does. It may remain
- * while the site above goes, or its service may move it away from there.
+ * while the site above goes, its service may move it away from there, or it may come back without that site.
  * @param changes the new services by id; null for one that is removed
  */
 export function lostInheritance(
@@ -87,9 +117,9 @@ export function lostInheritance(
   changes: ReadonlyMap<string, Service | null>,
 ): SwarmError | undefined {
   const changed = [...changes.keys()].flatMap((id) => stored.service.get(id) ?? []);
-  if (claimsOf(changed).length === 0) return undefined;
   const written = [...changes.values()].flatMap((service) => service ?? []);
   const names = new Set(claimsOf([...changed, ...written]).map(({ name }) => name));
+  if (names.size === 0) return undefined;
   const holders = [...new Set([...names].flatMap((name) => [...stored.service.by("site", name)]))];
   const remaining = [...holders.filter(({ id }) => !changes.has(id)), ...written];
   const given = handedOver(stored);
@@ -116,5 +146,6 @@ export function lostInheritance(
       if (above && above.path !== was.path && !protectorOf(site, after, kind))
         return refusal(site, above, kind);
     }
-  return undefined;
+  const added = claimsOf(written).filter((one) => one.path !== "" && !before.has(urlOf(one)));
+  return returnsAlone(stored, added, after);
 }

@@ -1,7 +1,7 @@
 import { containerSpecs } from "../views/containers.ts";
 import { DETACHED_LABEL, FILES_OF_LABEL } from "../../contract/api/labels.ts";
 import type { StackStep } from "../../contract/api/stack-types.ts";
-import { hasReason, unavailable } from "../../lib/errors.ts";
+import { failedPrecondition, hasReason, unavailable } from "../../lib/errors.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Node, Task } from "../../contract/api/types.ts";
@@ -12,6 +12,7 @@ import { hasEnded } from "../progress/snapshot.ts";
 import { inOrder, neededBy } from "./order.ts";
 import { readKnownStack, stackFilters, type StackObjects } from "./stack-objects.ts";
 import type { StackWork } from "./steps.ts";
+import { isProtection, sitesIn } from "./planner/settings.ts";
 
 /** How long after its grace period a task may still run before the services that it needs are removed anyway. */
 const STOP_MARGIN_MS = 10_000;
@@ -88,6 +89,26 @@ async function removeWithPaths(
     }
 }
 
+/** The managers would refuse such a removal too, but only when the other services are gone. */
+async function mustProtectNoOthers(
+  { api }: StackWork,
+  services: readonly Service[],
+): Promise<void> {
+  const protecting = services.filter(({ Spec }) =>
+    Object.keys(Spec.Labels ?? {}).some(isProtection),
+  );
+  if (protecting.length === 0) return;
+  const urls = new Set(protecting.flatMap(({ Spec }) => sitesIn(Spec)));
+  const ids = new Set(services.map(({ ID }) => ID));
+  for (const site of await send(api, "GET /skep/v1/sites")) {
+    const above = [site.Password, site.Allow].find((one) => urls.has(one?.InheritedFrom ?? ""));
+    if (above && !ids.has(site.ServiceID))
+      throw failedPrecondition(
+        `nothing was removed, because ${site.URL} would lose the protection that it inherits from ${above.InheritedFrom}. Remove service ${site.ServiceName} first, or give it its own with "swarm service update --https-password" or "--https-allow"`,
+      );
+  }
+}
+
 /** Removes services of a stack, each before those that it depends on. */
 export async function removeServices(
   work: StackWork,
@@ -95,6 +116,7 @@ export async function removeServices(
   services: readonly Service[],
   waiting: Waiting,
 ): Promise<void> {
+  await mustProtectNoOthers(work, services);
   const left = new Set(inOrder(services, ({ Spec }) => Spec).toReversed());
   for (const service of left) {
     const name = service.Spec.Name ?? service.ID;

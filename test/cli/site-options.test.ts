@@ -131,13 +131,24 @@ describe("the options of a project's sites", function () {
       await rig.up(both, "--https-option web.password=", 1),
       await rig.up(api, "--remove-orphans", 1),
     ])
-      assert.match(said, /shop.test\/api .* would lose .* --https-password staff shop_api/);
+      assert.match(
+        said,
+        /shop.test\/api .* would lose .* --https-password staff --https-allow 10.0.0.0\/8 shop_api/,
+      );
     assert.deepEqual(await protection(), LOCKED);
     await rig.swarm("stack rm shop");
     assert.deepEqual(await rig.specs(), []);
+    assert.match(await rig.up(both, "api", 1), /shop.test\/api .* would come back without/);
     await rig.up(both, "--https-option web.password= --https-option api.password=staff");
     await rig.up(both, "--https-option api.password=");
     assert.deepEqual(await protection(), ["", LOCKED[1]]);
+  });
+
+  it("keep all of a stack that protects a path of another service", async () => {
+    await rig.up(web() + web("api", "depends_on: [web]"), `${SITE} ${LOCK}`);
+    await rig.swarm("service create -d --name side --https shop.test/side:80 nginx");
+    assert.match(await rig.swarm("stack rm shop", 1), /nothing was removed, .*shop.test\/side/);
+    assert.equal((await rig.specs()).filter(({ Name }) => Name?.startsWith("shop_")).length, 2);
   });
 
   it("deploy nothing if one is wrong", async () => {
