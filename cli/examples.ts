@@ -283,7 +283,7 @@ const EXAMPLES: readonly Example[] = [
   ["swarm unlock", "ask for the key, and unlock this manager"],
   ["swarm unlock-key --rotate", "replace the key, and print the new one"],
   ["swarm update --autolock=true", "lock managers when they stop"],
-  ["swarm upgrade --package skep_0.5.0_amd64.deb", "install that on each node, managers first"],
+  ["swarm upgrade --package skep_0.6.0_amd64.deb", "install that on each node, managers first"],
   ["swarm version", "the versions of this program and of the swarmd that answers"],
   ["swarm volume backup --stop db-data db.tar", "write it to a file while its task is stopped"],
   ["swarm volume backups db-data", "list its scheduled backups, and the nodes that have them"],
