@@ -1,4 +1,5 @@
-import type { Finding, Health, KnownFinding } from "../../contract/api/skep-types.ts";
+import { byLevel } from "../../client/views/findings.ts";
+import type { Health, KnownFinding } from "../../contract/api/skep-types.ts";
 import { accessPort, knownManagers, ownAddresses } from "./address-checks.ts";
 import { foldIntoAwayNodes } from "./away-nodes.ts";
 import { backups } from "./backup-checks.ts";
@@ -70,15 +71,6 @@ const CHECKS: readonly Check[] = [
   receivers,
   answers,
 ];
-
-const RANKS: Readonly<Record<Finding["Level"], number>> = {
-  broken: 0,
-  warning: 1,
-  note: 2,
-  mended: 3,
-};
-
-const byLevel = (a: Finding, b: Finding): number => RANKS[a.Level] - RANKS[b.Level];
 
 /** A check that throws must neither pass nor hide the others. */
 function resultOf(check: Check, facts: Facts): Checked | undefined {

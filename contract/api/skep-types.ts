@@ -399,6 +399,16 @@ export interface Finding extends Problem {
   readonly Subject: Subject;
   /** A task that has failed or waits, and shows the problem. */
   readonly TaskID?: string;
+  /** Only with `grouped`: the findings that follow from this one, and are not listed by themselves. */
+  readonly Effects?: readonly FindingEffect[];
+}
+
+/** A finding that is folded into that of its cause. */
+export interface FindingEffect {
+  readonly Code: string;
+  readonly Level: Problem["Level"];
+  readonly Subject: Subject;
+  readonly Cause: string;
 }
 
 /** A finding that this version creates. */

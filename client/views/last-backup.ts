@@ -1,0 +1,97 @@
+/** How recently the data of some services was saved. */
+import type { OffsiteContents } from "../../contract/api/offsite-types.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import { ago } from "../../lib/ago.ts";
+import { groupBy } from "../../lib/group-by.ts";
+import { isBackedUp } from "./backups.ts";
+import { byTime } from "./by-time.ts";
+import { serviceName } from "./swarm.ts";
+import { needsNoBackup, outsideBackups } from "./unsaved-data.ts";
+import { localVolumes } from "./volumes.ts";
+
+export type OffsiteReach = Pick<OffsiteContents, "IsSet" | "CopiedAt" | "IsOnOwnDisk">;
+
+export interface LastBackup {
+  /** `partial`: some data has a backup, and some has none. `unknown`: it is saved with a service that the caller cannot see. */
+  readonly State: "saved" | "partial" | "none" | "not-needed" | "unknown";
+  /** The last good backup of the least recently saved volume, among those that have one. */
+  readonly At?: string | undefined;
+  /** Whether the last backups are all off-site. Absent without a backup, or if that could not be read. */
+  readonly IsOffsite?: boolean | undefined;
+  /** The data without a backup, such as `the volume shop_db`. */
+  readonly Unsaved: readonly string[];
+}
+
+/** The last good backups of a volume, one for each set that may have it. */
+type Saved = readonly string[] | "none" | "not-needed" | "unknown";
+
+/** The services whose sets have the volumes of `service`. With the swarm's schedule, they may be others. */
+function saversOf(service: Service, named: ReadonlyMap<string, Service>): readonly Service[] {
+  const { Schedule, SavedWith = [] } = service.BackupCoverage ?? {};
+  if (Schedule) return SavedWith.flatMap((name) => named.get(name) ?? []);
+  return isBackedUp(service) || service.BackupStatus?.LastSuccessAt ? [service] : [];
+}
+
+/** Whether the service's last update has added the volume after that time. */
+function isAddedAfter(at: string, volume: string, service: Service): boolean {
+  const { Spec, PreviousSpec = Spec, UpdateStatus } = service;
+  const isNew = localVolumes(Spec).includes(volume) && !localVolumes(PreviousSpec).includes(volume);
+  return isNew && Date.parse(UpdateStatus?.StartedAt ?? "") > Date.parse(at);
+}
+
+function savedOf(
+  volume: string,
+  users: readonly Service[],
+  named: ReadonlyMap<string, Service>,
+): Saved {
+  const scheduled = users.filter(isBackedUp);
+  if (scheduled.length === 0 && users.some(needsNoBackup)) return "not-needed";
+  const times = (scheduled.length > 0 ? scheduled : users).flatMap((user) => {
+    const all = saversOf(user, named).map(({ BackupStatus }) => BackupStatus?.LastSuccessAt ?? "");
+    return all.some((at) => at === "" || isAddedAfter(at, volume, user)) ? [] : all;
+  });
+  if (times.length > 0) return times;
+  return scheduled.some((user) => saversOf(user, named).length === 0) ? "unknown" : "none";
+}
+
+/** Returns a function that judges some of `all` services. Volumes may be shared with the others. */
+export function lastBackups(
+  all: readonly Service[],
+  offsite: OffsiteReach | undefined,
+): (services: readonly Service[]) => LastBackup {
+  const volumesOf = ({ Spec, BackupCoverage }: Service): readonly string[] =>
+    [...localVolumes(Spec), ...(BackupCoverage?.ImageVolumes ?? [])].filter(
+      (volume) => !BackupCoverage?.RemoteVolumes?.includes(volume),
+    );
+  const named = new Map(all.map((service) => [serviceName(service), service]));
+  const mounts = all.flatMap((service) => volumesOf(service).map((name) => ({ name, service })));
+  const byVolume = groupBy(mounts, ({ name }) => name);
+  const isCopied = (at: string): boolean =>
+    Boolean(offsite?.IsSet && !offsite.IsOnOwnDisk) &&
+    Date.parse(offsite?.CopiedAt ?? "") >= Date.parse(at);
+  return (services) => {
+    const volumes = [...new Set(services.flatMap(volumesOf))].map((name) => {
+      const users = (byVolume.get(name) ?? []).map(({ service }) => service);
+      return { name, saved: savedOf(name, users, named) };
+    });
+    const Unsaved = [
+      ...volumes.flatMap(({ name, saved }) => (saved === "none" ? `the volume ${name}` : [])),
+      ...outsideBackups(services, []),
+    ];
+    const times = volumes.flatMap(({ saved }) => (typeof saved === "string" ? [] : saved));
+    const [At] = times.toSorted(byTime);
+    const last = { At, IsOffsite: At && offsite ? times.every(isCopied) : undefined, Unsaved };
+    if (Unsaved.length > 0) return { State: At ? "partial" : "none", ...last };
+    if (volumes.some(({ saved }) => saved === "unknown")) return { State: "unknown", Unsaved };
+    return { State: At ? "saved" : "not-needed", ...last };
+  };
+}
+
+/** `3 hours ago, off-site`, `none`, `not needed`. */
+export function lastBackupText({ State, At, IsOffsite }: LastBackup, nowMs: number): string {
+  if (At === undefined) return State.replace("-", " ");
+  const age = ago(At, nowMs).toLowerCase();
+  if (State === "partial") return `none of some data, the rest ${age}`;
+  if (IsOffsite === undefined) return `${age}, off-site unknown`;
+  return `${age}, ${IsOffsite ? "off-site" : "not off-site"}`;
+}

@@ -1,0 +1,319 @@
+/** What a team asks each morning, for `swarm status` and the dashboard. Its fields are those of `swarm status --format json`. */
+import { FILES_OF_LABEL } from "../../contract/api/labels.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import type { Finding, Health } from "../../contract/api/skep-types.ts";
+import type { StackRecord, StackRelease } from "../../contract/api/stack-record-types.ts";
+import type { Node, Task } from "../../contract/api/types.ts";
+import { ruleOf } from "../../contract/node-conditions.ts";
+import type { Site } from "../../contract/sites/site-types.ts";
+import { byName } from "../../lib/by-name.ts";
+import { counted } from "../../lib/counted.ts";
+import { groupBy } from "../../lib/group-by.ts";
+import { completedOf } from "./completion.ts";
+import { byLevel, subjectsOf } from "./findings.ts";
+import { lastBackups, type LastBackup, type OffsiteReach } from "./last-backup.ts";
+import { leaderlessText } from "./quorum.ts";
+import { stackOf } from "./stacks.ts";
+import { unreported } from "./status-findings.ts";
+import { wantsNoTasks } from "./stopped.ts";
+import { isJob, isLive, nodeName, serviceName } from "./swarm.ts";
+
+/** What the API has answered. Undefined means that it could not be read. */
+export interface StatusFacts {
+  /** With their status. */
+  readonly services: readonly Service[] | undefined;
+  readonly nodes: readonly Node[] | undefined;
+  readonly sites: readonly Site[] | undefined;
+  /** With `grouped`. */
+  readonly health: Health | undefined;
+  /** Empty for managers before 0.6.0. */
+  readonly stacks: readonly StackRecord[] | undefined;
+  readonly offsite: OffsiteReach | undefined;
+  /** At least the running tasks of the nodes that have findings. */
+  readonly tasks: readonly Task[] | undefined;
+}
+
+/** The worst first. `changing`: it starts or is being updated. `note`: it works, and a note concerns it. */
+const STATES = ["broken", "warning", "unknown", "changing", "note", "stopped", "healthy"] as const;
+
+export interface Verdict {
+  readonly State: (typeof STATES)[number];
+  /** A few words for people, such as `down` or `rolled back`. */
+  readonly Text: string;
+}
+
+/** A project, or a service outside projects. */
+export interface ProjectStatus {
+  readonly Name: string;
+  readonly Health: Verdict;
+  readonly Sites: readonly Pick<Site, "URL" | "State">[];
+  /** Its published ports. */
+  readonly Ports: readonly number[];
+  /** Absent for a service outside projects, and until a project is deployed with 0.6.0 or later. */
+  readonly Release?: StackRelease | undefined;
+  readonly Backup: LastBackup;
+  readonly Services: readonly ServiceHealth[];
+  /** Those of {@link Status.Attention} that concern it. */
+  readonly Findings: readonly Finding[];
+}
+
+export interface ServiceHealth {
+  readonly Name: string;
+  readonly Health: Verdict;
+  /** Its ready and its wanted tasks. Both are 0 for a job. */
+  readonly Ready: number;
+  readonly Wanted: number;
+}
+
+export interface NodeStatus {
+  readonly ID: string;
+  readonly Name: string;
+  readonly Role: "leader" | "manager" | "worker";
+  readonly Health: Verdict;
+}
+
+/** Each list has the worst first. */
+export interface Status {
+  /** Whether everything was read, and nothing needs attention. */
+  readonly IsWell: boolean;
+  /** One sentence, without a full stop. */
+  readonly Summary: string;
+  readonly Projects: readonly ProjectStatus[];
+  /** The services outside projects. */
+  readonly Services: readonly ProjectStatus[];
+  readonly Nodes: readonly NodeStatus[];
+  readonly Attention: readonly Finding[];
+  /** What was not checked or could not be read. */
+  readonly Unknown: readonly string[];
+}
+
+/** Skep's own service is listed only while something is wrong with it. */
+const PROXY_NAME = "skep-proxy";
+
+const NOTICE_CODES = {
+  data: "stack-left-data",
+  backups: "stack-ended-backups",
+  site: "stack-ended-site",
+  service: "service-not-in-files",
+} as const;
+
+const HEALTHY: Verdict = { State: "healthy", Text: "healthy" };
+const UNKNOWN: Verdict = { State: "unknown", Text: "unknown" };
+const NOTED: Verdict = { State: "note", Text: "running" };
+const WARNED: Verdict = { State: "warning", Text: "needs attention" };
+
+const byState = (a: Verdict, b: Verdict): number =>
+  STATES.indexOf(a.State) - STATES.indexOf(b.State);
+
+/** The first of the worst. */
+function worstOf(verdicts: readonly (Verdict | false | undefined)[]): Verdict {
+  return verdicts.flatMap((one) => one || []).toSorted(byState)[0] ?? HEALTHY;
+}
+
+function worstFirst<T extends Pick<NodeStatus, "Name" | "Health">>(all: readonly T[]): T[] {
+  return all.toSorted((a, b) => byState(a.Health, b.Health) || byName(a.Name, b.Name));
+}
+
+function verdictOn({ Code, Level }: Pick<Finding, "Code" | "Level">): Verdict {
+  if (Level === "broken") return { State: "broken", Text: "broken" };
+  if (Code === "update-paused") return { State: "warning", Text: "update paused" };
+  if (Code === "site-maintenance") return { State: "warning", Text: "maintenance" };
+  if (Level === "warning") return WARNED;
+  return Code === "update-rolled-back" ? { State: "note", Text: "rolled back" } : NOTED;
+}
+
+interface Known {
+  /** Whether the state of services is known and current. */
+  readonly isCurrent: boolean;
+  /** The findings about each service or node, by its ID, also those that were folded into others. */
+  readonly about: ReadonlyMap<string, readonly Pick<Finding, "Code" | "Level">[]>;
+  readonly sites: ReadonlyMap<string, readonly Site[]>;
+}
+
+function serviceHealth(service: Service, { isCurrent, about, sites }: Known): ServiceHealth {
+  const { RunningTasks = 0, NotReadyTasks = 0, DesiredTasks = 0 } = service.ServiceStatus ?? {};
+  const isStopped = wantsNoTasks(service.Spec);
+  const isCounted = !isJob(service) && !isStopped;
+  const Ready = isCounted ? RunningTasks - NotReadyTasks : 0;
+  const Wanted = isCounted ? DesiredTasks - completedOf(service) : 0;
+  const found = (about.get(service.ID) ?? []).map(verdictOn);
+  const isBroken = found.some(({ State }) => State === "broken");
+  const isFailing = isBroken || found.some(({ State }) => State === "warning");
+  const states = new Set(sites.get(service.ID)?.map(({ State }) => State));
+  const update = service.UpdateStatus?.State;
+  const Health = worstOf([
+    isBroken && Ready === 0 && Wanted > 0 && { State: "broken", Text: "down" },
+    states.has("failing") && { State: "broken", Text: "site failing" },
+    isFailing && Ready < Wanted && { State: "warning", Text: "degraded" },
+    ...found.filter((one) => one !== NOTED),
+    (states.has("warning") || update?.endsWith("paused")) && WARNED,
+    states.has("maintenance") && { State: "warning", Text: "maintenance" },
+    !isCurrent && UNKNOWN,
+    update === "updating" && { State: "changing", Text: "updating" },
+    update === "rollback_started" && { State: "changing", Text: "rolling back" },
+    !isStopped &&
+      (Ready < Wanted || states.has("down") || states.has("pending")) && {
+        State: "changing",
+        Text: service.HeldSlots?.length ? "copying data" : "starting",
+      },
+    isStopped ? { State: "stopped", Text: "stopped" } : found.length > 0 && NOTED,
+  ]);
+  return { Name: serviceName(service), Health, Ready, Wanted };
+}
+
+function nodeStatus(node: Node, { isCurrent, about }: Known): NodeStatus {
+  const { ID, Spec, Status, ManagerStatus } = node;
+  const found = (about.get(ID) ?? []).map(verdictOn).filter(({ State }) => State !== "note");
+  const Health = worstOf([
+    Status.State !== "ready" && { State: "broken", Text: Status.State },
+    ...found,
+    !isCurrent && UNKNOWN,
+    Spec.Availability === "drain" && { State: "stopped", Text: "drained" },
+    Spec.Availability === "pause" && { State: "stopped", Text: "paused" },
+    { State: "healthy", Text: "ready" },
+  ]);
+  const Role = ManagerStatus?.Leader ? "leader" : Spec.Role === "manager" ? "manager" : "worker";
+  return { ID, Name: nodeName(node), Role, Health };
+}
+
+/** Whether a finding about the whole swarm is about this project's data or deployments. */
+function isAmong({ Code, Cause }: Finding, backup: LastBackup, record?: StackRecord): boolean {
+  if (Code === "volumes-without-backup") return backup.Unsaved.length > 0;
+  if (Code === "not-off-site")
+    return backup.State !== "not-needed" && (backup.State !== "saved" || !backup.IsOffsite);
+  if (Code.startsWith("offsite-")) return backup.At !== undefined;
+  return (record?.Notices ?? []).some(
+    ({ Kind, Service, Subject = Service }) =>
+      NOTICE_CODES[Kind] === Code && [Service, Subject].some((name) => Cause.includes(name)),
+  );
+}
+
+/** Services of `swarm run` and of init steps come and go. They count for the project or service that they belong to. */
+function ownerOf(service: Service): string | undefined {
+  return service.StepOf ?? service.Spec.Labels?.[FILES_OF_LABEL];
+}
+
+/** The findings after which nothing is known about any service. */
+const BLINDING: ReadonlySet<string> = new Set(["check-failed", "quorum-lost", "no-leader"]);
+
+function isCurrentIn({ services, sites, nodes, health }: StatusFacts): boolean {
+  if (!services || !sites || !health || leaderlessText(nodes)) return false;
+  // What was not checked has no code. The doctor also lists there what a role may not read, such as receivers.
+  const isUnchecked = health.Unknown?.some((what) => /\b(?:services|tasks)\b/.test(what));
+  return !isUnchecked && !health.Findings.some(({ Code }) => BLINDING.has(Code));
+}
+
+function unknownIn(facts: StatusFacts): readonly string[] {
+  const { services, nodes, sites, health, stacks } = facts;
+  const unread = Object.entries({ services, nodes, sites, releases: stacks, findings: health })
+    .filter(([, value]) => value === undefined)
+    .map(([what]) => what);
+  const own = unread.length > 0 ? [`${unread.join(", ")} (could not be read)`] : [];
+  return [...own, ...(health?.Unknown ?? [])];
+}
+
+function summarized(status: Omit<Status, "IsWell" | "Summary">): Status {
+  const { Projects, Services, Nodes, Attention, Unknown } = status;
+  const states = new Set([...Projects, ...Services, ...Nodes].map(({ Health }) => Health.State));
+  const problems = Attention.filter(
+    ({ Level }) => Level === "broken" || Level === "warning",
+  ).length;
+  const isRolledBack = Attention.some(({ Code }) => Code === "update-rolled-back");
+  const doubts = [
+    problems > 0 &&
+      `${counted(problems, "problem")} ${problems === 1 ? "needs" : "need"} attention`,
+    (states.has("broken") || states.has("warning")) && "Something needs attention",
+    states.has("unknown") && "The present state is not known",
+    isRolledBack && "An update was rolled back",
+    states.has("changing") && "Services are starting or being updated",
+    Attention.length > 0 && `${counted(Attention.length, "note")} to read`,
+    Unknown.length > 0 && "No problem was found, but not everything was checked",
+  ];
+  const doubt = doubts.find((one) => one !== false);
+  return { IsWell: doubt === undefined, Summary: doubt ?? "All is well", ...status };
+}
+
+/** The state of all projects, services and nodes in `facts`. */
+export function statusOf(facts: StatusFacts): Status {
+  const { services = [], nodes = [], stacks = [], tasks = [] } = facts;
+  const records = new Map(stacks.map((record) => [record.Name, record]));
+  const reported = facts.health?.Findings ?? [];
+  const isCurrent = isCurrentIn(facts);
+  const added = unreported(reported, services, isCurrent ? (facts.sites ?? []) : [], records);
+  const Attention = [...reported, ...added].toSorted(byLevel);
+  const parts = Attention.flatMap((finding) => [finding, ...(finding.Effects ?? [])]);
+  const known: Known = {
+    isCurrent,
+    about: groupBy(parts, ({ Subject }) => Subject.ID),
+    sites: groupBy(facts.sites ?? [], ({ ServiceID }) => ServiceID),
+  };
+  const backupOf = lastBackups(services, facts.offsite);
+  const placed = groupBy(tasks.filter(isLive), ({ ServiceID }) => ServiceID);
+  const passing = groupBy(services, ownerOf);
+
+  function projectOf(Name: string, own: readonly Service[], record?: StackRecord): ProjectStatus {
+    const owners = [Name, ...own.map(({ ID }) => ID)];
+    const runs = owners.flatMap((owner) => passing.get(owner) ?? []);
+    const ids = new Set([...own, ...runs].map(({ ID }) => ID));
+    const hosts = new Set(own.flatMap(({ ID }) => placed.get(ID) ?? []).map((one) => one.NodeID));
+    const Backup = backupOf(own);
+    const Findings = Attention.filter((finding) => {
+      const { Code, Level, Subject } = finding;
+      if (subjectsOf(finding).some(({ ID }) => ids.has(ID))) return true;
+      if (Subject.Kind === "cluster") return isAmong(finding, Backup, record);
+      return ruleOf(Code) !== undefined && Level !== "note" && hosts.has(Subject.ID);
+    });
+    const Services = worstFirst(own.map((service) => serviceHealth(service, known)));
+    const counting = own.filter((service) => !isJob(service) || wantsNoTasks(service.Spec));
+    const stopped = counting.filter(({ Spec }) => wantsNoTasks(Spec)).length;
+    const isStopped = stopped > 0 && stopped === counting.length;
+    const Health = worstOf([
+      ...Services.map((one) => one.Health).filter(
+        (one) => one !== NOTED && one.State !== "stopped",
+      ),
+      // What is broken elsewhere, such as a disk of its node, has not stopped it yet.
+      Findings.some(({ Level }) => Level === "broken" || Level === "warning") && WARNED,
+      stopped > 0 && !isStopped && { State: "note", Text: "partly stopped" },
+      isStopped ? { State: "stopped", Text: "stopped" } : Findings.length > 0 && NOTED,
+    ]);
+    const sites = own.flatMap(({ ID }) => known.sites.get(ID) ?? []);
+    const ports = own.flatMap(({ Endpoint }) => Endpoint?.Ports ?? []);
+    return {
+      Name,
+      Health,
+      Sites: sites.map(({ URL, State }) => ({ URL, State })),
+      Ports: [...new Set(ports.flatMap(({ PublishedPort }) => PublishedPort || []))],
+      Release: record?.Releases.at(-1),
+      Backup,
+      Services,
+      Findings,
+    };
+  }
+
+  const byStack = groupBy(passing.get(undefined) ?? [], stackOf);
+  const outside = (byStack.get("") ?? []).map((one) => projectOf(serviceName(one), [one]));
+  byStack.delete("");
+  return summarized({
+    Projects: worstFirst(
+      [...byStack].map(([name, own]) => projectOf(name, own, records.get(name))),
+    ),
+    Services: worstFirst(
+      outside.filter(({ Name, Findings }) => Name !== PROXY_NAME || Findings.length > 0),
+    ),
+    Nodes: worstFirst(nodes.map((node) => nodeStatus(node, known))),
+    Attention,
+    Unknown: unknownIn(facts),
+  });
+}
+
+/** The part of `status` about one project, or one service outside projects; undefined if there is none with that name. */
+export function projectStatus(status: Status, name: string): Status | undefined {
+  const Projects = status.Projects.filter(({ Name }) => Name === name);
+  const Services = Projects.length > 0 ? [] : status.Services.filter(({ Name }) => Name === name);
+  const [found] = [...Projects, ...Services];
+  if (!found) return undefined;
+  const Attention = status.Attention.filter(
+    (finding) => found.Findings.includes(finding) || BLINDING.has(finding.Code),
+  );
+  return summarized({ Projects, Services, Nodes: [], Attention, Unknown: status.Unknown });
+}
