@@ -48,6 +48,8 @@ export class SwarmCommand extends Command {
   sharesFlags = false;
   /** Commands of the tool that this group imitates, each with the reason why it lacks them. */
   refusedCommands: ReadonlyMap<string, string> = new Map();
+  /** For an older spelling, which runs as ever but is not listed: the command's usual words, such as `swarm backup ls`. */
+  usualSpelling: string | undefined;
   #passesThrough = false;
   #load: Load | undefined;
   #takesConnection = false;
@@ -60,7 +62,7 @@ export class SwarmCommand extends Command {
     this.configureHelp({ formatHelp: (command) => formatHelp(command as SwarmCommand) });
     this.exitOverride();
     this.hook("preSubcommand", (_, command) => {
-      // The flags of `swarm` itself apply to every command. Those of `backup` do not apply to `backup verify`.
+      // The flags of `swarm` itself apply to every command. Those of `backup` do not apply to `backup ls`.
       const [stray] = this.parent && !this.sharesFlags ? givenFlags(this) : [];
       if (stray === undefined) return (command as SwarmCommand).load();
       const text = `${stray} before "${command.name()}" has no effect: the flags of "${fullName(command)}" follow its name`;
@@ -146,6 +148,7 @@ export class SwarmCommand extends Command {
 
   override error(message: string, options: { readonly code?: string } = {}): never {
     const exit = FLAG_FAILURES.has(options.code ?? "") ? EXIT_BAD_FLAG : EXIT_FAILURE;
+    if (options.code === "commander.missingArgument" && this.isGroup) this.help();
     const text =
       options.code === "commander.missingArgument"
         ? `"${fullName(this)}" requires ${this.#arity()}`

@@ -1,7 +1,7 @@
 /** A complete command line, and what it does. */
 export type Example = readonly [line: string, about: string];
 
-/** The first commands that a new user needs, in order. The help of `swarm` begins with them. */
+/** The first commands that a new user needs, in order. `swarm help all` begins with them. */
 export const FIRST_STEPS: readonly Example[] = [
   [
     "swarm node add --init --role manager root@HOST1 root@HOST2 root@HOST3",
@@ -66,8 +66,29 @@ const EXAMPLES: readonly Example[] = [
   ["swarm compose build --no-cache web", "build the image of web, which the next swarm up deploys"],
   ["swarm compose pull", "say which of the project's images have changed in their registries"],
   ["swarm apply -f compose.yaml shop", "show what a Compose file would change, ask, and do it"],
-  ["swarm backup /backup/swarm", "write the state to a file, and verify it"],
-  ["swarm backup --encrypt /backup/swarm", "the same, protected with a passphrase"],
+  ["swarm backup ls db-data", "list the backups of a volume, and the nodes that have them"],
+  ["swarm backup create db", "make a backup before a risky change"],
+  ["swarm backup restore --at 24h db", "return its volumes to the last backup that is a day old"],
+  ["swarm backup files --at 24h web /data/uploads", "list what yesterday's backup has there"],
+  ["swarm backup files --restore web /data/uploads/a.jpg", "get a deleted file back"],
+  ["swarm backup drill db", "find out whether db would start from its latest backup"],
+  ["swarm backup recover node2", "restore node2's volumes elsewhere, and start their replicas"],
+  ["swarm backup save db.1/db-data/20261224T030000Z.tar db.tar", "write one to a file"],
+  ["swarm backup rm db.1/db-data/20261224T030000Z.tar", "delete one"],
+  ["swarm backup operations", "see which step a backup is in, or why it has failed"],
+  [
+    "swarm backup volume save --stop db-data db.tar",
+    "write it to a file while its task is stopped",
+  ],
+  ["swarm backup volume verify db.tar", "compare the file with its checksums"],
+  [
+    "swarm backup volume restore --stop --overwrite db-data db.tar",
+    "replace its data with the file's",
+  ],
+  ["swarm backup state save /backup/swarm", "write the state to a file, and verify it"],
+  ["swarm backup state save --encrypt /backup/swarm", "the same, protected with a passphrase"],
+  ["swarm backup state verify /backup/swarm", "check a backup, and show what it contains"],
+  ["swarm backup state restore /backup/swarm", "start a swarm from a backup on this machine"],
   ["swarm backup offsite copy", "bring the off-site repository up to date now"],
   [
     "swarm backup offsite restore s3:https://s3.example.com/backups --password-file password --env-file s3.env new2 new3",
@@ -79,7 +100,6 @@ const EXAMPLES: readonly Example[] = [
     "copy the state and all backups there from now on",
   ],
   ["swarm backup offsite show", "see when the last copy was made"],
-  ["swarm backup verify /backup/swarm", "check a backup, and show what it contains"],
   ["swarm ca", "print the root certificate"],
   ["swarm ca --rotate", "replace it, and every node's certificate"],
   ["swarm completion bash > /etc/bash_completion.d/swarm", "complete commands and names in bash"],
@@ -106,6 +126,8 @@ const EXAMPLES: readonly Example[] = [
   ["swarm doctor --format json", "for scripts; exit status: 0 healthy, 1 warnings, 2 broken"],
   ["swarm events", "print what happens from now on"],
   ["swarm events --since 10m -f type=service", "changes of services, also of the last ten minutes"],
+  ["swarm help all", "list all commands, and the options that they share"],
+  ["swarm help backup restore", "show the help of one command"],
   ["swarm history --since 24h", "what has changed since yesterday, and who did it"],
   ["swarm history --kind secret", "who created and removed secrets"],
   ["swarm history --verify", "check that the record was not changed"],
@@ -185,7 +207,6 @@ const EXAMPLES: readonly Example[] = [
   ["swarm recover", "show the same, ask for confirmation, and start the new cluster"],
   ["swarm rejoin 10.0.0.1:2377", "give a node the new address of a manager"],
   ["swarm rejoin --advertise-addr eth0", "move this node to the address that eth0 has now"],
-  ["swarm restore /backup/swarm", "start a swarm from a backup on this machine"],
   [
     "swarm run shop_web -- ./manage.py migrate",
     "with the image, secrets and networks of the service",
@@ -217,11 +238,6 @@ const EXAMPLES: readonly Example[] = [
   ["swarm service inspect --pretty web", "describe a service"],
   ["swarm service logs -f web", "follow the output of every task"],
   ["swarm service ls", "list the services, and how many of their tasks run"],
-  ["swarm service backup db", "make a backup before a risky change"],
-  ["swarm service drill db", "find out whether it would start from its latest backup"],
-  ["swarm service files --at 24h web /data/uploads", "list what yesterday's backup has there"],
-  ["swarm service files --restore web /data/uploads/a.jpg", "get a deleted file back"],
-  ["swarm service restore --at 24h db", "return its volumes to the last backup that is a day old"],
   ["swarm service move db --to node2", "move its only replica, with its volumes"],
   ["swarm service move --leave-data cache", "move it although an anonymous volume is not copied"],
   ["swarm service move kafka.3 --to node2", "move the replica in slot 3"],
@@ -285,11 +301,6 @@ const EXAMPLES: readonly Example[] = [
   ["swarm update --autolock=true", "lock managers when they stop"],
   ["swarm upgrade --package skep_0.6.0_amd64.deb", "install that on each node, managers first"],
   ["swarm version", "the versions of this program and of the swarmd that answers"],
-  ["swarm volume backup --stop db-data db.tar", "write it to a file while its task is stopped"],
-  ["swarm volume backups db-data", "list its scheduled backups, and the nodes that have them"],
-  ["swarm volume backups rm db.1/db-data/20261224T030000Z.tar", "delete one"],
-  ["swarm volume backups save db.1/db-data/20261224T030000Z.tar db.tar", "write one to a file"],
-  ["swarm volume backups verify db.tar", "compare the file with its checksums"],
   ["swarm volume choose db-data --node node1", "go on with the copy on that node; deletes nothing"],
   ["swarm volume ls", "list the volumes of all nodes"],
   ["swarm volume ls --unused", "only those that nothing uses"],
@@ -298,9 +309,6 @@ const EXAMPLES: readonly Example[] = [
     "swarm volume prune --all --dry-run",
     "also list the data that no service needs; remove nothing",
   ],
-  ["swarm volume operations", "see which step a backup is in, or why it has failed"],
-  ["swarm volume recover node2", "restore its volumes elsewhere, and start their replicas"],
-  ["swarm volume restore --stop --overwrite db-data db.tar", "replace its data with the file's"],
   ["swarm volume rm --node node1 db-data", "remove the copy that a move has left"],
 ];
 

@@ -1,15 +1,40 @@
-/** The sections of `swarm --help`. Every top-level command is in exactly one. */
+/** The sections of `swarm --help`, which must fit one screen: a new command displaces another. */
+export const DAILY_COMMANDS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  "Work with the Compose project in this folder": {
+    up: "Deploy it; --plan only shows what would change",
+    logs: "Show the output of its services",
+    exec: "Run a command in a service",
+    restart: "Stop services, and start them again",
+    stop: "Stop services until 'swarm start'",
+    down: "Remove its services, but not their data",
+    compose: "Use the other commands of docker compose, such as run and ps",
+  },
+  "Watch and protect": {
+    ps: "See which tasks run, and where",
+    dashboard: "See the swarm and its logs in a browser",
+    doctor: "Find out what is wrong, and what to do",
+    backup: "List, make and restore backups",
+  },
+  "Set up": {
+    "node add": "Set up machines over SSH; --init forms a new swarm",
+    "proxy enable": "Serve HTTPS, with Let's Encrypt",
+    login: "Use a swarm to which you were invited",
+  },
+};
+
+/** The sections of `swarm help all`. Every top-level command is in exactly one. */
 export const COMMAND_GROUPS: Readonly<Record<string, readonly string[]>> = {
-  "Set up a swarm": ["install", "init", "join-token", "join", "node", "migrate"],
+  "Set up a swarm": ["install", "init", "join-token", "join", "node"],
   "Work with a project": ["up", "down", "stop", "start", "restart", "exec", "compose"],
-  "Run applications": ["service", "stack", "apply", "run", "cp"],
+  "Run applications": ["service", "stack", "run", "cp"],
   "Provide what applications need": ["proxy", "network", "volume", "image", "secret", "config"],
   "See what is running": ["ps", "logs", "top", "dashboard", "info"],
   "Find problems": ["doctor", "task", "events", "history", "notify"],
   "Share the swarm": ["access", "team", "token"],
   "Maintain the swarm": ["update", "upgrade", "ca", "unlock", "unlock-key", "leave", "uninstall"],
-  "Back up and recover": ["backup", "restore", "recover", "rejoin"],
-  "Set up this client": ["login", "logout", "whoami", "context", "completion", "version"],
+  "Back up and recover": ["backup", "recover", "rejoin"],
+  "Come from Docker's swarm mode": ["migrate", "apply"],
+  "Set up this client": ["login", "logout", "whoami", "context", "completion", "version", "help"],
 };
 
 /** Commands that are easily confused, with what sets each apart. The help of one lists the others of its set. */
@@ -21,18 +46,25 @@ const CONFUSABLE: readonly Readonly<Record<string, string>>[] = [
     "service update": "change a service, such as its image",
   },
   {
-    restore: "rebuild the swarm from a backup file",
+    "backup restore": "return a service's data to one of its backups",
+    "backup recover": "restore a lost node's volumes on other nodes",
+    "backup volume restore": "fill one volume from an archive",
+    "backup state restore": "rebuild the swarm from a file, without data",
+    "backup offsite restore": "rebuild the swarm and its data from the repository",
     recover: "regain the quorum from a surviving manager",
     rejoin: "reconnect a node after an address has changed",
-    "volume restore": "fill one volume from an archive",
-    "volume recover": "restore a lost node's volumes on other nodes",
   },
   {
-    backup: "save the swarm's state, without volume data",
-    "volume backup": "save the data of one volume now",
-    "volume backups": "list the scheduled backups of volumes",
+    "backup create": "back up a service's data now, on the nodes",
+    "backup save": "write such a backup to a file",
+    "backup volume save": "write the present data of one volume to a file",
+    "backup state save": "write the swarm's state to a file, without data",
   },
-  { "backup verify": "check a swarm backup", "volume backups verify": "check a volume backup" },
+  {
+    "backup drill": "check that a service starts from its backup",
+    "backup volume verify": "check the archive of a volume",
+    "backup state verify": "check a file with the swarm's state",
+  },
   { join: "add this machine to a swarm", "node add": "add other machines, over SSH" },
   {
     "node drain": "move the tasks off a node, which stays a member",
@@ -41,9 +73,9 @@ const CONFUSABLE: readonly Readonly<Record<string, string>>[] = [
     leave: "take this node out of the swarm",
   },
   {
-    up: "deploy a project with Compose's meaning",
-    apply: "show the changes and ask, then deploy",
-    "stack deploy": "deploy without asking",
+    up: "deploy a project: the usual way",
+    "stack deploy": "deploy a stack file of Docker's swarm mode",
+    apply: "the same, after showing the changes and asking",
   },
   { run: "run a command in a new task", "service exec": "run a command in a running task" },
   {
@@ -84,7 +116,7 @@ export function seeAlso(name: string): readonly (readonly [command: string, purp
 
 /** Commands that people know from other tools, and those that do the job here. */
 export const GUESSES: ReadonlyMap<string, string> = new Map([
-  ["deploy", '"swarm up" or "swarm stack deploy"'],
+  ["deploy", '"swarm up"'],
   ["rollback", '"swarm stack rollback STACK" or "swarm service rollback SERVICE"'],
   ["scale", '"swarm service scale SERVICE=REPLICAS"'],
   ["status", '"swarm ps" or "swarm doctor"'],

@@ -1,6 +1,6 @@
 import type { Command, Option } from "commander";
 import { examplesOf, FIRST_STEPS } from "./examples.ts";
-import { COMMAND_GROUPS, seeAlso } from "./help-index.ts";
+import { COMMAND_GROUPS, DAILY_COMMANDS, seeAlso } from "./help-index.ts";
 import { byName } from "../lib/by-name.ts";
 
 /** Width of the help. The terminal's width is ignored, so that the help is the same everywhere. */
@@ -17,30 +17,69 @@ type Row = readonly [term: string, description: string];
 /** Whether a command only groups others is known before those are loaded. */
 interface HelpedCommand extends Command {
   readonly isGroup: boolean;
+  readonly usualSpelling: string | undefined;
 }
 
-/** Formats help in docker's layout: usage, description, aliases, options, commands. The first page has its options last. */
+/** Formats help in docker's layout: usage, description, aliases, options, commands. That of `swarm` itself has only the daily commands. */
 export function formatHelp(command: HelpedCommand): string {
-  const parts = [
+  if (!command.parent) return firstPage(command);
+  const name = fullName(command);
+  const usual = usualName(command);
+  const commands = visibleCommands(command).map((sub): Row => [sub.name(), sub.description()]);
+  return page([
     `Usage:  ${usageLine(command)}`,
     command.description(),
-    ...(command.parent ? [] : firstPage(command)),
-    section("See also:", seeAlso(fullName(command))),
+    usual === name ? "" : `This is an older spelling of '${usual}'.`,
+    section("See also:", seeAlso(usual)),
     aliasLine(command),
     section("Options:", optionRows(command)),
-    command.parent
-      ? section(
-          "Commands:",
-          visibleCommands(command).map((sub) => [sub.name(), sub.description()]),
-        )
+    section("Commands:", commands),
+    isOnlyGroup(command) ? "" : section("Examples:", examplesOf(usual)),
+    command.isGroup && command.usualSpelling
+      ? `'${name} FILE' is an older spelling of '${command.usualSpelling} FILE'.`
       : "",
-    isOnlyGroup(command) ? "" : section("Examples:", examplesOf(fullName(command))),
-    isGroup(command)
-      ? `Run '${fullName(command)} COMMAND --help' for more information on a command.`
-      : "",
-  ];
-  return `${parts.filter((part) => part !== "").join("\n\n")}\n`;
+    commands.length > 0 ? moreAbout(name) : "",
+  ]);
 }
+
+/** Fits a screen of 24 lines. */
+function firstPage(root: Command): string {
+  const groups = Object.entries(DAILY_COMMANDS);
+  const width = Math.max(
+    ...groups.flatMap(([, rows]) => Object.keys(rows).map(({ length }) => length)),
+  );
+  return page([
+    `Usage:  ${usageLine(root)}`,
+    ...groups.map(([task, rows]) =>
+      section(
+        `${task}:`,
+        Object.entries(rows).map(([name, about]) => [name.padEnd(width), about]),
+      ),
+    ),
+    "Run 'swarm help all' for all commands and options, 'swarm help COMMAND' for one.",
+  ]);
+}
+
+/** The text of `swarm help all`. */
+export function fullHelp(root: Command): string {
+  const descriptions = new Map(visibleCommands(root).map((sub) => [sub.name(), sub.description()]));
+  const width = Math.max(...[...descriptions.keys()].map(({ length }) => length));
+  const row = (name: string): Row => [name.padEnd(width), descriptions.get(name) ?? ""];
+  return page([
+    `Usage:  ${usageLine(root)}`,
+    root.description(),
+    section("First steps:", FIRST_STEPS),
+    ...Object.entries(COMMAND_GROUPS).map(([task, names]) => section(`${task}:`, names.map(row))),
+    section("Options:", optionRows(root)),
+    moreAbout(fullName(root)),
+  ]);
+}
+
+const page = (parts: readonly string[]): string =>
+  `${parts.filter((part) => part !== "").join("\n\n")}\n`;
+
+const moreAbout = (name: string): string =>
+  `Run '${name} COMMAND --help' for more information on a command.`;
 
 /** The usage line, such as `swarm service create [OPTIONS] IMAGE [COMMAND] [ARG...]`. */
 export function usageLine(command: Command): string {
@@ -54,13 +93,16 @@ export function usageLine(command: Command): string {
   return [...words, ...usage].join(" ");
 }
 
-function isGroup(command: Command): boolean {
-  return command.commands.length > 0 || (command as HelpedCommand).isGroup;
+/** A few commands that group others also take arguments themselves. Those of a declared group are an older spelling, and not shown. */
+function isOnlyGroup(command: Command): boolean {
+  if ((command as HelpedCommand).isGroup) return true;
+  return command.commands.length > 0 && command.registeredArguments.length === 0;
 }
 
-/** A few commands that group others also take arguments themselves. */
-function isOnlyGroup(command: Command): boolean {
-  return isGroup(command) && command.registeredArguments.length === 0;
+/** The words under which the manual and the examples know `command`. */
+export function usualName(command: Command): string {
+  const { isGroup, usualSpelling } = command as HelpedCommand;
+  return isGroup || usualSpelling === undefined ? fullName(command) : usualSpelling;
 }
 
 /** The words that run `command`, such as `swarm service create`. */
@@ -76,6 +118,9 @@ function aliasLine(command: Command): string {
 }
 
 function visibleOptions(command: Command): readonly Option[] {
+  const { isGroup, usualSpelling } = command as HelpedCommand;
+  // They belong to the older spelling, not to the group's commands.
+  if (isGroup && usualSpelling) return [];
   return command.options.filter((option) => !option.hidden);
 }
 
@@ -95,16 +140,6 @@ export function visibleCommands(command: Command): readonly Command[] {
   return command.commands.filter(
     (sub) => !(sub as Command & { readonly _hidden?: boolean })._hidden,
   );
-}
-
-function firstPage(root: Command): readonly string[] {
-  const descriptions = new Map(visibleCommands(root).map((sub) => [sub.name(), sub.description()]));
-  const width = Math.max(...[...descriptions.keys()].map(({ length }) => length));
-  const row = (name: string): Row => [name.padEnd(width), descriptions.get(name) ?? ""];
-  return [
-    section("First steps:", FIRST_STEPS),
-    ...Object.entries(COMMAND_GROUPS).map(([task, names]) => section(`${task}:`, names.map(row))),
-  ];
 }
 
 function section(title: string, rows: readonly Row[]): string {

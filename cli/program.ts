@@ -1,6 +1,7 @@
 import { exitStatus, SwarmError } from "../lib/errors.ts";
 import { buildVersion } from "../lib/version.ts";
 import { isHelpShown, SwarmCommand, UsageError } from "./command.ts";
+import { addBackupCommands } from "./commands/backup/family.ts";
 import { addCompose } from "./commands/compose/index.ts";
 import { systemSwarmdAdvice } from "./system-swarmd.ts";
 import type { Context } from "./context.ts";
@@ -31,6 +32,7 @@ export function buildProgram(context: Context): SwarmCommand {
   addGroups(root, context);
   addVerbs(root, context);
   addCompose(root, context);
+  addBackupCommands(root, context);
   return root;
 }
 
@@ -44,6 +46,9 @@ function addGroups(root: SwarmCommand, context: Context): void {
   );
   root.laterGroup("token", "Manage tokens for CI and other programs", async (command) => {
     (await import("./commands/token.ts")).addTokenCommands(command, context);
+  });
+  root.laterGroup("backup", "Back up and restore data, and the swarm itself", async (command) => {
+    (await import("./commands/backup/index.ts")).addBackup(command, context);
   });
   root.laterGroup("config", "Manage configuration files for services", async (command) => {
     (await import("./commands/config/index.ts")).addConfigCommands(command, context);
@@ -93,13 +98,6 @@ function addVerbs(root: SwarmCommand, context: Context): void {
   root.later("apply", "Show what a Compose file would change, and apply it", async (command) => {
     (await import("./commands/apply.ts")).addApply(command, context);
   });
-  root.later(
-    "backup",
-    "Write the swarm's state to a file, without volume data",
-    async (command) => {
-      (await import("./commands/backup/index.ts")).addBackup(command, context);
-    },
-  );
   root.later("ca", "Display and rotate the root CA", async (command) => {
     (await import("./commands/ca.ts")).addCa(command, context);
   });
@@ -122,6 +120,9 @@ function addVerbs(root: SwarmCommand, context: Context): void {
   });
   root.later("events", "Show what happens in the swarm, as it happens", async (command) => {
     (await import("./commands/events.ts")).addEvents(command, context);
+  });
+  root.later("help", "Show all commands, or the help of one", async (command) => {
+    (await import("./commands/help.ts")).addHelp(command, root, context);
   });
   root.later("history", "Show what was changed, and who did it", async (command) => {
     (await import("./commands/history.ts")).addHistory(command, context);
@@ -172,9 +173,6 @@ function addVerbs(root: SwarmCommand, context: Context): void {
   );
   root.later("rejoin", "Reconnect this node after an address has changed", async (command) => {
     (await import("./commands/rejoin.ts")).addRejoin(command, context);
-  });
-  root.later("restore", "Restore a swarm from a backup", async (command) => {
-    (await import("./commands/restore.ts")).addRestore(command, context);
   });
   root.later("run", "Run a command in a one-off task of a service", async (command) => {
     (await import("./commands/run.ts")).addRun(command, context);

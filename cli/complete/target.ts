@@ -216,7 +216,8 @@ function argumentValues(command: Command, operands: number): Partial<Target> {
     return { candidates: choices.map((word) => ({ word, about: "" })) };
   }
   // The name of an object to be created cannot be completed.
-  if (command.name() === "create" && !isOfCompose(command)) return {};
+  if (command.name() === "create" && !isOfCompose(command) && command.parent?.name() !== "backup")
+    return {};
   const [first = noun, value] = noun.split("=");
   const nouns = first.split("|");
   if (isOfCompose(command)) return { names: nouns.includes("SERVICE") ? ["project-service"] : [] };

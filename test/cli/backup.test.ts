@@ -72,6 +72,53 @@ describe("swarm backup", () => {
       assert.match((await backup([target])).err, /no data of volumes.*service backup SERVICE\n$/);
   });
 
+  describe("with a word that is, or looks like, one of its commands", () => {
+    const checkout = process.cwd();
+    beforeEach(() => process.chdir(dir));
+    afterEach(() => process.chdir(checkout));
+
+    it("fails and writes nothing where an earlier release wrote a file", async () => {
+      const commands = "create restore files drill recover save rm volume state".split(" ");
+      const mistakes = "list lsit lst status help remove craete restor operation".split(" ");
+      const lines = [
+        ...[...commands, ...mistakes].flatMap((word) => [[word], ["-q", word], [word, "--force"]]),
+        ...["ls", "operations"].flatMap((word) => [
+          ["-q", word],
+          [word, "--force"],
+          [word, "--encrypt"],
+        ]),
+        [],
+        ["nope", "db"],
+      ];
+      for (const line of lines) {
+        const { status, out, err } = await backup(line);
+        assert.ok(status !== 0 && out === "" && err.includes("Usage:"), line.join(" "));
+      }
+      assert.deepEqual([await readdir(dir), proved], [[], []]);
+    });
+
+    it("names the command, and the way to write such a file", async () => {
+      assert.match(
+        (await backup(["list"])).err,
+        /^swarm: unknown command 'list'\. Did you mean "swarm backup ls"\?\n.*: swarm backup state save list\n/,
+      );
+      assert.match((await backup([])).err, /needs a command\n\nUsage: {2}swarm backup COMMAND\n/);
+    });
+
+    it("still writes files of other names, and of any name with state save", async () => {
+      const lines = ["nightly", "last", "state1", "state.bak", "./ls", "state save list"];
+      for (const line of lines) assert.equal((await backup(line.split(" "))).status, 0, line);
+      assert.deepEqual((await readdir(dir)).toSorted(), [
+        "last",
+        "list",
+        "ls",
+        "nightly",
+        "state.bak",
+        "state1",
+      ]);
+    });
+  });
+
   it("leaves no file when verification fails", async () => {
     const refuse = (): Promise<never> => Promise.reject(new SwarmError("invalid", "it is damaged"));
     const { status, err } = await backup([file], { proveBackup: refuse });

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { examplesOf, FIRST_STEPS } from "../../cli/examples.ts";
 import type { SwarmCommand } from "../../cli/command.ts";
-import { seeAlso } from "../../cli/help-index.ts";
-import { visibleCommands, fullName } from "../../cli/help.ts";
+import { DAILY_COMMANDS, seeAlso } from "../../cli/help-index.ts";
+import { fullName, usualName, visibleCommands } from "../../cli/help.ts";
 import { buildProgram } from "../../cli/program.ts";
 import { contextOf, runSwarm, words } from "./harness.ts";
 
@@ -15,8 +15,33 @@ async function actors(command: SwarmCommand): Promise<readonly SwarmCommand[]> {
 }
 
 describe("help", () => {
-  it("begins with the five commands that people need", async () => {
+  it("fits the daily commands on one screen, and says where the others are", async () => {
     const { out, status } = await runSwarm(["--help"], undefined);
+    assert.equal(status, 0);
+    const lines = out.trimEnd().split("\n");
+    assert.ok(lines.length <= 24 && lines.every(({ length }) => length <= 80), out);
+    assert.match(lines.at(-1) ?? "", /'swarm help all'/);
+    for (const args of [[], ["help"]]) assert.equal((await runSwarm(args, undefined)).out, out);
+    for (const name of Object.values(DAILY_COMMANDS).flatMap(Object.keys)) {
+      assert.ok(out.includes(`\n  ${name} `), name);
+      const own = await runSwarm(words(`help ${name}`), undefined);
+      assert.ok(own.out.startsWith(`Usage:  swarm ${name}`), name);
+    }
+  });
+
+  it("prints for help COMMAND what COMMAND --help prints", async () => {
+    for (const name of ["backup", "backup state save", "service list", "volume backups rm"]) {
+      const { out, status } = await runSwarm(words(`help ${name}`), undefined);
+      assert.equal(status, 0);
+      assert.equal(out, (await runSwarm(words(`${name} --help`), undefined)).out);
+    }
+    const { err, status } = await runSwarm(words("help backup nope"), undefined);
+    assert.equal(status, 1);
+    assert.match(err, /^swarm: "swarm backup" has no command 'nope'\n/);
+  });
+
+  it("begins the full page with the five commands that people need first", async () => {
+    const { out, status } = await runSwarm(["help", "all"], undefined);
     assert.equal(status, 0);
     assert.equal(FIRST_STEPS.length, 5);
     const places = FIRST_STEPS.map(([line]) => out.indexOf(`\n  ${line}`));
@@ -35,7 +60,7 @@ describe("help", () => {
       const name = fullName(command);
       command.action(() => void (ran = name));
       // Hidden commands, which only programs run, have no description.
-      if (command.description() !== "") names.push(name);
+      if (command.description() !== "") names.push(usualName(command));
     }
     assert.ok(names.includes("swarm service create"), names.join());
     for (const name of names)
@@ -48,7 +73,7 @@ describe("help", () => {
   });
 
   it("lists every command once, on one line, in small groups before the options", async () => {
-    const { out } = await runSwarm(["--help"], undefined);
+    const { out } = await runSwarm(["help", "all"], undefined);
     const groups = out.slice(out.indexOf("Set up a swarm:"), out.indexOf("\n\nOptions:"));
     const rows = groups.split("\n\n").map((group) => group.split("\n").slice(1));
     assert.ok(
@@ -69,11 +94,12 @@ describe("help", () => {
   it("names confusable commands before the options", async () => {
     const pairs = [
       ["update", "upgrade"],
-      ["restore", "recover"],
+      ["backup state restore", "recover"],
       ["recover", "rejoin"],
-      ["rejoin", "restore"],
-      ["volume recover", "recover"],
-      ["backup", "volume backup"],
+      ["rejoin", "backup state restore"],
+      ["restore", "backup restore"],
+      ["backup recover", "recover"],
+      ["backup create", "backup state save"],
     ];
     for (const [name, other] of pairs) {
       const { out } = await runSwarm(words(`${name} --help`), undefined);

@@ -225,9 +225,9 @@ swarm apply
   cli/login: --detailed-exit
   cli/project-edits: --data
   cli/stack: --planned
-swarm backup
+swarm backup state save
   cli/backup: --encrypt --force --passphrase-file
-swarm backup verify
+swarm backup state verify
   settings/flag-effects.long: --passphrase-file
 swarm ca
   cli/cluster: --cert-expiry --rotate
@@ -272,7 +272,7 @@ swarm node what-if
   cli/forecast: --down
 swarm recover
   cli/recover: --plan --yes
-swarm restore
+swarm backup state restore
   cli/restore: --node-grace
   settings/flag-effects.long: --passphrase-file
 swarm service create
@@ -389,13 +389,13 @@ swarm unlock-key
   cli/cluster: --quiet=-q --rotate
 swarm upgrade
   docker/lab/add-nodes: --package
-swarm volume backup
+swarm backup volume save
   system/volumes.long: --passphrase-file
-swarm volume backups verify
+swarm backup volume verify
   settings/flag-effects.long: --passphrase-file
 swarm volume prune
   cli/volume-removal: --all --dry-run --force
-swarm volume restore
+swarm backup volume restore
   system/volumes.long: --passphrase-file
 
 swarmd

@@ -32,8 +32,8 @@ describe("settings: the effects of flags", () => {
     const files = { sealed: await buffer(sealed(archive, "from-file", new SeededRandom("seal"))) };
     const run = async (command: string): Promise<string> =>
       (await perform(`${command} --passphrase-file pass sealed`, files)).text;
-    assert.match(await run("volume backups verify"), /can be restored/);
-    assert.match(await run("restore"), /Swarm restored/);
-    assert.match(await run("backup verify"), /Taken from/);
+    assert.match(await run("backup volume verify"), /can be restored/);
+    assert.match(await run("backup state restore"), /Swarm restored/);
+    assert.match(await run("backup state verify"), /Taken from/);
   });
 });

@@ -218,7 +218,7 @@ export const FLAG_EFFECTS: Readonly<Record<string, Effects>> = {
   },
   "backup offsite set | /r": { "--password-file pass": "Password:from-file" },
   "backup offsite set | /r --password-file pass": { "--env-file env": "AWS_ACCESS_KEY_ID:key" },
-  "backup | -": { "--quiet": "!protect it from other users" },
+  "backup state save | -": { "--quiet": "!protect it from other users" },
   "ca | --rotate": {
     "--ca-cert /cert": "SigningCACert:PEM of cert",
     "--detach": "!GET /nodes",
@@ -383,7 +383,7 @@ export const FLAG_EFFECTS: Readonly<Record<string, Effects>> = {
   "notify ls": list("Name", "chat", "r1"),
   ps: TASKS,
   "rejoin | manager": ADDRESSES,
-  "restore | file": { ...ADDRESSES, ...DAEMON },
+  "backup state restore | file": { ...ADDRESSES, ...DAEMON },
   "run | web date": {
     ...COMMAND,
     "--entrypoint sh": "Command:[sh,date]",
@@ -407,21 +407,21 @@ export const FLAG_EFFECTS: Readonly<Record<string, Effects>> = {
   "service inspect | web": inspect(),
   "service logs | web": LOGS,
   "service ls": { ...FILTER, ...list("Name", "db", "db") },
-  "service backup | web": { "--force": "Force:true", ...NO_PROGRESS },
-  "service drill | web": NO_PROGRESS,
-  "service files | web": {
+  "backup create | web": { "--force": "Force:true", ...NO_PROGRESS },
+  "backup drill | web": NO_PROGRESS,
+  "backup files | web": {
     ...list("Path", "/data/a", "/data/a"),
     "--at 2026-01-31T08:00:00Z": "At:2026-01-31T08",
     "--passphrase-file pass": "Passphrase:from-file",
     "--set web.1/20260131T080000Z": "Set:web.1/2026",
   },
-  "service files | web /data/a": { "--restore": "restore-files", "--tar DIR/new": "Archive:true" },
-  "service files | --tar DIR/old web /data/a": { "--force": "Saved /data/a" },
-  "service files | --restore web /data/a": {
+  "backup files | web /data/a": { "--restore": "restore-files", "--tar DIR/new": "Archive:true" },
+  "backup files | --tar DIR/old web /data/a": { "--force": "Saved /data/a" },
+  "backup files | --restore web /data/a": {
     "--overwrite": "Overwrite:true",
     "--skip-existing": "SkipExisting:true",
   },
-  "service restore | web": {
+  "backup restore | web": {
     "--at 2026-01-31T08:00:00Z": "At:2026-01-31T08",
     "--force": "Force:true",
     "--passphrase-file pass": "Passphrase:from-file",
@@ -482,19 +482,19 @@ export const FLAG_EFFECTS: Readonly<Record<string, Effects>> = {
   "update | --max-snapshots 0": SWARM,
   "upgrade | --package DIR/skep.deb": SSH,
   version: answer("Client", "NodeVersion:"),
-  "volume backup | data -": {
+  "backup volume save | data -": {
     ...PLACE,
     ...NO_PROGRESS,
     "--encrypt": "!content",
     "--exec sync": "Command:sync",
     "--stop": "Stop:true",
   },
-  "volume backup | data DIR/old": { "--force": "Backed up data" },
-  "volume backups": list("ID", "b1", "b1"),
-  "volume operations": list("ID", "o1", "o1"),
-  "volume backups rm | b1": { "--node beta": "node:beta" },
-  "volume backups save | b1 DIR/old": { "--force": "Saved b1" },
-  "volume backups save | b1 -": { "--node beta": "node:beta" },
+  "backup volume save | data DIR/old": { "--force": "Backed up data" },
+  "backup ls": list("ID", "b1", "b1"),
+  "backup operations": list("ID", "o1", "o1"),
+  "backup rm | b1": { "--node beta": "node:beta" },
+  "backup save | b1 DIR/old": { "--force": "Saved b1" },
+  "backup save | b1 -": { "--node beta": "node:beta" },
   "volume choose | --node beta data": {
     ...NO_PROGRESS,
     "--empty": "Empty:true",
@@ -510,12 +510,12 @@ export const FLAG_EFFECTS: Readonly<Record<string, Effects>> = {
     "--unused": "!mounted",
   },
   "volume prune": { "--node beta": "node:beta" },
-  "volume recover | beta": {
+  "backup recover | beta": {
     "--partial": "Partial:true",
     "--passphrase-file pass": "Passphrase:from-file",
     "--to alpha": "To:alpha",
   },
-  "volume restore | data -": {
+  "backup volume restore | data -": {
     ...PLACE,
     ...NO_PROGRESS,
     "--force": "Force:true",

@@ -102,7 +102,7 @@ class Stage {
       signal: this.#abort.signal,
       answer: "sesame",
     };
-    let isUp = !/^(init|join|restore|backup offsite restore) /.test(this.#line);
+    let isUp = !/^(init|join|backup (state|offsite) restore) /.test(this.#line);
     return {
       ...contextOf(
         undefined,

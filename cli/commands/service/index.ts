@@ -11,6 +11,7 @@ import { serviceText } from "../../render/service-text.ts";
 import { addInspect } from "../../verbs/inspect.ts";
 import { addTaskListFlags, listTasks, type TaskListFlags } from "../../verbs/list-tasks.ts";
 import { addRm } from "../../verbs/rm.ts";
+import { addBackupCommands } from "../backup/family.ts";
 import { addServiceAutoscale } from "./autoscale.ts";
 import { addExec } from "./exec.ts";
 import { addServiceHistory } from "./history.ts";
@@ -22,13 +23,7 @@ import { addServiceScale } from "./scale.ts";
 
 export function addServiceCommands(service: SwarmCommand, context: Context): void {
   addServiceAutoscale(service, context);
-  service.later(
-    "backup",
-    "Back up the volumes of a service now, as its schedule would",
-    async (command) => {
-      (await import("./backup.ts")).addServiceBackup(command, context);
-    },
-  );
+  addBackupCommands(service, context);
   service.later("create", "Create a new service", async (command) => {
     (await import("./create.ts")).addServiceCreate(command, context);
   });
@@ -51,27 +46,6 @@ export function addServiceCommands(service: SwarmCommand, context: Context): voi
   service.later("restart", "Replace the tasks of one or more services", async (command) => {
     (await import("./restart.ts")).addServiceRestart(command, context);
   });
-  service.later(
-    "drill",
-    "Test the latest backup of a service with its check, on a restored copy",
-    async (command) => {
-      (await import("./backup.ts")).addServiceDrill(command, context);
-    },
-  );
-  service.later(
-    "files",
-    "List the files in a backup of a service, or restore some of them",
-    async (command) => {
-      (await import("./files.ts")).addServiceFiles(command, context);
-    },
-  );
-  service.later(
-    "restore",
-    "Return the volumes of a service to a scheduled backup",
-    async (command) => {
-      (await import("./backup.ts")).addServiceRestore(command, context);
-    },
-  );
   addServiceRollback(service, context);
   addServiceScale(service, context);
   service.later("update", "Update a service", async (command) => {

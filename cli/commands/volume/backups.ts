@@ -119,7 +119,7 @@ function rowsOf(
     }));
 }
 
-export function addVolumeBackups(command: SwarmCommand, context: Context): void {
+export function addBackupLs(command: SwarmCommand, context: Context): void {
   addFormatFlags(command.argument("[VOLUME]"), "Only display IDs").action(
     async (volume: string | undefined, flags: ListOptions) => {
       const api = await apiOf(command, context);
@@ -131,15 +131,10 @@ export function addVolumeBackups(command: SwarmCommand, context: Context): void 
       warnOfSkipped(SkippedNodes, context);
     },
   );
-  addRm(command.command("rm"), context);
-  addSave(command.command("save"), context);
-  addVerify(command.command("verify"), context);
 }
 
-function addRm(command: SwarmCommand, context: Context): void {
-  command
-    .description("Delete scheduled backups, or whole sets")
-    .addOption(textFlag("node", "Delete only the files on this node"));
+export function addBackupRm(command: SwarmCommand, context: Context): void {
+  command.addOption(textFlag("node", "Delete only the files on this node"));
   actionOnEach(command, "BACKUP", context, async (api, id, { node }: FileFlags) => {
     const query = { id, node };
     const [silent] = (await send(api, "DELETE /skep/v1/volume-backups", { query })).SkippedNodes;
@@ -148,9 +143,8 @@ function addRm(command: SwarmCommand, context: Context): void {
   });
 }
 
-function addSave(command: SwarmCommand, context: Context): void {
+export function addBackupSave(command: SwarmCommand, context: Context): void {
   command
-    .description("Write a scheduled backup to a file")
     .argument("BACKUP")
     .argument("file|-")
     .addOption(boolFlag("f,force", "Replace the file if it exists"))
@@ -173,8 +167,8 @@ function addSave(command: SwarmCommand, context: Context): void {
     });
 }
 
-function addVerify(command: SwarmCommand, context: Context): void {
-  command.description("Verify the archive of a volume, offline").argument("file|-");
+export function addVolumeVerify(command: SwarmCommand, context: Context): void {
+  command.argument("file|-");
   addPassphraseFlag(command).action(async (file: string, flags: PassphraseFlags) => {
     const manifest = await verifyArchive(await openArchive(file, flags, context));
     context.out.write(

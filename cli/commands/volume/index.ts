@@ -10,6 +10,7 @@ import { renderListing, type ListOptions } from "../../render/listing.ts";
 import { readNodeNames } from "../../../client/calls/nodes.ts";
 import { actionOnEach } from "../../verbs/each.ts";
 import { rmCommand } from "../../verbs/rm.ts";
+import { addBackupCommands } from "../backup/family.ts";
 import { addPlaceFlags, type PlaceFlags } from "./place.ts";
 
 interface LsFlags extends ListOptions {
@@ -19,35 +20,13 @@ interface LsFlags extends ListOptions {
 }
 
 export function addVolumeCommands(volume: SwarmCommand, context: Context): void {
-  volume.later("backup", "Write a volume to a tar archive", async (command) => {
-    (await import("./backup.ts")).addVolumeBackup(command, context);
-  });
-  volume.later("backups", "List the scheduled backups on all nodes", async (command) => {
-    (await import("./backups.ts")).addVolumeBackups(command, context);
-  });
+  addBackupCommands(volume, context);
   volume.later("choose", "Make one copy of a volume the current one", async (command) => {
     (await import("./choose.ts")).addVolumeChoose(command, context);
   });
   addLs(volume, context);
-  volume.later(
-    "operations",
-    "List running and recent backups, restores and recoveries",
-    async (command) => {
-      (await import("./operations.ts")).addVolumeOperations(command, context);
-    },
-  );
   volume.later("prune", "Remove superseded and abandoned copies of volumes", async (command) => {
     (await import("./prune.ts")).addVolumePrune(command, context);
-  });
-  volume.later(
-    "recover",
-    "Restore the volumes of a lost node, or those that a node lacks",
-    async (command) => {
-      (await import("./recover.ts")).addVolumeRecover(command, context);
-    },
-  );
-  volume.later("restore", "Fill a volume from a tar archive", async (command) => {
-    (await import("./restore.ts")).addVolumeRestore(command, context);
   });
   addVolumeRm(volume, context);
 }
