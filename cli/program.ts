@@ -95,7 +95,7 @@ function addGroups(root: SwarmCommand, context: Context): void {
 }
 
 function addVerbs(root: SwarmCommand, context: Context): void {
-  root.later("apply", "Show what a Compose file would change, and apply it", async (command) => {
+  root.later("apply", "Show what a stack file would change, and deploy it", async (command) => {
     (await import("./commands/apply.ts")).addApply(command, context);
   });
   root.later("ca", "Display and rotate the root CA", async (command) => {

@@ -22,6 +22,6 @@ export function deletionNotice(counts: Counts, old: Counts | undefined): string 
   if (old && !keepsFewer(counts, old)) return "";
   return (
     `all but ${countsText(counts)} will be deleted (it kept ${old ? countsText(old) : "all"}). ` +
-    `Earlier sets have a grace of ${CHANGE_GRACE_MS / DAY_MS} days, in which you can undo this. To see them: swarm volume backups`
+    `Earlier sets have a grace of ${CHANGE_GRACE_MS / DAY_MS} days, in which you can undo this. To see them: swarm backup ls`
   );
 }

@@ -15,7 +15,7 @@ export function recoveryAdvice({ node, volumes, directories }: LostData): string
   const [directory] = directories;
   const choose = (name: string): string => `swarm volume choose ${shellWord(name)} --node NODE`;
   const steps = [
-    volume && `restore its volumes from their backups: swarm volume recover ${shellWord(node)}`,
+    volume && `restore its volumes from their backups: swarm backup recover ${shellWord(node)}`,
     directory && `restore ${directory} on another node from your own backup: ${choose(directory)}`,
   ];
   return steps.filter(Boolean).join(". Then ");

@@ -65,7 +65,7 @@ function afterLeaderChange(ask: AccessRequest): string {
     ask.work.kind === "recover"
       ? ` only within ${RECOVERY_MINUTES_MAX} minutes of the command`
       : "";
-  return `the new one continues the work${limit}. Next: swarm volume operations`;
+  return `the new one continues the work${limit}. Next: swarm backup operations`;
 }
 
 async function sendInventory(

@@ -118,7 +118,7 @@ export function raftCommand(defaultStateDir: string, clock: Pick<Clock, "now">):
   return raft;
 }
 
-/** `swarmd verify-backup`: `swarm backup` runs it in a separate process; see programs/prove-backup.ts. */
+/** `swarmd verify-backup`: `swarm backup state save` runs it in a separate process; see programs/prove-backup.ts. */
 export function verifyBackupCommand(clock: Clock): Command {
   return new Command("verify-backup")
     .description("Restores a backup from standard input in memory and prints a summary as JSON.")

@@ -26,8 +26,8 @@ import { isStopped } from "../../client/views/stopped.ts";
 /** A backup is overdue after a grace period of one schedule interval, within these limits. */
 const GRACE_MS = { min: 120_000, max: 3 * 3_600_000 };
 
-const LIST = "swarm volume backups";
-const OPERATIONS = "swarm volume operations";
+const LIST = "swarm backup ls";
+const OPERATIONS = "swarm backup operations";
 
 /** A step is named when it has lasted this long. */
 const SLOW_STEP_MS = 60_000;
@@ -119,7 +119,7 @@ function findingsOf(
       "volume-backup-failed",
       `the volumes of service ${name} were not backed up; ${last}`,
       error && `${error}${state}`,
-      `swarm service backup ${shellWord(name)}`,
+      `swarm backup create ${shellWord(name)}`,
     ),
     ...found(
       "volume-backup-overdue",
@@ -137,7 +137,7 @@ function findingsOf(
       "volume-backup-damaged",
       `a backup of service ${name} is damaged`,
       Damage && `${Damage}. Check that node's disk. "${LIST}" shows the other copies`,
-      `swarm service backup ${shellWord(name)}`,
+      `swarm backup create ${shellWord(name)}`,
     ),
     ...found(
       "volume-backup-warning",
@@ -174,7 +174,7 @@ function halfRestored(
       Subject: aboutService(service),
       Cause: `replica ${replica} stays stopped, because a restore has replaced only a part of its volumes`,
       Evidence: last?.Error ?? "it was interrupted",
-      Next: `swarm service restore ${shellWord(replica)}${last?.At ? ` --at ${last.At}` : ""}`,
+      Next: `swarm backup restore ${shellWord(replica)}${last?.At ? ` --at ${last.At}` : ""}`,
     },
   ];
 }

@@ -54,7 +54,7 @@ function choose(copy: NodeVolume): string {
 function wayBack(copy: NodeVolume, { nodes = [] }: Facts): string {
   const node = nodes.find(({ ID }) => ID === copy.NodeID);
   if (node?.Status.State === "ready") return choose(copy);
-  const recover = `swarm volume recover ${shellWord(nodeOf(copy))}`;
+  const recover = `swarm backup recover ${shellWord(nodeOf(copy))}`;
   return node
     ? `start node ${nodeOf(copy)}, then ${choose(copy)}; if it is lost, ${recover}`
     : recover;
@@ -123,8 +123,8 @@ function gone(copy: NodeVolume, user: User, all: readonly NodeVolume[], facts: F
     return {
       Code: "volume-deleted",
       Cause: `volume ${copy.Name} of ${userName(user)} is missing on node ${nodeOf(copy)}, or has lost data`,
-      Evidence: `it was deleted there, or the machine is new or was put back to a snapshot. That was noticed ${ago(copy.DeletedAt, facts.nowMs).toLowerCase()}. ${older}To fill it from a backup: swarm service restore ${shellWord(userName(user))}. To go on without its data: ${choose(copy)} --empty`,
-      Next: `swarm volume backups ${name}`,
+      Evidence: `it was deleted there, or the machine is new or was put back to a snapshot. That was noticed ${ago(copy.DeletedAt, facts.nowMs).toLowerCase()}. ${older}To fill it from a backup: swarm backup restore ${shellWord(userName(user))}. To go on without its data: ${choose(copy)} --empty`,
+      Next: `swarm backup ls ${name}`,
     };
   return {
     Code: "volume-node-removed",
@@ -134,7 +134,7 @@ function gone(copy: NodeVolume, user: User, all: readonly NodeVolume[], facts: F
       isImageVolume(copy.Name) &&
       !facts.services?.some((one) => serviceName(one) === user.Service && isBackedUp(one))
         ? `swarm volume choose ${name} --node NODE --empty`
-        : `swarm volume recover ${node}`,
+        : `swarm backup recover ${node}`,
   };
 }
 
@@ -178,7 +178,7 @@ function divided(copies: readonly NodeVolume[], service: string, facts: Facts): 
         `Save the copy on ${node}, and add the files that you need to the one on ${nodeOf(main)} with swarm compose cp`,
         `This then gives up the copy on ${node}: ${choose(main)} --replica ${shellWord(userName(other.user))}`,
       ),
-    Next: `swarm volume backup --node ${shellWord(node)} ${shellWord(name)} ${shellWord(`${name}-${node}.tar`)}`,
+    Next: `swarm backup volume save --node ${shellWord(node)} ${shellWord(name)} ${shellWord(`${name}-${node}.tar`)}`,
   };
 }
 

@@ -41,7 +41,7 @@ function backupLoss(service: Service, facts: Facts, contents: OffsiteContents): 
   if (LastSuccessAt === undefined)
     return {
       text: "no backup yet",
-      next: `swarm service backup ${shellWord(serviceName(service))}`,
+      next: `swarm backup create ${shellWord(serviceName(service))}`,
     };
   const isCopied = Date.parse(contents.CopiedAt ?? "") >= Date.parse(LastSuccessAt);
   if (isCopied || facts.offsite?.Error) return undefined;

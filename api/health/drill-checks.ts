@@ -21,7 +21,7 @@ function findingsOf(service: Service, facts: Facts): readonly KnownFinding[] {
     const Cause = `a restore drill of service ${name} ${cause}; ${last}`;
     findings.push({ Code, Level: "warning", Subject, Cause, Evidence, Next });
   };
-  const again = `swarm service drill ${shellWord(name)}`;
+  const again = `swarm backup drill ${shellWord(name)}`;
   if (Failure) {
     const printed = Failure.Output ? `: ${Failure.Output.replace(/\s+/g, " ")}` : "";
     const evidence = `set ${Failure.Set}: ${Failure.Reason}${printed}`;
@@ -35,14 +35,14 @@ function findingsOf(service: Service, facts: Facts): readonly KnownFinding[] {
       Level: "warning",
       Subject,
       Cause: `an off-site copy of service ${name} has failed its restore drill, so it may not come back after a disaster`,
-      Evidence: `${OffsiteFailure}, but the nodes' files have passed. To read the copy and see any error: "swarm volume backups save --node off-site"`,
+      Evidence: `${OffsiteFailure}, but the nodes' files have passed. To read the copy and see any error: "swarm backup save --node off-site"`,
       Next: again,
     });
   const dueForMs = DueSince === undefined ? 0 : nowMs - Date.parse(DueSince);
   if (dueForMs > GRACE_MS) {
     const due = `it was due ${humanDuration(dueForMs).toLowerCase()} ago`;
     const evidence = error ? `${due}: ${error}` : due;
-    add("volume-drill-overdue", "is overdue", evidence, "swarm volume operations");
+    add("volume-drill-overdue", "is overdue", evidence, "swarm backup operations");
   } else if (error) add("volume-drill-not-made", "could not be made", error, again);
   return findings;
 }

@@ -7,6 +7,8 @@ import { shellWord } from "../../lib/words.ts";
 import { aboutNode, aboutService, type Check } from "./check.ts";
 import type { Facts } from "./facts.ts";
 import { containersIn, MAIN_CONTAINER } from "../../contract/api/extra-containers.ts";
+import { deployCommand } from "../../contract/deploy-command.ts";
+import { COMPOSE_LABEL } from "../../contract/api/labels.ts";
 
 const imageOf = (spec: ServiceSpec | undefined): string =>
   spec?.TaskTemplate.ContainerSpec?.Image ?? "";
@@ -55,8 +57,9 @@ function findingsOf(
   const now = current && troubleOf(current, user, facts);
   if (now?.Code === "image-missing") {
     const image = shellWord(nameIn(imageOf(service.Spec)) || "IMAGE");
+    const deploy = deployCommand(service.Spec.Labels?.[COMPOSE_LABEL] === "true");
     const Next = !isMain
-      ? "build it again, and deploy the service with it: swarm stack deploy --build"
+      ? `build it again, and deploy the service with it: ${deploy} --build`
       : `build it again, then: swarm image push ${image} && swarm service update --image ${image} ${name}`;
     return [{ ...now, Level: "warning", Subject, Next }];
   }

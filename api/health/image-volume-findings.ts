@@ -9,8 +9,8 @@ function nodeOf({ Node, NodeID }: NodeVolume): string {
   return Node || NodeID;
 }
 
-function command(verb: string, copy: NodeVolume): string {
-  return `swarm volume ${verb} ${shellWord(copy.Name)} --node ${shellWord(nodeOf(copy))}`;
+function command(words: string, copy: NodeVolume): string {
+  return `swarm ${words} ${shellWord(copy.Name)} --node ${shellWord(nodeOf(copy))}`;
 }
 
 /** `now` is the copy that the replica uses instead of `old`; undefined if it mounts no such volume any more. */
@@ -36,11 +36,13 @@ export function leftImageVolume(
       Code,
       Cause,
       Evidence:
-        `it no longer mounts that volume, whose files are on node ${there}. Unless you have copied them to another volume already, back them up, then run swarm volume restore --stop --overwrite VOLUME files.tar. ` +
-        `To delete them: ${command("rm --force", old)}`,
-      Next: host ? after(`${command("backup", old)} files.tar`) : "swarm volume ls -o wide",
+        `it no longer mounts that volume, whose files are on node ${there}. Unless you have copied them to another volume already, back them up, then run swarm backup volume restore --stop --overwrite VOLUME files.tar. ` +
+        `To delete them: ${command("volume rm --force", old)}`,
+      Next: host
+        ? after(`${command("backup volume save", old)} files.tar`)
+        : "swarm volume ls -o wide",
     };
-  const accept = command("choose", now);
+  const accept = command("volume choose", now);
   const lacks = `it uses the copy on node ${nodeOf(now)}, which may be older, and lacks what it wrote on node ${there}`;
   return host
     ? {
@@ -48,8 +50,8 @@ export function leftImageVolume(
         Cause,
         Evidence:
           `${lacks}. To go on without that: ${accept}. Going back to node ${there} gives up what it has written since, ` +
-          `so save that first: ${command("backup", now)} files.tar`,
-        Next: after(command("choose", old)),
+          `so save that first: ${command("backup volume save", now)} files.tar`,
+        Next: after(command("volume choose", old)),
       }
     : { Code, Cause, Evidence: `${lacks}. That node was removed`, Next: accept };
 }

@@ -35,7 +35,7 @@ function damageFindings(
     const which = Unreadable.length > 0 ? `. Unreadable: ${named(Unreadable)}` : "";
     const advice = IsAppendOnly
       ? 'Skep cannot repair an append-only repository. On a machine that may delete there, run "restic check --read-data" and the repair that it names, and then copy again'
-      : 'If the managers have restic before 0.17, install a later one first, or move to a new repository with "swarm backup offsite set". Skep then copies again what the nodes still have. What stays unreadable may be the only copy: save what you need of it with "restic restore", and remove it with "swarm volume backups rm --node off-site", or a snapshot with "restic forget"';
+      : 'If the managers have restic before 0.17, install a later one first, or move to a new repository with "swarm backup offsite set". Skep then copies again what the nodes still have. What stays unreadable may be the only copy: save what you need of it with "restic restore", and remove it with "swarm backup rm --node off-site", or a snapshot with "restic forget"';
     const cause = "the off-site repository is damaged, so some backups may not restore";
     return [
       {
@@ -76,7 +76,7 @@ export const offsiteCopies: Check = ({ offsite, nowMs }) => {
     findings.push(warning("offsite-copy-failed", cause, error, COPY));
   } else if (isLate) {
     const cause = "the off-site copy is overdue";
-    findings.push(warning("offsite-copy-overdue", cause, last, "swarm volume operations"));
+    findings.push(warning("offsite-copy-overdue", cause, last, "swarm backup operations"));
   }
   const { IsAppendOnly, SnapshotCount = 0 } = offsite ?? {};
   if (SnapshotCount > SNAPSHOTS_MAX) {

@@ -27,7 +27,7 @@ function wordsFor(stack: string, { Kind, Subject = "", Service }: StackNotice): 
         Code: "stack-ended-backups",
         Cause: `a deployment of stack ${stack} has ended the backups of ${Service}`,
         Evidence: `their schedule was ${Subject}. To go on, set skep.backup.schedule in the service's deploy.labels, and deploy`,
-        Next: "swarm volume backups",
+        Next: "swarm backup ls",
       };
     case "site":
       return {

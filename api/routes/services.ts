@@ -39,6 +39,8 @@ import { withOwner } from "../access/ownership.ts";
 import { withFreeNames, type WarnedSpec } from "../access/reach.ts";
 import { omittedLabels } from "../../contract/options/labels.ts";
 import { SERVICE_OPTIONS } from "../../contract/options/table.ts";
+import { deployCommand } from "../../contract/deploy-command.ts";
+import { COMPOSE_LABEL } from "../../contract/api/labels.ts";
 
 const FILTER_KEYS = ["id", "name", "label", "mode", "runtime"];
 const LARGE_BODY_CHARS = 100_000;
@@ -138,7 +140,7 @@ function checkRemovals({ body }: ApiRequest, spec: ServiceSpec, stored: ServiceS
   const flags = omitted.map((label) => `--label-add ${label}=`).join(" ");
   throw badRequest(
     `service ${name} has ${omitted.join(", ")}, which this update omits and would remove. Deploy the full Compose file ` +
-      `with swarm stack deploy, or remove on purpose with an empty label: docker service update ${flags} ${name}`,
+      `with ${deployCommand(had?.[COMPOSE_LABEL] === "true")}, or remove on purpose with an empty label: docker service update ${flags} ${name}`,
   );
 }
 

@@ -84,7 +84,7 @@ async function chosenSet(request: ApiRequest, id: string, body: SetChoice): Prom
       (isOwn && body.Slot > 0 && body.Slot !== Number(set.slot))
     )
       throw badRequest(
-        `"${body.Set}" must be the ID of a set of this service or replica, and excludes a time. Next: swarm volume backups`,
+        `"${body.Set}" must be the ID of a set of this service or replica, and excludes a time. Next: swarm backup ls`,
       );
     const time = { latestMs: set.madeAtMs, isExact: true };
     // Global services that share a set have the same node. Slots of different services are unrelated.

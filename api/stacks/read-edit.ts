@@ -133,8 +133,8 @@ function recoverInputs(
     throw failedPrecondition(
       `stack ${name} was deployed by a version that kept only its Compose files. ` +
         (lacking.length > 0
-          ? `Provide ${lacking.join(", ")} as at that time, or run "swarm stack deploy" once`
-          : `Run "swarm stack deploy" once, because they have errors: ${result.message}`),
+          ? `Provide ${lacking.join(", ")} as at that time, or deploy it once from the command line`
+          : `Deploy it once from the command line, because they have errors: ${result.message}`),
     );
   };
   const all = loaded(load());

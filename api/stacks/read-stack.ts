@@ -50,7 +50,7 @@ export function readStack(name: string, body: Decoded<StackRequest>, fallback?: 
     bytesLeft -= bytes?.length ?? 0;
     if (bytesLeft >= 0) return bytes;
     throw badRequest(
-      `the files of the stack exceed ${FILES_BYTES_MAX >> 20} MiB: deploy it with "swarm stack deploy"`,
+      `the files of the stack exceed ${FILES_BYTES_MAX >> 20} MiB: deploy it from the command line`,
     );
   };
   const sources = body.ComposeFiles.map((path) => {

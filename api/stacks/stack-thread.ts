@@ -16,7 +16,7 @@ const HEAP_MIB_MAX = 512;
 /** Time for reading the files. The limits of `client/compose/` keep it to seconds. */
 const READ_MS_MAX = 120_000;
 
-const ADVICE = 'split the stack, or deploy it with "swarm stack deploy"';
+const ADVICE = "split the stack, or deploy it from the command line";
 
 export interface StackJob {
   readonly action: "plan" | "deploy";

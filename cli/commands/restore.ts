@@ -24,7 +24,7 @@ interface RestoreFlags extends PlaceFlags, DaemonFlags, PassphraseFlags {
   readonly nodeGrace?: number;
 }
 
-/** `swarm restore`: makes this node the first manager of the swarm that is in a backup. */
+/** `swarm backup state restore`: makes this node the first manager of the swarm that is in a backup. */
 export function addRestore(command: SwarmCommand, context: Context): void {
   command.argument("file|-");
   addPassphraseFlag(addDaemonFlags(addPlaceFlags(command)))
@@ -43,7 +43,7 @@ export function addRestore(command: SwarmCommand, context: Context): void {
 function nameServiceRestore(cause: unknown): never {
   if (!isSwarmError(cause)) throw cause;
   if (cause.code !== "not-found" && !hasReason(cause, "already-member")) throw cause;
-  const text = `${cause.message}\nThis command restores a whole swarm, without the data of volumes. To restore a service's data: swarm service restore SERVICE`;
+  const text = `${cause.message}\nThis command restores a whole swarm, without the data of volumes. To restore a service's data: swarm backup restore SERVICE`;
   throw new SwarmError(cause.code, text, { cause, details: cause.details });
 }
 
@@ -93,7 +93,7 @@ async function volumeAdvice(
   );
   return (
     `\nThis machine lacks these volumes. Their replicas wait, unless they have moved to another node since the backup:\n\n${lines.join("")}\n` +
-    `To fill them from their backups, once the other nodes are back: swarm volume recover ${nodeId}\n` +
+    `To fill them from their backups, once the other nodes are back: swarm backup recover ${nodeId}\n` +
     `To start without the data of one: swarm volume choose VOLUME --node ${nodeId} --empty\n`
   );
 }

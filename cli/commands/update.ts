@@ -45,7 +45,7 @@ export function addUpdate(command: SwarmCommand, context: Context): void {
       await updateSwarm(api, (spec) => applySwarmFlags((replaced = spec), flags), context);
       if ("offsiteMinAge" in flags)
         context.err.write(
-          "From the next off-site copy on, older copies are deleted unless their service keeps them. To see which: swarm volume backups\n",
+          "From the next off-site copy on, older copies are deleted unless their service keeps them. To see which: swarm backup ls\n",
         );
       context.out.write("Swarm updated.\n");
       const ended = before

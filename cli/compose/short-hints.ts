@@ -3,7 +3,7 @@ export function withShortNames(line: string, project: string, names: readonly st
   // Indented lines quote the output of a task.
   if (line.startsWith(" ")) return line;
   return line.replaceAll(
-    /swarm ((?:service|task) [a-z-]+(?: --[a-z-]+)*) ([\w.-]*\w)/g,
+    /swarm ((?:(?:service|task) [a-z-]+|backup (?:create|restore|files|drill))(?: --[a-z-]+)*) ([\w.-]*\w)/g,
     (whole, verb: string, name: string) =>
       names.includes(name) && name.startsWith(`${project}_`)
         ? `swarm ${verb.replace(/^service (logs|ps)$/, "$1")} ${name.slice(project.length + 1)}`

@@ -59,6 +59,6 @@ export function unreachableText({ Managers }: RecoveryPlan, nameOf: NameOf): str
   return (
     `\n${listed(silent)} did not answer. When started where the new cluster can be reached, each sets its old state aside and ` +
     "joins as a manager by itself. Do not start them where it cannot: a majority of them would continue the old swarm. " +
-    `If one is gone for good, restore its volumes with "swarm volume recover", and then remove it:\n\n    swarm node demote ${first} && swarm node rm --force ${first}\n`
+    `If one is gone for good, restore its volumes with "swarm backup recover", and then remove it:\n\n    swarm node demote ${first} && swarm node rm --force ${first}\n`
   );
 }

@@ -17,6 +17,7 @@ import { pick } from "./present.ts";
 import { Section } from "./section.ts";
 import type { ServiceContext } from "./service-context.ts";
 import { DEPENDS_LABEL, IMAGE_LABEL, STACK_LABEL } from "../../contract/api/labels.ts";
+import { deployCommand } from "../../contract/deploy-command.ts";
 
 /** {@link IMAGE_LABEL} for any container of a service. */
 export function imageLabel(container: string): string {
@@ -46,11 +47,10 @@ export function serviceSpec(
     service.text("image") ??
     (service.value("build") && context.builtImage(key)) ??
     "";
+  const withBuild = `${deployCommand(context.isCompose)} --build`;
   if (image === "") {
     const hint =
-      service.value("build") === undefined
-        ? ""
-        : ": name one, or build it with swarm stack deploy --build";
+      service.value("build") === undefined ? "" : `: name one, or build it with ${withBuild}`;
     service.error("image", `each service needs an image${hint}`);
   }
   service.value("profiles");
@@ -59,7 +59,7 @@ export function serviceSpec(
   const ofOwner = context.isCompose ? withNames : UNSUPPORTED;
   service.ignore(context.ownerOf(key) === key ? ofOwner : inSidecar);
   service.value("volumes_from");
-  if (!build) service.ignore({ build: "has no effect without swarm stack deploy --build" });
+  if (!build) service.ignore({ build: `has no effect without ${withBuild}` });
   const update = updateConfig(deploy.section("update_config"));
   const rollback = updateConfig(deploy.section("rollback_config"));
   const dependencies = dependenciesOf(key, service, context);

@@ -45,7 +45,7 @@ export async function readKeptStack(api: Api, stack: string): Promise<KeptStack>
   if (files === "")
     throw new SwarmError(
       "not-found",
-      `no Compose file is kept for stack ${stack}: only "swarm stack deploy" keeps one, and "swarm stack ls" lists the stacks`,
+      `no Compose file is kept for stack ${stack}: only Skep's own deployments keep one, and "swarm stack ls" lists the stacks`,
     );
   const { Files, Inputs: inputs } = parse(stack, files);
   if (!inputs) return { Files, Revision };

@@ -65,7 +65,7 @@ export interface Rollback extends Omit<RollbackPlan, "obstacles"> {
 function refusal(stack: string, reasons: readonly string[], isForceable = false): SwarmError {
   const force = isForceable ? "to roll it back all the same, add --force; or " : "";
   return failedPrecondition(
-    `stack ${stack} was not rolled back, because ${reasons.join("; ")}: ${force}deploy the earlier files with "swarm stack deploy", ` +
+    `stack ${stack} was not rolled back, because ${reasons.join("; ")}: ${force}deploy the earlier files again, ` +
       'or roll back single services with "swarm service history" and "swarm service rollback --to"',
   );
 }

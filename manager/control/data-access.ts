@@ -157,7 +157,7 @@ function checkImage(view: StoreView, spec: MaybeSpec, before: MaybeSpec): void {
   );
   if (image)
     throw denied(
-      `image ${image} does not belong to team ${ownerOf(spec)}: build your own with swarm stack deploy --build`,
+      `image ${image} does not belong to team ${ownerOf(spec)}: build your own by deploying with --build, as in swarm up --build`,
     );
 }
 

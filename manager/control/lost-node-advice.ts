@@ -28,7 +28,7 @@ function pinnedAdvice(view: StoreView, task: Task): string | undefined {
   if (!lost || unmet.length === 0 || service?.spec?.mode !== "replicated") return undefined;
   const flags = unmet.map((text) => `--constraint-rm ${shellWord(text)}`).join(" ");
   // Unless it is stopped, the replica starts empty, or its update misses the deadline and may be rolled back.
-  const recover = `swarm service update -d --replicas 0 ${flags} ${replica.service} && swarm volume recover ${shellWord(lost.hostname)}`;
+  const recover = `swarm service update -d --replicas 0 ${flags} ${replica.service} && swarm backup recover ${shellWord(lost.hostname)}`;
   // Not part of the chain, because a recovery also fails for the node's other volumes.
   const start = `swarm service scale ${replica.service}=${replicasOf(service)}`;
   return `bring node ${lost.hostname} back. If it is lost, and ${replica.service} has a backup: ${recover}. When its volumes are recovered, even if others are not: ${start}`;

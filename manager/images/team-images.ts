@@ -16,7 +16,7 @@ export function teamPush(team: Team, request: PushImageWork): PushImageWork {
   if (!upload || !toOneNode || nameIn(name) === "")
     throw new SwarmError(
       "denied",
-      "only an admin may push an image to the nodes: use swarm stack deploy --build",
+      "only an admin may push an image to the nodes: deploy with --build instead, as in swarm up --build",
     );
   // Knowing an id must not make an image the team's.
   return { ...request, name: teamTag(team.id, name), upload: { ...upload, id: UNKNOWN_ID } };

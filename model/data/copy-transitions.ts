@@ -99,7 +99,7 @@ export const TRANSITIONS = {
     ],
     ["any", ["confirmed"]],
   ],
-  /** `swarm volume recover`. */
+  /** `swarm backup recover`. */
   recovery: [
     // The target until the whole set is there, and copies on which the replicas have started empty meanwhile.
     ["any", ["superseded"]],

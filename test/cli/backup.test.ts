@@ -69,7 +69,7 @@ describe("swarm backup", () => {
 
   it("says last that volumes are left out, and which command saves them", async () => {
     for (const target of [file, "-"])
-      assert.match((await backup([target])).err, /no data of volumes.*service backup SERVICE\n$/);
+      assert.match((await backup([target])).err, /no data of volumes.*backup create SERVICE\n$/);
   });
 
   describe("with a word that is, or looks like, one of its commands", () => {

@@ -3,7 +3,7 @@ import { FakeDockerApi } from "../fakes/docker-api.ts";
 import { at, service } from "../fakes/lists.ts";
 import { runSwarm } from "./harness.ts";
 
-describe("swarm volume backups", () => {
+describe("swarm backup ls", () => {
   let api: FakeDockerApi;
   beforeEach(async () => (api = await FakeDockerApi.open()));
   afterEach(() => api.close());

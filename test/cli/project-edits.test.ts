@@ -693,7 +693,7 @@ describe("an edit of a project", function () {
       const nfs = `${db("db", "far")}volumes: { far: { driver_opts: { type: nfs, device: ":/x" } } }`;
       assert.match(
         await rig.up(nfs, "--data keep", 1),
-        /cannot be kept.*swarm volume restore shop_far/,
+        /cannot be kept.*swarm backup volume restore shop_far/,
       );
     });
 

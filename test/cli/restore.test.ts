@@ -3,7 +3,7 @@ import { SwarmError } from "../../lib/errors.ts";
 import { Rig } from "../api/rig.ts";
 import { runSwarm, type Run } from "./harness.ts";
 
-describe("swarm restore", () => {
+describe("swarm backup state restore", () => {
   let rig: Rig;
   beforeEach(async () => {
     rig = await Rig.open();
@@ -49,7 +49,7 @@ describe("swarm restore", () => {
     for (const file of ["notes_db", "b"]) {
       const { status, err } = await swarm("restore", "--advertise-addr", "10.0.0.7", file);
       assert.equal(status, 1);
-      assert.match(err, /a service's data: swarm service restore SERVICE\n$/);
+      assert.match(err, /a service's data: swarm backup restore SERVICE\n$/);
     }
   });
 

@@ -102,6 +102,10 @@ describe("short names in the folder of a project", function () {
       withShortNames(hint, "shop", ["shop_web"]),
       "Full output: swarm logs web. Or: swarm service rollback other_web",
     );
+    assert.equal(
+      withShortNames("swarm backup create shop_web", "shop", ["shop_web"]),
+      "swarm backup create web",
+    );
     assert.equal(withShortNames(`  ${hint}`, "shop", ["shop_web"]), `  ${hint}`);
   });
 

@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import path from "node:path";
 import type { SwarmCommand } from "../../cli/command.ts";
 import { BACKUP_COMMANDS } from "../../cli/commands/backup/family.ts";
 import { buildProgram } from "../../cli/program.ts";
@@ -36,14 +38,48 @@ describe("the older spellings of swarm backup", () => {
   it("are left out of lists and of completion, but their flags are completed", async () => {
     for (const { older, usual } of BACKUP_COMMANDS.filter((one) => !one.older.endsWith("FILE")))
       for (const spelling of [older, usual]) {
-        const path = pathOf(spelling);
-        const parent = path.slice(0, -1);
-        const listed = RegExp(`^ {0,2}${path.at(-1)}( {3}|\t)`, "m");
+        const own = pathOf(spelling);
+        const parent = own.slice(0, -1);
+        const listed = RegExp(`^ {0,2}${own.at(-1)}( {3}|\t)`, "m");
         const help = await printed("help", ...(parent.length > 0 ? parent : ["all"]));
         assert.equal(listed.test(help), spelling === usual, spelling);
         const offered = await printed("__complete", "--", ...parent, "");
         assert.equal(listed.test(offered), spelling === usual, spelling);
-        assert.match(await printed("__complete", "--", ...path, "--"), /^--\w/, spelling);
+        assert.match(await printed("__complete", "--", ...own, "--"), /^--\w/, spelling);
       }
+  });
+});
+
+/** The lines of the product's source that match `pattern`, as `FILE:LINE:TEXT`, except in the `allowed` files. */
+function linesWith(pattern: string, allowed: readonly string[]): readonly string[] {
+  const others = ["test", "bench", "docs", "*.md", "dashboard"].map((one) => `:!${one}`);
+  const found = execFileSync("git", ["grep", "--untracked", "-nIE", pattern, "--", ...others], {
+    cwd: path.join(import.meta.dirname, "../.."),
+    encoding: "utf8",
+  });
+  const lines = found.trimEnd().split("\n");
+  const fileOf = (line: string): string => line.slice(0, line.indexOf(":"));
+  const needless = allowed.filter((file) => !lines.map(fileOf).includes(file));
+  assert.deepEqual(needless, [], "these need no exception any more");
+  return lines.filter((line) => !allowed.includes(fileOf(line)));
+}
+
+describe("hints, errors and examples", () => {
+  it("name backups only in the usual spellings", () => {
+    const older = BACKUP_COMMANDS.map((one) => one.older.replace(/^swarm /, "")).join("|");
+    // `swarmLine` is how the dashboard writes a command.
+    const pattern = `(swarm |swarmLine\\(.)(${older}|backup (/|--[efpq]))`;
+    const allowed = ["cli/commands/backup/family.ts", "cli/commands/backup/index.ts"];
+    assert.deepEqual(linesWith(pattern, allowed), []);
+  });
+
+  it("name swarm up for deploying, except for stacks outside Compose mode", () => {
+    const allowed = [
+      "cli/commands/apply.ts",
+      "cli/examples.ts",
+      "client/stack/planner/mode.ts",
+      "contract/deploy-command.ts",
+    ];
+    assert.deepEqual(linesWith("(swarm |swarmLine\\(.)(stack deploy|apply)", allowed), []);
   });
 });

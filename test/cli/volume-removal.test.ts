@@ -73,7 +73,7 @@ describe("commands that remove data", () => {
     assert.deepEqual(removed, ["x", "y"]);
   });
 
-  it("volume recover names the node of a volume that it is given instead", async () => {
+  it("backup recover names the node of a volume that it is given instead", async () => {
     const copies = [
       copy("db", { Node: "gamma" }),
       copy("db", { Node: "beta", State: "superseded" }),
@@ -94,12 +94,12 @@ describe("commands that remove data", () => {
     }
     assert.match(
       await recover("db"),
-      /\ndb is a volume on gamma\. .*: swarm volume recover gamma\n$/,
+      /\ndb is a volume on gamma\. .*: swarm backup recover gamma\n$/,
     );
     assert.equal(await recover("nope"), "swarm: there is no node\n");
   });
 
-  it("volume recover fails if a global service's volume of the removed node is on no node", async () => {
+  it("backup recover fails if a global service's volume of the removed node is on no node", async () => {
     const Users = [{ Service: "agent", Slot: 0, TaskID: "" }];
     const answers: Readonly<Record<string, unknown>> = {
       "/nodes": [],
@@ -129,7 +129,7 @@ describe("commands that remove data", () => {
     const declined = await swarm("node rm gamma", answering("n"));
     assert.match(
       declined.err,
-      /db starts on another node without its data[^]*volume recover gamma/,
+      /db starts on another node without its data[^]*backup recover gamma/,
     );
     assert.deepEqual([declined.status, removed], [1, []]);
     assert.match((await swarm("node rm gamma")).err, /db starts on another node without its data/);
@@ -144,7 +144,7 @@ describe("commands that remove data", () => {
     assert.deepEqual([run.status, run.out], [0, "gamma\n"]);
     assert.match(
       run.err,
-      /\n {2}db \(current\): db\.1 \(stopped\)\n {2}gone \(current\): no service needs it\nNext: "swarm volume recover gamma"/,
+      /\n {2}db \(current\): db\.1 \(stopped\)\n {2}gone \(current\): no service needs it\nNext: "swarm backup recover gamma"/,
     );
   });
 });

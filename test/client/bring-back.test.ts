@@ -47,7 +47,7 @@ describe("the end of a restore after a disaster", () => {
     assert.deepEqual(unplaced, ["volume own of the former node w1 (lost)"]);
     assert.throws(
       () => mustLackNothing({ images: [], volumes: [], unplaced }),
-      /\(lost\) is on no new node\nThe swarm is back, with its images\.\n.*volume recover/,
+      /\(lost\) is on no new node\nThe swarm is back, with its images\.\n.*backup recover/,
     );
   });
 

@@ -24,7 +24,7 @@ function serviceAt({ shape, main }: History, pick: number): string {
   return all[pick % all.length]!;
 }
 
-/** `swarm service backup` */
+/** `swarm backup create` */
 export async function backUp(history: History, service: string): Promise<boolean> {
   const backUpService = make("BackUpServiceWork", { service: `${STACK}_${service}` });
   return await history.command(`backup of ${service}`, ({ client }) =>
@@ -49,7 +49,7 @@ function goBack(history: History, services: readonly string[], work: SwarmWork):
   });
 }
 
-/** `swarm service restore` */
+/** `swarm backup restore` */
 function restore(history: History, service: string): Promise<boolean> {
   const restoreService = make("RestoreServiceWork", { service: `${STACK}_${service}` });
   return goBack(history, [service], { kind: "restoreService", restoreService });

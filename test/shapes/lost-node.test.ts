@@ -40,7 +40,7 @@ describe("a project whose node is lost", () => {
         await project.deploy(service("worker", mount));
         assert.deepEqual([await project.starts(), await project.starts()], [[], []]);
         const way =
-          mount === VOLUME ? /volume recover w1\b/ : /volume choose \/srv\/uploads --node/;
+          mount === VOLUME ? /backup recover w1\b/ : /volume choose \/srv\/uploads --node/;
         for (const name of ["web", "worker", "nightly"]) assert.match(await project.why(name), way);
         assert.match(Object.values(await project.advice()).join("\n"), way);
         await project.startEmpty(mount.Source);
@@ -97,7 +97,7 @@ describe("a project whose node is lost", () => {
       await send(project.api, "DELETE /services/:id", { id: "db" });
       await project.deploy(service("postgres", VOLUME, BACKUPS));
       assert.deepEqual(await project.starts(), []);
-      assert.match(Object.values(await project.advice()).join("\n"), /volume recover w1$/m);
+      assert.match(Object.values(await project.advice()).join("\n"), /backup recover w1$/m);
       await project.recover();
       assert.deepEqual(await project.starts(), ["postgres@w2-0"]);
       assert.equal(project.rows("w2-0")[0], 1);
@@ -123,7 +123,7 @@ describe("a project whose node is lost", () => {
       await project.removeNode();
       await project.deploy(spread(times(2, service("cache", VOLUME))));
       assert.equal((await project.starts()).length, 1);
-      assert.match(await project.why("cache"), /volume recover w1\b/);
+      assert.match(await project.why("cache"), /backup recover w1\b/);
     },
   );
 
@@ -162,9 +162,9 @@ describe("a project whose node is lost", () => {
       await project.backUp("db");
       await project.lose();
       const advice = await project.advice();
-      assert.match(advice["node-away"]!, /do not remove it yet.*: swarm volume recover w1$/);
-      assert.match(advice["tasks-unscheduled"]!, /: swarm volume recover w1$/);
-      assert.match(await project.why("db"), /swarm volume recover w1\. .* --empty$/);
+      assert.match(advice["node-away"]!, /do not remove it yet.*: swarm backup recover w1$/);
+      assert.match(advice["tasks-unscheduled"]!, /: swarm backup recover w1$/);
+      assert.match(await project.why("db"), /swarm backup recover w1\. .* --empty$/);
       assert.match(await project.removal(), /^Service db starts on another node without its data/);
       await project.recover();
       assert.match((await project.advice())["node-away"]!, /: swarm node rm w1$/);
@@ -176,7 +176,7 @@ describe("a project whose node is lost", () => {
     await project.lose();
     assert.match(
       (await project.advice())["node-away"]!,
-      /do not remove it yet.* volume recover w1\. Then .* volume choose \/srv\/uploads --node NODE$/,
+      /do not remove it yet.* backup recover w1\. Then .* volume choose \/srv\/uploads --node NODE$/,
     );
   });
 

@@ -375,7 +375,7 @@ describe("replicas that share data", () => {
     await project.starts();
     assert.equal(
       (await project.advice())["volume-divided"],
-      `swarm volume backup --node ${second} uploads uploads-${second}.tar`,
+      `swarm backup volume save --node ${second} uploads uploads-${second}.tar`,
     );
     const rows = project.rows(`${second}-0`);
     const fields = {

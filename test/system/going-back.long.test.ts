@@ -85,7 +85,7 @@ describe("a manager that is restored on a new machine", function () {
       at("nightly"),
     );
     assert.match(advice, /lacks these volumes.*\n\n {4}data \(db\.1\)\n/);
-    const [command = ""] = /volume recover \w+/.exec(advice) ?? [];
+    const [command = ""] = /backup recover \w+/.exec(advice) ?? [];
     await until("the worker is back, and the volume is filled", () => done(m1, command));
     await until("the replica has read its volume", async () => starts().length > 1 || undefined);
     assert.deepEqual(starts(), ["", "monday"]);

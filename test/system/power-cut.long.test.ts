@@ -57,7 +57,7 @@ describe("a power cut of all machines", function () {
     await cluster.node("w1").stop("SIGKILL");
     await movesTo("db", "w2");
     const { code, err } = await (await cluster.manager()).swarm("node", "rm", "w1");
-    assert.match(err, /data \(left-behind\): db\.1 \(left\)\nNext: "swarm volume recover w1"/);
+    assert.match(err, /data \(left-behind\): db\.1 \(left\)\nNext: "swarm backup recover w1"/);
     assert.equal(code, 0);
   });
 });

@@ -44,7 +44,7 @@ export function orElse<T>(value: T): (error: unknown) => T {
 
 export function checked(id: string): string {
   if (parseBackupId(id)) return id;
-  throw invalid(`"${id}" is not the ID of a backup. Next: swarm volume backups`);
+  throw invalid(`"${id}" is not the ID of a backup. Next: swarm backup ls`);
 }
 
 /** The ids below `root`, of one service or of all. */

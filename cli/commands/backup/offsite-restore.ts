@@ -54,7 +54,7 @@ async function restoreState(
     const begun = ControlAvailable ? await send(api, "GET /skep/v1/offsite") : {};
     if (!begun.RestoringSince || begun.Repository !== access.repository)
       throw failedPrecondition(
-        'this node is in a swarm already: use a new machine. To get single volumes back, use "swarm service restore" or "swarm volume recover"',
+        'this node is in a swarm already: use a new machine. To get single volumes back, use "swarm backup restore" or "swarm backup recover"',
       );
     if (flags.snapshot !== undefined)
       context.err.write("The state is restored already, so --snapshot has no effect.\n");
@@ -71,7 +71,7 @@ async function restoreState(
   );
   if (flags.snapshot !== undefined)
     warn(
-      "--snapshot chooses only the state. Volumes get their latest backups, and services start with those. For earlier data, run afterwards: swarm service restore --set SET SERVICE",
+      "--snapshot chooses only the state. Volumes get their latest backups, and services start with those. For earlier data, run afterwards: swarm backup restore --set SET SERVICE",
     );
   const body = { ...placeBody(flags), NodeGrace: NODE_GRACE, Offsite: accessBody(access) };
   await restoreSwarm(api, body, repository.read(state, signal), signal);
@@ -98,7 +98,7 @@ export function mustLackNothing({ images, volumes, unplaced }: Lacks): void {
       "Services cannot start without their images. To build those again, run swarm up in each project's folder.",
     volumes.length > 0 && "The replicas whose volumes are not back keep waiting.",
     unplaced.length > 0 &&
-      "Global services run without the volumes that are not back, whose backups stay. Add a node for each former one, and run: swarm volume recover FORMER-ID --to NODE",
+      "Global services run without the volumes that are not back, whose backups stay. Add a node for each former one, and run: swarm backup recover FORMER-ID --to NODE",
     "Next: swarm doctor",
   ];
   throw failedPrecondition(lines.filter(Boolean).join("\n"));

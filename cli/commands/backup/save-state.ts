@@ -21,7 +21,7 @@ interface BackupFlags extends PassphraseFlags {
 const IN_CLEAR =
   "The backup contains the swarm's secrets and the key of its CA: protect it from other users, or use --encrypt.\n";
 const NO_VOLUMES =
-  "This backup has only the swarm's state, and no data of volumes, such as a database. To back up a service's data: swarm service backup SERVICE\n";
+  "This backup has only the swarm's state, and no data of volumes, such as a database. To back up a service's data: swarm backup create SERVICE\n";
 
 export function addSaveState(command: SwarmCommand, context: Context): void {
   command

@@ -43,7 +43,7 @@ function unknownEffects(error: unknown): RemovalEffects {
 }
 
 function recoverFirst(node: string, { copies }: NodeData): readonly string[] {
-  const line = `To restore its volumes from their backups first: swarm volume recover ${shellWord(node)}`;
+  const line = `To restore its volumes from their backups first: swarm backup recover ${shellWord(node)}`;
   return copies.some(({ IsProtected }) => IsProtected) ? [line] : [];
 }
 
@@ -52,7 +52,7 @@ function dataNotice(node: string, { copies, failure }: NodeData): readonly strin
   if (failure !== "")
     return [`Local volumes of node ${node} stay on its disk. They could not be listed: ${failure}`];
   if (copies.length === 0) return [];
-  const next = `Next: "swarm volume recover ${node}" restores them on other nodes from their backups. Keep the disk until you have checked the data.`;
+  const next = `Next: "swarm backup recover ${node}" restores them on other nodes from their backups. Keep the disk until you have checked the data.`;
   return [
     `These volumes stay on the disk of node ${node}, where the swarm cannot reach them:`,
     ...copyLines(copies).map((line) => `  ${line}`),

@@ -64,7 +64,7 @@ export function setFlags(): readonly Option[] {
       "Read the backups' passphrase from a file (default: use the leader's)",
       "file",
     ),
-    textFlag("set", "Use this set, as swarm volume backups lists it", "id"),
+    textFlag("set", "Use this set, as swarm backup ls lists it", "id"),
   ];
 }
 

@@ -48,7 +48,7 @@ export function addStackRollback(parent: SwarmCommand, context: Context): void {
     if (!flags.detach) await watchStack(api, deployed, context, { isRollback: true, stack: name });
     if (missing.size > 0)
       throw failedPrecondition(
-        `stack ${name} was rolled back without ${[...missing.keys()].join(", ")}: deploy the earlier files with "swarm stack deploy" to create what is missing`,
+        `stack ${name} was rolled back without ${[...missing.keys()].join(", ")}: deploy the earlier files again to create what is missing`,
       );
   });
 }

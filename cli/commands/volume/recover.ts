@@ -23,7 +23,7 @@ async function nodeHint(api: Api, name: string): Promise<string> {
     .map(({ Node, NodeID }) => Node || NodeID);
   if (nodes.length === 0 || nodes.includes(name)) return "";
   const operand = nodes.length === 1 ? shellWord(nodes[0] ?? "") : "NODE";
-  return `\n${name} is a volume on ${nodes.join(", ")}. To recover all volumes of a lost node: swarm volume recover ${operand}`;
+  return `\n${name} is a volume on ${nodes.join(", ")}. To recover all volumes of a lost node: swarm backup recover ${operand}`;
 }
 
 export function addVolumeRecover(command: SwarmCommand, context: Context): void {
@@ -54,7 +54,7 @@ export function addVolumeRecover(command: SwarmCommand, context: Context): void 
       const left = await notPlaced(api, (one) => one.Node === node || one.NodeID.startsWith(node));
       if (left.length > 0)
         throw failedPrecondition(
-          `not recovered: ${left.join(", ")}. Next: swarm volume recover ${shellWord(node)} --to NODE`,
+          `not recovered: ${left.join(", ")}. Next: swarm backup recover ${shellWord(node)} --to NODE`,
         );
     });
 }

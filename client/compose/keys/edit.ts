@@ -3,6 +3,7 @@ import { entriesOf } from "../../../contract/api/host-access.ts";
 import type { Mount, ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { Section } from "../section.ts";
 import type { ServiceContext } from "../service-context.ts";
+import { deployCommand } from "../../../contract/deploy-command.ts";
 
 /** Applies some keys of `service` to its spec. */
 export type KeyReader = (
@@ -36,13 +37,13 @@ export function warnOverruled(service: Section, key: string, winner: string): vo
 export function isAllowed(
   section: Section,
   key: string,
-  { allowPrivileged }: ServiceContext,
+  { allowPrivileged, isCompose }: ServiceContext,
   entry = "",
 ): boolean {
   if (!allowPrivileged)
     section.warn(
       key,
-      `${entry && `"${entry}" `}has no effect without swarm stack deploy --allow-privileged, because it gives access to the node`,
+      `${entry && `"${entry}" `}has no effect without ${deployCommand(isCompose)} --allow-privileged, because it gives access to the node`,
     );
   return allowPrivileged;
 }

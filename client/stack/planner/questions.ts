@@ -251,7 +251,7 @@ function adviceFor(question: Question): string {
   if (kept) return `To go on with the data, add ${flag("keep")}. ${leave}`;
   const canCopy = ![from, to].some(({ isBind, subpath }) => isBind || subpath) && to.source !== "";
   const copy = canCopy
-    ? `, or first copy it (swarm volume backup --stop ${shellWord(from.source)} data.tar, then swarm volume restore ${shellWord(to.source)} data.tar)`
+    ? `, or first copy it (swarm backup volume save --stop ${shellWord(from.source)} data.tar, then swarm backup volume restore ${shellWord(to.source)} data.tar)`
     : "";
   return `That data cannot be kept in this place: undo that edit${copy}. To go on without that storage, add ${flag("leave")}.`;
 }

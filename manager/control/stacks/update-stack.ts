@@ -87,7 +87,7 @@ function stepOf(modules: ControlModules, view: StoreView, write: StackWrite): St
   // Its holds would end with it, and a successor could start on volumes that are half moved or half restored.
   if (stored.holds.some(({ isReleased }) => !isReleased))
     throw failedPrecondition(
-      `service ${nameOf(stored)} cannot be removed while an operation on its data holds it, so nothing was deployed. Next: swarm volume operations`,
+      `service ${nameOf(stored)} cannot be removed while an operation on its data holds it, so nothing was deployed. Next: swarm backup operations`,
     );
   return { gone: stored };
 }

@@ -53,7 +53,7 @@ function execFor(service: Service, { nodeId, taskAccess }: LeaderParts): Schedul
 function mustHaveNode(view: StoreView, { nodeId, volumes: [volume] }: ReplicaVolumes): void {
   if (!volume || view.node.get(nodeId)) return;
   const hostname = view.volumeCopy.get(copyId(nodeId, volume))?.hostname || nodeId;
-  const text = `volume ${volume.name} is on node ${hostname}, which was removed. Next: swarm volume recover ${shellWord(hostname)}`;
+  const text = `volume ${volume.name} is on node ${hostname}, which was removed. Next: swarm backup recover ${shellWord(hostname)}`;
   throw failedPrecondition(text);
 }
 

@@ -242,7 +242,7 @@ async function filesOf(
   readonly silent: readonly UnaskedNode[];
 }> {
   const name = parseBackupId(id) ?? parseSetId(id);
-  if (!name) throw invalid(`"${id}" is not the ID of a backup. Next: swarm volume backups`);
+  if (!name) throw invalid(`"${id}" is not the ID of a backup. Next: swarm backup ls`);
   const only = node === "" || node === OFFSITE ? node : modules.store.view.node.resolve(node).id;
   const isMeant = ({ nodeId }: { readonly nodeId: string }): boolean =>
     only === "" || nodeId === only;
@@ -253,13 +253,13 @@ async function filesOf(
   const silent = unasked.filter(isMeant);
   if (first) return { files: [first, ...others], silent };
   const but = silent[0] ? `, but ${silent[0].reason}` : "";
-  const text = `no backup ${id} was found${but}${hiddenFrom(modules.team)}. Next: swarm volume backups`;
+  const text = `no backup ${id} was found${but}${hiddenFrom(modules.team)}. Next: swarm backup ls`;
   throw new SwarmError("not-found", text);
 }
 
 export function warnOfDrill(file: StoredBackup, { store }: DataModules, client: Client): void {
   const [service] = store.view.service.named(parseBackupId(file.id)?.service ?? "");
-  const message = `${setOf(file)} has failed its drill. For other sets: swarm volume backups`;
+  const message = `${setOf(file)} has failed its drill. For other sets: swarm backup ls`;
   if (service?.drillStatus?.failedSets.includes(setOf(file))) warn(client, message);
 }
 
@@ -269,7 +269,7 @@ export async function sendBackup(
   client: Client,
 ): Promise<void> {
   if (parseSetId(request.id))
-    throw invalid(`${request.id} is a set: name one of its backups. Next: swarm volume backups`);
+    throw invalid(`${request.id} is a set: name one of its backups. Next: swarm backup ls`);
   const [file, other] = (await filesOf(request, modules, client)).files;
   if (file.nodeId === OFFSITE && parseBackupId(file.id)?.isEncrypted)
     warn(client, "This archive comes from the off-site repository, so it is not encrypted.");

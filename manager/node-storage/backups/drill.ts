@@ -157,7 +157,7 @@ class Drill {
       if (file && (!silent || madeAtMs(file) > latestMs)) return file;
       const text = silent
         ? `the latest backup of volume ${volume} was not found, and ${silent.reason}`
-        : `volume ${volume} has no backup. Next: swarm service backup ${shellWord(nameOf(this.#service))}`;
+        : `volume ${volume} has no backup. Next: swarm backup create ${shellWord(nameOf(this.#service))}`;
       throw new SwarmError("not-found", text);
     });
   }

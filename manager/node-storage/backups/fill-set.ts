@@ -29,7 +29,7 @@ export async function fillFromSets(
     if (lacking)
       throw new SwarmError(
         "not-found",
-        `volume ${lacking.volume.name} has no backup that is sound among those asked for. For other sets: swarm volume backups`,
+        `volume ${lacking.volume.name} has no backup that is sound among those asked for. For other sets: swarm backup ls`,
       );
     const [to, file] = [...chosen].find(([one, its]) => filled.get(one)?.id !== its.id) ?? [];
     if (!to || !file) break;

@@ -57,7 +57,7 @@ function currentAmong(copies: readonly VolumeCopy[], namesUsers: boolean): Volum
 }
 
 function unreachable({ name, hostname, nodeId }: VolumeCopy, reason: string): SwarmError {
-  const text = `the current copy of volume ${name} is on ${hostname}, but ${reason}. If that node is lost: swarm volume recover ${shellWord(hostname || nodeId)}. Another node can be named with --node`;
+  const text = `the current copy of volume ${name} is on ${hostname}, but ${reason}. If that node is lost: swarm backup recover ${shellWord(hostname || nodeId)}. Another node can be named with --node`;
   return unavailable(text);
 }
 

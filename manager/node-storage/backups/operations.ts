@@ -115,7 +115,7 @@ export class Operations {
     const wanted = make("DataOperation", { ...fields, dueAtMs });
     if (this.isUnderWay(wanted))
       throw failedPrecondition(
-        `the ${wanted.kind} operation on ${wanted.subject} is under way already. Next: swarm volume operations`,
+        `the ${wanted.kind} operation on ${wanted.subject} is under way already. Next: swarm backup operations`,
       );
     for (const old of this.#openAlike(wanted)) {
       // A user's backup is not tried again, so the schedule's keeps its further attempts.

@@ -16,7 +16,7 @@ import type { StoreView } from "../../store/tables.ts";
 import { replacedOn, type Group } from "./recover-plan.ts";
 import { madeAtMs } from "./retention.ts";
 
-const BY_HAND = "To use its backups anyway: swarm volume backups save, and swarm volume restore";
+const BY_HAND = "To use its backups anyway: swarm backup save, and swarm backup volume restore";
 
 /** For this long after a node has joined, what a global service writes there counts as a fresh start. */
 const NEWCOMER_MS = 24 * 3_600_000;
@@ -59,12 +59,12 @@ export function heirFor(
   backups: readonly StoredBackup[],
 ): Node | string {
   const hostname = group.copies[0]?.hostname || nodeId;
-  const again = `swarm volume recover ${shellWord(hostname)}`;
+  const again = `swarm backup recover ${shellWord(hostname)}`;
   if (view.node.get(nodeId))
     return `its node may return to it. If that is lost: swarm node rm --force ${nodeId}, add a new node, and run ${again}`;
   const later = to === "" ? laterNamesake(view, group, savedAtMs, backups) : undefined;
   if (later)
-    return `node ${later.sourceNodeId} was called ${hostname} after it, and has later backups. To use the earlier ones: swarm volume recover ${nodeId} --to NODE`;
+    return `node ${later.sourceNodeId} was called ${hostname} after it, and has later backups. To use the earlier ones: swarm backup recover ${nodeId} --to NODE`;
   const namesakes = [...view.node.all()].filter(
     (node) => hostnameOf(node) === hostname && !isLost(node),
   );

@@ -92,7 +92,7 @@ export function mustLackAll(view: StoreView, nodeId: string, replica: Replica): 
   );
   if (intact)
     throw failedPrecondition(
-      `it still has volume ${intact.name}. To take all its volumes back to their latest set: swarm service restore ${replicaKey(replica)}`,
+      `it still has volume ${intact.name}. To take all its volumes back to their latest set: swarm backup restore ${replicaKey(replica)}`,
     );
 }
 

@@ -48,7 +48,7 @@ const TARGETS_MAX = 3;
 /** For the restore of a swarm. A new machine has no cache, so restic must load every snapshot. */
 const OFFSITE_WAIT_MS = 10 * 60_000;
 
-/** One run of `swarm volume recover`. */
+/** One run of `swarm backup recover`. */
 class Recovery {
   readonly #request: RecoveryOperation;
   readonly #backups: readonly StoredBackup[];
@@ -216,7 +216,7 @@ class Recovery {
           : "is not from a sound set of all these volumes. To use it, unless it is damaged itself";
         warn(
           client,
-          `Volume ${copy.name} has the newer backup ${newest.id}, which ${flaw}: swarm volume backups save, and swarm volume restore`,
+          `Volume ${copy.name} has the newer backup ${newest.id}, which ${flaw}: swarm backup save, and swarm backup volume restore`,
         );
       }
       for (const task of group.tasks) {
@@ -305,6 +305,6 @@ export async function recoverNode(
       failures.push(error.code === "not-found" ? error.message : `${names}: ${error.message}`);
     });
   if (failures.length === 0) return;
-  const text = `not all volumes of node ${subject} are back:\n${failures.map((one) => `  ${one}\n`).join("")}"swarm volume backups" lists the backups. To try again: swarm volume recover ${shellWord(subject)}`;
+  const text = `not all volumes of node ${subject} are back:\n${failures.map((one) => `  ${one}\n`).join("")}"swarm backup ls" lists the backups. To try again: swarm backup recover ${shellWord(subject)}`;
   throw failedPrecondition(text);
 }

@@ -96,8 +96,8 @@ function saversOf(service: Service, modules: DataModules): readonly Service[] {
   if (!ruleOf(view, service))
     throw failedPrecondition(
       service.spec?.needsNoBackup
-        ? `service ${nameOf(service)} has the label skep.backup.none. Remove that, or use swarm volume backup`
-        : `service ${nameOf(service)} has no backup schedule. Set the label skep.backup.schedule or swarm update --backup-schedule, or use swarm volume backup`,
+        ? `service ${nameOf(service)} has the label skep.backup.none. Remove that, or use swarm backup volume save`
+        : `service ${nameOf(service)} has no backup schedule. Set the label skep.backup.schedule or swarm update --backup-schedule, or use swarm backup volume save`,
     );
   const coverage = new Coverage(view);
   const savers = [...new Set(coverage.setsWith(service).map((set) => set.service))];

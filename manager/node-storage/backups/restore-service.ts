@@ -86,7 +86,7 @@ function replicasToRestore(
   if (!lost || lost.slot === 0) return replicas;
   const node = nodes.nameOf(lost.nodeId);
   throw failedPrecondition(
-    `the volumes of ${name}.${lost.slot} are on node ${node}, which is down. If it is lost: swarm volume recover ${shellWord(node)}`,
+    `the volumes of ${name}.${lost.slot} are on node ${node}, which is down. If it is lost: swarm backup recover ${shellWord(node)}`,
   );
 }
 
@@ -195,7 +195,7 @@ export function filesFor(
       continue;
     }
     if (!chosen.has(to) || !isFound) {
-      const text = `${nameOf(service)}.${own.place} has no such backup of volume ${to.volume.name}${hiddenFrom(asker)}. Next: swarm volume backups`;
+      const text = `${nameOf(service)}.${own.place} has no such backup of volume ${to.volume.name}${hiddenFrom(asker)}. Next: swarm backup ls`;
       throw new SwarmError("not-found", text);
     }
     if (!mayFallBack)
@@ -382,7 +382,7 @@ function warnOfRest(
       const replica = user.slot === 0 ? user.service : replicaKey(user);
       warn(
         client,
-        `Volume ${name} of ${replica} is in the same set but stays as it is, so it may not fit the restored data. To restore it too: swarm service restore --set ${shellWord(setOf(file))} ${shellWord(replica)}`,
+        `Volume ${name} of ${replica} is in the same set but stays as it is, so it may not fit the restored data. To restore it too: swarm backup restore --set ${shellWord(setOf(file))} ${shellWord(replica)}`,
       );
     }
 }
@@ -476,7 +476,7 @@ async function exchange(
       if (!client.signal.aborted)
         warn(
           client,
-          "If the set holds damaged data, restore an earlier one with --set: swarm volume backups",
+          "If the set holds damaged data, restore an earlier one with --set: swarm backup ls",
         );
       throw error;
     });

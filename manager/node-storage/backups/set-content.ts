@@ -98,7 +98,7 @@ export class SetContent {
       JSON.stringify(posix.join(shown, posix.relative(`/${path}`, `/${textOf(one)}`))),
     );
     const hint = near.length > 0 ? ` Nearest: ${near.join(", ")}.` : "";
-    const text = `set ${setOf(this.#file)} has no ${JSON.stringify(shown)}.${hint} For an earlier set, use --at or --set: swarm volume backups`;
+    const text = `set ${setOf(this.#file)} has no ${JSON.stringify(shown)}.${hint} For an earlier set, use --at or --set: swarm backup ls`;
     throw new SwarmError("not-found", text);
   }
 

@@ -112,7 +112,7 @@ async function withSoundCopy(
       if (file === files.at(-1) || !mayRepeat()) throw invalid(text, { cause });
       warn(client, `Trying another copy, because ${text}`);
     }
-  throw new SwarmError("not-found", "there is no such backup. Next: swarm volume backups");
+  throw new SwarmError("not-found", "there is no such backup. Next: swarm backup ls");
 }
 
 function withPassphrase({ passphrase }: SetFilesWork, modules: DataModules): DataModules {

@@ -147,7 +147,7 @@ export function mustBeMovable(modules: DataModules, group: Group): void {
     if (isOnEachNode(service))
       throw failedPrecondition(
         `${nameOf(service)}${shares} runs on each node, so it cannot be moved. ` +
-          `To copy the volume, use swarm volume backup and restore`,
+          `To copy the volume, use swarm backup volume save and swarm backup volume restore`,
       );
     if (!modules.records.areKept && (tasks.length === 0 || service.spec?.mode !== "replicated"))
       throw failedPrecondition(

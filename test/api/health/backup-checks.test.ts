@@ -122,7 +122,7 @@ describe("the finding restore-unfinished", () => {
           "restore-unfinished",
           "broken",
           "the disk is full",
-          "swarm service restore db.1 --at 2026-01-31T08:00:00Z",
+          "swarm backup restore db.1 --at 2026-01-31T08:00:00Z",
         ],
       ],
     );

@@ -93,7 +93,7 @@ describe("the finding not-off-site", () => {
       tasks: [task("running", 0, { Labels, Spec: TaskTemplate })],
       keptImages: [image("old"), image("shop")],
     });
-    assert.deepEqual([others, finding?.Next], [[], "swarm service backup new"]);
+    assert.deepEqual([others, finding?.Next], [[], "swarm backup create new"]);
     assert.deepEqual(finding?.Evidence.split(". Move")[0]?.split(", "), [
       "the volume new-data (new: no backup yet)",
       "the volume db-data (db: its last backup is not off-site yet)",

@@ -20,7 +20,7 @@ describe("the findings about restore drills", () => {
     const [{ Code, Evidence, Next } = assert.fail()] = findingsOf({ Failure });
     assert.deepEqual(
       [Code, Evidence, Next],
-      ["volume-drill-failed", "set db.1/T: exit code 3: no table", "swarm service drill db"],
+      ["volume-drill-failed", "set db.1/T: exit code 3: no table", "swarm backup drill db"],
     );
   });
 

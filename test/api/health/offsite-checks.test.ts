@@ -19,7 +19,7 @@ describe("the doctor and an off-site repository", () => {
   it("calls damage broken, names the backups, and says who can repair it", () => {
     assert.match(
       findings({ Damage }).join(),
-      /^broken: a pack is wrong. Unreadable: db.1.*backups rm/,
+      /^broken: a pack is wrong. Unreadable: db.1.*backup rm/,
     );
     assert.match(findings({ Damage, IsAppendOnly: true }).join(), /On a machine that may delete/);
   });

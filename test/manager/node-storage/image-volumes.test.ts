@@ -245,7 +245,7 @@ describe("a volume that only the image declares", () => {
     await start();
     await cluster.harness.newImage("shop_db", "plain");
     await pass();
-    assert.deepEqual(nextCommands(), [`swarm volume backup ${VOLUME} --node node2 files.tar`]);
+    assert.deepEqual(nextCommands(), [`swarm backup volume save ${VOLUME} --node node2 files.tar`]);
     await cluster.harness.newImage("shop_db", "db:1");
     await pass();
     assert.deepEqual([cluster.rows()[`node2/${VOLUME}`], findings()], ["shop_db,shop_db", []]);

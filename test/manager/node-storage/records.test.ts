@@ -403,7 +403,7 @@ describe("the records of local volumes", () => {
       await createOn("node3", "db");
       await removeNode("node3");
       assert.match(cluster.places("db")[0]!, /on a node that was removed/);
-      assert.equal(findings()[0]?.Next, "swarm volume recover node3");
+      assert.equal(findings()[0]?.Next, "swarm backup recover node3");
       await cluster.choose("node2", { empty: true });
       assert.deepEqual(cluster.places("db"), ["node2"]);
       assert.deepEqual(findings(), []);

@@ -149,7 +149,7 @@ export class Story {
     await this.assertSetsAreOffSite();
     const mark = this.customer.mark();
     const before = new Set((await this.#backups()).map(({ ID }) => ID));
-    await Promise.all(services.map((name) => this.type(`swarm service backup ${name}`)));
+    await Promise.all(services.map((name) => this.type(`swarm backup create ${name}`)));
     const made = (await this.#backups()).filter(({ ID }) => !before.has(ID));
     assert.deepEqual(made.map(({ Service }) => Service).toSorted(), services.toSorted());
     this.#awaitedOffSite = made.map(({ ID }) => ID);
@@ -178,7 +178,7 @@ export class Story {
   }
 
   async #backups(): Promise<readonly VolumeBackup[]> {
-    return JSON.parse(await this.team.laptop.run("swarm volume backups -o json")) as VolumeBackup[];
+    return JSON.parse(await this.team.laptop.run("swarm backup ls -o json")) as VolumeBackup[];
   }
 }
 

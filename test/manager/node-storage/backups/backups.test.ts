@@ -49,7 +49,7 @@ describe("backups of volumes on the leader", () => {
     await world.store.update((tx) =>
       tx.update("service", { ...tx.view.service.resolve("db"), drillStatus }),
     );
-    return `${set} has failed its drill. For other sets: swarm volume backups`;
+    return `${set} has failed its drill. For other sets: swarm backup ls`;
   }
 
   it("are saved to a file with a warning if they have failed their drill", async () => {

@@ -206,7 +206,7 @@ describe("operations on volumes", () => {
     await restore();
     assert.deepEqual(
       warnings().map(({ message }) => message),
-      [`${set} has failed its drill. For other sets: swarm volume backups`],
+      [`${set} has failed its drill. For other sets: swarm backup ls`],
     );
   });
 
@@ -482,7 +482,7 @@ describe("operations on volumes", () => {
       assert.equal(await advice(), "");
       await world.lose("w1");
       const steps =
-        "swarm service update -d --replicas 0 --constraint-rm node.id==w1 wiki && swarm volume recover w1";
+        "swarm service update -d --replicas 0 --constraint-rm node.id==w1 wiki && swarm backup recover w1";
       const whole = `bring node w1 back. If it is lost, and wiki has a backup: ${steps}. When its volumes are recovered, even if others are not: swarm service scale wiki=1`;
       assert.equal(await advice(), whole);
       await world.clock.advance(15 * 60_000);

@@ -38,7 +38,7 @@ export function edits(story: Story): void {
       await rename("db", "postgres");
       await story.assertDataIsWhole();
       assert.match(
-        await story.type("swarm service restore shop_postgres"),
+        await story.type("swarm backup restore shop_postgres"),
         /from backup shop_db\.1\//,
       );
       story.customer.giveUp("rows", story.backedUp);

@@ -29,7 +29,7 @@ export function lostNode(story: Story): void {
       await story.type(`swarm context create other --host ssh://root@${other?.address}`);
       await story.type("swarm context use other");
 
-      const recover = await advised(`swarm volume recover ${lost.name}`);
+      const recover = await advised(`swarm backup recover ${lost.name}`);
       assert.deepEqual(story.postgres.homes(), [], "the database waits for its data");
       story.customer.giveUp("rows", story.backedUp);
       if (hasUploads) story.customer.giveUp("files", story.backedUp);
