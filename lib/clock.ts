@@ -1,6 +1,8 @@
 import { setTimeout as nodeSetTimeout } from "node:timers";
 import type { Reading } from "./timeline.ts";
 
+export { sleep } from "./sleep.ts";
+
 /** Cancels a timer. Does nothing if it has fired or was cancelled before. */
 export type Cancel = () => void;
 
@@ -69,25 +71,6 @@ export const CLOCK_LOOK_MS = 10_000;
  */
 export function lookIn(clock: Pick<Clock, "now">, atMs: number): number {
   return Math.min(Math.max(0, atMs - clock.now()), CLOCK_LOOK_MS);
-}
-
-/** Resolves after `ms`; rejects with the signal's reason as soon as `signal` aborts. */
-export function sleep(clock: Clock, ms: number, signal: AbortSignal): Promise<void> {
-  return new Promise((resolve, reject) => {
-    if (signal.aborted) {
-      reject(signal.reason);
-      return;
-    }
-    const onAbort = (): void => {
-      cancel();
-      reject(signal.reason);
-    };
-    const cancel = clock.after(ms, () => {
-      signal.removeEventListener("abort", onAbort);
-      resolve();
-    });
-    signal.addEventListener("abort", onAbort, { once: true });
-  });
 }
 
 /** Calls `tick` every `ms` until cancelled. A slow tick delays the next one; ticks never overlap. */

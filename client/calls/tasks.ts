@@ -1,17 +1,17 @@
 import { isSwarmError } from "../../lib/errors.ts";
 import { byTime } from "../views/by-time.ts";
 import { notFound } from "../transport/errors.ts";
-import { send, ifFound, type Api, type Filters } from "../api.ts";
+import { send, ifFound, type Api, type Filters, type Requests } from "../api.ts";
 import { currentTask } from "../views/swarm.ts";
 import { placeOf } from "../views/task-place.ts";
 import type { Task } from "../../contract/api/types.ts";
 
-export function listTasks(api: Api, filters: Filters): Promise<readonly Task[]> {
+export function listTasks(api: Requests, filters: Filters): Promise<readonly Task[]> {
   return send(api, "GET /tasks", { query: { filters } });
 }
 
 /** Lists all tasks of a service, including ended ones. */
-export function tasksOf(api: Api, serviceId: string): Promise<readonly Task[]> {
+export function tasksOf(api: Requests, serviceId: string): Promise<readonly Task[]> {
   return listTasks(api, { service: [serviceId] });
 }
 

@@ -1,4 +1,4 @@
-import type { Finding } from "../../contract/api/skep-types.ts";
+import type { Finding, Health } from "../../contract/api/skep-types.ts";
 import { isSwarmError, messageOf, unavailable } from "../../lib/errors.ts";
 import { callTo, send, type Api, type Call } from "../api.ts";
 import { readHealth } from "../calls/health.ts";
@@ -31,6 +31,8 @@ export interface Followed {
   /** Undefined until the first refresh. */
   readonly swarm?: Swarm;
   readonly findings?: readonly Finding[];
+  /** The answer that has `findings`. Undefined while the last attempt to read it has failed. */
+  readonly health?: Health | undefined;
   /** Why the rest may be outdated: the last refresh failed, or the manager has no leader. */
   readonly error?: string | undefined;
   /** Incremented by every non-task event: a change by a user, or by a controller on a user's behalf. */
@@ -80,10 +82,14 @@ export function followSwarm(modules: FollowModules, show: (known: Followed) => v
     return isPartial() ? LARGE_SWARM_MS : undefined;
   });
   const health = pace(async () => {
-    const { Findings: findings } = await readHealth(api, false, true);
+    const answer = await readHealth(api, false, true).catch((error: unknown) => {
+      known = { ...known, health: undefined };
+      throw error;
+    });
+    const { Findings: findings } = answer;
     // An earlier failure stays shown until the lists have been read again.
     if (known.error !== undefined) lists.request();
-    update({ findings });
+    update({ findings, health: answer });
     return findings.some(({ Level }) => Level !== "note") ? UNWELL_MS : WELL_MS;
   });
   const changed = (): void => {

@@ -21,6 +21,8 @@ export interface Line {
   readonly time: string;
   /** Empty for a message from the server. */
   readonly taskId: string;
+  /** The ID of its service, in a log of several services. */
+  readonly service?: string;
   /** The sidecar or init step that wrote it. */
   readonly container?: string;
   readonly text: string;

@@ -1,5 +1,6 @@
-import { sleep } from "../../lib/clock.ts";
+import type { Clock } from "../../lib/clock.ts";
 import { isRetryable, messageOf } from "../../lib/errors.ts";
+import { sleep } from "../../lib/sleep.ts";
 import type { Work } from "../work.ts";
 
 /** The same interval as docker's. */
@@ -8,10 +9,15 @@ const POLL_PERIOD_MS = 200;
 /** How long the swarm may be unavailable while a leader is elected or swarmd restarts. */
 const SILENCE_LIMIT_MS = 30_000;
 
+/** What a browser has too. */
+export type Polling = Omit<Work, "api" | "clock"> & {
+  readonly clock: Pick<Clock, "after" | "monotonic">;
+};
+
 /** Yields the result of each poll, and retries through a change of leader. Ends only by throwing. */
 export async function* polls<T>(
   read: () => Promise<T>,
-  { clock, signal, onWarning }: Omit<Work, "api">,
+  { clock, signal, onWarning }: Polling,
 ): AsyncGenerator<T> {
   let heardAt = clock.monotonic();
   let isSilent = false;

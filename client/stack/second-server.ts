@@ -10,7 +10,7 @@ import {
   storageOfRun,
 } from "../../contract/database.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
-import { ifFound, type Api } from "../api.ts";
+import { ifFound, type Api, type Requests } from "../api.ts";
 import { listServices } from "../calls/services.ts";
 import { tasksOf } from "../calls/tasks.ts";
 import { hasEnded } from "../progress/snapshot.ts";
@@ -21,7 +21,7 @@ import { isStopped, wantsNoTasks } from "../views/stopped.ts";
  * @throws SwarmError `failed-precondition` if starting `services` would give a database two servers
  */
 export async function mustStartNoSecondServer(
-  api: Api,
+  api: Requests,
   services: readonly Service[],
 ): Promise<void> {
   // Outside Compose mode, services with one volume name may have a copy each, on different nodes.

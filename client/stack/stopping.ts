@@ -7,19 +7,18 @@ import { DEPENDENCIES, DEPENDENCY_CONDITION } from "../../contract/options/value
 import { depthFirst } from "../../lib/depth-first.ts";
 import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
-import { send } from "../api.ts";
+import { ifFound, send, type Requests } from "../api.ts";
 import { editService } from "../calls/edit-service.ts";
 import type { Retrying } from "../calls/read-modify-write.ts";
-import { isJobSpec } from "../calls/services.ts";
+import { isJobSpec, readService } from "../calls/services.ts";
 import { tasksOf } from "../calls/tasks.ts";
-import { polls } from "../progress/poll.ts";
+import { polls, type Polling } from "../progress/poll.ts";
 import { hasEnded, isOfThisRun, stateRank, type Snapshot } from "../progress/snapshot.ts";
 import { endedTasks } from "../progress/step.ts";
 import { isRunningAsWanted, tally } from "../progress/tally.ts";
 import { isStopped, startedSpec, stoppedSpec, wantsNoTasks } from "../views/stopped.ts";
 import { nodeName, serviceName } from "../views/swarm.ts";
 import { placeOf } from "../views/task-place.ts";
-import type { Work } from "../work.ts";
 import { neededBy } from "./order.ts";
 import { mustStartNoSecondServer } from "./second-server.ts";
 import { Verdicts } from "./verdicts.ts";
@@ -27,7 +26,8 @@ import { readSnapshots } from "./watch.ts";
 
 export type Step = "Stopping" | "Stopped" | "Starting" | "Started" | "Restarting";
 
-export type StopWork = Work & Retrying & { readonly onStep: (name: string, step: Step) => void };
+export type StopWork = Polling &
+  Retrying & { readonly api: Requests; readonly onStep: (name: string, step: Step) => void };
 
 export interface StopOptions {
   /** Replaces the stop grace period of each service. With 0, the tasks are killed. */
@@ -191,6 +191,19 @@ function hasExited(snapshot: Snapshot): boolean {
 /** It is one write, so a client that is killed never leaves the service stopped. */
 function stopAndStart(work: StopWork, service: Service, options: StopOptions): Promise<void> {
   return edit(work, service, (spec) => stoppedSpec(spec, options.timeoutSeconds), true);
+}
+
+/** Its tasks would wait for ever for a dependency that is not deployed. */
+export async function mustHaveDependencies(
+  api: Requests,
+  services: readonly Service[],
+): Promise<void> {
+  for (const service of services)
+    for (const needed of neededBy(service.Spec))
+      if (!(await ifFound(readService(api, needed))))
+        throw failedPrecondition(
+          `${serviceName(service)} is missing dependency ${needed}, which is not deployed. Next: swarm up`,
+        );
 }
 
 function afterDependencies(

@@ -1,5 +1,5 @@
 import type { Deployed } from "../../contract/api/stack-types.ts";
-import { send, type Api } from "../api.ts";
+import { send, type Requests } from "../api.ts";
 import { tasksOf, listTasks } from "../calls/tasks.ts";
 import { polls } from "../progress/poll.ts";
 import { needsOtherSpecs, ofAllSpecs, type Snapshot } from "../progress/snapshot.ts";
@@ -28,7 +28,7 @@ export async function waitForStack(
 
 /** The current state of the services, in three requests regardless of their number. */
 export async function readSnapshots(
-  api: Api,
+  api: Requests,
   ids: readonly string[],
 ): Promise<ReadonlyMap<string, Snapshot>> {
   if (ids.length === 0) return new Map();

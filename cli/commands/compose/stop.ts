@@ -1,8 +1,11 @@
 /** `swarm compose stop`, `start`, `restart` and `kill`. */
 import { readService } from "../../../client/calls/services.ts";
 import { ifFound, type Api } from "../../../client/api.ts";
-import { neededBy } from "../../../client/stack/order.ts";
-import { restartServices, stopServices } from "../../../client/stack/stopping.ts";
+import {
+  mustHaveDependencies,
+  restartServices,
+  stopServices,
+} from "../../../client/stack/stopping.ts";
 import { isStopped } from "../../../client/views/stopped.ts";
 import { serviceName } from "../../../client/views/swarm.ts";
 import type { Service } from "../../../contract/api/service-types.ts";
@@ -106,16 +109,6 @@ export function addComposeKill(command: SwarmCommand, context: Context): void {
     }
     for (const service of services) await signalService(api, service, name, context);
   });
-}
-
-/** Its tasks would wait for ever for a dependency that is not deployed. */
-async function mustHaveDependencies(api: Api, services: readonly Service[]): Promise<void> {
-  for (const service of services)
-    for (const needed of neededBy(service.Spec))
-      if (!(await ifFound(readService(api, needed))))
-        throw failedPrecondition(
-          `${serviceName(service)} is missing dependency ${needed}, which is not deployed. Next: swarm up`,
-        );
 }
 
 export function addComposeStart(command: SwarmCommand, context: Context): void {
