@@ -238,7 +238,7 @@ async function leaderCpu(
         const { out: link } = await leader.swarm("dashboard", "--url");
         const page = await (await browser.newContext()).newPage();
         await page.goto(link.trim());
-        await page.getByText("Nothing is wrong").waitFor();
+        await page.getByRole("row", { name: "web healthy" }).waitFor();
       }
       const ours = [await share()];
       results.push(

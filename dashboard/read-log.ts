@@ -1,8 +1,9 @@
-/** Reads the log of a service or a task. The API cannot search, so the page reads what the nodes keep, within a limit. */
+/** Reads the log of a stack, a service or a task. The API cannot search, so the page reads what the nodes keep, within a limit. */
 import { callTo } from "../client/api.ts";
 import type { FollowModules } from "../client/follow/follow.ts";
 import { LogReader, type Line } from "../client/logs/log-lines.ts";
 import { counted } from "../lib/counted.ts";
+import { JOINED } from "./core/joined-logs.ts";
 
 /** About 100,000 lines of ordinary length, with their details. */
 const KEPT_BYTES_MAX = 32 << 20;
@@ -10,7 +11,8 @@ const KEPT_BYTES_MAX = 32 << 20;
 type Streams = Pick<FollowModules["api"], "stream">;
 
 export interface LogSource {
-  readonly kind: "service" | "task";
+  readonly kind: "services" | "service" | "task";
+  /** For `services`, their IDs separated by commas. */
   readonly id: string;
 }
 
@@ -23,6 +25,20 @@ export interface KeptLog {
   readonly scope: string;
 }
 
+/** Reads what `server/joined-logs.ts` writes. */
+class JoinedReader {
+  readonly #decoder = new TextDecoder();
+  #rest = "";
+  #count = 0;
+
+  /** The lines that `chunk` completes. */
+  push(chunk: Uint8Array): readonly Line[] {
+    const texts = (this.#rest + this.#decoder.decode(chunk, { stream: true })).split("\n");
+    this.#rest = texts.pop() ?? "";
+    return texts.map((text) => ({ ...(JSON.parse(text) as Line), key: this.#count++ }));
+  }
+}
+
 /** Yields the lines that each chunk of the response completes, and the size of that chunk. */
 export async function* readLog(
   api: Streams,
@@ -30,9 +46,12 @@ export async function* readLog(
   options: { readonly tail?: number; readonly follow?: boolean },
 ): AsyncGenerator<{ readonly lines: readonly Line[]; readonly bytes: number }> {
   const format = { stdout: 1, stderr: 1, timestamps: 1, details: 1, warnings: 1 } as const;
-  const call = callTo(`GET /${kind}s/:id/logs`, { id, query: { ...format, ...options } });
-  const reader = new LogReader();
-  for await (const chunk of await api.stream(call))
+  const route = kind === "task" ? "GET /tasks/:id/logs" : "GET /services/:id/logs";
+  const call = callTo(route, { id, query: { ...format, ...options } });
+  const isJoined = kind === "services";
+  const reader = isJoined ? new JoinedReader() : new LogReader();
+  const query = { ...call.query, ...(isJoined && { [JOINED]: 1 }) };
+  for await (const chunk of await api.stream({ ...call, query }))
     yield { lines: reader.push(chunk), bytes: chunk.length };
 }
 

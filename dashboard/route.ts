@@ -24,11 +24,20 @@ const NAMED = { services: "service", stacks: "stack", nodes: "node", deploy: "ed
 /** The screen that a URL selects. The editor of a new stack has no name, and a shell is at `#/tasks/ID/terminal`. */
 export type Route =
   | { readonly screen: "overview" | (typeof PLAIN)[number] }
-  | { readonly screen: (typeof NAMED)[keyof typeof NAMED]; readonly name: string }
+  | {
+      readonly screen: (typeof NAMED)[keyof typeof NAMED];
+      readonly name: string;
+      readonly showsLog?: true;
+    }
   | { readonly screen: "terminal"; readonly target: string };
 
 export function serviceLink(name: string): string {
   return `#/services/${encodeURIComponent(name)}`;
+}
+
+/** The address of a service's page, scrolled to its log. */
+export function logLink(name: string): string {
+  return `${serviceLink(name)}/log`;
 }
 
 export function stackLink(name: string): string {
@@ -56,10 +65,15 @@ export function routeOf(hash: string): Route {
   if (plain) return { screen: plain };
   const target = /^#\/tasks\/(\w[\w.-]*)\/terminal$/.exec(hash)?.[1];
   if (target !== undefined) return { screen: "terminal", target };
-  const [, word, name = ""] = /^#\/(services|stacks|nodes|deploy)\/([^/]*)$/.exec(hash) ?? [];
+  const [, word, name = "", log] =
+    /^#\/(services|stacks|nodes|deploy)\/([^/]*)(\/log)?$/.exec(hash) ?? [];
   if (word === undefined) return { screen: "overview" };
   try {
-    return { screen: NAMED[word as keyof typeof NAMED], name: decodeURIComponent(name) };
+    return {
+      screen: NAMED[word as keyof typeof NAMED],
+      name: decodeURIComponent(name),
+      ...(log && { showsLog: true as const }),
+    };
   } catch {
     return { screen: "overview" };
   }

@@ -9,8 +9,10 @@ import type { Action } from "./actions/action.ts";
 import { addNode, nodeActions } from "./actions/node.ts";
 import { CREATE_NETWORK, createObject, objectActions } from "./actions/objects.ts";
 import { ADD_RECEIVER } from "./actions/receiver.ts";
-import { removeStack, rollBackStack, rolloutActions, serviceActions } from "./actions/service.ts";
+import { rolloutActions, serviceActions } from "./actions/service.ts";
+import { stackActions } from "./actions/stack.ts";
 import { volumeActions } from "./actions/volume.ts";
+import { volumeTitle } from "./core/names.ts";
 import { MENU } from "./menu.ts";
 import { editorLink, nodeLink, serviceLink, stackLink } from "./route.ts";
 import type { OwnRouteKey } from "../contract/routes/table.ts";
@@ -62,10 +64,12 @@ function objectsOf(swarm: Swarm, others: Others, ownLabel: string): readonly Fou
     ...found("stack", name, stackLink(name)),
     more: () => [
       { title: `Edit stack ${name}`, kind: "action", link: editorLink(name), needs: DEPLOY },
-      ...entriesOf([
-        rollBackStack(name),
-        removeStack(name, swarm.services.filter((one) => stackOf(one) === name).map(serviceName)),
-      ]),
+      ...entriesOf(
+        stackActions(
+          name,
+          swarm.services.filter((one) => stackOf(one) === name),
+        ),
+      ),
     ],
   });
   return [
@@ -88,8 +92,11 @@ function objectsOf(swarm: Swarm, others: Others, ownLabel: string): readonly Fou
     ),
     ...others.networks.map(({ Name }) => found("network", Name, "#/networks")),
     ...others.volumes.map((one) =>
-      found("volume", `${one.Name} on ${names.get(one.NodeID) ?? one.NodeID}`, "#/volumes", () =>
-        volumeActions(one, swarm),
+      found(
+        "volume",
+        `${volumeTitle(one, swarm)} on ${names.get(one.NodeID) ?? one.NodeID}`,
+        "#/volumes",
+        () => volumeActions(one, swarm),
       ),
     ),
     ...swarmImages(others.images).map(({ Name }) => found("image", Name, "#/images")),

@@ -116,6 +116,7 @@ export const SKEP_ROUTES = {
   /** backUpService: Backs up the volumes of a service now, as its schedule would. */
   "POST /skep/v1/services/:id/backup": route<{ body: { Force?: boolean } }>(
     orMembers(ADMIN, operate("service")),
+    "dashboard",
     "upgrades",
   ),
   /** restoreService: Restores a set of scheduled backups over the volumes of a service. */
@@ -400,7 +401,7 @@ export const SKEP_ROUTES = {
   /** getOffsite: The off-site repository and the state of its copies, without its credentials. */
   "GET /skep/v1/offsite": route<Get<Offsite>>(ADMIN),
   /** getOffsiteContents: How far the off-site copies reach. A member sees only the team's images. */
-  "GET /skep/v1/offsite/contents": route<Get<OffsiteContents>>(view("team")),
+  "GET /skep/v1/offsite/contents": route<Get<OffsiteContents>>(view("team"), "dashboard"),
   /** setOffsite: Sets the off-site repository. The leader opens it, or creates it. */
   "POST /skep/v1/offsite": route<{ body: OffsiteRequest }>(ADMIN, "upgrades"),
   /** copyOffsite: Copies the swarm's state and the new backups of volumes to the repository now. */

@@ -1,5 +1,6 @@
-import type { Requests } from "../../client/api.ts";
+import type { Call, Requests } from "../../client/api.ts";
 import type { Retrying } from "../../client/calls/read-modify-write.ts";
+import type { Clock } from "../../lib/clock.ts";
 import { shellWord } from "../../lib/words.ts";
 import type { PairChanges } from "../core/pairs.ts";
 import type { OwnRouteKey } from "../../contract/routes/table.ts";
@@ -21,6 +22,9 @@ export type Values = (name: string) => string;
 /** The context of a running action. Its signal aborts when the user cancels it. */
 export interface ActionWork extends Retrying {
   readonly api: Requests;
+  readonly clock: Pick<Clock, "after" | "monotonic">;
+  /** Runs an operation on data, and shows its steps until it ends. */
+  readonly operate: (call: Call) => Promise<void>;
   /** The label that the user is limited to, which new objects need; empty if there is none. */
   readonly ownLabel: string;
   /** Adds a line that the user should read. The dialog then stays open. */

@@ -1,9 +1,43 @@
-import type { Swarm } from "../../client/views/swarm.ts";
+import { neededBy } from "../../client/stack/order.ts";
+import { isStopped } from "../../client/views/stopped.ts";
+import { serviceName, type Swarm } from "../../client/views/swarm.ts";
 import { localVolumes } from "../../client/views/volumes.ts";
+import type { FindingCode } from "../../contract/api/finding-codes.ts";
+import type { Service } from "../../contract/api/service-types.ts";
 import type { Finding } from "../../contract/api/skep-types.ts";
 import type { Action } from "./action.ts";
 import { addNode, drain, retireActions } from "./node.ts";
-import { editEnvironment, restart, rollBack, rolloutActions, scale } from "./service.ts";
+import {
+  backUpNow,
+  editEnvironment,
+  restart,
+  rollBack,
+  rolloutActions,
+  scale,
+  start,
+} from "./service.ts";
+
+/** The findings whose cause a service's log may show. */
+const IN_LOG: readonly FindingCode[] = [
+  "job-failed",
+  "run-failed",
+  "service-exited",
+  "sidecar-failing",
+  "site-unanswered",
+  "task-not-ready",
+  "tasks-failing",
+  "tasks-missing",
+  "update-paused",
+  "update-rolled-back",
+];
+
+export function isExplainedByLog({ Code, Subject }: Finding): boolean {
+  return Subject.Kind === "service" && IN_LOG.some((code) => code === Code);
+}
+
+function stoppedDependencies({ Spec }: Service, { services }: Swarm): readonly Service[] {
+  return services.filter((one) => neededBy(Spec).includes(serviceName(one)) && isStopped(one.Spec));
+}
 
 export function findingActions({ Code, Subject }: Finding, swarm: Swarm): readonly Action[] {
   const service = swarm.services.find(({ ID }) => ID === Subject.ID);
@@ -14,7 +48,22 @@ export function findingActions({ Code, Subject }: Finding, swarm: Swarm): readon
     case "update-paused":
       return service ? rolloutActions(service) : [];
     case "job-failed":
+    case "service-exited":
       return service ? [restart(service)] : [];
+    case "task-not-ready":
+    case "sidecar-failing":
+      return service ? [...back, restart(service)] : [];
+    case "dependency-unmet":
+      return service
+        ? stoppedDependencies(service, swarm).map((one) => ({
+            ...start(one),
+            label: `Start ${serviceName(one)}`,
+          }))
+        : [];
+    case "volume-backup-failed":
+    case "volume-backup-overdue":
+    case "volume-backup-damaged":
+      return service ? [backUpNow(service)] : [];
     case "tasks-failing":
       return service ? [...back, editEnvironment(service)] : [];
     case "tasks-unscheduled":

@@ -76,7 +76,7 @@ async function dataOf(node: Node, api: Requests): Promise<readonly string[]> {
   const { copies, failure } = await readNodeData(api, node.ID);
   if (failure !== "") return [`Its local volumes could not be listed: ${failure}.`];
   const effects = await readRemovalEffects(api, node.ID, copies);
-  const next = `Afterwards, "${swarmLine("volume recover", nodeName(node))}" restores them on other nodes from their backups.`;
+  const next = `Afterwards, "${swarmLine("backup recover", nodeName(node))}" restores them on other nodes from their backups.`;
   return [
     ...copyLines(copies).map((line) => `Volume ${line}.`),
     ...(copies.some(({ IsProtected }) => IsProtected) ? [next] : []),

@@ -97,7 +97,7 @@ function rotate(kind: ObjectKind, old: SecretOrConfig, users: readonly Service[]
       `The old ${kind} stays for rollbacks until you remove it.`,
       ...stacks.map(
         (stack) =>
-          `The editor keeps it in stack ${stack}, but swarm stack deploy returns to what your files say.`,
+          `The editor keeps it in stack ${stack}, but a deployment from your own files returns to what they say.`,
       ),
     ],
     command: (values, ownLabel) =>

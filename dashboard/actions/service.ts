@@ -1,6 +1,6 @@
 import { counted, namesText } from "../../lib/counted.ts";
 import { MAIN_CONTAINER, withContainer } from "../../contract/api/extra-containers.ts";
-import { send, type Requests } from "../../client/api.ts";
+import { callTo, send, type Requests } from "../../client/api.ts";
 import { editService, scaled } from "../../client/calls/edit-service.ts";
 import { pinImages } from "../../client/calls/pin-image.ts";
 import { readModifyWrite } from "../../client/calls/read-modify-write.ts";
@@ -160,7 +160,7 @@ export function rollBack(service: Service, revision?: number): Action {
   };
 }
 
-function start(service: Service): Action {
+export function start(service: Service): Action {
   const name = serviceName(service);
   return {
     label: "Start",
@@ -168,7 +168,29 @@ function start(service: Service): Action {
     needs: UPDATE,
     affects: ["It starts with its replicas and data. Other stopped services stay stopped."],
     command: () => swarmLine("start", name),
-    run: (_, work) => edit(service, work, startedSpec),
+    async run(_, work) {
+      // Loaded on demand, to keep the page small.
+      const { mustStartNoSecondServer } = await import("../../client/stack/second-server.ts");
+      await mustStartNoSecondServer(work.api, [await readService(work.api, service.ID)]);
+      await edit(service, work, startedSpec);
+    },
+  };
+}
+
+/** Makes a set of backups of the service's volumes on the nodes, as its schedule does. */
+export function backUpNow(service: Service): Action {
+  const name = serviceName(service);
+  const needs = "POST /skep/v1/services/:id/backup";
+  return {
+    label: "Back up now",
+    title: `Back up the volumes of ${name}`,
+    needs,
+    affects: [
+      "This makes the same kind of backup as a schedule. If that stops or pauses the service, so does this.",
+      "Closing this page cancels the backup.",
+    ],
+    command: () => swarmLine("backup create", name),
+    run: (_, work) => work.operate(callTo(needs, { id: service.ID, body: {} })),
   };
 }
 

@@ -1,32 +1,15 @@
-import { callTo, type Call } from "../../client/api.ts";
+import { callTo } from "../../client/api.ts";
 import { removeVolume, type VolumeRef } from "../../client/calls/inventory.ts";
-import { linesOf } from "../../client/transport/lines.ts";
 import { isUnused, userName } from "../../client/views/inventory.ts";
 import { nodeName, serviceName, type Swarm } from "../../client/views/swarm.ts";
-import { sentText, stepText } from "../../client/views/work-progress.ts";
 import type { NodeVolume } from "../../contract/api/data-types.ts";
-import { invalid, SwarmError, unavailable } from "../../lib/errors.ts";
-import { chunksOf, ENDED, fetchCall, save } from "../api.ts";
+import { isAnonymousName } from "../../contract/local-volume.ts";
+import { invalid } from "../../lib/errors.ts";
+import { fetchCall, save } from "../api.ts";
 import { drillState, type BackupSet } from "../core/backups.ts";
+import { volumeTitle } from "../core/names.ts";
 import { clockText, sizeText } from "../core/text.ts";
-import type { OperationLine } from "../server/calls.ts";
-import { swarmLine, type Action, type ActionWork } from "./action.ts";
-
-/** Steps that say where the data is now. They stay in the dialog. */
-const RESULTS = ["kept", "replaced", "recovered"];
-
-/** Runs an operation, and shows its steps until it ends. */
-async function follow(call: Call, { onStep, onWarning, signal }: ActionWork): Promise<void> {
-  for await (const text of linesOf(chunksOf(await fetchCall(call, signal)))) {
-    const { Progress, Warning, Error: error, Done } = JSON.parse(text) as OperationLine;
-    if (Done) return;
-    if (error !== undefined) throw new SwarmError("aborted", error);
-    if (Warning !== undefined) onWarning(Warning);
-    if (Progress && RESULTS.includes(Progress.Step)) onWarning(stepText(Progress));
-    else if (Progress) onStep(stepText(Progress) + sentText(Progress));
-  }
-  throw unavailable(ENDED);
-}
+import { swarmLine, type Action } from "./action.ts";
 
 function move(user: NodeVolume["Users"][number], others: readonly string[]): Action {
   const replica = userName(user);
@@ -51,23 +34,28 @@ function move(user: NodeVolume["Users"][number], others: readonly string[]): Act
       swarmLine(`service move${values("overwrite") && " --overwrite"} --to`, values("to"), replica),
     async run(values, work) {
       const body = { Slot: user.Slot, Node: values("to"), Overwrite: values("overwrite") !== "" };
-      await follow(callTo("POST /skep/v1/services/:id/move", { id: user.Service, body }), work);
+      await work.operate(callTo("POST /skep/v1/services/:id/move", { id: user.Service, body }));
     },
   };
 }
 
-function backUp(volume: VolumeRef, node: string, isUsed: boolean, wantsStop: boolean): Action {
-  const file = `${volume.name}.tar`;
+function backUp(
+  volume: VolumeRef & { readonly title: string },
+  node: string,
+  isUsed: boolean,
+  wantsStop: boolean,
+): Action {
+  const file = `${isAnonymousName(volume.name) ? "volume" : volume.name}.tar`;
   const stop = {
     name: "stop",
     label: "Stop its replicas meanwhile, so that no file changes",
     kind: "check",
     value: wantsStop ? "on" : "",
   } as const;
-  const risk = `Running replicas may change files of ${volume.name} while they are read, and a download does not report that. The backup of a database may be unusable then. For a consistent one, stop the replicas meanwhile.`;
+  const risk = `Running replicas may change files of ${volume.title} while they are read, and a download does not report that. The backup of a database may be unusable then. For a consistent one, stop the replicas meanwhile.`;
   return {
     label: "Back up",
-    title: `Back up volume ${volume.name} on ${node}`,
+    title: `Back up volume ${volume.title} on ${node}`,
     needs: "POST /skep/v1/volumes/:name/backup",
     fields: isUsed ? [stop] : [],
     affects: [
@@ -75,10 +63,11 @@ function backUp(volume: VolumeRef, node: string, isUsed: boolean, wantsStop: boo
       `Your browser saves ${file} when it is complete. For many gigabytes, use the command.`,
     ],
     command: (values) =>
-      swarmLine(`volume backup${values("stop") && " --stop"} --node`, node, volume.name, file),
+      swarmLine(`backup volume save${values("stop") && " --stop"} --node`, node, volume.name, file),
     async run(values, { signal, onStep }) {
       const body = { Stop: values("stop") !== "" };
-      const { name, ...query } = volume;
+      const { name } = volume;
+      const query = { node: volume.node, runtime: volume.runtime };
       const call = callTo("POST /skep/v1/volumes/:name/backup", { name, query, body });
       const response = await fetchCall(call, signal);
       onStep(`Downloading ${file}`);
@@ -87,7 +76,9 @@ function backUp(volume: VolumeRef, node: string, isUsed: boolean, wantsStop: boo
   };
 }
 
-export function volumeActions(volume: NodeVolume, { nodes, services }: Swarm): readonly Action[] {
+export function volumeActions(volume: NodeVolume, swarm: Swarm): readonly Action[] {
+  const { nodes, services } = swarm;
+  const title = volumeTitle(volume, swarm);
   const { Name: name, NodeID, Runtime: runtime, Users, IsLocal, Size } = volume;
   if (volume.IsReachable === false) return [];
   const ref = { name, node: NodeID, runtime };
@@ -107,7 +98,7 @@ export function volumeActions(volume: NodeVolume, { nodes, services }: Swarm): r
   );
   const remove: Action = {
     label: "Remove",
-    title: `Remove volume ${name} on ${node}`,
+    title: `Remove volume ${title} on ${node}`,
     needs: "DELETE /skep/v1/volumes/:name",
     isDestructive: true,
     affects: [
@@ -119,7 +110,7 @@ export function volumeActions(volume: NodeVolume, { nodes, services }: Swarm): r
   };
   return [
     ...(user && isMovable ? [move(user, others)] : []),
-    ...(IsLocal ? [backUp(ref, node, running.length > 0, wantsStop)] : []),
+    ...(IsLocal ? [backUp({ ...ref, title }, node, running.length > 0, wantsStop)] : []),
     ...(isUnused(volume) ? [remove] : []),
   ];
 }
@@ -141,11 +132,11 @@ export function backupActions(set: BackupSet): readonly Action[] {
       "The replaced data is kept as volume NAME.skep-replaced-TIME until you remove it.",
       "Closing this page cancels the restore, unless the exchange has begun.",
     ],
-    command: () => swarmLine("service restore --set", id, replica),
+    command: () => swarmLine("backup restore --set", id, replica),
     async run(values, work) {
       if (values("replica").trim() !== replica) throw invalid(`Type ${replica} to confirm.`);
       const input = { id: service.ID, body: { Set: id } };
-      await follow(callTo("POST /skep/v1/services/:id/restore", input), work);
+      await work.operate(callTo("POST /skep/v1/services/:id/restore", input));
     },
   };
   return [restore];

@@ -2,6 +2,7 @@
 import { troublesOf } from "../../client/views/conditions.ts";
 import type { Run } from "../../client/views/job-runs.ts";
 import { quorumNow, type Quorum } from "../../client/views/quorum.ts";
+import type { Verdict } from "../../client/views/status.ts";
 import { hasFailed, isJob, type Count } from "../../client/views/swarm.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Finding, NodeLoss } from "../../contract/api/skep-types.ts";
@@ -15,6 +16,20 @@ export type Tone = "good" | "busy" | "warn" | "bad" | "idle";
 export interface State {
   readonly tone: Tone;
   readonly text: string;
+}
+
+const VERDICT_TONES: Readonly<Record<Verdict["State"], Tone>> = {
+  broken: "bad",
+  warning: "warn",
+  unknown: "idle",
+  changing: "busy",
+  note: "idle",
+  stopped: "idle",
+  healthy: "good",
+};
+
+export function verdictState({ State: state, Text: text }: Verdict): State {
+  return { tone: VERDICT_TONES[state], text };
 }
 
 const ROLLOUTS: Readonly<Record<string, State>> = {

@@ -24,7 +24,7 @@ const DATA_FIELD: Field = {
 export async function chosenFiles({ files }: HTMLInputElement): Promise<readonly KeptFile[]> {
   const all = [...(files ?? [])];
   if (all.reduce((sum, { size }) => sum + size, 0) > FILES_BYTES_MAX)
-    throw new Error("The files are larger than 1 MiB. Deploy them with swarm stack deploy.");
+    throw new Error("The files are larger than 1 MiB. Deploy them from the command line.");
   return Promise.all(
     all.map(async (file) => ({
       Path: file.name,

@@ -164,14 +164,16 @@ export async function deploy(draft: Draft, plan: StackPlan, signal: AbortSignal)
   await send(changeApi(signal), "POST /skep/v1/stacks/:name", { name: draft.name, body });
 }
 
-/** The command that deploys the same files, given their `.env`. */
-export function deployLine(draft: Draft): string {
+/** The command that deploys the same files, given their `.env`. Outside Compose mode, `swarm up` would read them differently. */
+export function deployLine(draft: Draft, isCompose: boolean): string {
   const flags = [
-    ...draft.files.flatMap(({ path }) => ["-c", path]),
+    ...draft.files.flatMap(({ path }) => [isCompose ? "-f" : "-c", path]),
     ...wordsOf(draft.profiles).flatMap((profile) => ["--profile", profile]),
     ...(draft.prune ? ["--prune"] : []),
     ...(draft.data ? ["--data", draft.data] : []),
     ...(draft.allowPrivileged ? ["--allow-privileged"] : []),
   ];
-  return swarmLine("stack deploy", ...flags, draft.name);
+  return isCompose
+    ? swarmLine("up -p", draft.name, ...flags)
+    : swarmLine("stack deploy", ...flags, draft.name);
 }

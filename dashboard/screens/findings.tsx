@@ -7,10 +7,11 @@ import { isSwarmError, messageOf } from "../../lib/errors.ts";
 import { pageApi } from "../api.ts";
 import { readLog } from "../read-log.ts";
 import { LogText } from "../ui/log-text.tsx";
-import { nodeLink, serviceLink } from "../route.ts";
+import { usePage } from "../page-context.ts";
+import { logLink, nodeLink, serviceLink } from "../route.ts";
 import { Command } from "../ui/command.tsx";
 import type { Action } from "../actions/action.ts";
-import { findingActions } from "../actions/finding.ts";
+import { findingActions, isExplainedByLog } from "../actions/finding.ts";
 import { adviceParts } from "../core/advice.ts";
 import { headingOf } from "../core/text.ts";
 import { Actions } from "../ui/layout.tsx";
@@ -64,7 +65,10 @@ function LastOutput({ task }: { readonly task: string }): JSX.Element {
 export function FindingCard({
   finding,
   actions = [],
+  log,
 }: {
+  /** The address of the log that may show its cause. */
+  readonly log?: string | undefined;
   readonly actions?: readonly Action[];
   readonly finding: Problem & Partial<Finding>;
 }): JSX.Element {
@@ -88,12 +92,25 @@ export function FindingCard({
       {adviceParts(Next).map(({ text, isCommand }) =>
         isCommand ? <Command key={text} text={text} /> : <p key={text}>{capitalize(text)}</p>,
       )}
-      {actions.length > 0 && <Actions of={actions} />}
+      {(log !== undefined || actions.length > 0) && (
+        <Actions of={actions}>
+          {log !== undefined && (
+            <a class="button" href={log}>
+              Open the log
+            </a>
+          )}
+        </Actions>
+      )}
     </li>
   );
 }
 
-export function Findings({ findings, swarm }: Pick<View, "findings" | "swarm">): JSX.Element {
+/** With `hasLog`, the screen shows the log that the findings would lead to. */
+export function Findings(
+  props: Pick<View, "findings" | "swarm"> & { readonly hasLog?: boolean },
+): JSX.Element {
+  const { findings, swarm, hasLog } = props;
+  const offersLog = usePage().may("GET /services/:id/logs") && !hasLog;
   const [isAll, setAll] = useState(false);
   const shown = isAll ? findings : findings.slice(0, SHOWN);
   if (findings.length === 0) return <></>;
@@ -105,6 +122,7 @@ export function Findings({ findings, swarm }: Pick<View, "findings" | "swarm">):
             key={`${finding.Code} ${finding.Subject.ID || finding.Cause}`}
             finding={finding}
             actions={findingActions(finding, swarm)}
+            log={offersLog && isExplainedByLog(finding) ? logLink(finding.Subject.Name) : undefined}
           />
         ))}
       </ul>

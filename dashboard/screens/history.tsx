@@ -1,8 +1,8 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import { nodeName } from "../../client/views/swarm.ts";
 import { ago } from "../../lib/ago.ts";
 import type { Change } from "../../contract/api/skep-types.ts";
+import { changeTitle } from "../core/names.ts";
 import { clockText } from "../core/text.ts";
 import { usePage } from "../page-context.ts";
 import { serviceLink } from "../route.ts";
@@ -15,7 +15,17 @@ import type { View } from "./view.ts";
 /** Number of recent changes to read. */
 const LIMIT = 1_000;
 
-const KINDS = ["service", "node", "secret", "config", "network", "volume", "join-token", "cluster"];
+const KINDS = [
+  "service",
+  "stack",
+  "node",
+  "secret",
+  "config",
+  "network",
+  "volume",
+  "join-token",
+  "cluster",
+];
 const PERIODS = [
   [1, "Last hour"],
   [24, "Last day"],
@@ -36,11 +46,7 @@ export function HistoryScreen({ swarm, changes, now }: View): JSX.Element {
     { query: { limit: LIMIT, kind, since } },
     key,
   );
-  const names = new Map(swarm.nodes.map((node) => [node.ID, nodeName(node)]));
-  const textOf = ({ Action, Kind, ID, Name }: Change): string =>
-    Action === "missing"
-      ? "Earlier changes are missing here."
-      : `${Action} ${Kind} ${Name || (names.get(ID) ?? ID)}`;
+  const textOf = (change: Change): string => changeTitle(change, swarm);
   const all = value?.Changes.toSorted((a, b) => b.Version - a.Version) ?? [];
   const rows = all.filter((one) =>
     `${textOf(one)} ${whoOf(one)}`.toLowerCase().includes(only.toLowerCase()),

@@ -1,12 +1,16 @@
 import type { JSX } from "preact";
-import { useEffect, useMemo, useState } from "preact/hooks";
+import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { merge, type Line } from "../../client/logs/log-lines.ts";
-import type { Slot } from "../../client/views/swarm.ts";
+import { shortName } from "../../client/views/stacks.ts";
+import type { Slot, Swarm } from "../../client/views/swarm.ts";
+import { slotOf } from "../../client/views/task-place.ts";
+import { byName } from "../../lib/by-name.ts";
 import { counted } from "../../lib/counted.ts";
 import { messageOf } from "../../lib/errors.ts";
 import { shortId } from "../../lib/ids.ts";
 import { pageApi, save } from "../api.ts";
 import { browserClock } from "../browser-clock.ts";
+import { JOINED_LOGS_MAX } from "../core/joined-logs.ts";
 import type { ServiceRow } from "../core/service-rows.ts";
 import { readKeptLog, readLog, type KeptLog, type LogSource } from "../read-log.ts";
 import { Card, Filter } from "../ui/layout.tsx";
@@ -49,23 +53,41 @@ function useLog(source: LogSource, replicas: number, follows: boolean, attempt: 
   return log;
 }
 
-/** The output of a service's tasks in the order of time. It follows them until the user searches, or asks for older lines. */
-export function ServiceLog(props: {
-  readonly row: ServiceRow;
-  readonly slots: readonly Slot[];
-  /** The names of the nodes, by their ids. */
-  readonly names: ReadonlyMap<string, string>;
-}): JSX.Element {
-  const { row, slots, names } = props;
-  const [task, setTask] = useState("");
+/** A part of a log that can be shown alone. */
+interface Part {
+  readonly source: LogSource;
+  readonly text: string;
+  readonly replicas: number;
+}
+
+interface Props {
+  /** For the file of a download. */
+  readonly name: string;
+  readonly whole: Part;
+  /** What a part is, and the text for a chosen one that has gone. */
+  readonly partName: string;
+  readonly goneText: string;
+  readonly parts: readonly Part[];
+  /** Who wrote a line: on the screen, and in a download. */
+  readonly writerOf: (line: Line) => string;
+  readonly originOf: (line: Line) => string;
+  /** Whether the page was opened for this log. */
+  readonly isWanted?: boolean;
+}
+
+/** Lines in the order of time. It follows them until the user searches, or asks for older ones. */
+function LogCard(props: Props): JSX.Element {
+  const { name, whole, parts, writerOf, originOf, isWanted } = props;
+  const [chosen, choose] = useState<Part>();
+  const box = useRef<HTMLDivElement>(null);
+  useEffect(() => void (isWanted && box.current?.focus()), [isWanted]);
   const [search, setSearch] = useState("");
   const [count, setCount] = useState(LINES_STEP);
   const [attempt, setAttempt] = useState(0);
   const [download, setDownload] = useState("");
   const [leaving] = useState(() => new AbortController());
   useEffect(() => () => leaving.abort(), [leaving]);
-  const source: LogSource = { kind: task ? "task" : "service", id: task || row.service.ID };
-  const replicas = task ? 1 : Math.max(row.goal, slots.length);
+  const { source, replicas } = chosen ?? whole;
   const follows = search === "" && count === LINES_STEP;
   const { lines = [], warnings = [], scope, end } = useLog(source, replicas, follows, attempt);
   const readAt = useMemo(() => timeOfDay(browserClock.now()), [source.id, follows, attempt]);
@@ -74,10 +96,6 @@ export function ServiceLog(props: {
       lines.filter((one) => plainText(textOf(one)).toLowerCase().includes(search.toLowerCase())),
     [lines, search],
   );
-  const places = new Map(
-    slots.flatMap(({ place, tasks }) => tasks.map(({ ID }) => [ID, names.get(place) ?? place])),
-  );
-  const placeOf = (taskId: string): string => places.get(taskId) ?? taskId.slice(0, 6);
   const readAgain = (event: Event): void => {
     event.preventDefault();
     setAttempt(attempt + 1);
@@ -90,13 +108,10 @@ export function ServiceLog(props: {
   const saveLog = async (): Promise<void> => {
     setDownload(DOWNLOADING);
     const kept = await readKeptLog(pageApi(leaving.signal), source, replicas);
-    const listed = slots.flatMap(({ tasks }) => tasks);
-    const nodes = new Map(listed.map(({ ID, NodeID = "" }) => [ID, names.get(NodeID) ?? NodeID]));
-    // The same form as in `swarm logs`. Of a task that the page does not list, only the ID is known.
-    const originOf = ({ taskId: id }: Line): string =>
-      places.has(id) ? `${row.name}.${placeOf(id)}.${shortId(id)}@${nodes.get(id)}` : shortId(id);
-    const texts = kept.lines.map((one) => `${one.time} ${originOf(one)} | ${textOf(one)}\n`);
-    save(new Blob(texts), `${row.name}.log`);
+    const texts = kept.lines.map(
+      (one) => `${one.time} ${originOf({ service: source.id, ...one })} | ${textOf(one)}\n`,
+    );
+    save(new Blob(texts), `${name}.log`);
     setDownload([`Saved ${kept.scope}.`, ...kept.warnings].join(" "));
   };
   const summary = search ? `${counted(found.length, "line")} found. Searched` : "Loaded";
@@ -105,19 +120,21 @@ export function ServiceLog(props: {
   const tools = (
     <>
       <select
-        aria-label="Replica"
-        value={task}
-        onChange={(event) => setTask(event.currentTarget.value)}
+        aria-label={props.partName}
+        value={chosen?.source.id ?? ""}
+        onChange={({ currentTarget }) =>
+          choose(parts.find((one) => one.source.id === currentTarget.value))
+        }
       >
-        <option value="">All replicas</option>
-        {task !== "" && !places.has(task) && <option value={task}>A removed task</option>}
-        {slots.flatMap(({ tasks }) =>
-          tasks.toReversed().map(({ ID, Status }) => (
-            <option key={ID} value={ID}>
-              {placeOf(ID)}: {Status.State}, task {ID.slice(0, 6)}
-            </option>
-          )),
+        <option value="">{whole.text}</option>
+        {chosen && !parts.some((one) => one.source.id === source.id) && (
+          <option value={source.id}>{props.goneText}</option>
         )}
+        {parts.map(({ source: { id }, text }) => (
+          <option key={id} value={id}>
+            {text}
+          </option>
+        ))}
       </select>
       <form onSubmit={readAgain}>
         <Filter label="Search the log" value={search} onChange={setSearch} />
@@ -126,12 +143,12 @@ export function ServiceLog(props: {
   );
   return (
     <Card title="Log" tools={tools}>
-      <div class="log" role="group" tabIndex={0} aria-label="Log, the newest line last">
+      <div ref={box} class="log" role="group" tabIndex={0} aria-label="Log, the newest line last">
         <ol>
           {found.slice(-count).map((line) => (
             <li key={line.key}>
               <time title={line.time}>{line.time && timeOfDay(line.time)}</time>
-              <b>{placeOf(line.taskId)}</b>
+              <b>{writerOf({ service: source.id, ...line })}</b>
               <LogText text={textOf(line)} search={search} />
             </li>
           ))}
@@ -161,5 +178,84 @@ export function ServiceLog(props: {
         </button>
       </footer>
     </Card>
+  );
+}
+
+/** The output of a service's tasks. */
+export function ServiceLog(props: {
+  readonly row: ServiceRow;
+  readonly slots: readonly Slot[];
+  /** The names of the nodes, by their ids. */
+  readonly names: ReadonlyMap<string, string>;
+  readonly isWanted: boolean;
+}): JSX.Element {
+  const { row, slots, names, isWanted } = props;
+  const tasks = slots.flatMap(({ place, tasks: own }) =>
+    own.toReversed().map((task) => ({ ...task, place: names.get(place) ?? place })),
+  );
+  const byId = new Map(tasks.map((task) => [task.ID, task]));
+  // The same form as in `swarm logs`. Of a task that the page does not list, only the ID is known.
+  const originOf = ({ taskId: id }: Line): string => {
+    const { place, NodeID = "" } = byId.get(id) ?? {};
+    return place
+      ? `${row.name}.${place}.${shortId(id)}@${names.get(NodeID) ?? NodeID}`
+      : shortId(id);
+  };
+  return (
+    <LogCard
+      name={row.name}
+      whole={{
+        source: { kind: "service", id: row.service.ID },
+        text: "All replicas",
+        replicas: Math.max(row.goal, slots.length),
+      }}
+      partName="Replica"
+      goneText="A removed task"
+      parts={tasks.map(({ ID, Status, place }) => ({
+        source: { kind: "task", id: ID },
+        text: `${place}: ${Status.State}, task ${ID.slice(0, 6)}`,
+        replicas: 1,
+      }))}
+      writerOf={({ taskId }) => byId.get(taskId)?.place ?? taskId.slice(0, 6)}
+      originOf={originOf}
+      isWanted={isWanted}
+    />
+  );
+}
+
+/** The output of all services of a stack. */
+export function StackLog(props: {
+  readonly name: string;
+  readonly rows: readonly ServiceRow[];
+  readonly swarm: Swarm;
+}): JSX.Element {
+  const { name, rows, swarm } = props;
+  const parts = rows
+    .map(({ service, name: own, goal }): Part => ({
+      source: { kind: "service", id: service.ID },
+      text: shortName(own, name),
+      replicas: Math.max(1, goal),
+    }))
+    .toSorted((a, b) => byName(a.text, b.text));
+  const joined = parts.slice(0, JOINED_LOGS_MAX);
+  const whole: Part = {
+    source: { kind: "services", id: joined.map(({ source }) => source.id).join() },
+    text: joined.length < parts.length ? `The first ${joined.length} services` : "All services",
+    replicas: joined.reduce((sum, { replicas }) => sum + replicas, 0),
+  };
+  const names = new Map(parts.map(({ source, text }) => [source.id, text]));
+  const slots = useMemo(() => new Map(swarm.tasks.map((task) => [task.ID, slotOf(task)])), [swarm]);
+  const writerOf = ({ service = "", taskId }: Line): string =>
+    [names.get(service), slots.get(taskId)].filter(Boolean).join(".");
+  return (
+    <LogCard
+      name={name}
+      whole={whole}
+      partName="Service"
+      goneText="A removed service"
+      parts={parts}
+      writerOf={writerOf}
+      originOf={writerOf}
+    />
   );
 }

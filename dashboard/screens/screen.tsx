@@ -6,23 +6,27 @@ import { MENU } from "../menu.ts";
 import { usePage } from "../page-context.ts";
 import type { Route } from "../route.ts";
 import { Title } from "../ui/layout.tsx";
+import { onDemand } from "../ui/on-demand.tsx";
 import { HistoryScreen } from "./history.tsx";
 import { ImagesScreen } from "./images.tsx";
-import { JobsScreen } from "./jobs.tsx";
 import { ManagersScreen } from "./managers.tsx";
-import { NetworksScreen } from "./networks.tsx";
 import { NodeScreen, NodesScreen } from "./nodes.tsx";
 import { NotificationsScreen } from "./notifications.tsx";
 import { ObjectsScreen } from "./objects.tsx";
 import { OverviewScreen } from "./overview.tsx";
 import { ServiceScreen } from "./service.tsx";
 import { ServicesScreen } from "./services.tsx";
-import { StackEditorScreen } from "./stack-editor.tsx";
 import { StackScreen, StacksScreen } from "./stacks.tsx";
 import { TeamsScreen } from "./teams.tsx";
 import { TerminalScreen } from "./terminal.tsx";
 import { VolumesScreen } from "./volumes.tsx";
 import { SitesScreen } from "./sites.tsx";
+
+const JobsScreen = onDemand(async () => (await import("./jobs.tsx")).JobsScreen);
+const NetworksScreen = onDemand(async () => (await import("./networks.tsx")).NetworksScreen);
+const StackEditorScreen = onDemand(
+  async () => (await import("./stack-editor.tsx")).StackEditorScreen,
+);
 
 /** Times such as "5 seconds ago" are renewed this often. */
 const TICK_MS = 5_000;
@@ -51,17 +55,24 @@ export function Screen({ known, route }: { known: Followed; route: Route }): JSX
   const view = { swarm, findings, changes, now };
   switch (route.screen) {
     case "overview":
-      return <OverviewScreen {...view} isChecked={known.findings !== undefined && !known.error} />;
+      return <OverviewScreen {...view} known={known} />;
     case "services":
       return <ServicesScreen {...view} />;
     case "service":
-      return <ServiceScreen key={route.name} name={route.name} {...view} />;
+      return (
+        <ServiceScreen
+          key={route.name}
+          name={route.name}
+          showsLog={route.showsLog === true}
+          {...view}
+        />
+      );
     case "stacks":
       return <StacksScreen {...view} />;
     case "stack":
-      return <StackScreen name={route.name} {...view} />;
+      return <StackScreen key={route.name} name={route.name} known={known} {...view} />;
     case "editor":
-      return <StackEditorScreen key={route.name} name={route.name} />;
+      return <StackEditorScreen key={route.name} name={route.name} swarm={swarm} />;
     case "jobs":
       return <JobsScreen {...view} />;
     case "sites":

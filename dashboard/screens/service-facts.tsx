@@ -2,6 +2,7 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { formatPorts } from "../../client/views/ports.ts";
 import type { Mount, Resources, Service } from "../../contract/api/service-types.ts";
+import { HTTPS_LABEL } from "../../contract/sites/site-option.ts";
 import { pairOf } from "../core/pairs.ts";
 import { whatRuns } from "../core/service-rows.ts";
 import { cpusText, sizeText } from "../core/text.ts";
@@ -30,8 +31,17 @@ function mountText({ Type = "volume", Source, Target, ReadOnly }: Mount): string
 /** The `skep.` labels. Lists of containers and hooks are only named, because they contain variables. */
 function optionTexts(labels: Service["Spec"]["Labels"]): readonly string[] {
   return Object.entries(labels ?? {})
-    .filter(([label]) => label.startsWith("skep."))
+    .filter(([label]) => label.startsWith("skep.") && !label.startsWith(HTTPS_LABEL))
     .map(([label, value]) => (value.startsWith("[") ? label : `${label}=${value}`));
+}
+
+/** The labels for sites in words: `shop.example.com to port 8000`, `www: redirect`. */
+function siteTexts(labels: Service["Spec"]["Labels"]): readonly string[] {
+  return Object.entries(labels ?? {}).flatMap(([label, value]) => {
+    if (label === HTTPS_LABEL)
+      return value.split(",").map((site) => site.replace(":", " to port "));
+    return label.startsWith(HTTPS_LABEL) ? `${label.slice(HTTPS_LABEL.length + 1)}: ${value}` : [];
+  });
 }
 
 /** A service's settings. The values of its variables are hidden at first, because some may be passwords. */
@@ -65,6 +75,7 @@ export function ServiceFacts({ service }: { readonly service: Service }): JSX.El
           Ports: formatPorts(service.Endpoint?.Ports ?? service.Spec.EndpointSpec?.Ports)
             .split(", ")
             .map(code),
+          Sites: siteTexts(Labels),
           Environment: Env.map(variable).map(code),
           Limits: [roomText(task.Resources?.Limits) || "none"],
           Reserves: [roomText(task.Resources?.Reservations)],

@@ -1,5 +1,6 @@
 import type { JSX } from "preact";
 import { SHOWN_TASKS_MAX } from "../../client/follow/large-swarm.ts";
+import { subjectsOf } from "../../client/views/findings.ts";
 import { stackOf } from "../../client/views/stacks.ts";
 import { nodeName, serviceName, slotsOf } from "../../client/views/swarm.ts";
 import { serviceActions } from "../actions/service.ts";
@@ -8,12 +9,14 @@ import { stackLink } from "../route.ts";
 import { Actions, Card, Missing, Title } from "../ui/layout.tsx";
 import { StateLabel } from "../ui/state.tsx";
 import { usePage } from "../page-context.ts";
+import { useSites } from "../use-status.ts";
 import { Charts, useUsage } from "./charts.tsx";
 import { Findings } from "./findings.tsx";
 import { ServiceLog } from "./log.tsx";
 import { RevisionList } from "./revisions.tsx";
 import { Rollout } from "./rollout.tsx";
 import { ServiceFacts } from "./service-facts.tsx";
+import { SitesOf } from "./sites.tsx";
 import { SlotTable } from "./tasks.tsx";
 import { TerminalKey } from "./terminal.tsx";
 import type { View } from "./view.ts";
@@ -23,9 +26,14 @@ function UsageOf({ id, now }: { readonly id: string; readonly now: number }): JS
 }
 
 /** A service: what is wrong, its rollout, tasks and log, what it uses, its settings and revisions. */
-export function ServiceScreen({ name, ...view }: View & { readonly name: string }): JSX.Element {
+export function ServiceScreen({
+  name,
+  showsLog,
+  ...view
+}: View & { readonly name: string; readonly showsLog: boolean }): JSX.Element {
   const { swarm, findings, now } = view;
   const { may } = usePage();
+  const sites = useSites(view);
   const [row] = serviceRows(
     swarm,
     findings,
@@ -53,9 +61,11 @@ export function ServiceScreen({ name, ...view }: View & { readonly name: string 
       <Title text={name} state={<StateLabel {...state} />} about={about}>
         <Actions of={serviceActions(service)} />
       </Title>
+      <SitesOf services={[service]} sites={sites} />
       <Findings
+        hasLog
         swarm={swarm}
-        findings={findings.filter(({ Subject }) => Subject.ID === service.ID)}
+        findings={findings.filter((one) => subjectsOf(one).some(({ ID }) => ID === service.ID))}
       />
       <Rollout service={service} swarm={swarm} goal={goal} now={now} />
       <div class="columns">
@@ -66,7 +76,9 @@ export function ServiceScreen({ name, ...view }: View & { readonly name: string 
             )}
             <SlotTable outdated={swarm.outdated} slots={slots} names={names} now={now} />
           </Card>
-          {may("GET /services/:id/logs") && <ServiceLog row={row} slots={slots} names={names} />}
+          {may("GET /services/:id/logs") && (
+            <ServiceLog row={row} slots={slots} names={names} isWanted={showsLog} />
+          )}
           <UsageOf id={service.ID} now={now} />
         </div>
         <div>

@@ -1,4 +1,6 @@
 import type { JSX } from "preact";
+import type { Service } from "../../contract/api/service-types.ts";
+import { HTTPS_LABEL } from "../../contract/sites/site-option.ts";
 import { protectionText } from "../../contract/sites/protection-text.ts";
 import type { Site } from "../../contract/sites/site-types.ts";
 import type { Tone } from "../core/states.ts";
@@ -6,7 +8,7 @@ import { serviceLink } from "../route.ts";
 import { Title } from "../ui/layout.tsx";
 import { StateLabel } from "../ui/state.tsx";
 import { Table, type Column } from "../ui/table.tsx";
-import { useAnswer } from "../use-answer.ts";
+import { useAnswer, type Answer } from "../use-answer.ts";
 import type { View } from "./view.ts";
 
 /** No event announces a certificate, so the list is read again this often. */
@@ -21,15 +23,51 @@ const TONES: Readonly<Record<Site["State"], Tone>> = {
   maintenance: "warn",
 };
 
+/** A name with a wildcard leads nowhere. */
+function SiteLink({ url }: { readonly url: string }): JSX.Element {
+  if (url.includes("*")) return <span>{url}</span>;
+  return (
+    <a href={url} target="_blank" rel="noreferrer">
+      {url}
+    </a>
+  );
+}
+
+/** Links to sites, each with its state unless it is ready, and its protection if it has one. */
+export function SiteLinks({ of }: { readonly of: readonly Site[] }): JSX.Element {
+  if (of.length === 0) return <></>;
+  return (
+    <ul class="links">
+      {of.map((site) => (
+        <li key={site.URL}>
+          <SiteLink url={site.URL} />{" "}
+          {site.State !== "ready" && !site.Stopped && (
+            <StateLabel tone={TONES[site.State]} text={site.State} />
+          )}
+          {(site.Password ?? site.Allow) && <span class="quiet"> {protectionText(site)}</span>}
+        </li>
+      ))}
+    </ul>
+  );
+}
+
+/** The links to those of `sites` that belong to `services`. */
+export function SitesOf(props: {
+  readonly services: readonly Service[];
+  readonly sites: Answer<readonly Site[]>;
+}): JSX.Element {
+  const { value = [], error } = props.sites;
+  const ids = new Set(props.services.map(({ ID }) => ID));
+  const hasSites = props.services.some(({ Spec }) => Spec.Labels?.[HTTPS_LABEL]);
+  if (hasSites && error !== "") return <p class="banner">The sites cannot be read: {error}</p>;
+  return <SiteLinks of={value.filter(({ ServiceID }) => ids.has(ServiceID))} />;
+}
+
 const COLUMNS: readonly Column<Site>[] = [
   {
     title: "URL",
     key: ({ URL }) => URL,
-    cell: ({ URL }) => (
-      <a href={URL} rel="noreferrer">
-        {URL}
-      </a>
-    ),
+    cell: ({ URL }) => <SiteLink url={URL} />,
   },
   {
     title: "Service",
@@ -67,7 +105,7 @@ export function SitesScreen({ now }: View): JSX.Element {
           columns={COLUMNS}
           rows={value}
           idOf={({ URL }) => URL}
-          empty="No service has the label skep.https."
+          empty="No sites. swarm up --https gives a service one."
         />
       )}
     </>

@@ -1,5 +1,8 @@
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
+import { stackOf } from "../../client/views/stacks.ts";
+import type { Swarm } from "../../client/views/swarm.ts";
+import { COMPOSE_LABEL } from "../../contract/api/labels.ts";
 import type { KeptStack, StackPlan } from "../../contract/api/stack-types.ts";
 import { isSwarmError, messageOf } from "../../lib/errors.ts";
 import { Conflict } from "../editor/conflict.tsx";
@@ -42,7 +45,16 @@ function useUnsaved(isUnsaved: boolean): void {
 const drafts = new DraftStore<Draft>(() => sessionStorage);
 
 /** Edits the stored Compose files of the stack `name`, or those of a new stack; shows the plan, and deploys it. */
-export function StackEditorScreen({ name }: { readonly name: string }): JSX.Element {
+export function StackEditorScreen({
+  name,
+  swarm,
+}: {
+  readonly name: string;
+  readonly swarm: Swarm;
+}): JSX.Element {
+  const isCompose = swarm.services.some(
+    (one) => stackOf(one) === name && one.Spec.Labels?.[COMPOSE_LABEL] === "true",
+  );
   const [draft, setDraft] = useState<Draft>();
   const [newer, setNewer] = useState<KeptStack>();
   const [uploads, setUploads] = useState(0);
@@ -210,7 +222,7 @@ export function StackEditorScreen({ name }: { readonly name: string }): JSX.Elem
                   all their variables and other files, and undoes every change made outside them.
                 </p>
               )}
-              <Command text={deployLine(draft)} />
+              <Command text={deployLine(draft, isCompose)} />
               <footer>
                 <button
                   type="button"

@@ -1,24 +1,34 @@
 import type { JSX } from "preact";
+import type { Followed } from "../../client/follow/follow.ts";
 import { capitalize } from "../../lib/ago.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import {
   dependencyText,
+  shortName,
   stackOf,
   stacksOf,
   type Member,
   type Stack,
 } from "../../client/views/stacks.ts";
+import { isStopped } from "../../client/views/stopped.ts";
 import { STACK_LABEL } from "../../contract/api/labels.ts";
-import { removeStack, rollBackStack } from "../actions/service.ts";
+import { stackActions } from "../actions/stack.ts";
 import { serviceRows, stackTroubles, type ServiceRow } from "../core/service-rows.ts";
-import type { Tone } from "../core/states.ts";
+import { verdictState, type Tone } from "../core/states.ts";
+import { usePage } from "../page-context.ts";
 import { serviceLink, stackLink } from "../route.ts";
 import { Actions, Card, Missing, Title } from "../ui/layout.tsx";
+import { StateLabel } from "../ui/state.tsx";
 import { useAnswer } from "../use-answer.ts";
+import { useStatus } from "../use-status.ts";
+import { StackBackups } from "./backups.tsx";
 import { DeployLink } from "./deploy-link.tsx";
 import { Findings } from "./findings.tsx";
+import { StackLog } from "./log.tsx";
+import { ReleaseList } from "./releases.tsx";
 import { Rollout } from "./rollout.tsx";
 import { ServiceTable } from "./services.tsx";
+import { SitesOf } from "./sites.tsx";
 import type { View } from "./view.ts";
 
 /** The states of services, by name. */
@@ -58,6 +68,9 @@ function Steps(props: { stack: Stack; rows: readonly ServiceRow[]; now: number }
   const { stack, rows, now } = props;
   const { name, steps, waitsFor } = stack;
   const tones = new Map(rows.map((row) => [row.name, row.state.tone]));
+  const stopped = rows
+    .filter(({ service }) => isStopped(service.Spec))
+    .map((row) => shortName(row.name, name));
   const troubles = stackTroubles(stack, rows, now);
   return (
     <>
@@ -67,7 +80,10 @@ function Steps(props: { stack: Stack; rows: readonly ServiceRow[]; now: number }
         </p>
       ))}
       {waitsFor.length > 0 && <p>Not ready: {waitsFor.join(", ")}.</p>}
-      {waitsFor.length + troubles.length === 0 && <p class="quiet">Everything runs.</p>}
+      {stopped.length > 0 && <p>Stopped: {stopped.join(", ")}.</p>}
+      {waitsFor.length + troubles.length + stopped.length === 0 && (
+        <p class="quiet">Everything runs.</p>
+      )}
       <ol class="steps">
         {steps.map((members, at) => (
           <li key={at}>
@@ -116,8 +132,15 @@ function UnlistedStack({ name, changes }: { name: string; changes: number }): JS
   return <Title text={name} about={error || "Reading the stack …"} />;
 }
 
-export function StackScreen({ name, ...view }: View & { readonly name: string }): JSX.Element {
+export function StackScreen({
+  name,
+  known,
+  ...view
+}: View & { readonly name: string; readonly known: Followed }): JSX.Element {
   const { swarm, findings, now } = view;
+  const { may } = usePage();
+  const { status, isReading, sites, stacks } = useStatus(view, known);
+  const project = status.Projects.find(({ Name }) => Name === name);
   const stack = stacksOf(swarm).find((one) => one.name === name);
   if (!stack) return <UnlistedStack key={name} name={name} changes={view.changes} />;
   const rows = serviceRows(
@@ -125,26 +148,34 @@ export function StackScreen({ name, ...view }: View & { readonly name: string })
     findings,
     swarm.services.filter((one) => stackOf(one) === name),
   );
-  const names = rows.map((row) => row.name);
+  const services = rows.map((row) => row.service);
   return (
     <>
-      <Title text={name}>
+      <Title
+        text={name}
+        state={project && !isReading && <StateLabel {...verdictState(project.Health)} />}
+      >
         <DeployLink stack={name} />
-        <Actions of={[rollBackStack(name), removeStack(name, names)]} />
+        <Actions of={stackActions(name, services)} />
       </Title>
-      <Findings
-        swarm={swarm}
-        findings={findings.filter(
-          ({ Subject }) => Subject.Kind === "service" && names.includes(Subject.Name),
-        )}
-      />
+      <SitesOf services={services} sites={sites} />
+      <Findings swarm={swarm} findings={project?.Findings ?? []} />
       {rows.map(({ service, goal }) => (
         <Rollout key={service.ID} service={service} goal={goal} now={now} swarm={swarm} />
       ))}
       <ServiceTable rows={rows} now={now} />
-      <Card title="Order of start">
-        <Steps stack={stack} rows={rows} now={now} />
-      </Card>
+      <div class="columns">
+        <div>
+          {may("GET /services/:id/logs") && <StackLog name={name} rows={rows} swarm={swarm} />}
+          {may("GET /skep/v1/volume-backups") && <StackBackups services={services} now={now} />}
+          <Card title="Order of start">
+            <Steps stack={stack} rows={rows} now={now} />
+          </Card>
+        </div>
+        <Card title="Releases">
+          <ReleaseList name={name} stacks={stacks} now={now} />
+        </Card>
+      </div>
     </>
   );
 }

@@ -1,18 +1,20 @@
 import type { JSX } from "preact";
 import { isUnused, userName, userText } from "../../client/views/inventory.ts";
-import { nodeName } from "../../client/views/swarm.ts";
+import { nodeName, type Swarm } from "../../client/views/swarm.ts";
 import { ago } from "../../lib/ago.ts";
 import type { NodeVolume } from "../../contract/api/data-types.ts";
-import { backupActions, volumeActions } from "../actions/volume.ts";
-import { drillState, setsOf, type BackupSet } from "../core/backups.ts";
+import { isAnonymousName } from "../../contract/local-volume.ts";
+import { volumeActions } from "../actions/volume.ts";
+import { mounterOf, volumeTitle } from "../core/names.ts";
 import { copyState } from "../core/states.ts";
-import { clockText, sizeText } from "../core/text.ts";
+import { sizeText } from "../core/text.ts";
 import { usePage } from "../page-context.ts";
 import { nodeLink, serviceLink } from "../route.ts";
 import { Card, Title } from "../ui/layout.tsx";
 import { StateLabel } from "../ui/state.tsx";
 import { actionsColumn, Table, textColumn, type Column } from "../ui/table.tsx";
 import { useAnswer } from "../use-answer.ts";
+import { BackupSets } from "./backups.tsx";
 import { Findings } from "./findings.tsx";
 import { SkippedNodes } from "./skipped-nodes.tsx";
 import type { View } from "./view.ts";
@@ -29,16 +31,18 @@ function stateOf(volume: NodeVolume): JSX.Element | undefined {
 }
 
 /** A phone has no room for the column of states. */
-function nameOf(volume: NodeVolume): JSX.Element {
+function nameOf(volume: NodeVolume, swarm: Swarm): JSX.Element {
   return (
     <>
-      {volume.Name}
+      <span title={volume.Name}>{volumeTitle(volume, swarm)}</span>
       <div class="phone-only">{stateOf(volume)}</div>
     </>
   );
 }
 
-function usersOf(volume: NodeVolume): JSX.Element {
+function usersOf(volume: NodeVolume, swarm: Swarm): JSX.Element {
+  const mounter = volume.Users.length === 0 && mounterOf(volume, swarm);
+  if (mounter) return <a href={serviceLink(mounter)}>{mounter}</a>;
   if (volume.Users.length === 0) return <span class="quiet">{withoutUsers(volume)}</span>;
   return (
     <span class="list">
@@ -51,22 +55,11 @@ function usersOf(volume: NodeVolume): JSX.Element {
   );
 }
 
-const SET_COLUMNS: readonly Column<BackupSet>[] = [
-  { title: "Made", cell: ({ CreatedAt }) => <time>{clockText(CreatedAt)}</time> },
-  textColumn("Replica", ({ replica }) => replica),
-  textColumn("Volumes", ({ volumes }) => volumes.join(", "), "minor"),
-  { title: "Size", class: "minor number", cell: ({ Size }) => sizeText(Size) },
-  textColumn("Stored on", ({ StoredOn }) => StoredOn.map(({ Node }) => Node).join(", "), "minor"),
-  { title: "Drill", cell: (set) => <StateLabel {...drillState(set)} /> },
-  actionsColumn(backupActions),
-];
-
 /** The volumes of all nodes, and their backups. Both are expensive to list, so they are read again only after an action. */
 export function VolumesScreen({ swarm, findings, now }: View): JSX.Element {
-  const { done, caller, may } = usePage();
+  const { done } = usePage();
   const answer = useAnswer("GET /skep/v1/volumes", { query: { size: true, partial: true } }, done);
   const backups = useAnswer("GET /skep/v1/volume-backups", {}, done);
-  const sets = setsOf(backups.value?.Backups ?? [], swarm.services);
   // A volume of the same name may hold other data, so the lineage has to match.
   const lastBackup = ({ Name, DataID }: NodeVolume): string => {
     const times = (backups.value?.Backups ?? [])
@@ -77,7 +70,12 @@ export function VolumesScreen({ swarm, findings, now }: View): JSX.Element {
   const names = new Map(swarm.nodes.map((node) => [node.ID, nodeName(node)]));
   const nodeOf = ({ NodeID, Node }: NodeVolume): string => names.get(NodeID) ?? (Node || NodeID);
   const columns: readonly Column<NodeVolume>[] = [
-    { title: "Name", key: ({ Name }) => Name, cell: nameOf },
+    {
+      title: "Name",
+      // Unnamed volumes come last.
+      key: ({ Name }) => `${Number(isAnonymousName(Name))} ${Name}`,
+      cell: (one) => nameOf(one, swarm),
+    },
     {
       title: "Node",
       key: nodeOf,
@@ -91,7 +89,11 @@ export function VolumesScreen({ swarm, findings, now }: View): JSX.Element {
       key: ({ Size }) => Size,
       cell: ({ Size }) => (Size < 0 ? "" : sizeText(Size)),
     },
-    { title: "Used by", key: ({ Users }) => Users.map(userName).join(), cell: usersOf },
+    {
+      title: "Used by",
+      key: ({ Users }) => Users.map(userName).join(),
+      cell: (one) => usersOf(one, swarm),
+    },
     textColumn("Owner", ({ Owner = "" }) => Owner, "minor"),
     {
       title: "Last used",
@@ -114,22 +116,12 @@ export function VolumesScreen({ swarm, findings, now }: View): JSX.Element {
           columns={columns}
           rows={answer.value.Volumes}
           idOf={idOf}
+          keepsWords
           empty="No node has a volume."
         />
       )}
       <Card title="Backups">
-        <SkippedNodes {...backups} />
-        {caller && sets.length > 0 && !may("POST /skep/v1/services/:id/restore") && (
-          <p class="quiet">A restore needs the role admin, or operator in the service's team.</p>
-        )}
-        {backups.value && (
-          <Table
-            columns={SET_COLUMNS}
-            rows={sets}
-            idOf={({ ID }) => ID}
-            empty="No backups. An admin schedules them with swarm update --backup-schedule."
-          />
-        )}
+        <BackupSets answer={backups} services={swarm.services} />
       </Card>
     </>
   );

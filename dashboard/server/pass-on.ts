@@ -9,7 +9,9 @@ import { CLIENT_HEADER, TEAM_HEADER } from "../../contract/api/extensions.ts";
 import { invalid, messageOf, SwarmError } from "../../lib/errors.ts";
 import { readWhole } from "../../lib/read-whole.ts";
 import { ROUTES } from "../../contract/routes/table.ts";
+import { JOINED } from "../core/joined-logs.ts";
 import { type OperationLine, pageRoute } from "./calls.ts";
+import { passJoinedLogs } from "./joined-logs.ts";
 
 /** The files of a stack have 1 MiB at most, and a third more in base64. */
 const BODY_BYTES_MAX = 2 << 20;
@@ -105,6 +107,11 @@ export async function passOn(
     release();
     link.abort();
   });
+  if (key === "GET /services/:id/logs" && JOINED in query) {
+    const { [JOINED]: _, ...own } = query;
+    const ids = (path.split("/").at(-2) ?? "").split(/,|%2C/i);
+    return await passJoinedLogs(ids, own, response, { ...asker, signal: link.signal });
+  }
   const passOperation = key === "POST /skep/v1/volumes/:name/backup" ? passBytes : passSteps;
   const pass = ROUTES[key].traits.includes("upgrades") ? passOperation : passAnswer;
   await pass(call, response, { ...asker, signal: link.signal });

@@ -5,6 +5,7 @@ import type { Action, ActionWork } from "../actions/action.ts";
 import { changeApi, pageApi } from "../api.ts";
 import { browserClock } from "../browser-clock.ts";
 import { withoutBidi } from "../core/text.ts";
+import { followOperation } from "../operation.ts";
 import { usePage } from "../page-context.ts";
 import { Command } from "./command.tsx";
 import { Dialog } from "./dialog.tsx";
@@ -62,6 +63,7 @@ export function ActionDialog(props: {
     const note = (more: Partial<Run>): void => setRun((before) => ({ ...before, ...more }));
     const work: ActionWork = {
       api: changeApi(signal),
+      operate: (call) => followOperation(call, work),
       ownLabel,
       clock: browserClock,
       // A single user's retries need no jitter.

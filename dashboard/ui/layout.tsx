@@ -2,10 +2,18 @@ import type { ComponentChildren, JSX } from "preact";
 import type { Action } from "../actions/action.ts";
 import { usePage } from "../page-context.ts";
 
-export function Actions({ of }: { readonly of: readonly Action[] }): JSX.Element {
+/** The buttons of the actions that the user's role allows, after `children`. */
+export function Actions({
+  of,
+  children,
+}: {
+  readonly of: readonly Action[];
+  readonly children?: ComponentChildren;
+}): JSX.Element {
   const { may, begin } = usePage();
   return (
     <span class="actions">
+      {children}
       {of
         .filter(({ needs }) => may(needs))
         .map((action) => (

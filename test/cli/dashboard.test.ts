@@ -5,6 +5,7 @@ import http from "node:http";
 import { Readable } from "node:stream";
 import { gunzipSync } from "node:zlib";
 import type { Call, Api } from "../../client/api.ts";
+import type { Line } from "../../client/logs/log-lines.ts";
 import { openBrowser } from "../../cli/dashboard/open-browser.ts";
 import { serveDashboard } from "../../cli/dashboard/serve.ts";
 import { DashboardServer, OWN_SESSIONS_MAX, SESSIONS_MAX } from "../../dashboard/server/server.ts";
@@ -114,6 +115,38 @@ describe("the server of the dashboard", () => {
     const headers = { Cookie, Origin: url.origin };
     assert.equal((await ask(`${path}api/containers/web`, headers, "DELETE")).status, 403);
     assert.equal(calls.length, 1);
+  });
+
+  it("joins the logs of services, asks for each in the user's name, and goes on after a refusal", async () => {
+    const { path, Cookie } = await login();
+    const details = ["node", "service", "task"].map((key) => `com.docker.swarm.${key}.id=t`).join();
+    const line = Buffer.from(`2026-01-01T00:00:00Z ${details} hello\n`);
+    reply = async () => {
+      if (calls.length === 1) throw new Error("not your service");
+      return Readable.from([line.subarray(0, 30), line.subarray(30)]);
+    };
+    const logs = (ids: string): Promise<Answer> =>
+      ask(`${path}api/services/${ids}/logs?joined=1&tail=5`, { Cookie });
+    const { body } = await logs("a%2Cb");
+    const lines = body
+      .trim()
+      .split("\n")
+      .map((text) => JSON.parse(text) as Line);
+    assert.deepEqual(
+      lines.map(({ service, text }) => `${service}: ${text}`),
+      ["a: not your service", "b: hello"],
+    );
+    assert.deepEqual(
+      calls.map((call) => [call.path, call.query, call.headers]),
+      ["a", "b"].map((id) => [
+        `/services/${id}/logs`,
+        { tail: "5" },
+        { "X-Skep-Client": "ada@pc" },
+      ]),
+    );
+    for (const ids of ["a,..", "a,", Array.from({ length: 51 }, (_, at) => `s${at}`).join()])
+      assert.equal((await logs(ids)).status, 400, ids);
+    assert.equal(calls.length, 2);
   });
 
   it("refuses requests without the session, and those of other sites and host names", async () => {

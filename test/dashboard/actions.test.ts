@@ -128,6 +128,19 @@ describe("a finding in the dashboard", () => {
     assert.deepEqual(offered, [["Scale"], []]);
   });
 
+  it("offers a backup after a failed one, and the start of a stopped dependency", () => {
+    const labelled = (name: string, Labels: Record<string, string>) =>
+      service(name, { Spec: { ...service(name).Spec, Labels } });
+    const web = labelled("web", { "skep.depends-on": "db,cache" });
+    const services = [web, labelled("db", { "skep.stopped": "true" }), service("cache")];
+    const commands = ["volume-backup-failed", "dependency-unmet"].map((Code) =>
+      findingActions({ Code, Subject: { ID: web.ID } } as Finding, swarm({ services })).map((one) =>
+        one.command(() => "", ""),
+      ),
+    );
+    assert.deepEqual(commands, [["swarm backup create web"], ["swarm start db"]]);
+  });
+
   it("separates commands from the words around them", () => {
     for (const marked of [
       "",

@@ -210,7 +210,7 @@ function dailyWork(this: Mocha.Suite, isAdmin: boolean): void {
     await go("Overview");
     const finding = page.locator(".finding", { hasText: "shop_api keeps failing" });
     await finding.getByText("DATABASE_URL is not set").waitFor();
-    await finding.getByRole("link").click();
+    await finding.getByRole("link", { name: "Open the log" }).click();
     await page.locator(".title .state.bad").waitFor();
     await page.locator(".log").getByText("DATABASE_URL is not set").first().waitFor();
     await look("service-broken");
@@ -261,7 +261,7 @@ function dailyWork(this: Mocha.Suite, isAdmin: boolean): void {
     await look("volumes");
     await button("Back up", row("shop_db.1")).click();
     const downloaded = page.waitForEvent("download");
-    await confirm("swarm volume backup");
+    await confirm("swarm backup volume save");
     const archive = await (await downloaded).path();
     assert.equal(execFileSync("tar", ["-xOf", archive, "./rows"]).toString(), "row\nrow\n");
     await row("unused").getByRole("link", { name: from }).click();
@@ -379,7 +379,7 @@ function dailyWork(this: Mocha.Suite, isAdmin: boolean): void {
       for (const hash of [...screens, "#/services/shop_api", "#/stacks/shop", `#/nodes/${ID}`]) {
         await viewer.goto(new URL(hash ?? "", viewer.url()).href);
         await viewer
-          .locator("main :is(table, .steps, .figure, .empty:not(:has-text('…')), .command)")
+          .locator("main :is(table, .steps, .empty:not(:has-text('…')), .command)")
           .first()
           .waitFor();
         const offers = viewer.locator(".actions button, a.button, a[href$=terminal], .banner");

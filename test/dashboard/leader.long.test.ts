@@ -48,8 +48,9 @@ describe("the dashboard of a swarm that loses its leader", function () {
 
       await cluster.nodes.find((node) => node !== leader && node !== manager)?.stop("SIGKILL");
       await page.getByText("not live", { exact: true }).waitFor();
-      await page.getByText("in total, no leader").waitFor();
-      await page.getByText("1 of 3 ready").waitFor();
+      const nodes = page.getByRole("list", { name: "Nodes" });
+      await nodes.getByText("no leader").waitFor();
+      assert.equal(await nodes.locator(".state.good").count(), 0);
       await page.getByRole("link", { name: "Services", exact: true }).click();
       await page.getByRole("alert").getByText("This manager has no leader").waitFor();
     } finally {

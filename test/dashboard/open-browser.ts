@@ -25,7 +25,7 @@ export function openBrowser(executablePath: string): Promise<Browser> {
 }
 
 /** The link that a running `swarm dashboard --url` prints. */
-export async function linkOf(command: RunningCommand): Promise<string> {
+export async function linkOf(command: Pick<RunningCommand, "text">): Promise<string> {
   return until("the link is printed", async () => /http:\S+/.exec(command.text())?.[0]);
 }
 

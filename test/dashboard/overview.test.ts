@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
+import type { Change } from "../../contract/api/skep-types.ts";
+import { changeTitle } from "../../dashboard/core/names.ts";
 import { fitsQuorum, lossText, nodeState, quorumState } from "../../dashboard/core/states.ts";
 import { headingOf } from "../../dashboard/core/text.ts";
-import { node } from "../fakes/lists.ts";
+import { node, swarm } from "../fakes/lists.ts";
 
 describe("the dashboard's overview", () => {
   it("shows a lost quorum as broken, and the managers that are missing as not ready", () => {
@@ -38,5 +40,18 @@ describe("the dashboard's overview", () => {
       assert.equal(headingOf(`${name} is away`), `${name} is away`);
     assert.equal(headingOf("node m2 is down"), "Node m2 is down");
     assert.equal(headingOf("replica db.1 stays stopped"), "Replica db.1 stays stopped");
+  });
+});
+
+describe("the dashboard's history", () => {
+  it("says in words what earlier versions kept in configs", () => {
+    const titles = ["helpdesk.previous.3", "helpdesk.compose.4", "nginx.conf.2"].map((Name) =>
+      changeTitle({ Action: "create", Kind: "config", Name } as Change, swarm({})),
+    );
+    assert.deepEqual(titles, [
+      "create the rollback point of stack helpdesk",
+      "create the kept files of stack helpdesk",
+      "create config nginx.conf.2",
+    ]);
   });
 });

@@ -50,7 +50,7 @@ describe("the volume of a stopped replica in the dashboard", function () {
       await page.getByRole("button", { name: "Remove", exact: true }).click();
       const dialog = page.getByRole("dialog");
       await dialog.getByText("Volume data (current): db.1 (stopped).").waitFor();
-      await dialog.getByText("swarm volume recover w1").waitFor();
+      await dialog.getByText("swarm backup recover w1").waitFor();
       await dialog.locator("[type=submit]").click();
       await page.waitForURL(/#\/nodes$/);
       await volumes.click();
@@ -150,7 +150,10 @@ describe("the backups of a volume in the dashboard", function () {
         .click();
       const dialog = page.getByRole("dialog");
       assert.equal(await dialog.getByRole("checkbox").isChecked(), true);
-      assert.match(await dialog.innerText(), /database may be unusable[^]*volume backup --stop/);
+      assert.match(
+        await dialog.innerText(),
+        /database may be unusable[^]*backup volume save --stop/,
+      );
       await dialog.getByRole("button", { name: "Cancel" }).click();
 
       const restore = page.getByRole("button", { name: "Restore" });

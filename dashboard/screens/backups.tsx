@@ -1,0 +1,111 @@
+import type { JSX } from "preact";
+import { isBackedUp } from "../../client/views/backups.ts";
+import { serviceName } from "../../client/views/swarm.ts";
+import { localVolumes } from "../../client/views/volumes.ts";
+import type { VolumeBackups } from "../../contract/api/data-types.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import { ago } from "../../lib/ago.ts";
+import { backUpNow } from "../actions/service.ts";
+import { backupActions } from "../actions/volume.ts";
+import { drillState, setsOf, type BackupSet } from "../core/backups.ts";
+import type { State } from "../core/states.ts";
+import { clockText, sizeText } from "../core/text.ts";
+import { usePage } from "../page-context.ts";
+import { Card } from "../ui/layout.tsx";
+import { StateLabel } from "../ui/state.tsx";
+import { actionsColumn, Table, textColumn, type Column } from "../ui/table.tsx";
+import { useAnswer, type Answer } from "../use-answer.ts";
+import { SkippedNodes } from "./skipped-nodes.tsx";
+
+const SET_COLUMNS: readonly Column<BackupSet>[] = [
+  { title: "Made", cell: ({ CreatedAt }) => <time>{clockText(CreatedAt)}</time> },
+  textColumn("Replica", ({ replica }) => replica),
+  textColumn("Volumes", ({ volumes }) => volumes.join(", "), "minor"),
+  { title: "Size", class: "minor number", cell: ({ Size }) => sizeText(Size) },
+  textColumn("Stored on", ({ StoredOn }) => StoredOn.map(({ Node }) => Node).join(", "), "minor"),
+  { title: "Drill", cell: (set) => <StateLabel {...drillState(set)} /> },
+  actionsColumn(backupActions),
+];
+
+/** The sets of backups that belong to `services`, or else all of them. */
+export function BackupSets(props: {
+  readonly answer: Answer<VolumeBackups>;
+  readonly services: readonly Service[];
+  readonly isOnlyTheirs?: boolean;
+}): JSX.Element {
+  const { answer, services, isOnlyTheirs } = props;
+  const { caller, may } = usePage();
+  const sets = setsOf(answer.value?.Backups ?? [], services).filter(
+    ({ service }) => service || !isOnlyTheirs,
+  );
+  const scheduling = " An admin schedules them with swarm update --backup-schedule.";
+  return (
+    <>
+      <SkippedNodes {...answer} />
+      {caller && sets.length > 0 && !may("POST /skep/v1/services/:id/restore") && (
+        <p class="quiet">A restore needs the role admin, or operator in the service's team.</p>
+      )}
+      {answer.value && (
+        <Table
+          columns={SET_COLUMNS}
+          rows={sets}
+          keepsWords
+          idOf={({ ID }) => ID}
+          empty={`No backups.${services.some(isBackedUp) ? "" : scheduling}`}
+        />
+      )}
+    </>
+  );
+}
+
+function lastBackup({ BackupStatus: status, BackupCoverage }: Service, now: number): State {
+  const others = BackupCoverage?.SavedWith ?? [];
+  if (!status && others.length > 0) return { tone: "idle", text: `with ${others.join(", ")}` };
+  const text = status?.LastSuccessAt ? ago(status.LastSuccessAt, now) : "none";
+  if (status?.Error) return { tone: "bad", text: `${text}; the last attempt failed` };
+  if (status?.Damage) return { tone: "bad", text: `${text}; one is damaged` };
+  return { tone: "idle", text };
+}
+
+function scheduleOf({ Spec, BackupCoverage }: Service): string {
+  return Spec.Labels?.["skep.backup.schedule"] ?? BackupCoverage?.Schedule ?? "none";
+}
+
+/** The schedules and backups of a stack's `services`. Listing is expensive, so it is repeated only after a backup or an action. */
+export function StackBackups(props: {
+  readonly services: readonly Service[];
+  readonly now: number;
+}): JSX.Element {
+  const { services, now } = props;
+  const key = [usePage().done, ...services.map(({ BackupStatus }) => BackupStatus?.TriedAt)].join();
+  const answer = useAnswer("GET /skep/v1/volume-backups", {}, key);
+  const withData = services.filter(
+    ({ Spec, BackupCoverage }) =>
+      localVolumes(Spec).length > 0 || BackupCoverage?.ImageVolumes?.length,
+  );
+  const columns: readonly Column<Service>[] = [
+    textColumn("Service", serviceName),
+    textColumn("Schedule", scheduleOf, "minor"),
+    {
+      title: "Last good backup",
+      class: "wraps",
+      cell: (one) => <StateLabel {...lastBackup(one, now)} />,
+    },
+    actionsColumn((one) => (isBackedUp(one) ? [backUpNow(one)] : [])),
+  ];
+  return (
+    <Card title="Backups">
+      <Table
+        columns={columns}
+        rows={withData}
+        keepsWords
+        idOf={({ ID }) => ID}
+        empty="No service has a volume."
+      />
+      {(withData.length > 0 ||
+        answer.value?.Backups.some(({ Service: name }) =>
+          services.some((one) => serviceName(one) === name),
+        )) && <BackupSets answer={answer} services={services} isOnlyTheirs />}
+    </Card>
+  );
+}

@@ -1,0 +1,52 @@
+import { useMemo } from "preact/hooks";
+import type { Followed } from "../client/follow/follow.ts";
+import { statusOf, type Status } from "../client/views/status.ts";
+import type { StackRecord } from "../contract/api/stack-record-types.ts";
+import { HTTPS_LABEL } from "../contract/sites/site-option.ts";
+import type { Site } from "../contract/sites/site-types.ts";
+import type { View } from "./screens/view.ts";
+import { useAnswer, useRefreshKey, type Answer } from "./use-answer.ts";
+
+export interface PageStatus {
+  readonly status: Status;
+  /** True until each first answer has come, or failed. */
+  readonly isReading: boolean;
+  readonly sites: Answer<readonly Site[]>;
+  readonly stacks: Answer<readonly StackRecord[]>;
+}
+
+/** The sites have no events, but their state follows the ready tasks of their services. */
+export function useSites(view: View): Answer<readonly Site[]> {
+  const ready = view.swarm.services
+    .filter(({ Spec }) => Spec.Labels?.[HTTPS_LABEL])
+    .map(({ ServiceStatus: of }) => (of?.RunningTasks ?? 0) - (of?.NotReadyTasks ?? 0));
+  return useAnswer("GET /skep/v1/sites", {}, `${useRefreshKey(view)} ${ready.join()}`);
+}
+
+/** An earlier answer says nothing about now. */
+const current = <T>({ value, error }: Answer<T>): T | undefined =>
+  error === "" ? value : undefined;
+
+/** The view of `swarm status`. */
+export function useStatus(view: View, { health, error }: Followed): PageStatus {
+  const { swarm } = view;
+  const key = useRefreshKey(view);
+  const sites = useSites(view);
+  const stacks = useAnswer("GET /skep/v1/stacks", {}, key);
+  const offsite = useAnswer("GET /skep/v1/offsite/contents", {}, key);
+  const status = useMemo(
+    () =>
+      statusOf({
+        ...swarm,
+        health,
+        // While the lists are outdated, so are the sites, and the view then calls no service healthy.
+        sites: error === undefined ? current(sites) : undefined,
+        stacks: current(stacks),
+        offsite: current(offsite),
+      }),
+    [swarm, health, error, sites, stacks, offsite],
+  );
+  const isAwaited = (one: Answer<unknown>): boolean => one.value === undefined && one.error === "";
+  const isReading = error === undefined && (!health || [sites, stacks].some(isAwaited));
+  return { status, isReading, sites, stacks };
+}
