@@ -1,8 +1,12 @@
 /** Apart from `clock.ts`, which browsers cannot load. */
-import type { Clock } from "./clock.ts";
+
+interface Timers {
+  /** Returns a function that cancels the timer. */
+  after(ms: number, fire: () => void): () => void;
+}
 
 /** Resolves after `ms`; rejects with the signal's reason as soon as `signal` aborts. */
-export function sleep(clock: Pick<Clock, "after">, ms: number, signal: AbortSignal): Promise<void> {
+export function sleep(clock: Timers, ms: number, signal: AbortSignal): Promise<void> {
   return new Promise((resolve, reject) => {
     if (signal.aborted) {
       reject(signal.reason);

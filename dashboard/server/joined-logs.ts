@@ -1,13 +1,12 @@
 /** The logs of several services in one answer, because a browser opens only six connections to a server. */
 import type http from "node:http";
 import type { Readable } from "node:stream";
-import { callTo, type Call } from "../../client/api.ts";
+import { callTo, type ApiStreams, type Call } from "../../client/api.ts";
 import { LogReader, type Line } from "../../client/logs/log-lines.ts";
 import { CLIENT_HEADER } from "../../contract/api/extensions.ts";
 import { onAbort } from "../../lib/abort.ts";
 import { invalid, messageOf } from "../../lib/errors.ts";
 import { JOINED_LOGS_MAX } from "../core/joined-logs.ts";
-import type { Asker } from "./pass-on.ts";
 
 /**
  * Answers with a line of JSON for each `Line` of the services `ids`. Each log is a request of the asker, so swarmd checks
@@ -17,7 +16,11 @@ export async function passJoinedLogs(
   ids: readonly string[],
   query: Call["query"],
   response: http.ServerResponse,
-  { api, client, signal }: Asker,
+  {
+    api,
+    client,
+    signal,
+  }: { readonly api: ApiStreams; readonly client: string; readonly signal: AbortSignal },
 ): Promise<void> {
   if (ids.length > JOINED_LOGS_MAX) throw invalid(`a log has at most ${JOINED_LOGS_MAX} services`);
   if (!ids.every((id) => /^\w+$/.test(id)))
