@@ -58,7 +58,7 @@ describe("the code blocks of the documents", () => {
   });
 
   it("open each guide, with their output", () => {
-    const nav = /- Get started:[^]*- Reference:/.exec(read("tools/manual/mkdocs.yml"))?.[0] ?? "";
+    const nav = /- Start:[^]*- Reference:/.exec(read("tools/manual/mkdocs.yml"))?.[0] ?? "";
     const guides = (nav.match(/docs\/\S+/g) ?? []).filter((page) => page !== "docs/comparison.md");
     assert.ok(guides.length > 30, "the guides are found");
     const late = ["README.md", ...guides].filter((page) => {

@@ -19,60 +19,61 @@ not_in_nav: |
   /test/
 nav:
   - README.md
-  - Get started:
-      - docs/install.md
+  - Start:
       - docs/tutorial.md
+      - docs/install.md
+      - docs/up.md
+      - docs/https.md
       - docs/production.md
       - docs/comparison.md
       - docs/migrating.md
-  - Guides:
-      - Applications:
-          - docs/up.md
-          - docs/project.md
-          - docs/services.md
+  - Work daily:
+      - docs/project.md
+      - docs/dashboard.md
+      - docs/images.md
+      - docs/ci.md
+      - docs/secrets.md
+      - docs/recipes.md
+      - Parts of a project:
           - docs/stacks.md
+          - docs/services.md
           - docs/jobs.md
           - docs/sidecars.md
           - docs/probes.md
-          - docs/images.md
-          - docs/secrets.md
-          - docs/processes.md
-          - docs/recipes.md
-      - Data:
-          - docs/volumes.md
-          - docs/volume-backups.md
-          - docs/off-site.md
-          - docs/moving-data.md
-          - docs/backup.md
-      - Networking:
           - docs/networks.md
-          - docs/https.md
-          - docs/https-in-front.md
-          - docs/own-proxy.md
-          - docs/tunnels.md
-          - docs/addresses.md
-      - Updates and placement:
-          - docs/planned-stops.md
-          - docs/releases.md
-          - docs/scaling.md
-          - docs/scheduler.md
-          - docs/ci.md
-      - Operations:
-          - docs/operations.md
+          - docs/processes.md
+  - Protect the data:
+      - docs/volumes.md
+      - docs/volume-backups.md
+      - docs/off-site.md
+      - docs/backup.md
+      - docs/planned-stops.md
+      - docs/autolock.md
+  - Grow:
+      - Machines:
           - docs/hosts.md
-          - docs/monitoring.md
-          - docs/log-store.md
-          - docs/notifications.md
-          - docs/dashboard.md
-          - docs/troubleshooting.md
-      - Access and security:
+          - docs/moving-data.md
+          - docs/join-tokens.md
+          - docs/tunnels.md
+      - People:
           - docs/access.md
           - docs/teams.md
           - docs/quotas.md
           - docs/dashboard-login.md
-          - docs/join-tokens.md
-          - docs/autolock.md
-          - docs/ca-rotation.md
+      - Traffic:
+          - docs/scaling.md
+          - docs/scheduler.md
+          - docs/releases.md
+          - docs/https-in-front.md
+          - docs/own-proxy.md
+  - Repair:
+      - docs/troubleshooting.md
+      - docs/operations.md
+      - docs/notifications.md
+      - docs/monitoring.md
+      - docs/log-store.md
+      - docs/addresses.md
+      - docs/ca-rotation.md
   - Reference:
       - docs/cli.md
       - docs/cli-reference.md
@@ -95,10 +96,10 @@ nav:
       - docs/glossary.md
       - CHANGELOG.md
       - SECURITY.md
-  - Internals:
+  - Contributing:
+      - CONTRIBUTING.md
       - docs/architecture.md
       - docs/decisions/README.md
       - docs/testing.md
       - docs/workarounds.md
-      - CONTRIBUTING.md
       - docs/releasing.md
