@@ -30,6 +30,7 @@ export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
   { page: "docs/notifications.md", test: "test/system/notifications.long.test.ts" },
   { page: "docs/teams.md", test: "test/system/teams.long.test.ts" },
   { page: "docs/ci.md", test: "test/system/access.long.test.ts" },
+  { page: "docs/stacks.md", words: "docker --context", test: "test/system/access.long.test.ts" },
   ...["swarm team create", "swarm whoami", "login --renew"].map((words) => ({
     page: "docs/access.md",
     words,
@@ -67,6 +68,7 @@ export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
 /** Commands for working on Skep itself. The accounting checks that each one names a script of package.json. */
 export const DEVELOPER_COMMANDS: readonly Blocks[] = [
   { page: "README.md", words: "npm ci" },
+  { page: "README.md", words: "npm start" },
   { page: "CONTRIBUTING.md" },
   { page: "docs/testing.md" },
   { page: "docs/benchmarks.md" },

@@ -117,7 +117,8 @@ describeInOwnNetwork("the recipes for access and CI", import.meta.url, sandboxRe
 
   it("deploys with the docker CLI", async function () {
     skipWhere(this, spawnSync("docker", ["--version"]).error ? "docker is not installed" : "");
-    assert.match(await sh("job", ci("docker --context")), /Updating service demo_web/);
+    const { text } = blockWith("docs/stacks.md", "docker --context");
+    assert.match(await sh("job", text), /Updating service demo_web/);
     assert.equal(await sh("job", "docker context ls -q"), "default");
   });
 

@@ -112,10 +112,14 @@ describe("docs/tutorial.md, from a laptop on three machines without Docker", fun
 
   it("gets a dropped table back from a backup", async () => {
     await sql("create table orders as select 42 as n", /SELECT 1/);
-    await follow("service backup");
+    await follow("backup create");
     await sql("drop table orders", /DROP TABLE/);
-    await follow("service restore");
+    await follow("backup restore");
     await sql("select n from orders", /^42$/);
+  });
+
+  it("shows how things stand", async () => {
+    await until("all is well", () => follow("swarm status").then(() => true), SETTLE_MS);
   });
 
   it("rolls back a broken release", async () => {

@@ -58,6 +58,10 @@ describe("docs/volume-backups.md, with a PostgreSQL on three machines", function
     await m1().run("mkdir plain && tar -xf pgdata.tar -C plain && test $(ls -A plain) = pg");
   });
 
+  it("gives the swarm a schedule", async () => {
+    assert.match(await example("--backup-schedule"), /^Swarm updated\.$/m);
+  });
+
   it("backs up the volume to another machine on a schedule", async () => {
     await swarm(
       lab,
@@ -80,11 +84,11 @@ describe("docs/volume-backups.md, with a PostgreSQL on three machines", function
   });
 
   it("lists the files of the backup, and restores one", async () => {
-    assert.match(await example("service files"), /^file .*\/PG_VERSION$[^]*folders restored/m);
+    assert.match(await example("backup files"), /^file .*\/PG_VERSION$[^]*folders restored/m);
   });
 
   it("tests the backup in a drill", async () => {
-    assert.match(await example("service drill"), /passed/);
+    assert.match(await example("backup drill"), /passed/);
   });
 
   it("recovers the database with one command after its node is destroyed", async () => {

@@ -211,7 +211,7 @@ describe("the examples of swarmd", function () {
   it("backup.md: backup and restore", async () => {
     await start("swarmd");
     await m.run("mkdir -p /backup && echo 1 | swarm config create saved -");
-    const backup = example("docs/backup.md", "swarm backup verify");
+    const backup = example("docs/backup.md", "swarm backup state verify");
     await m.run(backup.next());
     await m.run("swarm leave --force");
     await m.run(backup.next());

@@ -128,8 +128,9 @@ export function daily(story: Story): void {
         );
       await story.type("git init -q -b main");
       await commit(1);
+      const [, deploy = ""] = blockWith("docs/ci.md", "--build").text.split("\n");
       await story.type(
-        `git clone -q . /root/checkout && cd /root/checkout && ${job} && ${blockWith(PAGE, "--build").text}`,
+        `git clone -q . /root/checkout && cd /root/checkout && ${job} && ${deploy.replace("demo", "shop")}`,
       );
       assert.equal(await release(), "1\n");
       await commit(2);
