@@ -3,6 +3,7 @@ import { execFileSync } from "node:child_process";
 import fs from "node:fs";
 import path from "node:path";
 import { SECURITY_TESTS } from "./docs/security-claims.ts";
+import { importsIn, loadsIn } from "./imports.ts";
 
 const ROOT = path.join(import.meta.dirname, "..");
 
@@ -112,16 +113,8 @@ const tracked = execFileSync("git", ["ls-files", "-co", "--exclude-standard"], {
 const sources = tracked.filter((file) => /\.tsx?$/.test(file) && !GENERATED.includes(file));
 const read = (file: string): string => fs.readFileSync(path.join(ROOT, file), "utf8");
 
-/** The imports of `file`: paths of files in this project, and names of packages. */
-function importsOf(file: string, text: string = read(file)): readonly string[] {
-  const names = [...text.matchAll(/(?:from|import\()\s*"([^"]+)"/g)].map((match) => match[1]!);
-  return names.map((name) => (name.startsWith(".") ? path.join(path.dirname(file), name) : name));
-}
-
-/** As {@link importsOf}, without files of which only types are imported. */
-function loadedBy(file: string): readonly string[] {
-  return importsOf(file, read(file).replaceAll(/^import type [^;]*;/gm, ""));
-}
+const importsOf = (file: string): readonly string[] => importsIn(file, read(file));
+const loadedBy = (file: string): readonly string[] => loadsIn(file, read(file));
 
 /** What each layer may import apart from itself, from the table in docs/architecture.md. */
 const LAYERS: ReadonlyMap<string, readonly string[]> = new Map(
