@@ -1,6 +1,14 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import {
+  cpSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  symlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { ROOT } from "./docs/blocks.ts";
@@ -83,4 +91,41 @@ describe("the runner of the release tests", () => {
       writeFileSync(join(home, "commit"), "first");
       assert.equal(run("", "--status").status, 1);
     });
+});
+
+describe("the gate and the release tests", () => {
+  it("run every test file, and name none that is missing, of which mocha would only warn", () => {
+    const home = mkdtempSync(join(tmpdir(), "skep-parts-"));
+    try {
+      cpSync(join(ROOT, ".ci"), join(home, ".ci"), { recursive: true });
+      for (const script of ["steps.sh", "parts.sh"])
+        cpSync(join(ROOT, "test/fakes/listing-steps.sh"), join(home, ".ci", script));
+      symlinkSync(join(ROOT, "test"), join(home, "test"));
+      const { scripts } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as {
+        scripts: { test: string };
+      };
+      const env = { PATH: process.env.PATH, NPM_TEST: scripts.test };
+      const options = { cwd: home, env, encoding: "utf8" } as const;
+      const { stdout, stderr } = spawnSync(
+        "bash",
+        ["--norc", "-c", "bash .ci/run; bash .ci/release"],
+        options,
+      );
+      assert.equal(stderr, "");
+      // test/esp/run.sh starts mocha for this one, in QEMU.
+      const named = new Set([...stdout.trim().split("\n"), "test/esp/esp.test.ts"]);
+      const present = readdirSync(join(ROOT, "test"), { recursive: true, encoding: "utf8" })
+        .filter((file) => file.endsWith(".test.ts"))
+        .map((file) => `test/${file}`);
+      assert.deepEqual(
+        {
+          notRun: present.filter((file) => !named.has(file)),
+          missing: [...named].filter((file) => !present.includes(file)),
+        },
+        { notRun: [], missing: [] },
+      );
+    } finally {
+      rmSync(home, { recursive: true });
+    }
+  });
 });

@@ -84,13 +84,13 @@ export const TESTED_ELSEWHERE = `
 SwarmInitRequest
   api/routes/swarm: ListenAddr AdvertiseAddr
   settings/swarm: DataPathAddr DataPathPort DefaultAddrPool SubnetSize ForceNewCluster Availability
-  node/swarmd: AutoLockManagers
+  node/swarmd.long: AutoLockManagers
 SwarmJoinRequest
   settings/swarm: ListenAddr AdvertiseAddr DataPathAddr RemoteAddrs JoinToken Availability
 SwarmUnlockRequest
   api/routes/swarm: UnlockKey
 SwarmSpec
-  node/swarmd: Labels
+  node/swarmd.long: Labels
   manager/orchestrator/task-reaper: TaskHistoryRetentionLimit
   manager/dispatcher/dispatcher: HeartbeatPeriod
   manager/control/clusters: AutoLockManagers
@@ -223,7 +223,7 @@ swarm token ls
   cli/login: --format --output=-o --quiet=-q
 swarm apply
   cli/login: --detailed-exit
-  cli/project-edits: --data
+  cli/project-edits.long: --data
   cli/stack: --planned
 swarm backup state save
   cli/backup: --encrypt --force --passphrase-file
@@ -304,29 +304,29 @@ swarm service update
 swarm service wait
   cli/wait: --quiet=-q --timeout
 swarm stack deploy
-  cli/project-edits: --data
+  cli/project-edits.long: --data
   cli/stack: --planned
 swarm compose
   cli/compose: --project-directory
 swarm compose create
-  cli/compose-up: --data --dry-run --force-recreate --no-build --no-recreate --pull --quiet-pull --remove-orphans --scale --yes
+  cli/compose-up.long: --data --dry-run --force-recreate --no-build --no-recreate --pull --quiet-pull --remove-orphans --scale --yes
   docker/lab/up: --build
 swarm compose rm
   cli/compose-down: --force=-f --stop=-s --volumes=-v
 swarm down
   cli/compose-down: --remove-orphans --timeout=-t --volumes=-v --yes
 swarm stop
-  cli/compose-stop: --timeout
+  cli/compose-stop.long: --timeout
 swarm start
-  cli/compose-stop: --wait --wait-timeout
+  cli/compose-stop.long: --wait --wait-timeout
 swarm restart
-  cli/compose-stop: --no-deps --timeout
+  cli/compose-stop.long: --no-deps --timeout
 swarm compose kill
-  cli/compose-stop: --remove-orphans --signal
+  cli/compose-stop.long: --remove-orphans --signal
 swarm compose build
-  cli/compose-images: --build-arg --builder --memory=-m --no-cache --progress --pull --push --quiet=-q --ssh --with-dependencies
+  cli/compose-images.long: --build-arg --builder --memory=-m --no-cache --progress --pull --push --quiet=-q --ssh --with-dependencies
 swarm compose pull
-  cli/compose-images: --ignore-buildable --ignore-pull-failures --include-deps --policy --quiet=-q
+  cli/compose-images.long: --ignore-buildable --ignore-pull-failures --include-deps --policy --quiet=-q
 swarm compose
   cli/compose-show: --ansi --progress
 swarm compose config
@@ -348,22 +348,22 @@ swarm compose logs
   cli/compose-show: --follow --index --no-color --no-log-prefix --since --tail --timestamps --until
 swarm up
   cli/compose: --no-deps
-  cli/site-options: --https-option
-  cli/compose-up: --abort-on-container-exit --abort-on-container-failure --always-recreate-deps --attach --attach-dependencies --detailed-exit
+  cli/site-options.long: --https-option
+  cli/compose-up.long: --abort-on-container-exit --abort-on-container-failure --always-recreate-deps --attach --attach-dependencies --detailed-exit
     --dry-run --exit-code-from --force-recreate --no-attach --no-build --no-color --no-log-prefix --no-recreate --no-start --pull --quiet-pull
     --scale --timestamps --wait-timeout
-  cli/project-edits: --data
-  cli/up: --planned
+  cli/project-edits.long: --data
+  cli/up.long: --planned
 swarm stack rollback
-  cli/project-edits: --yes
-  cli/stack-rollback: --detach=-d --force --plan
+  cli/project-edits.long: --yes
+  cli/stack-rollback.long: --detach=-d --force --plan
 swarm logs
   docker/lab/sidecars: --container
 swarm compose cp
   docker/system/compose-commands.long: --all --archive=-a --follow-link=-L --index
 swarm compose run
-  cli/compose-run: --cap-add --cap-drop --data --detach=-d --entrypoint --env=-e --env-from-file --label=-l --no-deps --publish=-p --pull --quiet-pull --rm
-  cli/compose-run: --quiet=-q --remove-orphans --service-ports --use-aliases --user=-u --volume=-v --workdir=-w --interactive --no-tty=-T --no-TTY --tty
+  cli/compose-run.long: --cap-add --cap-drop --data --detach=-d --entrypoint --env=-e --env-from-file --label=-l --no-deps --publish=-p --pull --quiet-pull --rm
+  cli/compose-run.long: --quiet=-q --remove-orphans --service-ports --use-aliases --user=-u --volume=-v --workdir=-w --interactive --no-tty=-T --no-TTY --tty
   docker/system/compose-commands.long: --build
 swarm compose exec
   cli/compose-exec: --env=-e --index --interactive --no-tty=-T --no-TTY --tty=-it --user=-u --workdir=-w

@@ -31,7 +31,7 @@ type Generated<T> = (name: string, body: object) => Promise<{ status: number; da
 /** Every other route needs a `call` in one of the tests below. */
 const NOT_CALLED: Partial<Record<Key, string>> = {
   "POST /skep/v1/images/push": "needs a container engine",
-  "POST /skep/v1/services/run": "has no JSON; test/cli/compose-run.test.ts calls it",
+  "POST /skep/v1/services/run": "has no JSON; test/cli/compose-run.long.test.ts calls it",
   "POST /skep/v1/tasks/:id/archive":
     "needs an engine; test/docker/system/compose-commands.long.test.ts calls it",
   "POST /skep/v1/images/build": "needs a container engine",

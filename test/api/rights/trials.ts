@@ -41,7 +41,7 @@ const view = (more?: Partial<Trial>): Trial => ({ role: "viewer", ...more });
 const operate = (more?: Partial<Trial>): Trial => ({ role: "operator", ...more });
 const ANYONE = view();
 const UNLIMITED = view({ limited: "none" });
-/** These consist of other requests. ownership.test.ts tries them on foreign stacks. */
+/** These consist of other requests. ownership.long.test.ts tries them on foreign stacks. */
 const STACK = operate();
 /** The leader limits these to what the team owns: see test/manager/node-storage/team-scope.test.ts. */
 const DATA_LIST = view({ limited: "teams" });
