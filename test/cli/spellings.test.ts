@@ -52,7 +52,7 @@ describe("the older spellings of swarm backup", () => {
 
 /** The lines of the product's source that match `pattern`, as `FILE:LINE:TEXT`, except in the `allowed` files. */
 function linesWith(pattern: string, allowed: readonly string[]): readonly string[] {
-  const others = ["test", "bench", "docs", "*.md", "dashboard"].map((one) => `:!${one}`);
+  const others = ["test", "bench", "docs", "*.md"].map((one) => `:!${one}`);
   const found = execFileSync("git", ["grep", "--untracked", "-nIE", pattern, "--", ...others], {
     cwd: path.join(import.meta.dirname, "../.."),
     encoding: "utf8",
@@ -79,6 +79,8 @@ describe("hints, errors and examples", () => {
       "cli/examples.ts",
       "client/stack/planner/mode.ts",
       "contract/deploy-command.ts",
+      "dashboard/editor/draft-options.tsx",
+      "dashboard/editor/draft.ts",
     ];
     assert.deepEqual(linesWith("(swarm |swarmLine\\(.)(stack deploy|apply)", allowed), []);
   });
