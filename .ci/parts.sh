@@ -77,14 +77,6 @@ run_each() {
   for part; do run_part "$part"; done
 }
 
-# add_up PART: adds its counts, times and failures to those of the run. A part without counts has failed.
-add_up() {
-  local dir=$scratch/part-$1 good bad file
-  read -r good bad <"$dir/counts" || good=0 bad=1
-  passed=$((passed + good)) failed=$((failed + bad))
-  for file in times failures; do [ ! -f "$dir/$file" ] || cat "$dir/$file" >>"$scratch/$file"; done
-}
-
 # Runs PAIRED_PARTS two at a time, from both ends of that list, and then the others alone.
 run_parts() {
   local part forward=() backward=()

@@ -73,6 +73,37 @@ step() {
   return $status
 }
 
+# add_up NAME: for a part or lane, adds its counts, times and failures to those of the run. One without counts has failed.
+add_up() {
+  local dir=$scratch/part-$1 good bad file
+  read -r good bad <"$dir/counts" || good=0 bad=1
+  passed=$((passed + good)) failed=$((failed + bad))
+  for file in times failures; do [ ! -f "$dir/$file" ] || cat "$dir/$file" >>"$scratch/$file"; done
+}
+
+# lane FUNCTION: runs its steps with their own counts and temporary directory.
+lane() {
+  local scratch=$scratch/part-$1 passed=0 failed=0
+  mkdir "$scratch" || return
+  "$1"
+  echo "$passed $failed" >"$scratch/counts"
+}
+
+# beside FIRST SECOND: runs the steps of two functions at the same time. Those of the second get only the CPU time that
+# the first leaves, so they have longer to finish. Their output is printed in one piece.
+beside() {
+  # A pipeline, because Ctrl-C would not stop a job in the background.
+  {
+    lane "$1" >&3 | {
+      renice -n 19 -p $BASHPID >/dev/null
+      limit=1h lane "$2" >"$scratch/output"
+      cat "$scratch/output"
+    }
+  } 3>&1
+  add_up "$1"
+  add_up "$2"
+}
+
 # finish: prints the failures, the time of each step and the totals, and exits.
 finish() {
   echo

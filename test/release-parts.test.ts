@@ -9,7 +9,7 @@ import {
   symlinkSync,
   writeFileSync,
 } from "node:fs";
-import { tmpdir } from "node:os";
+import { getPriority, tmpdir } from "node:os";
 import { join } from "node:path";
 import { ROOT } from "./docs/blocks.ts";
 
@@ -90,6 +90,30 @@ describe("the runner of the release tests", () => {
       assert.equal(run(definitions).status, 1);
       writeFileSync(join(home, "commit"), "first");
       assert.equal(run("", "--status").status, 1);
+    });
+});
+
+describe("steps beside each other", () => {
+  function run(first: string, second: string) {
+    const script = `set -uo pipefail; . .ci/steps.sh; mkfifo "$scratch/met"; export MET=$scratch/met
+      first() { ${first}; }; second() { ${second}; }
+      beside first second; step later nice; finish`;
+    return spawnSync("bash", ["--norc", "-c", script], { cwd: ROOT, encoding: "utf8" });
+  }
+
+  it("run at the same time, the second at the lowest priority, and are all counted", () => {
+    const { status, stdout } = run(
+      `step a sh -c 'echo 5 passing >"$MET"'`,
+      'step b cat "$MET"; step c nice',
+    );
+    assert.equal(status, 0);
+    assert.match(stdout, new RegExp(`== c\\n  19\\n[^]*== later\\n  ${getPriority()}\\n`));
+    assert.match(stdout, /a: ok\n.*b: ok\n.*c: ok\n.*later: ok\n.*in all\n8 passed, 0 failed\n$/);
+  });
+
+  for (const fault of ["step a false", "kill -KILL $BASHPID"])
+    it(`fail after "${fault}" on either side`, () => {
+      assert.deepEqual([run(fault, "true").status, run("true", fault).status], [1, 1]);
     });
 });
 

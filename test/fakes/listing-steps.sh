@@ -1,7 +1,6 @@
 # Stands in for .ci/steps.sh and .ci/parts.sh. It runs nothing, and prints the files that mocha would run.
 # Bash expands mocha's patterns, and keeps one that matches nothing.
 shopt -s globstar extglob
-limit=0
 scratch=$PWD/scratch/part && mkdir -p "$scratch"
 expand() { local one; for one; do eval "printf '%s\n' ${one/#\*\*/test/**}"; done | sort -u; }
 suite() {
@@ -24,6 +23,6 @@ step() {
   esac
 }
 finish() { exit 0; }
-timeout() { :; }
+beside() { "$1"; "$2"; }
 read_arguments() { :; }
 run_parts() { for part in "${RELEASE_PARTS[@]}" "${SOAK_PARTS[@]}"; do "part_$part"; done; }
