@@ -54,6 +54,7 @@ export function ProjectTable(props: {
   const columns: readonly Column<Row>[] = [
     {
       title: status.Services.length > 0 ? "Project or service" : "Project",
+      class: "wraps",
       cell: (row) => (
         <>
           <a href={row.link}>{row.Name}</a>
@@ -63,14 +64,22 @@ export function ProjectTable(props: {
         </>
       ),
     },
-    { title: "Health", cell: ({ Health }) => <StateLabel {...verdictState(Health)} /> },
+    {
+      title: "Health",
+      class: "wraps",
+      cell: ({ Health }) => <StateLabel {...verdictState(Health)} />,
+    },
     { title: "Addresses", class: "minor", cell: (row) => <Addresses row={row} sites={sites} /> },
     {
       title: "Release",
       class: "minor",
       cell: ({ Release }) => Release && `#${Release.Number}, ${ago(Release.At, now).toLowerCase()}`,
     },
-    { title: "Last good backup", cell: ({ Backup }) => lastBackupText(Backup, now) },
+    {
+      title: "Last good backup",
+      class: "wraps",
+      cell: ({ Backup }) => lastBackupText(Backup, now),
+    },
   ];
   return (
     <>
