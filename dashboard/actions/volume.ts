@@ -4,6 +4,7 @@ import { isUnused, userName } from "../../client/views/inventory.ts";
 import { nodeName, serviceName, type Swarm } from "../../client/views/swarm.ts";
 import type { NodeVolume } from "../../contract/api/data-types.ts";
 import { isAnonymousName } from "../../contract/local-volume.ts";
+import { namesText } from "../../lib/counted.ts";
 import { invalid } from "../../lib/errors.ts";
 import { fetchCall, save } from "../api.ts";
 import { drillState, type BackupSet } from "../core/backups.ts";
@@ -11,7 +12,11 @@ import { volumeTitle } from "../core/names.ts";
 import { clockText, sizeText } from "../core/text.ts";
 import { swarmLine, type Action } from "./action.ts";
 
-function move(user: NodeVolume["Users"][number], others: readonly string[]): Action {
+function move(
+  user: NodeVolume["Users"][number],
+  sharing: readonly string[],
+  others: readonly string[],
+): Action {
   const replica = userName(user);
   const choices = others.map((name) => [name, name] as const);
   return {
@@ -28,6 +33,9 @@ function move(user: NodeVolume["Users"][number], others: readonly string[]): Act
     ],
     affects: [
       "The data is copied while the replica runs. It is then stopped for a last copy, and starts on the other node.",
+      ...(sharing.length > 0
+        ? [`Those that share the volume are stopped and moved too: ${namesText(sharing)}.`]
+        : []),
       "Closing this page cancels the move.",
     ],
     command: (values) =>
@@ -89,9 +97,12 @@ export function volumeActions(volume: NodeVolume, swarm: Swarm): readonly Action
       (one) => one !== own && one.Status.State === "ready" && one.Spec.Availability === "active",
     )
     .map(nodeName);
-  const [user, second] = Users.filter(({ HasLeft }) => !HasLeft);
-  const service = services.find((one) => serviceName(one) === user?.Service);
-  const isMovable = IsLocal && !second && service?.Spec.Mode?.Replicated && others.length > 0;
+  const users = Users.filter(({ HasLeft }) => !HasLeft);
+  const user = users.find(({ Service }) =>
+    services.some((one) => serviceName(one) === Service && one.Spec.Mode?.Replicated),
+  );
+  const sharing = users.filter((one) => one !== user).map(userName);
+  const isMovable = IsLocal && others.length > 0;
   const running = Users.filter(({ TaskID }) => TaskID !== "").map(({ Service }) => Service);
   const wantsStop = services.some(
     (one) => running.includes(serviceName(one)) && one.Spec.Labels?.["skep.backup.stop"] === "true",
@@ -109,7 +120,7 @@ export function volumeActions(volume: NodeVolume, swarm: Swarm): readonly Action
     run: (_, { api }) => removeVolume(api, ref),
   };
   return [
-    ...(user && isMovable ? [move(user, others)] : []),
+    ...(user && isMovable ? [move(user, sharing, others)] : []),
     ...(IsLocal ? [backUp({ ...ref, title }, node, running.length > 0, wantsStop)] : []),
     ...(isUnused(volume) ? [remove] : []),
   ];

@@ -77,7 +77,7 @@ describe("a project in the dashboard", function () {
   const health = (text: string): Promise<void> =>
     page.locator(".title .state", { hasText: text }).waitFor();
 
-  async function confirm(line: string): Promise<void> {
+  async function confirm(line: string | RegExp): Promise<void> {
     const dialog = page.getByRole("dialog");
     await dialog.getByText(line, { exact: true }).waitFor();
     await dialog.locator("[type=submit]").click();
@@ -219,6 +219,23 @@ describe("a project in the dashboard", function () {
       return range.getClientRects().length;
     })()`;
     assert.equal(await page.evaluate(linesOfName), 1);
+  });
+
+  it("moves a shared volume with the services that use it", async () => {
+    const [before] = await cluster.running("shop_db", 1);
+    const Target = path.join(cluster.root, "mnt");
+    await cluster.create("reader", {
+      script: "exec sleep 3600",
+      container: { Mounts: [{ Type: "volume", Source: "shop_data", Target }] },
+    });
+    const [reader] = await cluster.running("reader", 1);
+    assert.equal(reader?.NodeID, before?.NodeID);
+    await open("volumes");
+    await button("Move", page.getByRole("row", { name: /^shop_data/ })).click();
+    await page.getByText("Those that share the volume are stopped and moved too").waitFor();
+    await confirm(/^swarm service move --to/);
+    for (const name of ["shop_db", "reader"])
+      assert.notEqual((await cluster.running(name, 1))[0]?.NodeID, before?.NodeID, name);
   });
 
   it("does not say that all is well above a failed update, and leads to the log", async () => {
