@@ -4,8 +4,8 @@ import { taskMounts } from "../../model/workload.ts";
 import { BindSourceState, MountType, type Task } from "../../proto/generated.ts";
 import type { HostPaths } from "../../worker/data/host-paths.ts";
 import { sourceIn, type SimNode } from "../histories/sim/node.ts";
-import type { Fate } from "../sim/swarm/fate.ts";
-import type { Body } from "../sim/swarm/machine.ts";
+import type { Fate } from "../sim/cluster/fate.ts";
+import type { Body } from "../sim/cluster/machine.ts";
 import { SHARE, STACK } from "./shapes.ts";
 
 /** A release is an image tag such as `2-good`. */

@@ -26,7 +26,7 @@ import {
   type SwarmWork,
   type UserVolumeWork,
 } from "../../../proto/generated.ts";
-import { CLUSTER_ID } from "../../sim/swarm/cluster.ts";
+import { CLUSTER_ID } from "../../sim/cluster/first-objects.ts";
 import { SERVICES, type Request, type ServiceName, type Setup } from "../world.ts";
 import { apiOf } from "./api.ts";
 import { noteDecision } from "./decisions.ts";

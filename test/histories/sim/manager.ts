@@ -30,7 +30,7 @@ import { checkCopy } from "../../sim/copy-changes.ts";
 import { failureLog } from "../../sim/failure-log.ts";
 import { Lane, SimClock, type Process } from "../../sim/raft/lane.ts";
 import type { Scheduler } from "../../sim/scheduler.ts";
-import type { Server } from "../../sim/swarm/wire.ts";
+import type { Server } from "../../sim/cluster/wire.ts";
 import { checkTransitions } from "../../sim/transitions.ts";
 import { noteDecision } from "./decisions.ts";
 import { MANAGER, type SimNode } from "./node.ts";

@@ -21,7 +21,7 @@ import { isOutside } from "./outside-checks.ts";
 import { isOnItsWay } from "./move-checks.ts";
 import { isUpdating } from "./service-checks.ts";
 import { show } from "./describe.ts";
-import type { SimWorker } from "./agent.ts";
+import type { SimWorker } from "../cluster/worker.ts";
 
 /** Why the cluster has not reached the desired state yet; null when it has. */
 export function difference(view: StoreView, workers: readonly SimWorker[]): string | null {

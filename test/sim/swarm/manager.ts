@@ -27,7 +27,7 @@ import type { Application, Life } from "../raft/member.ts";
 import type { refusing } from "./refusals.ts";
 import { SessionChecks } from "./session-checks.ts";
 import type { StoreWatch } from "./store-watch.ts";
-import type { Connection, Server, Wire } from "./wire.ts";
+import type { Connection, Server, Wire } from "../cluster/wire.ts";
 import { NO_OFFSITE } from "../../fakes/repository.ts";
 import { NO_WEB } from "../../fakes/web.ts";
 import { revokeViews } from "../../fakes/revocable-view.ts";

@@ -4,8 +4,8 @@ import { drawFaults, type Fault } from "../raft/faults.ts";
 import type { FaultKind } from "../raft/profiles.ts";
 import type { Nemesis } from "../raft/nemesis.ts";
 import type { Network } from "../raft/network.ts";
-import type { SimWorker } from "./agent.ts";
-import type { Wire } from "./wire.ts";
+import type { SimWorker } from "../cluster/worker.ts";
+import type { Wire } from "../cluster/wire.ts";
 
 /** Faults of managers that {@link Nemesis} can inject. */
 const MANAGER_FAULTS: readonly FaultKind[] = [

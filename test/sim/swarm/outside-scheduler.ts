@@ -13,10 +13,10 @@ import {
   type TaskPlacement,
 } from "../../../proto/generated.ts";
 import { Lane, type Process } from "../raft/lane.ts";
-import { CLUSTER_ID } from "./cluster.ts";
+import { CLUSTER_ID } from "../cluster/first-objects.ts";
 import type { PlacedOutside } from "./outside-checks.ts";
 import type { RequestModules } from "./request.ts";
-import type { Wire } from "./wire.ts";
+import type { Wire } from "../cluster/wire.ts";
 
 /** The scheduler's name in services and in its calls to the managers. */
 export const OUTSIDE = "gang";

@@ -2,7 +2,7 @@ import { slotKey } from "../../../manager/store/schema.ts";
 import type { StoreEvent, StoreView } from "../../../manager/store/tables.ts";
 import { ChangeKind, NodeState, TaskState, type Task } from "../../../proto/generated.ts";
 import { demand } from "../violation.ts";
-import type { SimWorker } from "./agent.ts";
+import type { SimWorker } from "../cluster/worker.ts";
 import { show } from "./describe.ts";
 import { mayOverlap } from "./task-checks.ts";
 

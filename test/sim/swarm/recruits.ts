@@ -6,10 +6,10 @@ import { STORABLE } from "../../../proto/storable.ts";
 import type { Group } from "../raft/group.ts";
 import { Lane, type Process } from "../raft/lane.ts";
 import type { SimMember } from "../raft/member.ts";
-import { CLUSTER_ID } from "./cluster.ts";
+import { CLUSTER_ID } from "../cluster/first-objects.ts";
 import type { SimManager } from "./manager.ts";
 import type { RequestModules } from "./request.ts";
-import type { Wire } from "./wire.ts";
+import type { Wire } from "../cluster/wire.ts";
 
 /** Interval at which a machine checks whether it should be a manager, µs. */
 const LOOK_US = 500_000;

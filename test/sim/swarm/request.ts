@@ -4,7 +4,7 @@ import type { SeededRandom } from "../../../lib/random.ts";
 import type { Call } from "../../../proto/call.ts";
 import type { ControlApi } from "../../../proto/generated.ts";
 import type { Scheduler } from "../scheduler.ts";
-import { CLUSTER_ID } from "./cluster.ts";
+import { CLUSTER_ID } from "../cluster/first-objects.ts";
 import type { SimManager } from "./manager.ts";
 
 /** A request is given up after this time, µs. */

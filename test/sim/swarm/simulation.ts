@@ -17,8 +17,8 @@ import { Run } from "../run.ts";
 import type { SimEvent } from "../scheduler.ts";
 import { Violation } from "../violation.ts";
 import { AddressChecks } from "./address-checks.ts";
-import { SimWorker } from "./agent.ts";
-import { CLUSTER_ID, firstObjects } from "./cluster.ts";
+import { SimWorker } from "../cluster/worker.ts";
+import { CLUSTER_ID, firstObjects } from "../cluster/first-objects.ts";
 import { difference } from "./converged.ts";
 import { DependencyChecks } from "./dependency-checks.ts";
 import { checkDrain } from "./drain-checks.ts";
@@ -27,7 +27,7 @@ import { Operator } from "./operator.ts";
 import { Recruit } from "./recruits.ts";
 import { isPlannedRefusal, refusing } from "./refusals.ts";
 import { rolesProblem } from "./roles-problem.ts";
-import { resourcesOf } from "./machine.ts";
+import { resourcesOf } from "../cluster/machine.ts";
 import { SimManager } from "./manager.ts";
 import { drawSwarmFaults, SwarmNemesis, type SwarmFault } from "./nemesis.ts";
 import { describeObjects } from "./describe.ts";
@@ -50,7 +50,7 @@ import { monitoring, Releaser } from "./releaser.ts";
 import { Remover } from "./remover.ts";
 import { checkTasks } from "./task-checks.ts";
 import { OPEN_WORKER, User } from "./user.ts";
-import { Wire } from "./wire.ts";
+import { Wire } from "../cluster/wire.ts";
 
 /** The inputs that determine a run, together with the code. */
 export interface SwarmOptions {

@@ -12,7 +12,7 @@ import {
   type ServiceSpec,
   type TaskSpec,
 } from "../../../proto/generated.ts";
-import { IMAGES } from "./fate.ts";
+import { IMAGES } from "../cluster/fate.ts";
 
 const ns = (ms: number) => make("OptionalInt64", { value: ms * 1e6 });
 
