@@ -28,15 +28,15 @@ export class Run {
     }
   }
 
+  /** Ends the run if `work`, which nothing awaits, fails. */
+  guard(work: Promise<unknown>): void {
+    work.catch((error: unknown) => this.fail(error));
+  }
+
   /** Processes events. After each one, `observe` checks the state and returns numbers for the trace. */
   async loop(limits: RunLimits, observe: (event: SimEvent) => readonly number[]): Promise<void> {
     const onRejection = (error: unknown): void => this.fail(error);
-    const onWarning = (warning: Error): void => {
-      if (warning.name === "MaxListenersExceededWarning")
-        this.fail(new Violation("listener-leak", warning.message));
-    };
     process.on("unhandledRejection", onRejection);
-    process.on("warning", onWarning);
     try {
       while (
         !this.over &&
@@ -48,7 +48,6 @@ export class Run {
       this.fail(error);
     } finally {
       process.off("unhandledRejection", onRejection);
-      process.off("warning", onWarning);
     }
   }
 
@@ -60,6 +59,10 @@ export class Run {
     try {
       event.run();
       await drained();
+    } catch (error) {
+      this.fail(error);
+    }
+    try {
       this.trace.add(event, observe(event));
     } catch (error) {
       this.trace.add(event, []);

@@ -37,6 +37,11 @@ export class Scheduler {
     this.#push({ at, seq: this.#seq++, who, what, detail, run });
   }
 
+  /** Resolves after `delay` µs. */
+  sleep(delay: number, label: readonly [string, string]): Promise<void> {
+    return new Promise((resolve) => this.after(delay, label, resolve));
+  }
+
   /** Removes the next event and advances the time to it; undefined when there is none. */
   next(): SimEvent | undefined {
     const event = this.#pop();

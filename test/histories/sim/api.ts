@@ -12,7 +12,7 @@ import { refused } from "../../../client/transport/errors.ts";
 import { ERROR_HEADER } from "../../../contract/api/extensions.ts";
 import { isSwarmError } from "../../../lib/errors.ts";
 import { silentLog } from "../../../lib/log.ts";
-import { CLUSTER_ID } from "../../sim/cluster/first-objects.ts";
+import { CLUSTER_ID } from "../../sim/cluster/world.ts";
 import { FakeSwarmNode, INACTIVE } from "../../fakes/swarm-node.ts";
 import type { SimManager } from "./manager.ts";
 import { MANAGER } from "./node.ts";

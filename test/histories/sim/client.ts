@@ -26,7 +26,7 @@ import {
   type SwarmWork,
   type UserVolumeWork,
 } from "../../../proto/generated.ts";
-import { CLUSTER_ID } from "../../sim/cluster/first-objects.ts";
+import { asManager } from "../../sim/cluster/world.ts";
 import { SERVICES, type Request, type ServiceName, type Setup } from "../world.ts";
 import { apiOf } from "./api.ts";
 import { noteDecision } from "./decisions.ts";
@@ -97,10 +97,7 @@ export class SimClient {
 
   constructor(manager: SimManager, signal: AbortSignal, onStep: () => void = () => {}) {
     this.#manager = manager;
-    this.#call = {
-      caller: { nodeId: MANAGER, role: "manager", clusterId: CLUSTER_ID, addr: "" },
-      signal,
-    };
+    this.#call = { caller: asManager(MANAGER), signal };
     this.#onStep = onStep;
   }
 

@@ -11,7 +11,7 @@ import { make } from "../../../proto/codec.ts";
 import { NodeAvailability, VolumePolicy, type Node } from "../../../proto/generated.ts";
 import { Network } from "../../sim/raft/network.ts";
 import { drained, Scheduler } from "../../sim/scheduler.ts";
-import { CLUSTER_ID, firstObjects } from "../../sim/cluster/first-objects.ts";
+import { ANY_POOL, firstObjects } from "../../sim/cluster/first-objects.ts";
 import { Wire } from "../../sim/cluster/wire.ts";
 import { demand } from "../../sim/violation.ts";
 import type { ClusterNode, Outcome, Setup, Watcher } from "../world.ts";
@@ -38,7 +38,7 @@ export type Machines = Pick<
 function bootstrapOf(policy: Setup["policy"], random: SeededRandom): readonly BootstrapObject[] {
   const names = { managers: [MANAGER], workers: WORKERS, recruits: [], older: undefined };
   const volumePolicy = policy === "wait" ? VolumePolicy.WAIT : VolumePolicy.START_EMPTY;
-  return firstObjects(names, { defaultAddressPool: [], subnetSize: 0 }, random).map((one) => {
+  return firstObjects(names, ANY_POOL, random).map((one) => {
     if (one.kind === "cluster")
       return {
         ...one,
@@ -71,7 +71,6 @@ export class SimCluster {
       wire: new Wire(new Network(this.#scheduler, random.split("network")), onViolation),
       log: silentLog,
       epochMs: EPOCH_MS + random.int(60_000),
-      clusterId: CLUSTER_ID,
       bootstrap: bootstrapOf(policy, random),
       raft: this.raft,
       manager: () => this.#manager,
@@ -164,7 +163,7 @@ export class SimCluster {
   }
 
   sleep(ms: number): Promise<void> {
-    return new Promise((resolve) => this.#scheduler.after(ms * 1000, ["user", "waits"], resolve));
+    return this.#scheduler.sleep(ms * 1000, ["user", "waits"]);
   }
 
   async changeLeader(isKilled: boolean): Promise<void> {

@@ -1,5 +1,4 @@
 /** The only manager of a simulated history. Its log stands in for Raft, which test/sim/raft covers. */
-import { removedNodeError } from "../../../ca/removed-node.ts";
 import { onAbort } from "../../../lib/abort.ts";
 import { AutoResetEvent } from "../../../lib/auto-reset-event.ts";
 import type { Clock } from "../../../lib/clock.ts";
@@ -7,10 +6,8 @@ import { SwarmError } from "../../../lib/errors.ts";
 import type { SeededRandom } from "../../../lib/random.ts";
 import type { Backup } from "../../../manager/backup/backup-file.ts";
 import { restoreTables } from "../../../manager/backup/restored-state.ts";
-import type { BootstrapObject } from "../../../manager/control/bootstrap.ts";
-import { openControl } from "../../../manager/control/control.ts";
 import { leaderOnly } from "../../../manager/leader-link.ts";
-import { Leader } from "../../../manager/leader.ts";
+import type { Leader } from "../../../manager/leader.ts";
 import { decodeSnapshot, encodeSnapshot } from "../../../manager/store/snapshot.ts";
 import { Store } from "../../../manager/store/store.ts";
 import type { StoreEvent } from "../../../manager/store/tables.ts";
@@ -26,16 +23,20 @@ import {
 } from "../../../proto/generated.ts";
 import type { RpcService } from "../../../proto/method.ts";
 import type { CommittedEntry, Proposed, RaftStatus } from "../../../raft/index.ts";
+import {
+  notLeaderError,
+  openManagerParts,
+  refuseIfRemoved,
+} from "../../sim/cluster/manager-parts.ts";
+import type { Server } from "../../sim/cluster/wire.ts";
+import type { ClusterWorld } from "../../sim/cluster/world.ts";
 import { checkCopy } from "../../sim/copy-changes.ts";
 import { failureLog } from "../../sim/failure-log.ts";
 import { Lane, SimClock, type Process } from "../../sim/raft/lane.ts";
 import type { Scheduler } from "../../sim/scheduler.ts";
-import type { Server } from "../../sim/cluster/wire.ts";
 import { checkTransitions } from "../../sim/transitions.ts";
 import { noteDecision } from "./decisions.ts";
 import { MANAGER, type SimNode } from "./node.ts";
-import { NO_OFFSITE } from "../../fakes/repository.ts";
-import { NO_WEB } from "../../fakes/web.ts";
 
 /** The longest time until a proposal is committed, µs. */
 const COMMIT_MAX_US = 8_000;
@@ -52,16 +53,12 @@ function lastIndexOf({ base, log }: SavedState): number {
 }
 
 /** The state that outlives the manager's process. */
-export interface ManagerWorld {
-  readonly scheduler: Scheduler;
-  readonly epochMs: number;
-  readonly bootstrap: readonly BootstrapObject[];
+export interface ManagerWorld extends ClusterWorld {
   /** `fillers` is the number of faults that keep the manager's disk full. */
   readonly raft: SavedState & { term: number; fillers: number };
   /** Called when the leader begins to write. */
   readonly onPropose?: () => void;
   readonly node: (id: string) => SimNode;
-  readonly onViolation: (error: unknown) => void;
 }
 
 async function* streamOf(chunks: readonly Uint8Array[]): AsyncIterable<Uint8Array> {
@@ -69,7 +66,7 @@ async function* streamOf(chunks: readonly Uint8Array[]): AsyncIterable<Uint8Arra
 }
 
 function notLeader(): never {
-  throw new SwarmError("not-leader", "this manager is not the leader");
+  throw notLeaderError();
 }
 
 /** One run of the manager: the real store, control API and leader. */
@@ -111,16 +108,12 @@ export class SimManager implements Process, Server {
     const log = failureLog((error) => {
       if (error instanceof ReferenceError) this.fail(error);
     });
-    const modules = { clock, random, log, store, raft };
-    this.control = openControl({
-      ...modules,
-      evict: (nodeIds, call) => this.leader.serving?.dispatcher.evict(nodeIds, call),
-    });
-    const audit = { record: () => Promise.resolve() };
-    this.leader = new Leader(
+    const { control, leader } = openManagerParts(
       { nodeId: MANAGER, bootstrap: world.bootstrap },
-      { ...modules, ...NO_OFFSITE, web: NO_WEB, audit, csi: new Map(), readMetric: notLeader },
+      { clock, random, log, store, raft, readMetric: notLeader },
     );
+    this.control = control;
+    this.leader = leader;
     this.lane.guard(this.leader.run(new AbortController().signal));
   }
 
@@ -179,11 +172,10 @@ export class SimManager implements Process, Server {
       log.push({ index: lastIndexOf(this.#world.raft) + 1, term, data });
   }
 
-  api(service: RpcService<unknown>, { nodeId }: Caller): object | undefined {
-    const [cluster] = this.store.view.cluster.all();
-    if (cluster?.blacklistedCertificates[nodeId]) throw removedNodeError(nodeId);
+  api(service: RpcService<unknown>, caller: Caller): object | undefined {
+    refuseIfRemoved(this.store, caller);
     const { dispatcher, taskAccess } = this.leader.serving ?? {};
-    const node = this.#world.node(nodeId);
+    const node = this.#world.node(caller.nodeId);
     if (!dispatcher || !taskAccess) notLeader();
     if (service === NetworkMapsService) return dispatcher.networkMaps;
     if (service === DispatcherService)

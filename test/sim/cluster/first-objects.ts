@@ -14,8 +14,7 @@ import {
   type Node,
 } from "../../../proto/generated.ts";
 import { STORABLE } from "../../../proto/storable.ts";
-
-export const CLUSTER_ID = "cluster";
+import { CLUSTER_ID } from "./world.ts";
 
 const certificate = (cn: string, role: NodeRole) =>
   make("Certificate", { cn, role, state: IssuanceState.ISSUED });
@@ -49,6 +48,9 @@ export interface FirstNodes {
 
 /** The address pools from which a cluster takes its subnets. */
 export type Pool = Pick<BootstrapOptions, "defaultAddressPool" | "subnetSize">;
+
+/** The pools of a cluster that was created without any. */
+export const ANY_POOL: Pool = { defaultAddressPool: [], subnetSize: 0 };
 
 /** The initial state of a run. */
 export function firstObjects(

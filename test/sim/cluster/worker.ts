@@ -1,5 +1,4 @@
 import { isSwarmError } from "../../../lib/errors.ts";
-import type { Logger } from "../../../lib/log.ts";
 import type { SeededRandom } from "../../../lib/random.ts";
 import { Scope } from "../../../lib/scope.ts";
 import { make } from "../../../proto/codec.ts";
@@ -28,21 +27,13 @@ import { Lane, SimClock, type Process } from "../raft/lane.ts";
 import type { Scheduler } from "../scheduler.ts";
 import { Programs, SimRuntime, type MachineWorld } from "./machine.ts";
 import { snapshotOf } from "./snapshot.ts";
-import type { Server, Wire } from "./wire.ts";
+import { CLUSTER_ID, type ClusterWorld } from "./world.ts";
 
 /** Duration of a synced write of the task store, µs. */
 const STORE_MAX_US = 3_000;
 
 /** State shared by all workers of a run. */
-export interface WorkerWorld extends MachineWorld {
-  readonly wire: Wire;
-  readonly log: Logger;
-  /** Returns the process at a control address; undefined while there is none. */
-  readonly manager: (addr: string) => Server | undefined;
-  readonly epochMs: number;
-  readonly clusterId: string;
-  readonly onViolation: (error: unknown) => void;
-}
+export type WorkerWorld = ClusterWorld & MachineWorld;
 
 /** A machine that runs tasks: its programs, the contents of its disk, and its agent while one is running. */
 export class SimWorker {
@@ -201,7 +192,7 @@ class AgentLife implements Process {
 
   /** Does the same as `Worker.run` with a disk. */
   async run(onManagers: (addrs: readonly string[]) => void): Promise<void> {
-    const { wire, log, manager, clusterId } = this.#world;
+    const { wire, log, manager } = this.#world;
     const { lane, announcement } = this;
     const { signal } = new AbortController();
     const clock = this.#worker.clock.on(lane);
@@ -250,7 +241,12 @@ class AgentLife implements Process {
       isDeparting: () => announcement.departure !== Departure.NONE,
       connect: (addr: string) => wire.connect(this, () => manager(addr)),
     };
-    const caller = { nodeId: this.name, role: "worker", clusterId, addr: "10.0.0.9" } as const;
+    const caller = {
+      nodeId: this.name,
+      role: "worker",
+      clusterId: CLUSTER_ID,
+      addr: "10.0.0.9",
+    } as const;
     scope.run((inner) => runAgent({ caller }, modules, inner));
     await scope.join();
   }

@@ -1,9 +1,9 @@
 import { SeededRandom } from "../../../lib/random.ts";
 import { configOf } from "../../../raft/core/config.ts";
 import { checkRegister } from "../linearizability.ts";
-import { drained, Scheduler, type SimEvent } from "../scheduler.ts";
-import { Trace } from "../trace.ts";
-import { demand, Violation } from "../violation.ts";
+import { Run } from "../run.ts";
+import type { SimEvent } from "../scheduler.ts";
+import { demand, type Violation } from "../violation.ts";
 import { Checker } from "./checker.ts";
 import { Client, Histories } from "./client.ts";
 import { drawFaults, type Fault } from "./faults.ts";
@@ -66,16 +66,15 @@ class Simulation {
   readonly #options: RunOptions;
   readonly #plan: Plan;
   readonly #faults: readonly Fault[];
-  readonly #scheduler = new Scheduler();
-  readonly #trace = new Trace();
+  readonly #run = new Run();
+  readonly #scheduler = this.#run.scheduler;
   readonly #network: Network;
   readonly #checker: Checker;
   readonly #group: Group;
   readonly #histories = new Histories();
   readonly #clients: Client[] = [];
   readonly #machines = new WeakMap<SimMember, RegisterMachine>();
-  #violation: Violation | null = null;
-  #over = false;
+  #undecided = 0;
 
   constructor(options: RunOptions) {
     this.#options = options;
@@ -98,7 +97,7 @@ class Simulation {
         return { stateMachine: machine };
       },
       onExit: (member, reason) => this.#group.exited(member, reason),
-      onViolation: (error) => this.#fail(error),
+      onViolation: (error) => this.#run.fail(error),
     });
     for (let i = 1; i <= this.#plan.clients; i++) {
       const client = new Client(random.split(`client ${i}`), {
@@ -114,17 +113,14 @@ class Simulation {
   }
 
   async run(): Promise<RunResult> {
-    const onRejection = (error: unknown): void => this.#fail(error);
-    process.on("unhandledRejection", onRejection);
+    const { untilEvent } = this.#options;
     try {
       await this.#group.begin(this.#plan.members);
       this.#schedule();
-      await this.#loop();
-      if (!this.#violation && this.#options.untilEvent === undefined) this.#checkHistories();
+      await this.#run.loop({ untilEvent, eventsMax: EVENTS_MAX }, (event) => this.#observe(event));
+      if (!this.#run.violation && untilEvent === undefined) this.#checkHistories();
     } catch (error) {
-      this.#fail(error);
-    } finally {
-      process.off("unhandledRejection", onRejection);
+      this.#run.fail(error);
     }
     return this.#result();
   }
@@ -138,9 +134,7 @@ class Simulation {
     for (const fault of this.#faults)
       this.#scheduler.after(fault.at, ["fault", fault.kind, fault], () => nemesis.begin(fault));
     for (const client of this.#clients)
-      client
-        .run(OPERATIONS_MAX, this.#plan.readsPerCent)
-        .catch((error: unknown) => this.#fail(error));
+      this.#run.guard(client.run(OPERATIONS_MAX, this.#plan.readsPerCent));
     const heal = (): void => {
       if (nemesis.isBusy) this.#scheduler.after(LOOK_US, ["fault", "heal"], heal);
       else this.#heal();
@@ -155,16 +149,14 @@ class Simulation {
     this.#recover(() => {
       this.#group.healRest();
       this.#recover(() => {
-        this.#over = true;
+        this.#run.over = true;
       });
     });
   }
 
   #recover(next: () => void): void {
     for (const client of this.#clients)
-      client
-        .run(RECOVERY_OPERATIONS_MAX, RECOVERY_READS_PER_CENT)
-        .catch((error: unknown) => this.#fail(error));
+      this.#run.guard(client.run(RECOVERY_OPERATIONS_MAX, RECOVERY_READS_PER_CENT));
     const recovery = new Recovery(this.#group, this.#clients, this.#scheduler.now);
     const look = (): void => {
       if (recovery.check(this.#scheduler.now)) next();
@@ -173,38 +165,18 @@ class Simulation {
     look();
   }
 
-  async #loop(): Promise<void> {
-    const last = this.#options.untilEvent ?? Infinity;
-    while (!this.#over && !this.#violation && this.#scheduler.count < last) {
-      const event = this.#scheduler.next();
-      if (this.#scheduler.count > EVENTS_MAX)
-        throw new Violation("flood", "it never comes to rest");
-      if (!event) throw new Violation("liveness", "nothing is left to happen");
-      try {
-        event.run();
-        await drained();
-      } catch (error) {
-        this.#fail(error);
-      }
-      this.#observe(event);
-    }
-  }
-
-  #observe(event: SimEvent): void {
+  #observe(event: SimEvent): readonly number[] {
     const member = this.#group.find(event.who);
     const status = member?.status();
-    if (!member || !status) {
-      this.#trace.add(event, []);
-      return;
-    }
-    const { term, commit, applied, lastIndex } = status;
-    this.#trace.add(event, [term, commit, applied, lastIndex, ROLES.indexOf(status.role)]);
-    if (this.#violation) return;
+    if (!member || !status) return [];
     try {
       this.#checker.observe(member, status);
     } catch (error) {
-      this.#fail(error);
+      // The trace is to show the state that has failed the check.
+      this.#run.fail(error);
     }
+    const { term, commit, applied, lastIndex } = status;
+    return [term, commit, applied, lastIndex, ROLES.indexOf(status.role)];
   }
 
   #checkHistories(): void {
@@ -215,31 +187,19 @@ class Simulation {
     }
   }
 
-  #undecided = 0;
-
-  #fail(error: unknown): void {
-    if (this.#violation) return;
-    if (error instanceof Violation) this.#violation = error;
-    else {
-      const cause = error instanceof Error ? error : new Error(String(error));
-      this.#violation = new Violation("crash", cause.message);
-      this.#violation.stack = cause.stack ?? "";
-    }
-  }
-
   #result(): RunResult {
     return {
       options: this.#options,
       plan: this.#plan,
       faults: this.#faults,
-      violation: this.#violation,
+      violation: this.#run.violation,
       events: this.#scheduler.count,
       virtualMs: this.#scheduler.now / 1000,
-      hash: this.#trace.hash,
+      hash: this.#run.trace.hash,
       operations: this.#clients.reduce((sum, { completed }) => sum + completed, 0),
       undecided: this.#undecided,
       committed: this.#checker.tree.committedIndex,
-      trace: this.#trace.lines(),
+      trace: this.#run.trace.lines(),
       members: this.#group.members.map((member) => this.#group.describe(member)),
     };
   }

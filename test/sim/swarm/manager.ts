@@ -1,7 +1,5 @@
-import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
-import { removedNodeError } from "../../../ca/removed-node.ts";
+import { isSwarmError } from "../../../lib/errors.ts";
 import type { Caller } from "../../../proto/call.ts";
-import type { Logger } from "../../../lib/log.ts";
 import type { RpcService } from "../../../proto/method.ts";
 import {
   ControlService,
@@ -15,34 +13,26 @@ import {
 } from "../../../proto/generated.ts";
 import type { CommittedEntry, StateMachine } from "../../../raft/index.ts";
 import type { RaftHost } from "../../../raft/shell/host/raft-host.ts";
-import type { BootstrapObject } from "../../../manager/control/bootstrap.ts";
-import { openControl } from "../../../manager/control/control.ts";
 import { forwardingControl } from "../../../manager/control/forward.ts";
-import { Leader } from "../../../manager/leader.ts";
+import type { Leader } from "../../../manager/leader.ts";
 import { leaderOnly } from "../../../manager/leader-link.ts";
 import { Membership } from "../../../manager/membership.ts";
 import { Store } from "../../../manager/store/store.ts";
+import { notLeaderError, openManagerParts, refuseIfRemoved } from "../cluster/manager-parts.ts";
+import type { Connection, Server } from "../cluster/wire.ts";
+import type { ClusterWorld } from "../cluster/world.ts";
 import type { Lane } from "../raft/lane.ts";
 import type { Application, Life } from "../raft/member.ts";
 import type { refusing } from "./refusals.ts";
 import { SessionChecks } from "./session-checks.ts";
 import type { StoreWatch } from "./store-watch.ts";
-import type { Connection, Server, Wire } from "../cluster/wire.ts";
-import { NO_OFFSITE } from "../../fakes/repository.ts";
-import { NO_WEB } from "../../fakes/web.ts";
 import { revokeViews } from "../../fakes/revocable-view.ts";
 
 revokeViews();
 
 /** State shared by all managers of a run. */
-export interface ManagerWorld {
-  readonly wire: Wire;
-  readonly log: Logger;
-  readonly bootstrap: readonly BootstrapObject[];
+export interface ManagerWorld extends ClusterWorld {
   readonly watch: StoreWatch;
-  /** Returns the process at a control address; undefined while there is none. */
-  readonly manager: (addr: string) => Server | undefined;
-  readonly onViolation: (error: unknown) => void;
   /** The monitoring system that releases ask. */
   readonly readMetric: () => Promise<string>;
   /** Creates the proposer that a store writes through. */
@@ -93,14 +83,17 @@ export class SimManager implements Application, Server {
   }
 
   started(host: RaftHost): void {
-    const { wire, log, bootstrap, onViolation } = this.#world;
+    const { wire, log, bootstrap, readMetric, onViolation } = this.#world;
     const { member, clock, random } = this.#life;
     const { store } = this;
     this.#host = host;
     member.onEnd(() => wire.ended(this.lane));
     store.attach(this.#world.proposerOf(host));
     const modules = { clock, random, log, store, raft: host };
-    const local = openControl(modules);
+    const { control: local, leader } = openManagerParts(
+      { nodeId: this.name, bootstrap },
+      { ...modules, readMetric },
+    );
     this.control = forwardingControl({
       ...modules,
       local,
@@ -112,19 +105,6 @@ export class SimManager implements Application, Server {
       catchUp: (signal) => host.readBarrier(signal),
       holdsState: () => [...store.view.cluster.all()].length > 0,
     });
-    // The simulation does not use task access.
-    const audit = { record: () => Promise.resolve() };
-    const leader = new Leader(
-      { nodeId: this.name, bootstrap },
-      {
-        ...modules,
-        ...NO_OFFSITE,
-        web: NO_WEB,
-        audit,
-        csi: new Map(),
-        readMetric: this.#world.readMetric,
-      },
-    );
     this.leader = leader;
     this.#serve(local, leader, new Membership({ store, raft: host }));
     leader.run(new AbortController().signal).catch((error: unknown) => {
@@ -133,16 +113,14 @@ export class SimManager implements Application, Server {
     });
   }
 
-  api(service: RpcService<unknown>, { nodeId }: Caller): object | undefined {
-    // The same check as in the authorizer of a real manager, with this manager's state.
-    const [cluster] = this.store.view.cluster.all();
-    if (cluster?.blacklistedCertificates[nodeId]) throw removedNodeError(nodeId);
+  api(service: RpcService<unknown>, caller: Caller): object | undefined {
+    refuseIfRemoved(this.store, caller);
     return this.#apis.get(service);
   }
 
   #serve(api: ControlApi, leader: Leader, membership: Membership): void {
     const refuse = (): never => {
-      throw this.#notLeader();
+      throw notLeaderError(this.#leaderAddr());
     };
     const control = leaderOnly(ControlService, () => (this.isLeading ? api : undefined), refuse);
     this.#apis.set(ControlService, control);
@@ -167,12 +145,6 @@ export class SimManager implements Application, Server {
       () => this.#leaderConnection()?.api(MembershipService) ?? refuse(),
     );
     this.#apis.set(MembershipService, passed);
-  }
-
-  #notLeader(): SwarmError {
-    const addr = this.#leaderAddr();
-    const details: Record<string, string> = addr === undefined ? {} : { leader: addr };
-    return new SwarmError("not-leader", "this manager is not the leader", { details });
   }
 
   #leaderAddr(): string | undefined {

@@ -13,7 +13,7 @@ import {
   type TaskPlacement,
 } from "../../../proto/generated.ts";
 import { Lane, type Process } from "../raft/lane.ts";
-import { CLUSTER_ID } from "../cluster/first-objects.ts";
+import { asManager } from "../cluster/world.ts";
 import type { PlacedOutside } from "./outside-checks.ts";
 import type { RequestModules } from "./request.ts";
 import type { Wire } from "../cluster/wire.ts";
@@ -80,7 +80,7 @@ export class OutsideScheduler {
       link.abort(error);
       picture.wakeup.set();
     });
-    const caller = { nodeId: "n1", role: "manager", clusterId: CLUSTER_ID, addr: "" } as const;
+    const caller = asManager("n1");
     try {
       const call = { caller, signal: link.signal };
       for await (const message of api.offers({ scheduler: OUTSIDE }, call)) picture.apply(message);
@@ -92,7 +92,7 @@ export class OutsideScheduler {
   }
 
   async #place(api: SchedulingApi, picture: Picture, { signal }: Linked): Promise<void> {
-    const caller = { nodeId: "n1", role: "manager", clusterId: CLUSTER_ID, addr: "" } as const;
+    const caller = asManager("n1");
     this.#tryAgain(picture, signal);
     for (;;) {
       await picture.wakeup.wait();

@@ -6,7 +6,7 @@ import { STORABLE } from "../../../proto/storable.ts";
 import type { Group } from "../raft/group.ts";
 import { Lane, type Process } from "../raft/lane.ts";
 import type { SimMember } from "../raft/member.ts";
-import { CLUSTER_ID } from "../cluster/first-objects.ts";
+import { asManager } from "../cluster/world.ts";
 import type { SimManager } from "./manager.ts";
 import type { RequestModules } from "./request.ts";
 import type { Wire } from "../cluster/wire.ts";
@@ -78,12 +78,7 @@ export class Recruit {
     const link = linked(new AbortController().signal);
     lane.after(TIMEOUT_US, ["gives up"], () => link.abort());
     const addrs = { addr: `${this.#name}:2378`, controlAddr: `${this.#name}:2377` };
-    const caller = {
-      nodeId: this.#name,
-      role: "manager",
-      clusterId: CLUSTER_ID,
-      addr: "",
-    } as const;
+    const caller = asManager(this.#name);
     try {
       const api = connection.api(MembershipService);
       const { raftId, members } = await api.joinRaft(

@@ -4,7 +4,7 @@ import type { SeededRandom } from "../../../lib/random.ts";
 import type { Call } from "../../../proto/call.ts";
 import type { ControlApi } from "../../../proto/generated.ts";
 import type { Scheduler } from "../scheduler.ts";
-import { CLUSTER_ID } from "../cluster/first-objects.ts";
+import { asManager } from "../cluster/world.ts";
 import type { SimManager } from "./manager.ts";
 
 /** A request is given up after this time, µs. */
@@ -31,7 +31,7 @@ export function attempt(
   if (!manager?.control) return Promise.resolve(false);
   const { control, name: nodeId } = manager;
   const link = linked(new AbortController().signal);
-  const caller = { nodeId, role: "manager", clusterId: CLUSTER_ID, addr: "" } as const;
+  const caller = asManager(nodeId);
   return new Promise((resolve) => {
     scheduler.after(TIMEOUT_US, ["user", "gives up"], () => {
       link.abort();
@@ -49,7 +49,5 @@ export function attempt(
 
 /** A random pause between two requests, µs. */
 export function pause({ scheduler }: Pick<RequestModules, "scheduler">, us: number): Promise<void> {
-  return new Promise((resolve) => {
-    scheduler.after(us, ["user", "goes on"], resolve);
-  });
+  return scheduler.sleep(us, ["user", "goes on"]);
 }

@@ -18,7 +18,7 @@ import type { SimEvent } from "../scheduler.ts";
 import { Violation } from "../violation.ts";
 import { AddressChecks } from "./address-checks.ts";
 import { SimWorker } from "../cluster/worker.ts";
-import { CLUSTER_ID, firstObjects } from "../cluster/first-objects.ts";
+import { ANY_POOL, firstObjects } from "../cluster/first-objects.ts";
 import { difference } from "./converged.ts";
 import { DependencyChecks } from "./dependency-checks.ts";
 import { checkDrain } from "./drain-checks.ts";
@@ -100,9 +100,6 @@ const LOOK_US = 500_000;
 
 const EVENTS_MAX = 2_000_000;
 
-/** The address pools of a cluster that was created without any. */
-const ANY_POOL = { defaultAddressPool: [], subnetSize: 0 };
-
 /** Runs one seed to its end. A violation is returned in the result, never thrown. */
 export function simulateSwarm(options: SwarmOptions): Promise<SwarmResult> {
   return new SwarmSimulation(options).run();
@@ -155,6 +152,8 @@ class SwarmSimulation {
     const workers = names("w", this.#plan.workers);
     const recruits = names("n", this.#plan.recruits, managers.length + 1);
     const shared = {
+      scheduler: this.#run.scheduler,
+      epochMs: EPOCH_MS,
       wire: this.#wire,
       log,
       bootstrap: firstObjects(
@@ -177,14 +176,7 @@ class SwarmSimulation {
       onExit: (member, reason) => this.#group.exited(member, reason),
       onViolation: fail,
     });
-    const world = {
-      ...shared,
-      scheduler: this.#run.scheduler,
-      isCalm: () => this.#calm,
-      onChange: () => {},
-      epochMs: EPOCH_MS,
-      clusterId: CLUSTER_ID,
-    };
+    const world = { ...shared, isCalm: () => this.#calm, onChange: () => {} };
     for (const name of workers) {
       const own = random.split(name);
       const resources = resourcesOf(2 + own.int(3), 1 + own.int(3));
@@ -233,7 +225,13 @@ class SwarmSimulation {
     for (const worker of this.#workers) worker.start();
     this.#schedule();
     const limits = { untilEvent: this.#options.untilEvent, eventsMax: EVENTS_MAX };
+    const onWarning = (warning: Error): void => {
+      if (warning.name === "MaxListenersExceededWarning")
+        this.#run.fail(new Violation("listener-leak", warning.message));
+    };
+    process.on("warning", onWarning);
     await this.#run.loop(limits, (event) => this.#observe(event));
+    process.off("warning", onWarning);
     return this.#result();
   }
 
@@ -291,17 +289,17 @@ class SwarmSimulation {
     });
     for (const fault of this.#faults)
       scheduler.after(fault.at, ["fault", fault.kind, fault], () => nemesis.begin(fault));
-    this.#guard(this.#user.run());
+    this.#run.guard(this.#user.run());
     for (const recruit of this.#recruits) recruit.start();
-    if (this.#recruits.length > 0) this.#guard(this.#operator.run());
-    this.#guard(this.#mover.run());
-    if (this.#plan.networks) this.#guard(this.#networker.run());
-    if (this.#plan.releases) this.#guard(this.#releaser.run());
-    if (this.#plan.outside) this.#guard(this.#outside.run());
-    if (this.#plan.removals) this.#guard(this.#remover.run());
+    if (this.#recruits.length > 0) this.#run.guard(this.#operator.run());
+    this.#run.guard(this.#mover.run());
+    if (this.#plan.networks) this.#run.guard(this.#networker.run());
+    if (this.#plan.releases) this.#run.guard(this.#releaser.run());
+    if (this.#plan.outside) this.#run.guard(this.#outside.run());
+    if (this.#plan.removals) this.#run.guard(this.#remover.run());
     if (this.#plan.older)
       scheduler.after(this.#plan.faultMs * 500, ["fault", "upgrade"], () =>
-        this.#guard(this.#upgrade()),
+        this.#run.guard(this.#upgrade()),
       );
     scheduler.after(this.#plan.faultMs * 1000, ["fault", "heal"], () => this.#heal());
   }
@@ -321,7 +319,9 @@ class SwarmSimulation {
       });
     } catch (error) {
       if (!isSwarmError(error)) throw error;
-      this.#run.scheduler.after(LOOK_US, ["fault", "upgrade"], () => this.#guard(this.#upgrade()));
+      this.#run.scheduler.after(LOOK_US, ["fault", "upgrade"], () =>
+        this.#run.guard(this.#upgrade()),
+      );
     }
   }
 
@@ -345,7 +345,7 @@ class SwarmSimulation {
       worker.start();
     }
     this.#healedAt = this.#run.scheduler.now;
-    this.#guard(this.#user.tidy().then(() => this.#recover()));
+    this.#run.guard(this.#user.tidy().then(() => this.#recover()));
   }
 
   /** Waits until the actual state equals the desired one and stays so for a while. */
@@ -390,10 +390,6 @@ class SwarmSimulation {
       return laterUs + updateOptions(service).deadlineMs * 1000;
     });
     return Math.max(0, ...deadlines);
-  }
-
-  #guard(work: Promise<unknown>): void {
-    work.catch((error: unknown) => this.#run.fail(error));
   }
 
   #observe(event: SimEvent): readonly number[] {
