@@ -1,8 +1,8 @@
-/** A node that is down is one finding. What only follows from it becomes a part of that. */
-import { isWanted, slotsOf } from "../../client/views/swarm.ts";
-import { dataNodeOf } from "../../client/views/volumes.ts";
+/** A node that is down is one finding. What follows from it for the swarm as a whole becomes a part of that; causes.ts has what follows for services. */
+import { effectsOf } from "../../client/views/findings.ts";
+import { isWanted } from "../../client/views/swarm.ts";
 import type { Finding, Manager } from "../../contract/api/skep-types.ts";
-import type { Node, Task } from "../../contract/api/types.ts";
+import type { Node } from "../../contract/api/types.ts";
 import type { Site } from "../../contract/sites/site-types.ts";
 import { namesText } from "../../lib/counted.ts";
 import type { Facts } from "./facts.ts";
@@ -33,17 +33,7 @@ function explaining({ Problem }: Site, nodes: readonly Node[], away: readonly No
   return unknown.length <= away.length - named.length ? [...away] : [];
 }
 
-/** The sites without a ready task whose service has a replica that was last on this node, or waits for its data. */
-function downWith(nodeId: string, sites: readonly Site[], tasks: readonly Task[]): readonly Site[] {
-  const homeOf = (task: Task): string => task.NodeID || dataNodeOf(task);
-  const wasThere = ({ ServiceID }: Site): boolean =>
-    slotsOf(tasks.filter((task) => task.ServiceID === ServiceID)).some(
-      (slot) => slot.tasks.map(homeOf).findLast(Boolean) === nodeId,
-    );
-  return sites.filter((site) => site.State === "down" && !site.Stopped && wasThere(site));
-}
-
-/** Folds the findings about the quorum, managers, global services and DNS into those of the nodes that cause them, and names the sites that are down with a node. */
+/** Folds the findings about the quorum, managers, global services and DNS into those of the nodes that cause them. */
 export function foldIntoAwayNodes(findings: readonly Finding[], facts: Facts): readonly Finding[] {
   const { nodes = [], managers = [], sites = [], services = [], tasks = [] } = facts;
   const ids = new Set(
@@ -90,16 +80,10 @@ export function foldIntoAwayNodes(findings: readonly Finding[], facts: Facts): r
       led.length > 0 &&
         `DNS still leads visitors of ${namesText(names, NAMED_MAX)} to ${addresses.join(", ")}. If it stays down, remove it from DNS`,
     ];
-    const down = downWith(finding.Subject.ID, sites, tasks).map(({ URL: url }) => url);
-    const cause = [
-      finding.Cause,
-      down.length > 0 && `so visitors of ${namesText(down, NAMED_MAX)} get status 503`,
-      quorum && `and ${quorum.Cause}`,
-    ];
     return {
       ...finding,
-      Level: down.length > 0 ? "broken" : finding.Level,
-      Cause: cause.filter(Boolean).join(", "),
+      Cause: quorum ? `${finding.Cause}, and ${quorum.Cause}` : finding.Cause,
+      Effects: [...(finding.Effects ?? []), ...effectsOf(effects)],
       Evidence: evidence.filter(Boolean).join("; "),
     };
   }

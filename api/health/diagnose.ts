@@ -6,6 +6,7 @@ import { backups } from "./backup-checks.ts";
 import { offsiteCopies } from "./offsite-checks.ts";
 import { CLUSTER, type Check, type Checked } from "./check.ts";
 import { conditions } from "./condition-checks.ts";
+import { foldConsequences } from "./consequences.ts";
 import { disasterLosses } from "./disaster-checks.ts";
 import { drills } from "./drill-checks.ts";
 import type { Facts } from "./facts.ts";
@@ -89,7 +90,7 @@ function resultOf(check: Check, facts: Facts): Checked | undefined {
   }
 }
 
-/** With each effect of a node that is down as a finding of its own. Notifications follow each one until it is resolved. */
+/** With each effect of a cause as a finding of its own. Notifications follow each one until it is resolved. */
 export function diagnoseInFull(facts: Facts): Health {
   // The other checks would report faults of the past.
   const checks = facts.swarm.CatchingUp ? [quorum] : CHECKS;
@@ -103,7 +104,9 @@ export function diagnoseInFull(facts: Facts): Health {
   };
 }
 
+/** For people: one finding for each cause. */
 export function diagnose(facts: Facts): Health {
   const health = diagnoseInFull(facts);
-  return { ...health, Findings: foldIntoAwayNodes(health.Findings, facts).toSorted(byLevel) };
+  const folded = foldIntoAwayNodes(foldConsequences(health.Findings, facts), facts);
+  return { ...health, Findings: folded.toSorted(byLevel) };
 }

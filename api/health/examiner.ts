@@ -121,7 +121,7 @@ function leaderAheadMs(managers: readonly Manager[] = []): number {
 export interface HealthQuery {
   /** No earlier probe is reused. */
   readonly fresh?: boolean | undefined;
-  /** What only follows from a node that is down is a part of that finding. */
+  /** What only follows from another finding is a part of that. */
   readonly grouped?: boolean | undefined;
 }
 

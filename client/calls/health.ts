@@ -1,5 +1,6 @@
 import type { Health } from "../../contract/api/skep-types.ts";
 import { send, ifFound, type Api } from "../api.ts";
+import { withOneNext } from "../views/findings.ts";
 
 const TOO_OLD: Health = {
   Findings: [
@@ -18,7 +19,7 @@ const TOO_OLD: Health = {
 
 /**
  * Reads what is wrong with the node and its swarm. Unless `isFresh`, probes of disks and managers may be 15 s old.
- * @param isGrouped for people: a node that is down gives one finding
+ * @param isGrouped for people: one cause gives one finding, with one next step
  */
 export async function readHealth(
   api: Pick<Api, "request">,
@@ -27,6 +28,8 @@ export async function readHealth(
 ): Promise<Health> {
   const query = { fresh: isFresh || undefined, grouped: isGrouped || undefined };
   const health = await ifFound(send(api, "GET /skep/v1/health", { query }));
+  if (!health) return TOO_OLD;
+  const Findings = isGrouped ? health.Findings.map(withOneNext) : health.Findings;
   // A swarmd of 0.3.0 sends only the deprecated name.
-  return health ? { ...health, Passed: health.Passed ?? health.Well } : TOO_OLD;
+  return { ...health, Findings, Passed: health.Passed ?? health.Well };
 }

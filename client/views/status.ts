@@ -10,7 +10,7 @@ import { byName } from "../../lib/by-name.ts";
 import { counted } from "../../lib/counted.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { completedOf } from "./completion.ts";
-import { byLevel, subjectsOf } from "./findings.ts";
+import { byLevel, findingsBySubject, subjectsOf } from "./findings.ts";
 import { lastBackups, type LastBackup, type OffsiteReach } from "./last-backup.ts";
 import { leaderlessText } from "./quorum.ts";
 import { stackOf } from "./stacks.ts";
@@ -204,8 +204,10 @@ function isCurrentIn({ services, sites, nodes, health }: StatusFacts): boolean {
 }
 
 function unknownIn(facts: StatusFacts): readonly string[] {
-  const { services, nodes, sites, health, stacks } = facts;
-  const unread = Object.entries({ services, nodes, sites, releases: stacks, findings: health })
+  const { services, nodes, sites, health, stacks, offsite } = facts;
+  const parts = { services, nodes, sites, releases: stacks, findings: health };
+  const hasBackups = services?.some(({ BackupStatus }) => BackupStatus?.LastSuccessAt);
+  const unread = Object.entries({ ...parts, ...(hasBackups && { "off-site copies": offsite }) })
     .filter(([, value]) => value === undefined)
     .map(([what]) => what);
   const own = unread.length > 0 ? [`${unread.join(", ")} (could not be read)`] : [];
@@ -250,6 +252,7 @@ export function statusOf(facts: StatusFacts): Status {
   const backupOf = lastBackups(services, facts.offsite);
   const placed = groupBy(tasks.filter(isLive), ({ ServiceID }) => ServiceID);
   const passing = groupBy(services, ownerOf);
+  const concerning = findingsBySubject(Attention);
 
   function projectOf(Name: string, own: readonly Service[], record?: StackRecord): ProjectStatus {
     const owners = [Name, ...own.map(({ ID }) => ID)];
@@ -257,7 +260,8 @@ export function statusOf(facts: StatusFacts): Status {
     const ids = new Set([...own, ...runs].map(({ ID }) => ID));
     const hosts = new Set(own.flatMap(({ ID }) => placed.get(ID) ?? []).map((one) => one.NodeID));
     const Backup = backupOf(own);
-    const Findings = Attention.filter((finding) => {
+    const near = [...ids, ...hosts, ""].flatMap((id) => concerning.get(id ?? "") ?? []);
+    const Findings = [...new Set(near)].toSorted(byLevel).filter((finding) => {
       const { Code, Level, Subject } = finding;
       if (subjectsOf(finding).some(({ ID }) => ids.has(ID))) return true;
       if (Subject.Kind === "cluster") return isAmong(finding, Backup, record);

@@ -28,7 +28,7 @@ const COMPOSITE = operate("common");
 export const SKEP_ROUTES = {
   /** getOpenApi: This API as an OpenAPI 3.1 document. */
   "GET /skep/v1/openapi.json": route<Get<object>>(view("common")),
-  /** getHealth: The findings that the caller may see. Probes of disks and managers are reused for 15 s, unless `fresh` is set. With `grouped`, what only follows from a node that is down is a part of that finding. */
+  /** getHealth: The findings that the caller may see. Probes of disks and managers are reused for 15 s, unless `fresh` is set. With `grouped`, what only follows from another finding, such as a node that is down, is a part of that. */
   "GET /skep/v1/health": route<Get<Skep.Health, { fresh?: boolean; grouped?: boolean }>>(
     view("common"),
     "dashboard",

@@ -1,4 +1,5 @@
 /** The states that have a colour. Colour is used only for states. */
+import { effectsOf } from "../../client/views/findings.ts";
 import { troublesOf } from "../../client/views/conditions.ts";
 import type { Run } from "../../client/views/job-runs.ts";
 import { quorumNow, type Quorum } from "../../client/views/quorum.ts";
@@ -42,7 +43,7 @@ const ROLLOUTS: Readonly<Record<string, State>> = {
 /** The worst level of the server's findings about each object, by its id. */
 export function levelsOf(findings: readonly Finding[]): ReadonlyMap<string, Finding["Level"]> {
   const worstLast = ["warning", "broken"].flatMap((level) =>
-    findings.filter(({ Level }) => Level === level),
+    effectsOf(findings).filter(({ Level }) => Level === level),
   );
   return new Map(worstLast.map(({ Subject, Level }) => [Subject.ID, Level]));
 }

@@ -1,4 +1,4 @@
-import { diagnose } from "../../api/health/diagnose.ts";
+import { diagnoseInFull } from "../../api/health/diagnose.ts";
 import type { Finding } from "../../contract/api/skep-types.ts";
 import type { Swarm } from "../../client/views/swarm.ts";
 import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
@@ -58,8 +58,8 @@ export const swarm = (more: Partial<Swarm>): Swarm => ({
   ...more,
 });
 
-/** What a manager finds in these lists at {@link NOW}. */
+/** What a manager finds in these lists at {@link NOW}, each finding by itself. */
 export function findingsIn(lists: Swarm): readonly Finding[] {
   const self = { NodeID: "n1", NodeAddr: "", LocalNodeState: "active", ControlAvailable: true };
-  return diagnose({ ...lists, nowMs: NOW, swarm: self, failures: {} }).Findings;
+  return diagnoseInFull({ ...lists, nowMs: NOW, swarm: self, failures: {} }).Findings;
 }

@@ -1,6 +1,6 @@
 /** A project in Compose mode on a simulated swarm, for stories about its data. */
 import assert from "node:assert/strict";
-import { diagnose } from "../../api/health/diagnose.ts";
+import { diagnoseInFull } from "../../api/health/diagnose.ts";
 import type { Facts } from "../../api/health/facts.ts";
 import { nodeVolumeJson } from "../../api/translate/data.ts";
 import { send, type Api, type Call } from "../../client/api.ts";
@@ -179,7 +179,7 @@ export class Project {
       tasks: await send(this.api, "GET /tasks", { query: {} }),
       volumes: await this.volumes({ troubled: true }),
     } as unknown as Facts;
-    return diagnose(facts).Findings;
+    return diagnoseInFull(facts).Findings;
   }
 
   /** The doctor's next steps, by the code of the finding. */

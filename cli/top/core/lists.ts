@@ -1,8 +1,8 @@
+import { findingsBySubject } from "../../../client/views/findings.ts";
 import { troublesOf } from "../../../client/views/conditions.ts";
 import { counted } from "../../../lib/counted.ts";
 import type { Service } from "../../../contract/api/service-types.ts";
 import type { Node, Task } from "../../../contract/api/types.ts";
-import { groupBy } from "../../../lib/group-by.ts";
 import { formatBytes } from "../../../lib/units.ts";
 import { shellWord } from "../../../lib/words.ts";
 import { capacityOf, loadsOf, NO_LOAD } from "../../../client/views/room.ts";
@@ -75,7 +75,7 @@ export interface Lists extends Readonly<Record<ListName, List>> {
   readonly summary: string;
 }
 
-/** Findings by the id of their subject. */
+/** Findings by the id of their subject, and of those of their effects. */
 type BySubject = ReadonlyMap<string, readonly Finding[]>;
 
 const UNKNOWN = "-";
@@ -101,7 +101,7 @@ const textOf = ({ Cause, Evidence }: Finding): string =>
 /** The lists of the first view. Unhealthy entries come first. */
 export function listsOf(known: Known): Lists {
   const { findings } = known;
-  const bySubject = groupBy(findings, ({ Subject }) => Subject.ID);
+  const bySubject = findingsBySubject(findings);
   const nodes = nodeEntries(known, bySubject);
   const services = serviceEntries(known, bySubject);
   const waiting = waitingEntries(known);
