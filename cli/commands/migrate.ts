@@ -49,7 +49,7 @@ function addSurveyFlags(command: SwarmCommand): SwarmCommand {
   command.hook("preAction", () => {
     const { swarmHost, swarmContext } = connectionFlags(command);
     if (swarmHost !== undefined || swarmContext !== undefined)
-      throw invalid("swarm migrate names its manager with --from [USER@]HOST");
+      throw invalid("a migration names its manager with --from [USER@]HOST");
   });
   return addLoginFlags(command).addOptions(
     textFlag("from", "A manager of the swarm (default: this machine)", "[user@]host"),
