@@ -187,7 +187,7 @@ export class SwarmCommand extends Command {
     return rewritten;
   }
 
-  /** Names the right command for one that people guess. It runs before any flag is read: `swarm status -v` would print the version. */
+  /** Names the right command for one that people guess. It runs before any flag is read: `swarm deploy -v` would print the version. */
   #refuseGuess(word: string): void {
     const reason = this.refusedCommands.get(word);
     if (reason)

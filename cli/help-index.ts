@@ -10,7 +10,7 @@ export const DAILY_COMMANDS: Readonly<Record<string, Readonly<Record<string, str
     compose: "Use the other commands of docker compose, such as run and ps",
   },
   "Watch and protect": {
-    ps: "See which tasks run, and where",
+    status: "See each project's health, release and last backup",
     dashboard: "See the swarm and its logs in a browser",
     doctor: "Find out what is wrong, and what to do",
     backup: "List, make and restore backups",
@@ -28,7 +28,7 @@ export const COMMAND_GROUPS: Readonly<Record<string, readonly string[]>> = {
   "Work with a project": ["up", "down", "stop", "start", "restart", "exec", "compose"],
   "Run applications": ["service", "stack", "run", "cp"],
   "Provide what applications need": ["proxy", "network", "volume", "image", "secret", "config"],
-  "See what is running": ["ps", "logs", "top", "dashboard", "info"],
+  "See what is running": ["status", "ps", "logs", "top", "dashboard", "info"],
   "Find problems": ["doctor", "task", "events", "history", "notify"],
   "Share the swarm": ["access", "team", "token"],
   "Maintain the swarm": ["update", "upgrade", "ca", "unlock", "unlock-key", "leave", "uninstall"],
@@ -119,5 +119,4 @@ export const GUESSES: ReadonlyMap<string, string> = new Map([
   ["deploy", '"swarm up"'],
   ["rollback", '"swarm stack rollback STACK" or "swarm service rollback SERVICE"'],
   ["scale", '"swarm service scale SERVICE=REPLICAS"'],
-  ["status", '"swarm ps" or "swarm doctor"'],
 ]);

@@ -177,6 +177,13 @@ function addVerbs(root: SwarmCommand, context: Context): void {
   root.later("run", "Run a command in a one-off task of a service", async (command) => {
     (await import("./commands/run.ts")).addRun(command, context);
   });
+  root.later(
+    "status",
+    "Show projects, backups, nodes and what needs attention",
+    async (command) => {
+      (await import("./commands/status.ts")).addStatus(command, context);
+    },
+  );
   root.later("top", "Show nodes, services and waiting tasks, live", async (command) => {
     (await import("./commands/top.ts")).addTop(command, context);
   });

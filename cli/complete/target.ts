@@ -46,6 +46,7 @@ const KINDS_BY_NOUN: Readonly<Record<string, NameKind>> = {
   "JOIN-TOKEN": "join-token",
   NETWORK: "network",
   NODE: "node",
+  PROJECT: "stack",
   TEAM: "team",
   RECEIVER: "receiver",
   SECRET: "secret",

@@ -11,11 +11,12 @@ const EXIT: Readonly<Record<Problem["Level"], number>> = {
   note: 0,
 };
 
-/** One line for each finding, and one for what is fine. */
+/** One line for each finding, unless `beforeNext` begins another, and one for what is fine. */
 export function findingsText(
   findings: readonly Problem[],
   well: readonly string[],
   isColoured = false,
+  beforeNext = " ",
 ): string {
   const shown = (level: string): string => {
     const text = (level === "mended" ? "repaired" : level).padEnd("warning".length);
@@ -24,8 +25,8 @@ export function findingsText(
   const lines = findings.map(({ Level, Cause, Evidence, Next }) => {
     // Docker's own messages end with a full stop.
     const end = Evidence.endsWith(".") ? "" : ".";
-    const advice = Next === "" ? "" : `${end} Next: ${Next}`;
-    return `${shown(Level)}  ${printable(`${Cause}: ${Evidence}${advice}`)}\n`;
+    const advice = Next === "" ? "" : `${end}${beforeNext}Next: ${printable(Next)}`;
+    return `${shown(Level)}  ${printable(Evidence ? `${Cause}: ${Evidence}` : Cause)}${advice}\n`;
   });
   return lines.join("") + (well.length === 0 ? "" : `${shown("ok")}  ${well.join(", ")}\n`);
 }
@@ -36,7 +37,7 @@ export function unknownText(unknown: readonly string[]): string {
 }
 
 /** Ends the command with the status of the most severe finding, if there is one. */
-export function exitBy(findings: readonly Problem[]): void {
+export function exitBy(findings: readonly Pick<Problem, "Level">[]): void {
   const status = Math.max(0, ...findings.map(({ Level }) => EXIT[Level]));
   if (status > 0) throw new QuietExit(status);
 }

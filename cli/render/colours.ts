@@ -41,6 +41,11 @@ export function colouredState(text: string): string {
   return (BY_STATE[text.split(" ", 1)[0]!.toLowerCase()] ?? yellow)(text);
 }
 
+/** `text` in the colour of `state`. */
+export function colouredLike(state: string, text: string): string {
+  return (BY_STATE[state] ?? plain)(text);
+}
+
 /** Running and desired tasks, `2/3`: green if all run, red if none does. */
 function colouredReplicas(text: string): string {
   const [, running, wanted] = /^(\d+)\/(\d+)/.exec(text) ?? [];

@@ -112,7 +112,7 @@ describe("errors", () => {
   const usage: readonly (readonly [string, number, RegExp])[] = [
     ["servce ls", 1, /^swarm: unknown command 'servce'\. Did you mean service\?\n/],
     ["stak deploy", 1, /^swarm: unknown command 'stak'\. Did you mean stack\?\n/],
-    ["status -v", 1, /^swarm: unknown command 'status'\. Use "swarm ps" or "swarm doctor"\n/],
+    ["deploy -v", 1, /^swarm: unknown command 'deploy'\. Use "swarm up"\n/],
     ["-H unix:///none scale -d web=2", 1, /Use "swarm service scale SERVICE=REPLICAS"\n/],
     ["rollback", 1, /Use "swarm stack rollback STACK" or "swarm service rollback SERVICE"\n/],
     ["node down", 1, /^swarm: unknown command 'down'\n/],

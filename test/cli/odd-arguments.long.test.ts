@@ -80,8 +80,8 @@ describe("every command, with missing, doubled and odd arguments", () => {
         Object.assign(api.objects, structuredClone(objects));
         const { status, out, err } = await runSwarm(line, api, { signal: patience.signal });
         cancel();
-        // The findings of `swarm doctor` and `swarm network doctor` are their regular output.
-        const told = /^(?:network )?doctor\b/.test(words.join(" ")) ? out + err : err;
+        // The findings of `swarm status` and of both doctors are their regular output.
+        const told = /^(?:status|(?:network )?doctor)\b/.test(words.join(" ")) ? out + err : err;
         const isFine =
           STATUSES.includes(status) && !INTERNAL.test(told) && (status < 1 || told !== "");
         if (!isFine && status !== 130) wrong.push(`${JSON.stringify(line)}: ${status}, ${err}`);

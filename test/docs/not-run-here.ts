@@ -14,6 +14,7 @@ export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
   { page: "docs/install.md", test: "test/package/server.test.ts" },
   { page: "docs/swarmd.md", words: "backup-every: 1h", test: "test/node/config-file.test.ts" },
   { page: "docs/migrating.md", test: "test/docker/lab/migrate.test.ts" },
+  { page: "docs/status.md", test: "test/cli/status.test.ts" },
   { page: "docs/up.md", test: "test/cli/up.long.test.ts" },
   { page: "docs/project.md", test: "test/docker/lab/story/chapters/daily.ts" },
   { page: "docs/sidecars.md", test: "test/docker/lab/sidecars.test.ts" },

@@ -257,6 +257,7 @@ export const FLAG_EFFECTS: Readonly<Record<string, Effects>> = {
   },
   "dashboard | --url": { "--origin https://a.test": "Origin:https://a.test" },
   doctor: answer("Well"),
+  status: answer("Summary"),
   history: { ...list("Name", "web"), "--limit 7": "limit:7" },
   "image ls": list("Name", "app:1", "1d"),
   "image push | --from-nodes app:1": { "--node beta": "Nodes:[beta]", ...NO_PROGRESS },

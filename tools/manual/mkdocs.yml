@@ -28,6 +28,7 @@ nav:
       - docs/comparison.md
       - docs/migrating.md
   - Work daily:
+      - docs/status.md
       - docs/project.md
       - docs/dashboard.md
       - docs/images.md
