@@ -9,12 +9,15 @@ import { contextOf } from "./harness.ts";
 
 const FOLDERS = "api ca cli client contract dashboard lib manager model node programs raft worker";
 
+/** There, "swarm" is an argument of the shells' own commands. */
+const SHELL_SCRIPTS = "cli/complete/scripts.ts";
+
 /** Stands for a value that is inserted at run time. */
 const VALUE = "§";
 
 /** After these words, "swarm" is a noun. */
 const AS_NOUN =
-  /(?:\b(?:the|this|that|an?|its|own|your|one|no|each|new|old|of|in|same|whole|lost|another|Docker|Docker's|docker|-c)|[-/.$])\s?$/i;
+  /(?:\b(?:the|this|that|an?|its|own|your|one|no|each|new|old|of|in|same|whole|lost|another|Docker|Docker's|docker)|[-/.$])\s?$/i;
 
 /** After these, it can only begin a command. */
 const AS_COMMAND = /(?:(?:Next|See|First|run): |&& |\\"|[a-z] ")$/;
@@ -92,7 +95,8 @@ describe("the commands in hints and findings", function () {
       fs
         .readdirSync(path.join(ROOT, folder), { recursive: true, encoding: "utf8" })
         .filter((name) => /\.tsx?$/.test(name))
-        .map((name) => path.join(folder, name)),
+        .map((name) => path.join(folder, name))
+        .filter((file) => file !== SHELL_SCRIPTS),
     );
     const refusals: string[] = [];
     let count = 0;
