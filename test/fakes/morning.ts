@@ -20,7 +20,7 @@ export function member(
   more: Partial<Service> & { labels?: object; volumes?: readonly string[]; lacks?: string } = {},
 ): Service {
   const { labels, volumes = [], lacks, ...rest } = more;
-  const stack = name.includes("_") ? { [STACK_LABEL]: name.split("_")[0]! } : {};
+  const stack: object = name.includes("_") ? { [STACK_LABEL]: name.split("_")[0]! } : {};
   const Mounts = volumes.map((Source) => ({ Type: "volume", Source, Target: `/${Source}` }));
   const Dependencies = lacks ? [{ Service: lacks, Condition: "started" as const, Met: false }] : [];
   return service(name, {

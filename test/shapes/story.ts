@@ -169,7 +169,7 @@ export class Project {
     return parts.flatMap(({ volumes }) => volumes.map(nodeVolumeJson));
   }
 
-  async #findings(): Promise<ReturnType<typeof diagnose>["Findings"]> {
+  async #findings(): Promise<ReturnType<typeof diagnoseInFull>["Findings"]> {
     const facts = {
       nowMs: this.cluster.nowMs,
       swarm: {},
