@@ -135,6 +135,20 @@ export function splitOwnerWarnings(view: StoreView, service: Service): readonly 
   ];
 }
 
+/** Says that the first service of a stack goes to the team that had it before. `view` is from before the write. */
+export function formerTeamWarnings(
+  view: StoreView,
+  { spec }: Service,
+  caller: Caller,
+): readonly string[] {
+  const [stack, team] = [labelOf(spec, STACK_LABEL), ownerOf(spec)];
+  if (team === "" || caller.team || ownerOf(view.stack.get(stack)?.spec) !== team) return [];
+  if (view.service.by("stack", stack).size > 0) return [];
+  return [
+    `stack ${stack} belongs to team ${team}, as it did before it was removed. To change that, an admin runs: swarm team unassign stack ${shellWord(stack)}`,
+  ];
+}
+
 /** The labels with which a spec would give away or share the volumes that it creates. */
 function accessLabels(spec: MaybeSpec): readonly string[] {
   return allOf(spec?.task, "mounts").flatMap(({ source, volume }) =>

@@ -15,7 +15,7 @@ import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { STACK_FIELD } from "../store/unstorable.ts";
 import { readView, bindCalls, type ControlModules, type Rpc } from "./context.ts";
-import { splitOwnerWarnings, withDataAccess } from "./data-access.ts";
+import { formerTeamWarnings, splitOwnerWarnings, withDataAccess } from "./data-access.ts";
 import { withServiceDefaults } from "./defaults.ts";
 import { addressWarnings } from "./fixed-addresses.ts";
 import { listObjects } from "./list.ts";
@@ -77,7 +77,7 @@ async function writeOne(
     const draft = withFormerName(tx.view, withSafeOrder(tx.view, draftIn(tx.view)));
     checkKeptVolumes(tx.view, draft);
     checkInheritance(tx.view, [[draft.service.id, draft.service]]);
-    notes = draft.warnings ?? [];
+    notes = [...(draft.warnings ?? []), ...formerTeamWarnings(tx.view, draft.service, call.caller)];
     return writeDraft(tx, draft, { modules, call, view: tx.view });
   };
   const written = await retryOnConflict(() => store.update(write, call));

@@ -195,7 +195,7 @@ function narrowedTo(stack: Stack, service: Service): Stack {
 
 /**
  * Notes in its stack's record that a service is removed, by whichever client. With the last service goes what a rollback
- * would return to, and the whole record if the stack leaves neither data nor sites.
+ * would return to, and the whole record if the stack leaves neither data nor sites, and is not a team's project.
  */
 export function noteRemoval(tx: Transaction, service: Service): void {
   const name = labelOf(service.spec, STACK_LABEL);
@@ -216,7 +216,9 @@ export function noteRemoval(tx: Transaction, service: Service): void {
   );
   const isLast = services.length === 1;
   const hasNames = before.spec?.volumes.some((one) => one.name !== one.volume);
-  if (removed.length === 0 && !hasNames && (isLast || !stored)) {
+  const hasTeam =
+    stored?.spec?.isCompose && ownerOf(stored.spec) !== "" && mayRemember(stored, service);
+  if (removed.length === 0 && !hasNames && !hasTeam && (isLast || !stored)) {
     if (stored) tx.remove("stack", stored);
     return;
   }

@@ -20,7 +20,7 @@ import type { StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
 import { HANDOVER_FIELD, STACK_FIELD } from "../../store/unstorable.ts";
 import { checkVersion, readView, type ControlModules, type Rpc } from "../context.ts";
-import { splitOwnerWarnings } from "../data-access.ts";
+import { formerTeamWarnings, splitOwnerWarnings } from "../data-access.ts";
 import { hasLabel } from "../filter.ts";
 import { addressWarnings } from "../fixed-addresses.ts";
 import {
@@ -162,6 +162,7 @@ function deploy(
     ...drafts.map(({ service }) => [service.id, service] as const),
   ]);
   checkInheritance(view, end);
+  const returned = created[0] ? formerTeamWarnings(view, created[0], call.caller) : [];
   // 3. Removals come first, because they free names and claims. Each other service is checked against the end state.
   for (const service of gone) writeRemoval(tx, service);
   const written = drafts.map((draft) => {
@@ -173,10 +174,13 @@ function deploy(
   const origin = { end, person: call.caller.person ?? "", timeMs: modules.clock.now() };
   return {
     serviceIds: steps.map((step) => subjectOf(step).id),
-    warnings: written.flatMap((service) => [
-      ...splitOwnerWarnings(view, service),
-      ...addressWarnings(view, service),
-    ]),
+    warnings: [
+      ...returned,
+      ...written.flatMap((service) => [
+        ...splitOwnerWarnings(view, service),
+        ...addressWarnings(view, service),
+      ]),
+    ],
     isRecorded: spec !== null && writeRecord(tx, request, spec, origin),
   };
 }
