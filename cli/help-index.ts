@@ -30,7 +30,7 @@ export const COMMAND_GROUPS: Readonly<Record<string, readonly string[]>> = {
   "Provide what applications need": ["proxy", "network", "volume", "image", "secret", "config"],
   "See what is running": ["status", "ps", "logs", "top", "dashboard", "info"],
   "Find problems": ["doctor", "task", "events", "history", "notify"],
-  "Share the swarm": ["access", "team", "token"],
+  "Share the swarm": ["invite", "access", "team", "token"],
   "Maintain the swarm": ["update", "upgrade", "ca", "unlock", "unlock-key", "leave", "uninstall"],
   "Back up and recover": ["backup", "recover", "rejoin"],
   "Come from Docker's swarm mode": ["migrate", "apply"],
@@ -69,6 +69,7 @@ const CONFUSABLE: readonly Readonly<Record<string, string>>[] = [
   {
     "node drain": "move the tasks off a node, which stays a member",
     "node evict": "replace the tasks of a disconnected node now",
+    "node retire": "move everything off a node, and remove it",
     "node rm": "remove another node from the swarm",
     leave: "take this node out of the swarm",
   },
@@ -90,6 +91,7 @@ const CONFUSABLE: readonly Readonly<Record<string, string>>[] = [
   },
   {
     "token create": "let a program use the API",
+    invite: "let a person or CI work on a project",
     "access invite": "let a person log in",
     "join-token create": "let a machine join",
   },

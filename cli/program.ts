@@ -149,6 +149,9 @@ function addVerbs(root: SwarmCommand, context: Context): void {
   root.later("leave", "Leave the swarm", async (command) => {
     (await import("./commands/leave.ts")).addLeave(command, context);
   });
+  root.later("invite", "Let a colleague or CI work on a project", async (command) => {
+    (await import("./commands/invite.ts")).addInvite(command, context);
+  });
   root.later("login", "Log in to a swarm with an invitation or a token", async (command) => {
     (await import("./commands/login.ts")).addLogin(command, context);
   });

@@ -1,6 +1,9 @@
 /** Port of a manager's control API. */
 export const MANAGER_PORT = 2377;
 
+/** Port on which managers serve people and programs with tokens. */
+export const ACCESS_PORT = 2376;
+
 /**
  * Values of settings that the user leaves out, the same as in swarm mode. Specs are stored as given, so readers of
  * a setting must apply these defaults.

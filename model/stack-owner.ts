@@ -31,7 +31,8 @@ export function stackRefusal(
   if (holders.length > named.length) named.push(`${holders.length - named.length} more`);
   const owner = first.owner ? `team ${first.owner}` : "no team";
   const text = `stack ${stack} already exists, and belongs to ${owner} (${named.join(", ")}): choose another name, or ask`;
-  if (first.kind === "service") return `${text} an admin`;
+  if (first.kind === "service")
+    return `${text} an admin to run: swarm invite NAME --project ${shellWord(stack)}`;
   // An admin's stack rm would also remove what the team has in a stack with several owners.
   return first.owner
     ? `${text} that team, which has no service in it, to free the name: swarm stack rm ${shellWord(stack)}`

@@ -1,5 +1,5 @@
 /** Finds the services of teams that their operators could not create, such as those from before a rule was added. */
-import { TEAM_LABEL } from "../../contract/api/labels.ts";
+import { STACK_LABEL, TEAM_LABEL } from "../../contract/api/labels.ts";
 import type { RuleException } from "../../contract/api/access-types.ts";
 import { confinementFor, confinementOf } from "../../model/confinement.ts";
 import { isShared, ownerOf } from "../../model/owner.ts";
@@ -36,11 +36,17 @@ function uncheckedUser(service: Service, cluster: Cluster | undefined): readonly
     : [];
 }
 
-/** The exceptions among the services that the caller may see. */
-export async function listExceptions(request: ApiRequest): Promise<readonly RuleException[]> {
+/** The exceptions among the services that the caller may see: those of teams, or those of `stack`. */
+export async function listExceptions(
+  request: ApiRequest,
+  stack = "",
+): Promise<readonly RuleException[]> {
   const { call, consistency, person } = request;
   const control = request.control();
-  const filter = make("ListFilter", { labels: [person.label || TEAM_LABEL] });
+  const labels = stack
+    ? [`${STACK_LABEL}=${stack}`, person.label].filter(Boolean)
+    : [person.label || TEAM_LABEL];
+  const filter = make("ListFilter", { labels });
   const { services } = await control.listServices({ filter, page: null, consistency }, call);
   if (services.length === 0) return [];
   const cluster = (await control.getCluster({ consistency }, call)).cluster ?? undefined;

@@ -29,12 +29,12 @@ import { exceedsLabel, rightFor } from "./rights.ts";
 import { extrasOf } from "../../model/containers.ts";
 import { allOf } from "../../model/workload.ts";
 import { noSuchObject } from "../../lib/errors.ts";
-import { isShared, ownerOf, withLabel } from "../../model/owner.ts";
+import { isShared, labelOf, ownerOf, withLabel } from "../../model/owner.ts";
 import { serviceSpecs, usedBy, visible, withFreeNames } from "./reach.ts";
 import { withOwner, type Owned } from "./ownership.ts";
 import { isPredefined, withCallersLabel } from "../routes/networks.ts";
 import { readNetworkSpec } from "../translate/network.ts";
-import { TEAM_LABEL } from "../../contract/api/labels.ts";
+import { STACK_LABEL, TEAM_LABEL } from "../../contract/api/labels.ts";
 import { boundVolumes } from "./volumes.ts";
 import { forbidden } from "../request-error.ts";
 import { replicaOf } from "../../model/data/volume-mounts.ts";
@@ -124,7 +124,11 @@ class ScopeCheck {
 
   async #checkService(ref: string): Promise<Service> {
     const service = await findService(this.#request, ref);
-    this.#own(service.spec, "the service");
+    const stack = this.#person.team && labelOf(service.spec, STACK_LABEL);
+    const refuse: Refuse = stack
+      ? (why) => this.#refuse(`${why} (see "swarm invite NAME --project ${shellWord(stack)}")`)
+      : this.#refuse;
+    this.#ownLabels(service.spec?.annotations?.labels ?? {}, "the service", refuse);
     this.#subject = replicaOf(service, 1);
     return service;
   }
@@ -188,10 +192,10 @@ class ScopeCheck {
       );
   }
 
-  #ownLabels(labels: Labels, what: string): void {
+  #ownLabels(labels: Labels, what: string, refuse = this.#refuse): void {
     const { label, team } = this.#person;
     if (team && !matchesLabels(labels, [label]))
-      throw this.#refuse(`may not use ${what}, which does not belong to the team`);
+      throw refuse(`may not use ${what}, which does not belong to the team`);
     if (label !== "" && !matchesLabels(labels, [label]))
       throw this.#refuse(
         `may only use objects with the label ${label}, and ${what} does not have it`,

@@ -1,6 +1,7 @@
 /** The port on which all managers serve people and programs with tokens. */
 import { sleep } from "../../lib/clock.ts";
 import type { AccessPort } from "../../contract/api/access-types.ts";
+import { ACCESS_PORT } from "../../contract/defaults.ts";
 import { PORT_MAX } from "../../lib/host-port.ts";
 import { make } from "../../proto/codec.ts";
 import type { ApiRequest } from "../api-request.ts";
@@ -10,7 +11,6 @@ import type { ManagerAnswer } from "../swarm-node.ts";
 import { some } from "../translate/common.ts";
 
 /** Docker's port for its API with TLS. */
-const DEFAULT_PORT = 2376;
 /** How long managers that answer get to apply the setting. */
 const APPLY_MS = 5_000;
 const POLL_MS = 50;
@@ -73,7 +73,7 @@ export const accessPortRoutes = {
   "POST /skep/v1/access-port": async (request, { body }) => {
     const { Port, Names: names, Certificate: certificate, Key: key } = body;
     if (Port < 0 || Port > PORT_MAX) throw badRequest(`a port is between 1 and ${PORT_MAX}`);
-    const setting = make("AccessPort", { port: Port || DEFAULT_PORT, names, certificate, key });
+    const setting = make("AccessPort", { port: Port || ACCESS_PORT, names, certificate, key });
     await request.control().setAccessPort({ setting }, request.call);
     return json(await describe(request));
   },

@@ -65,7 +65,8 @@ export const teamRoutes = {
     return empty();
   },
 
-  "GET /skep/v1/rule-exceptions": async (request) => json(await listExceptions(request)),
+  "GET /skep/v1/rule-exceptions": async (request, { query }) =>
+    json(await listExceptions(request, query.stack)),
 
   "DELETE /skep/v1/teams/:name": async (request, { name }) => {
     await request.control().removeTeam({ name }, request.call);

@@ -21,18 +21,20 @@ const LINES_MAX = 20;
 /**
  * Shows the remaining tasks of the drained `nodes` and what each waits for, until there are none. If `context.signal`
  * times out, throws an error that lists them.
+ * @param ignored the IDs of services whose tasks are not waited for
  */
 export async function watchDrain(
   api: Api,
   nodes: readonly Node[],
   context: Context,
   isQuiet: boolean,
+  ignored: ReadonlySet<string> = new Set(),
 ): Promise<void> {
   const where = nodes.map(nodeName).join(", ");
   const display = isQuiet ? undefined : openDisplay(context);
   let left: readonly ProgressLine[] = [];
   try {
-    for await (const lines of polls(() => readLeft(api, nodes), workOf(api, context))) {
+    for await (const lines of polls(() => readLeft(api, nodes, ignored), workOf(api, context))) {
       left = lines;
       const count = `${left.length} task${left.length === 1 ? "" : "s"}`;
       const overall = left.length === 0 ? `${where}: no tasks left` : `${where}: ${count} left`;
@@ -56,11 +58,11 @@ export async function watchDrain(
 }
 
 /** A line for each task that the nodes still have. */
-async function readLeft(api: Api, nodes: readonly Node[]): Promise<readonly ProgressLine[]> {
+async function readLeft(api: Api, nodes: readonly Node[], ignored: ReadonlySet<string>): Promise<readonly ProgressLine[]> {
   const ids = nodes.map(({ ID }) => ID);
   // Containers of `docker run --network` have tasks without a service. Nobody moves them.
   const left = (await listTasks(api, { node: ids })).filter(
-    (task) => task.ServiceID && !hasEnded(task),
+    (task) => task.ServiceID && !ignored.has(task.ServiceID) && !hasEnded(task),
   );
   if (left.length === 0) return [];
   const services = new Set(left.map(({ ServiceID }) => ServiceID ?? ""));

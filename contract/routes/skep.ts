@@ -290,8 +290,10 @@ export const SKEP_ROUTES = {
   "GET /skep/v1/teams": route<Get<readonly Access.Team[]>>(view("common"), "dashboard"),
   /** createTeam: Creates a team. */
   "POST /skep/v1/teams": route<Post<Access.TeamRequest, Access.Team>>(ADMIN, "dashboard", 201),
-  /** listRuleExceptions: The services of teams that their operators could not create. */
-  "GET /skep/v1/rule-exceptions": route<Get<readonly Access.RuleException[]>>(view("team")),
+  /** listRuleExceptions: The services of teams that their operators could not create. With `stack`, those of that stack, also if it has no team. */
+  "GET /skep/v1/rule-exceptions": route<Get<readonly Access.RuleException[], { stack?: string }>>(
+    view("team"),
+  ),
   /** setQuota: Changes limits of a team. Its services keep running if they exceed them. */
   "POST /skep/v1/teams/:name/quota": route<{ body: QuotaRequest }>(ADMIN, "dashboard", 204),
   /** setOwner: Gives an object, or all objects of a stack, to a team. No task is restarted. */

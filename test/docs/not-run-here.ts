@@ -32,7 +32,7 @@ export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
   { page: "docs/teams.md", test: "test/system/teams.long.test.ts" },
   { page: "docs/ci.md", test: "test/system/access.long.test.ts" },
   { page: "docs/stacks.md", words: "docker --context", test: "test/system/access.long.test.ts" },
-  ...["swarm team create", "swarm whoami", "login --renew"].map((words) => ({
+  ...["swarm invite", "swarm whoami", "login --renew"].map((words) => ({
     page: "docs/access.md",
     words,
     test: "test/system/access.long.test.ts",

@@ -14,8 +14,9 @@ export function openLocalSwarmd(
   {
     log = silentLog,
     clock = systemClock,
+    seed = "swarmd",
     onFailure = (error: unknown): void => assert.ifError(error),
-  }: { log?: Logger; clock?: Clock; onFailure?: (error: unknown) => void } = {},
+  }: { log?: Logger; clock?: Clock; seed?: string; onFailure?: (error: unknown) => void } = {},
 ): Promise<Swarmd> {
   const options: SwarmdOptions = {
     stateDir: dir,
@@ -37,7 +38,7 @@ export function openLocalSwarmd(
     timeoutFactor: TIMEOUT_FACTOR,
     ...more,
   };
-  const random = new SeededRandom("swarmd");
+  const random = new SeededRandom(seed);
   const modules = { clock, random, log, version: "test" };
   return Swarmd.open(options, modules, onFailure);
 }

@@ -213,6 +213,8 @@ swarm access open
   cli/login: --cert --key --name --port
 swarm access revoke
   cli/login: --group --team
+swarm invite
+  cli/invite: --ci --plan --port --project --role --team --ttl --yes
 swarm login
   cli/login: --name --renew
 swarm logout
@@ -266,6 +268,9 @@ swarm node drain
   system/everyday.long: --deadline
 swarm node reboot
   client/hosts/reboot: --all --force --if-required --run --start-over --timeout
+swarm node retire
+  cli/node-retire: --force --gone --leave-data --plan --ssh --ssh-user --yes
+  client/hosts/retire-plan: --leave-backups --leave-images
 swarm node update
   cli/cluster: --availability --label-add --label-rm
 swarm node what-if

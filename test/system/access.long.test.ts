@@ -94,10 +94,11 @@ describeInOwnNetwork("the recipes for access and CI", import.meta.url, sandboxRe
     fs.writeFileSync(file("compose.yaml"), composeOf("sleep 3600"));
   });
 
-  it("lets a colleague deploy after three commands", async () => {
-    const invitation = /^skep_.*/m.exec(await sh("admin", access("swarm team create")))![0];
-    fs.writeFileSync(file("invitation"), invitation);
-    token = await sh("admin", ci("swarm token create"));
+  it("lets a colleague deploy an existing project after one command", async () => {
+    await sh("admin", "swarm up -p demo");
+    const invite = (example: string) => sh("admin", `${example.trim()} --team web --yes`);
+    fs.writeFileSync(file("invitation"), await invite(access("swarm invite")));
+    token = await invite(ci("swarm invite"));
     assert.match(
       await sh("ada", `exec <invitation\n${access("swarm whoami")}`),
       /The service runs/,

@@ -58,9 +58,7 @@ export function addPortCommands(access: SwarmCommand, context: Context): void {
         throw invalid(`${body.Key === "" ? key : cert} is empty`);
       const api = await apiOf(command, context);
       await report(api, () => send(api, "POST /skep/v1/access-port", { body }), context);
-      context.err.write(
-        "Next: swarm team create TEAM, then swarm access invite USER --team TEAM\n",
-      );
+      context.err.write("Next: swarm invite NAME --project PROJECT\n");
     });
   access
     .command("close")

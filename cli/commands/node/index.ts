@@ -35,6 +35,9 @@ export function addNodeCommands(node: SwarmCommand, context: Context): void {
   node.later("reboot", "Patch and reboot machines over SSH, one at a time", async (command) => {
     (await import("./reboot.ts")).addNodeReboot(command, context);
   });
+  node.later("retire", "Move a node's data and tasks away, and remove it", async (command) => {
+    (await import("./retire.ts")).addNodeRetire(command, context);
+  });
   addNodeRm(node, context);
   addNodeUpdate(node, context);
   addNodeWhatIf(node, context);

@@ -90,7 +90,7 @@ describe("docs/hosts.md, on four machines with only Docker and sshd", function (
     const reboots = ["node reboot --all", "etcd"].map(
       (words) => blockWith("docs/hosts.md", words).text,
     );
-    assert.deepEqual(page.left, reboots);
+    assert.deepEqual(page.left, [...reboots, blockWith("docs/hosts.md", "node retire").text]);
     assert.equal(
       await machine(4).run("echo piped | swarm --context prod service exec -i web busybox cat"),
       "piped",
@@ -135,5 +135,12 @@ describe("docs/hosts.md, on four machines with only Docker and sshd", function (
     assert.match(output, /^Nodes upgraded: 4$/m);
     await machine(1).run("swarm doctor --bundle /tmp/report.json");
     assert.match(await machine(1).run("cat /tmp/report.json"), /registered with the leader/);
+  });
+
+  it("retires a machine, which can then leave", async () => {
+    const command = blockWith("docs/hosts.md", "node retire").text.replace("machine1# ", "").trim();
+    assert.match(await machine(1).run(`${command} --yes`), /^Node machine4 is retired/m);
+    assert.doesNotMatch(await nodes(), /machine4/);
+    await machine(4).run("swarm leave");
   });
 });

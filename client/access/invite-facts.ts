@@ -1,0 +1,46 @@
+/** Reads what decides how somebody gets access to a project. Changes nothing. */
+import type {
+  AccessPort,
+  AccessToken,
+  RoleBinding,
+  RuleException,
+  Team,
+} from "../../contract/api/access-types.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import type { Network, SecretOrConfig, Task } from "../../contract/api/types.ts";
+import type { Site } from "../../contract/sites/site-types.ts";
+import { send, type Api } from "../api.ts";
+import { listNetworks } from "../calls/networks.ts";
+import { listTasks } from "../calls/tasks.ts";
+import { stackFilters } from "../stack/stack-objects.ts";
+
+/** Only the tasks and exceptions are limited to the project. */
+export interface InviteFacts {
+  readonly services: readonly Service[];
+  readonly networks: readonly Network[];
+  readonly secrets: readonly SecretOrConfig[];
+  readonly configs: readonly SecretOrConfig[];
+  readonly sites: readonly Site[];
+  readonly tasks: readonly Task[];
+  readonly exceptions: readonly RuleException[];
+  readonly teams: readonly Team[];
+  readonly bindings: readonly RoleBinding[];
+  readonly tokens: readonly AccessToken[];
+  readonly port: AccessPort;
+}
+
+export async function readInviteFacts(api: Api, project: string): Promise<InviteFacts> {
+  return {
+    services: await send(api, "GET /services"),
+    networks: (await listNetworks(api)).networks,
+    secrets: await send(api, "GET /secrets"),
+    configs: await send(api, "GET /configs"),
+    sites: await send(api, "GET /skep/v1/sites"),
+    tasks: await listTasks(api, stackFilters(project)),
+    exceptions: await send(api, "GET /skep/v1/rule-exceptions", { query: { stack: project } }),
+    teams: await send(api, "GET /skep/v1/teams"),
+    bindings: await send(api, "GET /skep/v1/role-bindings"),
+    tokens: await send(api, "GET /skep/v1/tokens"),
+    port: await send(api, "GET /skep/v1/access-port"),
+  };
+}

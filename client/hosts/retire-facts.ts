@@ -1,0 +1,60 @@
+/** Reads what would leave the swarm with a node. Changes nothing. */
+import type { KeptImage, MovesPlan, VolumeBackups } from "../../contract/api/data-types.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import type { NodeLoss } from "../../contract/api/skep-types.ts";
+import type { Node } from "../../contract/api/types.ts";
+import { failedPrecondition } from "../../lib/errors.ts";
+import { send, type Api } from "../api.ts";
+import { planDrain } from "../calls/move-plans.ts";
+import { readNodeData, type NodeData } from "../calls/node-data.ts";
+import { readRemovalEffects } from "../calls/node-removal.ts";
+import { readNode } from "../calls/nodes.ts";
+import { listNodes } from "./membership.ts";
+
+/** What the records say of a node that does not answer. */
+export interface RecordedData extends NodeData {
+  /** Sentences on the services that have directories there. */
+  readonly directories: readonly string[];
+}
+
+export interface RetireFacts {
+  readonly node: Node;
+  readonly nodes: readonly Node[];
+  /** With their numbers of tasks. */
+  readonly services: readonly Service[];
+  readonly loss: NodeLoss;
+  readonly data: MovesPlan | RecordedData;
+  readonly backups: VolumeBackups;
+  readonly images: readonly KeptImage[];
+}
+
+async function readData(api: Api, { ID, Status }: Node): Promise<RetireFacts["data"]> {
+  if (Status.State !== "ready") {
+    const { lines } = await readRemovalEffects(api, ID, []);
+    const directories = lines.filter((line) => !line.startsWith(" "));
+    return { ...(await readNodeData(api, ID)), directories };
+  }
+  const plan = await planDrain(api, ID, true);
+  if (plan) return plan;
+  throw failedPrecondition(
+    "the leader is too old to say which data the node has. Next: swarm upgrade",
+  );
+}
+
+export function listCountedServices(api: Api): Promise<readonly Service[]> {
+  return send(api, "GET /services", { query: { status: true } });
+}
+
+/** Throws if a part cannot be read, so that nothing counts as absent because it is unknown. */
+export async function readRetireFacts(api: Api, nodeId: string): Promise<RetireFacts> {
+  const node = await readNode(api, nodeId);
+  const [nodes, services, loss, data, backups, images] = await Promise.all([
+    listNodes(api),
+    listCountedServices(api),
+    send(api, "GET /skep/v1/nodes/what-if", { query: { down: [node.ID] } }),
+    readData(api, node),
+    send(api, "GET /skep/v1/volume-backups"),
+    send(api, "GET /skep/v1/images/kept"),
+  ]);
+  return { node, nodes, services, loss, data, backups, images };
+}

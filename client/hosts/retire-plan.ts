@@ -1,0 +1,221 @@
+/** What retiring a node takes, and what stands in the way. Pure. */
+import type { LeftData, MovesPlan } from "../../contract/api/data-types.ts";
+import { nameIn } from "../../contract/api/image.ts";
+import { leftDataText } from "../../contract/left-data.ts";
+import { counted, namesText } from "../../lib/counted.ts";
+import { groupBy } from "../../lib/group-by.ts";
+import { quorumOf } from "../../lib/quorum.ts";
+import { shellWord } from "../../lib/words.ts";
+import { copyLines } from "../calls/node-data.ts";
+import { quorumNow } from "../views/quorum.ts";
+import { nodeName } from "../views/swarm.ts";
+import { nodeAddress } from "./destinations.ts";
+import type { Obstacle } from "./prerequisites.ts";
+import type { RecordedData, RetireFacts } from "./retire-facts.ts";
+
+export type Waiver = "--force" | "--gone" | "--leave-backups" | "--leave-data" | "--leave-images";
+
+export interface RetireObstacle extends Obstacle {
+  /** The flag that gives it up. Without one, it has to be solved. */
+  readonly waiver?: Waiver;
+  /** What it is about, in words that stay the same while the node is emptied. */
+  readonly keys: readonly string[];
+}
+
+const wordFor = ({ node }: RetireFacts): string => shellWord(nodeName(node));
+
+const replicaText = ({ Service, Slot }: Pick<LeftData, "Service" | "Slot">): string =>
+  Slot === 0 ? Service : `${Service}.${Slot}`;
+
+export function movesOf({ data }: RetireFacts): MovesPlan["Moves"] {
+  return "Moves" in data ? data.Moves : [];
+}
+
+export function isManager({ node }: Pick<RetireFacts, "node">): boolean {
+  return node.Spec.Role === "manager" || node.ManagerStatus !== undefined;
+}
+
+function managerObstacles(facts: RetireFacts): readonly RetireObstacle[] {
+  const { node, nodes, loss } = facts;
+  if (!isManager(facts)) return [];
+  const { total, up } = quorumNow(nodes.filter(({ ID }) => ID !== node.ID));
+  const common = { Subject: "managers", keys: ["managers"] };
+  if (total === 0) {
+    const Remedy =
+      nodes.length > 1
+        ? "make another node a manager: swarm node promote NODE"
+        : "add the machine that replaces it: swarm node add --role manager HOST";
+    return [{ ...common, Cause: `${nodeName(node)} is the last manager`, Remedy }];
+  }
+  if (up < quorumOf(total)) {
+    const Cause = `only ${up} of the other ${counted(total, "manager")} can be reached, so the swarm would lose its quorum`;
+    return [{ ...common, Cause, Remedy: "start the managers that are down, or retire them first" }];
+  }
+  return (loss.Unreached ?? []).map(({ Hostname, Addr, From }) => ({
+    Subject: "managers",
+    Cause: `${Hostname} may lead next, but ${namesText(From)} cannot reach it at ${Addr}`,
+    Remedy: "open that port",
+    waiver: "--force",
+    keys: [`unreached ${Hostname}`],
+  }));
+}
+
+function leftRemedy({ Kind, Name }: LeftData, node: string): string {
+  const volume = `--node ${node} ${shellWord(Name)}`;
+  if (Kind === "bind")
+    return `stop the service, copy the files to another node, and run: swarm volume choose ${shellWord(Name)} --node NODE`;
+  if (Kind === "device") return "copy its files into a named volume, and mount that instead";
+  if (Kind === "anonymous")
+    return "copy its files out with swarm cp, and mount a named volume there";
+  const save = `save it with "swarm backup volume save ${volume} FILE"`;
+  return Kind === "global" ? save : `${save}, and delete it with "swarm volume rm ${volume}"`;
+}
+
+function leftObstacle(left: LeftData, node: string): RetireObstacle {
+  const { Kind, Name, Service } = left;
+  const Cause = leftDataText(left);
+  if (Kind === "waits-for-machine") {
+    const Remedy = "make room for its whole stack on another node";
+    return { Subject: "replicas", Cause, Remedy, waiver: "--force", keys: [`replicas ${Service}`] };
+  }
+  // No flag: whoever gives up a cache with --leave-data must not lose a database with it.
+  if (Kind === "blocked") {
+    const Remedy = `solve that, if necessary with another node, or remove the service: swarm service rm ${shellWord(Service)}`;
+    return { Subject: "data", Cause, Remedy, keys: [`blocked ${Name}`] };
+  }
+  const isPath = Kind === "bind" || Kind === "anonymous";
+  const keys = [isPath ? `path ${Service} ${Name}` : `volume ${Name}`];
+  return { Subject: "data", Cause, Remedy: leftRemedy(left, node), waiver: "--leave-data", keys };
+}
+
+function downObstacles(facts: RetireFacts, data: RecordedData): readonly RetireObstacle[] {
+  const { node } = facts;
+  const lost = (Cause: string, Remedy: string, keys: readonly string[]): RetireObstacle => ({
+    Subject: "data",
+    Cause,
+    Remedy,
+    waiver: "--leave-data",
+    keys,
+  });
+  const volumes = lost(
+    `these volumes cannot be moved: ${copyLines(data.copies).join("; ")}`,
+    `restore them on other nodes: swarm backup recover ${wordFor(facts)}`,
+    data.copies.map(({ Name }) => `volume ${Name}`),
+  );
+  return [
+    {
+      Subject: nodeName(node),
+      Cause: `it is ${node.Status.State}, so nothing can be moved, and the backups on it are unknown`,
+      Remedy: "start the machine and its swarmd, unless it is off for good",
+      waiver: "--gone",
+      keys: ["down"],
+    },
+    ...(data.copies.length > 0 ? [volumes] : []),
+    ...data.directories.map((line) => lost(line, "start the machine", [line])),
+    ...(data.failure === ""
+      ? []
+      : [lost(`its volumes are unknown: ${data.failure}`, "start the machine", ["volumes"])]),
+  ];
+}
+
+/** The forecast is for a drain without data, so it also counts the replicas that will be moved. */
+function replicaObstacles(facts: RetireFacts, data: MovesPlan): readonly RetireObstacle[] {
+  const tied = data.Left.filter(({ Kind }) => Kind === "blocked" || Kind === "waits-for-machine");
+  const judged = groupBy(
+    [...data.Moves.flatMap(({ Replicas }) => Replicas), ...tied],
+    (one) => one.Service,
+  );
+  const global = new Set(
+    facts.services.flatMap(({ ID, Spec }) => (Spec.Mode?.Global || Spec.Mode?.GlobalJob ? ID : [])),
+  );
+  return facts.loss.Services.flatMap(({ ServiceID, Name, Lost, Explanation, BelowMinimum }) => {
+    const others = new Set(judged.get(Name)?.map(({ Slot }) => Slot)).size;
+    const stuck = global.has(ServiceID) ? 0 : Lost - others;
+    const Cause =
+      stuck > 0
+        ? `${counted(stuck, "replica")} of ${Name} would run on no other node: ${Explanation}`
+        : others === 0 && BelowMinimum;
+    if (!Cause) return [];
+    const Remedy = "add a node, or change the service's placement or replicas";
+    return { Subject: "replicas", Cause, Remedy, waiver: "--force", keys: [`replicas ${Name}`] };
+  });
+}
+
+function backupObstacles(facts: RetireFacts): readonly RetireObstacle[] {
+  const { node, backups, data } = facts;
+  const common = { Subject: "backups", waiver: "--leave-backups" } as const;
+  const skipped = backups.SkippedNodes.find(({ NodeID }) => NodeID === node.ID);
+  if (skipped && "Moves" in data) {
+    const Cause = `those on ${nodeName(node)} are unknown: ${skipped.Reason}`;
+    return [{ ...common, Cause, Remedy: "swarm doctor", keys: ["backups"] }];
+  }
+  const only = backups.Backups.filter(
+    ({ StoredOn }) =>
+      StoredOn.some(({ NodeID }) => NodeID === node.ID) &&
+      StoredOn.every(({ NodeID, Damage }) => NodeID === node.ID || Damage),
+  );
+  return [...groupBy(only, ({ Volume }) => Volume)].map(([volume, all]) => ({
+    ...common,
+    Cause: `only ${nodeName(node)} has ${counted(all.length, "backup")} of volume ${volume}`,
+    Remedy: `list them with "swarm backup ls ${shellWord(volume)}". Copy them off-site, or save them with "swarm backup save BACKUP FILE"`,
+    keys: all.map(({ ID }) => `backup ${ID}`),
+  }));
+}
+
+function imageObstacles({ node, nodes, images }: RetireFacts): readonly RetireObstacle[] {
+  const isOther = (id: string): boolean =>
+    id !== node.ID && nodes.some(({ ID, Status }) => ID === id && Status.State === "ready");
+  return images
+    .filter(({ NodeIDs }) => NodeIDs.includes(node.ID) && !NodeIDs.some(isOther))
+    .map(({ Image, Error: error }) => ({
+      Subject: "images",
+      Cause: `no registry and no other ready node has ${nameIn(Image) || Image}${error ? `: ${error}` : ""}`,
+      Remedy: `swarm image push ${shellWord(Image)}`,
+      waiver: "--leave-images",
+      keys: [`image ${Image}`],
+    }));
+}
+
+/** Everything in the swarm that stands in the way. */
+export function retireObstacles(facts: RetireFacts): readonly RetireObstacle[] {
+  const { data } = facts;
+  return [
+    ...managerObstacles(facts),
+    ...("Moves" in data
+      ? [
+          ...data.Left.map((one) => leftObstacle(one, wordFor(facts))),
+          ...replicaObstacles(facts, data),
+        ]
+      : downObstacles(facts, data)),
+    ...backupObstacles(facts),
+    ...imageObstacles(facts),
+  ];
+}
+
+/** @param addresses those of each site's name in DNS */
+export function dnsObstacles(
+  { node }: Pick<RetireFacts, "node">,
+  addresses: ReadonlyMap<string, readonly string[]>,
+): readonly RetireObstacle[] {
+  const address = nodeAddress(node);
+  const names = [...addresses].flatMap(([name, all]) => (all.includes(address) ? name : []));
+  if (names.length === 0) return [];
+  const Cause = `visitors of ${namesText(names)} are sent to ${address}, which will stop serving them`;
+  const Remedy = "point those names at other nodes, and wait until the old records have expired";
+  return [{ Subject: "DNS", Cause, Remedy, waiver: "--force", keys: ["dns"] }];
+}
+
+/** The steps that are still to be done, in words. */
+export function retireSteps(facts: RetireFacts): readonly string[] {
+  const name = nodeName(facts.node);
+  const moves = movesOf(facts).map(({ Replicas, Volumes }) => {
+    const volumes = Volumes.length > 0 ? ` with ${namesText(Volumes)}` : "";
+    return `move ${namesText(Replicas.map(replicaText))}${volumes}, with a stop for the last part of the copy`;
+  });
+  return [
+    ...moves,
+    ...("Moves" in facts.data ? [`drain ${name}, and wait until its tasks run elsewhere`] : []),
+    ...(isManager(facts) ? [`demote ${name}`] : []),
+    `check again, and remove ${name} from the swarm`,
+  ];
+}
