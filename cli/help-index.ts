@@ -18,6 +18,7 @@ export const DAILY_COMMANDS: Readonly<Record<string, Readonly<Record<string, str
   "Set up": {
     "node add": "Set up machines over SSH; --init forms a new swarm",
     "proxy enable": "Serve HTTPS, with Let's Encrypt",
+    invite: "Let a colleague or CI work on a project",
     login: "Use a swarm to which you were invited",
   },
 };

@@ -76,6 +76,7 @@ describe("hints, errors and examples", () => {
   it("name swarm up for deploying, except for stacks outside Compose mode", () => {
     const allowed = [
       "cli/commands/apply.ts",
+      "cli/commands/invite.ts",
       "cli/examples.ts",
       "client/stack/planner/mode.ts",
       "contract/deploy-command.ts",
