@@ -189,8 +189,7 @@ export class ServiceController implements Controller {
     draft.clearTriggers();
     draft.widenFor(tasks.size);
     if (!service || service.pendingDelete) {
-      const unneeded = [...tasks].filter((task) => !passageOf(view, task));
-      planRemoval(unneeded, draft);
+      planRemoval(tasks, draft, (task) => Boolean(passageOf(view, task)));
       if (service && tasks.size === 0) draft.removeService(service);
     } else {
       const canPrepare = !this.#modules.store.heldBack.has(STOPS_FIRST_FIELD);

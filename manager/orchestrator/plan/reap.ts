@@ -82,10 +82,15 @@ export function retentionLimit(cluster: Cluster | undefined): number {
   return cluster?.spec?.orchestration?.taskHistoryRetentionLimit ?? DEFAULTS.taskHistoryLimit;
 }
 
-/** Ends all tasks of a service that is removed or about to be. */
-export function planRemoval(tasks: Iterable<Task>, draft: Draft): void {
+/** Ends all tasks of a service that is removed or about to be, except those that are still needed. */
+export function planRemoval(
+  tasks: Iterable<Task>,
+  draft: Draft,
+  isNeeded: (task: Task) => boolean = () => false,
+): void {
   for (const task of tasks) {
     if (draft.full) return;
-    if (task.desiredState < TaskState.REMOVE) draft.endStray(task, TaskState.REMOVE);
+    if (task.desiredState < TaskState.REMOVE && !isNeeded(task))
+      draft.endStray(task, TaskState.REMOVE);
   }
 }
