@@ -1,13 +1,14 @@
-/** `--against COMMIT`: runs a suite here and in a build of that commit, in turn. */
+/** `--against COMMITS`: runs a suite here and in builds of these commits, in turn. */
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync, mkdirSync, renameSync, rmSync } from "node:fs";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { text } from "node:stream/consumers";
+import { SWARMD_NODE_FLAGS } from "../contract/node-flags.ts";
 import { buildCommit } from "../test/system/releases.ts";
-import { TAKES_CHECKOUT, type CommandLine } from "./options.ts";
-import { compared, type CaseResult, type Report } from "./report.ts";
+import { TAKES_CHECKOUT, TAKES_CPU, type CommandLine } from "./options.ts";
+import { comparedWithBest, type CaseResult, type Report } from "./report.ts";
 import type { BenchModules } from "./suite.ts";
 
 const ROOT = join(import.meta.dirname, "..");
@@ -32,7 +33,7 @@ async function run(
   args: readonly string[],
   signal: AbortSignal,
 ): Promise<readonly CaseResult[]> {
-  const child = spawn(process.execPath, ["--import=tsx", "bench/main.ts", ...args, "--json"], {
+  const child = spawn(process.execPath, ["--import=tsx", ...args], {
     cwd,
     signal,
     stdio: ["ignore", "pipe", "inherit"],
@@ -44,24 +45,39 @@ async function run(
   return (JSON.parse(last) as Report).results;
 }
 
-/** The results of this checkout, with those of the commit as its peer. */
+/** The results of this checkout. The peer in each case is the commit that is best in it. */
 export async function runAgainst(
-  { name, against, rounds, given }: CommandLine,
+  options: CommandLine,
   { say, signal }: BenchModules,
 ): Promise<readonly CaseResult[]> {
-  const other = checkoutOf(against, say);
-  const args = [name, ...given, "--rounds=1"];
-  const measure = (checkout: string): Promise<readonly CaseResult[]> =>
-    TAKES_CHECKOUT.includes(name)
+  const { name, against, rounds, given, cpu } = options;
+  const args = ["bench/main.ts", name, ...given, "--rounds=1", "--json"];
+  function measure(checkout: string): Promise<readonly CaseResult[]> {
+    if (cpu) {
+      const suite = [name, TAKES_CPU[name] ?? "", JSON.stringify({ ...options, rounds: 1 })];
+      const main = join(import.meta.dirname, "cpu-main.ts");
+      return run(checkout, [...SWARMD_NODE_FLAGS, main, ...suite], signal);
+    }
+    return TAKES_CHECKOUT.includes(name)
       ? run(ROOT, [...args, `--checkout=${checkout}`], signal)
       : run(checkout, args, signal);
+  }
   const ours: (readonly CaseResult[])[] = [];
-  const theirs: (readonly CaseResult[])[] = [];
+  const others = against.map((commit) => ({
+    commit,
+    checkout: checkoutOf(commit, say),
+    runs: [] as (readonly CaseResult[])[],
+  }));
   for (let round = 1; round <= rounds; round++) {
     say(`round ${round} of ${rounds}: this checkout`);
     ours.push(await measure(ROOT));
-    say(`round ${round} of ${rounds}: ${against}`);
-    theirs.push(await measure(other));
+    for (const { commit, checkout, runs } of others) {
+      say(`round ${round} of ${rounds}: ${commit}`);
+      runs.push(await measure(checkout));
+    }
   }
-  return compared(ours, theirs);
+  return comparedWithBest(
+    ours,
+    others.map(({ runs }) => runs),
+  );
 }

@@ -78,7 +78,7 @@ async function main(): Promise<void> {
   };
   try {
     const modules = { clock: systemClock, directory, say, signal: ended.signal };
-    const results = await (options.against === "" ? suite : runAgainst)(options, modules);
+    const results = await (options.against.length === 0 ? suite : runAgainst)(options, modules);
     for (const one of failedCases(results)) {
       say(`${one.case}: ${one.ours} ${one.unit}`);
       process.exitCode = 1;

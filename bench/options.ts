@@ -5,8 +5,10 @@ import type { BenchOptions } from "./suite.ts";
 export interface CommandLine extends BenchOptions {
   readonly name: string;
   readonly json: boolean;
-  /** The commit to compare with; empty for none. */
-  readonly against: string;
+  /** The commits to compare with. */
+  readonly against: readonly string[];
+  /** Whether they are compared in CPU time. */
+  readonly cpu: boolean;
   /** The flags for the suite that were given. An older commit may not know the others. */
   readonly given: readonly string[];
 }
@@ -15,8 +17,13 @@ const RUNS_MAX = 1000;
 const NODES_MAX = 10_000;
 const TASKS_MAX = 1_000_000;
 const MEGABYTES_MAX = 10_000;
-/** The releases lack these suites, which need only their swarmd. */
-export const TAKES_CHECKOUT: readonly string[] = ["failover", "sets"];
+/** Some releases lack these suites, which need only their swarmd. */
+export const TAKES_CHECKOUT: readonly string[] = ["failover", "sets", "footprint"];
+/** The files of the suites whose work is all in their own process, so that its CPU time can stand for their time. */
+export const TAKES_CPU: Readonly<Record<string, string>> = {
+  orchestrator: "bench/orchestrator/suite.ts",
+  scheduler: "bench/scheduler.ts",
+};
 const STORES: readonly string[] = ["classic", "containerd", "mixed"];
 
 function upTo(most: number): (value: string) => number {
@@ -66,7 +73,9 @@ export function parseCommandLine(argv: readonly string[], names: readonly string
     )
     .addOption(new Option("--minutes <n>", "cluster: of churn").argParser(count).default(0))
     .addOption(new Option("--profile <dir>", "cluster: write CPU profiles there").default(""))
-    .addOption(new Option("--checkout <dir>", "failover, sets: measure its swarmd").default(""))
+    .addOption(
+      new Option("--checkout <dir>", "failover, sets, footprint: measure its swarmd").default(""),
+    )
     .addOption(
       new Option("--stores <list>", "release: image stores")
         .argParser(storesIn)
@@ -83,20 +92,25 @@ export function parseCommandLine(argv: readonly string[], names: readonly string
         .default(100),
     )
     .addOption(
-      new Option("--against <commit>", "alternate with a build of that commit")
-        .default("")
+      new Option("--against <commits>", "alternate with their builds, and compare with the best")
+        .argParser(collect)
+        .default([])
         .conflicts(["profile", "checkout"]),
     )
+    .addOption(new Option("--cpu", "with --against: count CPU time as time").default(false))
     .parse(argv as string[], { from: "user" });
   const [name] = command.args;
   if (!name || !names.includes(name))
     command.error(`there is no benchmark "${name}": use one of ${names.join(", ")}`);
   const options = command.opts<Omit<CommandLine, "name" | "given">>();
   if (options.checkout !== "" && !TAKES_CHECKOUT.includes(name ?? ""))
-    command.error(`--checkout is for the suites ${TAKES_CHECKOUT.join(" and ")}`);
+    command.error(`--checkout is for the suites ${TAKES_CHECKOUT.join(", ")}`);
+  if (options.cpu && !(options.against.length > 0 && (name ?? "") in TAKES_CPU))
+    command.error(`--cpu is for ${Object.keys(TAKES_CPU).join(" and ")}, with --against`);
   const given = Object.entries(options)
     .filter(
-      ([key]) => command.getOptionValueSource(key) === "cli" && !["json", "against"].includes(key),
+      ([key]) =>
+        command.getOptionValueSource(key) === "cli" && !["json", "against", "cpu"].includes(key),
     )
     .map(([key, value]) => `--${key}=${String(value)}`);
   return { ...options, name: name as string, given };

@@ -85,6 +85,20 @@ export function compared(ours: Runs, theirs: Runs): readonly CaseResult[] {
   );
 }
 
+/** {@link compared} with several builds. Each case has the peer against which its ratio is lowest. */
+export function comparedWithBest(ours: Runs, others: readonly Runs[]): readonly CaseResult[] {
+  const isLower = (one: CaseResult, than: CaseResult): boolean =>
+    (one.ratio ?? Infinity) < (than.ratio ?? Infinity);
+  return others
+    .map((theirs) => compared(ours, theirs))
+    .reduce((best, next) =>
+      best.map((one, at) => {
+        const other = next[at];
+        return other && isLower(other, one) ? other : one;
+      }),
+    );
+}
+
 /** Formats the results as a human-readable table. */
 export function toTable(results: readonly CaseResult[]): string {
   const head = ["case", "ours", "peer", "ratio", "unit", "better"];

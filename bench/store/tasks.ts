@@ -7,8 +7,8 @@ import { aNode, aService, aTask } from "../../test/fakes/objects.ts";
 const SERVICES = 100;
 const NODES = 1000;
 
-/** Objects in one transaction. */
-const BATCH = 500;
+/** Objects in one transaction, which may have 4 MiB. A node has about 9 kB. */
+const BATCH = 250;
 
 const id = (kind: string, number: number): string =>
   `${kind}${number.toString(36).padStart(24, "0")}`;

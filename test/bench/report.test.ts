@@ -7,6 +7,7 @@ import {
   resultOf,
   toTable,
   compared,
+  comparedWithBest,
   failedCases,
 } from "../../bench/report.ts";
 
@@ -29,6 +30,19 @@ describe("a benchmark's report", () => {
     const rounds = { ours: [100, 10, 60], peer: [50, 5, 30] };
     const result = resultOf({ case: "c", unit: "x", better: "higher", ...rounds });
     assert.deepEqual([result.ours, result.peer, result.ratio], [60, 30, 2]);
+  });
+
+  it("compares each case with the build that is best in it", () => {
+    const runs = (values: Record<string, number>) => [
+      Object.entries(values).map(([name, value]) =>
+        resultOf({ case: name, unit: "s", better: "lower", ours: [value] }),
+      ),
+    ];
+    const others = [runs({ a: 5, b: 20 }), runs({ a: 8, b: 9, c: 30 })];
+    assert.deepEqual(
+      comparedWithBest(runs({ a: 10, b: 10, c: 10, d: 10 }), others).map(({ ratio }) => ratio),
+      [0.5, 0.9, 3, null],
+    );
   });
 
   it("reports null when a peer is not installed", () => {
