@@ -2,28 +2,30 @@
 # Writes the state directories and backups of a release, with a build of that release. Run it once for each release and
 # commit the result: a state written by the current build would prove nothing about the format of the release.
 #
-#     git clone . ../release && git -C ../release checkout fecc2f1f && (cd ../release && npm ci)
-#     sudo test/golden/make.sh ../release 0.4.0 && npx oxfmt test/golden
+#     git clone . ../release && git -C ../release checkout 77811e8f && (cd ../release && npm ci)
+#     sudo test/golden/make.sh ../release 0.5.0 && npx oxfmt test/golden
 #
 # Runs a manager and two workers of that build in a network namespace, creates one object of every kind, and stops the nodes
 # while they are working: first with SIGTERM, and after a restart with SIGKILL, so that the journal has entries that the
 # database does not have yet. The file `*.json` next to each state is its content as the release itself reads it
-# (read-state.ts, run in the release's checkout). The folder `files` has what is not in these states: a client's files, and
-# those of the Docker runtime (write-files.ts). Needs root, jq, curl, tar, iproute2, nftables and conntrack, but no network.
+# (read-state.ts, run in the release's checkout). The folder `files` has what is not in these states: a client's files, those
+# of the Docker runtime (write-files.ts), a Compose project and its off-site repository.
+# Needs root, jq, curl, tar, iproute2, nftables, conntrack and restic, but no network.
 # The keys and tokens were never used elsewhere.
 set -euo pipefail
-[ -n "${SKEP_OWN_NETWORK:-}" ] || SKEP_OWN_NETWORK=1 exec unshare --net --mount "$0" "$@"
+[ -n "${SKEP_OWN_NETWORK:-}" ] || SKEP_OWN_NETWORK=1 exec unshare --net --mount --uts "$0" "$@"
 build=$(cd "${1:?a built checkout of the release}" && pwd)
 cd "$(dirname "$0")"
 out=$PWD/${2:?the version of the release}
 [ ! -e "$out" ] || { echo "$out exists, and the state of a release is never made again" >&2; exit 1; }
 mount -t tmpfs golden /dev/shm
+hostname golden
 # A node whose data path has a loopback address has no overlays.
 address=192.0.2.1
 printf '%s\n' 'link set lo up' 'link add lan type bridge' "addr add $address/24 dev lan" 'link set lan up' | ip -batch -
 dir=$(mktemp -d /tmp/skep-golden.XXXXXX)
 mount -t tmpfs -o mode=700 golden "$dir"
-export XDG_CONFIG_HOME=$dir/client DOCKER_CONFIG=$dir/docker
+export XDG_CONFIG_HOME=$dir/client XDG_CACHE_HOME=$dir/cache DOCKER_CONFIG=$dir/docker
 declare -A pids
 cleanup() {
   local name
@@ -60,8 +62,8 @@ join_cluster() { # NODE MANAGER ROLE
   addr=$(api "$2" /info | jq -r '.Swarm.RemoteManagers[0].Addr')
   swarm "$1" join --token "$(swarm "$2" join-token -q "$3")" --listen-addr 127.0.0.1:0 --advertise-addr 127.0.0.1 "$addr"
 }
-tasks_are() { # SERVICE STATE COUNT
-  [ "$(api manager "/tasks?filters=%7B%22service%22%3A%5B%22$1%22%5D%7D" | jq "[.[]|select(.Status.State==\"$2\")]|length")" = "$3" ]
+tasks_are() { # SERVICE STATE COUNT [MANAGER]
+  [ "$(api "${4:-manager}" "/tasks?filters=%7B%22service%22%3A%5B%22$1%22%5D%7D" | jq "[.[]|select(.Status.State==\"$2\")]|length")" = "$3" ]
 }
 snapshot_exists() { compgen -G "$dir/manager/raft/snapshots/*.snapshot" >/dev/null; }
 backup_exists() { [ -n "$(swarm manager volume backups -q)" ]; }
@@ -162,6 +164,9 @@ configs: { tuning: { content: "buffers = 16" } }
 YAML
 SECONDS_UP=3600 swarm manager stack deploy -d -c "$dir/compose.yaml" shop
 create --name archive --constraint node.role==manager --mount "source=archive,target=$dir/mnt" -- sleep 3600
+mkdir "$dir/uploads"
+create --name gallery --constraint node.labels.zone==a --mount "type=bind,source=$dir/uploads,target=$dir/mnt" -- sleep 3600
+until_true tasks_are gallery running 1
 until_true tasks_are shop_db running 1
 until_true tasks_are archive running 1
 for name in shop_db archive; do swarm manager service exec $name sh -c "echo row >$dir/mnt/rows" </dev/null; done
@@ -195,6 +200,7 @@ for name in plain encrypted; do
   (cd "$build" && node --import=tsx test/golden/read-state.ts "$out/$name.backup") | jq . >"$out/$name.json"
 done
 
+pack() { tar c -C "$1" --sort=name --owner=0 --group=0 --numeric-owner --mtime=@0 . | gzip -9n >"$2"; }
 # save STATE NODE: saves the state directory of a stopped node, and its content as the release reads it. It reads a copy,
 # because reading changes the files.
 save() {
@@ -203,7 +209,7 @@ save() {
   rm -rf "$dir/copy" && cp -a "$dir/disk" "$dir/copy"
   umount "$dir/disk"
   (cd "$dir/copy" && rm -rf swarm.sock swarmd.pid swarmd.log disk-reserve && find . \( -name LOG -o -name LOG.old -o -type s \) -delete)
-  tar c -C "$dir/copy" --sort=name --owner=0 --group=0 --numeric-owner --mtime=@0 . | gzip -9n >"$out/$1.tar.gz"
+  pack "$dir/copy" "$out/$1.tar.gz"
   (cd "$build" && node --import=tsx test/golden/read-state.ts "$dir/copy") | jq . >"$out/$1.json"
 }
 end() { # SIGNAL NODE…
@@ -214,13 +220,8 @@ end() { # SIGNAL NODE…
   done
 }
 
-# For five seconds, a task waits until an older service has created the volume that they share.
-create --name writer --constraint node.labels.zone==none --mount "source=pages,target=$dir/mnt" -- sleep 3600
-create --name reader --constraint node.role==manager --mount "source=pages,target=$dir/mnt" -- sleep 3600
-until_true tasks_are reader pending 1
 end TERM worker manager
 save manager-stopped manager
-jq -e 'any(.manager.objects.task[]; .volumeWait == 3)' "$out/manager-stopped.json"
 save worker-stopped worker
 start manager
 start worker
@@ -238,7 +239,7 @@ swarm locked config create only - <<<"one"
 end KILL locked
 save manager-locked locked
 
-# Tests only read this state: a manager that ran it would open the access port and call the receivers.
+# Tests only read this state: a manager that ran it would open the access port, and call the receivers and the site.
 start leaderless
 start peer
 swarm leaderless init --listen-addr 127.0.0.1:0 --advertise-addr 127.0.0.1
@@ -247,12 +248,54 @@ swarm leaderless team create pay
 swarm leaderless access invite ada --team pay | node "$build/dist/cli/main.js" login --name office
 swarm leaderless notify add --name chat "http://$address:8000/hook"
 swarm leaderless notify add --heartbeat --name alive "http://$address:8000/alive"
+swarm leaderless proxy enable -d --own-ca --skip-dns-check
+swarm leaderless service create -q -d --name site --label skep.https=shop.invalid:8000 --no-resolve-image site:1
 join_cluster peer leaderless manager
 end KILL peer
 until_true grep -qs '"queue":\[{' "$dir/leaderless/notifications.json"
 end KILL leaderless
 save manager-leaderless leaderless
 
+# A project of `swarm up`, with two releases, two sets of two volumes, and off-site copies. Tests run its service, so it
+# mounts at directories that every machine has.
+start project
+swarm project init --listen-addr 127.0.0.1:0 --advertise-addr 127.0.0.1
+mkdir "$dir/files/wiki"
+echo Welcome >"$dir/files/wiki/motd.txt"
+cat >"$dir/files/wiki/compose.yaml" <<YAML
+services:
+  db:
+    image: process
+    command: sleep 3600
+    network_mode: host
+    environment: { EDITION: "\${EDITION}" }
+    volumes: ["data:/mnt", "wal:/media"]
+    deploy:
+      labels:
+        skep.runtime: process
+        skep.backup.schedule: 0 3 1 $(date -d '6 months' +%-m) *
+        skep.backup.stop: "true"
+  web: { image: "nginx:1.27", volumes: ["./motd.txt:/www/motd.txt:ro"], deploy: { replicas: 0 } }
+volumes: { data: {}, wal: {} }
+YAML
+for edition in first second; do
+  echo "EDITION=$edition" >"$dir/files/wiki/.env"
+  (cd "$dir/files/wiki" && swarm project up --yes --resolve-image never)
+  swarm project service exec wiki_db sh -c "echo $edition | tee -a /mnt/rows /media/rows" </dev/null
+  swarm project service backup -q wiki_db
+  until_true tasks_are wiki_db running 1 project
+done
+# An empty repository whose key is quick to derive, because each start of restic in a test does that.
+tar xzf offsite-2/tree.tar.gz -C "$dir" repository/config repository/keys
+mkdir "$dir"/repository/{data,index,locks,snapshots}
+echo sesame >"$dir/files/repository-password"
+swarm project backup offsite set "$dir/repository" --password-file "$dir/files/repository-password"
+swarm project service exec wiki_db sh -c "echo unsaved | tee -a /mnt/rows /media/rows" </dev/null
+end TERM project
+save manager-project project
+pack "$dir/repository" "$dir/files/repository.tar.gz"
+
+cp "$build/contract/routes/openapi.json" "$out/"
 cp -r "$XDG_CONFIG_HOME/skep" "$dir/files/config"
 (cd "$build" && node --import=tsx test/golden/write-files.ts "$dir/files")
 cp -r "$dir/files" "$out/files"

@@ -1,5 +1,5 @@
 import { createReadStream, readdirSync } from "node:fs";
-import { chmod, mkdir, mkdtemp, readFile, writeFile } from "node:fs/promises";
+import { chmod, mkdir, mkdtemp, readFile, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
@@ -9,7 +9,7 @@ import { createGunzip } from "node:zlib";
 import tar, { type Headers } from "tar-stream";
 
 /** The releases whose state all later versions must open. Each has a folder here; see make.sh. */
-export const RELEASES = ["0.1.0", "0.2.0", "0.3.0", "0.4.0"] as const;
+export const RELEASES = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0"] as const;
 
 export type Release = (typeof RELEASES)[number];
 
@@ -41,7 +41,7 @@ export async function factsOf(name: string, release: Release): Promise<object> {
   return JSON.parse(await readFile(goldenFile(`${name}.json`, release), "utf8")) as object;
 }
 
-/** Unpacks the state `name` into a new directory, which the caller removes. */
+/** Unpacks the state or the other archive `name` into a new directory, which the caller removes. */
 export async function unpackGolden(name: string, release: Release = "0.1.0"): Promise<string> {
   const directory = await mkdtemp(join(tmpdir(), "skep-golden-"));
   const files = tar.extract();
@@ -52,8 +52,13 @@ export async function unpackGolden(name: string, release: Release = "0.1.0"): Pr
   return directory;
 }
 
-async function unpack(path: string, { type, mode }: Headers, stream: Readable): Promise<void> {
+async function unpack(
+  path: string,
+  { type, mode, linkname }: Headers,
+  stream: Readable,
+): Promise<void> {
   const content = await buffer(stream);
+  if (type === "symlink") return symlink(linkname ?? "", path);
   if (type === "directory") await mkdir(path, { recursive: true });
   else await writeFile(path, content);
   await chmod(path, mode ?? 0o600);

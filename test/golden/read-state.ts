@@ -24,9 +24,11 @@ import { NOTIFICATIONS_FILE, StateDir } from "../../node/state-dir.ts";
 import { make } from "../../proto/codec.ts";
 import { openStateDirectory } from "../../raft/shell/offline/state-directory.ts";
 import { LevelLogStore } from "../../raft/shell/log/level-log-store.ts";
+import { marksFile } from "../../raft/shell/marks-file.ts";
 import { FileSnapshotStore } from "../../raft/shell/snapshots/file-snapshot-store.ts";
 import { openTaskStore } from "../../worker/agent/task-store.ts";
 import { BackupFiles } from "../../worker/data/backup-files.ts";
+import { generationsOf } from "../../worker/data/generation.ts";
 import { MapsFile } from "../../worker/network/maps-file.ts";
 import { readRecord } from "../../worker/runtime/process/process-record.ts";
 
@@ -70,7 +72,8 @@ async function readManager(stateDir: string, kek: Uint8Array | null): Promise<ob
   const { view, version } = await readStore(directory, kek);
   const file = new LedgerFile(join(stateDir, NOTIFICATIONS_FILE), log);
   const notifications = [...view.receiver.all()].map(({ id }) => file.keeper(id).ledger);
-  return { identity, version, objects: objectsOf(view), notifications };
+  const marks = [...marksFile(directory, log).load()];
+  return { identity, version, objects: objectsOf(view), notifications, marks };
 }
 
 /** The scheduled backups of volumes that the node keeps, each verified against its index and its manifest. */
@@ -83,6 +86,16 @@ async function readVolumeBackups(stateDir: string): Promise<readonly object[]> {
       manifest: await verifyArchive(files.read(one.id, new AbortController().signal)),
     })),
   );
+}
+
+/** The notes beside the volumes of processes: the volume, the replica that has started on it, and when. */
+async function readGenerations(stateDir: string): Promise<readonly object[]> {
+  const volumes = join(stateDir, "runtime/processes/volumes");
+  const found: object[] = [];
+  for (const name of existsSync(volumes) ? (await readdir(volumes)).toSorted() : [])
+    for (const note of Object.entries(await generationsOf(join(volumes, name, "data"))).toSorted())
+      found.push([name, ...note]);
+  return found;
 }
 
 /** The record of changes, and the proof that its lines are linked; null if there is none. */
@@ -132,7 +145,7 @@ export async function readState(directory: string): Promise<object> {
   const networks = (await new MapsFile(join(directory, "worker/networks"), log).load()) ?? null;
   const backups = await readVolumeBackups(directory);
   const state = { membership, manager, tasks: assigned, processes, changes, networks, backups };
-  return plain(state) as object;
+  return plain({ ...state, generations: await readGenerations(directory) }) as object;
 }
 
 /** The content of a backup in plain values. The passphrase of an encrypted one is in the file `passphrase` beside it. */

@@ -22,80 +22,81 @@ interface Facts {
   readonly manager: { readonly objects: { readonly accessToken: readonly AccessToken[] } };
 }
 
-describe("the files of release 0.4.0 outside its state directories", () => {
-  const file = (name: string): string => goldenFile(`files/${name}`, "0.4.0");
-  const textOf = async (path: string): Promise<string> => (await readFile(path, "utf8")).trim();
+for (const release of ["0.4.0", "0.5.0"] as const)
+  describe(`the files of release ${release} outside its state directories`, () => {
+    const file = (name: string): string => goldenFile(`files/${name}`, release);
+    const textOf = async (path: string): Promise<string> => (await readFile(path, "utf8")).trim();
 
-  for (const name of ["volume.tar", "volume.tar.sealed"])
-    it(`${name} is an archive whose manifest fits its files`, async () => {
-      const passphrase = (): Promise<string> => textOf(goldenFile("passphrase", "0.4.0"));
-      const mustBeSealed = name.endsWith(".sealed");
-      const archive = await buffer(
-        unsealed(createReadStream(file(name)), passphrase, { mustBeSealed }),
-      );
-      const manifest = await verifyArchive(inPieces(archive));
-      assert.deepEqual([manifest?.volume, manifest?.entries], ["archive", 2]);
-      assert.match(
-        (await buffer(verified(inPieces(archive)))).toString("latin1"),
-        /\.\/rows\0[^]*\0row\n\0/,
-      );
+    for (const name of ["volume.tar", "volume.tar.sealed"])
+      it(`${name} is an archive whose manifest fits its files`, async () => {
+        const passphrase = (): Promise<string> => textOf(goldenFile("passphrase", release));
+        const mustBeSealed = name.endsWith(".sealed");
+        const archive = await buffer(
+          unsealed(createReadStream(file(name)), passphrase, { mustBeSealed }),
+        );
+        const manifest = await verifyArchive(inPieces(archive));
+        assert.deepEqual([manifest?.volume, manifest?.entries], ["archive", 2]);
+        assert.match(
+          (await buffer(verified(inPieces(archive)))).toString("latin1"),
+          /\.\/rows\0[^]*\0row\n\0/,
+        );
+      });
+
+    it("a login is the current context, with its team and the paths of its credentials", () => {
+      assert.equal(currentContext(file("config")), "office");
+      const { host, login, certificates } = readContext(file("config"), "office");
+      assert.equal(host, "tcp://127.0.0.1:2376");
+      assert.deepEqual(login, { dockerContexts: ["office-pay"], team: "pay" });
+      assert.match(JSON.stringify(certificates), /logins\/office\/ca\.pem.*logins\/office\/token/);
     });
 
-  it("a login is the current context, with its team and the paths of its credentials", () => {
-    assert.equal(currentContext(file("config")), "office");
-    const { host, login, certificates } = readContext(file("config"), "office");
-    assert.equal(host, "tcp://127.0.0.1:2376");
-    assert.deepEqual(login, { dockerContexts: ["office-pay"], team: "pay" });
-    assert.match(JSON.stringify(certificates), /logins\/office\/ca\.pem.*logins\/office\/token/);
-  });
+    for (const [name, state] of [
+      ["token", "manager-stopped"],
+      ["config/logins/office/token", "manager-leaderless"],
+    ] as const)
+      it(`${name} still matches what its swarm has stored`, async () => {
+        const { manager } = (await factsOf(state, release)) as Facts;
+        const digest = digestOf("token", await textOf(file(name)));
+        assert.ok(JSON.stringify(manager.objects.accessToken).includes(`"${digest}"`));
+      });
 
-  for (const [name, state] of [
-    ["token", "manager-stopped"],
-    ["config/logins/office/token", "manager-leaderless"],
-  ] as const)
-    it(`${name} still matches what its swarm has stored`, async () => {
-      const { manager } = (await factsOf(state, "0.4.0")) as Facts;
-      const digest = digestOf("token", await textOf(file(name)));
-      assert.ok(JSON.stringify(manager.objects.accessToken).includes(`"${digest}"`));
+    it("images.json tells built images from pulled ones, and the node's own tags from a user's", () => {
+      const records = new ImageRecords(file("images.json"), silentLog);
+      assert.deepEqual(records.all(), [
+        { id: "sha256:aa", references: ["nginx:1.27"], usedAtMs: 1_000 },
+        { id: "sha256:bb", references: ["shop_api:latest"], usedAtMs: 2_000, isBuilt: true },
+      ]);
+      assert.equal(records.taggedAtMs("sha256:bb", 2_500), 1_500);
     });
 
-  it("images.json tells built images from pulled ones, and the node's own tags from a user's", () => {
-    const records = new ImageRecords(file("images.json"), silentLog);
-    assert.deepEqual(records.all(), [
-      { id: "sha256:aa", references: ["nginx:1.27"], usedAtMs: 1_000 },
-      { id: "sha256:bb", references: ["shop_api:latest"], usedAtMs: 2_000, isBuilt: true },
-    ]);
-    assert.equal(records.taggedAtMs("sha256:bb", 2_500), 1_500);
-  });
+    it("the last output of a failed task is its log", async () => {
+      const modules = { docker: {} as Docker, clock: systemClock, log: silentLog };
+      const read = {
+        follow: false,
+        tail: null,
+        sinceMs: 0,
+        stdout: true,
+        stderr: true,
+        endedAtMs: 1,
+      };
+      const lines: string[] = [];
+      for await (const line of new LastOutput(file("last-output"), modules).read("task", read))
+        lines.push(`${line.timestamp} ${line.stream} ${Buffer.from(line.data).toString()}`);
+      assert.deepEqual(lines, [
+        "2026-12-30T10:00:00.000000000Z stdout starting",
+        "2026-12-30T10:00:01.000000000Z stderr no database",
+      ]);
+    });
 
-  it("the last output of a failed task is its log", async () => {
-    const modules = { docker: {} as Docker, clock: systemClock, log: silentLog };
-    const read = {
-      follow: false,
-      tail: null,
-      sinceMs: 0,
-      stdout: true,
-      stderr: true,
-      endedAtMs: 1,
-    };
-    const lines: string[] = [];
-    for await (const line of new LastOutput(file("last-output"), modules).read("task", read))
-      lines.push(`${line.timestamp} ${line.stream} ${Buffer.from(line.data).toString()}`);
-    assert.deepEqual(lines, [
-      "2026-12-30T10:00:00.000000000Z stdout starting",
-      "2026-12-30T10:00:01.000000000Z stderr no database",
-    ]);
+    it("the journal of a migration in format 2 opens whole", async () => {
+      const directory = await mkdtemp(join(tmpdir(), "skep-golden-"));
+      try {
+        using journal = new Journal(join(directory, "migration.json"));
+        await copyFile(file("migration.json"), journal.path);
+        const written: unknown = JSON.parse(await textOf(journal.path));
+        assert.deepEqual({ version: 2, ...journal.read() }, written);
+      } finally {
+        await rm(directory, { recursive: true });
+      }
+    });
   });
-
-  it("the journal of a migration in format 2 opens whole", async () => {
-    const directory = await mkdtemp(join(tmpdir(), "skep-golden-"));
-    try {
-      using journal = new Journal(join(directory, "migration.json"));
-      await copyFile(file("migration.json"), journal.path);
-      const written: unknown = JSON.parse(await textOf(journal.path));
-      assert.deepEqual({ version: 2, ...journal.read() }, written);
-    } finally {
-      await rm(directory, { recursive: true });
-    }
-  });
-});

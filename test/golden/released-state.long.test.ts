@@ -87,3 +87,20 @@ describe("the golden files of 0.4.0", () => {
     assert.match(leaderless, /"accessPort":\{.*"receiver":\[\{.*"notifications":.*"quorum-lost"/);
   });
 });
+
+describe("the golden files of 0.5.0", () => {
+  it("cover data that 0.4.0 did not store", async () => {
+    const lists = {
+      "manager-stopped": ["directory", "writtenNodes"],
+      "manager-leaderless": ["proxy", "sites"],
+      "manager-project": ["offsite", "dataOperation"],
+    };
+    for (const [state, names] of Object.entries(lists)) {
+      const facts = JSON.stringify(await factsOf(state, "0.5.0"));
+      for (const name of names) assert.ok(facts.includes(`"${name}":[{`), `${state}: ${name}`);
+    }
+    const { backups, generations } = (await factsOf("manager-project", "0.5.0")) as Facts;
+    assert.equal(JSON.stringify(backups).match(/"id":"wiki_db\.1\//g)?.length, 4);
+    assert.match(JSON.stringify(generations), /"wiki_wal"/);
+  });
+});

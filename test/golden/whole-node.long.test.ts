@@ -1,44 +1,17 @@
 import assert from "node:assert/strict";
-import { mkdtemp, readFile, rm, writeFile } from "node:fs/promises";
+import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Docker from "dockerode";
-import { systemClock, type Clock } from "../../lib/clock.ts";
 import type { KeptStack, StackPlan } from "../../contract/api/stack-types.ts";
-import type { SavedMembership } from "../../node/state-dir.ts";
 import type { Swarmd } from "../../node/swarmd.ts";
-import type { Config, Secret, Service, Task } from "../../proto/generated.ts";
 import { call } from "../../tools/demo/api.ts";
 import { runSwarm, type Run } from "../cli/harness.ts";
 import { eventually } from "../fakes/eventually.ts";
 import { openLocalSwarmd } from "../fakes/local-swarmd.ts";
-import { OWN_ADDRESS, OWN_ADDRESS_FLAGS } from "../fakes/loopback.ts";
+import { OWN_ADDRESS_FLAGS } from "../fakes/loopback.ts";
 import { factsOf, goldenBackups, goldenFile, RELEASES, unpackGolden } from "./open-golden.ts";
-
-interface Objects {
-  readonly service: readonly Service[];
-  readonly config: readonly Config[];
-  readonly secret: readonly Secret[];
-  readonly task: readonly Task[];
-}
-
-const MINUTE_MS = 60_000;
-
-/** A clock that starts a minute after `objects` were written, when no certificate had expired. */
-function clockAfter({ task }: Objects): Clock {
-  const times = task.map(({ meta }) => meta?.updatedAtMs ?? 0);
-  const offset = Math.max(...times) + MINUTE_MS - systemClock.now();
-  return { ...systemClock, now: () => systemClock.now() + offset };
-}
-
-/** Gives the manager in `directory` this process's address and free ports. */
-async function move(directory: string): Promise<void> {
-  const file = join(directory, "node.json");
-  const saved = JSON.parse(await readFile(file, "utf8")) as SavedMembership;
-  const address = { host: OWN_ADDRESS, port: 0 };
-  const moved = { listen: address, advertise: address, dataPathAddr: OWN_ADDRESS, raftPort: 0 };
-  await writeFile(file, JSON.stringify({ ...saved, ...moved }));
-}
+import { clockAfter, move, objectsOf, type Objects } from "./resume.ts";
 
 /** Asserts that the API lists the services, configs and secrets of `objects`, and no others. */
 async function assertServed(docker: Docker, { service, config, secret }: Objects): Promise<void> {
@@ -77,10 +50,9 @@ for (const release of RELEASES)
 
     /** Starts the manager from the state in which the release was stopped. */
     async function resumeStopped(): Promise<void> {
-      const facts = await factsOf("manager-stopped", release);
       directory = await unpackGolden("manager-stopped", release);
       await move(directory);
-      await open((facts as { readonly manager: { readonly objects: Objects } }).manager.objects);
+      await open(await objectsOf("manager-stopped", release));
       await eventually("it leads", () => swarmd.node.member?.manager?.isLeading);
     }
 
@@ -99,8 +71,7 @@ for (const release of RELEASES)
     });
 
     it("resumes from its manager's state with all objects and tasks", async () => {
-      const facts = await factsOf("manager-killed", release);
-      const { objects } = (facts as { readonly manager: { readonly objects: Objects } }).manager;
+      const objects = await objectsOf("manager-killed", release);
       directory = await unpackGolden("manager-killed", release);
       await move(directory);
       await open(objects);
@@ -118,7 +89,7 @@ for (const release of RELEASES)
       });
     });
 
-    if (release === "0.3.0" || release === "0.4.0")
+    if (release !== "0.1.0" && release !== "0.2.0")
       it("has records of its volumes, also of a stopped replica and of an unreachable node", async () => {
         await resumeStopped();
         const format = "{{.Name}} on {{.Node}}: {{.UsedBy}}";
@@ -131,7 +102,7 @@ for (const release of RELEASES)
         });
       });
 
-    if (release === "0.4.0") {
+    if (release === "0.4.0")
       it("places a task that was waiting for another service to create their volume", async () => {
         await resumeStopped();
         await eventually("a task of it has a node", async () => {
@@ -140,6 +111,7 @@ for (const release of RELEASES)
         });
       });
 
+    if (release === "0.4.0" || release === "0.5.0") {
       it("keeps a team to its quota, and lists its roles and tokens", async () => {
         await resumeStopped();
         assert.match((await swarm("--team pay service scale -d till=5")).err, /uses 0.5 of 2,/);

@@ -1,0 +1,124 @@
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import type { VolumeBackup } from "../../contract/api/data-types.ts";
+import type { Clock } from "../../lib/clock.ts";
+import type { Swarmd } from "../../node/swarmd.ts";
+import { sandboxRefusal } from "../../worker/runtime/process/sandbox.ts";
+import { runSwarm, words } from "../cli/harness.ts";
+import { eventually } from "../fakes/eventually.ts";
+import { openLocalSwarmd } from "../fakes/local-swarmd.ts";
+import { OWN_ADDRESS_FLAGS } from "../fakes/loopback.ts";
+import { skipWhere } from "../skip-where.ts";
+import { goldenFile, unpackGolden } from "./open-golden.ts";
+import { clockAfter, move, objectsOf } from "./resume.ts";
+
+const RELEASE = "0.5.0";
+
+/** Its service has written the row `first`, then `second`, each before a backup, and at last `unsaved`. See make.sh. */
+describe(`a project of the release ${RELEASE}`, function () {
+  this.timeout(240_000);
+  const { signal } = new AbortController();
+  const compose = goldenFile("files/wiki/compose.yaml", RELEASE);
+  const motd = goldenFile("files/wiki/motd.txt", RELEASE);
+  let directory: string;
+  let repository: string;
+  let clock: Clock;
+  let swarmd: Swarmd | undefined;
+
+  async function swarm(line: string): Promise<string> {
+    const files = {
+      password: fs.readFileSync(goldenFile("files/repository-password", RELEASE)),
+      env: `RESTIC_CACHE_DIR=${join(directory, "cache")}`,
+      [compose]: fs.readFileSync(compose),
+      [motd]: fs.readFileSync(motd),
+    };
+    const world = {
+      files,
+      clock,
+      env: { EDITION: "second" },
+      socket: join(directory, "swarm.sock"),
+    };
+    const { status, out, err } = await runSwarm(words(line), undefined, world);
+    assert.equal(status, 0, `${line}\n${out}${err}`);
+    return out;
+  }
+
+  async function open(): Promise<Swarmd> {
+    swarmd = await openLocalSwarmd(directory, { hostname: "project" }, { clock });
+    await swarmd.node.resume(signal);
+    return swarmd;
+  }
+
+  const access = (): string => `${repository} --password-file password --env-file env`;
+  const backups = async (): Promise<readonly VolumeBackup[]> =>
+    JSON.parse(await swarm("backup ls -o json")) as VolumeBackup[];
+  const sets = async (): Promise<readonly string[]> =>
+    [...new Set((await backups()).map(({ Set = "" }) => Set))].toSorted();
+
+  /** The replica runs, and sees these rows in each of its volumes. */
+  async function assertRows(rows: string): Promise<void> {
+    await eventually("it runs", async () =>
+      /^Running Running/m.test(
+        await swarm("service ps --format '{{.DesiredState}} {{.CurrentState}}' wiki_db"),
+      ),
+    );
+    const seen = await swarm("service exec wiki_db cat /mnt/rows /media/rows");
+    assert.equal(seen.trim().replaceAll("\n", " "), `${rows} ${rows}`);
+  }
+
+  before(function () {
+    // Only root can mount volumes for processes.
+    skipWhere(this, sandboxRefusal());
+  });
+
+  beforeEach(async () => {
+    clock = clockAfter(await objectsOf("manager-project", RELEASE));
+    repository = await unpackGolden("files/repository", RELEASE);
+  });
+
+  afterEach(async () => {
+    try {
+      await swarmd?.node.leave(true, signal);
+    } finally {
+      await swarmd?.stop();
+      for (const one of [directory, repository]) fs.rmSync(one, { recursive: true });
+    }
+  });
+
+  it("goes on from its node's state: it is unchanged by swarm up, rolls back, and restores a set", async () => {
+    directory = await unpackGolden("manager-project", RELEASE);
+    await move(directory);
+    const { node } = await open();
+    await eventually("it leads", () => node.member?.manager?.isLeading);
+    await assertRows("first second unsaved");
+
+    const spec = (): Promise<string> => swarm("service inspect --format '{{json .Spec}}' wiki_db");
+    const before = await spec();
+    await swarm(`up --detach --resolve-image never -f ${compose}`);
+    assert.equal(await spec(), before);
+    await swarm("stack rollback wiki");
+    assert.match(await spec(), /EDITION=first/);
+
+    const [first, ...later] = await sets();
+    assert.equal(later.length, 1);
+    await swarm(`backup restore --set ${first} wiki_db`);
+    await assertRows("first");
+  });
+
+  it("comes back from its off-site repository, which keeps its sets and takes new ones", async () => {
+    directory = fs.mkdtempSync(join(tmpdir(), "skep-golden-"));
+    await open();
+    await swarm(`backup offsite restore ${access()} ${OWN_ADDRESS_FLAGS.join(" ")}`);
+    await assertRows("first second");
+
+    const inherited = await sets();
+    assert.equal(inherited.length, 2);
+    await swarm("backup create wiki_db");
+    await swarm("backup offsite copy");
+    assert.equal((await swarm("backup ls wiki_wal")).match(/off-site/g)?.length, 3);
+    await swarm(`backup restore --set ${inherited[0]} wiki_db`);
+    await assertRows("first");
+  });
+});
