@@ -50,6 +50,8 @@ export class Story {
   scheduled: readonly string[] = [];
   /** What the last backup has at least. */
   backedUp: Mark = { rows: 0, files: 0 };
+  /** The number of the first upload of the latest visitors. */
+  firstUpload = 0;
   /** The IDs of the last backup's files. */
   #awaitedOffSite: readonly string[] = [];
   #team: Team | undefined;

@@ -1,76 +1,27 @@
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
-import path from "node:path";
-import { createInterface } from "node:readline";
-import { DOMAIN } from "../../../../lab/team.ts";
 import { until } from "../../../../system/until.ts";
 import type { Story } from "../story.ts";
+import { pageOf, visited } from "../visited.ts";
 
 const RELEASES = Number(process.env["SKEP_RELEASES"] ?? 20);
-/** Each step numbers its uploads from the next multiple of this, far above those of the customer. */
-const UPLOADS_MAX = 1_000_000;
 const CRASH = 'CMD ["sh", "-c", "httpd -f -p 8000 -h /www & sleep 5; exit 1"]';
 /** Longer than the proxy waits for a service outside an update. */
 const SLOW_START = 'CMD ["sh", "-c", "sleep 15; exec httpd -f -p 8000 -h /www"]';
-
-/** What visitors.mjs prints. */
-interface Visits {
-  readonly pages: number;
-  readonly uploads: readonly number[];
-  readonly failures: readonly string[];
-}
 
 /** Releases of new code, while visitors read and upload. Its group "releases" needs only the first day, and may follow any other chapter. */
 export function releases(story: Story): void {
   /** The service with the site, which an earlier chapter may have renamed. */
   let web = "";
-  let firstUpload = 0;
 
-  const addresses = (): readonly string[] =>
-    story.team.nodes.filter(({ isRunning }) => isRunning).map(({ address }) => address);
-  const page = (name: string): Promise<string> =>
-    story.team.laptop.run(
-      `curl -f -m 30 --connect-to ::${addresses()[0]}: 'https://${DOMAIN}/${name}'`,
-    );
+  const page = (name: string): Promise<string> => pageOf(story, name);
   const webTasks = async (): Promise<readonly string[]> =>
     (await story.type(`swarm service ps -q --filter desired-state=running ${web}`))
       .trim()
       .split("\n");
 
-  /** Runs `step` under load. Every upload that was acknowledged meanwhile must be there afterwards. */
-  async function visited(step: () => Promise<unknown>): Promise<Visits> {
-    const { site, laptop } = story.team;
-    firstUpload += UPLOADS_MAX;
-    const [program = "", ...args] = site.outside(
-      process.execPath,
-      path.join(import.meta.dirname, "../visitors.mjs"),
-      DOMAIN,
-      laptop.file("/root/root.crt"),
-      String(firstUpload),
-      ...addresses(),
-    );
-    const child = spawn(program, args, { stdio: ["pipe", "pipe", "inherit"] });
-    const lines = createInterface(child.stdout)[Symbol.asyncIterator]();
-    try {
-      assert.equal((await lines.next()).value, "ready");
-      await step();
-    } finally {
-      child.stdin.end();
-    }
-    const visits = JSON.parse((await lines.next()).value as string) as Visits;
-    assert.ok(visits.pages > 0 && visits.uploads.length > 0, JSON.stringify(visits));
-    const stored = await until("the site lists its uploads", async () => {
-      const found = new Set((await page("cgi-bin/files?files")).split("\n"));
-      return found.has("end") ? found : undefined;
-    });
-    const lost = visits.uploads.filter((n) => !stored.has(`${n}:upload ${n}`));
-    assert.deepEqual(lost, [], "uploads are missing");
-    return visits;
-  }
-
   async function release(version: string): Promise<void> {
     const before = await webTasks();
-    const { failures } = await visited(async () => {
+    const { failures } = await visited(story, async () => {
       const said = await story.type(`echo ${version} >version.txt && ${story.up} --build`);
       assert.doesNotMatch(said, /stops first/);
       await until("both replicas are new", async () => {
@@ -108,7 +59,7 @@ export function releases(story: Story): void {
       const [before, version] = [await webTasks(), await page("version.txt")];
       await story.type(`echo broken >version.txt && echo '${CRASH}' >>Dockerfile`);
       // Requests that the crashing replica has received may fail.
-      await visited(async () => {
+      await visited(story, async () => {
         assert.match(await story.type(`${story.up} --build`, 1), /rolled back/);
         const state = `swarm service inspect --format '{{.UpdateStatus.State}}' ${web}`;
         const isBack = async (): Promise<boolean> =>
@@ -135,7 +86,7 @@ export function releases(story: Story): void {
       const order = "deploy: { update_config: { order: stop-first } }";
       await story.type(`sed -i 's/scale: 2/${order}/' $(find . -name compose.yaml)`);
       await story.type(`echo slow >version.txt && echo '${SLOW_START}' >>Dockerfile`);
-      const { failures } = await visited(async () => {
+      const { failures } = await visited(story, async () => {
         assert.match(await story.type(`${story.up} --build`), /stops first.* its site wait/);
         assert.equal(await page("version.txt"), "slow");
       });

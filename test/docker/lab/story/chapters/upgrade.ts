@@ -5,6 +5,7 @@ import { buildServerPackage } from "../../../../lab/server-package.ts";
 import { DOMAIN } from "../../../../lab/team.ts";
 import { buildRelease } from "../../../../system/releases.ts";
 import type { Story } from "../story.ts";
+import { visited } from "../visited.ts";
 import { formSwarm, openShop } from "./first-day.ts";
 
 /** Another first day: unmodified 0.5.0 deploys the project, and is then replaced by this version. */
@@ -27,12 +28,15 @@ export function upgrade(story: Story): void {
       assert.equal(await motd(), "Sale\n");
     });
 
-    it("upgrades, after which swarm up changes nothing", async () => {
+    it("upgrades without a failed request, after which swarm up changes nothing", async () => {
       const { site, laptop } = story.team;
       const before = [await story.tasks(), await specs()];
       await laptop.copy([buildServerPackage(site.dir, "deb")]);
-      await story.type("dpkg -i ~/skep_*.deb && swarm upgrade --package ~/skep_*.deb");
-      await story.type(story.up);
+      const { failures } = await visited(story, async () => {
+        await story.type("dpkg -i ~/skep_*.deb && swarm upgrade --package ~/skep_*.deb");
+        await story.type(story.up);
+      });
+      assert.deepEqual(failures, []);
       assert.deepEqual([await story.tasks(), await specs()], before);
       assert.equal(
         await story.type("swarm config ls -q --filter name=shop"),
