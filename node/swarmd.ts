@@ -36,6 +36,8 @@ export interface SwarmdModules extends BaseModules {
   /** @default no traces */
   readonly tracer?: TraceExporter | undefined;
   readonly watchdog?: MemberModules["watchdog"];
+  /** Checks an off-site copy of the state. @default in a separate process of this program */
+  readonly proveBackup?: MemberModules["proveBackup"];
 }
 
 /** How long the start waits for the version of the local engine. */
@@ -177,7 +179,7 @@ export class Swarmd {
           options,
           awaitedListeners,
           accessPort: async () => accessPort?.sync() ?? null,
-          proveBackup: prove,
+          proveBackup: given.proveBackup ?? prove,
           onNews: () => opened?.followEvents(),
         },
         saved,

@@ -3,8 +3,9 @@ import { join } from "node:path";
 import { systemClock, type Clock } from "../../lib/clock.ts";
 import { silentLog, type Logger } from "../../lib/log.ts";
 import { SeededRandom } from "../../lib/random.ts";
+import { decodeBackup, summaryOf } from "../../manager/backup/backup-file.ts";
 import type { SwarmdOptions } from "../../node/options.ts";
-import { Swarmd } from "../../node/swarmd.ts";
+import { Swarmd, type SwarmdModules } from "../../node/swarmd.ts";
 import { TIMEOUT_FACTOR } from "./timeouts.ts";
 
 /** Opens a swarmd in this process that runs plain processes, with its API at `swarm.sock` in `dir`. */
@@ -39,6 +40,9 @@ export function openLocalSwarmd(
     ...more,
   };
   const random = new SeededRandom(seed);
-  const modules = { clock, random, log, version: "test" };
+  // By default, swarmd starts its own program again for this, which here is mocha.
+  const proveBackup: SwarmdModules["proveBackup"] = async (backup) =>
+    summaryOf(await decodeBackup(backup, clock));
+  const modules = { clock, random, log, version: "test", proveBackup };
   return Swarmd.open(options, modules, onFailure);
 }
