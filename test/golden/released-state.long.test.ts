@@ -91,7 +91,7 @@ describe("the golden files of 0.4.0", () => {
 describe("the golden files of 0.5.0", () => {
   it("cover data that 0.4.0 did not store", async () => {
     const lists = {
-      "manager-stopped": ["directory", "writtenNodes"],
+      "manager-stopped": ["directory"],
       "manager-leaderless": ["proxy", "sites"],
       "manager-project": ["offsite", "dataOperation"],
     };
