@@ -92,9 +92,11 @@ async function readVolumeBackups(stateDir: string): Promise<readonly object[]> {
 async function readGenerations(stateDir: string): Promise<readonly object[]> {
   const volumes = join(stateDir, "runtime/processes/volumes");
   const found: object[] = [];
-  for (const name of existsSync(volumes) ? (await readdir(volumes)).toSorted() : [])
-    for (const note of Object.entries(await generationsOf(join(volumes, name, "data"))).toSorted())
-      found.push([name, ...note]);
+  for (const name of existsSync(volumes) ? (await readdir(volumes)).toSorted() : []) {
+    const notes = await generationsOf(join(volumes, name, "data"));
+    for (const replica of Object.keys(notes).toSorted())
+      found.push([name, replica, notes[replica]]);
+  }
   return found;
 }
 
