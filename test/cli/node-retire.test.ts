@@ -143,6 +143,7 @@ describe("swarm node retire, with real swarmds", () => {
     await join("m2", "Manager");
     const text = await swarm("node retire --yes --force --leave-data --ssh m2=m9 m1", 1);
     assert.match(text, /cannot reach ssh:\/\/m9\n +Next: run it on another manager \(m2\)/);
+    assert.match(await swarm("node retire --plan --ssh-user bob m1", 1), /reach ssh:\/\/bob@127\./);
     assert.equal(await homeOf("db"), "m1");
   });
 
