@@ -19,7 +19,7 @@ export function jsonWithoutBidi(json: string): string {
 
 /** The words that begin the causes of findings. Any other may be a name, such as a node's. */
 const OPENING =
-  /^(a|another|copying|heartbeats|it|manager|no|nobody|node|notifications|on|one|other|receiver|replica|service|some|the|there|this|volume) /;
+  /^(a|another|copying|heartbeats|if|it|manager|no|nobody|node|notifications|on|one|other|receiver|replica|service|some|the|there|this|visitors|volume|while) /;
 
 /** A finding's cause as a heading. A name at its beginning keeps its case. */
 export function headingOf(cause: string): string {

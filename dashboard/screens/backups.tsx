@@ -1,5 +1,6 @@
 import type { JSX } from "preact";
 import { isBackedUp } from "../../client/views/backups.ts";
+import { lastBackups, lastBackupText, type LastBackup } from "../../client/views/last-backup.ts";
 import { serviceName } from "../../client/views/swarm.ts";
 import { localVolumes } from "../../client/views/volumes.ts";
 import type { VolumeBackups } from "../../contract/api/data-types.ts";
@@ -58,10 +59,10 @@ export function BackupSets(props: {
   );
 }
 
-function lastBackup({ BackupStatus: status, BackupCoverage }: Service, now: number): State {
-  const others = BackupCoverage?.SavedWith ?? [];
-  if (!status && others.length > 0) return { tone: "idle", text: `with ${others.join(", ")}` };
-  const text = status?.LastSuccessAt ? ago(status.LastSuccessAt, now) : "none";
+/** `last` also counts the backups of other services that share the volumes. */
+function backupState({ BackupStatus: status }: Service, last: LastBackup, now: number): State {
+  const isSaved = last.State === "saved";
+  const text = isSaved ? ago(last.At, now) : lastBackupText(last, now);
   if (status?.Error) return { tone: "bad", text: `${text}; the last attempt failed` };
   if (status?.Damage) return { tone: "bad", text: `${text}; one is damaged` };
   return { tone: "idle", text };
@@ -74,9 +75,12 @@ function scheduleOf({ Spec, BackupCoverage }: Service): string {
 /** The schedules and backups of a stack's `services`. Listing is expensive, so it is repeated only after a backup or an action. */
 export function StackBackups(props: {
   readonly services: readonly Service[];
+  /** Those of the whole swarm. */
+  readonly all: readonly Service[];
   readonly now: number;
 }): JSX.Element {
-  const { services, now } = props;
+  const { services, all, now } = props;
+  const lastOf = lastBackups(all, undefined);
   const key = [usePage().done, ...services.map(({ BackupStatus }) => BackupStatus?.TriedAt)].join();
   const answer = useAnswer("GET /skep/v1/volume-backups", {}, key);
   const withData = services.filter(
@@ -89,7 +93,7 @@ export function StackBackups(props: {
     {
       title: "Last good backup",
       class: "wraps",
-      cell: (one) => <StateLabel {...lastBackup(one, now)} />,
+      cell: (one) => <StateLabel {...backupState(one, lastOf([one]), now)} />,
     },
     actionsColumn((one) => (isBackedUp(one) ? [backUpNow(one)] : [])),
   ];

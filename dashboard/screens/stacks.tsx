@@ -167,7 +167,9 @@ export function StackScreen({
       <div class="columns">
         <div>
           {may("GET /services/:id/logs") && <StackLog name={name} rows={rows} swarm={swarm} />}
-          {may("GET /skep/v1/volume-backups") && <StackBackups services={services} now={now} />}
+          {may("GET /skep/v1/volume-backups") && (
+            <StackBackups services={services} all={swarm.services} now={now} />
+          )}
           <Card title="Order of start">
             <Steps stack={stack} rows={rows} now={now} />
           </Card>
