@@ -57,10 +57,17 @@ async function mustBeEmpty(
   throw failedPrecondition(obstacleSection(title, [...arrived, ...found]).trimEnd());
 }
 
+/** Only what was planned is moved, and only if it is still on the node: the question may have waited for long. */
 async function moveData({ api, planned }: Retirement, context: Context): Promise<void> {
-  for (const { Replicas, LeavesData: leaveData } of movesOf(planned))
-    for (const { Service: service, Slot: slot } of Replicas.slice(0, 1))
-      await runMove(api, { service, slot }, { leaveData }, context);
+  const nameOf = ({ Service, Slot }: { Service: string; Slot: number }): string =>
+    `${Service}.${Slot}`;
+  const now = movesOf(await readRetireFacts(api, planned.node.ID));
+  const present = new Set(now.flatMap(({ Replicas }) => Replicas.map(nameOf)));
+  for (const { Replicas, LeavesData: leaveData } of movesOf(planned)) {
+    const first = Replicas.find((one) => present.has(nameOf(one)));
+    if (first)
+      await runMove(api, { service: first.Service, slot: first.Slot }, { leaveData }, context);
+  }
 }
 
 /** The services that had replicas on the node, and have fewer running than before. */
@@ -139,6 +146,10 @@ export async function retire(work: Retirement, context: Context): Promise<void> 
     await mustBeEmpty(work, context);
     await drain(work, context);
   }
-  if (isManager(planned)) await demote(work, context);
+  if (isManager(planned)) {
+    // Another manager may have failed during the drain.
+    await mustBeEmpty(work, context);
+    await demote(work, context);
+  }
   await remove(work, context);
 }

@@ -4,7 +4,7 @@ import type { Service } from "../../contract/api/service-types.ts";
 import type { NodeLoss } from "../../contract/api/skep-types.ts";
 import type { Node } from "../../contract/api/types.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
-import { send, type Api } from "../api.ts";
+import { ifFound, send, type Api } from "../api.ts";
 import { planDrain } from "../calls/move-plans.ts";
 import { readNodeData, type NodeData } from "../calls/node-data.ts";
 import { readRemovalEffects } from "../calls/node-removal.ts";
@@ -26,6 +26,8 @@ export interface RetireFacts {
   readonly data: MovesPlan | RecordedData;
   readonly backups: VolumeBackups;
   readonly images: readonly KeptImage[];
+  /** Whether the off-site repository is a directory on a manager's own disk. */
+  readonly isRepositoryLocal: boolean;
 }
 
 async function readData(api: Api, { ID, Status }: Node): Promise<RetireFacts["data"]> {
@@ -48,13 +50,18 @@ export function listCountedServices(api: Api): Promise<readonly Service[]> {
 /** Throws if a part cannot be read, so that nothing counts as absent because it is unknown. */
 export async function readRetireFacts(api: Api, nodeId: string): Promise<RetireFacts> {
   const node = await readNode(api, nodeId);
-  const [nodes, services, loss, data, backups, images] = await Promise.all([
+  const [nodes, services, loss, data, backups, images, offsite] = await Promise.all([
     listNodes(api),
     listCountedServices(api),
     send(api, "GET /skep/v1/nodes/what-if", { query: { down: [node.ID] } }),
     readData(api, node),
     send(api, "GET /skep/v1/volume-backups"),
     send(api, "GET /skep/v1/images/kept"),
+    ifFound(send(api, "GET /skep/v1/offsite/contents")),
   ]);
-  return { node, nodes, services, loss, data, backups, images };
+  // Managers of 0.5.0 cannot say, so a repository is trusted only if it is known to be elsewhere.
+  const isRepositoryLocal = offsite
+    ? offsite.IsOnOwnDisk === true
+    : backups.Backups.some(({ StoredOn }) => StoredOn.some(({ NodeID }) => NodeID === "off-site"));
+  return { node, nodes, services, loss, data, backups, images, isRepositoryLocal };
 }

@@ -162,6 +162,19 @@ function backupObstacles(facts: RetireFacts): readonly RetireObstacle[] {
   }));
 }
 
+function repositoryObstacles(facts: RetireFacts): readonly RetireObstacle[] {
+  if (!facts.isRepositoryLocal || !isManager(facts)) return [];
+  return [
+    {
+      Subject: "backups",
+      Cause: `the off-site repository may be a directory on ${nodeName(facts.node)}, and have the only copy of some backups`,
+      Remedy: 'copy it to other storage, and name that with "swarm backup offsite set"',
+      waiver: "--leave-backups",
+      keys: ["repository"],
+    },
+  ];
+}
+
 function imageObstacles({ node, nodes, images }: RetireFacts): readonly RetireObstacle[] {
   const isOther = (id: string): boolean =>
     id !== node.ID && nodes.some(({ ID, Status }) => ID === id && Status.State === "ready");
@@ -188,6 +201,7 @@ export function retireObstacles(facts: RetireFacts): readonly RetireObstacle[] {
         ]
       : downObstacles(facts, data)),
     ...backupObstacles(facts),
+    ...repositoryObstacles(facts),
     ...imageObstacles(facts),
   ];
 }

@@ -214,8 +214,11 @@ async function runRetire(
     await retire({ api, planned, givenUp }, context);
   } catch (error) {
     const host = api === first || contextToChange ? "" : ` with -H ${shellWord(api.endpoint.url)}`;
+    const promote = isManager(planned)
+      ? `, and if it is demoted: swarm node promote ${shellWord(name)}`
+      : "";
     err.write(
-      `To continue, run the command again${host}. To keep the node instead: swarm node activate ${shellWord(name)}\n`,
+      `To continue, run the command again${host}. To keep the node instead: swarm node activate ${shellWord(name)}${promote}\n`,
     );
     throw error;
   }

@@ -26,6 +26,7 @@ const EMPTY: RetireFacts = {
   data: { Moves: [], Left: [] },
   backups: { Backups: [], SkippedNodes: [] },
   images: [],
+  isRepositoryLocal: false,
 };
 
 /** The flag and the keys of each obstacle. */
@@ -66,6 +67,11 @@ describe("what stands in the way of retiring a node", () => {
     assert.deepEqual(found({ backups: { Backups, SkippedNodes: [] } }), [
       "--leave-backups backup 1,backup 3",
     ]);
+  });
+
+  it("is a repository that may be on the manager's own disk", () => {
+    assert.deepEqual(found({ isRepositoryLocal: true }), ["--leave-backups repository"]);
+    assert.deepEqual(found({ isRepositoryLocal: true, node: nodeOf("d") }), []);
   });
 
   it("is a list of backups that the node has not given", () => {
