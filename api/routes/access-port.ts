@@ -10,7 +10,6 @@ import { json, type Handlers } from "../route.ts";
 import type { ManagerAnswer } from "../swarm-node.ts";
 import { some } from "../translate/common.ts";
 
-/** Docker's port for its API with TLS. */
 /** How long managers that answer get to apply the setting. */
 const APPLY_MS = 5_000;
 const POLL_MS = 50;

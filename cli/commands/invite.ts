@@ -58,7 +58,7 @@ function preparations({ facts, plan, flags }: Invite): readonly string[] {
     ...assignments.map(({ Kind, Name }) =>
       Kind === "stack"
         ? `give project ${Name} to team ${team}, with its secrets, volumes and future backups; nothing restarts`
-        : `give ${Kind} ${Name}, which only this project uses, to team ${team}`,
+        : `give ${Kind} ${Name}, which no other deployed service uses, to team ${team}`,
     ),
   ].filter((step) => step !== false);
 }

@@ -6,10 +6,10 @@ import type {
   RuleException,
   Team,
 } from "../../contract/api/access-types.ts";
-import type { Service } from "../../contract/api/service-types.ts";
+import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
 import type { Network, SecretOrConfig, Task } from "../../contract/api/types.ts";
 import type { Site } from "../../contract/sites/site-types.ts";
-import { send, type Api } from "../api.ts";
+import { ifFound, send, type Api } from "../api.ts";
 import { listNetworks } from "../calls/networks.ts";
 import { listTasks } from "../calls/tasks.ts";
 import { stackFilters } from "../stack/stack-objects.ts";
@@ -17,6 +17,8 @@ import { stackFilters } from "../stack/stack-objects.ts";
 /** Only the tasks and exceptions are limited to the project. */
 export interface InviteFacts {
   readonly services: readonly Service[];
+  /** The last specs of the services that other projects have removed, if they had data or sites. */
+  readonly removed: readonly ServiceSpec[];
   readonly networks: readonly Network[];
   readonly secrets: readonly SecretOrConfig[];
   readonly configs: readonly SecretOrConfig[];
@@ -29,9 +31,21 @@ export interface InviteFacts {
   readonly port: AccessPort;
 }
 
+async function readRemoved(api: Api, project: string): Promise<readonly ServiceSpec[]> {
+  const removed: ServiceSpec[] = [];
+  // Managers of 0.5.0 keep no records.
+  for (const { Name: name } of (await ifFound(send(api, "GET /skep/v1/stacks"))) ?? [])
+    if (name !== project)
+      removed.push(
+        ...((await send(api, "GET /skep/v1/stacks/:name", { name })).Record?.Removed ?? []),
+      );
+  return removed;
+}
+
 export async function readInviteFacts(api: Api, project: string): Promise<InviteFacts> {
   return {
     services: await send(api, "GET /services"),
+    removed: await readRemoved(api, project),
     networks: (await listNetworks(api)).networks,
     secrets: await send(api, "GET /secrets"),
     configs: await send(api, "GET /configs"),

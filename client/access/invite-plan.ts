@@ -83,7 +83,9 @@ function objectsOf({ services, networks, secrets, configs }: InviteFacts): reado
 
 const textOf = ({ kind, name }: Owned): string => `${kind} ${name}`;
 
-function mounts({ Spec }: Service, { id }: Owned): boolean {
+type User = Pick<Service, "Spec">;
+
+function mounts({ Spec }: User, { id }: Owned): boolean {
   const ids = containerSpecs(Spec).flatMap(({ Secrets = [], Configs = [] }) => [
     ...Secrets.map(({ SecretID }) => SecretID),
     ...Configs.map(({ ConfigID }) => ConfigID),
@@ -91,12 +93,12 @@ function mounts({ Spec }: Service, { id }: Owned): boolean {
   return ids.includes(id) || (Spec.TaskTemplate.Networks ?? []).some(({ Target }) => Target === id);
 }
 
-function protectsSite({ Spec: { Labels: labels } }: Service, { kind, name }: Owned): boolean {
+function protectsSite({ Spec: { Labels: labels } }: User, { kind, name }: Owned): boolean {
   const named = [labels?.[PASSWORD_LABEL], labels?.[CERTIFICATE_LABEL]];
   return kind === "secret" && named.includes(name);
 }
 
-const uses = (service: Service, object: Owned): boolean =>
+const uses = (service: User, object: Owned): boolean =>
   mounts(service, object) || protectsSite(service, object);
 
 /** A valid name of a team for any name of a stack. */
@@ -144,12 +146,17 @@ function settingOf(facts: InviteFacts, request: InviteRequest): Setting {
 }
 
 /** What the team owns besides the project and what that uses. */
-function holdingsOf({ objects, own, team, request }: Setting): readonly string[] {
+function holdingsOf({ facts, objects, own, team, request }: Setting): readonly string[] {
   const others = objects.filter(
     (one) =>
       one.owner === team && one.stack !== request.project && !own.some((user) => uses(user, one)),
   );
-  return [...new Set(others.map((one) => (one.stack ? `project ${one.stack}` : textOf(one))))];
+  // A project that is down still has its data and backups.
+  const down = facts.removed
+    .filter(({ Labels: labels }) => labels?.[TEAM_LABEL] === team)
+    .map(({ Labels: labels }) => `project ${labels?.[STACK_LABEL]}`);
+  const running = others.map((one) => (one.stack ? `project ${one.stack}` : textOf(one)));
+  return [...new Set([...running, ...down])];
 }
 
 function membersOf({ facts: { bindings, tokens }, team }: Setting): readonly string[] {
@@ -204,6 +211,18 @@ function projectObstacles({
   });
 }
 
+/** An invitation is for all roles of its name, and a name that merely matches must not hand out the whole swarm. */
+function nameObstacles({
+  facts,
+  request: { name, isProgram },
+}: Setting): readonly InviteObstacle[] {
+  const bound = facts.bindings.find(({ User, Team }) => !isProgram && User === name && !Team);
+  if (!bound) return [];
+  const Cause = `that name has the role ${bound.Role} in the whole swarm, and so would whoever gets the invitation`;
+  const Remedy = `choose another name. If it is the same person: swarm access invite --role ${bound.Role} ${shellWord(name)}`;
+  return [{ Subject: name, Cause, Remedy }];
+}
+
 function runObstacles({ facts, request }: Setting): readonly InviteObstacle[] {
   const runs = facts.services.filter(
     ({ Spec }) => Spec.Labels?.[FILES_OF_LABEL] === request.project,
@@ -218,6 +237,7 @@ function runObstacles({ facts, request }: Setting): readonly InviteObstacle[] {
  * that nobody else uses. A network may have containers that are no tasks, so it stays.
  */
 function externalsOf({
+  facts,
   objects,
   own,
   foreign,
@@ -231,13 +251,19 @@ function externalsOf({
       !one.isShared &&
       own.some((user) => uses(user, one)),
   );
+  // Others may need it again, after a rollback or their next deployment.
+  const earlier = [
+    ...foreign.flatMap(({ PreviousSpec }) => PreviousSpec ?? []),
+    ...facts.removed.filter(({ Labels: labels }) => labels?.[TEAM_LABEL] !== team),
+  ];
+  const others = [...foreign, ...earlier.map((Spec) => ({ Spec }))];
   const given = all.filter(
     (one) =>
       one.kind !== "network" &&
       one.owner === "" &&
       one.stack === "" &&
       own.some((user) => mounts(user, one)) &&
-      !foreign.some((user) => uses(user, one)),
+      !others.some((user) => uses(user, one)),
   );
   return { given, kept: all.filter((one) => !given.includes(one)) };
 }
@@ -279,8 +305,8 @@ function alsoGrantedOf(setting: Setting): readonly string[] {
   const holdings = holdingsOf(setting);
   const members = owners.length === 0 ? membersOf(setting) : [];
   const roles = facts.bindings
-    .filter(({ User, Team }) => !isProgram && User === name && Team !== team)
-    .map(({ Role: role, Team }) => `${role} in ${Team ? `team ${Team}` : "the whole swarm"}`);
+    .filter(({ User, Team }) => !isProgram && User === name && Team && Team !== team)
+    .map(({ Role: role, Team }) => `${role} in team ${Team}`);
   return [
     holdings.length > 0 && `${name} also gets what else team ${team} has: ${holdings.join(", ")}.`,
     members.length > 0 && `The team's members get ${project} too: ${members.join(", ")}.`,
@@ -313,6 +339,7 @@ export function planInvite(facts: InviteFacts, request: InviteRequest): InvitePl
     obstacles: [
       ...projectObstacles(setting),
       ...teamObstacles(setting),
+      ...nameObstacles(setting),
       ...(isAssigned ? [] : runObstacles(setting)),
     ],
   };

@@ -118,6 +118,22 @@ describe("swarm invite", () => {
     assert.doesNotMatch(await rig.swarm("access ls"), /operator/);
   });
 
+  it("refuses a name that has a role in the whole swarm", async () => {
+    await rig.swarm("access grant alex --role admin");
+    const before = await state();
+    assert.match(await invite("alex --project shop --yes", 1), /role admin in the whole swarm/);
+    assert.equal(await state(), before);
+  });
+
+  it("names a project of the team that is down", async () => {
+    await invite("ada --project shop --yes");
+    await rig.swarm("stack rm shop");
+    assert.match(
+      await invite("bob --project blog --team shop --yes"),
+      /bob also gets what else team shop has: .*project shop/,
+    );
+  });
+
   it("uses a team that has other members or projects only if it is named", async () => {
     await invite("bob --project blog --team shop --yes");
     const before = await state();
