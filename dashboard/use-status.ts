@@ -47,6 +47,6 @@ export function useStatus(view: View, { health, error }: Followed): PageStatus {
     [swarm, health, error, sites, stacks, offsite],
   );
   const isAwaited = (one: Answer<unknown>): boolean => one.value === undefined && one.error === "";
-  const isReading = error === undefined && (!health || [sites, stacks].some(isAwaited));
+  const isReading = error === undefined && (!health || [sites, stacks, offsite].some(isAwaited));
   return { status, isReading, sites, stacks };
 }

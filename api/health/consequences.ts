@@ -85,9 +85,13 @@ export function foldConsequences(findings: readonly Finding[], facts: Facts): re
     const down = theirs.filter(({ State }) => State === "down");
     const atRisk = theirs.filter((site) => site.State !== "down" && !stricken.has(site.ServiceID));
     if (effects.length + down.length + atRisk.length === 0) return root;
-    const results = effects.map(({ Code, Cause, Evidence }) =>
-      WITH_EVIDENCE.has(Code) && Evidence !== root.Evidence ? `${Cause} (${Evidence})` : Cause,
-    );
+    // What endangers data comes first, since later ones are only counted.
+    const isAboutData = ({ Code }: Finding): number => Number(/^(?:volume|offsite)-/.test(Code));
+    const results = effects
+      .toSorted((a, b) => isAboutData(b) - isAboutData(a))
+      .map(({ Code, Cause, Evidence }) =>
+        WITH_EVIDENCE.has(Code) && Evidence !== root.Evidence ? `${Cause} (${Evidence})` : Cause,
+      );
     const more = results.length > NAMED_MAX ? [`and ${results.length - NAMED_MAX} more`] : [];
     const evidence = [
       root.Evidence.replace(/\.$/, ""),

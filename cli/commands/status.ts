@@ -28,9 +28,11 @@ export function addStatus(command: SwarmCommand, context: Context): void {
       if (areProjectsKnown && status.Attention.length > 0)
         context.err.write(await roleNote(command, context));
       // A script must not take a state that is not known for a good one.
-      const states = [...status.Projects, ...status.Services].map(({ Health }) => Health.State);
+      const rows = [...status.Projects, ...status.Services, ...(isOne ? [] : status.Nodes)];
+      const states = new Set(rows.map(({ Health }) => Health.State));
+      // A row may have failed after the findings were read.
       const isInDoubt =
-        !areProjectsKnown || states.includes("unknown") || states.includes("warning");
+        !areProjectsKnown || states.has("unknown") || states.has("warning") || states.has("broken");
       exitBy([...status.Attention, { Level: isInDoubt ? "warning" : "note" }]);
     },
   );

@@ -100,6 +100,7 @@ const NOTICE_CODES = {
 const HEALTHY: Verdict = { State: "healthy", Text: "healthy" };
 const UNKNOWN: Verdict = { State: "unknown", Text: "unknown" };
 const NOTED: Verdict = { State: "note", Text: "running" };
+const PARTLY_STOPPED: Verdict = { State: "note", Text: "partly stopped" };
 const WARNED: Verdict = { State: "warning", Text: "needs attention" };
 
 const byState = (a: Verdict, b: Verdict): number =>
@@ -229,7 +230,10 @@ function summarized(status: Omit<Status, "IsWell" | "Summary">): Status {
     isRolledBack && "An update was rolled back",
     states.has("changing") && "Services are starting or being updated",
     Attention.length > 0 && `${counted(Attention.length, "note")} to read`,
-    Unknown.length > 0 && "No problem was found, but not everything was checked",
+    Projects.some(({ Health }) => Health === PARTLY_STOPPED) && "A project is partly stopped",
+    (Unknown.length > 0 ||
+      [...Projects, ...Services].some(({ Backup }) => Backup.State === "unknown")) &&
+      "No problem was found, but not everything was checked",
   ];
   const doubt = doubts.find((one) => one !== false);
   return { IsWell: doubt === undefined, Summary: doubt ?? "All is well", ...status };
@@ -277,7 +281,7 @@ export function statusOf(facts: StatusFacts): Status {
       ),
       // What is broken elsewhere, such as a disk of its node, has not stopped it yet.
       Findings.some(({ Level }) => Level === "broken" || Level === "warning") && WARNED,
-      stopped > 0 && !isStopped && { State: "note", Text: "partly stopped" },
+      stopped > 0 && !isStopped && PARTLY_STOPPED,
       isStopped ? { State: "stopped", Text: "stopped" } : Findings.length > 0 && NOTED,
     ]);
     const sites = own.flatMap(({ ID }) => known.sites.get(ID) ?? []);

@@ -93,6 +93,7 @@ describe("the status of projects", () => {
     assert.match(shop(answersOf({ services: [stopped] })), /^stopped: /);
     const services = [stopped, member("shop_web")];
     assert.match(shop(answersOf({ services })), /^partly stopped: /);
+    assert.equal(statusOf(answersOf({ services })).IsWell, false);
   });
 
   it("counts a failed one-off run for its project, and lists no internal services", () => {
