@@ -16,6 +16,7 @@ SAFETY_TESTS=(
   test/manager/node-storage/backups/{tree-sets,offsite,operations,drills,swarm-schedule,files,transfer}.long.test.ts
   test/raft/shell/{raft-node,transport/grpc-transport,log/level-log-store,offline/offline,going-back}.long.test.ts
   test/compliance/process.long.test.ts
+  test/cli/{node-retire,invite}.long.test.ts
   test/cli/{project-edits,stack-rollback,compose-images,compose-run,up,update-order}.long.test.ts
   test/api/{rights/ownership,stack-commit,access,stack-edit,sites}.long.test.ts
   test/contract/sealed-stream.long.test.ts

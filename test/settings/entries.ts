@@ -214,7 +214,7 @@ swarm access open
 swarm access revoke
   cli/login: --group --team
 swarm invite
-  cli/invite: --ci --plan --port --project --role --team --ttl --yes
+  cli/invite.long: --ci --plan --port --project --role --team --ttl --yes
 swarm login
   cli/login: --name --renew
 swarm logout
@@ -269,7 +269,7 @@ swarm node drain
 swarm node reboot
   client/hosts/reboot: --all --force --if-required --run --start-over --timeout
 swarm node retire
-  cli/node-retire: --force --gone --leave-data --plan --ssh --ssh-user --yes
+  cli/node-retire.long: --force --gone --leave-data --plan --ssh --ssh-user --yes
   client/hosts/retire-plan: --leave-backups --leave-images
 swarm node update
   cli/cluster: --availability --label-add --label-rm
