@@ -83,5 +83,10 @@ export function firstObjects(
     ...recruits.map((id) => nodeObject(id, NodeRole.WORKER)),
     ...workers.map((id, i) => nodeObject(id, NodeRole.WORKER, { zone: i % 2 === 0 ? "a" : "b" })),
   ];
-  return [...objects, ...nodes.map((object) => ({ kind: "node", object }) as const)];
+  // Managers run no agent here. Without a description, the first one would count as older whenever another leads.
+  const description = make("NodeDescription", { storable: STORABLE });
+  const described = objects.map((one) =>
+    one.kind === "node" ? { ...one, object: { ...one.object, description } } : one,
+  );
+  return [...described, ...nodes.map((object) => ({ kind: "node", object }) as const)];
 }
