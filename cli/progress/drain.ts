@@ -58,7 +58,11 @@ export async function watchDrain(
 }
 
 /** A line for each task that the nodes still have. */
-async function readLeft(api: Api, nodes: readonly Node[], ignored: ReadonlySet<string>): Promise<readonly ProgressLine[]> {
+async function readLeft(
+  api: Api,
+  nodes: readonly Node[],
+  ignored: ReadonlySet<string>,
+): Promise<readonly ProgressLine[]> {
   const ids = nodes.map(({ ID }) => ID);
   // Containers of `docker run --network` have tasks without a service. Nobody moves them.
   const left = (await listTasks(api, { node: ids })).filter(
