@@ -23,7 +23,12 @@ describe("a followed swarm whose manager sends no events", () => {
   async function request<T>({ path }: Call): Promise<T> {
     paths.push(path);
     if (path !== "/skep/v1/health") return (path === "/nodes" ? server.nodes : []) as T;
-    const Findings = server.codes.map((Code) => ({ Code, Level: "broken" }));
+    const Findings = server.codes.map((Code) => ({
+      Code,
+      Level: "broken",
+      Evidence: "",
+      Next: "",
+    }));
     await sleep(clock, server.healthMs, life.signal);
     return { Findings } as T;
   }
