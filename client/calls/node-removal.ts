@@ -62,11 +62,12 @@ export async function readRemovalEffects(
   const filled = copies.filter(({ Name, IsEmpty }) => !(IsEmpty && isImageVolume(Name)));
   const affected = await affectedBy(api, node, filled);
   if (affected.length === 0) return { startsEmpty: false, lines: [] };
-  const { Spec } = await send(api, "GET /swarm");
+  // GET /swarm has the join tokens, so the dashboard may not send it.
+  const { Swarm } = await send(api, "GET /info");
   // No replica waits for a volume that only its image declares.
   const waits = ({ spec, volumes, directories }: Affected): boolean =>
     (directories.length > 0 || !volumes.every(isImageVolume)) &&
-    (waitsForVolumes(Spec.Labels) || waitsInComposeMode(spec));
+    (waitsForVolumes(Swarm.Cluster?.Spec.Labels) || waitsInComposeMode(spec));
   const lines = affected.flatMap((one) => {
     const data = [...one.volumes, ...one.directories].join(", ");
     if (!waits(one))

@@ -122,7 +122,7 @@ describe("commands that remove data", () => {
     const serve = (Labels: object): void =>
       api.script(({ path }) => {
         const Spec = { Name: "db", Labels, Mode: { Replicated: {} }, TaskTemplate: {} };
-        if (path === "/swarm") return { json: { Spec: {} } };
+        if (path === "/info") return { json: { Swarm: { Cluster: { Spec: {} } } } };
         return path === "/services" ? { json: [{ ID: "1", Spec }] } : undefined;
       });
     serve({ "skep.volume": "sticky" });

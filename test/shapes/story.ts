@@ -202,7 +202,7 @@ export class Project {
     const copies = await this.volumes({ recorded: true, node: "w1" });
     // The simulated swarm has no certificates, which its route needs.
     const request = (call: Call): Promise<unknown> =>
-      call.path === "/swarm" ? Promise.resolve({ Spec: {} }) : this.api.request(call);
+      call.path === "/info" ? Promise.resolve({ Swarm: {} }) : this.api.request(call);
     return (await readRemovalEffects({ request } as Api, "w1", copies)).lines.join("\n");
   }
 }
