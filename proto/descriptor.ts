@@ -3986,6 +3986,10 @@ export const descriptor = JSON.parse(`{
         "allow": {
          "type": "SiteProtection",
          "id": 1301
+        },
+        "hasTls": {
+         "type": "bool",
+         "id": 1333
         }
        }
       },
@@ -5123,6 +5127,14 @@ export const descriptor = JSON.parse(`{
          "type": "DrillStatus",
          "id": 670
         },
+        "backupDamage": {
+         "type": "BackupDamage",
+         "id": 1331
+        },
+        "endedProtection": {
+         "type": "Https",
+         "id": 1332
+        },
         "starts": {
          "type": "uint32",
          "id": 1010
@@ -5217,9 +5229,31 @@ export const descriptor = JSON.parse(`{
          "type": "KeptCounts",
          "id": 1201
         },
-        "damage": {
+        "keepers": {
+         "keyType": "string",
+         "type": "BackupKeepers",
+         "id": 1330
+        }
+       }
+      },
+      "BackupKeepers": {
+       "fields": {
+        "nodeIds": {
+         "rule": "repeated",
          "type": "string",
-         "id": 1310
+         "id": 1
+        }
+       }
+      },
+      "BackupDamage": {
+       "fields": {
+        "text": {
+         "type": "string",
+         "id": 1
+        },
+        "backupAtMs": {
+         "type": "int64",
+         "id": 2
         }
        }
       },

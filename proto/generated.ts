@@ -2216,6 +2216,8 @@ export interface SiteState {
   /** Null if it has no such protection. */
   readonly password: SiteProtection | null;
   readonly allow: SiteProtection | null;
+  /** It has a valid certificate, or leaves TLS to a proxy in front. */
+  readonly hasTls: boolean;
 }
 
 export interface SiteProtection {
@@ -2547,6 +2549,10 @@ export interface Service {
   readonly stepOf: string;
   /** Null until a drill is due. Written only by manager/node-storage/backups/drill-status.ts. */
   readonly drillStatus: DrillStatus | null;
+  /** Null until a backup is found damaged. Written only by manager/node-storage/backups/found-damage.ts. */
+  readonly backupDamage: BackupDamage | null;
+  /** The password and ranges that a rollback has ended together with the service's sites; null once it has sites. Written with the spec. */
+  readonly endedProtection: Https | null;
   /** How often it was started after a stop. Written by control. */
   readonly starts: number;
   /** `ServiceSpec.stop_timeout_ns` of the stop before the last start, for tasks that have yet to end. Written by control. */
@@ -2596,8 +2602,19 @@ export interface BackupStatus {
   readonly failingSinceMs: { readonly [key: string]: number };
   /** By which numbers its sets have been kept. These follow lower ones only with the first backup after the grace. */
   readonly keptCounts: KeptCounts | null;
-  /** A backup on a node that a reader has found damaged since the latest success. */
-  readonly damage: string;
+  /** For each replica: the nodes that have got its latest set. */
+  readonly keepers: { readonly [key: string]: BackupKeepers };
+}
+
+export interface BackupKeepers {
+  readonly nodeIds: readonly string[];
+}
+
+/** A backup on a node that a reader has found damaged. */
+export interface BackupDamage {
+  readonly text: string;
+  /** The service's `BackupStatus.made_at_ms` then. The finding counts until that changes. */
+  readonly backupAtMs: number;
 }
 
 /** How many sets stay: the newest, and the last of this many days, weeks and months. */
@@ -6250,6 +6267,8 @@ export interface Messages {
   PreStartStatus: PreStartStatus;
   SlotHold: SlotHold;
   BackupStatus: BackupStatus;
+  BackupKeepers: BackupKeepers;
+  BackupDamage: BackupDamage;
   KeptCounts: KeptCounts;
   DrillStatus: DrillStatus;
   DrillFailure: DrillFailure;

@@ -89,12 +89,23 @@ function isOffsite(madeAt: string | undefined, offsite: Facts["offsite"]): boole
   return localPathOf(Repository) === undefined && Date.parse(CopiedAt) >= Date.parse(madeAt ?? "");
 }
 
+/** Whether the latest set of some replica was only on nodes that have been removed. */
+function isLost({ BackupStatus: status }: Service, facts: Facts): boolean {
+  const { nodes, offsite, offsiteContents: contents } = facts;
+  if (!nodes || !contents || offsite?.RestoringSince) return false;
+  if (Date.parse(contents.CopiedAt ?? "") >= Date.parse(status?.LastSuccessAt ?? "")) return false;
+  return status?.Keepers?.some((ids) => !nodes.some(({ ID }) => ids.includes(ID))) ?? false;
+}
+
 function findingsOf(
   service: Service,
   operations: readonly DataOperation[],
-  { nowMs, offsite }: Facts,
+  facts: Facts,
 ): readonly KnownFinding[] {
-  const { Error: error, LastSuccessAt, Warning, NotCopied, Damage } = service.BackupStatus ?? {};
+  const { nowMs, offsite } = facts;
+  const { Error: error, LastSuccessAt, Warning, NotCopied } = service.BackupStatus ?? {};
+  const { BackupDamage: damage } = service;
+  const isGone = isLost(service, facts);
   const name = serviceName(service);
   const schedule = scheduleOf(service);
   const last =
@@ -130,13 +141,21 @@ function findingsOf(
     ...found(
       "volume-backup-not-copied",
       `the last backup of service ${name} is only on the same machine as its volume`,
-      isOffsite(LastSuccessAt, offsite) ? undefined : NotCopied,
+      isGone || isOffsite(LastSuccessAt, offsite) ? undefined : NotCopied,
       "swarm node ls",
+    ),
+    ...found(
+      "volume-backup-lost",
+      `the last backup of service ${name} is no longer in the swarm`,
+      isGone
+        ? `the nodes that had it were removed, and the swarm has no off-site copy of it. "${LIST}" shows what is left`
+        : undefined,
+      `swarm backup create ${shellWord(name)}`,
     ),
     ...found(
       "volume-backup-damaged",
       `a backup of service ${name} is damaged`,
-      Damage && `${Damage}. Check that node's disk. "${LIST}" shows the other copies`,
+      damage && `${damage}. Check that node's disk. "${LIST}" shows the other copies`,
       `swarm backup create ${shellWord(name)}`,
     ),
     ...found(

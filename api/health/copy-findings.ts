@@ -21,7 +21,8 @@ import { leftImageVolume } from "./image-volume-findings.ts";
 const DESCRIBED_MAX = 6;
 
 type User = NodeVolume["Users"][number];
-type Words = Pick<KnownFinding, "Code" | "Cause" | "Evidence" | "Next">;
+type Words = Pick<KnownFinding, "Code" | "Cause" | "Evidence" | "Next"> &
+  Partial<Pick<KnownFinding, "Level">>;
 
 function nodeOf({ Node, NodeID }: NodeVolume): string {
   return Node || NodeID;
@@ -124,6 +125,15 @@ function gone(copy: NodeVolume, user: User, all: readonly NodeVolume[], facts: F
       Code: "volume-deleted",
       Cause: `volume ${copy.Name} of ${userName(user)} is missing on node ${nodeOf(copy)}, or has lost data`,
       Evidence: `it was deleted there, or the machine is new or was put back to a snapshot. That was noticed ${ago(copy.DeletedAt, facts.nowMs).toLowerCase()}. ${older}To fill it from a backup: swarm backup restore ${shellWord(userName(user))}. To go on without its data: ${choose(copy)} --empty`,
+      Next: `swarm backup ls ${name}`,
+    };
+  // Its other tasks run as before, and the node may have been removed for good.
+  if (!user.Slot)
+    return {
+      Code: "volume-not-placed",
+      Level: "note",
+      Cause: `no node has the data that the global service ${user.Service} had in volume ${copy.Name} on node ${nodeOf(copy)}, which was removed`,
+      Evidence: `a new node can get it from a backup: swarm backup recover ${node} --to NODE. If it is not needed: swarm volume rm --force --node ${shellWord(copy.NodeID)} ${name}`,
       Next: `swarm backup ls ${name}`,
     };
   return {
@@ -236,6 +246,6 @@ export function copyFindings(
     .flatMap((copies) => findingsOf(copies, facts))
     .map(([name, words]) => {
       const service = services.get(name);
-      return { ...words, Level: "warning", Subject: service ? aboutService(service) : CLUSTER };
+      return { Level: "warning", ...words, Subject: service ? aboutService(service) : CLUSTER };
     });
 }

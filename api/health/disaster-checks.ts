@@ -21,6 +21,7 @@ const TOLD: ReadonlySet<FindingCode> = new Set([
   "volume-backup-failed",
   "volume-backup-overdue",
   "volume-backup-not-copied",
+  "volume-backup-lost",
 ]);
 
 interface Loss {

@@ -100,8 +100,12 @@ function backupStatusJson({ backupStatus: status }: Service): Docker.Service["Ba
     Error: some(status.error),
     Warning: some(status.warning),
     NotCopied: some(status.notCopied),
-    Damage: some(status.damage),
+    Keepers: some(Object.values(status.keepers).map(({ nodeIds }) => nodeIds)),
   };
+}
+
+function backupDamageText({ backupDamage: damage, backupStatus }: Service): string | undefined {
+  return damage?.backupAtMs === (backupStatus?.madeAtMs ?? 0) ? damage.text : undefined;
 }
 
 function drillStatusJson({ spec, drillStatus: status }: Service): Docker.Service["DrillStatus"] {
@@ -187,6 +191,7 @@ export function serviceJson(
     BackupScheduleSetAt: setAtMs === 0 ? undefined : timeText(setAtMs),
     BackupCoverage: coverageJson(coverage),
     BackupStatus: makesSets ? backupStatusJson(service) : undefined,
+    BackupDamage: makesSets ? backupDamageText(service) : undefined,
     DrillStatus: drillStatusJson(service),
     HeldSlots: some(service.holds.map(({ slot }) => slot)),
     HalfRestoredSlots: some(service.holds.filter((one) => one.isPinned).map(({ slot }) => slot)),

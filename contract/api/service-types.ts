@@ -82,9 +82,11 @@ export interface Service extends Stored {
     readonly Warning?: string;
     /** Why a backup is only on the machine of its volume. */
     readonly NotCopied?: string;
-    /** A backup on a node that was found damaged since the last success. */
-    readonly Damage?: string;
+    /** For each replica, the IDs of the nodes that have got its latest set. */
+    readonly Keepers?: readonly (readonly string[])[];
   };
+  /** A backup on a node that was found damaged since the last one was made. */
+  readonly BackupDamage?: string;
   /** Of the restore drills with its present `skep.backup.check`. */
   readonly DrillStatus?: {
     /** Since when a drill is due that has no result yet. */

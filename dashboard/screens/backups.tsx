@@ -60,11 +60,15 @@ export function BackupSets(props: {
 }
 
 /** `last` also counts the backups of other services that share the volumes. */
-function backupState({ BackupStatus: status }: Service, last: LastBackup, now: number): State {
+function backupState(
+  { BackupStatus: status, BackupDamage }: Service,
+  last: LastBackup,
+  now: number,
+): State {
   const isSaved = last.State === "saved";
   const text = isSaved ? ago(last.At, now) : lastBackupText(last, now);
   if (status?.Error) return { tone: "bad", text: `${text}; the last attempt failed` };
-  if (status?.Damage) return { tone: "bad", text: `${text}; one is damaged` };
+  if (BackupDamage) return { tone: "bad", text: `${text}; one is damaged` };
   return { tone: "idle", text };
 }
 

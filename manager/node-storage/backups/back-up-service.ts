@@ -7,7 +7,13 @@ import { keptCountsOf } from "../../../model/backup-retention.ts";
 import { nameOf } from "../../../model/owner.ts";
 import { copyId } from "../../../model/data/volume-copies.ts";
 import { make } from "../../../proto/codec.ts";
-import type { AccessInput, DataOperation, ReachApi, Service } from "../../../proto/generated.ts";
+import type {
+  AccessInput,
+  BackupKeepers,
+  DataOperation,
+  ReachApi,
+  Service,
+} from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
 import { Busy } from "../../node-work/leases.ts";
@@ -92,6 +98,7 @@ export async function backUpService(
   const doneBefore = operation.backup?.doneSlots ?? [];
   const doneSlots = [...doneBefore];
   const made: ScheduledSet[] = [];
+  const keepers: Record<string, BackupKeepers> = {};
   const failures: unknown[] = [];
   // What an earlier attempt has said about its sets still holds.
   const earlier = doneBefore.length > 0 ? service.backupStatus : null;
@@ -124,6 +131,7 @@ export async function backUpService(
       const why = await set.make();
       notCopied ||= why;
       made.push(set);
+      keepers[own.place] = { nodeIds: set.keeperIds };
       doneSlots.push(own.place);
       if (set.startError) {
         failures.push(set.startError);
@@ -148,13 +156,14 @@ export async function backUpService(
     const [cluster] = tx.view.cluster.all();
     const places = replicas.map(({ place }) => place);
     const files = made.flatMap((set) => set.files);
+    const latest = Object.entries({ ...now.backupStatus?.keepers, ...keepers });
     const status = {
       ...now.backupStatus,
       triedAtMs,
       madeAtMs,
       error,
       notCopied,
-      ...(error === "" && { damage: "" }),
+      keepers: Object.fromEntries(latest.filter(([place]) => places.includes(place))),
       failingSinceMs: failingSince(tx.view, now, { places, made: files }, clock.now()),
       keptCounts: keptCountsOf(now, rule, cluster, clock.now()),
       warning: withWarning(earlier?.warning ?? "", attempt.warning),

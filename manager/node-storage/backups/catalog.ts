@@ -183,8 +183,7 @@ export async function* readFile(
     for await (const output of modules.nodes.outputs(end, signal))
       if (output.kind === "stdout") yield output.stdout;
   } catch (error) {
-    if (isSwarmError(error, "invalid")) await noteDamage(backup, error, modules, signal);
-    throw error;
+    throw isSwarmError(error, "invalid") ? await noteDamage(backup, error, modules, signal) : error;
   }
 }
 

@@ -41,8 +41,8 @@ export async function fillFromSets(
       filled.set(to, file);
     } catch (error) {
       if (!isSwarmError(error, "invalid")) throw error;
-      await noteDamage(file, error, modules, client.signal);
-      warn(client, `Backup ${file.id} on ${file.hostname} cannot be used: ${error.message}`);
+      const { message } = await noteDamage(file, error, modules, client.signal);
+      warn(client, `Backup ${file.id} on ${file.hostname} cannot be used: ${message}`);
       sound.set(
         to,
         (sound.get(to) ?? []).filter((other) => other !== file),

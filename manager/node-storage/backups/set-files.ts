@@ -107,8 +107,8 @@ async function withSoundCopy(
       return await use(file);
     } catch (cause) {
       if (!isSwarmError(cause, "invalid")) throw cause;
-      await noteDamage(file, cause, modules, client.signal);
-      const text = `backup ${file.id} on ${file.hostname} cannot be used: ${cause.message}`;
+      const { message } = await noteDamage(file, cause, modules, client.signal);
+      const text = `backup ${file.id} on ${file.hostname} cannot be used: ${message}`;
       if (file === files.at(-1) || !mayRepeat()) throw invalid(text, { cause });
       warn(client, `Trying another copy, because ${text}`);
     }

@@ -78,6 +78,11 @@ export class ScheduledSet {
     return this.#stored[0] ?? [];
   }
 
+  /** The nodes that have the whole set. */
+  get keeperIds(): readonly string[] {
+    return this.#stored.flatMap(([file]) => file?.nodeId ?? []);
+  }
+
   /** Returns why the set exists only on the volumes' own machine; empty if another machine has it. */
   async make(): Promise<string> {
     const { own, catalog, leaderId } = this.#due;
@@ -208,7 +213,7 @@ export class ScheduledSet {
         !this.#damaged.some((one) => one.id === id && one.nodeId === nodeId),
     );
     const advice = twin
-      ? `Node ${nodes.nameOf(twin.nodeId)} has a copy without known damage, which restores use. The damaged one is not repaired: let it expire. Or prove the other with "swarm backup save --node ${shellWord(nodes.nameOf(twin.nodeId))} ${shellWord(file.id)} copy.tar", and only if that succeeds, run "swarm backup rm --node ${shellWord(node)} ${shellWord(file.id)}"`
+      ? `At this backup, node ${nodes.nameOf(twin.nodeId)} had a copy without known damage. The damaged one is not repaired: let it expire. Or prove the other with "swarm backup save --node ${shellWord(nodes.nameOf(twin.nodeId))} ${shellWord(file.id)} copy.tar", and only if that succeeds, run "swarm backup rm --node ${shellWord(node)} ${shellWord(file.id)}"`
       : `No other node that answers has a sound copy, so keep it until it expires: "swarm backup files" can restore its other files`;
     const text = `backup ${file.id} on node ${node} is damaged (${file.damage})${others}. The new set does not share the damage. Check that node's disk. ${advice}`;
     warn(this.#client, text);

@@ -80,8 +80,8 @@ function ownTrouble(view: StoreView, copy: VolumeCopy): VolumeTrouble {
   if (claims.length === 0) return VolumeTrouble.NONE;
   if (hasLostData(copy)) return VolumeTrouble.DELETED;
   if (claims.some(hasLeft)) return VolumeTrouble.LEFT;
-  // A global service does not wait for the data of a removed node.
-  return isRemoved && !isNodeOwn(copy) ? VolumeTrouble.NODE_REMOVED : VolumeTrouble.NONE;
+  // The record of a global service's copy outlasts its node only if the service has backups.
+  return isRemoved ? VolumeTrouble.NODE_REMOVED : VolumeTrouble.NONE;
 }
 
 /** Returns a function that gives the trouble of a copy in `view`. It reads the copies of each volume only once. */

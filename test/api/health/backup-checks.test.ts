@@ -45,7 +45,16 @@ describe("the findings about scheduled backups", () => {
 
   it("report failures, warnings, and backups that exist on only one machine", () => {
     assert.deepEqual(
-      madeAgo(0, { Error: "full", Warning: "changed", NotCopied: "alone", Damage: "f5" }),
+      codesOf({
+        BackupStatus: {
+          TriedAt: at(0),
+          LastSuccessAt: at(0),
+          Error: "full",
+          Warning: "changed",
+          NotCopied: "alone",
+        },
+        BackupDamage: "f5",
+      }),
       [
         "volume-backup-failed",
         "volume-backup-not-copied",
@@ -53,6 +62,21 @@ describe("the findings about scheduled backups", () => {
         "volume-backup-warning",
       ],
     );
+  });
+
+  it("report a set whose nodes were all removed, unless it is off-site", () => {
+    const codesWith = (Keepers: readonly string[][], CopiedAt?: string): readonly string[] => {
+      const BackupStatus = { TriedAt: at(MINUTE), LastSuccessAt: at(MINUTE), Keepers };
+      const offsiteContents = { IsSet: CopiedAt !== undefined, CopiedAt, ImageIDs: [] };
+      const services = [service("db", { BackupStatus })];
+      const facts = { ...swarm({ services }), offsiteContents };
+      return findingsIn(facts).map(({ Code }) => Code);
+    };
+    const here = swarm({}).nodes![0]!.ID;
+    assert.deepEqual(codesWith([[here, "gone"]]), []);
+    assert.deepEqual(codesWith([[here], ["gone"]]), ["volume-backup-lost"]);
+    assert.deepEqual(codesWith([["gone"]], at(HOUR)), ["volume-backup-lost"]);
+    assert.deepEqual(codesWith([["gone"]], at(0)), []);
   });
 
   it("count an off-site copy as another machine, once it has the last backup", () => {

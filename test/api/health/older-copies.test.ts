@@ -29,3 +29,13 @@ describe("the advice for a volume on a removed node", () => {
     assert.match(finding!.Evidence, /m3 .*m2 .*m1 .*choose db --node m3/);
   });
 });
+
+describe("the finding about a global service's volume on a removed node", () => {
+  it("is a note that says how to place the data, and how to give it up", () => {
+    const copy = { Name: "logs", Node: "w1", NodeID: "id1", Trouble: "node-removed" };
+    const volumes = [{ ...copy, Users: [{ Service: "agent", Slot: 0 }] }];
+    const [finding] = copyFindings(volumes as never, {} as never);
+    assert.deepEqual([finding!.Code, finding!.Level], ["volume-not-placed", "note"]);
+    assert.match(finding!.Evidence, /recover w1 --to NODE.*volume rm --force --node id1 logs$/);
+  });
+});

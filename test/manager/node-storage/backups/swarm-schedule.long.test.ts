@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { noteDamage } from "../../../../manager/node-storage/backups/found-damage.ts";
+import { troublesIn } from "../../../../manager/node-storage/records/troubles.ts";
 import fs from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { backups as backupFindings } from "../../../../api/health/backup-checks.ts";
@@ -15,8 +17,8 @@ import { filesFor } from "../../../../manager/node-storage/backups/restore-servi
 import { dueBackups } from "../../../../manager/node-storage/backups/schedule.ts";
 import { Coverage } from "../../../../manager/store/backup-coverage.ts";
 import { expiredCopies } from "../../../../manager/node-storage/offsite/plan.ts";
-import { backupId } from "../../../../contract/backup-id.ts";
-import { SwarmError } from "../../../../lib/errors.ts";
+import { backupId, parseBackupId } from "../../../../contract/backup-id.ts";
+import { invalid, SwarmError } from "../../../../lib/errors.ts";
 import { Isolation } from "../../../../manager/store/isolation.ts";
 import { swarmScheduleSetAtMs, withScheduleNoted } from "../../../../model/backup-schedule.ts";
 import { imageVolumeAt } from "../../../../contract/image-volume-at.ts";
@@ -365,14 +367,29 @@ describe("the swarm's backup schedule", () => {
     });
 
     it("records the damage that a restore meets, until the next backup", async () => {
-      const damage = () => view().service.resolve("db").backupStatus?.damage;
+      const damage = () => {
+        const db = view().service.resolve("db");
+        return serviceJson(db, undefined, new Coverage(view()).of(db, 0)).BackupDamage;
+      };
       for (const file of world.backupsOn("m1").filter((one) => one.includes("/db.1/")))
         fs.appendFileSync(file, "x");
       await assert.rejects(restore("db"), /no backup that is sound/);
       assert.match(damage() ?? "", /^db\.1\/data\S+ on m1/);
       await world.clock.advance(5_000);
       await backUp("db");
-      assert.equal(damage(), "");
+      assert.equal(damage(), undefined);
+    });
+
+    it("tells the reader if the damage cannot be recorded", async () => {
+      for (const file of world.backupsOn("m1").filter((one) => one.includes("/db.1/")))
+        fs.appendFileSync(file, "x");
+      const { signal } = world.client();
+      const [file] = (await readCatalog(world.modules, "db", signal)).backups;
+      const store = { update: () => Promise.reject(new Error("the disk is full")) };
+      const modules = { ...world.modules, store: store as never };
+      const { code, message } = await noteDamage(file!, invalid("it differs"), modules, signal);
+      assert.equal(code, "invalid");
+      assert.match(message, /^it differs\. The doctor will not report this.*the disk is full$/);
     });
 
     it("recovers from the reader's set if the writer's is damaged, with a warning", async () => {
@@ -638,6 +655,17 @@ describe("the swarm's backup schedule", () => {
       assert.equal(running("agent").length, 3);
     });
 
+    it("records which nodes have the set of each of its nodes", async () => {
+      const { backups } = await readCatalog(world.modules, "", world.client().signal);
+      const { keepers } = view().service.resolve("agent").backupStatus!;
+      const listed = backups.map(({ id, nodeId }) => `${parseBackupId(id)!.slot} ${nodeId}`);
+      const recorded = Object.entries(keepers).flatMap(([place, { nodeIds }]) =>
+        nodeIds.map((id) => `${place} ${id}`),
+      );
+      assert.deepEqual(Object.keys(keepers), ["w1", "w2"]);
+      assert.deepEqual(recorded.toSorted(), listed.toSorted());
+    });
+
     it("keeps the sets of a removed node, also off-site", async () => {
       await backUp("agent");
       const ofW1 = () => world.backupsOn("m1").filter((file) => file.includes("/agent.w1/"));
@@ -651,9 +679,12 @@ describe("the swarm's backup schedule", () => {
     });
 
     it("recovers a removed node's data only onto a newcomer, and never two nodes' onto one", async () => {
+      const missed = () =>
+        [...view().volumeCopy.all()].filter(troublesIn(view())).map(({ nodeId }) => nodeId);
       await remove("w1");
       await world.recover();
       assert.match(warnings(), /no node takes the place of w1/);
+      assert.deepEqual(missed(), ["w1"]);
       await assert.rejects(world.recover({ to: "w2" }), /node w2 has data of its own/);
       assert.deepEqual(world.rowsOn("w2"), { own: "of w2" });
 
@@ -661,6 +692,7 @@ describe("the swarm's backup schedule", () => {
       await world.recover({ to: "w3" });
       assert.deepEqual(world.rowsOn("w3"), { own: "of w1", "own.skep-replaced": "fresh" });
       assert.equal(running("agent").length, 2);
+      assert.deepEqual(missed(), []);
 
       await remove("w2");
       await assert.rejects(world.recover({ node: "w2", to: "w3" }), /node w3 has data of its own/);
