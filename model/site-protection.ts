@@ -3,7 +3,7 @@ import { failedPrecondition, type SwarmError } from "../lib/errors.ts";
 import { groupBy } from "../lib/group-by.ts";
 import { shellWord } from "../lib/words.ts";
 import { make } from "../proto/codec.ts";
-import type { Handover, Service, ServiceSpec, Site, Stack } from "../proto/generated.ts";
+import type { Handover, Https, Service, ServiceSpec, Site, Stack } from "../proto/generated.ts";
 import { isOpen } from "./handover.ts";
 import { nameOf, ownerOf } from "./owner.ts";
 import { sitesOf } from "./sites.ts";
@@ -39,20 +39,54 @@ export function protectorOf(site: Site, claims: ByUrl, kind: Kind): Claim | unde
   return candidates.find(({ spec }) => has(spec, kind));
 }
 
-/** What a rollback returns to. It keeps a password and ranges that `earlier` lacks. */
-export function withProtectionOf(earlier: ServiceSpec, present: ServiceSpec | null): ServiceSpec {
+/** `earlier` with the password and the ranges of `present`, unless it has its own. */
+function withProtectionOf(earlier: ServiceSpec, present: ServiceSpec | null): ServiceSpec {
   const [https, now] = [earlier.https, present?.https];
-  if (!https?.sites.length || !now || !isProtected(present)) return earlier;
+  if (!https || !now || !isProtected(present)) return earlier;
   const { password, passwordId } = has(earlier, "password") ? https : now;
   const { allow } = has(earlier, "allow") ? https : now;
   return { ...earlier, https: { ...https, password, passwordId, allow } };
 }
 
+const hasSites = (spec: ServiceSpec | null): boolean => Boolean(spec?.https?.sites.length);
+
+/**
+ * What a rollback to `earlier` stores. Its sites keep the present protection. If it has none, the protection is noted beside the
+ * spec, because its user has not ended it, and will expect it when the site returns.
+ */
+export function rollbackTo(
+  earlier: ServiceSpec,
+  { spec, endedProtection }: Service,
+): { readonly spec: ServiceSpec; readonly endedProtection: Https | null } {
+  if (hasSites(earlier)) return { spec: withProtectionOf(earlier, spec), endedProtection: null };
+  const { password, allow } = spec?.https ?? {};
+  const ended = isProtected(spec) ? make("Https", { password, allow }) : endedProtection;
+  return { spec: earlier, endedProtection: ended };
+}
+
+/** `Service.ended_protection` after an update to `spec`. */
+export function endedProtectionAfter(service: Service, spec: ServiceSpec): Https | null {
+  return hasSites(spec) ? null : service.endedProtection;
+}
+
 /** The protections of `above`, as options of a command. */
-function optionsOf({ spec }: Claim, flag: string, separator: string): string {
+function optionsOf({ spec }: Pick<Claim, "spec">, flag: string, separator: string): string {
   const valueOf = (kind: Kind): string => shellWord([spec?.https?.[kind]].flat().join(","));
   const kinds = KINDS.filter((kind) => has(spec, kind));
   return kinds.map((kind) => `${flag}${kind}${separator}${valueOf(kind)}`).join(" ");
+}
+
+/** The error for a service that gets sites again, without the protection that a rollback has ended. */
+function returnsOpen(stored: Service | undefined, next: Service | null): SwarmError | undefined {
+  if (!stored?.endedProtection || !next) return undefined;
+  const ended = { spec: make("ServiceSpec", { https: stored.endedProtection }) };
+  const [site] = sitesOf(next.spec);
+  const kind = KINDS.find((one) => has(ended.spec, one) && !has(next.spec, one));
+  if (!site || !kind) return undefined;
+  return failedPrecondition(
+    `${urlOf(site)} of service ${nameOf(next)} would be without the skep.https.${kind} that the service had before its rollback. ` +
+      `Give that again with the site; you can end it afterwards. For swarm up, add ${optionsOf(ended, "--https-option SERVICE.", "=")}, and for swarm service update ${optionsOf(ended, "--https-", " ")}`,
+  );
 }
 
 function refusal(site: Claim, above: Claim, kind: Kind): SwarmError {
@@ -107,15 +141,12 @@ function returnsAlone(
   return undefined;
 }
 
-/**
- * The error for a change after which a site lacks a protection that it has inherited; undefined if none does. It may remain
- * while the site above goes, its service may move it away from there, or it may come back without that site.
- * @param changes the new services by id; null for one that is removed
- */
-export function lostInheritance(
-  stored: Stored,
-  changes: ReadonlyMap<string, Service | null>,
-): SwarmError | undefined {
+/** The new services by id; null for one that is removed. */
+type Changes = ReadonlyMap<string, Service | null>;
+
+/** The error for a change after which a site lacks a protection that it has inherited; undefined if none does. */
+function lostInheritance(stored: Stored, changes: Changes): SwarmError | undefined {
+  // 1. All claims on the names that the change touches, before and after it. Paths inherit only within one name.
   const changed = [...changes.keys()].flatMap((id) => stored.service.get(id) ?? []);
   const written = [...changes.values()].flatMap((service) => service ?? []);
   const names = new Set(claimsOf([...changed, ...written]).map(({ name }) => name));
@@ -125,7 +156,8 @@ export function lostInheritance(
   const given = handedOver(stored);
   const before = groupBy([...claimsOf(holders), ...given], urlOf);
   const after = groupBy([...claimsOf(remaining), ...given], urlOf);
-  // Each pair is a site as it was, and as it will be.
+  // 2. Pairs of a site as it was, and as it will be. A site either stays at its URL, whichever service has it then,
+  // or its service gives it up for a new URL, which counts as a move.
   const staying = [...after].flatMap(([url, [site]]) =>
     names.has(site.name)
       ? (before
@@ -140,12 +172,22 @@ export function lostInheritance(
     const reached = next.filter((site) => site.port !== 0 && !before.has(urlOf(site)));
     return left.flatMap((was) => reached.map((site) => [was, site] as const));
   });
+  // 3. What the old site has inherited, the new one must have or inherit. Its own protection is for its user to end.
   for (const [was, site] of [...staying, ...moving])
     for (const kind of KINDS) {
       const above = protectorOf(was, before, kind);
       if (above && above.path !== was.path && !protectorOf(site, after, kind))
         return refusal(site, above, kind);
     }
+  // 4. A new path may be one that was removed earlier.
   const added = claimsOf(written).filter((one) => one.path !== "" && !before.has(urlOf(one)));
   return returnsAlone(stored, added, after);
+}
+
+/** The error for a change that would take a protection from a site without its user having named it; undefined if it takes none. */
+export function lostProtection(stored: Stored, changes: Changes): SwarmError | undefined {
+  const [open] = [...changes].flatMap(
+    ([id, next]) => returnsOpen(stored.service.get(id), next) ?? [],
+  );
+  return open ?? lostInheritance(stored, changes);
 }

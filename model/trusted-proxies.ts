@@ -9,6 +9,11 @@ const subtracted = new WeakMap<
   { readonly holes: string; readonly rest: readonly string[] }
 >();
 
+export function ingressSubnetsOf(networks: Iterable<Network>): readonly string[] {
+  const { ipam, spec } = ingressOf(networks) ?? {};
+  return ((ipam ?? spec?.ipam)?.configs ?? []).map(({ subnet }) => subnet);
+}
+
 /**
  * `ranges` without the ingress network. A client that a node relays, such as one over IPv6 or a task of that node, arrives
  * from the node's address there. So a range such as 10.0.0.0/8 would otherwise let everybody forge.
@@ -18,8 +23,7 @@ export function trustedAmong(
   networks: Iterable<Network>,
 ): readonly string[] {
   if (ranges.length === 0) return ranges;
-  const { ipam, spec } = ingressOf(networks) ?? {};
-  const subnets = ((ipam ?? spec?.ipam)?.configs ?? []).map(({ subnet }) => subnet);
+  const subnets = ingressSubnetsOf(networks);
   const holes = subnets.join();
   const known = subtracted.get(ranges);
   const rest = known?.holes === holes ? known.rest : subtractBlocks(ranges, subnets);

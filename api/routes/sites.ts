@@ -20,6 +20,8 @@ const REMEDIES: Readonly<Record<string, string>> = {
     "start or repair the site that it redirects to, or change the redirect: swarm proxy ls",
   "site-passwords-unreadable":
     "name a secret with lines USER:PASSWORD in skep.https.password, and deploy again",
+  "site-range-unusable":
+    "put the visitors' own addresses into skep.https.allow. If they are among the trusted proxies, trust only your CDN or balancer: swarm proxy enable --trusted-proxy RANGE. If they are in the range of ingress, use a password",
   "site-port-closed":
     "if that node is up, open the port in its firewall, and see whether it has a proxy: swarm service ps skep-proxy",
   "site-redirect-loop":
@@ -65,7 +67,8 @@ function awaitedBy(site: SiteState): Site["WaitsFor"] {
   const isPassing = site.problem?.code === "site-handover" && site.isServed;
   const state = stateOf(site);
   if ((state === "down" && !stopOf(site)) || isPassing) return "a ready task";
-  return state === "pending" ? "its certificate" : undefined;
+  if (state !== "pending") return undefined;
+  return site.hasTls ? "the proxies" : "its certificate";
 }
 
 export function siteJson(site: SiteState): Site {

@@ -1,7 +1,7 @@
 import { containerSpecs } from "../views/containers.ts";
 import { DETACHED_LABEL, FILES_OF_LABEL } from "../../contract/api/labels.ts";
 import type { StackStep } from "../../contract/api/stack-types.ts";
-import { failedPrecondition, hasReason, unavailable } from "../../lib/errors.ts";
+import { failedPrecondition, unavailable } from "../../lib/errors.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Node, Task } from "../../contract/api/types.ts";
@@ -9,6 +9,8 @@ import { DEFAULTS } from "../../contract/defaults.ts";
 import { ifFound, send, type Filters, type Requests } from "../api.ts";
 import { polls } from "../progress/poll.ts";
 import { hasEnded } from "../progress/snapshot.ts";
+import { announceRemovals } from "./announce.ts";
+import { removeWithPaths } from "./remove-service.ts";
 import { inOrder, neededBy } from "./order.ts";
 import { readKnownStack, stackFilters, type StackObjects } from "./stack-objects.ts";
 import type { StackWork } from "./steps.ts";
@@ -68,27 +70,6 @@ export async function removeStack(
   await removeStackObjects(work, objects);
 }
 
-/** Removes `service` and takes it out of `left`. Those of `left` whose sites inherit a protection from it go first. */
-async function removeWithPaths(
-  work: StackWork,
-  service: Service,
-  left: Set<Service>,
-): Promise<void> {
-  const { ID, Spec } = service;
-  left.delete(service);
-  work.onStep({ Action: "remove", Kind: "service", Name: Spec.Name ?? ID, ID });
-  for (;;)
-    try {
-      await send(work.api, "DELETE /services/:id", { id: ID });
-      return;
-    } catch (error) {
-      const name = hasReason(error, "site-protects") ? error.details["name"] : "";
-      const below = [...left].find((one) => one.Spec.Name === name);
-      if (!below) throw error;
-      await removeWithPaths(work, below, left);
-    }
-}
-
 /** The managers would refuse such a removal too, but only when the other services are gone. */
 async function mustProtectNoOthers(
   { api }: StackWork,
@@ -124,7 +105,8 @@ export async function removeServices(
     const running = waiting === "none" ? 0 : await stopped(work, stackFilters(stack), users);
     if (running > 0)
       work.onWarning(`${name} is removed although ${running} tasks that use it are still running`);
-    await removeWithPaths(work, service, left);
+    announceRemovals(work, [service]);
+    announceRemovals(work, await removeWithPaths(work.api, service, left));
   }
   if (waiting !== "all" || services.length === 0) return;
   const running = await stopped(work, stackFilters(stack), services);

@@ -2,7 +2,7 @@
 import type { Service, ServiceRequest, ServiceSpec } from "../../contract/api/service-types.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { Limit } from "../../lib/limit.ts";
-import { send, type Api } from "../api.ts";
+import type { Api } from "../api.ts";
 import {
   createService,
   isJobSpec,
@@ -15,6 +15,7 @@ import type { Work } from "../work.ts";
 import { inOrder, neededBy } from "./order.ts";
 import { nameOf, writesOf } from "./planner/storage.ts";
 import { holdersOf, REQUESTS_MAX } from "./prepared.ts";
+import { removeWithPaths } from "./remove-service.ts";
 import type { StackObjects } from "./stack-objects.ts";
 
 const ATTEMPTS_MAX = 5;
@@ -140,10 +141,9 @@ export async function writeInSteps(
   { ids, gone }: StepsDone,
 ): Promise<ReadonlyMap<string, string>> {
   const remove = async (services: readonly Service[]): Promise<void> => {
-    for (const service of inOrder(services, ({ Spec }) => Spec).toReversed()) {
-      await send(work.api, "DELETE /services/:id", { id: service.ID });
-      gone.push(serviceName(service));
-    }
+    const left = new Set(inOrder(services, ({ Spec }) => Spec).toReversed());
+    for (const service of left)
+      gone.push(...[service, ...(await removeWithPaths(work.api, service, left))].map(serviceName));
   };
   const first = inTheWayOf(
     writes.map(({ spec }) => spec),

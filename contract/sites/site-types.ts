@@ -108,10 +108,10 @@ export interface Site {
   readonly ServiceName: string;
   /** Absent for a redirect from `www`. */
   readonly Port?: number;
-  /** `ready`: visitors get an answer. `warning`: it is served, but has a problem. `failing`: it is not, because of one. `down`: its service has no ready task, so visitors get an error. `pending`: it waits for its certificate, or for the leader's first test request. `maintenance`: visitors get the maintenance page. */
+  /** `ready`: visitors get an answer. `warning`: it is served, but has a problem. `failing`: it is not, because of one. `down`: its service has no ready task, so visitors get an error. `pending`: it waits for its certificate, for the proxies to load it, or for the leader's first test request. `maintenance`: visitors get the maintenance page. */
   readonly State: "ready" | "warning" | "failing" | "down" | "pending" | "maintenance";
   /** While it is pending or down, or the service that had it before still serves it. Also from the end of an update until its test request. */
-  readonly WaitsFor?: "a ready task" | "its certificate" | "a test request";
+  readonly WaitsFor?: "a ready task" | "its certificate" | "the proxies" | "a test request";
   /** Present if a user has stopped its service, or scaled it to 0. It then waits for no task. */
   readonly Stopped?: SiteStop;
   /** Since when its maintenance page is switched on. */

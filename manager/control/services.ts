@@ -31,7 +31,7 @@ import {
   writeRemoval,
   type Draft,
 } from "./service-writes.ts";
-import { checkInheritance } from "./sites/protection.ts";
+import { checkProtectionStays } from "./sites/protection.ts";
 import { withFormerName } from "./stacks/former-name.ts";
 import { withSafeOrder } from "./stacks/inferred-order.ts";
 import { checkKeptVolumes } from "./stacks/kept-volumes.ts";
@@ -76,7 +76,7 @@ async function writeOne(
   const write = (tx: Transaction): Service => {
     const draft = withFormerName(tx.view, withSafeOrder(tx.view, draftIn(tx.view)));
     checkKeptVolumes(tx.view, draft);
-    checkInheritance(tx.view, [[draft.service.id, draft.service]]);
+    checkProtectionStays(tx.view, [[draft.service.id, draft.service]]);
     notes = [...(draft.warnings ?? []), ...formerTeamWarnings(tx.view, draft.service, call.caller)];
     return writeDraft(tx, draft, { modules, call, view: tx.view });
   };
@@ -105,7 +105,7 @@ const steerUpdate: Rpc<"steerUpdate"> = async (modules, { ref, action }, call) =
     const timeMs = clock.now();
     const next = withScheduleNoted(steered(stored, action, timeMs), stored, timeMs);
     const service = action === SteerUpdateRequestAction.CONTINUE ? withStepRetried(tx, next) : next;
-    checkInheritance(tx.view, [[stored.id, service]]);
+    checkProtectionStays(tx.view, [[stored.id, service]]);
     const revisions = withRevision(
       stored,
       service.spec,
@@ -125,9 +125,9 @@ const steerUpdate: Rpc<"steerUpdate"> = async (modules, { ref, action }, call) =
 const removeService: Rpc<"removeService"> = async ({ store }, request, call) => {
   const remove = (tx: Transaction): void => {
     const service = tx.view.service.resolve(request.ref);
-    checkInheritance(tx.view, [[service.id, null]]);
+    checkProtectionStays(tx.view, [[service.id, null]]);
     writeRemoval(tx, service);
-    if (!store.heldBack.has(STACK_FIELD)) noteRemoval(tx, service);
+    if (!store.heldBack.has(STACK_FIELD)) noteRemoval(tx, [service]);
   };
   await store.update(remove, call);
   return {};

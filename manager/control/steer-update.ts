@@ -11,7 +11,7 @@ import {
   type UpdateStatus,
 } from "../../proto/generated.ts";
 import { withStopOf } from "../../model/stopped.ts";
-import { withProtectionOf } from "../../model/site-protection.ts";
+import { rollbackTo } from "../../model/site-protection.ts";
 
 const { UPDATING, PAUSED, ROLLBACK_STARTED, ROLLBACK_PAUSED } = UpdateStatusState;
 
@@ -119,9 +119,11 @@ function aborted({ service, status, nowMs }: Steering): Service {
       "is being rolled back: a rollback cannot be aborted, only paused or continued",
     );
   if (!service.previousSpec) throw refusal(service, "has no previous spec to go back to");
+  const { spec, endedProtection } = rollbackTo(service.previousSpec, service);
   return {
     ...service,
-    spec: withStopOf(withProtectionOf(service.previousSpec, service.spec), service.spec),
+    spec: withStopOf(spec, service.spec),
+    endedProtection,
     specVersion: service.previousSpecVersion,
     previousSpec: null,
     previousSpecVersion: null,

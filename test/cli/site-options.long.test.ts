@@ -89,6 +89,25 @@ describe("the options of a project's sites", function () {
     assert.deepEqual(await protection(), LOCKED);
   });
 
+  for (const rollback of ["stack rollback -d --force --yes shop", "service rollback -d shop_web"])
+    it(`are demanded with a site that "${rollback}" has removed`, async () => {
+      await rig.up(web());
+      await rig.up(web(), `${SITE} ${LOCK}`);
+      await rig.swarm(rollback);
+      await rig.up(web("web", "hostname: new"));
+      assert.deepEqual(await protection(), ["", ""]);
+      for (const said of [
+        await rig.up(web(), "--https web=other.test:80", 1),
+        await rig.up(web(), `${SITE} --https-option web.password=staff`, 1),
+        await rig.swarm("service update -d --https shop.test:80 shop_web", 1),
+      ])
+        assert.match(said, /before its rollback.*SERVICE.password=staff .*allow=10.0.0.0\/8/);
+      await rig.up(web(), `${SITE} ${LOCK}`);
+      await rig.up(web(), "--https web= --https-option web.password= --https-option web.allow=");
+      await rig.up(web(), SITE);
+      assert.deepEqual(await protection(), ["", ""]);
+    });
+
   it("outlast a rollback to a service that had the site before", async () => {
     await rig.up(web("old"), "--https old=shop.test:80");
     await rig.up(web(), `${SITE} ${LOCK} --remove-orphans`);
@@ -142,6 +161,21 @@ describe("the options of a project's sites", function () {
     await rig.up(both, "--https-option web.password= --https-option api.password=staff");
     await rig.up(both, "--https-option api.password=");
     assert.deepEqual(await protection(), ["", LOCKED[1]]);
+  });
+
+  it("let a stack go whose services protect each other's paths, and return with it", async () => {
+    const both = web() + web("api", "entrypoint: api");
+    const sites = "--https web=a.test:80,b.test/web:80 --https api=b.test:80,a.test/api:80";
+    await rig.up(
+      both,
+      `${sites} --https-option web.password=staff --https-option api.allow=10.0.0.0/8`,
+    );
+    const before = await rig.labels("skep.https");
+    assert.match(await rig.swarm("stack rm shop"), /shop_web[^]*shop_api|shop_api[^]*shop_web/);
+    assert.deepEqual(await rig.specs(), []);
+    await rig.up(both);
+    assert.deepEqual(await protection(), ["shop_web=staff", "shop_api=10.0.0.0/8"]);
+    assert.equal(await rig.labels("skep.https"), before);
   });
 
   it("keep all of a stack that protects a path of another service", async () => {

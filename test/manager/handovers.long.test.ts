@@ -204,6 +204,37 @@ for (const [kind, at] of [
       assert.deepEqual(await minute(81), ["slow > slow-old"]);
     });
 
+    if (kind === "site") {
+      const RANGE = ["192.0.2.0/24"];
+      const sited = (path: string, allow: readonly string[] = []): More => ({
+        https: make("Https", { sites: [{ name: "s81.test", path, port: 8000 }], allow }),
+      });
+
+      it("does not lose its protection while the old tasks serve a path below it", async () => {
+        const web = service("web", "old", sited("", RANGE));
+        const update = { ...START_FIRST, failureAction: UpdateConfigFailureAction.ROLLBACK };
+        await begin(web, service("api", "old", sited("/api")), service("back", "idle", { update }));
+        await deploy(web, service("back", "crashing", { ...sited("/api"), update }));
+        await minute();
+        assert.deepEqual([stored("back").spec!.https, view().handover.size], [null, 1]);
+        await assert.rejects(
+          api.removeService({ ref: "web" }, call),
+          /s81.test\/api of service api would lose the skep.https.allow/,
+        );
+      });
+
+      it("needs its protection again after a failed update has taken both away", async () => {
+        const update = { ...START_FIRST, failureAction: UpdateConfigFailureAction.ROLLBACK };
+        await begin(service("web", "old", { update }));
+        await deploy(service("web", "crashing", { ...sited("", RANGE), update }));
+        await minute();
+        assert.equal(stored("web").spec!.https, null);
+        await assert.rejects(deploy(service("web", "new", sited(""))), /before its rollback/);
+        await deploy(service("web", "new", sited("", RANGE)));
+        assert.equal(stored("web").endedProtection, null);
+      });
+    }
+
     if (kind === "site")
       it("keeps its password, and that secret, for as long as the old tasks serve it", async () => {
         const annotations = make("Annotations", { name: "staff" });

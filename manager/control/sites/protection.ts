@@ -1,7 +1,7 @@
 /** Checks what the passwords and ranges of all sites come to. */
 import { failedPrecondition } from "../../../lib/errors.ts";
 import { groupBy } from "../../../lib/group-by.ts";
-import { claimsOf, lostInheritance, protectorOf, urlOf } from "../../../model/site-protection.ts";
+import { claimsOf, lostProtection, protectorOf, urlOf } from "../../../model/site-protection.ts";
 import type { Service, ServiceSpec } from "../../../proto/generated.ts";
 import { userCountOf } from "../../sites/passwords.ts";
 import type { StoreView } from "../../store/tables.ts";
@@ -10,14 +10,14 @@ import type { StoreView } from "../../store/tables.ts";
 const GUARD_ENTRIES_MAX = 20_000;
 
 /**
- * Throws if a site that remains would lose a protection that it inherits.
+ * Throws if a site would lose a protection that it inherits, or that a rollback has ended.
  * @param changes the new services by id; null for one that is removed
  */
-export function checkInheritance(
+export function checkProtectionStays(
   view: StoreView,
   changes: Iterable<readonly [string, Service | null]>,
 ): void {
-  const error = lostInheritance(view, new Map(changes));
+  const error = lostProtection(view, new Map(changes));
   if (error) throw error;
 }
 

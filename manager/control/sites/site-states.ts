@@ -1,10 +1,12 @@
 /** Whether each site is served, and what is wrong with it. */
 import { groupBy } from "../../../lib/group-by.ts";
+import { blocksAround } from "../../../lib/subnet.ts";
 import { urlOf } from "../../../model/site-protection.ts";
 import { claims, entranceText, HANDOVER_MS_MAX } from "../../../model/handover.ts";
 import { nameOf, ownerOf } from "../../../model/owner.ts";
 import { HTTP_PORT, portsOf } from "../../../model/proxy-ports.ts";
 import { isStoppedOrAtZero } from "../../../model/scale.ts";
+import { ingressSubnetsOf } from "../../../model/trusted-proxies.ts";
 import { make } from "../../../proto/codec.ts";
 import type { Handover, Passage, SiteProblem, SiteState } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
@@ -105,6 +107,29 @@ function protectionOf(
   };
 }
 
+/** The ranges whose addresses can stand for anybody, and whose they are. The proxy admits nobody by such an address. */
+function relayRanges(view: StoreView, { spec }: EnabledProxy): ReadonlyMap<string, string> {
+  return new Map([
+    ...spec.trustedProxies.map((range) => [range, "the trusted proxies"] as const),
+    ...ingressSubnetsOf(view.network.all()).map((range) => [range, "the network ingress"] as const),
+  ]);
+}
+
+function rangeProblem(
+  { allow }: Pick<SiteState, "allow">,
+  relays: ReadonlyMap<string, string>,
+): SiteProblem | null {
+  for (const range of allow?.values ?? []) {
+    const around = blocksAround(range).find((block) => relays.has(block));
+    if (around)
+      return problemWith(
+        "site-range-unusable",
+        `its range ${range} admits nobody, because ${around} belongs to ${relays.get(around)}`,
+      );
+  }
+  return null;
+}
+
 /** The sites of a team, or with an empty name all. */
 export function siteStates(
   view: StoreView,
@@ -115,6 +140,7 @@ export function siteStates(
   const proxy = proxyOf(view);
   if (!proxy) return [];
   const hasProxy = servingTasks(view, proxy.serviceId).length > 0;
+  const relays = relayRanges(view, proxy);
   return hostsOf(view, proxy).flatMap((host) => {
     const { expiresAtMs = 0 } = host.certificate ?? {};
     const isInPlace = hasProxy && isLoaded(proxy, host, nowMs);
@@ -135,13 +161,14 @@ export function siteStates(
       const isVisitWorse = visit?.isBroken || problem?.silentAddresses.length;
       const worse = isVisitWorse && !visit?.problem?.silentAddresses.length ? visit?.problem : null;
       const isStopped = !giver && Boolean(service.spec?.stopped);
+      const protection = protectionOf(route, byUrl);
       return {
         name,
         path,
         port,
         maintenanceSinceMs: route.maintenance?.sinceMs ?? 0,
         urlPort: host.leavesTls ? 0 : proxy.spec.httpsPort,
-        ...protectionOf(route, byUrl),
+        ...protection,
         serviceId: service.id,
         serviceName: nameOf(service),
         isServed: isInPlace && hasTask && isAnswering,
@@ -150,7 +177,13 @@ export function siteStates(
         isAtZero: !giver && !isStopped && isStoppedOrAtZero(service),
         awaitsVisit: isInPlace && isVisited && awaitsVisit(route, visit),
         expiresAtMs,
-        problem: worse ?? problem ?? visit?.problem ?? handoverProblem(view, route),
+        hasTls: host.leavesTls || expiresAtMs > nowMs,
+        problem:
+          worse ??
+          problem ??
+          visit?.problem ??
+          handoverProblem(view, route) ??
+          (isInPlace && isAnswering ? rangeProblem(protection, relays) : null),
       };
     });
   });

@@ -194,30 +194,29 @@ function narrowedTo(stack: Stack, service: Service): Stack {
 }
 
 /**
- * Notes in its stack's record that a service is removed, by whichever client. With the last service goes what a rollback
+ * Notes in their stack's record that services are removed, by whichever client. With the last service goes what a rollback
  * would return to, and the whole record if the stack leaves neither data nor sites, and is not a team's project.
  */
-export function noteRemoval(tx: Transaction, service: Service): void {
-  const name = labelOf(service.spec, STACK_LABEL);
+export function noteRemoval(tx: Transaction, gone: readonly Service[]): void {
+  const name = labelOf(gone[0]?.spec ?? null, STACK_LABEL);
   if (name === "") return;
   const stored = tx.view.stack.get(name);
-  const isCompose = isInComposeMode(service);
+  const isCompose = gone.some(isInComposeMode);
   // Only in Compose mode does a stack that an earlier version has deployed need a record from here on.
   if (!stored && !isCompose) return;
   const services = servicesOf(tx.view, name);
   const annotations = annotationsOf(name, services);
   const before = stored
-    ? narrowedTo(stored, service)
+    ? gone.reduce(narrowedTo, stored)
     : make("Stack", { id: name, spec: make("StackSpec", { annotations, isCompose }) });
-  const removed = removedAfter(
-    tx.view,
-    before.removed,
-    mayRemember(before, service) ? [service] : [],
-  );
-  const isLast = services.length === 1;
+  const remembered = gone.filter((service) => mayRemember(before, service));
+  const removed = removedAfter(tx.view, before.removed, remembered);
+  const isLast = services.length === gone.length;
   const hasNames = before.spec?.volumes.some((one) => one.name !== one.volume);
   const hasTeam =
-    stored?.spec?.isCompose && ownerOf(stored.spec) !== "" && mayRemember(stored, service);
+    stored?.spec?.isCompose &&
+    ownerOf(stored.spec) !== "" &&
+    gone.some((one) => mayRemember(stored, one));
   if (removed.length === 0 && !hasNames && !hasTeam && (isLast || !stored)) {
     if (stored) tx.remove("stack", stored);
     return;

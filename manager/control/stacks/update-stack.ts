@@ -31,10 +31,10 @@ import {
   writeRemoval,
   type Draft,
 } from "../service-writes.ts";
-import { checkInheritance } from "../sites/protection.ts";
+import { checkProtectionStays } from "../sites/protection.ts";
 import { passingPorts, viewAtEnd, type EndState } from "./end-state.ts";
 import { withoutOutdated } from "./outdated.ts";
-import { deployedRecord, servicesOf } from "./record.ts";
+import { deployedRecord, noteRemoval, servicesOf } from "./record.ts";
 import { checkSeparateCopies } from "./separate-copies.ts";
 
 /** Whether a caller who is limited to `label` may access the object. */
@@ -161,10 +161,12 @@ function deploy(
     ...gone.map(({ id }) => [id, null] as const),
     ...drafts.map(({ service }) => [service.id, service] as const),
   ]);
-  checkInheritance(view, end);
+  checkProtectionStays(view, end);
   const returned = created[0] ? formerTeamWarnings(view, created[0], call.caller) : [];
   // 3. Removals come first, because they free names and claims. Each other service is checked against the end state.
   for (const service of gone) writeRemoval(tx, service);
+  // A request that only removes has no record, and counts like the removal of single services.
+  if (spec === null && drafts.length === 0) noteRemoval(tx, gone);
   const written = drafts.map((draft) => {
     const writer = { modules, call, view: viewAtEnd(view, end, draft.service.id) };
     return about(nameOf(draft.service), () => writeDraft(tx, draft, writer));

@@ -38,7 +38,7 @@ import { mayStartAt } from "./restart-policy.ts";
 import { newestTask, type Slot } from "./slot.ts";
 import { isForSpec } from "./update-origin.ts";
 import { precedesStart } from "../../../model/stopped.ts";
-import { lostInheritance } from "../../../model/site-protection.ts";
+import { lostProtection } from "../../../model/site-protection.ts";
 
 /** How long a task waits for room on the node with its data, while that node is up. */
 export const DATA_NODE_WAIT_MS = 30_000;
@@ -92,7 +92,7 @@ export function contextOf(
       unmet,
       held: heldText(unmet),
       refusal: (wanted) =>
-        (view.refusal("service", wanted) ?? lostInheritance(view, new Map([[wanted.id, wanted]])))
+        (view.refusal("service", wanted) ?? lostProtection(view, new Map([[wanted.id, wanted]])))
           ?.message ?? "",
       heldBack: undefined,
     };

@@ -38,7 +38,7 @@ import {
   updateOptions,
   type UpdateOptions,
 } from "../../../model/update-options.ts";
-import { withProtectionOf } from "../../../model/site-protection.ts";
+import { rollbackTo } from "../../../model/site-protection.ts";
 import { runningUpdate, updateOrigin } from "./update-origin.ts";
 import {
   isAnyOutOfDate,
@@ -210,7 +210,7 @@ function giveUp(
   const before: Service = {
     ...started,
     updateStatus: make("UpdateStatus", { ...started.updateStatus, failure, failedTaskId }),
-    spec: withProtectionOf(service.previousSpec, service.spec),
+    ...rollbackTo(service.previousSpec, service),
     specVersion: service.previousSpecVersion,
     previousSpec: null,
     previousSpecVersion: null,

@@ -17,6 +17,7 @@ describe("the state of a site that is not served", () => {
 
   it("is pending until it has a certificate, unless there is a problem", () => {
     assert.deepEqual(shown({}), ["pending", "its certificate"]);
+    assert.deepEqual(shown({ hasTls: true }), ["pending", "the proxies"]);
     assert.deepEqual(shown({ problem }), ["failing", undefined]);
   });
 });

@@ -262,6 +262,18 @@ describe("the leader's visits of sites", () => {
     assert.deepEqual([...new Set(keyed.map(({ address }) => address))], ["10.0.0.1"]);
   });
 
+  it("do not make a site ready whose range lies within the trusted proxies'", async () => {
+    await setProxy({ spec: make("ProxySpec", { trustedProxies: ["192.168.0.0/16"] }) });
+    await setOptions({ allow: ["192.0.0.0/8"] });
+    page = () => ({ ...OK, headers: { "skep-proxy": "answered" } });
+    await lead();
+    assert.equal(shown(), "ready");
+    await setOptions({ allow: ["192.0.2.0/24", "192.168.1.0/24"] });
+    await clock.advance(MINUTE_MS);
+    assert.equal(shown(), "warning,site-range-unusable");
+    assert.match(site().Problem!.Text, /192.168.1.0\/24 admits nobody, because 192.168.0.0\/16/);
+  });
+
   it("call a wildcard at a node, with a name that it covers", async () => {
     await setProxy({ spec: make("ProxySpec", { trustedProxies: ["10.9.0.0/16"] }) });
     await store.update((tx) => tx.create("service", siteService("own", "skep-check.example.com")));
