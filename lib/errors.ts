@@ -75,6 +75,8 @@ export type ErrorReason =
   | "already-member"
   | "bad-join-token"
   | "bad-unlock-key"
+  /** A backup is damaged, and a reader has already tried to record that. */
+  | "damage-seen"
   | "drill-failed"
   | "locked"
   /** With `kind`. */

@@ -5242,6 +5242,10 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "string",
          "id": 1
+        },
+        "backupId": {
+         "type": "string",
+         "id": 2
         }
        }
       },
@@ -8701,6 +8705,11 @@ export const descriptor = JSON.parse(`{
         "snapshotCount": {
          "type": "int64",
          "id": 1141
+        },
+        "lackingServiceIds": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1334
         }
        }
       },

@@ -2608,6 +2608,8 @@ export interface BackupStatus {
 
 export interface BackupKeepers {
   readonly nodeIds: readonly string[];
+  /** The ID of one backup of that set. */
+  readonly backupId: string;
 }
 
 /** A backup on a node that a reader has found damaged. */
@@ -3919,6 +3921,8 @@ export interface OffsiteStatus {
   readonly fullCopies: readonly string[];
   /** How many snapshots the latest run has seen. */
   readonly snapshotCount: number;
+  /** The services with a latest set that the latest run has found neither on a node nor in the repository. */
+  readonly lackingServiceIds: readonly string[];
 }
 
 export interface OffsiteDamage {

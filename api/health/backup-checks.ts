@@ -90,11 +90,14 @@ function isOffsite(madeAt: string | undefined, offsite: Facts["offsite"]): boole
 }
 
 /** Whether the latest set of some replica was only on nodes that have been removed. */
-function isLost({ BackupStatus: status }: Service, facts: Facts): boolean {
+function isLost({ ID: id, BackupStatus: status }: Service, facts: Facts): boolean {
   const { nodes, offsite, offsiteContents: contents } = facts;
   if (!nodes || !contents || offsite?.RestoringSince) return false;
-  if (Date.parse(contents.CopiedAt ?? "") >= Date.parse(status?.LastSuccessAt ?? "")) return false;
-  return status?.Keepers?.some((ids) => !nodes.some(({ ID }) => ids.includes(ID))) ?? false;
+  const isCopied =
+    Date.parse(contents.CopiedAt ?? "") >= Date.parse(status?.LastSuccessAt ?? "") &&
+    !contents.LackingServiceIDs?.includes(id);
+  const isGone = (ids: readonly string[]): boolean => !nodes.some(({ ID }) => ids.includes(ID));
+  return !isCopied && (status?.Keepers?.some(isGone) ?? false);
 }
 
 function findingsOf(
@@ -148,7 +151,7 @@ function findingsOf(
       "volume-backup-lost",
       `the last backup of service ${name} is no longer in the swarm`,
       isGone
-        ? `the nodes that had it were removed, and the swarm has no off-site copy of it. "${LIST}" shows what is left`
+        ? `the nodes that had it were removed, and no off-site copy of it is known. "${LIST}" shows what is left`
         : undefined,
       `swarm backup create ${shellWord(name)}`,
     ),

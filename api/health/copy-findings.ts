@@ -128,7 +128,7 @@ function gone(copy: NodeVolume, user: User, all: readonly NodeVolume[], facts: F
       Next: `swarm backup ls ${name}`,
     };
   // Its other tasks run as before, and the node may have been removed for good.
-  if (!user.Slot)
+  if (copy.Users.every(({ Slot }) => !Slot))
     return {
       Code: "volume-not-placed",
       Level: "note",

@@ -68,6 +68,7 @@ async function readCluster(reader: Reader): Promise<Partial<Facts>> {
     keptImages,
     operations,
     offsite,
+    offsiteContents,
     proxy,
     sites,
     stacks,
@@ -80,6 +81,7 @@ async function readCluster(reader: Reader): Promise<Partial<Facts>> {
     reader.settled("the records of images", "GET /skep/v1/images/kept", LOCAL),
     reader.settled("operations on volumes", "GET /skep/v1/volume-operations", LOCAL),
     reader.settled("the off-site copies", "GET /skep/v1/offsite", LOCAL),
+    reader.settled("what is off-site", "GET /skep/v1/offsite/contents", LOCAL),
     reader.settled("the proxy", "GET /skep/v1/proxy", LOCAL),
     reader.settled("the sites", "GET /skep/v1/sites", LOCAL),
     reader.settled("the records of stacks", "GET /skep/v1/stacks", LOCAL),
@@ -93,6 +95,7 @@ async function readCluster(reader: Reader): Promise<Partial<Facts>> {
     keptImages,
     operations,
     offsite,
+    offsiteContents,
     proxy,
     sites,
     stacks,
@@ -146,13 +149,8 @@ export class Examiner {
     const reader = new Reader(api, this.#clock, signal);
     const what = "the settings of teams' services";
     const exceptions = await reader.settled(what, "GET /skep/v1/rule-exceptions", LOCAL);
-    const offsiteContents = await reader.settled(
-      "what is off-site",
-      "GET /skep/v1/offsite/contents",
-      LOCAL,
-    );
     const failures = { ...facts.failures, ...reader.failures };
-    return judge({ ...facts, exceptions, offsiteContents, failures });
+    return judge({ ...facts, exceptions, failures });
   }
 
   async gather(api: Api, isFresh: boolean, signal: AbortSignal): Promise<Facts> {

@@ -30,7 +30,6 @@ export interface Facts {
   readonly operations?: readonly DataOperation[] | undefined;
   /** Also undefined for users who are not admins. */
   readonly offsite?: Offsite | undefined;
-  /** Not read for notifications, which have no notes. */
   readonly offsiteContents?: OffsiteContents | undefined;
   readonly proxy?: Proxy | undefined;
   readonly sites?: readonly Site[] | undefined;

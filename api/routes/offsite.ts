@@ -72,13 +72,14 @@ export const offsiteRoutes = {
     // This list has only what the caller may see.
     const { images } = await control().listKeptImages({ consistency }, call);
     const visible = new Set(images.map(({ imageId }) => imageId));
-    const { copiedAtMs = 0, imageIds = [] } = offsite.status ?? {};
+    const { copiedAtMs = 0, imageIds = [], lackingServiceIds = [] } = offsite.status ?? {};
     const ImageIDs = imageIds.filter((id) => visible.has(id));
     const mounts = process.platform === "linux" ? readMounts() : [];
     return json({
       IsSet: true,
       CopiedAt: timeOf(copiedAtMs),
       ImageIDs,
+      LackingServiceIDs: some(lackingServiceIds),
       AreImagesUnknown: areImagesUnknown || undefined,
       IsOnOwnDisk: isOnOwnDisk(offsite.spec.repository, mounts) || undefined,
     });

@@ -104,6 +104,7 @@ function backupStatusJson({ backupStatus: status }: Service): Docker.Service["Ba
   };
 }
 
+/** A later backup ends the finding, because a restore then has a sound set. */
 function backupDamageText({ backupDamage: damage, backupStatus }: Service): string | undefined {
   return damage?.backupAtMs === (backupStatus?.madeAtMs ?? 0) ? damage.text : undefined;
 }

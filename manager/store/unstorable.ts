@@ -41,7 +41,8 @@ export const HANDOVER_FIELD: FieldKey = "StoreObject.920";
  * Fields that managers write into users' objects: `Service.revisions`, `VirtualIp.ipv6`, `Service.traceparent`,
  * `Task.traceparent`, `Service.load_scale`, `Service.volume_access`, `Service.backup_schedule_set_at_ms`,
  * `Service.backup_rule_changed_at_ms`, `BackupOperation.requested_by`, `Node.is_drain_forced`,
- * `UpdateStatus.is_changed_since`, `ProxyStatus.outdated_caddy`. They are left out, never refused.
+ * `UpdateStatus.is_changed_since`, `ProxyStatus.outdated_caddy`, `BackupStatus.keepers`, `Service.backup_damage`.
+ * They are left out, never refused.
  */
 const NOTED: ReadonlySet<FieldKey> = new Set([
   "Service.20",
@@ -56,6 +57,8 @@ const NOTED: ReadonlySet<FieldKey> = new Set([
   "Node.650",
   "UpdateStatus.10",
   "ProxyStatus.3",
+  "BackupStatus.1330",
+  "Service.1331",
 ]);
 
 /** `Service.starts` and `Task.starts`. They are compared, so one is never left out without the other. */
@@ -121,7 +124,9 @@ export function inUse(keys: ReadonlySet<FieldKey>, view: StoreView): ReadonlyMap
   // Tasks only contain copies of their services' specifications.
   for (const kind of KINDS.filter((one) => one !== "task"))
     for (const object of view[kind].all()) {
-      const specified = "spec" in object ? { spec: object.spec } : object;
+      // A service's ended protection is a user's setting too.
+      const ended = "endedProtection" in object && { endedProtection: object.endedProtection };
+      const specified = "spec" in object ? { spec: object.spec, ...ended } : object;
       withoutFields(
         "StoreObject",
         toStoreObject(kind, specified as typeof object),

@@ -51,7 +51,7 @@ export function addVolumeRecover(command: SwarmCommand, context: Context): void 
         if (!isSwarmError(cause, "aborted")) throw cause;
         throw new SwarmError(cause.code, cause.message + (await nodeHint(api, node)), { cause });
       }
-      const left = await notPlaced(api, (one) => one.Node === node || one.NodeID.startsWith(node));
+      const left = await notPlaced(api, (one) => one.Node === node || one.NodeID === node);
       if (left.length > 0)
         throw failedPrecondition(
           `not recovered: ${left.join(", ")}. Next: swarm backup recover ${shellWord(node)} --to NODE`,

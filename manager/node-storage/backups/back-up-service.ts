@@ -131,7 +131,7 @@ export async function backUpService(
       const why = await set.make();
       notCopied ||= why;
       made.push(set);
-      keepers[own.place] = { nodeIds: set.keeperIds };
+      keepers[own.place] = set.keepers;
       doneSlots.push(own.place);
       if (set.startError) {
         failures.push(set.startError);
@@ -149,21 +149,29 @@ export async function backUpService(
   const failure = failures.find((error) => !(error instanceof Busy)) ?? failures[0];
   const noteStatus = (tx: Transaction): void => {
     const now = tx.view.service.get(service.id);
-    // A volume that another operation has in use is tried again in a moment.
-    if (!now || failure instanceof Busy) return;
+    if (!now) return;
+    const places = replicas.map(({ place }) => place);
+    const latest = Object.entries({ ...now.backupStatus?.keepers, ...keepers });
+    const ofSets = {
+      keepers: Object.fromEntries(latest.filter(([place]) => places.includes(place))),
+      notCopied,
+    };
+    // A volume that another operation has in use is tried again in a moment. That attempt skips the sets of this one.
+    if (failure instanceof Busy) {
+      const backupStatus = make("BackupStatus", { triedAtMs, ...now.backupStatus, ...ofSets });
+      if (made.length > 0) tx.update("service", { ...now, backupStatus });
+      return;
+    }
     const error = failure === undefined ? "" : messageOf(failure).slice(0, TEXT_CHARS_MAX);
     const madeAtMs = error === "" ? triedAtMs : (now.backupStatus?.madeAtMs ?? 0);
     const [cluster] = tx.view.cluster.all();
-    const places = replicas.map(({ place }) => place);
     const files = made.flatMap((set) => set.files);
-    const latest = Object.entries({ ...now.backupStatus?.keepers, ...keepers });
     const status = {
       ...now.backupStatus,
       triedAtMs,
       madeAtMs,
       error,
-      notCopied,
-      keepers: Object.fromEntries(latest.filter(([place]) => places.includes(place))),
+      ...ofSets,
       failingSinceMs: failingSince(tx.view, now, { places, made: files }, clock.now()),
       keptCounts: keptCountsOf(now, rule, cluster, clock.now()),
       warning: withWarning(earlier?.warning ?? "", attempt.warning),

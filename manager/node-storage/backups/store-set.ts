@@ -6,7 +6,7 @@ import { shellWord } from "../../../lib/words.ts";
 import { hasFeature } from "../../../model/node-features.ts";
 import { copyId } from "../../../model/data/volume-copies.ts";
 import { make } from "../../../proto/codec.ts";
-import { type StoredBackup, type VolumeBackup } from "../../../proto/generated.ts";
+import type { BackupKeepers, StoredBackup, VolumeBackup } from "../../../proto/generated.ts";
 import { mustNotBeHalfRestored } from "../holds.ts";
 import { type Client, warn } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
@@ -79,8 +79,9 @@ export class ScheduledSet {
   }
 
   /** The nodes that have the whole set. */
-  get keeperIds(): readonly string[] {
-    return this.#stored.flatMap(([file]) => file?.nodeId ?? []);
+  get keepers(): BackupKeepers {
+    const nodeIds = this.#stored.flatMap(([file]) => file?.nodeId ?? []);
+    return { nodeIds, backupId: this.files[0]?.id ?? "" };
   }
 
   /** Returns why the set exists only on the volumes' own machine; empty if another machine has it. */

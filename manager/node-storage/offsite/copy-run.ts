@@ -44,7 +44,7 @@ import {
 } from "./copies.ts";
 import { copyImages, neededImageIds } from "./copy-images.ts";
 import { DirectCopies, type Detour } from "./direct-copy.ts";
-import { expiredCopies, minAgeMsIn, setsToCopy } from "./plan.ts";
+import { expiredCopies, lackingLatestSets, minAgeMsIn, setsToCopy } from "./plan.ts";
 import { tryOnManagers } from "./settings.ts";
 import { RunStatus } from "./status.ts";
 import { unmarkedToKeep } from "./unmarked.ts";
@@ -87,6 +87,8 @@ class CopyRun {
     const entries = await listSnapshots(this.#site, signal);
     const copies = backupsAmong(entries);
     const direct = new DirectCopies(this.#site, entries, this.#modules, this.#attempt);
+    // A set that is made from here on may not be in the catalog.
+    const before = [...store.view.service.all()];
     const catalog = await readCatalog(this.#modules, "", signal);
     const problems = [...imageProblems, ...this.#outOfReach(catalog, copies)];
     for (const set of setsToCopy(store.view, catalog.backups, copies, clock.now()))
@@ -103,7 +105,8 @@ class CopyRun {
         if (!isSwarmError(error.cause, "not-found")) problems.push(error.message);
       }
     const fullCopies = direct.detours(catalog.backups);
-    await status.note({ fullCopies, snapshotCount: entries.length });
+    const lackingServiceIds = lackingLatestSets(before, [...catalog.backups, ...copies]);
+    await status.note({ fullCopies, snapshotCount: entries.length, lackingServiceIds });
     return problems.join("; ");
   }
 

@@ -16,6 +16,7 @@ import { ownNamesOf } from "../backups/standing.ts";
 import type { DataModules } from "../modules.ts";
 import { backupsAmong, listSnapshots, requireSite } from "./copies.ts";
 import { neededImageIds } from "./copy-images.ts";
+import { lackingLatestSets } from "./plan.ts";
 
 /** Whether `copies` have, for each replica, the last backup that its service has recorded. */
 function hasLastSets(view: StoreView, copies: readonly StoredBackup[]): boolean {
@@ -43,8 +44,10 @@ export async function inheritedStatus(
     const there = new Set(imagesAmong(entries).map(({ image }) => image.id));
     const { takenAtMs = 0 } = statesAmong(entries)[0] ?? {};
     // A run saves the state first, so it may have failed at the sets.
-    const isWhole = hasLastSets(modules.store.view, completeAmong(backupsAmong(entries)));
+    const copies = completeAmong(backupsAmong(entries));
+    const isWhole = hasLastSets(modules.store.view, copies);
     return {
+      lackingServiceIds: lackingLatestSets([...modules.store.view.service.all()], copies),
       copiedAtMs: isWhole ? Math.min(takenAtMs, modules.clock.now()) : 0,
       imageIds: neededImageIds(modules.store.view).filter((id) => there.has(id)),
     };

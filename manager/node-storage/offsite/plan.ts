@@ -2,7 +2,7 @@
 import { groupBy } from "../../../lib/group-by.ts";
 import { offsiteMinAgeMs } from "../../../model/backup-retention.ts";
 import { completeAmong, setOf } from "../../../model/backup-sets.ts";
-import type { StoredBackup } from "../../../proto/generated.ts";
+import type { Service, StoredBackup } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { directoryOf, expired, madeAtMs, newestFirst } from "../backups/retention.ts";
 import { retentionsIn } from "../backups/standing.ts";
@@ -50,4 +50,15 @@ export function setsToCopy(
   return [...groupBy(wanted, setOf).values()].map((set) => [
     ...groupBy(set, ({ id }) => id).values(),
   ]);
+}
+
+/** The IDs of the services for which `files` lack the latest set of a replica. */
+export function lackingLatestSets(
+  services: readonly Service[],
+  files: readonly StoredBackup[],
+): readonly string[] {
+  const there = new Set(files.map(({ id }) => id));
+  const isLacking = ({ backupStatus }: Service): boolean =>
+    Object.values(backupStatus?.keepers ?? {}).some(({ backupId }) => !there.has(backupId));
+  return services.filter(isLacking).map(({ id }) => id);
 }

@@ -80,7 +80,7 @@ function ownTrouble(view: StoreView, copy: VolumeCopy): VolumeTrouble {
   if (claims.length === 0) return VolumeTrouble.NONE;
   if (hasLostData(copy)) return VolumeTrouble.DELETED;
   if (claims.some(hasLeft)) return VolumeTrouble.LEFT;
-  // The record of a global service's copy outlasts its node only if the service has backups.
+  // A copy that only global services use has a record after its node's removal only if they have backups.
   return isRemoved ? VolumeTrouble.NODE_REMOVED : VolumeTrouble.NONE;
 }
 

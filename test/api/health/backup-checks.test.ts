@@ -65,9 +65,18 @@ describe("the findings about scheduled backups", () => {
   });
 
   it("report a set whose nodes were all removed, unless it is off-site", () => {
-    const codesWith = (Keepers: readonly string[][], CopiedAt?: string): readonly string[] => {
+    const codesWith = (
+      Keepers: readonly string[][],
+      CopiedAt?: string,
+      LackingServiceIDs?: readonly string[],
+    ): readonly string[] => {
       const BackupStatus = { TriedAt: at(MINUTE), LastSuccessAt: at(MINUTE), Keepers };
-      const offsiteContents = { IsSet: CopiedAt !== undefined, CopiedAt, ImageIDs: [] };
+      const offsiteContents = {
+        IsSet: CopiedAt !== undefined,
+        CopiedAt,
+        ImageIDs: [],
+        LackingServiceIDs,
+      };
       const services = [service("db", { BackupStatus })];
       const facts = { ...swarm({ services }), offsiteContents };
       return findingsIn(facts).map(({ Code }) => Code);
@@ -77,6 +86,7 @@ describe("the findings about scheduled backups", () => {
     assert.deepEqual(codesWith([[here], ["gone"]]), ["volume-backup-lost"]);
     assert.deepEqual(codesWith([["gone"]], at(HOUR)), ["volume-backup-lost"]);
     assert.deepEqual(codesWith([["gone"]], at(0)), []);
+    assert.deepEqual(codesWith([["gone"]], at(0), [service("db").ID]), ["volume-backup-lost"]);
   });
 
   it("count an off-site copy as another machine, once it has the last backup", () => {

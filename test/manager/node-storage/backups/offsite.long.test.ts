@@ -387,6 +387,17 @@ describe("off-site copies", () => {
     assert.equal(offsite().status?.copiedAtMs, 0);
   });
 
+  it("name a service whose latest set is neither on a node nor off-site", async () => {
+    await copy();
+    assert.deepEqual(offsite().status?.lackingServiceIds, []);
+    await backUp("second");
+    for (const node of ["m1", "w1"]) for (const file of world.backupsOn(node)) fs.rmSync(file);
+    await copy();
+    assert.deepEqual(offsite().status?.lackingServiceIds, [
+      world.store.view.service.resolve("db").id,
+    ]);
+  });
+
   it("are not called whole while the latest backup is on a node that is down", async () => {
     await world.store.update((tx) => {
       const backupStatus = make("BackupStatus", { madeAtMs: world.clock.now() });

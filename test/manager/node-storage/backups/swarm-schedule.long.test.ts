@@ -380,12 +380,25 @@ describe("the swarm's backup schedule", () => {
       assert.equal(damage(), undefined);
     });
 
+    it("does not show a service the damage in another team's set of its name", async () => {
+      const { signal } = world.client();
+      const [file] = (await readCatalog(world.modules, "db", signal)).backups;
+      const damage = () => view().service.resolve("db").backupDamage?.text;
+      await noteDamage({ ...file!, teamId: "other" }, invalid("a"), world.modules, signal);
+      assert.equal(damage(), undefined);
+      await noteDamage(file!, invalid("b"), world.modules, signal);
+      assert.match(damage() ?? "", /: b$/);
+    });
+
     it("tells the reader if the damage cannot be recorded", async () => {
       for (const file of world.backupsOn("m1").filter((one) => one.includes("/db.1/")))
         fs.appendFileSync(file, "x");
       const { signal } = world.client();
       const [file] = (await readCatalog(world.modules, "db", signal)).backups;
-      const store = { update: () => Promise.reject(new Error("the disk is full")) };
+      const store = {
+        heldBack: new Set(),
+        update: () => Promise.reject(new Error("the disk is full")),
+      };
       const modules = { ...world.modules, store: store as never };
       const { code, message } = await noteDamage(file!, invalid("it differs"), modules, signal);
       assert.equal(code, "invalid");
