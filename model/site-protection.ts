@@ -59,8 +59,8 @@ export function rollbackTo(
   { spec, endedProtection }: Service,
 ): { readonly spec: ServiceSpec; readonly endedProtection: Https | null } {
   if (hasSites(earlier)) return { spec: withProtectionOf(earlier, spec), endedProtection: null };
-  const { password, allow } = spec?.https ?? {};
-  const ended = isProtected(spec) ? make("Https", { password, allow }) : endedProtection;
+  const { sites, password, allow } = spec?.https ?? {};
+  const ended = isProtected(spec) ? make("Https", { sites, password, allow }) : endedProtection;
   return { spec: earlier, endedProtection: ended };
 }
 
@@ -69,24 +69,16 @@ export function endedProtectionAfter(service: Service, spec: ServiceSpec): Https
   return hasSites(spec) ? null : service.endedProtection;
 }
 
+/** What is remembered of a removed service. A deployment that gives it a site again finds its ended protection there. */
+export function rememberedSpec({ spec, endedProtection }: Service): ServiceSpec | null {
+  return spec && endedProtection ? { ...spec, https: { ...endedProtection, sites: [] } } : spec;
+}
+
 /** The protections of `above`, as options of a command. */
 function optionsOf({ spec }: Pick<Claim, "spec">, flag: string, separator: string): string {
   const valueOf = (kind: Kind): string => shellWord([spec?.https?.[kind]].flat().join(","));
   const kinds = KINDS.filter((kind) => has(spec, kind));
   return kinds.map((kind) => `${flag}${kind}${separator}${valueOf(kind)}`).join(" ");
-}
-
-/** The error for a service that gets sites again, without the protection that a rollback has ended. */
-function returnsOpen(stored: Service | undefined, next: Service | null): SwarmError | undefined {
-  if (!stored?.endedProtection || !next) return undefined;
-  const ended = { spec: make("ServiceSpec", { https: stored.endedProtection }) };
-  const [site] = sitesOf(next.spec);
-  const kind = KINDS.find((one) => has(ended.spec, one) && !has(next.spec, one));
-  if (!site || !kind) return undefined;
-  return failedPrecondition(
-    `${urlOf(site)} of service ${nameOf(next)} would be without the skep.https.${kind} that the service had before its rollback. ` +
-      `Give that again with the site; you can end it afterwards. For swarm up, add ${optionsOf(ended, "--https-option SERVICE.", "=")}, and for swarm service update ${optionsOf(ended, "--https-", " ")}`,
-  );
 }
 
 function refusal(site: Claim, above: Claim, kind: Kind): SwarmError {
@@ -101,6 +93,7 @@ function refusal(site: Claim, above: Claim, kind: Kind): SwarmError {
 interface Stored {
   readonly service: {
     get(id: string): Service | undefined;
+    all(): Iterable<Service>;
     by(index: "site", key: string): Iterable<Service>;
   };
   readonly handover: { all(): Iterable<Handover> };
@@ -138,6 +131,34 @@ function returnsAlone(
             `Deploy ${nameOf(above)} first or with it. Or give it its own, which you can end afterwards: swarm up ${optionsOf(above, "--https-option SERVICE.", "=")}`,
         );
     }
+  return undefined;
+}
+
+/**
+ * The error for a new site of `next` that lacks a protection which a rollback has ended: any that this service had, or that of the
+ * same site at another service of its owner.
+ */
+function returnsOpen({ service }: Stored, next: Service): SwarmError | undefined {
+  const had = new Set(sitesOf(service.get(next.id)?.spec ?? null).map(urlOf));
+  const added = sitesOf(next.spec).filter((site) => !had.has(urlOf(site)));
+  if (added.length === 0) return undefined;
+  for (const former of service.all()) {
+    const ended = former.endedProtection;
+    if (!ended || ownerOf(former.spec) !== ownerOf(next.spec)) continue;
+    const urls = new Set(ended.sites.map(urlOf));
+    const site = added.find((one) => former.id === next.id || urls.has(urlOf(one)));
+    const lacking = make("Https", {
+      password: has(next.spec, "password") ? "" : ended.password,
+      allow: has(next.spec, "allow") ? [] : ended.allow,
+    });
+    const spec = make("ServiceSpec", { https: lacking });
+    if (!site || !isProtected(spec)) continue;
+    const labels = KINDS.filter((kind) => has(spec, kind)).map((kind) => `skep.https.${kind}`);
+    return failedPrecondition(
+      `${urlOf(site)} of service ${nameOf(next)} would be without the ${labels.join(" and ")} that ${nameOf(former)} had before its rollback. ` +
+        `Give that again with the site; you can end it afterwards. Write it in the file, or add ${optionsOf({ spec }, "--https-option SERVICE.", "=")} to swarm up, or ${optionsOf({ spec }, "--https-", " ")} to swarm service update`,
+    );
+  }
   return undefined;
 }
 
@@ -186,8 +207,6 @@ function lostInheritance(stored: Stored, changes: Changes): SwarmError | undefin
 
 /** The error for a change that would take a protection from a site without its user having named it; undefined if it takes none. */
 export function lostProtection(stored: Stored, changes: Changes): SwarmError | undefined {
-  const [open] = [...changes].flatMap(
-    ([id, next]) => returnsOpen(stored.service.get(id), next) ?? [],
-  );
+  const [open] = [...changes.values()].flatMap((next) => (next && returnsOpen(stored, next)) ?? []);
   return open ?? lostInheritance(stored, changes);
 }

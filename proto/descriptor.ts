@@ -9060,9 +9060,9 @@ export const descriptor = JSON.parse(`{
          "type": "bool",
          "id": 5
         },
-        "wasReached": {
-         "type": "bool",
-         "id": 1290
+        "reachedBy": {
+         "type": "string",
+         "id": 1293
         },
         "deadEnd": {
          "type": "string",

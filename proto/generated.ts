@@ -2551,7 +2551,7 @@ export interface Service {
   readonly drillStatus: DrillStatus | null;
   /** Null until a backup is found damaged. Written only by manager/node-storage/backups/found-damage.ts. */
   readonly backupDamage: BackupDamage | null;
-  /** The password and ranges that a rollback has ended together with the service's sites; null once it has sites. Written with the spec. */
+  /** The sites that a rollback has ended, with their password and ranges; null once the service has sites again. Written with the spec. */
   readonly endedProtection: Https | null;
   /** How often it was started after a stop. Written by control. */
   readonly starts: number;
@@ -4093,8 +4093,8 @@ export interface SiteVisit {
   readonly problem: SiteProblem | null;
   /** Whether that keeps all visitors from an answer. */
   readonly isBroken: boolean;
-  /** Whether this visit or an earlier one of the name got an answer at an address from DNS. */
-  readonly wasReached: boolean;
+  /** The manager that has last got an answer at an address of the name from DNS. Another may stand behind another router. */
+  readonly reachedBy: string;
   /** The name at which a redirect has ended in the proxy's error page, and the state of that name's services then. */
   readonly deadEnd: string;
   readonly deadEndState: string;

@@ -31,6 +31,8 @@ export interface ProgressState {
   readonly isRollingBack: boolean;
   /** Whether a rollback has undone the last change. One that began before that change has not. */
   readonly isUndone: boolean;
+  /** Whether this watch has seen an update run. A later rollback undoes that, whatever has been changed since. */
+  readonly hasSeenUpdate: boolean;
   /** The final message of the rollback. */
   readonly rollbackNote: string | undefined;
   /** Why the update failed, as far as it was seen: the message of a completed rollback no longer says it. */
@@ -68,6 +70,7 @@ export const PROGRESS_START: ProgressState = {
   convergedSince: undefined,
   isRollingBack: false,
   isUndone: false,
+  hasSeenUpdate: false,
   rollbackNote: undefined,
   isRollbackWanted: false,
   failures: undefined,
@@ -122,11 +125,14 @@ function afterUpdateStatus(
   const status = service.UpdateStatus;
   const message = status?.Message ?? "";
   const isWaitingForTasks = state.convergedSince === undefined;
-  const isUndone = state.isUndone || !status?.ChangedSince;
+  const isUndone = state.isUndone || state.hasSeenUpdate || !status?.ChangedSince;
   const fail = (what: string): Outcome => ({ kind: "failed", message: `${what}: ${message}` });
   switch (status?.State) {
     case "updating":
-      return { state: { ...state, isRollingBack: false, isUndone: false }, outcome: WAITING };
+      return {
+        state: { ...state, isRollingBack: false, isUndone: false, hasSeenUpdate: true },
+        outcome: WAITING,
+      };
     case "completed":
       return { state, outcome: isWaitingForTasks ? CONVERGED : WAITING };
     case "paused":

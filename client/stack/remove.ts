@@ -81,11 +81,17 @@ async function mustProtectNoOthers(
   if (protecting.length === 0) return;
   const urls = new Set(protecting.flatMap(({ Spec }) => sitesIn(Spec)));
   const ids = new Set(services.map(({ ID }) => ID));
-  for (const site of await send(api, "GET /skep/v1/sites")) {
-    const above = [site.Password, site.Allow].find((one) => urls.has(one?.InheritedFrom ?? ""));
-    if (above && !ids.has(site.ServiceID))
+  const staying = (await send(api, "GET /skep/v1/sites")).filter((one) => !ids.has(one.ServiceID));
+  for (const site of staying) {
+    const isLost = (kind: "Password" | "Allow"): boolean =>
+      urls.has(site[kind]?.InheritedFrom ?? "") &&
+      !staying.some(
+        (one) => site.URL.startsWith(`${one.URL}/`) && one[kind] && !one[kind].InheritedFrom,
+      );
+    const kind = (["Password", "Allow"] as const).find(isLost);
+    if (kind)
       throw failedPrecondition(
-        `nothing was removed, because ${site.URL} would lose the protection that it inherits from ${above.InheritedFrom}. Remove service ${site.ServiceName} first, or give it its own with "swarm service update --https-password" or "--https-allow"`,
+        `nothing was removed, because ${site.URL} would lose the protection that it inherits from ${site[kind]?.InheritedFrom}. Remove service ${site.ServiceName} first, or give it its own with "swarm service update --https-password" or "--https-allow"`,
       );
   }
 }

@@ -42,7 +42,8 @@ export function nameCaller(web: Web, clock: Clock, isSite: (name: string) => boo
         if (reply.text === expected) return "expected";
         const next = redirectOf(reply, url);
         if (next?.pathname !== path || !isSite(next.hostname)) break;
-        if (next.hostname !== url.hostname) [address] = await web.resolve(next.hostname, signal);
+        if (next.hostname !== url.hostname)
+          [address] = (await web.resolve(next.hostname, signal)) ?? [];
         url = new URL(path, next.origin);
       }
       return "other";
@@ -52,7 +53,8 @@ export function nameCaller(web: Web, clock: Clock, isSite: (name: string) => boo
       // One lost call is no finding.
       return { address, result: result === "expected" ? result : await ask(address) };
     }
-    const answers = await Promise.all((await web.resolve(name, signal)).map(answerOf));
+    const addresses = (await web.resolve(name, signal)) ?? [];
+    const answers = await Promise.all(addresses.map(answerOf));
     signal.throwIfAborted();
     return answers;
   };

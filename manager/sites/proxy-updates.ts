@@ -36,14 +36,15 @@ const FILES_AT_ONCE = 25;
 /**
  * Reads a line with all names and a line for each new file. Then follows `more`, or an empty line and the configuration.
  * Each file is replaced in one step. If the input breaks off, `read` fails, and nothing is removed.
+ * The version comes last, because only the end of the output is kept.
  */
 export const SCRIPT = `set -e; umask 077; cd "$1"
 read -r names
 while read -r name pem || exit; [ -n "$pem" ]; do printf %b "$pem" >.new; mv .new "$name"; done
 [ "$name" != more ] || exit 0
 for file in *; do case " $names " in *" $file "*) ;; *) rm -f "$file" ;; esac; done
-caddy version </dev/null >&2
-exec caddy reload --config -`;
+caddy reload --config -
+exec caddy version </dev/null >&2`;
 
 /** The content and the digest of a file that counts only by being there. */
 const HELD = "held";

@@ -33,8 +33,8 @@ export interface WebReply {
 }
 
 export interface Web {
-  /** Sorted. Empty if the name does not resolve. */
-  resolve(name: string, signal: AbortSignal): Promise<readonly string[]>;
+  /** Sorted. Empty if the name has no address, and undefined if the leader's name server has not said so. */
+  resolve(name: string, signal: AbortSignal): Promise<readonly string[] | undefined>;
   /** Undefined if nothing has answered when the connection ends, or `signal` aborts. */
   send(request: WebRequest, signal: AbortSignal): Promise<WebReply | undefined>;
 }
@@ -70,9 +70,12 @@ async function textOf(reply: http.IncomingMessage): Promise<string> {
 export const systemWeb: Web = {
   async resolve(name, signal) {
     const found = await abortable(
-      lookup(name, { all: true }).catch(() => []),
+      lookup(name, { all: true }).catch(({ code }: NodeJS.ErrnoException) =>
+        code === "ENOTFOUND" || code === "ENODATA" ? [] : undefined,
+      ),
       signal,
     );
+    if (!found) return undefined;
     return [...new Set(found.map(({ address }) => address))].toSorted().slice(0, ADDRESSES_MAX);
   },
 

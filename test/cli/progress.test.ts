@@ -157,6 +157,9 @@ describe("progress of a service", () => {
     const after = (first: Seen) =>
       stepProgress(stepProgress(PROGRESS_START, first, 0).state, back(true), 5000).outcome.kind;
     assert.deepEqual([after(back(true)), after(back(false))], ["converged", "failed"]);
+    const updating = snapshot(1, ["running"], { UpdateStatus: { State: "updating" } });
+    const seen = stepProgress(stepProgress(PROGRESS_START, updating, 0).state, back(true), 0);
+    assert.equal(stepProgress(seen.state, back(true), 5000).outcome.kind, "failed");
   });
 
   describe("whose tasks are not restarted", () => {

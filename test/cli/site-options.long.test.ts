@@ -98,15 +98,28 @@ describe("the options of a project's sites", function () {
       assert.deepEqual(await protection(), ["", ""]);
       for (const said of [
         await rig.up(web(), "--https web=other.test:80", 1),
-        await rig.up(web(), `${SITE} --https-option web.password=staff`, 1),
+        await rig.up(web() + web("app", "entrypoint: app"), "--https app=shop.test:80", 1),
         await rig.swarm("service update -d --https shop.test:80 shop_web", 1),
       ])
         assert.match(said, /before its rollback.*SERVICE.password=staff .*allow=10.0.0.0\/8/);
+      assert.match(
+        await rig.up(web(), `${SITE} --https-option web.password=staff`, 1),
+        /add --https-option SERVICE.allow=10.0.0.0\/8 to/,
+      );
       await rig.up(web(), `${SITE} ${LOCK}`);
       await rig.up(web(), "--https web= --https-option web.password= --https-option web.allow=");
       await rig.up(web(), SITE);
       assert.deepEqual(await protection(), ["", ""]);
     });
+
+  it("return with a site that a rollback has removed, also after the stack was removed", async () => {
+    await rig.up(web());
+    await rig.up(web(), `${SITE} ${LOCK}`);
+    await rig.swarm("service rollback -d shop_web");
+    await rig.swarm("stack rm shop");
+    await rig.up(web(), SITE);
+    assert.deepEqual(await protection(), LOCKED);
+  });
 
   it("outlast a rollback to a service that had the site before", async () => {
     await rig.up(web("old"), "--https old=shop.test:80");
@@ -183,6 +196,15 @@ describe("the options of a project's sites", function () {
     await rig.swarm("service create -d --name side --https shop.test/side:80 nginx");
     assert.match(await rig.swarm("stack rm shop", 1), /nothing was removed, .*shop.test\/side/);
     assert.equal((await rig.specs()).filter(({ Name }) => Name?.startsWith("shop_")).length, 2);
+  });
+
+  it("let a stack go if a site further above protects the other service's path too", async () => {
+    await rig.up(web(), `--https web=shop.test/a:80 ${LOCK}`);
+    const lock = "--https-password staff --https-allow 10.0.0.0/8";
+    await rig.swarm(`service create -d --name top --https shop.test:80 ${lock} nginx`);
+    await rig.swarm("service create -d --name side --https shop.test/a/b:80 nginx");
+    await rig.swarm("stack rm shop");
+    assert.equal((await rig.specs()).filter(({ Name }) => Name?.startsWith("shop_")).length, 0);
   });
 
   it("deploy nothing if one is wrong", async () => {

@@ -257,7 +257,7 @@ function* backupEffects(change: Change): Iterable<PlanEffect> {
 }
 
 /** The options of a site end with it, so it would come back open to all. */
-function lostProtection({ Labels }: ServiceSpec): string {
+function protectionRemark({ Labels }: ServiceSpec): string {
   const labels = Object.keys(Labels ?? {}).filter(isProtection);
   return labels.length === 0
     ? ""
@@ -282,7 +282,7 @@ function* siteEffects({ live, removed, wanted, staying }: Change): Iterable<Plan
   for (const [site, spec] of before) {
     if (after.has(site)) continue;
     const entry = entriesOf(spec.Labels?.[HTTPS_LABEL])[sitesIn(spec).indexOf(site)];
-    const text = `The site ${site} of ${nameOf(spec)} ends. To go on serving it, give a service the label ${HTTPS_LABEL}=${shellWord(entry ?? site)}${lostProtection(spec)}`;
+    const text = `The site ${site} of ${nameOf(spec)} ends. To go on serving it, give a service the label ${HTTPS_LABEL}=${shellWord(entry ?? site)}${protectionRemark(spec)}`;
     yield effect("site", "end", "risky")(nameOf(spec), site, text);
   }
 }

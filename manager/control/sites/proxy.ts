@@ -52,7 +52,7 @@ function withPorts(asked: ProxySpec, before: ProxySpec | null): ProxySpec {
   return spec;
 }
 
-/** The same holds for the trust in proxies in front. */
+/** A client of 0.5.0 sends neither trusted proxies nor the PROXY protocol, so those end only if the request says so. */
 function withTrust(asked: ProxySpec, before: ProxySpec | null, ends: SetProxyRequest): ProxySpec {
   if (!before) return asked;
   const keepsRanges = asked.trustedProxies.length === 0 && !ends.clearsTrustedProxies;

@@ -20,6 +20,7 @@ import type {
   StackSpec,
   StackWriter,
 } from "../../../proto/generated.ts";
+import { rememberedSpec } from "../../../model/site-protection.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
 import { redactServiceSpec } from "../redact.ts";
@@ -47,7 +48,9 @@ function annotationsOf(name: string, services: readonly Service[]): Annotations 
 /** Whether a later deployment has to know that the service existed. Its image may have declared a volume. */
 function isMemorable(view: StoreView, spec: ServiceSpec): boolean {
   const hasCopies = view.volumeCopy.by("service", nameOf({ spec })).size > 0;
-  return hasCopies || storageOf(spec.task).isWritable || Boolean(spec.https?.sites.length);
+  const { sites = [], password = "", allow = [] } = spec.https ?? {};
+  const hasSiteSettings = sites.length + password.length + allow.length > 0;
+  return hasCopies || storageOf(spec.task).isWritable || hasSiteSettings;
 }
 
 /** The specs of removed services after `gone` are removed too. The newest is kept whatever its size. */
@@ -60,7 +63,7 @@ function removedAfter(
   const all = [
     ...earlier.filter((spec) => !names.has(nameOf({ spec }))),
     ...gone
-      .flatMap(({ spec }) => redactServiceSpec(spec) ?? [])
+      .flatMap((service) => redactServiceSpec(rememberedSpec(service)) ?? [])
       .filter((spec) => isMemorable(view, spec)),
   ];
   const kept: ServiceSpec[] = [];

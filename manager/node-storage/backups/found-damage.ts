@@ -1,12 +1,6 @@
 /** The only writer of `Service.backup_damage`, by which the doctor reports what a reader has found. */
 import { ID_PRECISION_MS, parseBackupId } from "../../../contract/backup-id.ts";
-import {
-  failedPrecondition,
-  hasReason,
-  invalid,
-  messageOf,
-  type SwarmError,
-} from "../../../lib/errors.ts";
+import { failedPrecondition, invalid, messageOf, type SwarmError } from "../../../lib/errors.ts";
 import { ownerOf } from "../../../model/owner.ts";
 import type { Service, StoredBackup } from "../../../proto/generated.ts";
 import { decidedBy } from "../../store/asker.ts";
@@ -45,7 +39,7 @@ export async function noteDamage(
   signal: AbortSignal,
 ): Promise<SwarmError> {
   // The readers of one restore are nested, and the innermost comes first.
-  if (file.nodeId === OFFSITE || hasReason(cause, "damage-seen")) return cause;
+  if (file.nodeId === OFFSITE || cause.details.reason === "damage-seen") return cause;
   const text = `${file.id} on ${file.hostname}: ${cause.message}`.slice(0, TEXT_CHARS_MAX);
   const note = (tx: Transaction): void => {
     const service = makerOf(tx.view, file);

@@ -49,7 +49,7 @@ export interface VisitPlan {
   readonly checkKey: string;
   readonly skipsDns: boolean;
   readonly front: Way["front"];
-  /** Whether an earlier visit got an answer at an address from DNS. */
+  /** Whether an earlier visit by this manager got an answer at an address from DNS. */
   readonly wasReached: boolean;
   /** The ports at which visitors may arrive. The first one is that of the site's URL. */
   readonly publicPorts: readonly [number, ...number[]];
@@ -176,7 +176,8 @@ export class Visit {
       const page = entrance && (await this.#page(entrance));
       return { answer: { address, result: proof === "guarded" ? "expected" : proof }, page };
     };
-    const calls = await Promise.all((await this.#web.resolve(route.name, this.#signal)).map(call));
+    const addresses = await this.#web.resolve(route.name, this.#signal);
+    const calls = await Promise.all((addresses ?? []).map(call));
     const answers = calls.map(({ answer }) => answer);
     const isReached = answers.some(({ result }) => result === "expected");
     const pages = calls.flatMap(({ answer: { address }, page }) =>
@@ -189,7 +190,9 @@ export class Visit {
     }
     const failed = pages.filter(({ verdict }) => verdict.problem);
     const first = failed[0]?.verdict;
-    if (!first?.problem) return { ...this.#verdictOnAddresses(answers), isReached };
+    // A name server that fails on the leader says nothing about visitors.
+    const wasReached = this.#plan.wasReached && addresses !== undefined;
+    if (!first?.problem) return { ...this.#verdictOnAddresses(answers, wasReached), isReached };
     const isEverywhere = failed.length === pages.length;
     const where = isEverywhere ? "" : `at ${failed.map(({ address }) => address).join(", ")}: `;
     const problem = { ...first.problem, text: where + first.problem.text };
@@ -198,8 +201,8 @@ export class Visit {
   }
 
   /** Behind some routers, the leader never reaches an address that visitors do. So silence is an outage only after an answer. */
-  #verdictOnAddresses(answers: readonly Answer[]): Verdict {
-    const { route, nodeAddresses, front, publicPorts, wasReached } = this.#plan;
+  #verdictOnAddresses(answers: readonly Answer[], wasReached: boolean): Verdict {
+    const { route, nodeAddresses, front, publicPorts } = this.#plan;
     const way = { port: publicPorts[0], nodeAddresses, front };
     const problem = reachProblem(route.name, answers, way);
     if (!problem || answers.some(({ result }) => result !== "none"))
@@ -253,7 +256,7 @@ export class Visit {
   /** Where a redirect to another name goes on; undefined unless that is a proxy. */
   async #entranceOf(name: string, before: Entrance): Promise<Entrance | undefined> {
     if (this.#plan.proxies.includes(before)) return before;
-    const [address] = await this.#web.resolve(name, this.#signal);
+    const [address] = (await this.#web.resolve(name, this.#signal)) ?? [];
     return address ? (await this.#enter(name, address))[1] : undefined;
   }
 
@@ -291,8 +294,8 @@ export class Visit {
       const request = { ...this.#target(url, entrance), headers, textStatus: 400 };
       const reply = await this.#web.send(request, limit.signal);
       const fault = reply ? faultOf(reply) : "late";
-      if (fault && hops === 0) return fault;
-      if (fault && fault !== "late" && fault !== "unclear") return { deadEnd: url.hostname };
+      if (fault && (hops === 0 || fault === "late")) return fault;
+      if (fault && fault !== "unclear") return { deadEnd: url.hostname };
       const next = reply && redirectOf(reply, url, entrance.ports.https);
       if (!next || (next.hostname !== name && !mayFollow(next.hostname))) return "answered";
       if (next.hostname !== url.hostname)

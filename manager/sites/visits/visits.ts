@@ -200,7 +200,7 @@ class Visits implements Controller {
       checkKey: checkKeyOf(proxy.accountKey, route),
       skipsDns: proxy.spec.skipsDnsCheck,
       front: frontOf(proxy.spec, route.service.spec?.https?.leavesTls),
-      wasReached: !proxy.spec.skipsDnsCheck && visits.some(({ wasReached }) => wasReached),
+      wasReached: !proxy.spec.skipsDnsCheck && visits.some(({ reachedBy }) => reachedBy === nodeId),
       proxies: entrancesOf(store.view, proxy, nodeId),
       nodeAddresses: new Set([...store.view.node.all()].map(({ status }) => status?.addr ?? "")),
       silent: (awaitsVisit(route, last) && last?.problem?.silentAddresses) || [],
@@ -239,7 +239,7 @@ class Visits implements Controller {
       path,
       routeDigest: routeDigest(route),
       release: releaseOf(service),
-      wasReached: isReached || plan.wasReached,
+      reachedBy: isReached || plan.wasReached ? this.#modules.nodeId : "",
       deadEnd,
       deadEndState: deadEnd && stateOfName(store.view, deadEnd),
     };

@@ -28,7 +28,7 @@ describe("the leader's visits of sites", () => {
   let accountKey: string;
   let clock: SimClock;
   let store: Store;
-  let addresses: readonly string[];
+  let addresses: readonly string[] | undefined;
   /** The addresses at which no proxy answers. */
   let strangers: Record<string, WebReply | undefined>;
   let page: (request: WebRequest) => WebReply | undefined;
@@ -70,9 +70,9 @@ describe("the leader's visits of sites", () => {
   const setProxy = (fields: object) =>
     store.update((tx) => tx.update("proxy", { ...proxyOf(tx.view)!, ...fields }));
 
-  async function lead(): Promise<void> {
+  async function lead(nodeId = "n"): Promise<void> {
     const life = new AbortController();
-    const modules = { store, clock, random, log: silentLog, nodeId: "n", web };
+    const modules = { store, clock, random, log: silentLog, nodeId, web };
     const running = runVisits(modules, life.signal).catch((error) => {
       if (!life.signal.aborted) throw error;
     });
@@ -242,6 +242,26 @@ describe("the leader's visits of sites", () => {
     await setProxy({ spec: make("ProxySpec", { skipsDnsCheck: true }), setAtMs: 1 });
     await clock.advance(1);
     assert.equal(shown(), "ready");
+  });
+
+  it("call silence an outage only if this manager has had an answer, and its name server works", async () => {
+    const later = async () => (await clock.advance(30 * MINUTE_MS), site().State);
+    addresses = ["10.9.9.9"];
+    await lead();
+    addresses = undefined;
+    assert.equal(await later(), "warning");
+    addresses = [];
+    assert.equal(await later(), "failing");
+    await endLeadership();
+    await lead("other");
+    assert.equal(await later(), "warning");
+  });
+
+  it("warn if the page to which a site redirects does not answer", async () => {
+    page = ({ url }) => (url.pathname === "/" ? redirect("/login") : undefined);
+    await lead();
+    await clock.advance(30 * MINUTE_MS);
+    assert.equal(shown(), "warning,site-unanswered");
   });
 
   async function setOptions(options: object): Promise<void> {

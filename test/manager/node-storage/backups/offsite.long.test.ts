@@ -388,14 +388,19 @@ describe("off-site copies", () => {
   });
 
   it("name a service whose latest set is neither on a node nor off-site", async () => {
-    await copy();
-    assert.deepEqual(offsite().status?.lackingServiceIds, []);
-    await backUp("second");
-    for (const node of ["m1", "w1"]) for (const file of world.backupsOn(node)) fs.rmSync(file);
-    await copy();
-    assert.deepEqual(offsite().status?.lackingServiceIds, [
-      world.store.view.service.resolve("db").id,
-    ]);
+    const lackingWith = async (backupId = "") => {
+      await world.store.update((tx) => {
+        const backupStatus = make("BackupStatus", { keepers: { 1: { nodeIds: [], backupId } } });
+        tx.update("service", { ...tx.view.service.resolve("db"), backupStatus });
+      });
+      await copy();
+      return offsite().status?.lackingServiceIds;
+    };
+    const [id] = onNodes();
+    assert.deepEqual(await lackingWith(id), []);
+    for (const file of world.backupsOn("m1")) fs.rmSync(file);
+    assert.deepEqual(await lackingWith(id), []);
+    assert.deepEqual(await lackingWith("db.1/data/20990101T000000Z.tar"), ["db"]);
   });
 
   it("are not called whole while the latest backup is on a node that is down", async () => {
