@@ -38,14 +38,6 @@ export async function checkTeam(request: ApiRequest, team: string): Promise<void
     throw badRequest(`there is no team ${team}: see swarm team ls`);
 }
 
-/** The team that had the project `stack` when it was taken down. A team's records are removed with it. */
-async function formerOwner(request: ApiRequest, name: string): Promise<string> {
-  const { consistency, call } = request;
-  const asked = { name, label: "", consistency };
-  const [record] = (await request.control().listStacks(asked, call)).stacks;
-  return record?.spec?.isCompose ? ownerOf(record.spec) : "";
-}
-
 /** The team that owns all of `stack`, or empty. Throws 403 if the caller may not add to the stack. */
 async function joinStack(request: ApiRequest, stack: string): Promise<string> {
   const { label, team = "" } = request.person;
@@ -55,7 +47,6 @@ async function joinStack(request: ApiRequest, stack: string): Promise<string> {
   const owners = [
     ...new Set(Object.values(objects).flatMap((all) => all.map(({ spec }) => ownerOf(spec)))),
   ];
-  if (owners.length === 0 && label === "") return formerOwner(request, stack);
   return owners.length === 1 ? (owners[0] ?? "") : "";
 }
 

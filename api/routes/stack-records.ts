@@ -1,6 +1,7 @@
 /** The records of stacks, and the request that stores a deployment as a whole. */
 import { WRITES_MAX, type StackWrite } from "../../contract/api/stack-record-types.ts";
 import { OWN_ROUTES } from "../../contract/routes/table.ts";
+import { ownerOf } from "../../model/owner.ts";
 import { isJob } from "../../model/workload.ts";
 import type { ListStacksResponse, StackWrite as Write } from "../../proto/generated.ts";
 import { checkPart } from "../access/scope.ts";
@@ -70,8 +71,11 @@ export const stackRecordRoutes = {
 
   "GET /skep/v1/stacks/:name": async (request, { name }) => {
     const { stacks, canStore, handovers } = await readRecords(request, name);
+    const spec = stacks[0]?.spec;
+    const team = spec?.isCompose && request.person.label === "" ? ownerOf(spec) : "";
     return json({
       Record: stacks[0] && stackRecordJson(stacks[0]),
+      Team: team || undefined,
       CanStore: canStore,
       Handovers: some(handovers),
     });

@@ -20,6 +20,7 @@ import { findAbsorbed } from "./absorbed.ts";
 import { withCreatedPaths } from "./created-paths.ts";
 import { applyEdit, type StackEdit } from "./edit.ts";
 import { findVersions, withVersions, type FileVersions } from "./file-versions.ts";
+import { checkFormerTeam } from "./former-team.ts";
 import { hostAccessChange } from "./host-access.ts";
 import { interruptionNotes, readRunning, withDeployedOrder } from "./interruptions.ts";
 import { withOfferedGpus } from "./keys.ts";
@@ -296,6 +297,7 @@ export async function prepare(
   options: DeployOptions,
 ): Promise<Prepared> {
   const { present, recorded } = await readDeployed(work.api, loaded.name);
+  checkFormerTeam(loaded, present, recorded);
   const { plan, versions, untouched, running } = await makePlan(
     work,
     loaded,

@@ -28,6 +28,8 @@ import { writtenIn } from "./written-settings.ts";
 export interface Recorded {
   /** Undefined if the stack has none. */
   readonly record: StackRecord | undefined;
+  /** The team that had the project at its last deployment; undefined if the caller acts for a team. */
+  readonly team: string | undefined;
   /** False while some manager is older than 0.6.0, and with Docker's own swarm mode. */
   readonly canStore: boolean;
   /** The JSON with the kept files; empty if there are none. */
@@ -99,6 +101,7 @@ function recordedOf(
   const ownRevision = record && live.length > 0 ? revisionOf(record) : NO_REVISION;
   return {
     record,
+    team: found?.Team,
     canStore: found?.CanStore ?? false,
     files,
     revision: filesConfig?.ID ?? ownRevision,

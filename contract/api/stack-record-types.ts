@@ -101,6 +101,8 @@ export interface StackWriter {
 export interface FoundStack {
   /** Absent if the stack has none that the caller may read. */
   readonly Record?: StackRecord;
+  /** The team that had the Compose project at its last deployment. Absent for a caller who is limited to a team or a label. */
+  readonly Team?: string;
   /** Whether all managers can store records. */
   readonly CanStore: boolean;
   /** A sentence for each site and port that the service which had it before still serves. */

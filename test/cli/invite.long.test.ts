@@ -73,21 +73,44 @@ describe("swarm invite", () => {
     await rig.compose("down", 0, ada);
     await rig.deploy("", 0, ada);
     await rig.compose("down");
-    assert.match(await rig.deploy(), /stack shop belongs to team shop, as it did before/);
+    const refusal = await rig.deploy("", 1);
+    await rig.deploy(/as in: swarm up (.*)/.exec(refusal)?.[1] ?? assert.fail(refusal));
     await rig.up(shop("web", "environment: { A: b }"), "", 0, ada);
     assert.equal(await rig.labels("skep.team"), "shop_db=shop shop_front=shop shop_web=shop");
   });
 
-  it("keeps a project without data in its team after a down, until an admin takes it", async () => {
-    const blog = (): Promise<string> => rig.up("  app: { image: blog:1 }", "-p blog");
-    await invite("ada --project blog --yes");
-    await rig.swarm("stack rm blog");
-    await blog();
-    assert.equal(await rig.labels("skep.team"), "blog_app=blog");
-    await rig.swarm("stack rm blog");
-    await rig.swarm("team unassign stack blog");
-    await blog();
-    assert.equal(await rig.labels("skep.team"), "");
+  describe("after a team's project is removed", () => {
+    const BLOG = "  app: { image: blog:1 }";
+    beforeEach(async () => {
+      await invite("ada --project blog --yes");
+      await rig.swarm("stack rm blog");
+    });
+
+    it("writes nothing until an admin decides, and takes it by the command that is named", async () => {
+      await rig.up(BLOG, "-p blog --yes", 1);
+      const refusal = await rig.up(BLOG, "-p blog", 1);
+      assert.match(refusal, /project blog belonged to team blog[^]*swarm up --team blog/);
+      assert.doesNotMatch(
+        (await rig.swarm("service ls")) + (await rig.swarm("network ls")),
+        /blog/,
+      );
+      await rig.swarm(/first run: swarm (.*)/.exec(refusal)?.[1] ?? assert.fail(refusal));
+      await rig.up(BLOG, "-p blog");
+      assert.equal(await rig.labels("skep.team"), "");
+    });
+
+    it("keeps it the team's with --team, and then lets the admin deploy as before", async () => {
+      await rig.up(BLOG, "-p blog --team blog");
+      await rig.up(`${BLOG}\n  more: { image: more:1 }`, "-p blog");
+      assert.equal(await rig.labels("skep.team"), "blog_app=blog blog_more=blog");
+    });
+
+    it("gives the team nothing that an admin creates with Docker's API", async () => {
+      await rig.swarm(
+        "service create -d --name blog_app -l com.docker.stack.namespace=blog blog:1",
+      );
+      assert.equal(await rig.labels("skep.team"), "");
+    });
   });
 
   it("opens no other project, and the errors there name the command", async () => {
