@@ -50,6 +50,8 @@ export class SwarmCommand extends Command {
   refusedCommands: ReadonlyMap<string, string> = new Map();
   /** For an older spelling, which runs as ever but is not listed: the command's usual words, such as `swarm backup ls`. */
   usualSpelling: string | undefined;
+  /** Turns the words after the command's name into those that are parsed, for an older form that parsing would misread. */
+  respell: ((argv: readonly string[]) => readonly string[]) | undefined;
   #passesThrough = false;
   #load: Load | undefined;
   #takesConnection = false;
@@ -165,7 +167,7 @@ export class SwarmCommand extends Command {
 
   /** Accepts `--flag=true` and `--flag=false` for boolean flags, which commander does not support. */
   override parseOptions(argv: string[]): { operands: string[]; unknown: string[] } {
-    return super.parseOptions(this.#rewriteBooleans(argv));
+    return super.parseOptions(this.#rewriteBooleans(this.respell?.(argv) ?? argv));
   }
 
   #rewriteBooleans(argv: readonly string[]): string[] {

@@ -77,16 +77,47 @@ describe("swarm backup", () => {
     beforeEach(() => process.chdir(dir));
     afterEach(() => process.chdir(checkout));
 
-    it("fails and writes nothing where an earlier release wrote a file", async () => {
-      const commands = "create restore files drill recover save rm volume state".split(" ");
-      const mistakes = "list lsit lst status help remove craete restor operation".split(" ");
+    const commands = "create restore files drill recover save rm volume state".split(" ");
+    const mistakes = "list lsit lst status help remove craete restor operation".split(" ");
+
+    it("writes that file if a flag shows the older form", async () => {
       const lines = [
-        ...[...commands, ...mistakes].flatMap((word) => [[word], ["-q", word], [word, "--force"]]),
-        ...["ls", "operations"].flatMap((word) => [
-          ["-q", word],
-          [word, "--force"],
-          [word, "--encrypt"],
-        ]),
+        ...[...commands, ...mistakes, "ls", "operations"].map((word) => `${word} --force`),
+        "-q ls",
+        "-qf ls",
+        "operations -q -f",
+        "--force=true ls",
+        "ls --team web -f",
+        "ls --passphrase-file pw",
+      ];
+      for (const line of lines) {
+        const { status, out, err } = await backup(line.split(" "), { files: { pw: "words" } });
+        assert.equal(status, 0, `${line}: ${err}`);
+        const [written = ""] = await readdir(dir);
+        assert.ok(line.split(" ").includes(written), line);
+        assert.ok(out.startsWith(`Backed up to ${written} (`), line);
+        await rm(written);
+      }
+    });
+
+    it("lists for ls, also with -q after it", async () => {
+      api.script(({ path }) =>
+        path === "/skep/v1/volume-backups" ? { json: { Backups: [], SkippedNodes: [] } } : undefined,
+      );
+      for (const line of [["ls"], ["ls", "-q"]]) {
+        const { status, err } = await backup(line);
+        assert.equal(status, 0, err);
+      }
+      assert.deepEqual([await readdir(dir), proved], [[], []]);
+    });
+
+    it("fails and writes nothing if no flag shows the older form", async () => {
+      const lines = [
+        ...[...commands, ...mistakes].flatMap((word) => [[word], [word, "-q"]]),
+        ["--force", "verify"],
+        ["offsite", "--force"],
+        ["ls", "db", "--force"],
+        ["-q", "create", "db"],
         [],
         ["nope", "db"],
       ];

@@ -59,7 +59,8 @@ const OLDER_SPELLINGS = [
   ].join("\n"),
   "`swarm backup FILE` no longer accepts the name of one of the commands of `swarm backup` as FILE, nor a word that looks like one, such as `list` or `restor`. " +
     "It fails and writes nothing, except that `swarm backup ls` and `swarm backup operations` print their lists. " +
-    "A name with a slash or a dot is always a file, and `swarm backup state save` accepts any name.",
+    "With `--force`, `--encrypt` or `--passphrase-file`, or after `--quiet`, such a word is still a file, unless it is `offsite` or `verify`. " +
+    "A name with a slash or a dot, such as `./ls`, is always a file, and `swarm backup state save` accepts any name.",
 ];
 
 /** The text of the page. */

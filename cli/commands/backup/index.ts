@@ -14,6 +14,11 @@ const GUESSES: Readonly<Record<string, readonly string[]>> = {
   "--help": ["help"],
 };
 
+const STATE_FLAGS: readonly string[] = ["encrypt", "force", "passphrase-file"];
+
+/** These were commands in 0.5.0 too. */
+const NEVER_FILES: readonly string[] = ["offsite", "verify"];
+
 export function addBackup(backup: SwarmCommand, context: Context): void {
   addBackupCommands(backup, context);
   backup.laterGroup(
@@ -31,9 +36,35 @@ export function addBackup(backup: SwarmCommand, context: Context): void {
   // `swarm backup FILE` is the older spelling of `swarm backup state save FILE`.
   addSaveState(backup, context);
   backup.usualSpelling = "swarm backup state save";
+  backup.respell = (argv) => (savesState(backup, argv) ? ["state", "save", ...argv] : argv);
   backup.allowExcessArguments().hook("preAction", (_, acting) => {
     if (acting === backup) refuseMistypedCommand(backup);
   });
+}
+
+/**
+ * Whether the line has one word, and a flag that shows it to be a file: no command takes a flag before its name, and none
+ * that runs without operands takes one of {@link STATE_FLAGS}.
+ */
+function savesState({ options }: SwarmCommand, argv: readonly string[]): boolean {
+  const rest = argv.flatMap((text) =>
+    /^-[fq]+$/.test(text) ? Array.from(text.slice(1), (letter) => `-${letter}`) : text,
+  );
+  const words: string[] = [];
+  let isFile = false;
+  for (let text = rest.shift(); text !== undefined; text = rest.shift()) {
+    if (!text.startsWith("-")) {
+      words.push(text);
+      continue;
+    }
+    const [flag, value] = text.split(/=|(?<=^-H)(?=.)/);
+    const option = options.find(({ long, short }) => flag === long || flag === short);
+    if (!option) return false;
+    if (option.required && value === undefined) rest.shift();
+    const name = option.name();
+    isFile ||= STATE_FLAGS.includes(name) || (name === "quiet" && words.length === 0);
+  }
+  return isFile && words.length === 1 && !NEVER_FILES.includes(words[0] ?? "");
 }
 
 /** A mistyped command must not write the swarm's secrets to a file of that name. */
