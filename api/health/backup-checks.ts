@@ -22,6 +22,7 @@ import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import { aboutService, CLUSTER, type Check } from "./check.ts";
 import type { FindingCode } from "../../contract/api/finding-codes.ts";
 import { isStopped } from "../../client/views/stopped.ts";
+import { localVolumes } from "../../client/views/volumes.ts";
 
 /** A backup is overdue after a grace period of one schedule interval, within these limits. */
 const GRACE_MS = { min: 120_000, max: 3 * 3_600_000 };
@@ -224,10 +225,19 @@ function slowSteps({ operations = [], nowMs, ...facts }: Facts): readonly KnownF
 function unsaved({ services = [], swarm }: Facts): readonly KnownFinding[] {
   if (hasSwarmSchedule(swarm.Cluster?.Spec.Labels)) return [];
   const lacking = unsavedVolumes(services);
-  const first = lacking.find(({ service }) => service.Spec.Mode?.Replicated)?.service;
-  if (lacking.length === 0) return [];
-  // Only Compose mode keeps a schedule that the files do not have.
-  const needsFiles = first?.Spec.Labels?.[STACK_LABEL] && !isInComposeMode(first.Spec);
+  if (!lacking[0]) return [];
+  // A service's schedule stops only that service, and warns of every other user of its volumes, even of a reader.
+  const users = groupBy(
+    services.flatMap(({ Spec }) => localVolumes(Spec)),
+    (volume) => volume,
+  );
+  const first = lacking.find(
+    ({ service: { Spec } }) =>
+      Spec.Mode?.Replicated && localVolumes(Spec).every((one) => users.get(one)?.length === 1),
+  )?.service;
+  // Only Compose mode keeps a label that the files do not have.
+  const { Spec } = first ?? lacking[0].service;
+  const needsFiles = Spec.Labels?.[STACK_LABEL] && !isInComposeMode(Spec);
   const forOne = first
     ? `To back up only one service: swarm service update --label-add 'skep.backup.schedule=0 3 * * *' --label-add skep.backup.stop=true ${shellWord(serviceName(first))}. `
     : "";

@@ -231,6 +231,30 @@ describe("the finding volumes-without-backup", () => {
     assert.equal(only.Next, "swarm update --backup-schedule '0 3 * * *'");
   });
 
+  it("advises a schedule only for a service that has its volumes to itself", () => {
+    const sharing = [mounting("web", "uploads"), mounting("worker", "uploads")];
+    const [note] = unsaved(...sharing);
+    assert.doesNotMatch(note?.Evidence ?? assert.fail(), /service update/);
+    assert.equal(note?.Next, "swarm update --backup-schedule '0 3 * * *'");
+    const [withDatabase] = unsaved(...sharing, mounting("db", "pgdata"));
+    assert.match(withDatabase?.Evidence ?? "", /skep\.backup\.stop=true db\./);
+  });
+
+  it("advises no schedule for a service that also mounts a volume which another one saves", () => {
+    const db = mounting("db", "pgdata", { "skep.backup.schedule": "0 3 * * *" });
+    const Mounts = ["own", "pgdata"].map((Source) => ({
+      Type: "volume",
+      Source,
+      Target: `/${Source}`,
+    }));
+    const app = service("app");
+    const [note] = unsaved(db, {
+      ...app,
+      Spec: { ...app.Spec, TaskTemplate: { ContainerSpec: { Mounts } } },
+    });
+    assert.match(note?.Evidence ?? "", /^own \(app\)\. If a service needs none/);
+  });
+
   it("includes the volumes of images, and leaves out what the swarm's schedule saves", () => {
     const ofImage = service("db", { BackupCoverage: { ImageVolumes: ["db.1.data.skep-image"] } });
     assert.match(unsaved(ofImage)[0]?.Evidence ?? "", /^db\.1\.data\.skep-image \(db\)/);

@@ -13,15 +13,17 @@ export function backups(story: Story): void {
     });
 
     it("follows the doctor's advice about backups, and deploys again", async () => {
-      for (const volume of ["the database", "the uploads"]) {
-        const findings = await story.findings();
-        // The story keeps to schedules of single services, which renames and deployments have to carry along.
-        const note = findings.find(({ Code }) => Code === "volumes-without-backup");
-        const [, advice] = /only one service: (.*?)\. If /.exec(note?.Evidence ?? "") ?? [];
-        assert.ok(advice, `no advice for ${volume}: ${JSON.stringify(findings)}`);
-        await story.type(advice);
-        story.scheduled = [...story.scheduled, advice.split(" ").at(-1) ?? ""];
-      }
+      const evidence = async (): Promise<string> =>
+        (await story.findings()).find(({ Code }) => Code === "volumes-without-backup")?.Evidence ??
+        "";
+      // The story keeps to schedules of single services, which renames and deployments have to carry along.
+      const [, advice = ""] = /only one service: (.*?) shop_db\. If /.exec(await evidence()) ?? [];
+      assert.ok(advice, await evidence());
+      await story.type(`${advice} shop_db`);
+      // Several services share the uploads, so this schedule is the team's own idea.
+      assert.match(await evidence(), /^shop_uploads [^.]*\. If a service needs none/);
+      await story.type(`${advice} shop_web`);
+      story.scheduled = [...story.scheduled, "shop_db", "shop_web"];
       await story.assertUpChangesNothing();
       assert.doesNotMatch(JSON.stringify(await story.findings()), /volumes-without-backup/);
       await story.assertAllIsWell(story.scheduled);
