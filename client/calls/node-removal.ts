@@ -15,7 +15,9 @@ import { isImageVolume } from "../../contract/image-volume.ts";
 export interface RemovalEffects {
   /** Whether some service would start without its data. */
   readonly startsEmpty: boolean;
-  /** A sentence for each service, and the ways on for those that wait. */
+  /** A sentence for each service. */
+  readonly outcomes: readonly string[];
+  /** The same for display, with the ways on below each service that waits. */
   readonly lines: readonly string[];
 }
 
@@ -61,23 +63,27 @@ export async function readRemovalEffects(
 ): Promise<RemovalEffects> {
   const filled = copies.filter(({ Name, IsEmpty }) => !(IsEmpty && isImageVolume(Name)));
   const affected = await affectedBy(api, node, filled);
-  if (affected.length === 0) return { startsEmpty: false, lines: [] };
+  if (affected.length === 0) return { startsEmpty: false, outcomes: [], lines: [] };
   // GET /swarm has the join tokens, so the dashboard may not send it.
   const { Swarm } = await send(api, "GET /info");
   // No replica waits for a volume that only its image declares.
   const waits = ({ spec, volumes, directories }: Affected): boolean =>
     (directories.length > 0 || !volumes.every(isImageVolume)) &&
     (waitsForVolumes(Swarm.Cluster?.Spec.Labels) || waitsInComposeMode(spec));
-  const lines = affected.flatMap((one) => {
+  const outcomeOf = (one: Affected): string => {
     const data = [...one.volumes, ...one.directories].join(", ");
-    if (!waits(one))
-      return `Service ${one.name} starts on another node without its data in ${data}.`;
+    return waits(one)
+      ? `Service ${one.name} does not start until it has its data in ${data} again.`
+      : `Service ${one.name} starts on another node without its data in ${data}.`;
+  };
+  const lines = affected.flatMap((one) => {
+    if (!waits(one)) return outcomeOf(one);
     const ofDirectories = recoveryAdvice({ ...one, node, volumes: [] });
     return [
-      `Service ${one.name} does not start until it has its data in ${data} again.`,
+      outcomeOf(one),
       ...(ofDirectories ? [`  For that, ${ofDirectories}`] : []),
       `  ${emptyStartAdvice({ ...one, node })}`,
     ];
   });
-  return { startsEmpty: !affected.every(waits), lines };
+  return { startsEmpty: !affected.every(waits), outcomes: affected.map(outcomeOf), lines };
 }

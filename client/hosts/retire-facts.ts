@@ -32,8 +32,8 @@ export interface RetireFacts {
 
 async function readData(api: Api, { ID, Status }: Node): Promise<RetireFacts["data"]> {
   if (Status.State !== "ready") {
-    const { lines } = await readRemovalEffects(api, ID, []);
-    const directories = lines.filter((line) => !line.startsWith(" "));
+    // Without the volumes, only services with directories are affected.
+    const { outcomes: directories } = await readRemovalEffects(api, ID, []);
     return { ...(await readNodeData(api, ID)), directories };
   }
   const plan = await planDrain(api, ID, true);

@@ -39,7 +39,7 @@ export function addNodeRm(parent: SwarmCommand, context: Context): void {
 /** A failure to read them does not prevent the removal. */
 function unknownEffects(error: unknown): RemovalEffects {
   const line = `It is not known which services start without their data: ${messageOf(error)}`;
-  return { startsEmpty: false, lines: [line] };
+  return { startsEmpty: false, outcomes: [], lines: [line] };
 }
 
 function recoverFirst(node: string, { copies }: NodeData): readonly string[] {

@@ -1,0 +1,33 @@
+import assert from "node:assert/strict";
+import type { Api, Call } from "../../client/api.ts";
+import { readRemovalEffects } from "../../client/calls/node-removal.ts";
+import { MINUTE, service, task } from "../fakes/lists.ts";
+
+describe("the effects of a node's removal", () => {
+  it("have one outcome for each service with a directory there, apart from the advice", async () => {
+    const Mounts = [{ Type: "bind", Source: "/srv/data", Target: "/data" }];
+    const waiting = { "skep.compose": "true", "skep.volume": "sticky" };
+    const services = Object.entries({ db: waiting, wiki: {} }).map(([name, Labels]) => {
+      const plain = service(name);
+      return {
+        ...plain,
+        Spec: { ...plain.Spec, Labels, TaskTemplate: { ContainerSpec: { Mounts } } },
+      };
+    });
+    const answers: Readonly<Record<string, unknown>> = {
+      "/services": services,
+      "/nodes/w1": { ID: "w1" },
+      "/tasks": services.map(({ ID }) =>
+        task("running", MINUTE, { ServiceID: ID, NodeID: "w1", Slot: 1 }),
+      ),
+      "/info": { Swarm: {} },
+    };
+    const request = ({ path }: Call): Promise<unknown> => Promise.resolve(answers[path]);
+    const { outcomes, lines } = await readRemovalEffects({ request } as Api, "w1", []);
+    assert.deepEqual(outcomes, [
+      "Service db does not start until it has its data in /srv/data again.",
+      "Service wiki starts on another node without its data in /srv/data.",
+    ]);
+    assert.match(lines.join("\n"), /^Service db .*\n {2}For that, .*\n {2}.*\nService wiki .*$/);
+  });
+});
