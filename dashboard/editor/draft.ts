@@ -164,7 +164,7 @@ export async function deploy(draft: Draft, plan: StackPlan, signal: AbortSignal)
   await send(changeApi(signal), "POST /skep/v1/stacks/:name", { name: draft.name, body });
 }
 
-/** The command that deploys the same files, given their `.env`. Outside Compose mode, `swarm up` would read them differently. */
+/** The command that deploys the same files, given their `.env`. `swarm up` would change the mode of a stack that runs outside Compose mode. */
 export function deployLine(draft: Draft, isCompose: boolean): string {
   const flags = [
     ...draft.files.flatMap(({ path }) => [isCompose ? "-f" : "-c", path]),

@@ -2,9 +2,9 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { formatPorts } from "../../client/views/ports.ts";
 import type { Mount, Resources, Service } from "../../contract/api/service-types.ts";
-import { HTTPS_LABEL } from "../../contract/sites/site-option.ts";
 import { pairOf } from "../core/pairs.ts";
 import { whatRuns } from "../core/service-rows.ts";
+import { optionTexts, siteTexts } from "../core/settings.ts";
 import { cpusText, sizeText } from "../core/text.ts";
 import { Card, Facts } from "../ui/layout.tsx";
 import { useAnswer } from "../use-answer.ts";
@@ -26,22 +26,6 @@ function roomText({ NanoCPUs, MemoryBytes, Pids }: Resources["Limits"] = {}): st
 
 function mountText({ Type = "volume", Source, Target, ReadOnly }: Mount): string {
   return `${Type} ${Source ? `${Source} ` : ""}at ${Target}${ReadOnly ? ", read-only" : ""}`;
-}
-
-/** The `skep.` labels. Lists of containers and hooks are only named, because they contain variables. */
-function optionTexts(labels: Service["Spec"]["Labels"]): readonly string[] {
-  return Object.entries(labels ?? {})
-    .filter(([label]) => label.startsWith("skep.") && !label.startsWith(HTTPS_LABEL))
-    .map(([label, value]) => (value.startsWith("[") ? label : `${label}=${value}`));
-}
-
-/** The labels for sites in words: `shop.example.com to port 8000`, `www: redirect`. */
-function siteTexts(labels: Service["Spec"]["Labels"]): readonly string[] {
-  return Object.entries(labels ?? {}).flatMap(([label, value]) => {
-    if (label === HTTPS_LABEL)
-      return value.split(",").map((site) => site.replace(":", " to port "));
-    return label.startsWith(HTTPS_LABEL) ? `${label.slice(HTTPS_LABEL.length + 1)}: ${value}` : [];
-  });
 }
 
 /** A service's settings. The values of its variables are hidden at first, because some may be passwords. */
@@ -85,7 +69,7 @@ export function ServiceFacts({ service }: { readonly service: Service }): JSX.El
           )),
           Secrets: Secrets.map(({ SecretName }) => SecretName),
           Configs: Configs.map(({ ConfigName }) => ConfigName),
-          Options: optionTexts(Labels).map(code),
+          Options: optionTexts(Labels),
           Placement: (task.Placement?.Constraints ?? []).map(code),
         }}
       />

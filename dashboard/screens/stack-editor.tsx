@@ -52,10 +52,10 @@ export function StackEditorScreen({
   readonly name: string;
   readonly swarm: Swarm;
 }): JSX.Element {
-  const isCompose = swarm.services.some(
-    (one) => stackOf(one) === name && one.Spec.Labels?.[COMPOSE_LABEL] === "true",
-  );
   const [draft, setDraft] = useState<Draft>();
+  const deployed = swarm.services.filter((one) => stackOf(one) === draft?.name);
+  const isNew = deployed.length === 0;
+  const isCompose = deployed.some(({ Spec }) => Spec.Labels?.[COMPOSE_LABEL] === "true");
   const [newer, setNewer] = useState<KeptStack>();
   const [uploads, setUploads] = useState(0);
   const [reviewed, setReviewed] = useState<Reviewed>();
@@ -222,7 +222,13 @@ export function StackEditorScreen({
                   all their variables and other files, and undoes every change made outside them.
                 </p>
               )}
-              <Command text={deployLine(draft, isCompose)} />
+              {isNew && (
+                <p class="quiet">
+                  Unlike the button, this command reads the files as Docker Compose does, so its
+                  plan can differ.
+                </p>
+              )}
+              <Command text={deployLine(draft, isNew || isCompose)} />
               <footer>
                 <button
                   type="button"

@@ -7,6 +7,7 @@ import type { Service } from "../../contract/api/service-types.ts";
 import type { Task } from "../../contract/api/types.ts";
 import { changedEntries, changesOf, editable, pairOf } from "../../dashboard/core/pairs.ts";
 import { serviceRows } from "../../dashboard/core/service-rows.ts";
+import { optionTexts, siteTexts } from "../../dashboard/core/settings.ts";
 import { base64Of, fileText } from "../../dashboard/core/text.ts";
 import { jobsOf, plannedRuns } from "../../dashboard/core/jobs.ts";
 import { findingsIn, MINUTE, NOW, service, swarm, task } from "../fakes/lists.ts";
@@ -203,5 +204,27 @@ describe("the jobs of a swarm", () => {
     assert.deepEqual(hours("0 */5 * * *"), ["", "15,20", "0,5,10,15"]);
     assert.deepEqual(hours("0 3 2 1 *"), ["", "", "3"]);
     assert.deepEqual(hours("0 0 30 2 *"), ["", "", ""]);
+  });
+});
+
+describe("the settings of a service", () => {
+  it("are words, without the name of any label or the variables of a sidecar", () => {
+    const labels = {
+      "com.docker.stack.namespace": "shop",
+      "com.docker.stack.https": "shop.test:80",
+      "skep.https": "shop.test:80",
+      "skep.https.www": "redirect",
+      "skep.compose": "true",
+      "skep.backup.schedule": "0 3 * * *",
+      "skep.preemptible": "false",
+      "skep.sidecars": '[{"Env":["PASSWORD=x"]}]',
+    };
+    assert.deepEqual(siteTexts(labels), ["shop.test to port 80", "www: redirect"]);
+    assert.deepEqual(optionTexts(labels), [
+      "Compose mode",
+      "Backup schedule: 0 3 * * *",
+      "Preemptible: no",
+      "Sidecars",
+    ]);
   });
 });

@@ -200,7 +200,7 @@ function dailyWork(this: Mocha.Suite, isAdmin: boolean): void {
     await page.getByRole("textbox", { name: "shop.yaml" }).waitFor();
     await button("Review the plan").click();
     await page.locator(".diff .added", { hasText: "service shop_api" }).waitFor();
-    await page.getByText("swarm stack deploy -c shop.yaml shop").waitFor();
+    await page.getByText("swarm up -p shop -f shop.yaml").waitFor();
     await look("editor");
     await button("Deploy this plan").click();
     await row("shop_db").getByText("1/1").waitFor();
