@@ -4,6 +4,7 @@ import { byTime } from "../../client/views/by-time.ts";
 import { operationText } from "../../client/views/data-operation.ts";
 import {
   hasSwarmSchedule,
+  isLastBackupLost,
   storageText,
   SWARM_SCHEDULE_COMMAND,
   unsavedVolumes,
@@ -90,17 +91,6 @@ function isOffsite(madeAt: string | undefined, offsite: Facts["offsite"]): boole
   return localPathOf(Repository) === undefined && Date.parse(CopiedAt) >= Date.parse(madeAt ?? "");
 }
 
-/** Whether the latest set of some replica was only on nodes that have been removed. */
-function isLost({ ID: id, BackupStatus: status }: Service, facts: Facts): boolean {
-  const { nodes, offsite, offsiteContents: contents } = facts;
-  if (!nodes || !contents || offsite?.RestoringSince) return false;
-  const isCopied =
-    Date.parse(contents.CopiedAt ?? "") >= Date.parse(status?.LastSuccessAt ?? "") &&
-    !contents.LackingServiceIDs?.includes(id);
-  const isGone = (ids: readonly string[]): boolean => !nodes.some(({ ID }) => ids.includes(ID));
-  return !isCopied && (status?.Keepers?.some(isGone) ?? false);
-}
-
 function findingsOf(
   service: Service,
   operations: readonly DataOperation[],
@@ -109,7 +99,8 @@ function findingsOf(
   const { nowMs, offsite } = facts;
   const { Error: error, LastSuccessAt, Warning, NotCopied } = service.BackupStatus ?? {};
   const { BackupDamage: damage } = service;
-  const isGone = isLost(service, facts);
+  const isGone =
+    !offsite?.RestoringSince && isLastBackupLost(service, facts.nodes, facts.offsiteContents);
   const name = serviceName(service);
   const schedule = scheduleOf(service);
   const last =
@@ -152,7 +143,7 @@ function findingsOf(
       "volume-backup-lost",
       `the last backup of service ${name} is no longer in the swarm`,
       isGone
-        ? `the nodes that had it were removed, and no off-site copy of it is known. "${LIST}" shows what is left`
+        ? `it was deleted, or the nodes that had it were removed, and no off-site copy of it is known. "${LIST}" shows what is left`
         : undefined,
       `swarm backup create ${shellWord(name)}`,
     ),

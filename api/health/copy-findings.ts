@@ -133,7 +133,7 @@ function gone(copy: NodeVolume, user: User, all: readonly NodeVolume[], facts: F
       Code: "volume-not-placed",
       Level: "note",
       Cause: `no node has the data that the global service ${user.Service} had in volume ${copy.Name} on node ${nodeOf(copy)}, which was removed`,
-      Evidence: `a new node can get it from a backup: swarm backup recover ${node} --to NODE. If it is not needed: swarm volume rm --force --node ${shellWord(copy.NodeID)} ${name}`,
+      Evidence: `if a backup has it, a new node can get it: swarm backup recover ${node} --to NODE. If it is not needed: swarm volume rm --force --node ${shellWord(copy.NodeID)} ${name}`,
       Next: `swarm backup ls ${name}`,
     };
   return {

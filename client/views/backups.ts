@@ -1,4 +1,6 @@
 /** Which volumes of services have scheduled backups. */
+import type { OffsiteContents } from "../../contract/api/offsite-types.ts";
+import type { Node } from "../../contract/api/types.ts";
 import type { Labels } from "../../contract/api/base-types.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import { serviceName } from "./swarm.ts";
@@ -46,4 +48,18 @@ export function storageText(all: readonly ServiceStorage[]): string {
   const more =
     all.length > NAMED_MAX ? `, and those of ${all.length - NAMED_MAX} more services` : "";
   return named.join(", ") + more;
+}
+
+/** Whether the latest set of some replica is on no node of the swarm, and is not off-site. False if a list could not be read. */
+export function isLastBackupLost(
+  { ID: id, BackupStatus: status }: Service,
+  nodes: readonly Pick<Node, "ID">[] | undefined,
+  offsite: Pick<OffsiteContents, "CopiedAt" | "LackingServiceIDs"> | undefined,
+): boolean {
+  if (!nodes || !offsite) return false;
+  const isCopied =
+    Date.parse(offsite.CopiedAt ?? "") >= Date.parse(status?.LastSuccessAt ?? "") &&
+    !offsite.LackingServiceIDs?.includes(id);
+  const isGone = (ids: readonly string[]): boolean => !nodes.some(({ ID }) => ids.includes(ID));
+  return !isCopied && (status?.Keepers?.some(isGone) ?? false);
 }

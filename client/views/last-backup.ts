@@ -1,19 +1,23 @@
 /** How recently the data of some services was saved. */
 import type { OffsiteContents } from "../../contract/api/offsite-types.ts";
 import type { Service } from "../../contract/api/service-types.ts";
+import type { Node } from "../../contract/api/types.ts";
 import { ago } from "../../lib/ago.ts";
 import { groupBy } from "../../lib/group-by.ts";
-import { isBackedUp } from "./backups.ts";
+import { isBackedUp, isLastBackupLost } from "./backups.ts";
 import { byTime } from "./by-time.ts";
 import { serviceName } from "./swarm.ts";
 import { needsNoBackup, outsideBackups } from "./unsaved-data.ts";
 import { localVolumes } from "./volumes.ts";
 
-export type OffsiteReach = Pick<OffsiteContents, "IsSet" | "CopiedAt" | "IsOnOwnDisk">;
+export type OffsiteReach = Pick<
+  OffsiteContents,
+  "IsSet" | "CopiedAt" | "IsOnOwnDisk" | "LackingServiceIDs"
+>;
 
 export interface LastBackup {
-  /** `partial`: some data has a backup, and some has none. `unknown`: it is saved with a service that the caller cannot see. */
-  readonly State: "saved" | "partial" | "none" | "not-needed" | "unknown";
+  /** `partial`: some data has a backup, and some has none. `unknown`: it is saved with a service that the caller cannot see. `lost`: a last backup is gone. */
+  readonly State: "saved" | "partial" | "none" | "lost" | "not-needed" | "unknown";
   /** The last good backup of the least recently saved volume, among those that have one. */
   readonly At?: string | undefined;
   /** Whether the last backups are all off-site. Absent without a backup, or if that could not be read. */
@@ -58,6 +62,7 @@ function savedOf(
 export function lastBackups(
   all: readonly Service[],
   offsite: OffsiteReach | undefined,
+  nodes?: readonly Node[],
 ): (services: readonly Service[]) => LastBackup {
   const volumesOf = ({ Spec, BackupCoverage }: Service): readonly string[] =>
     [...localVolumes(Spec), ...(BackupCoverage?.ImageVolumes ?? [])].filter(
@@ -78,6 +83,9 @@ export function lastBackups(
       ...volumes.flatMap(({ name, saved }) => (saved === "none" ? `the volume ${name}` : [])),
       ...outsideBackups(services, []),
     ];
+    const savers = services.flatMap((service) => saversOf(service, named));
+    if (savers.some((one) => isLastBackupLost(one, nodes, offsite)))
+      return { State: "lost", Unsaved };
     const times = volumes.flatMap(({ saved }) => (typeof saved === "string" ? [] : saved));
     const [At] = times.toSorted(byTime);
     const last = { At, IsOffsite: At && offsite ? times.every(isCopied) : undefined, Unsaved };

@@ -253,7 +253,7 @@ export function statusOf(facts: StatusFacts): Status {
     about: groupBy(parts, ({ Subject }) => Subject.ID),
     sites: groupBy(facts.sites ?? [], ({ ServiceID }) => ServiceID),
   };
-  const backupOf = lastBackups(services, facts.offsite);
+  const backupOf = lastBackups(services, facts.offsite, facts.nodes);
   const placed = groupBy(tasks.filter(isLive), ({ ServiceID }) => ServiceID);
   const passing = groupBy(services, ownerOf);
   const concerning = findingsBySubject(Attention);

@@ -5,6 +5,7 @@ import { serviceName } from "../../client/views/swarm.ts";
 import { localVolumes } from "../../client/views/volumes.ts";
 import type { VolumeBackups } from "../../contract/api/data-types.ts";
 import type { Service } from "../../contract/api/service-types.ts";
+import type { Node } from "../../contract/api/types.ts";
 import { ago } from "../../lib/ago.ts";
 import { backUpNow } from "../actions/service.ts";
 import { backupActions } from "../actions/volume.ts";
@@ -69,7 +70,7 @@ function backupState(
   const text = isSaved ? ago(last.At, now) : lastBackupText(last, now);
   if (status?.Error) return { tone: "bad", text: `${text}; the last attempt failed` };
   if (BackupDamage) return { tone: "bad", text: `${text}; one is damaged` };
-  return { tone: "idle", text };
+  return { tone: last.State === "lost" ? "bad" : "idle", text };
 }
 
 function scheduleOf({ Spec, BackupCoverage }: Service): string {
@@ -81,12 +82,14 @@ export function StackBackups(props: {
   readonly services: readonly Service[];
   /** Those of the whole swarm. */
   readonly all: readonly Service[];
+  readonly nodes: readonly Node[];
   readonly now: number;
 }): JSX.Element {
-  const { services, all, now } = props;
-  const lastOf = lastBackups(all, undefined);
+  const { services, all, nodes, now } = props;
   const key = [usePage().done, ...services.map(({ BackupStatus }) => BackupStatus?.TriedAt)].join();
   const answer = useAnswer("GET /skep/v1/volume-backups", {}, key);
+  const offsite = useAnswer("GET /skep/v1/offsite/contents", {}, key);
+  const lastOf = lastBackups(all, offsite.value, nodes);
   const withData = services.filter(
     ({ Spec, BackupCoverage }) =>
       localVolumes(Spec).length > 0 || BackupCoverage?.ImageVolumes?.length,

@@ -168,7 +168,7 @@ export function StackScreen({
         <div>
           {may("GET /services/:id/logs") && <StackLog name={name} rows={rows} swarm={swarm} />}
           {may("GET /skep/v1/volume-backups") && (
-            <StackBackups services={services} all={swarm.services} now={now} />
+            <StackBackups services={services} all={swarm.services} nodes={swarm.nodes} now={now} />
           )}
           <Card title="Order of start">
             <Steps stack={stack} rows={rows} now={now} />

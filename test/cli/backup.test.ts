@@ -102,7 +102,9 @@ describe("swarm backup", () => {
 
     it("lists for ls, also with -q after it", async () => {
       api.script(({ path }) =>
-        path === "/skep/v1/volume-backups" ? { json: { Backups: [], SkippedNodes: [] } } : undefined,
+        path === "/skep/v1/volume-backups"
+          ? { json: { Backups: [], SkippedNodes: [] } }
+          : undefined,
       );
       for (const line of [["ls"], ["ls", "-q"]]) {
         const { status, err } = await backup(line);

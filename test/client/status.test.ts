@@ -159,6 +159,13 @@ describe("the last backup of a project", () => {
     assert.equal(text([cache, old]), "30 hours ago, off-site");
   });
 
+  it("is lost if no node has it, and it is not off-site", () => {
+    const gone = { ...old, BackupStatus: { ...old.BackupStatus!, Keepers: [[]] } };
+    const shown = (offsite: { IsSet: boolean }) =>
+      lastBackupText(lastBackups([gone], offsite, [])([gone]), NOW);
+    assert.deepEqual([shown({ IsSet: false }), shown(OFFSITE)], ["lost", "30 hours ago, off-site"]);
+  });
+
   it("follows the swarm's schedule to the service that has the sets", () => {
     const BackupCoverage = { Schedule: "0 3 * * *", SavedWith: ["old"] };
     const reader = db("reader", { volumes: ["old"], BackupCoverage });

@@ -30,6 +30,7 @@ import { listCopies, OFFSITE, readCopy, requireSite, siteOf } from "../offsite/c
 import { minAgeMsIn } from "../offsite/plan.ts";
 import { madeAtMs } from "./retention.ts";
 import { withReasons } from "./standing.ts";
+import { noteDeletion } from "./deleted-sets.ts";
 import { noteDamage } from "./found-damage.ts";
 
 const ASKED_AT_ONCE = 32;
@@ -299,6 +300,7 @@ export async function removeBackup(
     minAgeMs > 0 &&
     modules.clock.now() - madeAtMs(file) < minAgeMs;
   const going = files.filter((file) => !isInherited(file) && !isYoung(file));
+  for (const file of going) await noteDeletion(file, modules, client.signal);
   for (const file of going)
     await removeFile(modules, file, client.signal).catch((cause: unknown) => {
       if (!hasReason(cause, APPEND_ONLY)) throw cause;

@@ -57,7 +57,7 @@ export function lackingLatestSets(
   services: readonly Service[],
   files: readonly StoredBackup[],
 ): readonly string[] {
-  const there = new Set(files.map(({ id }) => id));
+  const there = new Set(completeAmong(files).map(({ id }) => id));
   const isLacking = ({ backupStatus }: Service): boolean =>
     Object.values(backupStatus?.keepers ?? {}).some(({ backupId }) => !there.has(backupId));
   return services.filter(isLacking).map(({ id }) => id);

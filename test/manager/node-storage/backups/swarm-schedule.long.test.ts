@@ -10,7 +10,7 @@ import { restoreOf } from "../../../../api/routes/volume-backups.ts";
 import { COMPOSE_LABEL, STACK_LABEL, TEAM_LABEL } from "../../../../contract/api/labels.ts";
 import { IMAGE_PATH_LABEL } from "../../../../contract/image-volume.ts";
 import { deferred } from "../../../../lib/deferred.ts";
-import { readCatalog } from "../../../../manager/node-storage/backups/catalog.ts";
+import { readCatalog, removeBackup } from "../../../../manager/node-storage/backups/catalog.ts";
 import { hasEnded as isOver } from "../../../../manager/node-storage/backups/operation-table.ts";
 import { recoverNode } from "../../../../manager/node-storage/backups/recover.ts";
 import { filesFor } from "../../../../manager/node-storage/backups/restore-service.ts";
@@ -677,6 +677,22 @@ describe("the swarm's backup schedule", () => {
       );
       assert.deepEqual(Object.keys(keepers), ["w1", "w2"]);
       assert.deepEqual(recorded.toSorted(), listed.toSorted());
+    });
+
+    it("records that a user has deleted a latest set, but not an earlier one", async () => {
+      const keepers = () => view().service.resolve("agent").backupStatus!.keepers;
+      const rm = (id: string, node = "") =>
+        removeBackup({ id, node }, world.modules, world.client());
+      const earlier = keepers()["w1"]!.backupId;
+      await backUp("agent");
+      const before = keepers();
+      await rm(earlier);
+      assert.deepEqual(keepers(), before);
+      const { backupId: id, nodeIds } = before["w1"]!;
+      await rm(id, nodeIds[0]);
+      assert.deepEqual(keepers()["w1"]!.nodeIds, nodeIds.slice(1));
+      await rm(before["w2"]!.backupId);
+      assert.deepEqual(keepers()["w2"]!.nodeIds, []);
     });
 
     it("keeps the sets of a removed node, also off-site", async () => {
