@@ -51,9 +51,22 @@ function* allTypes(parent: protobuf.NamespaceBase): Iterable<protobuf.Type> {
   }
 }
 
+type Template = Readonly<Record<string, unknown>>;
+type Copy = (message: Template) => Record<string, unknown>;
+
+/**
+ * Generates a function that copies the keys of `template`. Its literal names each key, so that V8 allocates the copy at
+ * once. A spread that sees objects of many shapes grows it key by key, with several times the garbage.
+ */
+export function compileCopy(name: string, template: object): Copy {
+  const gen = protobuf.util.codegen(["message"], `copyOf${name}`)("return {");
+  for (const key of Object.keys(template)) gen("%s: message.%s,", key, key);
+  return gen("};")() as Copy;
+}
+
 /** Calls within a process are not decoded, so their messages must have the defaults that decoding would give them. */
-function merge<T>(template: Readonly<Record<string, unknown>>, fields: object): T {
-  const message: Record<string, unknown> = { ...template, ...fields };
+function merge<T>(template: Template, copy: Copy, fields: object): T {
+  const message: Record<string, unknown> = Object.assign(copy(template), fields);
   for (const key in fields) if (message[key] === undefined) message[key] = template[key];
   return message as T;
 }
@@ -70,10 +83,11 @@ export function codec<K extends keyof Messages>(name: K): Codec<Messages[K]> {
   }
   const encode = (message: object): Buffer => type.encode(message).finish() as Buffer;
   const encoder = BROADCAST_MESSAGES.has(name) ? encodeOnce(encode) : encode;
+  let copy: Copy | undefined;
   const made: Codec<Messages[K]> = {
     encode: (message) => encoder(message as object),
     decode: (bytes) => type.toObject(type.decode(bytes), TO_OBJECT) as Messages[K],
-    make: (fields) => merge(template, fields),
+    make: (fields) => merge(template, (copy ??= compileCopy(name, template)), fields),
   };
   codecs.set(name, made as unknown as Codec<never>);
   return made;

@@ -5,7 +5,7 @@
  */
 import protobuf from "protobufjs";
 import { assert } from "../lib/assert.ts";
-import { fieldNumbers } from "./codec.ts";
+import { codec, compileCopy, fieldNumbers, messageType } from "./codec.ts";
 import type { Messages } from "./generated.ts";
 
 const { codegen } = protobuf.util;
@@ -47,11 +47,14 @@ export function compileDifference<K extends keyof Messages>(
   return gen().bind(undefined, fieldsOf) as ReturnType<typeof compileDifference<K>>;
 }
 
-/** Copies the message with another value in field `key`. */
+/** Copies the message, which must not have a oneof, with another value in field `key`. */
 export function compileWith<K extends keyof Messages, F extends keyof Messages[K] & string>(
   name: K,
   key: F,
 ): (message: Messages[K], value: Messages[K][F]) => Messages[K] {
+  assert(messageType(name).oneofsArray.length === 0, `${name} has no oneof`);
   const gen = codegen(["message", "value"], `${name}With`);
-  return gen("return { ...message, %s: value };", key)() as ReturnType<typeof compileWith<K, F>>;
+  gen("const copied = copy(message); copied.%s = value; return copied;", key);
+  const copy = compileCopy(name, codec<keyof Messages>(name).make({}));
+  return gen({ copy }) as unknown as ReturnType<typeof compileWith<K, F>>;
 }

@@ -29,4 +29,12 @@ describe("compiled functions", () => {
     assert.deepEqual(compileWith("Task", "meta")(before, meta), { ...before, meta });
     assert.equal(before.meta, null);
   });
+
+  it("copy every field, in the order of a decoded message", () => {
+    const keys = Object.keys(before);
+    assert.equal(keys.length, fieldNumbers("Task").length);
+    const full = { ...before, ...Object.fromEntries(keys.map((key) => [key, key])) };
+    const copy = compileWith("Task", "slot")(full, 2);
+    assert.deepEqual(Object.entries(copy), Object.entries({ ...full, slot: 2 }));
+  });
 });
