@@ -337,32 +337,43 @@ function silentWriterAmong(ctx: RuleContext, tasks: readonly Task[]): Wait | und
 }
 
 function startObstacle(ctx: RuleContext, start: Start): Wait | undefined {
-  const { task, isOutOfTime, canPrepareFirst } = start;
+  const { task } = start;
   // A service that was renamed, or removed and deployed again, has its predecessors in another one.
   // Those may not have been told to stop yet.
   const former = ctx.formerWriters(task).map((one) => ({ ...one, desiredState: TaskState.REMOVE }));
-  const others = [...start.others, ...former];
-  const silent = silentWriterAmong(ctx, others);
-  if (silent) return silent;
-  // A predecessor that was told to stop may hang, and only a service that says start-first goes on without it. One that
-  // is still wanted stays until this task runs, if the two may overlap.
-  const goesOn = isOutOfTime === true && updateOptions(ctx.service).startFirst;
-  // Without the stored mark, nothing says why a predecessor was told to stop. So it may have been a drain.
-  const mustEndFirst = (other: Task): boolean =>
-    hasImageVolumes(other) ||
-    (canPrepareFirst ? isStoppingFirst(other) : !startsFirst(ctx.service, "drain", other));
-  const mayOverlap = (other: Task): boolean =>
-    isWanted(other) ? mayRunBeside(ctx, other) : goesOn && !mustEndFirst(other);
-  const isInTheWay = (other: Task): boolean => mayStillRun(ctx, other) && !mayOverlap(other);
+  const others = former.length === 0 ? start.others : [...start.others, ...former];
+  return (
+    silentWriterAmong(ctx, others) ??
+    startPrecondition(ctx, task) ??
+    predecessorObstacle(ctx, start, others) ??
+    placementObstacle(task, others)
+  );
+}
+
+function predecessorObstacle(
+  ctx: RuleContext,
+  start: Start,
+  others: readonly Task[],
+): Wait | undefined {
   // The order of a slot's tasks differs between plans, and the message must not.
-  const [first] = others
-    .filter(isInTheWay)
-    .map(({ id }) => id)
-    .toSorted();
-  const predecessor = first
-    ? wait("one-writer", `waits until task ${first} has stopped`)
-    : undefined;
-  return startPrecondition(ctx, task) ?? predecessor ?? placementObstacle(task, others);
+  let first: string | undefined;
+  for (const other of others) {
+    const isInTheWay = mayStillRun(ctx, other) && !mayOverlap(ctx, start, other);
+    if (isInTheWay && (first === undefined || other.id < first)) first = other.id;
+  }
+  return first ? wait("one-writer", `waits until task ${first} has stopped`) : undefined;
+}
+
+/**
+ * A predecessor that is still wanted stays until its successor runs, if the two may overlap. One that was told to stop
+ * may hang, and only a service that says start-first goes on without it.
+ */
+function mayOverlap(ctx: RuleContext, start: Start, other: Task): boolean {
+  if (isWanted(other)) return mayRunBeside(ctx, other);
+  const goesOn = start.isOutOfTime === true && updateOptions(ctx.service).startFirst;
+  if (!goesOn || hasImageVolumes(other)) return false;
+  // Without the stored mark, nothing says why a predecessor was told to stop. So it may have been a drain.
+  return start.canPrepareFirst ? !isStoppingFirst(other) : startsFirst(ctx.service, "drain", other);
 }
 
 /**

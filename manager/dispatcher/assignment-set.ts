@@ -25,6 +25,8 @@ import { imageReplicaOf } from "../../model/data/image-volumes.ts";
 
 type Dependency = "secret" | "config";
 
+const NO_DEPENDENCIES: readonly never[] = [];
+
 /** Whether the task is assigned to a node, so that the agent must know about it. */
 function isAssigned(task: Task): boolean {
   return stateOf(task) >= TaskState.ASSIGNED;
@@ -78,11 +80,14 @@ function asSent(stored: Task, view: StoreView): Task {
 /** The secrets and configs that the task may still use. A node gets only those. */
 function dependenciesOf(task: Task): readonly (readonly [Dependency, string])[] {
   if (task.desiredState > TaskState.COMPLETE || stateOf(task) > TaskState.RUNNING) {
-    return [];
+    return NO_DEPENDENCIES;
   }
+  const secrets = secretIds(task.spec);
+  const configs = configIds(task.spec);
+  if (secrets.length + configs.length === 0) return NO_DEPENDENCIES;
   return [
-    ...secretIds(task.spec).map((id) => ["secret", id] as const),
-    ...configIds(task.spec).map((id) => ["config", id] as const),
+    ...secrets.map((id) => ["secret", id] as const),
+    ...configs.map((id) => ["config", id] as const),
   ];
 }
 

@@ -46,11 +46,16 @@ export function ruleContextOf(
     former.set(key, tasks);
     return tasks;
   };
-  const formerImageUsers = (task: Task): readonly Task[] =>
-    [...view.task.by("imageReplica", imageReplicaOf(task))].filter(
+  const formerWriters = (task: Task): readonly Task[] => {
+    const keys = overlappingKeys(task.spec);
+    const imageUsers = view.task.by("imageReplica", imageReplicaOf(task));
+    if (keys.length === 0 && imageUsers.size === 0) return [];
+    const formerImageUsers = [...imageUsers].filter(
       ({ serviceId, nodeId }) =>
         !view.service.get(serviceId) && (task.slot > 0 || nodeId === task.nodeId),
     );
+    return [...keys.flatMap(formerWritersOf), ...formerImageUsers];
+  };
   const owner = imageOwnerOf(service);
   const hasImageData = (nodeId: string): boolean =>
     owner !== "" &&
@@ -72,10 +77,7 @@ export function ruleContextOf(
       for (const slot of down.splice(0)) available.delete(slot);
       return available;
     },
-    formerWriters: (task) => [
-      ...overlappingKeys(task.spec).flatMap(formerWritersOf),
-      ...formerImageUsers(task),
-    ],
+    formerWriters,
     handoverHold: (task) => handoverHoldOn(view, task),
     hasUnconfirmed: () => (hasUnconfirmed ??= !running().every(isConfirmed)),
     noteDown: (slot) => void down.push(slot),

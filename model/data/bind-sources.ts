@@ -49,6 +49,7 @@ export function writtenKeys(spec: TaskSpec | null): readonly string[] {
 /** The {@link writtenKeys} of tasks that write to the same data as one with `spec`, to a part of it, or to more. */
 export function overlappingKeys(spec: TaskSpec | null): readonly string[] {
   const { written, writtenPaths } = storageOf(spec);
+  if (writtenPaths.length === 0) return written;
   const ofPaths = writtenPaths.flatMap((path) => [path, `${path}/`, ...parentsOf(path)]);
   return [...new Set([...written, ...ofPaths])];
 }

@@ -130,9 +130,11 @@ function stillServing(ctx: ServiceContext, view: StoreView): Service | undefined
   // A paused update reaches no more slots, so those that were stopped come back as they were.
   const comesBack = (task: Task): boolean =>
     isHalted(service) && precedesStart(task, service) && ctx.isDirty(task);
-  for (const task of view.task.by("service", service.id))
-    if (isWanted(task) ? ctx.isDirty(task) || mayGoBack(task) : comesBack(task))
-      return withPreviousSpec(service);
+  // During an update the oldest running task usually decides. Among all tasks, thousands that have ended come first.
+  for (const index of ["running", "service"] as const)
+    for (const task of view.task.by(index, service.id))
+      if (isWanted(task) ? ctx.isDirty(task) || mayGoBack(task) : comesBack(task))
+        return withPreviousSpec(service);
   return undefined;
 }
 

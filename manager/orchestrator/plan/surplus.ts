@@ -82,6 +82,7 @@ export function planSucceeded(ctx: ServiceContext, slot: Slot, draft: Draft): vo
 
 /** The task that remains in the slot. */
 export function successorOf(ctx: ServiceContext, slot: Slot): Task | undefined {
+  if (slot.wanted.length < 2) return slot.wanted[0];
   const current = slot.wanted.filter((task) => !ctx.isDirty(task));
   const stays = current.filter(
     (task) => !isVacated(ctx.node(task.nodeId)) && !isLeaving(ctx, task) && !isMoving(task),

@@ -79,7 +79,7 @@ export class WaitingSlots {
     for (const { isRunning, slots } of this.#groups)
       for (const slot of slots) (isRunning ? running : idle).push(slot);
     for (const slot of this.#slots) (hasRunning(slot) ? running : idle).push(slot);
-    return [...idle.sort(byNumber), ...running.sort(byNumber)];
+    return idle.sort(byNumber).concat(running.sort(byNumber));
   }
 }
 

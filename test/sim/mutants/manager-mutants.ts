@@ -72,8 +72,8 @@ export const MANAGER_MUTANTS: readonly Mutant[] = [
     ["started-beside-the-old", "a prepared task does not wait for the one before it to stop"],
     [
       "../model/stop-rule.ts",
-      "mayStillRun(ctx, other) && !mayOverlap(other);",
-      "isWanted(other) && mayStillRun(ctx, other) && !mayOverlap(other);",
+      "mayStillRun(ctx, other) && !mayOverlap(ctx, start, other);",
+      "isWanted(other) && mayStillRun(ctx, other) && !mayOverlap(ctx, start, other);",
     ],
   ),
   managerMutant(
