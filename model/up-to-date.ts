@@ -1,4 +1,5 @@
 import { isDeepStrictEqual as same } from "node:util";
+import { isSameData } from "../lib/same-data.ts";
 import {
   TaskState,
   type Node,
@@ -29,7 +30,7 @@ type Wanted = Pick<ServiceSpec, "task" | "endpoint">;
 
 function compare(a: Wanted, b: Wanted): Difference {
   const rest =
-    !same(wantedEndpoint(a), wantedEndpoint(b)) || !same(essence(a.task), essence(b.task));
+    !isSameData(wantedEndpoint(a), wantedEndpoint(b)) || !same(essence(a.task), essence(b.task));
   return {
     placement: !same(a.task?.placement ?? null, b.task?.placement ?? null),
     pull: registryAuthOf(a.task) !== registryAuthOf(b.task),

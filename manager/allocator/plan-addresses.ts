@@ -1,4 +1,4 @@
-import { isDeepStrictEqual } from "node:util";
+import { isSameData } from "../../lib/same-data.ts";
 import { refusalInSubnet, subnetWith } from "../../contract/fixed-address.ts";
 import { make } from "../../proto/codec.ts";
 import {
@@ -170,7 +170,5 @@ export function planEndpoint(service: Service, state: PlanState): Endpoint | Ref
     virtualIps.push({ networkId: network.id, addr, ipv6, fixed });
   }
   const endpoint: Endpoint = { spec, ports, virtualIps };
-  return service.endpoint && isDeepStrictEqual(endpoint, service.endpoint)
-    ? service.endpoint
-    : endpoint;
+  return service.endpoint && isSameData(endpoint, service.endpoint) ? service.endpoint : endpoint;
 }

@@ -1,4 +1,5 @@
 import { isTree, type Tree } from "../../lib/json-tree.ts";
+import { isSameData } from "../../lib/same-data.ts";
 import { ChangeKind, type RecordedChange } from "../../proto/generated.ts";
 import { eachKind, SCHEMAS, type Kind, type Objects, type Schema } from "../store/schema.ts";
 import type { StoreEvent } from "../store/tables.ts";
@@ -13,17 +14,8 @@ const isMessage = (value: unknown): value is Tree =>
 const keysOf = (a: Tree, b: Tree): readonly string[] =>
   [...new Set([...Object.keys(a), ...Object.keys(b)])].sort();
 
-/** Whether two values of a message are equal in their stored form. */
-function isSame(a: unknown, b: unknown): boolean {
-  if (a === b) return true;
-  if (a instanceof Uint8Array && b instanceof Uint8Array) return Buffer.compare(a, b) === 0;
-  if (Array.isArray(a) && Array.isArray(b))
-    return a.length === b.length && a.every((item, at) => isSame(item, b[at]));
-  return isMessage(a) && isMessage(b) && keysOf(a, b).every((key) => isSame(a[key], b[key]));
-}
-
 function* differences(before: unknown, after: unknown, path: string): Iterable<string> {
-  if (isSame(before, after)) return;
+  if (isSameData(before, after)) return;
   if (!isMessage(before) || !isMessage(after)) {
     yield path;
     return;

@@ -36,15 +36,15 @@ export function checkRestrictedPorts(view: StoreView, spec: ServiceSpec, selfId:
       `${refusalOf(first)}: on the node's own network, the program chooses where it listens. Set the address ` +
         "in the program, or give the service an overlay with --network",
     );
-  const before = view.service.get(selfId)?.spec?.endpoint?.ports ?? [];
-  const kept = new Set(before.map(keyOf));
-  const added = ports.find((port) => !kept.has(keyOf(port)));
-  if (!added) return;
   const older = [...view.node.all()]
     // A node that has never connected has no version yet.
     .filter((node) => node.description?.hostname && !hasFeature(node, "port-addresses"))
     .map(({ description }) => description?.hostname ?? "");
   if (older.length === 0) return;
+  const before = view.service.get(selfId)?.spec?.endpoint?.ports ?? [];
+  const kept = new Set(before.map(keyOf));
+  const added = ports.find((port) => !kept.has(keyOf(port)));
+  if (!added) return;
   throw failedPrecondition(
     `${refusalOf(added)}: an older version of swarmd, which does not support such ports, runs on ` +
       `${namesText(older, NAMED_MAX)}. Upgrade all nodes, or remove those that are gone with ` +

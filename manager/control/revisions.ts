@@ -24,7 +24,7 @@ function encoded(spec: ServiceSpec | null): Uint8Array {
 
 function revisionOf(
   number: number,
-  spec: ServiceSpec | null,
+  [spec, bytes]: readonly [ServiceSpec | null, Uint8Array],
   { timeMs, askedBy }: RevisionOrigin,
   view: StoreView,
 ): ServiceRevision {
@@ -32,7 +32,7 @@ function revisionOf(
     (id) => [id, view.network.get(id)?.spec?.annotations?.name ?? id] as const,
   );
   const names = Object.fromEntries(networks);
-  return make("ServiceRevision", { number, timeMs, askedBy, spec: encoded(spec), networks: names });
+  return make("ServiceRevision", { number, timeMs, askedBy, spec: bytes, networks: names });
 }
 
 /** `revision` with a label in its spec, or without it if `value` is empty. */
@@ -58,13 +58,11 @@ function bounded(revisions: readonly ServiceRevision[]): readonly ServiceRevisio
   return kept.reverse();
 }
 
-/** Whether the specs differ only in the count of forced restarts. */
-function isRestart(before: ServiceSpec | null, after: ServiceSpec | null): boolean {
-  const [old, now] = [before, after].map((spec) => {
-    const task = spec?.task && { ...spec.task, forceUpdate: 0 };
-    return Buffer.from(encoded(spec && { ...spec, task: task ?? null }));
-  });
-  return old !== undefined && now !== undefined && old.equals(now);
+/** Whether `spec` differs from the service's, which is `current` when encoded, only in the count of forced restarts. */
+function isRestart(service: Service, current: Buffer, spec: ServiceSpec | null): boolean {
+  const forceUpdate = service.spec?.task?.forceUpdate ?? 0;
+  if (!spec?.task || spec.task.forceUpdate === forceUpdate) return false;
+  return current.equals(encoded({ ...spec, task: { ...spec.task, forceUpdate } }));
 }
 
 /**
@@ -89,17 +87,17 @@ export function withRevision(
 ): readonly ServiceRevision[] {
   const [before, after] = [encoded(service.spec), encoded(spec)].map((bytes) => Buffer.from(bytes));
   if (!before || !after || before.equals(after)) return service.revisions;
-  if (isRestart(service.spec, spec)) return withCurrentSpec(service.revisions, before, after);
+  if (isRestart(service, before, spec)) return withCurrentSpec(service.revisions, before, after);
   const known = [...service.revisions];
   // The current spec has no revision yet: it is the first, or was written by a manager that keeps no revisions.
   if (!known.some((revision) => before.equals(revision.spec))) {
     const { createdAtMs = 0, updatedAtMs = 0 } = service.meta ?? {};
     const timeMs = known.length === 0 ? createdAtMs : updatedAtMs;
     const number = (known.at(-1)?.number ?? 0) + 1;
-    known.push(revisionOf(number, service.spec, { timeMs, askedBy: null }, view));
+    known.push(revisionOf(number, [service.spec, before], { timeMs, askedBy: null }, view));
   }
   const number = (known.at(-1)?.number ?? 0) + 1;
-  return bounded([...known, revisionOf(number, spec, origin, view)]);
+  return bounded([...known, revisionOf(number, [spec, after], origin, view)]);
 }
 
 /**

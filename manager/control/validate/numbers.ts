@@ -1,5 +1,6 @@
 import { invalid } from "../../../lib/errors.ts";
 import { INT64_MAX } from "../../../lib/int64.ts";
+import type { Tree } from "../../../lib/json-tree.ts";
 
 /** Fields in which a negative number is valid, for example as "unlimited" or "none". */
 const SIGNED: readonly string[] = [
@@ -29,7 +30,7 @@ export function checkNumbers(value: unknown, key = "number"): void {
   if (typeof value === "number") checkNumber(value, key);
   else if (Array.isArray(value)) for (const item of value) checkNumbers(item, key);
   else if (typeof value === "object" && value !== null && !ArrayBuffer.isView(value))
-    for (const [name, inner] of Object.entries(value))
+    for (const name in value)
       // An optional number is a message with the one field `value`.
-      checkNumbers(inner, name === "value" ? key : name);
+      checkNumbers((value as Tree)[name], name === "value" ? key : name);
 }
