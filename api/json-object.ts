@@ -120,6 +120,9 @@ export class JsonObject {
   map(key: string): Readonly<Record<string, string>> {
     const value = this.#get(key) ?? {};
     if (!isTree(value)) this.#fail(key, "an object of strings");
+    // Copying thousands of keys is slow, and only a `null` makes it necessary.
+    if (Object.keys(value).every((name) => typeof value[name] === "string"))
+      return value as Readonly<Record<string, string>>;
     const entries = Object.entries(value).map(([name, text]): [string, string] => {
       if (text !== null && typeof text !== "string") this.#fail(key, "an object of strings");
       return [name, text ?? ""];

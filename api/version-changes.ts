@@ -25,7 +25,7 @@ type Ability =
 
 interface Change {
   readonly brings?: readonly Ability[];
-  /** New fields of requests. */
+  /** New fields of requests. For a field of ports, `readSpec` of services would have to pass the stored ports too. */
   readonly accepts?: Partial<Readonly<Record<Body, readonly FieldPath[]>>>;
   /** Fields that replies no longer have. An older engine still sends them. */
   readonly drops?: Partial<Readonly<Record<Part, readonly FieldPath[]>>>;

@@ -1,4 +1,6 @@
 /** A port in ingress mode takes the clients of any program that listens on it, on every node. One in host mode fails instead. */
+import { groupBy } from "../../lib/group-by.ts";
+import { isSameData } from "../../lib/same-data.ts";
 import { make } from "../../proto/codec.ts";
 import {
   PublishMode,
@@ -16,8 +18,14 @@ const WARNINGS_MAX = 10;
 
 const nameOf = ({ protocol, publishedPort: port }: PortConfig): string =>
   portName({ protocol, port });
-const keyOf = (port: PortConfig): string =>
-  [nameOf(port), port.publishMode, ...port.hostAddresses].join();
+
+function isSamePort(a: PortConfig, b: PortConfig): boolean {
+  return (
+    a.protocol === b.protocol &&
+    a.publishMode === b.publishMode &&
+    isSameData(a.hostAddresses, b.hostAddresses)
+  );
+}
 
 /** Checks the ports that `spec` adds to `stored` against those of the hosts. Returns warnings for an admin, and throws 403 for others. */
 export async function checkHostPorts(
@@ -25,11 +33,12 @@ export async function checkHostPorts(
   spec: ServiceSpec | null,
   stored: ServiceSpec | null,
 ): Promise<readonly string[]> {
-  const had = stored?.endpoint?.ports ?? [];
-  const kept = new Set(had.map(keyOf));
-  const added =
-    spec?.endpoint?.ports.filter((port) => port.publishedPort !== 0 && !kept.has(keyOf(port))) ??
-    [];
+  const had = groupBy(stored?.endpoint?.ports ?? [], ({ publishedPort }) => publishedPort);
+  const added = (spec?.endpoint?.ports ?? []).filter(
+    (port) =>
+      port.publishedPort !== 0 &&
+      !had.get(port.publishedPort)?.some((old) => isSamePort(old, port)),
+  );
   const inIngress = new Set(
     added.filter((port) => port.publishMode === PublishMode.INGRESS).map(nameOf),
   );

@@ -8,7 +8,7 @@ import { hasEnded } from "../../model/task-state.ts";
 import { make } from "../../proto/codec.ts";
 import type { ServiceSpec } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
-import { serviceSpecJson } from "../translate/service-spec.ts";
+import { specJsonWithoutPorts } from "../translate/service-spec.ts";
 
 /** The files that the service's database servers use; none while it is to have no tasks. */
 function servedBy(spec: Docker.ServiceSpec | null): readonly string[] {
@@ -24,14 +24,14 @@ export async function mustStartBesideNoRun(
   stored: ServiceSpec | null,
 ): Promise<void> {
   if (!spec) return;
-  const next = serviceSpecJson(spec);
+  const next = specJsonWithoutPorts(spec);
   const served = servedBy(next);
-  const had = served.length > 0 ? servedBy(stored && serviceSpecJson(stored)) : [];
+  const had = served.length > 0 ? servedBy(stored && specJsonWithoutPorts(stored)) : [];
   if (served.every((key) => had.includes(key))) return;
   const filter = make("ListFilter", { labels: [FILES_OF_LABEL] });
   const { services } = await control().listServices({ filter, page: null, consistency }, call);
   for (const { id, spec: own } of services) {
-    const run = own && serviceSpecJson(own);
+    const run = own && specJsonWithoutPorts(own);
     const source = run && storageOfRun(run, next);
     if (!source) continue;
     const ofRun = make("ListFilter", { serviceIds: [id] });
@@ -54,8 +54,8 @@ export function mustAddNoDatabaseReplica(
   stored: ServiceSpec | null,
 ): void {
   if (!spec || labelOf(spec, COMPOSE_LABEL) !== "true") return;
-  const next = serviceSpecJson(spec);
-  const source = multipliedDatabase(next, stored ? serviceSpecJson(stored) : undefined);
+  const next = specJsonWithoutPorts(spec);
+  const source = multipliedDatabase(next, stored ? specJsonWithoutPorts(stored) : undefined);
   if (source)
     throw failedPrecondition(
       `the replicas of ${next.Name} would each run a database server on ${source}, which damages it. ` +

@@ -23,7 +23,7 @@ import { badRequest } from "../request-error.ts";
 import { empty, json, list, param, type Handlers, type ReplyTo } from "../route.ts";
 import { plainJson, some, type Docker } from "../translate/common.ts";
 import { withSwarmNetworks } from "../local/swarm-networks.ts";
-import { readServiceSpec, serviceSpecJson } from "../translate/service-spec.ts";
+import { readServiceSpec, specJsonWithoutPorts } from "../translate/service-spec.ts";
 import { scaleJson } from "../translate/scale.ts";
 import { revisionsJson } from "../translate/revision.ts";
 import { readImported, serviceJson } from "../translate/service.ts";
@@ -120,8 +120,9 @@ export function readSpec(request: ApiRequest, stored: Service | null = null): Wa
     return { spec: restarted(stored.spec), warnings: [] };
   const header = request.headers["x-registry-auth"];
   const registryAuth = typeof header === "string" ? header : "";
+  // Every API version knows all fields of ports, so none of those has to be kept.
   const { body, warning } = knownBody(request.version, "service", request.body, () =>
-    stored?.spec ? plainJson(serviceSpecJson(stored.spec)) : {},
+    stored?.spec ? plainJson(specJsonWithoutPorts(stored.spec)) : {},
   );
   const spec = readServiceSpec(body, registryAuth, stored ? replicasOf(stored) : undefined);
   return { spec, warnings: warning ? [warning] : [] };
@@ -129,11 +130,11 @@ export function readSpec(request: ApiRequest, stored: Service | null = null): Wa
 
 /** Throws 400 if an update would remove sidecars or the like only because the client does not know of them. */
 function checkRemovals({ body }: ApiRequest, spec: ServiceSpec, stored: ServiceSpec): void {
-  const had = serviceSpecJson(stored).Labels;
+  const had = specJsonWithoutPorts(stored).Labels;
   // Most services have no such label, and translating a large spec is slow.
   if (omittedLabels(SERVICE_OPTIONS, had, {}).length === 0) return;
   // The spec has no empty labels, and a restart has no body.
-  const wanted = { ...body.map("Labels"), ...serviceSpecJson(spec).Labels };
+  const wanted = { ...body.map("Labels"), ...specJsonWithoutPorts(spec).Labels };
   const omitted = omittedLabels(SERVICE_OPTIONS, had, wanted);
   if (omitted.length === 0) return;
   const name = stored.annotations?.name;

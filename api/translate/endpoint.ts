@@ -32,7 +32,7 @@ const PUBLISH_MODES = new Names<PublishMode>("publish mode", {
 });
 
 export function portJson(port: PortConfig): Docker.Port {
-  return { ...wantedPortJson(port), HostAddresses: some(port.hostAddresses) };
+  return Object.assign(wantedPortJson(port), { HostAddresses: some(port.hostAddresses) });
 }
 
 /** One port of a spec, whose addresses are in the service's labels. */
@@ -51,9 +51,13 @@ function labelOf({ publishedPort, targetPort, protocol }: PortConfig): string {
   return portLabel({ PublishedPort: publishedPort, TargetPort: targetPort, Protocol });
 }
 
-export function portLabelsJson(spec: EndpointSpec | null): Docker.Labels {
+/** `others` and the labels of the ports. Those can be thousands, which are slow to copy, so they are added last. */
+export function labelsWithPorts(others: Docker.Labels, spec: EndpointSpec | null): Docker.Labels {
   const ports = spec?.ports.filter(isRestricted) ?? [];
-  return Object.fromEntries(ports.map((port) => [labelOf(port), port.hostAddresses.join(",")]));
+  if (ports.length === 0) return others;
+  const labels = { ...others };
+  for (const port of ports) labels[labelOf(port)] = port.hostAddresses.join(",");
+  return labels;
 }
 
 /** Gives the ports the addresses in their labels. Throws 400 for a label that belongs to no port. */
@@ -63,16 +67,22 @@ export function withAddresses(
 ): EndpointSpec | null {
   const given = Object.keys(labels).filter((label) => label.startsWith(PORT_LABEL_PREFIX));
   if (given.length === 0) return spec;
-  const known = new Set(spec?.ports.map(labelOf));
+  const ofPorts = spec?.ports.map(labelOf) ?? [];
+  const known = new Set(ofPorts);
   const stray = given.find((label) => !known.has(label));
   if (stray !== undefined) {
     const named = [...known].slice(0, LABELS_NAMED);
     const others = named.length > 0 ? `, or use ${named.join(" or ")}` : "";
     throw badRequest(`label "${stray}" names no published port of the service: remove it${others}`);
   }
-  const ports = spec?.ports.map((port) => {
-    const value = labels[labelOf(port)];
-    return value === undefined ? port : { ...port, hostAddresses: labelledAddresses(value) };
+  // Most ports of a service have the same addresses.
+  const parsed = new Map<string, readonly string[]>();
+  const ports = spec?.ports.map((port, at) => {
+    const value = labels[ofPorts[at] ?? ""];
+    if (value === undefined) return port;
+    const hostAddresses = parsed.get(value) ?? labelledAddresses(value);
+    parsed.set(value, hostAddresses);
+    return { ...port, hostAddresses };
   });
   return spec && ports ? { ...spec, ports } : null;
 }

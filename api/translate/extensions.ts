@@ -84,13 +84,15 @@ function removalOf(table: OptionTable, labels: Labels, label: string): string {
 /** Moves the `skep.` labels of `spec` into their fields. Throws 400. */
 export function withOptions<K extends SpecName>(name: K, spec: Messages[K]): Messages[K] {
   const labels = spec.annotations?.labels ?? {};
-  const ours = Object.entries(labels).filter(([label]) => isSkepLabel(label));
+  // For thousands of keys, this is much faster than `Object.entries`.
+  const entries = Object.keys(labels).map((label) => [label, labels[label] ?? ""] as const);
+  const ours = entries.filter(([label]) => isSkepLabel(label));
   if (ours.reduce((sum, [, text]) => sum + text.length, 0) > CHARS_MAX)
     throw badRequest(`the skep. labels exceed ${CHARS_MAX >> 10} KiB: shorten them`);
   for (const [label] of ours)
     if (!optionOf(TABLES[name], label)) throw badRequest(unknownLabel(TABLES[name], label));
   const own = Object.fromEntries(
-    Object.entries(labels).filter(
+    entries.filter(
       ([label, value]) =>
         !isSkepLabel(label) || label === TEAM_LABEL || (label === COMPOSE_LABEL && value !== ""),
     ),

@@ -8,7 +8,7 @@ import {
 import { badRequest } from "../request-error.ts";
 import { JsonObject } from "../json-object.ts";
 import { optional, some, type Docker } from "./common.ts";
-import { endpointSpecJson, portLabelsJson, readEndpointSpec, withAddresses } from "./endpoint.ts";
+import { endpointSpecJson, labelsWithPorts, readEndpointSpec, withAddresses } from "./endpoint.ts";
 import { labelsJson, withOptions } from "./extensions.ts";
 import { extraContainerLabels, withExtraContainers } from "./extra-containers.ts";
 import { Names } from "./names.ts";
@@ -101,12 +101,10 @@ export function serviceSpecJson(spec: ServiceSpec): Docker.ServiceSpec {
   const runtime = task?.runtime === "process" && { "skep.runtime": "process" };
   return {
     Name: some(spec.annotations?.name ?? ""),
-    Labels: {
-      ...labelsJson("ServiceSpec", spec),
-      ...runtime,
-      ...extraContainerLabels(task),
-      ...portLabelsJson(spec.endpoint),
-    },
+    Labels: labelsWithPorts(
+      { ...labelsJson("ServiceSpec", spec), ...runtime, ...extraContainerLabels(task) },
+      spec.endpoint,
+    ),
     TaskTemplate: task
       ? { ...template, Networks: isBeside ? undefined : Networks, Runtime: runtimeWord(task) }
       : {},
@@ -116,6 +114,11 @@ export function serviceSpecJson(spec: ServiceSpec): Docker.ServiceSpec {
     Networks: isBeside ? Networks : undefined,
     EndpointSpec: endpointSpecJson(spec.endpoint),
   };
+}
+
+/** For readers that need neither the ports nor their labels, of which a service can have thousands. */
+export function specJsonWithoutPorts(spec: ServiceSpec): Docker.ServiceSpec {
+  return serviceSpecJson({ ...spec, endpoint: null });
 }
 
 /**
