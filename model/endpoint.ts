@@ -1,4 +1,5 @@
 import { PORT_MAX } from "../lib/host-port.ts";
+import { isSameData } from "../lib/same-data.ts";
 import {
   EndpointSpecMode,
   type Endpoint,
@@ -22,9 +23,7 @@ export function wantedEndpoint(spec: Pick<ServiceSpec, "endpoint"> | null): Endp
 
 /** Whether the service's endpoint has been allocated for its current specification. */
 export function isAllocated({ spec, endpoint }: Service): boolean {
-  const wanted = wantedEndpoint(spec);
-  const given = endpoint?.spec ?? null;
-  return given === wanted || JSON.stringify(given) === JSON.stringify(wanted);
+  return isSameData(endpoint?.spec, wantedEndpoint(spec));
 }
 
 /** Whether the allocator gives addresses to the tasks of `spec`. */
