@@ -18,6 +18,8 @@ const REMEDIES: Readonly<Record<string, string>> = {
     "let the server on port 80 of that address forward /.well-known/acme-challenge/ to the proxy's HTTP port, with the header Host. If the address is not yours, correct it in DNS",
   "site-redirect-broken":
     "start or repair the site that it redirects to, or change the redirect: swarm proxy ls",
+  "site-redirect-late":
+    "open the site in a browser to see which page that is, and what its service waits for: swarm logs",
   "site-passwords-unreadable":
     "name a secret with lines USER:PASSWORD in skep.https.password, and deploy again",
   "site-range-unusable":

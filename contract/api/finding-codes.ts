@@ -95,6 +95,7 @@ export type FindingCode =
   | "site-front-failing"
   | "site-challenge-not-forwarded"
   | "site-redirect-broken"
+  | "site-redirect-late"
   | "site-passwords-unreadable"
   | "site-range-unusable"
   | "site-handover"

@@ -256,12 +256,12 @@ function* backupEffects(change: Change): Iterable<PlanEffect> {
   }
 }
 
-/** The options of a site end with it, so it would come back open to all. */
+/** The options of a site end with it. */
 function protectionRemark({ Labels }: ServiceSpec): string {
   const labels = Object.keys(Labels ?? {}).filter(isProtection);
   return labels.length === 0
     ? ""
-    : `. Its protection ends too: set ${labels.join(" and ")} again, or it is open to everybody`;
+    : `. Its protection ends too: give ${labels.join(" and ")} again with the site`;
 }
 
 function* siteEffects({ live, removed, wanted, staying }: Change): Iterable<PlanEffect> {

@@ -72,8 +72,6 @@ export function caddyConfig(hosts: readonly Host[], settings: Settings): string 
   const forVisitors = (listen: string, routes: readonly object[]): object => ({
     ...server(listen, [...challenges, ...hiddenVisitorRoutes(spec), ...routes]),
     ...trustOf(spec),
-    // Otherwise Caddy cuts an upload over HTTP/1.1 off if the service begins to answer before it has all of it.
-    enable_full_duplex: true,
   });
   const servers = {
     certificates: server(CERTIFICATES_ADDRESS, [certificateRoute(names)]),

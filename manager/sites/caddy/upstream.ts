@@ -15,6 +15,17 @@ const WAIT = "10s";
 /** The same during the gap of an update, in which a program uses its grace period, and another starts. */
 const HOLD = "60s";
 
+/**
+ * Over HTTP/1.1, Caddy drops the rest of an upload when the service begins to answer. So it first reads a body that announces less
+ * than a million bytes. `enable_full_duplex` is no alternative: with it, a body that the service does not read can crash Caddy
+ * (golang/go#68560).
+ */
+const SMALL_UPLOAD = {
+  not: [{ protocol: "http/2+" }],
+  header_regexp: { "Content-Length": { pattern: "^[1-9][0-9]{0,5}$" } },
+} as const;
+const READ_FIRST = { request_buffers: 1 << 20 } as const;
+
 const protocolOf = ({ service, giver }: Route): HttpsProtocol =>
   (giver?.handover.https ?? service.spec?.https)?.protocol ?? HttpsProtocol.HTTP;
 
@@ -65,9 +76,9 @@ export function reverseProxy(route: Route, duration = WAIT, affinity?: Affinity)
   };
 }
 
-function proxyTo(route: Route, duration: string): readonly object[] {
+function proxyTo(route: Route, duration: string, more: object = {}): readonly object[] {
   const affinity = affinityOf(route);
-  return [...(affinity?.before ?? []), reverseProxy(route, duration, affinity)];
+  return [...(affinity?.before ?? []), { ...reverseProxy(route, duration, affinity), ...more }];
 }
 
 function hasFile(name: string): object {
@@ -75,9 +86,11 @@ function hasFile(name: string): object {
 }
 
 export function upstreamOf(route: Route): readonly object[] {
-  const { address } = route;
+  const held = hasFile(holdFileOf(route.address));
   const routes = [
-    { match: [hasFile(holdFileOf(address))], handle: proxyTo(route, HOLD) },
+    { match: [{ ...held, ...SMALL_UPLOAD }], handle: proxyTo(route, HOLD, READ_FIRST) },
+    { match: [held], handle: proxyTo(route, HOLD) },
+    { match: [SMALL_UPLOAD], handle: proxyTo(route, WAIT, READ_FIRST) },
     { handle: proxyTo(route, WAIT) },
   ];
   return [{ handler: "subroute", routes }];

@@ -80,7 +80,11 @@ type Page =
   | "unconnected"
   | "locked"
   | "late"
+  | "late-after-redirect"
   | { readonly deadEnd: string };
+
+/** The codes of pages that have not answered in time. */
+const SLOW: ReadonlySet<string | undefined> = new Set(["site-unanswered", "site-redirect-late"]);
 
 /** What the proxy's own pages mean, by their header. Maintenance is no fault. */
 const OWN_PAGES: ReadonlyMap<unknown, Page> = new Map([
@@ -98,7 +102,7 @@ function faultOf({ status, headers, text }: WebReply): Page | undefined {
 function verdictOn(page: Page, { name, path, port }: Route): Verdict {
   const failure = (code: string, text: string): Verdict => ({
     problem: make("SiteProblem", { code, text }),
-    isBroken: page !== "late",
+    isBroken: page !== "late" && page !== "late-after-redirect",
   });
   if (typeof page === "object") {
     const text = `${name}${path} redirects its visitors to a page of ${page.deadEnd} that is not served`;
@@ -126,6 +130,11 @@ function verdictOn(page: Page, { name, path, port }: Route): Verdict {
       return failure(
         "site-unanswered",
         `a task is ready, but ${name}${path} has not answered within ${PAGE_LIMIT_MS / 1_000} s`,
+      );
+    case "late-after-redirect":
+      return failure(
+        "site-redirect-late",
+        `${name}${path} redirects its visitors to a page that has not answered within ${PAGE_LIMIT_MS / 1_000} s`,
       );
     default:
       return { problem: null, isBroken: false };
@@ -185,8 +194,7 @@ export class Visit {
     );
     if (pages.length === 0) {
       const direct = await this.#directly((entrance) => this.#page(entrance));
-      if (direct.isBroken || direct.problem?.code === "site-unanswered")
-        return { ...direct, isReached };
+      if (direct.isBroken || SLOW.has(direct.problem?.code)) return { ...direct, isReached };
     }
     const failed = pages.filter(({ verdict }) => verdict.problem);
     const first = failed[0]?.verdict;
@@ -294,7 +302,8 @@ export class Visit {
       const request = { ...this.#target(url, entrance), headers, textStatus: 400 };
       const reply = await this.#web.send(request, limit.signal);
       const fault = reply ? faultOf(reply) : "late";
-      if (fault && (hops === 0 || fault === "late")) return fault;
+      if (fault && hops === 0) return fault;
+      if (fault === "late") return "late-after-redirect";
       if (fault && fault !== "unclear") return { deadEnd: url.hostname };
       const next = reply && redirectOf(reply, url, entrance.ports.https);
       if (!next || (next.hostname !== name && !mayFollow(next.hostname))) return "answered";

@@ -2,9 +2,10 @@ import assert from "node:assert/strict";
 import { spawn, type ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import fs from "node:fs";
-import { createServer, request as send } from "node:http";
+import { Agent, createServer, request as send, type IncomingMessage } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import { holdFileOf } from "../../../manager/sites/held-requests.ts";
 import { CERTIFICATES_DIR } from "../../../model/sites.ts";
 import { reservePort } from "../../fakes/reserve-port.ts";
@@ -31,7 +32,7 @@ const CONFIGS = {
       apps: { http: { servers: { site } } },
     })
       .replaceAll(CERTIFICATES_DIR, ".")
-      .replace('"10s"', `"${waitS}s"`);
+      .replaceAll('"10s"', `"${waitS}s"`);
   },
   "held.json": (port: number, servicePort: number): string =>
     CONFIGS["swarm.json"](port, servicePort, 0),
@@ -55,6 +56,7 @@ for (const [file, configOf] of Object.entries(CONFIGS))
     const service = createServer((request, response) => {
       received.push(`${request.method} ${request.url}`);
       if (request.url === "/drop") request.socket.destroy();
+      else if (request.url === "/unread") response.end();
       else request.pipe(response);
     });
     const listen = () => once(service.listen(servicePort, "127.0.0.1"), "listening");
@@ -84,17 +86,57 @@ for (const [file, configOf] of Object.entries(CONFIGS))
       await listen();
       for (const method of ["GET", "HEAD", "POST"])
         assert.equal((await fetch(`${url}/drop`, { method })).status, 502);
-      assert.deepEqual(received, ["GET /drop", "HEAD /drop", "POST /drop"]);
+      assert.equal((await fetch(`${url}/drop`, { method: "PUT", body: "row" })).status, 502);
+      assert.deepEqual(received, ["GET /drop", "HEAD /drop", "POST /drop", "PUT /drop"]);
     });
 
-    it("passes on the rest of an upload after the service has begun to answer", async () => {
-      await listen();
-      const upload = send(url, { method: "POST", headers: { "Content-Length": 10 } });
-      upload.write("first");
-      const [answer] = await once(upload, "response");
-      upload.end(" rest");
-      assert.equal((await answer.toArray()).join(""), "first rest");
-    });
+    if (file !== "Caddyfile") {
+      const upload = (path: string, length: number, agent?: Agent) =>
+        send(url + path, { method: "POST", headers: { "Content-Length": length }, agent });
+
+      it("passes on all of a slow upload to a service that answers early", async () => {
+        await listen();
+        const slow = upload("/", 10);
+        const answered = once(slow, "response");
+        slow.write("first");
+        await sleep(200);
+        slow.end(" rest");
+        const [answer] = await answered;
+        assert.equal((await answer.toArray()).join(""), "first rest");
+      });
+
+      it("does not pass an upload that broke off for a whole one", async () => {
+        const whole: string[] = [];
+        const note = (request: IncomingMessage) =>
+          request.on("end", () => whole.push(request.url!));
+        service.on("request", note);
+        await listen();
+        const cut = upload("/cut", 10).on("error", () => {});
+        cut.write("first");
+        await sleep(200);
+        cut.destroy();
+        await sleep(200);
+        await (await fetch(`${url}/whole`, { method: "POST", body: "row" })).text();
+        service.off("request", note);
+        assert.deepEqual(whole, ["/whole"]);
+      });
+
+      for (const length of [2_000, 1_100_000])
+        it(`outlasts uploads of ${length} bytes that the service does not read`, async () => {
+          await listen();
+          const agent = new Agent({ keepAlive: true, maxSockets: 1 });
+          for (let round = 0; round < 30; round++) {
+            // A large one may fail, because the answer ends its connection.
+            const unread = upload("/unread", length, agent).on("error", () => {});
+            unread.on("response", (answer) => answer.resume()).flushHeaders();
+            setImmediate(() => unread.end("x".repeat(length)));
+            await new Promise((resolve) => unread.on("close", resolve));
+            const [answer] = await once(send(`${url}/unread`, { agent }).end(), "response");
+            assert.equal(answer.resume().statusCode, 200);
+          }
+          agent.destroy();
+        });
+    }
 
     if (file === "held.json")
       it("stops holding requests when the file is gone, without a reload", async () => {

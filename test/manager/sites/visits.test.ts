@@ -261,7 +261,7 @@ describe("the leader's visits of sites", () => {
     page = ({ url }) => (url.pathname === "/" ? redirect("/login") : undefined);
     await lead();
     await clock.advance(30 * MINUTE_MS);
-    assert.equal(shown(), "warning,site-unanswered");
+    assert.equal(shown(), "warning,site-redirect-late");
   });
 
   async function setOptions(options: object): Promise<void> {
