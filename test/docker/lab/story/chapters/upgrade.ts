@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
+import { CADDY_IMAGE } from "../../../../../contract/sites/caddy-image.ts";
 import { buildServerPackage } from "../../../../lab/server-package.ts";
 import { DOMAIN } from "../../../../lab/team.ts";
 import { buildRelease } from "../../../../system/releases.ts";
@@ -18,6 +19,8 @@ export function upgrade(story: Story): void {
     it("forms the swarm", async () => {
       const checkout = path.join(story.team.site.dir, "release");
       buildRelease("0.5.0", checkout);
+      // That is the proxy's default image in 0.5.0.
+      for (const node of story.team.nodes) await node.run(`docker tag ${CADDY_IMAGE} caddy:2`);
       await formSwarm(story, buildServerPackage(path.join(checkout, "out"), "deb", checkout));
       fs.rmSync(checkout, { recursive: true });
     });
