@@ -36,9 +36,18 @@ export function addBackup(backup: SwarmCommand, context: Context): void {
   // `swarm backup FILE` is the older spelling of `swarm backup state save FILE`.
   addSaveState(backup, context);
   backup.usualSpelling = "swarm backup state save";
-  backup.respell = (argv) => (savesState(backup, argv) ? ["state", "save", ...argv] : argv);
+  let isRespelled = false;
+  backup.respell = (argv) => {
+    isRespelled = savesState(backup, argv);
+    return isRespelled ? ["state", "save", ...argv] : argv;
+  };
   backup.allowExcessArguments().hook("preAction", (_, acting) => {
     if (acting === backup) refuseMistypedCommand(backup);
+    const [word] = acting.args;
+    if (isRespelled && visibleCommands(backup).some((command) => command.name() === word))
+      context.err.write(
+        `WARNING: with these flags, "${word}" is the name of a file for the swarm's state, and the command "swarm backup ${word}" does not run.\n`,
+      );
   });
 }
 
