@@ -74,6 +74,16 @@ export function rememberedSpec({ spec, endedProtection }: Service): ServiceSpec 
   return spec && endedProtection ? { ...spec, https: { ...endedProtection, sites: [] } } : spec;
 }
 
+/** The ended protection that a new service without sites takes over from its removed self, whose spec the record then forgets. */
+export function endedProtectionOf({ spec }: Service, stack: Stack | undefined): Https | null {
+  const isItself = (one: ServiceSpec): boolean =>
+    nameOf({ spec: one }) === nameOf({ spec }) && ownerOf(one) === ownerOf(spec);
+  const former = stack?.removed.find(isItself) ?? null;
+  return !hasSites(spec) && !hasSites(former) && isProtected(former)
+    ? (former?.https ?? null)
+    : null;
+}
+
 /** The protections of `above`, as options of a command. */
 function optionsOf({ spec }: Pick<Claim, "spec">, flag: string, separator: string): string {
   const valueOf = (kind: Kind): string => shellWord([spec?.https?.[kind]].flat().join(","));

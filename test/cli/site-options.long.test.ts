@@ -121,6 +121,15 @@ describe("the options of a project's sites", function () {
     assert.deepEqual(await protection(), LOCKED);
   });
 
+  it("are still demanded if the stack has returned without that site", async () => {
+    await rig.up(web());
+    await rig.up(web(), `${SITE} ${LOCK}`);
+    await rig.swarm("service rollback -d shop_web");
+    await rig.swarm("stack rm shop");
+    await rig.up(web());
+    assert.match(await rig.up(web(), SITE, 1), /before its rollback/);
+  });
+
   it("outlast a rollback to a service that had the site before", async () => {
     await rig.up(web("old"), "--https old=shop.test:80");
     await rig.up(web(), `${SITE} ${LOCK} --remove-orphans`);

@@ -4,6 +4,7 @@ import { RECORD_TEXT_BYTES_MAX, WRITES_MAX } from "../../../contract/api/stack-r
 import { failedPrecondition, invalid, isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { DOCKER_TEXTS } from "../../../model/docker-texts.ts";
 import { labelOf, nameOf, type Annotated } from "../../../model/owner.ts";
+import { endedProtectionOf } from "../../../model/site-protection.ts";
 import type { Call } from "../../../proto/call.ts";
 import type {
   Service,
@@ -151,9 +152,12 @@ function deploy(
   checkSteps(name, steps);
   const asked = steps.flatMap((step) => ("gone" in step ? [] : step));
   const pass = passingPorts(asked.map(({ service }) => service));
-  const drafts = asked.map((draft) =>
-    draft.stored ? { ...draft, service: pass(draft.service, draft.stored) } : draft,
-  );
+  const drafts = asked.map((draft) => ({
+    ...draft,
+    service: draft.stored
+      ? pass(draft.service, draft.stored)
+      : { ...draft.service, endedProtection: endedProtectionOf(draft.service, stored) },
+  }));
   const gone = steps.flatMap((step) => ("gone" in step ? step.gone : []));
   const created = drafts.flatMap((draft) => (draft.stored ? [] : draft.service));
   checkSeparateCopies(view, request, { created, gone });

@@ -49,7 +49,7 @@ export interface VisitPlan {
   readonly checkKey: string;
   readonly skipsDns: boolean;
   readonly front: Way["front"];
-  /** Whether an earlier visit by this manager got an answer at an address from DNS. */
+  /** Whether an earlier visit got an answer at an address from DNS, so that silence there means an outage. */
   readonly wasReached: boolean;
   /** The ports at which visitors may arrive. The first one is that of the site's URL. */
   readonly publicPorts: readonly [number, ...number[]];

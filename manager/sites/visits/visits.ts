@@ -6,6 +6,7 @@ import { ownerOf } from "../../../model/owner.ts";
 import { HTTPS_PORT, portsOf } from "../../../model/proxy-ports.ts";
 import { sitesOf } from "../../../model/sites.ts";
 import { isUpdating } from "../../../model/update-options.ts";
+import { isSilent } from "../../../model/task-state.ts";
 import { make } from "../../../proto/codec.ts";
 import type { SiteVisit } from "../../../proto/generated.ts";
 import { runController, type Controller, type WithStore } from "../../store/controller.ts";
@@ -191,6 +192,9 @@ class Visits implements Controller {
     // Visitors of such a site reach what is in front, whatever ports the proxy has.
     const https = route.service.spec?.https?.leavesTls ? HTTPS_PORT : portsOf(proxy.spec).https;
     const visits = store.view.siteCertificate.get(route.name)?.visits ?? [];
+    // Another manager may stand behind another router. But if it has gone silent, it may have taken the site with it.
+    const countsHere = ({ reachedBy }: SiteVisit): boolean =>
+      reachedBy === nodeId || (reachedBy !== "" && isSilent(store.view.node.get(reachedBy)));
     return {
       route,
       // Another server may have the usual port, and pass the site on.
@@ -200,7 +204,7 @@ class Visits implements Controller {
       checkKey: checkKeyOf(proxy.accountKey, route),
       skipsDns: proxy.spec.skipsDnsCheck,
       front: frontOf(proxy.spec, route.service.spec?.https?.leavesTls),
-      wasReached: !proxy.spec.skipsDnsCheck && visits.some(({ reachedBy }) => reachedBy === nodeId),
+      wasReached: !proxy.spec.skipsDnsCheck && visits.some(countsHere),
       proxies: entrancesOf(store.view, proxy, nodeId),
       nodeAddresses: new Set([...store.view.node.all()].map(({ status }) => status?.addr ?? "")),
       silent: (awaitsVisit(route, last) && last?.problem?.silentAddresses) || [],
@@ -235,11 +239,14 @@ class Visits implements Controller {
       );
     }
     const { path, service } = route;
+    const { visits = [] } = store.view.siteCertificate.get(route.name) ?? {};
+    const earlier = proxy.spec.skipsDnsCheck ? [] : visits;
+    const reachedBefore = earlier.find(({ reachedBy }) => reachedBy !== "")?.reachedBy ?? "";
     const visit = {
       path,
       routeDigest: routeDigest(route),
       release: releaseOf(service),
-      reachedBy: isReached || plan.wasReached ? this.#modules.nodeId : "",
+      reachedBy: isReached ? this.#modules.nodeId : reachedBefore,
       deadEnd,
       deadEndState: deadEnd && stateOfName(store.view, deadEnd),
     };

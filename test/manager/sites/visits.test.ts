@@ -244,7 +244,7 @@ describe("the leader's visits of sites", () => {
     assert.equal(shown(), "ready");
   });
 
-  it("call silence an outage only if this manager has had an answer, and its name server works", async () => {
+  it("call silence an outage only after an answer to this manager or to one that is down, and with a name server", async () => {
     const later = async () => (await clock.advance(30 * MINUTE_MS), site().State);
     addresses = ["10.9.9.9"];
     await lead();
@@ -253,8 +253,23 @@ describe("the leader's visits of sites", () => {
     addresses = [];
     assert.equal(await later(), "failing");
     await endLeadership();
-    await lead("other");
+    await store.update((tx) =>
+      tx.create("node", { ...aNode("first"), status: tx.view.node.get("n")!.status }),
+    );
+    addresses = ["10.9.9.9"];
+    await lead("first");
+    assert.equal(await later(), "ready");
+    await endLeadership();
+    addresses = [];
+    await lead();
     assert.equal(await later(), "warning");
+    await store.update((tx) =>
+      tx.update("node", {
+        ...tx.view.node.get("first")!,
+        status: make("NodeStatus", { state: NodeState.DOWN }),
+      }),
+    );
+    assert.equal(await later(), "failing");
   });
 
   it("warn if the page to which a site redirects does not answer", async () => {
