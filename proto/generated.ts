@@ -3921,7 +3921,7 @@ export interface OffsiteStatus {
   readonly fullCopies: readonly string[];
   /** How many snapshots the latest run has seen. */
   readonly snapshotCount: number;
-  /** The services with a latest set that the latest run has found neither on a node nor in the repository. */
+  /** The services with a latest set that the latest run has found neither on a node nor in the repository, or that a user has deleted there since. */
   readonly lackingServiceIds: readonly string[];
 }
 

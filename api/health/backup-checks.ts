@@ -4,6 +4,7 @@ import { byTime } from "../../client/views/by-time.ts";
 import { operationText } from "../../client/views/data-operation.ts";
 import {
   hasSwarmSchedule,
+  isLastBackupCopied,
   isLastBackupLost,
   storageText,
   SWARM_SCHEDULE_COMMAND,
@@ -83,12 +84,14 @@ function lateness(
 }
 
 /**
- * Whether the backup of that time is off-site. A repository that is a path may be on the same disk. If a copy began while the
+ * Whether the service's last backup is off-site. A repository that is a path may be on the same disk. If a copy began while the
  * backup ran, another follows at once, and its failure has a finding of its own.
  */
-function isOffsite(madeAt: string | undefined, offsite: Facts["offsite"]): boolean {
-  const { Repository = "", CopiedAt = "" } = offsite ?? {};
-  return localPathOf(Repository) === undefined && Date.parse(CopiedAt) >= Date.parse(madeAt ?? "");
+function isOffsite(service: Service, { offsite, offsiteContents }: Facts): boolean {
+  const copied = { ...offsiteContents, CopiedAt: offsite?.CopiedAt };
+  return (
+    localPathOf(offsite?.Repository ?? "") === undefined && isLastBackupCopied(service, copied)
+  );
 }
 
 function findingsOf(
@@ -96,11 +99,10 @@ function findingsOf(
   operations: readonly DataOperation[],
   facts: Facts,
 ): readonly KnownFinding[] {
-  const { nowMs, offsite } = facts;
+  const { nowMs } = facts;
   const { Error: error, LastSuccessAt, Warning, NotCopied } = service.BackupStatus ?? {};
   const { BackupDamage: damage } = service;
-  const isGone =
-    !offsite?.RestoringSince && isLastBackupLost(service, facts.nodes, facts.offsiteContents);
+  const isGone = isLastBackupLost(service, facts.nodes, facts.offsiteContents);
   const name = serviceName(service);
   const schedule = scheduleOf(service);
   const last =
@@ -136,7 +138,7 @@ function findingsOf(
     ...found(
       "volume-backup-not-copied",
       `the last backup of service ${name} is only on the same machine as its volume`,
-      isGone || isOffsite(LastSuccessAt, offsite) ? undefined : NotCopied,
+      isGone || isOffsite(service, facts) ? undefined : NotCopied,
       "swarm node ls",
     ),
     ...found(

@@ -1,5 +1,5 @@
 /** What would be gone if all machines were lost now. */
-import { hasSwarmSchedule } from "../../client/views/backups.ts";
+import { hasSwarmSchedule, isLastBackupCopied } from "../../client/views/backups.ts";
 import { serviceName } from "../../client/views/swarm.ts";
 import { outsideBackups } from "../../client/views/unsaved-data.ts";
 import { localVolumes } from "../../client/views/volumes.ts";
@@ -44,8 +44,7 @@ function backupLoss(service: Service, facts: Facts, contents: OffsiteContents): 
       text: "no backup yet",
       next: `swarm backup create ${shellWord(serviceName(service))}`,
     };
-  const isCopied = Date.parse(contents.CopiedAt ?? "") >= Date.parse(LastSuccessAt);
-  if (isCopied || facts.offsite?.Error) return undefined;
+  if (isLastBackupCopied(service, contents) || facts.offsite?.Error) return undefined;
   const text = contents.IsSet ? "its last backup is not off-site yet" : "backups only on nodes";
   return { text, next: copyCommand(facts, contents) };
 }

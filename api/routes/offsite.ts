@@ -4,6 +4,7 @@ import { checkAccess, localPathOf } from "../../contract/offsite/repository.ts";
 import { isOnNetwork, readMounts, type MountedFileSystem } from "../../lib/mount-table.ts";
 import { briefDuration } from "../../lib/units.ts";
 import { offsiteMinAgeMs } from "../../model/backup-retention.ts";
+import { make } from "../../proto/codec.ts";
 import type { OffsiteSpec, OffsiteStatus } from "../../proto/generated.ts";
 import type { Decoded } from "../route-input.ts";
 import { empty, json, type Handlers } from "../route.ts";
@@ -69,17 +70,23 @@ export const offsiteRoutes = {
   "GET /skep/v1/offsite/contents": async ({ control, consistency, call }) => {
     const { offsite, areImagesUnknown } = await control().getOffsite({ consistency }, call);
     if (!offsite?.spec) return json({ IsSet: false, ImageIDs: [] });
-    // This list has only what the caller may see.
+    // These lists have only what the caller may see.
     const { images } = await control().listKeptImages({ consistency }, call);
     const visible = new Set(images.map(({ imageId }) => imageId));
     const { copiedAtMs = 0, imageIds = [], lackingServiceIds = [] } = offsite.status ?? {};
     const ImageIDs = imageIds.filter((id) => visible.has(id));
+    const filter = make("ListFilter", { ids: lackingServiceIds });
+    const { services: lacking = [] } =
+      lackingServiceIds.length > 0
+        ? await control().listServices({ filter, page: null, consistency }, call)
+        : {};
     const mounts = process.platform === "linux" ? readMounts() : [];
     return json({
       IsSet: true,
       CopiedAt: timeOf(copiedAtMs),
       ImageIDs,
-      LackingServiceIDs: some(lackingServiceIds),
+      LackingServiceIDs: some(lacking.map(({ id }) => id)),
+      IsRestoring: offsite.isRestoring || undefined,
       AreImagesUnknown: areImagesUnknown || undefined,
       IsOnOwnDisk: isOnOwnDisk(offsite.spec.repository, mounts) || undefined,
     });

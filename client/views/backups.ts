@@ -50,16 +50,26 @@ export function storageText(all: readonly ServiceStorage[]): string {
   return named.join(", ") + more;
 }
 
-/** Whether the latest set of some replica is on no node of the swarm, and is not off-site. False if a list could not be read. */
-export function isLastBackupLost(
-  { ID: id, BackupStatus: status }: Service,
-  nodes: readonly Pick<Node, "ID">[] | undefined,
-  offsite: Pick<OffsiteContents, "CopiedAt" | "LackingServiceIDs"> | undefined,
+type Copied = Pick<OffsiteContents, "CopiedAt" | "LackingServiceIDs" | "IsRestoring">;
+
+/** Whether the service's last backup is in the off-site repository. */
+export function isLastBackupCopied(
+  { ID, BackupStatus }: Service,
+  offsite: Copied | undefined,
 ): boolean {
-  if (!nodes || !offsite) return false;
-  const isCopied =
-    Date.parse(offsite.CopiedAt ?? "") >= Date.parse(status?.LastSuccessAt ?? "") &&
-    !offsite.LackingServiceIDs?.includes(id);
+  const isOlder =
+    Date.parse(offsite?.CopiedAt ?? "") >= Date.parse(BackupStatus?.LastSuccessAt ?? "");
+  return isOlder && !offsite?.LackingServiceIDs?.includes(ID);
+}
+
+/** Whether the latest set of some replica is on no node of the swarm, and is not off-site. False while that is not known. */
+export function isLastBackupLost(
+  service: Service,
+  nodes: readonly Pick<Node, "ID">[] | undefined,
+  offsite: Copied | undefined,
+): boolean {
+  if (!nodes || !offsite || offsite.IsRestoring || isLastBackupCopied(service, offsite))
+    return false;
   const isGone = (ids: readonly string[]): boolean => !nodes.some(({ ID }) => ids.includes(ID));
-  return !isCopied && (status?.Keepers?.some(isGone) ?? false);
+  return service.BackupStatus?.Keepers?.some(isGone) ?? false;
 }

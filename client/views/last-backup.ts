@@ -12,7 +12,7 @@ import { localVolumes } from "./volumes.ts";
 
 export type OffsiteReach = Pick<
   OffsiteContents,
-  "IsSet" | "CopiedAt" | "IsOnOwnDisk" | "LackingServiceIDs"
+  "IsSet" | "CopiedAt" | "IsOnOwnDisk" | "LackingServiceIDs" | "IsRestoring"
 >;
 
 export interface LastBackup {
@@ -88,7 +88,9 @@ export function lastBackups(
       return { State: "lost", Unsaved };
     const times = volumes.flatMap(({ saved }) => (typeof saved === "string" ? [] : saved));
     const [At] = times.toSorted(byTime);
-    const last = { At, IsOffsite: At && offsite ? times.every(isCopied) : undefined, Unsaved };
+    const isLacking = savers.some(({ ID }) => offsite?.LackingServiceIDs?.includes(ID));
+    const IsOffsite = At && offsite ? times.every(isCopied) && !isLacking : undefined;
+    const last = { At, IsOffsite, Unsaved };
     if (Unsaved.length > 0) return { State: At ? "partial" : "none", ...last };
     if (volumes.some(({ saved }) => saved === "unknown")) return { State: "unknown", Unsaved };
     return { State: At ? "saved" : "not-needed", ...last };

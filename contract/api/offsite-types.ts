@@ -51,8 +51,10 @@ export interface OffsiteContents {
   readonly CopiedAt?: string | undefined;
   /** The IDs of the kept images that are in it. */
   readonly ImageIDs: readonly string[];
-  /** The services whose latest set was found neither on a node nor in the repository, whatever `CopiedAt` says. */
+  /** The services whose latest set is not in the repository, whatever `CopiedAt` says. */
   readonly LackingServiceIDs?: readonly string[] | undefined;
+  /** Set while the swarm is being restored from the repository. The other fields then describe the lost swarm. */
+  readonly IsRestoring?: boolean | undefined;
   /** Set while a manager is older than 0.6.0. `ImageIDs` then says nothing. */
   readonly AreImagesUnknown?: boolean | undefined;
   /** Set if the repository is a directory that the answering manager does not have on a network file system. */

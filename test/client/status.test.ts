@@ -164,6 +164,7 @@ describe("the last backup of a project", () => {
     const shown = (offsite: { IsSet: boolean }) =>
       lastBackupText(lastBackups([gone], offsite, [])([gone]), NOW);
     assert.deepEqual([shown({ IsSet: false }), shown(OFFSITE)], ["lost", "30 hours ago, off-site"]);
+    assert.equal(text([old], { LackingServiceIDs: [old.ID] }), "30 hours ago, not off-site");
   });
 
   it("follows the swarm's schedule to the service that has the sets", () => {

@@ -398,6 +398,9 @@ describe("off-site copies", () => {
     };
     const [id] = onNodes();
     assert.deepEqual(await lackingWith(id), []);
+    await removeBackup({ id: id!, node: "off-site" }, world.modules, world.client());
+    assert.deepEqual(offsite().status?.lackingServiceIds, ["db"]);
+    assert.deepEqual(await lackingWith(id), []);
     for (const file of world.backupsOn("m1")) fs.rmSync(file);
     assert.deepEqual(await lackingWith(id), []);
     assert.deepEqual(await lackingWith("db.1/data/20990101T000000Z.tar"), ["db"]);
