@@ -15,7 +15,7 @@ import type { StoreEvent, StoreView } from "../store/tables.ts";
 import { runCommand, type CommandModules } from "../task-access/run-command.ts";
 import { thumbprintOf } from "./caddy/challenge.ts";
 import { caddyConfig } from "./caddy/config.ts";
-import { outdatedCaddy } from "./caddy/version.ts";
+import { outdatedCaddy, VERSION_SCRIPT } from "./caddy/version.ts";
 import { closedFilesOf } from "./closed-sites.ts";
 import { holdFilesOf } from "./held-requests.ts";
 import { hashAhead } from "./passwords.ts";
@@ -44,7 +44,7 @@ while read -r name pem || exit; [ -n "$pem" ]; do printf %b "$pem" >.new; mv .ne
 [ "$name" != more ] || exit 0
 for file in *; do case " $names " in *" $file "*) ;; *) rm -f "$file" ;; esac; done
 caddy reload --config -
-exec caddy version </dev/null >&2`;
+${VERSION_SCRIPT}`;
 
 /** The content and the digest of a file that counts only by being there. */
 const HELD = "held";

@@ -5,6 +5,7 @@ import { holdFileOf } from "../held-requests.ts";
 import type { Route } from "../site-lookup.ts";
 import { affinityOf, type Affinity } from "./affinity.ts";
 import { FORWARDED_HEADERS } from "./front.ts";
+import { MAY_BUFFER_FILE } from "./version.ts";
 
 /** A matcher that no request meets, because the empty one matches all. */
 const NO_REQUEST = { not: [{}] } as const;
@@ -17,11 +18,12 @@ const HOLD = "60s";
 
 /**
  * Over HTTP/1.1, Caddy drops the rest of an upload when the service begins to answer. So it first reads a body that announces less
- * than a million bytes. `enable_full_duplex` is no alternative: with it, a body that the service does not read can crash Caddy
- * (golang/go#68560).
+ * than a million bytes, which is about what a connection may hold in headers anyway. `enable_full_duplex` is no alternative: with it,
+ * a body that the service does not read can crash Caddy (golang/go#68560).
  */
 const SMALL_UPLOAD = {
-  not: [{ protocol: "http/2+" }],
+  // The double negation leaves `file` free for a second file that must exist too.
+  not: [{ protocol: "http/2+" }, { not: [hasFile(MAY_BUFFER_FILE)] }],
   header_regexp: { "Content-Length": { pattern: "^[1-9][0-9]{0,5}$" } },
 } as const;
 const READ_FIRST = { request_buffers: 1 << 20 } as const;

@@ -8,3 +8,14 @@ export function outdatedCaddy(printed: string): string {
     ? version
     : "";
 }
+
+/**
+ * A proxy has this file only if its Caddy is known to be 2.11 or later. When an older one tries a refused connection again, it has
+ * already returned the body's buffer to its pool, and could send another visitor's upload (caddyserver/caddy#7360).
+ */
+export const MAY_BUFFER_FILE = ".may-buffer";
+
+/** Shell lines that keep that file, and print the version. */
+export const VERSION_SCRIPT = `version=$(caddy version </dev/null)
+case \${version#v} in 2.1[1-9].*|2.[2-9][0-9].*) : >${MAY_BUFFER_FILE} ;; *) rm -f ${MAY_BUFFER_FILE} ;; esac
+printf '%s\\n' "$version" >&2`;

@@ -6,6 +6,7 @@ import { Agent, createServer, request as send, type IncomingMessage } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
+import { MAY_BUFFER_FILE } from "../../../manager/sites/caddy/version.ts";
 import { holdFileOf } from "../../../manager/sites/held-requests.ts";
 import { CERTIFICATES_DIR } from "../../../model/sites.ts";
 import { reservePort } from "../../fakes/reserve-port.ts";
@@ -72,6 +73,7 @@ for (const [file, configOf] of Object.entries(CONFIGS))
       dir = fs.mkdtempSync(join(tmpdir(), "skep-caddy-"));
       fs.writeFileSync(join(dir, file), configOf(port, servicePort));
       if (file === "held.json") fs.writeFileSync(join(dir, HOLD_FILE), "held");
+      fs.writeFileSync(join(dir, MAY_BUFFER_FILE), "");
       caddy = spawn(CADDY, ["run", "--config", file], { cwd: dir, env: { HOME: dir } });
       caddy.stderr?.on("data", (data) => (log += data));
       await logged("serving initial configuration");
@@ -103,6 +105,16 @@ for (const [file, configOf] of Object.entries(CONFIGS))
         slow.end(" rest");
         const [answer] = await answered;
         assert.equal((await answer.toArray()).join(""), "first rest");
+      });
+
+      it("reads no upload first unless the proxy's Caddy is recent", async () => {
+        fs.rmSync(join(dir, MAY_BUFFER_FILE));
+        await listen();
+        const slow = upload("/", 10).on("error", () => {});
+        slow.write("first");
+        await once(service, "request");
+        slow.destroy();
+        assert.deepEqual(received, ["POST /"]);
       });
 
       it("does not pass an upload that broke off for a whole one", async () => {

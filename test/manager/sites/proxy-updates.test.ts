@@ -3,7 +3,7 @@ import { spawnSync } from "node:child_process";
 import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { outdatedCaddy } from "../../../manager/sites/caddy/version.ts";
+import { MAY_BUFFER_FILE, outdatedCaddy } from "../../../manager/sites/caddy/version.ts";
 import { inputsOf, SCRIPT } from "../../../manager/sites/proxy-updates.ts";
 
 const host = (name: string, pem: string) => {
@@ -66,6 +66,18 @@ describe("the command that updates a proxy", () => {
     for (const before of [{}, files])
       assert.deepEqual(run(hosts, before, Infinity, ["hold@10.0.0.2"])[2], files);
     assert.deepEqual(run(hosts, files)[2], { "a.test": "A\n" });
+  });
+
+  it("lets only a Caddy that is known to be 2.11 or later read uploads first", () => {
+    const mayBuffer = (version: string) => {
+      const program = `#!/bin/sh\n[ "$1" != version ] || echo '${version}'`;
+      fs.writeFileSync(join(directory, "caddy"), program);
+      run([]);
+      return MAY_BUFFER_FILE in run([])[2];
+    };
+    const recent = ["v2.11.1 h1:iOlp=", "2.12.0", "v2.20.3"];
+    const versions = [...recent, "v2.10.2 h1:g/gT=", "v2.8.4", "v2.1.1", "unknown", ""];
+    assert.deepEqual(versions.filter(mayBuffer), recent);
   });
 
   it("sends the temporary certificate once, and keeps it", () => {
