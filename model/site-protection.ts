@@ -1,11 +1,12 @@
 /** The passwords and ranges of sites. A path inherits those that it lacks from the sites above it. Only a user ends one, by name. */
+import { STACK_LABEL } from "../contract/api/labels.ts";
 import { failedPrecondition, type SwarmError } from "../lib/errors.ts";
 import { groupBy } from "../lib/group-by.ts";
 import { shellWord } from "../lib/words.ts";
 import { make } from "../proto/codec.ts";
 import type { Handover, Https, Service, ServiceSpec, Site, Stack } from "../proto/generated.ts";
 import { isOpen } from "./handover.ts";
-import { nameOf, ownerOf } from "./owner.ts";
+import { labelOf, nameOf, ownerOf } from "./owner.ts";
 import { sitesOf } from "./sites.ts";
 
 /** By the names of their options. */
@@ -146,17 +147,21 @@ function returnsAlone(
 
 /**
  * The error for a new site of `next` that lacks a protection which a rollback has ended: any that this service had, or that of the
- * same site at another service of its owner.
+ * same site at another service of its owner. One that was removed in between has forgotten its sites, so its protection is demanded
+ * of every new site in its stack.
  */
-function returnsOpen({ service }: Stored, next: Service): SwarmError | undefined {
+function returnsOpen({ service }: Stored, next: Service, changes: Changes): SwarmError | undefined {
   const had = new Set(sitesOf(service.get(next.id)?.spec ?? null).map(urlOf));
   const added = sitesOf(next.spec).filter((site) => !had.has(urlOf(site)));
   if (added.length === 0) return undefined;
-  for (const former of service.all()) {
+  const created = [...changes.values()].flatMap((one) => (one && !service.get(one.id) ? one : []));
+  for (const former of [...service.all(), ...created]) {
     const ended = former.endedProtection;
     if (!ended || ownerOf(former.spec) !== ownerOf(next.spec)) continue;
     const urls = new Set(ended.sites.map(urlOf));
-    const site = added.find((one) => former.id === next.id || urls.has(urlOf(one)));
+    const isSameStack = labelOf(former.spec, STACK_LABEL) === labelOf(next.spec, STACK_LABEL);
+    const holdsForAll = former.id === next.id || (urls.size === 0 && isSameStack);
+    const site = added.find((one) => holdsForAll || urls.has(urlOf(one)));
     const lacking = make("Https", {
       password: has(next.spec, "password") ? "" : ended.password,
       allow: has(next.spec, "allow") ? [] : ended.allow,
@@ -217,6 +222,8 @@ function lostInheritance(stored: Stored, changes: Changes): SwarmError | undefin
 
 /** The error for a change that would take a protection from a site without its user having named it; undefined if it takes none. */
 export function lostProtection(stored: Stored, changes: Changes): SwarmError | undefined {
-  const [open] = [...changes.values()].flatMap((next) => (next && returnsOpen(stored, next)) ?? []);
+  const [open] = [...changes.values()].flatMap(
+    (next) => (next && returnsOpen(stored, next, changes)) ?? [],
+  );
   return open ?? lostInheritance(stored, changes);
 }

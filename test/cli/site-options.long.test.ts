@@ -126,8 +126,11 @@ describe("the options of a project's sites", function () {
     await rig.up(web(), `${SITE} ${LOCK}`);
     await rig.swarm("service rollback -d shop_web");
     await rig.swarm("stack rm shop");
+    const withApp = web() + web("app", "entrypoint: app");
+    assert.match(await rig.up(withApp, "--https app=shop.test:80", 1), /before its rollback/);
     await rig.up(web());
     assert.match(await rig.up(web(), SITE, 1), /before its rollback/);
+    assert.match(await rig.up(withApp, "--https app=shop.test:80", 1), /before its rollback/);
   });
 
   it("outlast a rollback to a service that had the site before", async () => {
