@@ -96,7 +96,7 @@ describe("swarm backup", () => {
         const [written = ""] = await readdir(dir);
         assert.ok(line.split(" ").includes(written), line);
         assert.ok(out.startsWith(`Backed up to ${written} (`), line);
-        assert.equal(err.includes("is the name of a file"), !mistakes.includes(written), line);
+        assert.match(err, /is the name of a file .* does not run/, line);
         await rm(written);
       }
     });

@@ -43,10 +43,11 @@ export function addBackup(backup: SwarmCommand, context: Context): void {
   };
   backup.allowExcessArguments().hook("preAction", (_, acting) => {
     if (acting === backup) refuseMistypedCommand(backup);
-    const [word] = acting.args;
-    if (isRespelled && visibleCommands(backup).some((command) => command.name() === word))
+    const [word = ""] = acting.args;
+    const meant = isRespelled ? commandMeant(backup, word) : undefined;
+    if (meant !== undefined)
       context.err.write(
-        `WARNING: with these flags, "${word}" is the name of a file for the swarm's state, and the command "swarm backup ${word}" does not run.\n`,
+        `WARNING: with these flags, "${word}" is the name of a file for the swarm's state, and the command "swarm backup ${meant}" does not run.\n`,
       );
   });
 }
@@ -79,8 +80,7 @@ function savesState({ options }: SwarmCommand, argv: readonly string[]): boolean
 /** A mistyped command must not write the swarm's secrets to a file of that name. */
 function refuseMistypedCommand(backup: SwarmCommand): void {
   const [word = "", ...more] = backup.args;
-  const names = visibleCommands(backup).map((command) => command.name());
-  const meant = commandMeant(word, names);
+  const meant = commandMeant(backup, word);
   if (meant === undefined && more.length === 0) return;
   const lines = [
     `unknown command '${word}'${meant ? `. Did you mean "swarm backup ${meant}"?` : ""}`,
@@ -92,7 +92,8 @@ function refuseMistypedCommand(backup: SwarmCommand): void {
 }
 
 /** Scripts of earlier releases pass file names here, so only a word of letters can be a mistake. */
-function commandMeant(word: string, names: readonly string[]): string | undefined {
+function commandMeant(backup: SwarmCommand, word: string): string | undefined {
+  const names = visibleCommands(backup).map((command) => command.name());
   if (!/^[a-z]{2,}$/.test(word)) return undefined;
   const lettersOf = (text: string): string => text.split("").toSorted().join("");
   const hasSameLetters = (other: string): boolean => lettersOf(other) === lettersOf(word);
