@@ -42,6 +42,7 @@ const WITHIN_SERVICE: Readonly<Record<string, readonly FindingCode[]>> = {
   "task-not-ready": ["tasks-failing", "update-paused"],
   "update-rolled-back": ["tasks-failing"],
   "site-unanswered": ["tasks-failing", "update-paused"],
+  "site-redirect-late": ["tasks-failing", "update-paused"],
   "site-handover": OUTAGES,
   "volume-backup-overdue": ["volume-backup-failed"],
 };

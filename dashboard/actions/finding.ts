@@ -23,6 +23,7 @@ const IN_LOG: readonly FindingCode[] = [
   "run-failed",
   "service-exited",
   "sidecar-failing",
+  "site-redirect-late",
   "site-unanswered",
   "task-not-ready",
   "tasks-failing",

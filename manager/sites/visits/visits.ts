@@ -37,6 +37,9 @@ const CONFIRM_MS = 500;
 /** How long a proxy may still show its page for a stopped service after that has started. */
 const OPENING_MS = 10_000;
 
+/** What a service that has just started may cause for as long. */
+const OPENING_CODES: ReadonlySet<string> = new Set(["site-unanswered", "site-redirect-late"]);
+
 /** Visits that a deployment waits for have room beside the others. */
 const ROUTINE_AT_ONCE_MAX = 8;
 const AT_ONCE_MAX = 24;
@@ -231,7 +234,7 @@ class Visits implements Controller {
       const doubt = this.#memories.get(keyOf(route))?.doubt;
       if (doubt?.circumstances !== before || circumstancesOf(store.view, route) !== before)
         return { circumstances: before, sinceMs };
-      const mayBeOpening = verdict.problem.code === "site-unanswered" || deadEnd !== "";
+      const mayBeOpening = OPENING_CODES.has(verdict.problem.code) || deadEnd !== "";
       if (mayBeOpening && sinceMs - doubt.sinceMs < OPENING_MS) return doubt;
       log.warn(
         { site: keyOf(route), reason: verdict.problem.text },
