@@ -24,7 +24,7 @@ import type { Plan } from "../../client/stack/planner/planner.ts";
 import { judgeable, type Prepared } from "../../client/stack/prepared.ts";
 import { localVolumes } from "../../client/views/volumes.ts";
 import type { Work } from "../../client/work.ts";
-import type { NodeVolume } from "../../contract/api/data-types.ts";
+import type { NodeVolume, WorkProgress } from "../../contract/api/data-types.ts";
 import { onErrno, tryOr } from "../../lib/errno.ts";
 import { COMPOSE_PROJECT_LABEL, TASK_ID_LABEL } from "../../contract/api/labels.ts";
 import { failedPrecondition, isSwarmError, SwarmError } from "../../lib/errors.ts";
@@ -214,7 +214,11 @@ export async function fillVolume(
 ): Promise<void> {
   const query = { node: await nodeFor(api, name, prepared), runtime: "docker" } as const;
   using work = dataWorkOf(api, context, {});
-  await operate(work, "POST /skep/v1/volumes/:name/restore", { name, query, body: {} }, { bytes });
+  // The route is that of a restore, but the user has asked for none.
+  const onProgress = (progress: WorkProgress): void =>
+    work.onProgress(progress.Step === "restored" ? { ...progress, Step: "created" } : progress);
+  const request = { name, query, body: {} };
+  await operate({ ...work, onProgress }, "POST /skep/v1/volumes/:name/restore", request, { bytes });
 }
 
 /** Fills the volumes that do not exist yet. Each is committed whole or not at all, so this can be repeated. */

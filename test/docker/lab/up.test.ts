@@ -53,7 +53,7 @@ describe("a project with swarm up on three machines", function () {
     await host().run("docker rm -f old");
     assert.match(
       await host().run(UP),
-      /data is copied into the volume shop_dir\.data[^]*shop_migrate has completed\.\nAll 4 other services run/,
+      /data is copied into the volume shop_dir\.data[^]*Created volume shop_dir\.data on [^]*shop_migrate has completed\.\nAll 4 other services run/,
     );
     assert.equal(new Set((await lab.settled("shop_web", 3)).map(({ NodeID }) => NodeID)).size, 3);
     assert.equal(await rows(), "old\nmigrated");
