@@ -1,4 +1,5 @@
-import type { Clock } from "../lib/clock.ts";
+import { setMaxListeners } from "node:events";
+import { sleep, type Clock } from "../lib/clock.ts";
 import { SwarmError } from "../lib/errors.ts";
 import type { RpcService } from "../proto/method.ts";
 import type { NodeTls } from "../proto/node-tls.ts";
@@ -6,19 +7,28 @@ import { RpcConnection } from "../proto/rpc-client.ts";
 import type { RaftNode } from "../raft/index.ts";
 import type { Call } from "../proto/call.ts";
 
+/** A busy leader may answer late, and a broken connection would end each restore, move and terminal that it carries. */
+const PING_TIMEOUT_MS = 15_000;
+
+/** A former leader that is alive ends its calls itself within this time, and can say what has become of them. */
+const LAST_ANSWERS_MS = 3_000;
+
 export interface LeaderLinkModules {
-  readonly raft: Pick<RaftNode, "status">;
+  readonly raft: Pick<RaftNode, "status" | "watchStatus">;
   readonly tls: NodeTls;
   readonly clock: Clock;
 }
 
 export class LeaderLink {
   readonly #modules: LeaderLinkModules;
+  readonly #timeoutFactor: number;
   #connection: RpcConnection | undefined;
-
+  /** By the addresses that calls were sent to. Aborting one fails those calls. */
+  readonly #leaders = new Map<string, AbortController>();
   readonly #forgetUpdates: () => void;
 
-  constructor(modules: LeaderLinkModules) {
+  constructor(options: { readonly timeoutFactor: number }, modules: LeaderLinkModules) {
+    this.#timeoutFactor = options.timeoutFactor;
     this.#modules = modules;
     // A connection keeps the certificate it was opened with. Calls in progress still finish.
     this.#forgetUpdates = modules.tls.onUpdate(() => this.#drop());
@@ -57,14 +67,36 @@ export class LeaderLink {
     if (addr === undefined || !this.isElsewhere) throw this.notLeader();
     if (this.#connection?.addr !== addr) {
       this.#connection?.close();
+      const leader = this.#leaders.get(addr) ?? new AbortController();
+      this.#leaders.set(addr, leader);
+      setMaxListeners(0, leader.signal);
       this.#connection = new RpcConnection({
         addr,
         credentials: this.#modules.tls.client,
         forward: true,
+        pingTimeoutMs: PING_TIMEOUT_MS * this.#timeoutFactor,
+        lost: leader.signal,
         now: () => this.#modules.clock.now(),
       });
     }
     return this.#connection.api(service);
+  }
+
+  /** Fails the calls to a former leader. Raft notices one that is gone sooner than pings do, because it has a thread of its own. */
+  async run(signal: AbortSignal): Promise<void> {
+    const { raft, clock } = this.#modules;
+    const formerLeaders = (): readonly string[] =>
+      [...this.#leaders.keys()].filter((addr) => addr !== this.leaderAddr);
+    for await (const _ of raft.watchStatus(signal)) {
+      const due = formerLeaders();
+      if (due.length === 0) continue;
+      await sleep(clock, LAST_ANSWERS_MS * this.#timeoutFactor, signal);
+      for (const addr of formerLeaders().filter((one) => due.includes(one))) {
+        if (this.#connection?.addr === addr) this.#drop();
+        this.#leaders.get(addr)?.abort(new Error(`${addr} no longer leads`));
+        this.#leaders.delete(addr);
+      }
+    }
   }
 
   close(): void {

@@ -158,7 +158,7 @@ export class Manager {
     this.#server = parts.server;
     this.#changes = parts.changes;
     this.store.onCommit((commit) => this.counts.note(commit));
-    this.#link = new LeaderLink({ ...modules, raft: this.raft });
+    this.#link = new LeaderLink(options, { ...modules, raft: this.raft });
     const audit = new AuditLog({ path: options.auditPath });
     const csi = csiControllers(modules.csiPlugins);
     const own = { store: this.store, raft: this.raft, audit, csi, readMetric, web: systemWeb };
@@ -256,6 +256,7 @@ export class Manager {
     const scope = new Scope(signal);
     scope.run((inner) => this.#leader.run(inner));
     scope.run((inner) => abortable(this.raft.closed(), inner));
+    scope.run((inner) => this.#link.run(inner));
     scope.run((inner) => followRaftSettings(this, inner));
     const { nodeId, clusterId } = this.#options;
     const caller = { nodeId, clusterId, role: "manager", addr: "" } as const;

@@ -3,11 +3,13 @@ import {
   Client,
   connectivityState,
   Metadata,
+  status,
   type CallOptions,
   type ChannelCredentials,
   type ChannelOptions,
   type ClientDuplexStream,
   type ClientReadableStream,
+  type ClientUnaryCall,
   type ClientWritableStream,
 } from "@grpc/grpc-js";
 import type { Call, Caller } from "./call.ts";
@@ -15,7 +17,7 @@ import { WINDOW_BYTES } from "./window.ts";
 import type { Method, RpcService } from "./method.ts";
 import { fromLeaderStatus, fromStatus } from "./rpc-error.ts";
 import { onAbort } from "../lib/abort.ts";
-import { SwarmError } from "../lib/errors.ts";
+import { messageOf, SwarmError } from "../lib/errors.ts";
 
 /** Maximum duration of a unary call if the caller does not set a shorter limit. */
 const UNARY_DEADLINE_MS = 30_000;
@@ -49,6 +51,10 @@ export interface ClientOptions {
   readonly deadlineMs?: number;
   /** Interval of HTTP/2 pings, which detect a dead peer, milliseconds. 0 = no pings. @default 5000 */
   readonly keepaliveMs?: number;
+  /** How long the answer to a ping may take, milliseconds. @default 3000 */
+  readonly pingTimeoutMs?: number;
+  /** When it aborts, calls in progress fail as they do when the connection breaks, also after `close`. */
+  readonly lost?: AbortSignal;
   readonly now: () => number;
 }
 
@@ -57,7 +63,7 @@ function channelOptions(options: ClientOptions): ChannelOptions {
     "grpc.ssl_target_name_override": options.serverName ?? "swarm-manager",
     "grpc.default_authority": options.serverName ?? "swarm-manager",
     "grpc.keepalive_time_ms": options.keepaliveMs ?? 5_000,
-    "grpc.keepalive_timeout_ms": 3_000,
+    "grpc.keepalive_timeout_ms": options.pingTimeoutMs ?? 3_000,
     "grpc.keepalive_permit_without_calls": 1,
     "grpc.initial_reconnect_backoff_ms": 100,
     "grpc.min_reconnect_backoff_ms": 100,
@@ -165,7 +171,7 @@ export class RpcConnection {
     return this.#client.getChannel().getConnectivityState(false) === connectivityState.READY;
   }
 
-  /** Cancels all calls of the connection. */
+  /** Refuses new calls. Those in progress go on. */
   close(): void {
     this.#client.close();
   }
@@ -177,6 +183,13 @@ export class RpcConnection {
   /** The peer that grpc-js reports for a call until a connection has taken it. */
   get #target(): string {
     return this.#client.getChannel().getTarget();
+  }
+
+  #endWhenLost(call: ClientUnaryCall): void {
+    const { lost } = this.#options;
+    if (!lost) return;
+    const end = (): void => call.call?.cancelWithStatus(status.UNAVAILABLE, messageOf(lost.reason));
+    call.once("status", onAbort(lost, end));
   }
 
   #bind(method: Method): (request: unknown, call: Call) => unknown {
@@ -218,6 +231,7 @@ export class RpcConnection {
             done,
           );
       release = onAbort(call.signal, () => make.cancel());
+      this.#endWhenLost(make);
       if (method.requestStream) {
         const stream = make as ClientWritableStream<unknown>;
         feed(stream, request as AsyncIterable<unknown>).catch(() => stream.cancel());
@@ -236,6 +250,7 @@ export class RpcConnection {
         request,
         metadata,
       );
+      this.#endWhenLost(stream);
       return drain(stream, call.signal, this.#errorOf);
     }
     const stream = this.#client.makeBidiStreamRequest(
@@ -244,6 +259,7 @@ export class RpcConnection {
       responseDeserialize,
       metadata,
     );
+    this.#endWhenLost(stream);
     feed(stream, request as AsyncIterable<unknown>).catch(() => stream.cancel());
     return drain(stream, call.signal, this.#errorOf);
   }
