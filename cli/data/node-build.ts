@@ -140,7 +140,8 @@ export async function buildOnNode(
       log.write(decoder.decode(chunk, { stream: true }));
   } catch (error) {
     if (context.signal.aborted || !(error instanceof Error)) throw error;
-    const denied = "only an admin may build on a node. Start a Docker Engine on this machine";
+    const denied =
+      "only an admin may build on a node, and not with --team. Start a Docker Engine on this machine";
     throw refusal(isSwarmError(error, "denied") ? denied : error.message, error);
   }
   const query = { reference: `${withDefaultTag(Name)}@${id}` };

@@ -120,6 +120,7 @@ export async function applyStack(
       ...(await explainDirectories(work, plan, context)),
     ],
     repeatsNotes: flags.plan,
+    folder: folderOf(stack, identityOf),
   };
   let answers = answersIn(flags);
   let planned = flags.planned;
@@ -144,7 +145,6 @@ export async function applyStack(
       ...options,
       ...given,
       planned,
-      folder: folderOf(stack, identityOf),
       beforeWrites: async (prepared) => {
         // That plan was shown by another command, whose output the reader of this one may not have.
         if (flags.planned !== undefined) announceEffects(work, prepared.plan.effects);

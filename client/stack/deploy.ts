@@ -28,8 +28,6 @@ export interface PlannedOptions extends DeployOptions {
   readonly planned?: string | undefined;
   /** Called once everything is found valid, before the first write. Returns what a person has agreed to. @default nothing */
   readonly beforeWrites?: (prepared: Prepared) => Promise<Consent | void>;
-  /** The folder that has given the stack its name. @default none has */
-  readonly folder?: StackFolder | undefined;
 }
 
 const isChanged = ({ service, changes }: PreparedService): boolean =>

@@ -16,11 +16,12 @@ import {
 import { listVolumesIfAllowed } from "../calls/inventory.ts";
 import { serviceChanges } from "../views/service-changes.ts";
 import type { Work } from "../work.ts";
+import type { StackFolder } from "../../contract/api/stack-record-types.ts";
 import { findAbsorbed } from "./absorbed.ts";
 import { withCreatedPaths } from "./created-paths.ts";
 import { applyEdit, type StackEdit } from "./edit.ts";
 import { findVersions, withVersions, type FileVersions } from "./file-versions.ts";
-import { checkFormerTeam } from "./former-team.ts";
+import { withFormerTeam } from "./former-team.ts";
 import { hostAccessChange } from "./host-access.ts";
 import { interruptionNotes, readRunning, withDeployedOrder } from "./interruptions.ts";
 import { withOfferedGpus } from "./keys.ts";
@@ -64,6 +65,8 @@ export interface DeployOptions extends Wishes {
   readonly repeatsNotes?: boolean | undefined;
   /** Deploys only the difference from the kept files. The API sets it for a request with `Base`. @default none */
   readonly edit?: StackEdit | undefined;
+  /** The folder that has given the stack its name. @default none has */
+  readonly folder?: StackFolder | undefined;
 }
 
 /** The spec to write over `service`: values set by the swarm or by earlier deployments are preserved. */
@@ -291,13 +294,9 @@ async function makePlan(
  * Reads the stack's objects, plans the deployment, resolves its images and has the managers validate every service. Writes nothing.
  * @throws SwarmError `invalid` with every error, each with its place in the files; OpenQuestions
  */
-export async function prepare(
-  work: Work,
-  loaded: Stack,
-  options: DeployOptions,
-): Promise<Prepared> {
-  const { present, recorded } = await readDeployed(work.api, loaded.name);
-  checkFormerTeam(loaded, present, recorded);
+export async function prepare(work: Work, given: Stack, options: DeployOptions): Promise<Prepared> {
+  const { present, recorded } = await readDeployed(work.api, given.name);
+  const loaded = withFormerTeam(given, present, recorded, options.folder);
   const { plan, versions, untouched, running } = await makePlan(
     work,
     loaded,

@@ -73,8 +73,10 @@ describe("swarm invite", () => {
     await rig.compose("down", 0, ada);
     await rig.deploy("", 0, ada);
     await rig.compose("down");
-    const refusal = await rig.deploy("", 1);
-    await rig.deploy(/as in: swarm up (.*)/.exec(refusal)?.[1] ?? assert.fail(refusal));
+    assert.match(await rig.deploy(), /stack shop belongs to team shop, as it did before/);
+    await rig.compose("down", 0, ada);
+    await rig.deploy();
+    assert.doesNotMatch(await rig.deploy(), /Updating|Creating/);
     await rig.up(shop("web", "environment: { A: b }"), "", 0, ada);
     assert.equal(await rig.labels("skep.team"), "shop_db=shop shop_front=shop shop_web=shop");
   });
