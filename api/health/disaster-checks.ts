@@ -41,7 +41,7 @@ function backupLoss(service: Service, facts: Facts, contents: OffsiteContents): 
   const { LastSuccessAt } = service.BackupStatus ?? {};
   if (LastSuccessAt === undefined)
     return {
-      text: "no backup yet",
+      text: "no backup since the service was created",
       next: `swarm backup create ${shellWord(serviceName(service))}`,
     };
   if (isLastBackupCopied(service, contents) || facts.offsite?.Error) return undefined;

@@ -51,7 +51,12 @@ async function read(
   return { all: statusOf(facts), areProjectsKnown: facts.services !== undefined };
 }
 
-function unknownProject({ Projects }: Status, name: string): never {
+function unknownProject({ Projects, TakenDown }: Status, name: string): never {
+  if (TakenDown.includes(name))
+    throw new SwarmError(
+      "not-found",
+      `project ${name} was taken down. Next: swarm up, in its folder`,
+    );
   const names = Projects.map(({ Name }) => Name).toSorted();
   const known = names.length > 0 ? `. You can see ${namesText(names)}` : "";
   throw new SwarmError("not-found", `there is no project ${name}${known}. Next: swarm status`);

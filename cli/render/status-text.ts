@@ -1,6 +1,11 @@
 /** The text of `swarm status`. Every list is bounded, and has the worst first. */
 import { lastBackupText } from "../../client/views/last-backup.ts";
-import type { ProjectStatus, Status, Verdict } from "../../client/views/status.ts";
+import {
+  takenDownText,
+  type ProjectStatus,
+  type Status,
+  type Verdict,
+} from "../../client/views/status.ts";
 import type { Finding } from "../../contract/api/skep-types.ts";
 import { ago } from "../../lib/ago.ts";
 import { namesText } from "../../lib/counted.ts";
@@ -86,7 +91,7 @@ function attentionText({ Attention, Unknown, Summary }: Status, max: number, sty
 
 /** @param areProjectsKnown false if the services could not be read */
 export function overviewText(status: Status, areProjectsKnown: boolean, style: Style): string {
-  const { Projects, Services, Nodes } = status;
+  const { Projects, Services, TakenDown, Nodes } = status;
   const { nowMs } = style;
   const rest = (one: ProjectStatus): readonly string[] => [
     lastBackupText(one.Backup, nowMs),
@@ -100,7 +105,8 @@ export function overviewText(status: Status, areProjectsKnown: boolean, style: S
       (one) => [releaseText(one, nowMs), ...rest(one)],
       style,
     ),
-    areProjectsKnown && Projects.length + Services.length === 0 ? FIRST_PROJECT : "",
+    TakenDown.length > 0 ? `${printable(takenDownText(TakenDown))}\n` : "",
+    areProjectsKnown && [...Projects, ...Services, ...TakenDown].length === 0 ? FIRST_PROJECT : "",
     tableOf(
       Services,
       [SHOWN_MAX.services, "swarm service ls"],
@@ -134,6 +140,7 @@ export function projectText(status: Status, style: Style): string {
       ["URLs:", namesText(addressesOf(one), max)],
       ["Release:", one.Release ? releaseText(one, style.nowMs) : ""],
       ["Last backup:", lastBackupText(one.Backup, style.nowMs)],
+      ["Earlier ones:", one.Backup.MayHaveEarlier ? "see swarm backup ls" : ""],
       ["Not saved:", namesText(one.Backup.Unsaved, max)],
     ];
     const services = tableOf(

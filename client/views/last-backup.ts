@@ -22,6 +22,8 @@ export interface LastBackup {
   readonly At?: string | undefined;
   /** Whether the last backups are all off-site. Absent without a backup, or if that could not be read. */
   readonly IsOffsite?: boolean | undefined;
+  /** With `none`: services that were removed or renamed may have left sets. */
+  readonly MayHaveEarlier?: boolean | undefined;
   /** The data without a backup, such as `the volume shop_db`. */
   readonly Unsaved: readonly string[];
 }
@@ -98,7 +100,9 @@ export function lastBackups(
 }
 
 /** `3 hours ago, off-site`, `none`, `not needed`. */
-export function lastBackupText({ State, At, IsOffsite }: LastBackup, nowMs: number): string {
+export function lastBackupText(backup: LastBackup, nowMs: number): string {
+  const { State, At, IsOffsite, MayHaveEarlier } = backup;
+  if (MayHaveEarlier) return "none since redeployed";
   if (At === undefined) return State.replace("-", " ");
   const age = ago(At, nowMs).toLowerCase();
   if (State === "partial") return `none of some data, the rest ${age}`;

@@ -3,6 +3,7 @@ import type { Service } from "../../contract/api/service-types.ts";
 import type { Finding } from "../../contract/api/skep-types.ts";
 import type { StackRecord } from "../../contract/api/stack-record-types.ts";
 import type { Site } from "../../contract/sites/site-types.ts";
+import { namesText } from "../../lib/counted.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { shellWord } from "../../lib/words.ts";
 import { stackOf } from "./stacks.ts";
@@ -62,5 +63,32 @@ export function unreported(
       !isOutageTold && downSite(service, sitesOf.get(service.ID) ?? []),
       !isUpdateTold && failedUpdate(service, records.get(stackOf(service))),
     ].flatMap((one) => one || []);
+  });
+}
+
+/** Adds to a failed update that other services of its release have kept theirs, and how to take them back too. */
+export function withWayBack(
+  findings: readonly Finding[],
+  services: readonly Service[],
+  records: ReadonlyMap<string, StackRecord>,
+): readonly Finding[] {
+  const byId = new Map(services.map((service) => [service.ID, service]));
+  const byStack = groupBy(services, stackOf);
+  return findings.map((finding) => {
+    const service = finding.Code === "update-rolled-back" && byId.get(finding.Subject.ID ?? "");
+    if (!service || !service.UpdateStatus?.Failure) return finding;
+    const stack = stackOf(service);
+    const releasedMs = Date.parse(records.get(stack)?.Releases.at(-1)?.At ?? "");
+    const isOfRelease = ({ UpdateStatus }: Service): boolean =>
+      Date.parse(UpdateStatus?.StartedAt ?? "") >= releasedMs;
+    const ahead = (byStack.get(stack) ?? []).filter(
+      (one) => one.UpdateStatus?.State === "completed" && isOfRelease(one),
+    );
+    if (!isOfRelease(service) || ahead.length === 0) return finding;
+    return {
+      ...finding,
+      Cause: `${finding.Cause}, but ${namesText(ahead.map(serviceName))} ${ahead.length === 1 ? "runs" : "run"} the new release`,
+      Next: `${finding.Next}; to take the whole project back: swarm stack rollback ${shellWord(stack)}`,
+    };
   });
 }

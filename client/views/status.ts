@@ -7,16 +7,17 @@ import type { Node, Task } from "../../contract/api/types.ts";
 import { ruleOf } from "../../contract/node-conditions.ts";
 import type { Site } from "../../contract/sites/site-types.ts";
 import { byName } from "../../lib/by-name.ts";
-import { counted } from "../../lib/counted.ts";
+import { counted, namesText } from "../../lib/counted.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { completedOf } from "./completion.ts";
 import { byLevel, findingsBySubject, subjectsOf } from "./findings.ts";
 import { lastBackups, type LastBackup, type OffsiteReach } from "./last-backup.ts";
 import { leaderlessText } from "./quorum.ts";
 import { stackOf } from "./stacks.ts";
-import { unreported } from "./status-findings.ts";
+import { unreported, withWayBack } from "./status-findings.ts";
 import { wantsNoTasks } from "./stopped.ts";
 import { isJob, isLive, nodeName, serviceName } from "./swarm.ts";
+import { localVolumes } from "./volumes.ts";
 
 /** What the API has answered. Undefined means that it could not be read. */
 export interface StatusFacts {
@@ -81,6 +82,8 @@ export interface Status {
   readonly Projects: readonly ProjectStatus[];
   /** The services outside projects. */
   readonly Services: readonly ProjectStatus[];
+  /** The Compose projects without services that the swarm still remembers, because of their data, sites or team. */
+  readonly TakenDown: readonly string[];
   readonly Nodes: readonly NodeStatus[];
   readonly Attention: readonly Finding[];
   /** What was not checked or could not be read. */
@@ -89,6 +92,9 @@ export interface Status {
 
 /** Skep's own service is listed only while something is wrong with it. */
 const PROXY_NAME = "skep-proxy";
+
+/** A release and the services that it creates get their times separately. */
+const SAME_COMMIT_MS = 1_000;
 
 const NOTICE_CODES = {
   data: "stack-left-data",
@@ -189,6 +195,21 @@ function isAmong({ Code, Cause }: Finding, backup: LastBackup, record?: StackRec
   );
 }
 
+/** A service knows only its own backups. One that a later release has created, as after `swarm down`, may continue one that has sets. */
+function withEarlierSets(
+  backup: LastBackup,
+  own: readonly Service[],
+  record: StackRecord | undefined,
+): LastBackup {
+  const [first, second] = record?.Releases ?? [];
+  const sinceMs = Date.parse((first?.Number === 1 ? second : first)?.At ?? "") - SAME_COMMIT_MS;
+  const isLater = ({ Spec, CreatedAt }: Service): boolean =>
+    localVolumes(Spec).length > 0 && Date.parse(CreatedAt) >= sinceMs;
+  return backup.State === "none" && own.some(isLater)
+    ? { ...backup, MayHaveEarlier: true }
+    : backup;
+}
+
 /** Services of `swarm run` and of init steps come and go. They count for the project or service that they belong to. */
 function ownerOf(service: Service): string | undefined {
   return service.StepOf ?? service.Spec.Labels?.[FILES_OF_LABEL];
@@ -246,7 +267,7 @@ export function statusOf(facts: StatusFacts): Status {
   const reported = facts.health?.Findings ?? [];
   const isCurrent = isCurrentIn(facts);
   const added = unreported(reported, services, isCurrent ? (facts.sites ?? []) : [], records);
-  const Attention = [...reported, ...added].toSorted(byLevel);
+  const Attention = withWayBack([...reported, ...added], services, records).toSorted(byLevel);
   const parts = Attention.flatMap((finding) => [finding, ...(finding.Effects ?? [])]);
   const known: Known = {
     isCurrent,
@@ -263,7 +284,7 @@ export function statusOf(facts: StatusFacts): Status {
     const runs = owners.flatMap((owner) => passing.get(owner) ?? []);
     const ids = new Set([...own, ...runs].map(({ ID }) => ID));
     const hosts = new Set(own.flatMap(({ ID }) => placed.get(ID) ?? []).map((one) => one.NodeID));
-    const Backup = backupOf(own);
+    const Backup = withEarlierSets(backupOf(own), own, record);
     const near = [...ids, ...hosts, ""].flatMap((id) => concerning.get(id ?? "") ?? []);
     const Findings = [...new Set(near)].toSorted(byLevel).filter((finding) => {
       const { Code, Level, Subject } = finding;
@@ -308,6 +329,11 @@ export function statusOf(facts: StatusFacts): Status {
     Services: worstFirst(
       outside.filter(({ Name, Findings }) => Name !== PROXY_NAME || Findings.length > 0),
     ),
+    TakenDown: facts.services
+      ? stacks
+          .flatMap(({ Name, IsCompose }) => (IsCompose && !byStack.has(Name) ? Name : []))
+          .toSorted(byName)
+      : [],
     Nodes: worstFirst(nodes.map((node) => nodeStatus(node, known))),
     Attention,
     Unknown: unknownIn(facts),
@@ -323,5 +349,10 @@ export function projectStatus(status: Status, name: string): Status | undefined 
   const Attention = status.Attention.filter(
     (finding) => found.Findings.includes(finding) || BLINDING.has(finding.Code),
   );
-  return summarized({ Projects, Services, Nodes: [], Attention, Unknown: status.Unknown });
+  const { Unknown } = status;
+  return summarized({ Projects, Services, TakenDown: [], Nodes: [], Attention, Unknown });
+}
+
+export function takenDownText(names: readonly string[]): string {
+  return `Taken down, and no longer backed up: ${namesText(names)}. To start one again, run swarm up in its folder.`;
 }

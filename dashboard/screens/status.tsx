@@ -2,7 +2,7 @@
 import type { JSX } from "preact";
 import { lastBackupText } from "../../client/views/last-backup.ts";
 import { quorumNow } from "../../client/views/quorum.ts";
-import type { ProjectStatus, Status } from "../../client/views/status.ts";
+import { takenDownText, type ProjectStatus, type Status } from "../../client/views/status.ts";
 import type { Node } from "../../contract/api/types.ts";
 import type { Site } from "../../contract/sites/site-types.ts";
 import { ago } from "../../lib/ago.ts";
@@ -90,6 +90,7 @@ export function ProjectTable(props: {
         empty="Nothing is deployed. In a folder with a Compose file, run swarm up."
       />
       {more > 0 && <a href="#/services">and {more} more</a>}
+      {status.TakenDown.length > 0 && <p>{takenDownText(status.TakenDown)}</p>}
     </>
   );
 }

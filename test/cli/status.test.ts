@@ -65,6 +65,7 @@ describe("swarm status", () => {
     const names = Array.from({ length: 300 }, (_, n) => `p${n}_web`);
     const facts = answersOf({
       services: names.flatMap((name) => [member(name), member(name.replace("_", "-"))]),
+      stacks: [],
       tasks: names.slice(290).flatMap((name) => crashes(name)),
       nodes: [...MORNING.nodes, ...names.map((name) => node(name))],
     });

@@ -45,6 +45,41 @@ describe("the status of projects", () => {
     assert.equal(shop(answersOf({ ...failed, stacks })), "healthy: All is well");
   });
 
+  it("names the services that a failed release has left ahead, and the way back", () => {
+    const update = (State: string, agoMs: number, Failure?: string) => ({
+      UpdateStatus: { State, Failure, StartedAt: at(agoMs), CompletedAt: at(agoMs) },
+    });
+    const services = [
+      member("shop_web", [1, 1], update("rollback_completed", 9 * HOUR, "exit")),
+      member("shop_worker", [1, 1], update("completed", 9 * HOUR)),
+      member("shop_cron", [1, 1], update("completed", 99 * HOUR)),
+    ];
+    const [mixed] = statusOf(answersOf({ services })).Attention;
+    assert.match(mixed!.Cause, /rolled back, but shop_worker runs the new release$/);
+    assert.match(mixed!.Next!, /swarm stack rollback shop$/);
+    const [alone] = statusOf(answersOf({ services: [services[0]!, services[2]!] })).Attention;
+    assert.doesNotMatch(alone!.Cause + alone!.Next, /new release|stack rollback/);
+  });
+
+  it("names a project that was taken down", () => {
+    const services = [member("blog_web")];
+    assert.deepEqual(statusOf(answersOf({ services, sites: [] })).TakenDown, ["shop"]);
+    assert.deepEqual(statusOf({ ...answersOf(), services: undefined }).TakenDown, []);
+  });
+
+  it("does not deny the earlier sets of a project that was deployed again", () => {
+    const [first, second] = [record("shop", 1, 9 * HOUR, "ci"), record("shop", 2, HOUR, "ci")];
+    const stacks = [{ ...first, Releases: [...first.Releases, ...second.Releases] }];
+    const textAfter = (agoMs: number): string => {
+      const db = { volumes: ["shop_data"], labels: SCHEDULE, CreatedAt: at(agoMs) };
+      const { Projects } = statusOf(
+        answersOf({ services: [member("shop_db", [1, 1], db)], stacks }),
+      );
+      return lastBackupText(Projects[0]!.Backup, NOW);
+    };
+    assert.deepEqual([HOUR, 9 * HOUR].map(textAfter), ["none since redeployed", "none"]);
+  });
+
   it("reports a site that is down or failing without a finding", () => {
     const sites = [site("shop_web", "down")];
     assert.equal(shop(answersOf({ sites })), "broken: 1 problem needs attention");

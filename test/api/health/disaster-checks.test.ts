@@ -95,7 +95,7 @@ describe("the finding not-off-site", () => {
     });
     assert.deepEqual([others, finding?.Next], [[], "swarm backup create new"]);
     assert.deepEqual(finding?.Evidence.split(". Move")[0]?.split(", "), [
-      "the volume new-data (new: no backup yet)",
+      "the volume new-data (new: no backup since the service was created)",
       "the volume db-data (db: its last backup is not off-site yet)",
       "the volume db.1.log.skep-image (db: its last backup is not off-site yet)",
       "the image shop:1",
