@@ -113,6 +113,7 @@ const SUMMARY = {
 
 /** Answers by method and end of the path. */
 const ANSWERS: Readonly<Record<string, unknown>> = {
+  "GET /skep/v1/managers": [],
   "GET summary": SUMMARY,
   "GET /swarm": CLUSTER,
   "GET /version": { Version: "28", Components: [] },
