@@ -121,7 +121,7 @@ export const quorum: Check = ({ managers, swarm, nodes = [] }) => {
   const next =
     up < total
       ? `repair or replace the missing managers: ${LIST_MANAGERS}`
-      : "swarm join-token manager";
+      : "swarm node add --role manager HOST";
   if (up > needed)
     return found(
       "quorum-at-risk",

@@ -3,6 +3,7 @@ import type { OffsiteContents } from "../../contract/api/offsite-types.ts";
 import type { Node } from "../../contract/api/types.ts";
 import type { Labels } from "../../contract/api/base-types.ts";
 import type { Service } from "../../contract/api/service-types.ts";
+import { groupBy } from "../../lib/group-by.ts";
 import { serviceName } from "./swarm.ts";
 import { localVolumes } from "./volumes.ts";
 
@@ -40,11 +41,12 @@ export function unsavedVolumes(services: readonly Service[]): readonly ServiceSt
     .filter(({ volumes }) => volumes.length > 0);
 }
 
-/** `pgdata (db), pages (wiki)`. */
+/** `pgdata (db), uploads (web, worker)`. */
 export function storageText(all: readonly ServiceStorage[]): string {
-  const named = all
-    .slice(0, NAMED_MAX)
-    .map(({ service, volumes }) => `${volumes.join(", ")} (${serviceName(service)})`);
+  const shared = groupBy(all.slice(0, NAMED_MAX), ({ volumes }) => volumes.join(", "));
+  const named = [...shared].map(
+    ([volumes, users]) => `${volumes} (${users.map((one) => serviceName(one.service)).join(", ")})`,
+  );
   const more =
     all.length > NAMED_MAX ? `, and those of ${all.length - NAMED_MAX} more services` : "";
   return named.join(", ") + more;

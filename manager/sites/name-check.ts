@@ -124,7 +124,7 @@ export function reachProblem(
   if (isForeign) return problem("site-dns-wrong");
   return hasNode
     ? problem("site-port-closed")
-    : problem("site-dns-wrong", ". No node has joined with that address");
+    : problem("site-dns-wrong", ". No node of the swarm has that address");
 }
 
 /** The problem of a name that has no certificate yet, and gets none because of it. */

@@ -234,6 +234,7 @@ describe("the finding volumes-without-backup", () => {
   it("advises a schedule only for a service that has its volumes to itself", () => {
     const sharing = [mounting("web", "uploads"), mounting("worker", "uploads")];
     const [note] = unsaved(...sharing);
+    assert.match(note?.Evidence ?? "", /^uploads \(web, worker\)\. /);
     assert.doesNotMatch(note?.Evidence ?? assert.fail(), /service update/);
     assert.equal(note?.Next, "swarm update --backup-schedule '0 3 * * *'");
     const [withDatabase] = unsaved(...sharing, mounting("db", "pgdata"));
