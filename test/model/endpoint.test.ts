@@ -6,8 +6,8 @@ describe("the endpoint of a service without ports", () => {
   it("stays allocated when the service is stored and read again", () => {
     const spec = make("ServiceSpec");
     const service = make("Service", { spec, endpoint: plainEndpoint(spec) });
-    const { encode, decode } = codec("Service");
-    assert.equal(isAllocated(decode(encode(service))), true);
+    const wire = codec("Service");
+    assert.equal(isAllocated(wire.decode(wire.encode(service))), true);
     assert.equal(isAllocated({ ...service, endpoint: null }), false);
   });
 });
