@@ -137,7 +137,8 @@ describe("local volumes of processes", function () {
 
   it("are left out of a one-off task, which ends with its command's exit code", async () => {
     const run = await swarm("run db -- sh -c", "echo $COLOUR; exit 5");
-    assert.deepEqual(run, { code: 5, out: "green\n", err: "" });
+    assert.deepEqual([run.code, run.out], [5, "green\n"]);
+    assert.match(run.err, /^Warning: this runs without the service's volumes.*--with-volumes\n$/);
     await until("the one-off task is removed", async () => {
       assert.equal(await done("service ls --format {{.Name}}"), "db\n");
       return true;
@@ -154,11 +155,12 @@ describe("local volumes of processes", function () {
     await cluster.update("db", shape(labels));
     const isGone = async () => !fs.existsSync(path.join(dir, old[0] ?? "")) || undefined;
     await until("the oldest backup is removed", isGone, 100_000);
-    const [kept, made = "", ...others] = (await done("volume backups -q db"))
+    const [kept, made = "", ...others] = (await done("volume backups -q data"))
       .trim()
       .split("\n")
       .toSorted();
     assert.deepEqual([kept, others], [`db.1/data/${old[1]}`, []]);
+    assert.match(await done("backup ls -q db"), /^No volume db has backups.*: data\n$/);
     await done("volume backups save", made, file("nightly.tar"));
     await done("volume restore --node w1 nightly", file("nightly.tar"));
     assert.equal(inVolume("w1", DESCRIBE, "nightly"), content);

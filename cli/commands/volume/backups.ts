@@ -2,6 +2,7 @@ import { ago } from "../../../lib/ago.ts";
 import { byName } from "../../../lib/by-name.ts";
 import type { VolumeBackup } from "../../../contract/api/data-types.ts";
 import type { Service } from "../../../contract/api/service-types.ts";
+import { namesText } from "../../../lib/counted.ts";
 import { invalid } from "../../../lib/errors.ts";
 import { writeCopy } from "../../../lib/proved-file.ts";
 import { write } from "../../../lib/stream-write.ts";
@@ -24,7 +25,7 @@ import {
 } from "../../render/listing.ts";
 import { printable } from "../../render/printable.ts";
 import { actionOnEach } from "../../verbs/each.ts";
-import { send, callTo } from "../../../client/api.ts";
+import { send, callTo, type Api } from "../../../client/api.ts";
 import { operation } from "../../../client/calls/operation.ts";
 
 interface FileFlags {
@@ -129,8 +130,17 @@ export function addBackupLs(command: SwarmCommand, context: Context): void {
       const rows = rowsOf(Backups, services, context.clock.now());
       context.out.write(renderListing(LISTING, rows, flags));
       warnOfSkipped(SkippedNodes, context);
+      if (volume && Backups.length === 0) await nameSavedVolumes(api, volume, context);
     },
   );
+}
+
+/** The other commands of the family take a service, so an empty list must not pass for "it has no backups". */
+async function nameSavedVolumes(api: Api, word: string, { err }: Context): Promise<void> {
+  const { Backups } = await send(api, "GET /skep/v1/volume-backups");
+  const volumes = [...new Set(Backups.map(({ Volume }) => Volume))].toSorted(byName);
+  if (volumes.length > 0)
+    err.write(`${printable(`No volume ${word} has backups. These have: ${namesText(volumes)}`)}\n`);
 }
 
 export function addBackupRm(command: SwarmCommand, context: Context): void {
