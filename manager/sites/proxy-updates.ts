@@ -1,5 +1,6 @@
 /** Sends each proxy its configuration and certificates, through a command in its task. */
 import { isDeepStrictEqual } from "node:util";
+import { abortable } from "../../lib/abort.ts";
 import { sleep } from "../../lib/clock.ts";
 import { deadline } from "../../lib/deadline.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
@@ -169,7 +170,9 @@ class ProxyUpdates implements Controller {
     if (!this.#isDue) return;
     this.#isDue = false;
     const proxy = proxyOf(this.#modules.store.view);
-    if (proxy) this.#temporary ??= await temporaryCertificate(proxy, this.#modules);
+    // The next term begins only when this loop has ended.
+    if (proxy)
+      this.#temporary ??= await abortable(temporaryCertificate(proxy, this.#modules), signal);
     const { view } = this.#modules.store;
     await hashAhead(passwordsIn(view), this.#modules.clock, signal);
     const latest = wantedIn(view, this.#temporary);

@@ -13,6 +13,10 @@ interface Found {
 }
 
 export const FOUND: Record<string, Found> = {
+  "the leader steps down while it makes the proxy's temporary certificate": {
+    setup: { shape: "project", policy: "start-empty", seed: 294157916 },
+    steps: [["the leader steps down", 0, 40000, 30000]],
+  },
   "a task is planned just as the loss of its volume is recorded": {
     setup: { shape: "database with two volumes", policy: "wait", seed: 827015689 },
     steps: [
