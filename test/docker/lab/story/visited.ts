@@ -27,7 +27,11 @@ export function pageOf(story: Story, name: string): Promise<string> {
 }
 
 /** Runs `step` under load. Every upload that was acknowledged meanwhile must be there afterwards. */
-export async function visited(story: Story, step: () => Promise<unknown>): Promise<Visits> {
+export async function visited(
+  story: Story,
+  step: () => Promise<unknown>,
+  uploadPath = "/cgi-bin/files",
+): Promise<Visits> {
   const { site, laptop } = story.team;
   story.firstUpload += UPLOADS_MAX;
   const [program = "", ...args] = site.outside(
@@ -35,6 +39,7 @@ export async function visited(story: Story, step: () => Promise<unknown>): Promi
     path.join(import.meta.dirname, "visitors.mjs"),
     DOMAIN,
     laptop.file("/root/root.crt"),
+    uploadPath,
     String(story.firstUpload),
     ...addressesOf(story),
   );

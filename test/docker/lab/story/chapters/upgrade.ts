@@ -35,10 +35,12 @@ export function upgrade(story: Story): void {
       const { site, laptop } = story.team;
       const before = [await story.tasks(), await specs()];
       await laptop.copy([buildServerPackage(site.dir, "deb")]);
-      const { failures } = await visited(story, async () => {
+      const upgrade = async (): Promise<void> => {
         await story.type("dpkg -i ~/skep_*.deb && swarm upgrade --package ~/skep_*.deb");
         await story.type(story.up);
-      });
+      };
+      // With or without an upgrade, the proxy of 0.5.0 cuts off some uploads that are answered early.
+      const { failures } = await visited(story, upgrade, "/cgi-bin/files/read-first");
       assert.deepEqual(failures, []);
       assert.deepEqual([await story.tasks(), await specs()], before);
       assert.equal(
