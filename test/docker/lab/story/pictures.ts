@@ -2,10 +2,11 @@
 import { spawn } from "node:child_process";
 import fs from "node:fs";
 import path from "node:path";
+import { SWARM_SCHEDULE_COMMAND } from "../../../../client/views/backups.ts";
 import { chromiumPath, linkOf, openBrowser } from "../../../dashboard/open-browser.ts";
 import { assertReadable } from "../../../dashboard/readable.ts";
 import { bareHost } from "../../../lab/kernel-state.ts";
-import { backups } from "./chapters/backups.ts";
+import { setUpOffSite } from "./chapters/backups.ts";
 import { firstDay } from "./chapters/first-day.ts";
 import { tell, type Story } from "./story.ts";
 
@@ -60,8 +61,14 @@ function pictures(story: Story): void {
   describe("the pictures", () => {
     it("makes a second release", () => story.type(`RELEASE=2 ${story.up}`));
 
+    it("backs it up with the swarm's schedule, also off-site", async () => {
+      await story.type(SWARM_SCHEDULE_COMMAND);
+      await story.type("swarm backup create shop_db && swarm backup create shop_web");
+      await setUpOffSite(story);
+    });
+
     it("shows the shop in the dashboard", () => takePictures(story));
   });
 }
 
-tell("pictures of a shop on three machines", 3, [firstDay, backups, pictures]);
+tell("pictures of a shop on three machines", 3, [firstDay, pictures]);

@@ -1,16 +1,18 @@
 import assert from "node:assert/strict";
 import { OFF_SITE, type Story } from "../story.ts";
 
+export async function setUpOffSite(story: Story): Promise<void> {
+  const { laptop } = story.team;
+  laptop.write(OFF_SITE.passwordFile, "sesame\n");
+  const repository = `sftp:root@${laptop.address}:${OFF_SITE.directory}`;
+  const set = `swarm backup offsite set ${repository} --password-file ${OFF_SITE.passwordFile}`;
+  assert.match(await story.type(set), /are off-site/);
+}
+
 /** Backups and off-site copies are switched on beside the Compose file. Later chapters expect both. */
 export function backups(story: Story): void {
   describe("backups", () => {
-    it("sets up off-site copies", async () => {
-      const { laptop } = story.team;
-      laptop.write(OFF_SITE.passwordFile, "sesame\n");
-      const repository = `sftp:root@${laptop.address}:${OFF_SITE.directory}`;
-      const set = `swarm backup offsite set ${repository} --password-file ${OFF_SITE.passwordFile}`;
-      assert.match(await story.type(set), /are off-site/);
-    });
+    it("sets up off-site copies", () => setUpOffSite(story));
 
     it("follows the doctor's advice about backups, and deploys again", async () => {
       const evidence = async (): Promise<string> =>
