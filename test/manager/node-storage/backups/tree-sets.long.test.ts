@@ -173,7 +173,7 @@ describe("incremental sets", function () {
     world.sh("rm rows", world.dataOf(set));
     await world.save();
     const [, node = "", id = ""] =
-      /Node m2 has a copy .* rm --node (\S+) (\S+)"/.exec(world.warnings()) ?? [];
+      /node m2 had a copy .* rm --node (\S+) (\S+)"/.exec(world.warnings()) ?? [];
     await removeBackup({ id, node }, world.modules, world.client());
     assert.deepEqual(
       (await world.sets()).map(({ damage }) => damage),
