@@ -36,7 +36,7 @@ async function takePictures(story: Story): Promise<void> {
   };
 
   await page.goto(await linkOf({ text: () => printed }));
-  const shop = page.getByRole("row", { name: /^shop .* ago, off-site$/ });
+  const shop = page.getByRole("row", { name: /^shop healthy .* ago, off-site$/ });
   await shop.waitFor();
   await page.locator(".tile.running").first().waitFor();
   await take("dashboard");
