@@ -103,6 +103,7 @@ export type FindingCode =
   | "site-port-closed"
   | "site-redirect-loop"
   | "site-unanswered"
+  | "site-visitors-unknown"
   | "site-wrong-protocol"
   | "site-certificate-failed"
   | "site-certificate-expiring"

@@ -30,6 +30,8 @@ export interface WebReply {
   readonly headers: http.IncomingHttpHeaders;
   /** The start of the body. It is only compared, and never stored, logged or shown. */
   readonly text: string;
+  /** The leader's end of the connection. */
+  readonly localAddress?: string | undefined;
 }
 
 export interface Web {
@@ -98,8 +100,9 @@ export const systemWeb: Web = {
     });
     if (!reply) return undefined;
     const status = reply.statusCode ?? 0;
+    const { localAddress } = reply.socket;
     const text = status === textStatus ? await textOf(reply) : "";
     request.destroy();
-    return { status, headers: reply.headers, text };
+    return { status, headers: reply.headers, text, localAddress };
   },
 };

@@ -41,14 +41,25 @@ export const FORWARDED_HEADERS = {
 /** Matches a request whose client is still a trusted proxy, which has therefore not named its visitor. */
 export const HIDDEN_VISITOR = { vars: { hidden_visitor: ["yes"] } } as const;
 
-/** Marks those requests, so that no site has to repeat the ranges. */
+export const NOT_FORWARDED = { header: { "X-Forwarded-For": null } } as const;
+
+/** Matches a request that names a visitor, but does not come from a trusted proxy. */
+export const FORWARDED_BY_STRANGER = {
+  header: { "X-Forwarded-For": [] },
+  vars: { trusted_proxy: ["false"] },
+} as const;
+
+/** Marks the requests of {@link HIDDEN_VISITOR}, so that no site has to repeat the ranges. */
 export function hiddenVisitorRoutes({ trustedProxies: ranges }: ProxySpec): readonly object[] {
   const handle = [{ handler: "vars", hidden_visitor: "yes" }];
   return ranges.length === 0 ? [] : [{ match: [{ client_ip: { ranges } }], handle }];
 }
 
 /** For port 80: redirects to HTTPS, unless a trusted proxy has ended TLS. Only such a request gets past these routes. */
-export function redirectRoutes(hosts: readonly Host[], spec: ProxySpec): readonly object[] {
+export function redirectRoutes(
+  hosts: readonly Pick<Host, "name" | "leavesTls">[],
+  spec: ProxySpec,
+): readonly object[] {
   const { trustedProxies: ranges } = spec;
   const host = hosts.map(({ name }) => name);
   const redirected = { handle: redirectToHttps(spec), terminal: true };

@@ -2,7 +2,7 @@
 import { accountsIn, type Account } from "../passwords.ts";
 import type { Guard } from "../site-lookup.ts";
 import { answer } from "./answers.ts";
-import { HIDDEN_VISITOR } from "./front.ts";
+import { FORWARDED_BY_STRANGER, HIDDEN_VISITOR, NOT_FORWARDED } from "./front.ts";
 import { LOCKED_PAGE } from "./pages.ts";
 
 /** A pattern for how the Base64 of `name:PASSWORD` begins. Its last digit may hold bits of the password too. */
@@ -54,17 +54,35 @@ export function isLocked({ password }: Guard): boolean {
   return password !== undefined && (!password.secret || accountsIn(password.secret).length === 0);
 }
 
-/** A range that has a balancer's own address would otherwise admit all its visitors. */
-const NOT_HIDDEN = {
-  match: [HIDDEN_VISITOR],
-  handle: answer(403, {
-    body: "This site admits only some addresses, and yours is not known: the request comes from a trusted proxy that has named no visitor outside the trusted ranges.\n",
-  }),
-} as const;
+/** With a refusal of the kind `unnamed`: the address from which the request has reached Caddy. */
+export const PEER_HEADER = "Skep-Peer";
+
+const UNKNOWN_ADDRESS =
+  "This site admits only some addresses, and yours is not known: the request comes from a trusted proxy that has named no visitor outside the trusted ranges.\n";
+
+/**
+ * A trusted proxy's own address admits nobody, because it stands for all its visitors. Two refusals have a header, from which
+ * `../visits/visit.ts` learns that a server in front keeps every visitor out.
+ */
+function rangeRoutes(allow: readonly string[]): readonly object[] {
+  const isOutside = { not: [{ client_ip: { ranges: allow } }] };
+  const unnamed = { "Skep-Proxy": ["unnamed"], [PEER_HEADER]: ["{http.request.remote.host}"] };
+  return [
+    {
+      match: [{ ...HIDDEN_VISITOR, ...NOT_FORWARDED }],
+      handle: answer(403, { headers: unnamed, body: UNKNOWN_ADDRESS }),
+    },
+    { match: [HIDDEN_VISITOR], handle: answer(403, { body: UNKNOWN_ADDRESS }) },
+    {
+      match: [{ ...isOutside, ...FORWARDED_BY_STRANGER }],
+      handle: answer(403, { headers: { "Skep-Proxy": ["untrusted"] } }),
+    },
+    { match: [isOutside], handle: answer(403) },
+  ];
+}
 
 export function guardRoutes({ allow, password }: Guard): readonly object[] {
-  const strangers = { match: [{ not: [{ client_ip: { ranges: allow } }] }], handle: answer(403) };
-  const first = allow ? [NOT_SHARED, NOT_HIDDEN, strangers] : [NOT_SHARED];
+  const first = [NOT_SHARED, ...(allow ? rangeRoutes(allow) : [])];
   if (!password) return first;
   const accounts = password.secret ? accountsIn(password.secret) : [];
   return [...first, { handle: accounts.length > 0 ? knownLoginOf(accounts) : LOCKED_PAGE }];

@@ -9,6 +9,7 @@ import { HTTP_PORT, type ProxyPorts } from "../../../model/proxy-ports.ts";
 import { make } from "../../../proto/codec.ts";
 import { HttpsProtocol, type SiteVisit } from "../../../proto/generated.ts";
 import { PROOF_PATH } from "../caddy/challenge.ts";
+import { PEER_HEADER } from "../caddy/guard.ts";
 import {
   CHECK_HEADER,
   CHECK_PATH,
@@ -49,6 +50,7 @@ export interface VisitPlan {
   readonly checkKey: string;
   readonly skipsDns: boolean;
   readonly front: Way["front"];
+  readonly acceptsProxyProtocol: boolean;
   /** Whether an earlier visit got an answer at an address from DNS, so that silence there means an outage. */
   readonly wasReached: boolean;
   /** The ports at which visitors may arrive. The first one is that of the site's URL. */
@@ -79,6 +81,8 @@ type Page =
   | "protocol"
   | "unconnected"
   | "locked"
+  | "unnamed"
+  | "untrusted"
   | "late"
   | "late-after-redirect"
   | { readonly deadEnd: string };
@@ -125,6 +129,16 @@ function verdictOn(page: Page, { name, path, port }: Route): Verdict {
       return failure(
         "site-passwords-unreadable",
         `the secret with the passwords of ${name}${path} cannot be read, so nobody can log in`,
+      );
+    case "unnamed":
+      return failure(
+        "site-visitors-unknown",
+        `${name}${path} refuses its visitors, because the trusted proxy in front does not pass on their addresses. Whoever writes X-Forwarded-For can still get in`,
+      );
+    case "untrusted":
+      return failure(
+        "site-visitors-unknown",
+        `${name}${path} refuses its visitors, because they have the address of a server in front that is not a trusted proxy`,
       );
     case "late":
       return failure(
@@ -280,6 +294,18 @@ export class Visit {
     return own === "answered" ? own : (OWN_PAGES.get(own) ?? "unconnected");
   }
 
+  /**
+   * Whether the site's ranges were applied to a server in front instead of the leader. A leader inside a trusted range is refused
+   * like such a server. They differ in their address, or, on one node, in the port that the leader has called.
+   */
+  #frontFault({ headers, localAddress }: WebReply, { ports }: Entrance): Page | undefined {
+    const own = headers["skep-proxy"];
+    if (own !== "unnamed") return own === "untrusted" ? own : undefined;
+    const { proxies, acceptsProxyProtocol } = this.#plan;
+    const isRelayed = !acceptsProxyProtocol && ports.https !== proxies[0]?.ports.https;
+    return isRelayed || headers[PEER_HEADER.toLowerCase()] !== localAddress ? own : undefined;
+  }
+
   async #page(first: Entrance): Promise<Page> {
     const { route, mayFollow } = this.#plan;
     using limit = deadline(this.#clock, PAGE_LIMIT_MS, this.#signal);
@@ -292,7 +318,9 @@ export class Visit {
         { ...target, method: "POST", headers: GRPC_HEADERS, textStatus: 400 },
         limit.signal,
       );
-      if (!reply || !redirectOf(reply, url)) return reply ? (faultOf(reply) ?? "answered") : "late";
+      if (!reply) return "late";
+      if (!redirectOf(reply, url))
+        return faultOf(reply) ?? this.#frontFault(reply, first) ?? "answered";
     }
     // Some sites redirect until their cookie comes back.
     const cookies = new Map<string, string>();
@@ -302,7 +330,8 @@ export class Visit {
       const request = { ...this.#target(url, entrance), headers, textStatus: 400 };
       const reply = await this.#web.send(request, limit.signal);
       const fault = reply ? faultOf(reply) : "late";
-      if (fault && hops === 0) return fault;
+      const firstFault = hops === 0 && (fault ?? (reply && this.#frontFault(reply, first)));
+      if (firstFault) return firstFault;
       if (fault === "late") return "late-after-redirect";
       if (fault && fault !== "unclear") return { deadEnd: url.hostname };
       const next = reply && redirectOf(reply, url, entrance.ports.https);

@@ -37,7 +37,7 @@ const CONFIRM_MS = 500;
 /** How long a proxy may still show its page for a stopped service after that has started. */
 const OPENING_MS = 10_000;
 
-/** What a service that has just started may cause for as long. */
+/** A service that has just started can cause these problems, so they are stored only if they outlast that time. */
 const OPENING_CODES: ReadonlySet<string> = new Set(["site-unanswered", "site-redirect-late"]);
 
 /** Visits that a deployment waits for have room beside the others. */
@@ -207,6 +207,7 @@ class Visits implements Controller {
       checkKey: checkKeyOf(proxy.accountKey, route),
       skipsDns: proxy.spec.skipsDnsCheck,
       front: frontOf(proxy.spec, route.service.spec?.https?.leavesTls),
+      acceptsProxyProtocol: proxy.spec.acceptsProxyProtocol,
       wasReached: !proxy.spec.skipsDnsCheck && visits.some(countsHere),
       proxies: entrancesOf(store.view, proxy, nodeId),
       nodeAddresses: new Set([...store.view.node.all()].map(({ status }) => status?.addr ?? "")),

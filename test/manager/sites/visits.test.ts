@@ -275,6 +275,8 @@ describe("the leader's visits of sites", () => {
   it("warn if the page to which a site redirects does not answer", async () => {
     page = ({ url }) => (url.pathname === "/" ? redirect("/login") : undefined);
     await lead();
+    await clock.advance(5_000);
+    assert.equal(shown(), "pending,a test request", "its service may just have started");
     await clock.advance(30 * MINUTE_MS);
     assert.equal(shown(), "warning,site-redirect-late");
   });
