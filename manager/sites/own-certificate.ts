@@ -47,7 +47,7 @@ export function ownCertificate(view: StoreView, spec: ServiceSpec | null): Keyed
   if (!spec || !https?.certificate) return undefined;
   const id = mountedCertificate(spec)?.secretId ?? https.certificateId;
   try {
-    const known = parsed.get(https);
+    const known = view.secret.get(id) && parsed.get(https);
     const keyed = known?.id === id ? known.keyed : parse(view, spec, id);
     parsed.set(https, { id, keyed });
     return keyed;

@@ -18,6 +18,7 @@ import { thumbprintOf } from "./caddy/challenge.ts";
 import { caddyConfig } from "./caddy/config.ts";
 import { outdatedCaddy, VERSION_SCRIPT } from "./caddy/version.ts";
 import { closedFilesOf } from "./closed-sites.ts";
+import { downHostsOf, type DownHost } from "./down-sites.ts";
 import { holdFilesOf } from "./held-requests.ts";
 import { hashAhead } from "./passwords.ts";
 import { hostsOf, proxyOf, type Host } from "./site-lookup.ts";
@@ -57,6 +58,7 @@ type Digests = Readonly<Record<string, string>>;
 
 interface Wanted {
   readonly hosts: readonly Host[];
+  readonly down?: readonly DownHost[];
   readonly holds: readonly string[];
   readonly digests: Digests;
   readonly config: string;
@@ -76,9 +78,13 @@ interface Sent {
 
 /** The inputs of the commands that bring a proxy from `before` to `wanted`. Only the last has the configuration, which makes it ready. */
 export function inputsOf(wanted: Wanted, before: Digests): readonly string[] {
-  const { hosts, holds, config, temporary } = wanted;
+  const { hosts, down = [], holds, config, temporary } = wanted;
   const keyed = [
-    ...hosts.map(({ name, digest, certificate }) => ({ name, digest, pem: certificate?.pem })),
+    ...[...hosts, ...down].map(({ name, digest, certificate }) => ({
+      name,
+      digest,
+      pem: certificate?.pem,
+    })),
     { name: TEMPORARY_FILE, digest: TEMPORARY_FILE, pem: temporary },
   ].filter(({ pem }) => pem);
   const names = [...keyed.map(({ name }) => certificateFileOf(name)), ...holds].join(" ");
@@ -102,19 +108,21 @@ function wantedIn(view: StoreView, temporary: string | undefined): Wanted | unde
   const proxy = proxyOf(view);
   if (!proxy) return undefined;
   const hosts = hostsOf(view, proxy);
+  const down = downHostsOf(view, hosts);
   const holds = [...holdFilesOf(view, hosts), ...closedFilesOf(hosts)];
   const digests = Object.fromEntries([
-    ...hosts.map(({ name, digest }) => [name, digest] as const),
+    ...[...hosts, ...down].map(({ name, digest }) => [name, digest] as const),
     ...holds.map((name) => [name, HELD] as const),
     ...(temporary ? [[TEMPORARY_FILE, TEMPORARY_FILE] as const] : []),
   ]);
   const trustedProxies = trustedAmong(proxy.spec.trustedProxies, view.network.all());
-  const config = caddyConfig(hosts, {
+  const settings = {
     thumbprint: thumbprintOf(proxy.accountKey),
     accountKey: proxy.accountKey,
     spec: { ...proxy.spec, trustedProxies },
-  });
-  return { hosts, holds, digests, config, temporary };
+  };
+  const config = caddyConfig(hosts, settings, down);
+  return { hosts, down, holds, digests, config, temporary };
 }
 
 /** The tasks of the proxy that can be reached. One on a silent node keeps what it has, and is updated when it is back. */
@@ -136,6 +144,8 @@ class ProxyUpdates implements Controller {
     "node",
     "handover",
     "network",
+    "stack",
+    "secret",
   ] as const;
   readonly #modules: UpdateModules;
   readonly #scope: Scope;

@@ -128,6 +128,10 @@ function withGuard(
   return { ...route, guard: { allow, password } };
 }
 
+export function digestOf(parts: readonly unknown[]): string {
+  return createHash("sha256").update(JSON.stringify(parts)).digest("hex").slice(0, 16);
+}
+
 function hostOf(view: StoreView, name: string, given: readonly Route[]): Host {
   const sorted = given.toSorted(
     (a, b) => b.path.length - a.path.length || (a.path < b.path ? -1 : 1),
@@ -145,8 +149,14 @@ function hostOf(view: StoreView, name: string, given: readonly Route[]): Host {
     certificate?.pem,
     ...routes.flatMap(optionsOf),
   ];
-  const digest = createHash("sha256").update(JSON.stringify(parts)).digest("hex").slice(0, 16);
-  return { name, routes, certificate, isOwn: own !== undefined, leavesTls, digest };
+  return {
+    name,
+    routes,
+    certificate,
+    isOwn: own !== undefined,
+    leavesTls,
+    digest: digestOf(parts),
+  };
 }
 
 /** A certificate that is gone must not keep the configuration from the other sites. */

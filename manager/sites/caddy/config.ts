@@ -2,12 +2,13 @@
 import { isWildcardName } from "../../../contract/sites/site-option.ts";
 import { certificateFileOf, CERTIFICATES_DIR } from "../../../model/sites.ts";
 import type { ProxySpec } from "../../../proto/generated.ts";
+import type { DownHost } from "../down-sites.ts";
 import type { Host } from "../site-lookup.ts";
 import { TEMPORARY_FILE } from "../temporary-certificate.ts";
 import { accessLogs } from "./access-log.ts";
 import { answer } from "./answers.ts";
 import { challengeRoute } from "./challenge.ts";
-import { ERROR_PAGES } from "./pages.ts";
+import { DOWN_PAGE, ERROR_PAGES } from "./pages.ts";
 import { hiddenVisitorRoutes, redirectRoutes, trustOf } from "./front.ts";
 import { checkRoutes } from "./service-check.ts";
 import { routeOf } from "./site-route.ts";
@@ -47,11 +48,21 @@ function certificateRoute(names: readonly string[]): object {
   return { handle: [choice, ...own, { handler: "rewrite", uri: "/{spare_name}" }, file] };
 }
 
+/** A wildcard that is down does not answer for the other paths of a name that is served. */
+function downRoutes(down: readonly DownHost[], served: readonly string[]): readonly object[] {
+  const match = [{ host: down.map(({ name }) => name), not: [{ host: served }] }];
+  return down.length > 0 ? [{ match, handle: DOWN_PAGE, terminal: true }] : [];
+}
+
 /**
  * Each reload drops the requests that arrive at that moment. So the configuration has neither tasks nor certificates: it
  * names virtual addresses, and Caddy reads a certificate for each handshake. Only a change of the sites reloads it.
  */
-export function caddyConfig(hosts: readonly Host[], settings: Settings): string {
+export function caddyConfig(
+  hosts: readonly Host[],
+  settings: Settings,
+  down: readonly DownHost[] = [],
+): string {
   const { thumbprint, accountKey, spec } = settings;
   const names = hosts.map(({ name }) => name);
   const url = `http://${CERTIFICATES_ADDRESS}/`;
@@ -64,17 +75,18 @@ export function caddyConfig(hosts: readonly Host[], settings: Settings): string 
     automatic_https: { disable: true },
     ...logs.server,
   });
-  const sites = hosts.flatMap(({ routes }) => routes.map(routeOf));
+  const sites = [...hosts.flatMap(({ routes }) => routes.map(routeOf)), ...downRoutes(down, names)];
+  const all = [...hosts, ...down];
   const challenges = names.length > 0 ? [challengeRoute(names, thumbprint)] : [];
   const checks = accountKey ? checkRoutes(hosts, accountKey) : [];
-  const redirects = names.length > 0 ? redirectRoutes(hosts, spec) : [];
+  const redirects = all.length > 0 ? redirectRoutes(all, spec) : [];
   // Both ports serve the same routes in the same way, so that no option of a site can be bypassed.
   const forVisitors = (listen: string, routes: readonly object[]): object => ({
     ...server(listen, [...challenges, ...hiddenVisitorRoutes(spec), ...routes]),
     ...trustOf(spec),
   });
   const servers = {
-    certificates: server(CERTIFICATES_ADDRESS, [certificateRoute(names)]),
+    certificates: server(CERTIFICATES_ADDRESS, [certificateRoute(all.map(({ name }) => name))]),
     http: forVisitors(":80", [...redirects, ...(spec.trustedProxies.length > 0 ? sites : [])]),
     https: { ...forVisitors(":443", [...checks, ...sites]), tls_connection_policies: [{}] },
   };

@@ -1,10 +1,9 @@
 /** Whether what is stored of a site's last visit still holds. */
-import { createHash } from "node:crypto";
 import { isUpdating } from "../../../model/update-options.ts";
 import type { Service, SiteVisit } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { isAnswered } from "../serving.ts";
-import type { Route } from "../site-lookup.ts";
+import { digestOf, type Route } from "../site-lookup.ts";
 
 /** `SiteCertificate.visits`; see `Store.heldBack`. While it is held back, no site is visited, and none waits for that. */
 export const VISITS_FIELD = "SiteCertificate.1220";
@@ -16,8 +15,7 @@ export function needsVisits({ giver, maintenance }: Route): boolean {
 
 /** Unlike the digest of a host, it outlasts a renewal, and a change of the name's other paths. */
 export function routeDigest({ address, port, service }: Route): string {
-  const parts = [service.id, address, port, { ...service.spec?.https, sites: undefined }];
-  return createHash("sha256").update(JSON.stringify(parts)).digest("hex").slice(0, 16);
+  return digestOf([service.id, address, port, { ...service.spec?.https, sites: undefined }]);
 }
 
 /** Changes with the spec, and again when its update ends. */

@@ -55,7 +55,10 @@ export interface Visit extends http.RequestOptions {
   readonly body?: string;
 }
 
-/** @param edit changes the text of the configuration, for example to shorten a wait */
+/**
+ * @param hosts those without routes stand for projects that were taken down
+ * @param edit changes the text of the configuration, for example to shorten a wait
+ */
 export async function startCaddy(
   hosts: readonly Host[],
   spec: Fields<ProxySpec> = {},
@@ -65,11 +68,17 @@ export async function startCaddy(
   const ports = { http: await reservePort(), https: await reservePort() };
   for (const { name } of hosts)
     fs.writeFileSync(join(dir, certificateFileOf(name)), selfSigned(name));
-  const config = caddyConfig(hosts, {
+  const settings = {
     thumbprint: THUMBPRINT,
     accountKey: ACCOUNT_KEY,
     spec: make("ProxySpec", spec),
-  })
+  };
+  const down = hosts.filter(({ routes }) => routes.length === 0);
+  const config = caddyConfig(
+    hosts.filter((host) => !down.includes(host)),
+    settings,
+    down,
+  )
     .replace('":443"', `"127.0.0.1:${ports.https}"`)
     .replace('":80"', `"127.0.0.1:${ports.http}"`)
     .replaceAll(/127\.0\.0\.1:2020\b/g, `127.0.0.1:${await reservePort()}`)

@@ -252,4 +252,15 @@ describe("the swarm's proxy, with Caddy and Pebble on three managers", function 
     for (const host of hosts())
       await host.run("systemctl kill --signal CONT --kill-whom main swarmd");
   });
+
+  it("shows its page with 503 while the project is down, also after a restart of the proxy", async () => {
+    const statusAt = (address: string) =>
+      curl(address, `-o /dev/null -w '%{http_code}' https://${NAME}/`);
+    await until("the managers answer", sites);
+    await run("swarm down");
+    await run("swarm service restart skep-proxy");
+    for (const address of addresses()) assert.equal(await statusAt(address), "503");
+    await run("swarm up --resolve-image never");
+    for (const address of addresses()) assert.equal(await statusAt(address), "200");
+  });
 });
