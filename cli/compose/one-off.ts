@@ -9,6 +9,7 @@ import { createNetworks } from "../../client/stack/deploy.ts";
 import { withVersions, writeVersions } from "../../client/stack/file-versions.ts";
 import { prepare, type ResolveImage } from "../../client/stack/prepare.ts";
 import { ALL_VOLUMES } from "../../client/stack/planner/questions.ts";
+import { folderOf } from "../../client/stack/same-folder.ts";
 import { mustRunNoSecondServer } from "../../client/stack/second-server.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
 import { isRunning } from "../../client/views/choose-task.ts";
@@ -27,6 +28,7 @@ import {
   placeVolumes,
 } from "../stack/data-directories.ts";
 import { copyEngineVolumes, engineVolumesOf } from "../stack/engine-volumes.ts";
+import { identityOf } from "../stack/folder-identity.ts";
 import { stackWorkOf } from "../stack/stack-work.ts";
 import { watchStack } from "../stack/watch-stack.ts";
 import { withStopped } from "./adjustments.ts";
@@ -122,7 +124,8 @@ export async function prepareRun(
   const { api, stack } = await openProjectStack(command, { building, only }, context);
   if (!project.services.some(({ deployed }) => deployed)) await checkComposeIsDown(stack, context);
   const work = stackWorkOf(api, context);
-  const options = { resolveImage, hasFiles, engineVolumes: engineVolumesOf(api, work, context) };
+  const engineVolumes = engineVolumesOf(api, work, context);
+  const options = { resolveImage, hasFiles, engineVolumes, folder: folderOf(stack, identityOf) };
   // A renamed service finds the data of its former self, which only a deployment removes.
   const given = { ...answersIn({ data }), handsOverRenamed: true };
   const [prepared, answers] = await withAnswers(given, context, (more) =>

@@ -115,6 +115,14 @@ describe("swarm compose run", function () {
     assert.equal(runningOf("shop_web")?.volumeNodeId, task.nodeId);
   });
 
+  it("runs for an admin in the folder of a team's project that is down", async () => {
+    await rig.deploy();
+    await rig.swarm("invite ada --project shop --yes");
+    await rig.compose("down");
+    assert.match(await rig.compose("run --rm --no-deps web"), /done/);
+    assert.equal(task.serviceAnnotations?.labels["skep.team"], "shop");
+  });
+
   it("goes to the node with the data, and refuses if that is not clear", async () => {
     const copyOn = (nodeId: string) => {
       const fields = { runtime: "docker", name: "shop_media", nodeId, isPresent: true };
