@@ -87,7 +87,11 @@ export function ProjectTable(props: {
         columns={columns}
         rows={rows}
         idOf={({ link }) => link}
-        empty="Nothing is deployed. In a folder with a Compose file, run swarm up."
+        empty={
+          status.TakenDown.length > 0
+            ? "No project is running."
+            : "Nothing is deployed. In a folder with a Compose file, run swarm up."
+        }
       />
       {more > 0 && <a href="#/services">and {more} more</a>}
       {status.TakenDown.length > 0 && <p>{takenDownText(status.TakenDown)}</p>}
