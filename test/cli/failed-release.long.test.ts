@@ -60,6 +60,10 @@ describe("a failed release", function () {
     const plan = await rig.swarm("stack rollback --plan app");
     assert.match(plan, /db:2 → db:1/);
     assert.doesNotMatch(plan, /web:2/);
+    // The rig has no real managers, which the status calls broken.
+    const status = await rig.swarm("status app", 2);
+    await rig.swarm(/whole project back: swarm (.*)/.exec(status)?.[1] ?? assert.fail(status));
+    assert.doesNotMatch(await rig.swarm("service ls"), /:2/);
   });
 
   /** Lets a task of `image` crash as soon as `count` of them run. */

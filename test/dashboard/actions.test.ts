@@ -9,7 +9,7 @@ import {
   teamActions,
 } from "../../dashboard/actions/access.ts";
 import type { Action, ActionWork } from "../../dashboard/actions/action.ts";
-import { findingActions } from "../../dashboard/actions/finding.ts";
+import { findingActions, isExplainedByLog } from "../../dashboard/actions/finding.ts";
 import { createObject } from "../../dashboard/actions/objects.ts";
 import { rollBackStack } from "../../dashboard/actions/service.ts";
 import { adviceParts } from "../../dashboard/core/advice.ts";
@@ -109,6 +109,12 @@ describe("the download of a volume in the dashboard", () => {
 });
 
 describe("a finding in the dashboard", () => {
+  it("leads to the log if a site's service is at fault, and not if DNS is", () => {
+    const codes = ["site-unanswered", "site-redirect-late", "site-dns-wrong"];
+    const findings = codes.map((Code) => ({ Code, Subject: { Kind: "service" } }) as Finding);
+    assert.deepEqual(findings.map(isExplainedByLog), [true, true, false]);
+  });
+
   it("offers to remove a node only when it is down", () => {
     const lists = swarm({ nodes: [node("a", "down"), node("b", "disconnected")] });
     const actions = findingsIn(lists).flatMap((one) => findingActions(one, lists));

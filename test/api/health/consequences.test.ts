@@ -97,9 +97,13 @@ describe("one finding for one cause", () => {
   });
 
   it("has a crash loop, its failed update and its site in one", () => {
-    for (const State of ["paused", "rollback_completed"]) {
+    for (const [State, Code] of [
+      ["paused", "site-unanswered"],
+      ["paused", "site-redirect-late"],
+      ["rollback_completed", "site-unanswered"],
+    ] as const) {
       const UpdateStatus = { State, Failure: "exit", CompletedAt: at(MINUTE) };
-      const Problem = { Code: "site-unanswered", Text: "refused", Next: "" };
+      const Problem = { Code, Text: "refused", Next: "" };
       const findings = findingsOf({
         services: [member("shop_web", [0, 1], { UpdateStatus })],
         tasks: crashes("shop_web"),
