@@ -146,9 +146,9 @@ function returnsAlone(
 }
 
 /**
- * The error for a new site of `next` that lacks a protection which a rollback has ended: any that this service had, or that of the
- * same site at another service of its owner. One that was removed in between has forgotten its sites, so its protection is demanded
- * of every new site in its stack.
+ * Refuses a new site of `next` without a protection that a rollback has ended. That is a protection which this service had, or
+ * which another service of its owner had for the same site. If that other service was removed and created again, it no longer
+ * knows its sites, so every new site in its stack needs its protection.
  */
 function returnsOpen({ service }: Stored, next: Service, changes: Changes): SwarmError | undefined {
   const had = new Set(sitesOf(service.get(next.id)?.spec ?? null).map(urlOf));

@@ -100,7 +100,7 @@ export async function isBehind(api: Api, user: User, built: Built): Promise<bool
 
 /**
  * For a container of a service that was removed: the image that it ran last, if `built` was deployed and the container did not
- * keep it. Only a stack with data, a site or a team still has the record that tells.
+ * keep it. Only a stack with data, a site or a team still has its release history.
  */
 export async function findRolledBackTo(
   api: Api,

@@ -66,7 +66,7 @@ export function unreported(
   });
 }
 
-/** Adds to a failed update that other services of its release have kept theirs, and how to take them back too. */
+/** If one service was rolled back while others of its release were updated, its finding names those, and the command that rolls them back. */
 export function withWayBack(
   findings: readonly Finding[],
   services: readonly Service[],

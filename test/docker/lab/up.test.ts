@@ -150,7 +150,7 @@ describe("a project with swarm up on three machines", function () {
       write(`${name}-three`);
       await run("down");
       await run("up");
-      // Without data or a site, only a team's project keeps the record that tells of the rollback.
+      // Without data or a site, only a team's project keeps its release history, and so knows of the rollback.
       assert.equal(await word(), name === "teams" ? "teams-one" : `${name}-two`);
     });
 
