@@ -6,13 +6,16 @@ import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
 import type Docker from "dockerode";
 import { digestOf } from "../../api/access/tokens.ts";
+import { checkServerCertificate } from "../../ca/server-certificate.ts";
 import { currentContext, readContext } from "../../cli/contexts/saved-context.ts";
 import { Journal } from "../../client/migrate/journal.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { silentLog } from "../../lib/log.ts";
 import { unsealed } from "../../contract/sealed-stream.ts";
 import { verified, verifyArchive } from "../../contract/volume-archive/archive.ts";
-import type { AccessToken } from "../../proto/generated.ts";
+import { dueAt } from "../../manager/sites/renewal.ts";
+import { codec, make } from "../../proto/codec.ts";
+import type { AccessToken, DrillStatus, SiteCertificate } from "../../proto/generated.ts";
 import { ImageRecords } from "../../worker/runtime/docker/images/image-records.ts";
 import { LastOutput } from "../../worker/runtime/docker/last-output.ts";
 import { inPieces } from "../fakes/tar.ts";
@@ -100,3 +103,24 @@ for (const release of ["0.4.0", "0.5.0"] as const)
       }
     });
   });
+
+describe("the records of release 0.5.0 that need containers", () => {
+  const bytesOf = (name: string) => readFile(goldenFile(`files/${name}`, "0.5.0"));
+
+  it("a site's certificate keeps its key, its open order and its back-off", async () => {
+    const written = (await factsOf("files/site-certificate", "0.5.0")) as SiteCertificate;
+    const found = codec("SiteCertificate").decode(await bytesOf("site-certificate"));
+    const order = make("CertificateOrder", { ...written.order });
+    assert.deepEqual(found, make("SiteCertificate", { ...written, order }));
+    checkServerCertificate(found.chain, found.key, [found.id]);
+    const proxy = { ...make("Proxy"), spec: make("ProxySpec", { acmeDirectory: found.issuer }) };
+    assert.equal(dueAt(found, proxy, found.failedAtMs), written.retryAtMs);
+  });
+
+  it("a service keeps the results of its drills", async () => {
+    const written = (await factsOf("files/drilled-service", "0.5.0")) as DrillStatus;
+    const { drillStatus } = codec("Service").decode(await bytesOf("drilled-service"));
+    const failure = make("DrillFailure", { ...written.failure });
+    assert.deepEqual(drillStatus, make("DrillStatus", { ...written, failure }));
+  });
+});

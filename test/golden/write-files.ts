@@ -1,8 +1,8 @@
 /**
- * Writes the files that only a Docker Engine or a migration would cause into the directory that is its argument. make.sh runs
+ * Writes the files that only a Docker Engine, a running proxy or a migration would cause into the directory that is its argument. make.sh runs
  * a copy in the release's checkout, so they are written by the release's code.
  */
-import { copyFileSync } from "node:fs";
+import { copyFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import type Docker from "dockerode";
@@ -11,8 +11,11 @@ import { assert } from "../../lib/assert.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { encodeFrame, LOG_FRAMES } from "../../lib/frames.ts";
 import { openLog } from "../../lib/log.ts";
+import { failed, issued } from "../../manager/sites/renewal.ts";
+import { codec, make } from "../../proto/codec.ts";
 import { ImageRecords } from "../../worker/runtime/docker/images/image-records.ts";
 import { LastOutput } from "../../worker/runtime/docker/last-output.ts";
+import { serverCertificate } from "../fakes/certificates.ts";
 
 const directory = process.argv[2];
 assert(directory !== undefined, "a directory is given");
@@ -35,6 +38,32 @@ const docker = {
 } as unknown as Docker;
 const output = new LastOutput(join(directory, "last-output"), { docker, clock: systemClock, log });
 await output.keep("task", { id: "container", tty: false }, new AbortController().signal);
+
+// The record of a site's certificate, as the store encodes it. Its renewal has an open order, and has failed once.
+const [id, issuer] = ["shop.invalid", "https://acme.invalid/directory"];
+const keyed = { ...(await serverCertificate(id)), issuer, renewalsDone: 0 };
+const certified = issued(make("SiteCertificate", { id }), keyed, Date.now());
+const order = make("CertificateOrder", { directory: issuer, key: keyed.key, url: `${issuer}/1` });
+const renewing = failed({ ...certified, order }, "the server is busy", "", certified.renewAtMs);
+writeFileSync(join(directory, "site-certificate"), codec("SiteCertificate").encode(renewing));
+writeFileSync(join(directory, "site-certificate.json"), JSON.stringify(renewing));
+
+// A service whose first set has passed its drill, and whose second has failed it.
+const failure = { set: "second", atMs: 4_000, reason: "exit", exitCode: 1, output: "no rows" };
+const drills = make("DrillStatus", {
+  check: "test -s /data/rows",
+  dueSinceMs: 5_000,
+  triedAtMs: 3_000,
+  backupAtMs: 2_000,
+  error: "no node has room",
+  passedAtMs: 1_000,
+  passedSets: ["first"],
+  failure,
+  failedSets: ["second"],
+});
+const drilled = make("Service", { id: "db", drillStatus: drills });
+writeFileSync(join(directory, "drilled-service"), codec("Service").encode(drilled));
+writeFileSync(join(directory, "drilled-service.json"), JSON.stringify(drills));
 
 const file = join(directory, "migration.json");
 copyFileSync(join(import.meta.dirname, "migration-1/migration.json"), file);
