@@ -25,7 +25,7 @@ const REMEDIES: Readonly<Record<string, string>> = {
   "site-range-unusable":
     "put the visitors' own addresses into skep.https.allow. If they are among the trusted proxies, trust only your CDN or balancer: swarm proxy enable --trusted-proxy RANGE. If they are in the range of ingress, use a password",
   "site-visitors-unknown":
-    "name the CDN or balancer with swarm proxy enable --trusted-proxy RANGE, and let it add X-Forwarded-For. If it forwards TCP, add --proxy-protocol, and then switch on its PROXY protocol. If it can do neither, do not trust it, and use skep.https.password instead of skep.https.allow",
+    "name each CDN and balancer in front, but no router, with swarm proxy enable --trusted-proxy RANGE, and let it add X-Forwarded-For. If it forwards TCP, add --proxy-protocol, and then switch on its PROXY protocol. If it can do neither, do not trust it, and use skep.https.password instead of skep.https.allow",
   "site-port-closed":
     "if that node is up, open the port in its firewall, and see whether it has a proxy: swarm service ps skep-proxy",
   "site-redirect-loop":

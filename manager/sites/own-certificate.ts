@@ -41,13 +41,19 @@ function parse(view: StoreView, spec: ServiceSpec, id: string): Keyed {
   return { pem: `${normalizePem(text)}${key}\n`, expiresAtMs: Date.parse(leaf.validTo) };
 }
 
+/** Empty if the service names no certificate. */
+export function certificateSecretId(spec: ServiceSpec): string {
+  if (!spec.https?.certificate) return "";
+  return mountedCertificate(spec)?.secretId ?? spec.https.certificateId;
+}
+
 /** Undefined if the service names none. Throws `invalid` unless it is valid for all of the service's sites. */
 export function ownCertificate(view: StoreView, spec: ServiceSpec | null): Keyed | undefined {
   const { https } = spec ?? {};
   if (!spec || !https?.certificate) return undefined;
-  const id = mountedCertificate(spec)?.secretId ?? https.certificateId;
+  const id = certificateSecretId(spec);
   try {
-    const known = view.secret.get(id) && parsed.get(https);
+    const known = parsed.get(https);
     const keyed = known?.id === id ? known.keyed : parse(view, spec, id);
     parsed.set(https, { id, keyed });
     return keyed;

@@ -104,11 +104,15 @@ function passwordsIn(view: StoreView): readonly Secret[] {
   );
 }
 
-function wantedIn(view: StoreView, temporary: string | undefined): Wanted | undefined {
+function wantedIn(
+  view: StoreView,
+  temporary: string | undefined,
+  nowMs: number,
+): Wanted | undefined {
   const proxy = proxyOf(view);
   if (!proxy) return undefined;
   const hosts = hostsOf(view, proxy);
-  const down = downHostsOf(view, hosts);
+  const down = downHostsOf(view, hosts, nowMs);
   const holds = [...holdFilesOf(view, hosts), ...closedFilesOf(hosts)];
   const digests = Object.fromEntries([
     ...[...hosts, ...down].map(({ name, digest }) => [name, digest] as const),
@@ -185,7 +189,7 @@ class ProxyUpdates implements Controller {
       this.#temporary ??= await abortable(temporaryCertificate(proxy, this.#modules), signal);
     const { view } = this.#modules.store;
     await hashAhead(passwordsIn(view), this.#modules.clock, signal);
-    const latest = wantedIn(view, this.#temporary);
+    const latest = wantedIn(view, this.#temporary, this.#modules.clock.now());
     const isSame =
       latest?.config === this.#wanted?.config &&
       isDeepStrictEqual(latest?.digests, this.#wanted?.digests);

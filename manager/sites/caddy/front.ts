@@ -1,4 +1,5 @@
 /** What Caddy takes from a CDN or balancer in front of it. */
+import { isWildcardName } from "../../../contract/sites/site-option.ts";
 import type { ProxySpec } from "../../../proto/generated.ts";
 import type { Host } from "../site-lookup.ts";
 import { redirectToHttps } from "./redirects.ts";
@@ -49,6 +50,14 @@ export const FORWARDED_BY_STRANGER = {
   vars: { trusted_proxy: ["false"] },
 } as const;
 
+/** Runs `handle` if a request has passed several proxies, and the client is taken to be one of them, because that is not trusted. */
+export function ifClientIsHop(handle: readonly object[]): object {
+  const several = { "X-Forwarded-For": { name: "first", pattern: "^([0-9.]+|[0-9a-f:]+)," } };
+  const isFirst = { vars: { client_ip: ["{http.regexp.first.1}"] } };
+  const routes = [{ match: [{ not: [isFirst] }], handle }];
+  return { match: [{ header_regexp: several }], handle: [{ handler: "subroute", routes }] };
+}
+
 /** Marks the requests of {@link HIDDEN_VISITOR}, so that no site has to repeat the ranges. */
 export function hiddenVisitorRoutes({ trustedProxies: ranges }: ProxySpec): readonly object[] {
   const handle = [{ handler: "vars", hidden_visitor: "yes" }];
@@ -72,8 +81,12 @@ export function redirectRoutes(
   const fronted = hosts.filter(({ leavesTls }) => leavesTls).map(({ name }) => name);
   if (fronted.length === 0) return [others];
   // Many proxies name no scheme unless they are told to. For these sites the user has named it.
+  // A wildcard among them does not speak for a name that has a site of its own.
+  const own = hosts.flatMap(({ name, leavesTls }) =>
+    leavesTls || isWildcardName(name) ? [] : name,
+  );
   const silent = {
-    match: [{ host: fronted, ...isTrusted, header: { [SCHEME]: null } }],
+    match: [{ host: fronted, not: [{ host: own }], ...isTrusted, header: { [SCHEME]: null } }],
     handle: [{ handler: "headers", request: { set: { [SCHEME]: ["https"] } } }],
   };
   return [silent, others];

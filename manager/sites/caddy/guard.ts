@@ -2,7 +2,7 @@
 import { accountsIn, type Account } from "../passwords.ts";
 import type { Guard } from "../site-lookup.ts";
 import { answer } from "./answers.ts";
-import { FORWARDED_BY_STRANGER, HIDDEN_VISITOR, NOT_FORWARDED } from "./front.ts";
+import { FORWARDED_BY_STRANGER, HIDDEN_VISITOR, ifClientIsHop, NOT_FORWARDED } from "./front.ts";
 import { LOCKED_PAGE } from "./pages.ts";
 
 /** A pattern for how the Base64 of `name:PASSWORD` begins. Its last digit may hold bits of the password too. */
@@ -67,17 +67,19 @@ const UNKNOWN_ADDRESS =
 function rangeRoutes(allow: readonly string[]): readonly object[] {
   const isOutside = { not: [{ client_ip: { ranges: allow } }] };
   const unnamed = { "Skep-Proxy": ["unnamed"], [PEER_HEADER]: ["{http.request.remote.host}"] };
+  const untrusted = answer(403, { headers: { "Skep-Proxy": ["untrusted"] } });
+  const refusals = [
+    { match: [FORWARDED_BY_STRANGER], handle: untrusted },
+    ifClientIsHop(untrusted),
+    { handle: answer(403) },
+  ];
   return [
     {
       match: [{ ...HIDDEN_VISITOR, ...NOT_FORWARDED }],
       handle: answer(403, { headers: unnamed, body: UNKNOWN_ADDRESS }),
     },
     { match: [HIDDEN_VISITOR], handle: answer(403, { body: UNKNOWN_ADDRESS }) },
-    {
-      match: [{ ...isOutside, ...FORWARDED_BY_STRANGER }],
-      handle: answer(403, { headers: { "Skep-Proxy": ["untrusted"] } }),
-    },
-    { match: [isOutside], handle: answer(403) },
+    { match: [isOutside], handle: [{ handler: "subroute", routes: refusals }] },
   ];
 }
 

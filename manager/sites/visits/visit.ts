@@ -296,13 +296,17 @@ export class Visit {
 
   /**
    * Whether the site's ranges were applied to a server in front instead of the leader. A leader inside a trusted range is refused
-   * like such a server. They differ in their address, or, on one node, in the port that the leader has called.
+   * as `unnamed` too, which is no fault. So that refusal counts in two cases:
+   * - Caddy has seen another address than the leader's.
+   * - The leader has called another port than the proxy's, so a server on its own node has relayed the call. With the PROXY
+   *   protocol this proves nothing, because a working balancer would have passed on the same address.
    */
   #frontFault({ headers, localAddress }: WebReply, { ports }: Entrance): Page | undefined {
     const own = headers["skep-proxy"];
     if (own !== "unnamed") return own === "untrusted" ? own : undefined;
     const { proxies, acceptsProxyProtocol } = this.#plan;
-    const isRelayed = !acceptsProxyProtocol && ports.https !== proxies[0]?.ports.https;
+    const isRelayed =
+      !acceptsProxyProtocol && proxies.some((one) => one.ports.https !== ports.https);
     return isRelayed || headers[PEER_HEADER.toLowerCase()] !== localAddress ? own : undefined;
   }
 

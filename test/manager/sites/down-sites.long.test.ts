@@ -26,4 +26,16 @@ describe("the sites of a project that was taken down, in real Caddy", function (
         await caddy.stop();
       }
     });
+
+  it("do not take the redirect to HTTPS from a site below a wildcard that left TLS to a proxy", async () => {
+    const wildcard = { ...down("*.any.test"), leavesTls: true };
+    const caddy = await startCaddy([live, wildcard], { trustedProxies: ["127.0.0.1/32"] });
+    try {
+      const statusOf = async (name: string) =>
+        (await caddy.visit("/api", { name, isPlain: true })).status;
+      assert.deepEqual([await statusOf(live.name), await statusOf("one.any.test")], [308, 503]);
+    } finally {
+      await caddy.stop();
+    }
+  });
 });

@@ -5,7 +5,7 @@ import { silentLog } from "../../../lib/log.ts";
 import { SeededRandom } from "../../../lib/random.ts";
 import { downHostsOf } from "../../../manager/sites/down-sites.ts";
 import { runProxyUpdates } from "../../../manager/sites/proxy-updates.ts";
-import { hostsOf, proxyOf } from "../../../manager/sites/site-lookup.ts";
+import { hostsOf, NAMES_MAX, proxyOf } from "../../../manager/sites/site-lookup.ts";
 import { make } from "../../../proto/codec.ts";
 import type { AccessInput, AccessOutput } from "../../../proto/generated.ts";
 import { openProjectRig, type ProjectRig } from "../../cli/project-rig.ts";
@@ -20,15 +20,15 @@ describe("the sites of a project that was taken down", function () {
   let rig: ProjectRig;
   beforeEach(async () => {
     rig = await openProjectRig();
-    const certificate = make("SiteCertificate", { id: NAME, chain: "chain", key: "key" });
+    const certificate = make("SiteCertificate", { id: NAME, chain: "chain", expiresAtMs: 4e12 });
     await rig.cluster.store.update((tx) => tx.create("siteCertificate", certificate));
     await rig.up(WEB, `--https web=${NAME}:80`);
   });
   afterEach(() => rig.close());
 
-  function down(): readonly string[] {
+  function down(nowMs = Date.now()): readonly string[] {
     const { view } = rig.cluster.store;
-    return downHostsOf(view, hostsOf(view, proxyOf(view)!)).map(({ name }) => name);
+    return downHostsOf(view, hostsOf(view, proxyOf(view)!), nowMs).map(({ name }) => name);
   }
   async function createSecret(name: string): Promise<void> {
     const { chain, key } = await serverCertificate(name);
@@ -63,11 +63,23 @@ describe("the sites of a project that was taken down", function () {
     }
   });
 
-  it("are not those that a running project has given up", async () => {
-    await rig.up(`${WEB}\n  other: { image: other:1 }`);
+  it("count while other services of the project still run, but not if the site itself was removed", async () => {
+    const both = `${WEB}\n  other: { image: other:1, command: work }`;
+    await rig.up(both);
     await rig.swarm("service rm shop_web");
-    assert.equal(rig.cluster.store.view.stack.get("shop")?.removed.length, 1);
+    assert.deepEqual(down(), [NAME]);
+    await rig.up(both, "--https web=");
     assert.deepEqual(down(), []);
+  });
+
+  it("are the latest ones if there are too many", async () => {
+    await rig.swarm("stack rm shop");
+    const sites = Array.from({ length: NAMES_MAX }, (_, at) =>
+      make("Site", { name: `x${at}.test` }),
+    );
+    const removed = [make("ServiceSpec", { https: make("Https", { sites, leavesTls: true }) })];
+    await rig.cluster.store.update((tx) => tx.create("stack", make("Stack", { id: "x", removed })));
+    assert.deepEqual([down().length, down().includes(NAME)], [NAMES_MAX, false]);
   });
 
   it("give way to a service with the name, or with a wildcard for it", async () => {
@@ -84,11 +96,12 @@ describe("the sites of a project that was taken down", function () {
     assert.deepEqual(down(), []);
   });
 
-  it("keep a user's certificate only as long as its secret", async () => {
+  it("keep a user's certificate only while it is valid, and its secret exists", async () => {
     await createSecret("own.test");
     await rig.up(WEB, "--https web=own.test:80 --https-option web.certificate=own");
     await rig.swarm("stack rm shop");
     assert.deepEqual(down(), ["own.test"]);
+    assert.deepEqual(down(Date.now() + 2 * 86_400_000), []);
     await rig.swarm("secret rm own");
     assert.deepEqual(down(), []);
   });

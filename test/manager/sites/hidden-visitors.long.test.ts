@@ -37,11 +37,13 @@ function tcp({ from = BALANCER, hasHeader = false } = {}): Front {
     });
 }
 
-function ending({ namesClient = true } = {}): Front {
+/** @param cdn a hop before this server */
+function ending({ namesClient = true, cdn = "" } = {}): Front {
   const pem = selfSigned("cdn.test");
   return (caddy) =>
     https.createServer({ key: pem, cert: pem }, ({ url, socket }, response) => {
-      const sent = namesClient ? { "X-Forwarded-For": socket.remoteAddress } : {};
+      const hops = [socket.remoteAddress, cdn].filter(Boolean).join(", ");
+      const sent = namesClient ? { "X-Forwarded-For": hops } : {};
       caddy.visit(url!, { headers: sent, localAddress: BALANCER }).then(
         ({ status, headers, bytes }) => response.writeHead(status!, headers).end(bytes),
         () => response.destroy(),
@@ -66,7 +68,7 @@ describe("the leader's visit of a site with ranges, in real Caddy", function () 
     };
     const app = http.createServer((_, response) => response.end());
     const route = routeTo(await portOf(app), {}, { guard: { allow: [allow] } });
-    const trustedProxies = trusted ? [trusted] : [];
+    const trustedProxies = trusted.split(" ").filter(Boolean);
     const caddy = await startCaddy([hostWith(route)], { trustedProxies, acceptsProxyProtocol });
     const server = front?.(caddy);
     try {
@@ -110,6 +112,12 @@ describe("the leader's visit of a site with ranges, in real Caddy", function () 
     assert.deepEqual(await verdict(ending({ namesClient: false }), ALL), REFUSED);
     assert.deepEqual(await verdict(ending(), ""), REFUSED);
     assert.deepEqual(await verdict(ending(), "198.51.100.0/24"), REFUSED);
+  });
+
+  it("finds a CDN that is not trusted before a balancer that is", async () => {
+    const both = ending({ cdn: "198.51.100.7" });
+    assert.deepEqual(await verdict(both, `${BALANCER}/32`), REFUSED);
+    assert.deepEqual(await verdict(both, `${BALANCER}/32 198.51.100.0/24`), WELL);
   });
 
   it("takes its own refusal for an answer if its address has arrived, trusted or not", async () => {
