@@ -1,5 +1,8 @@
-/** Suggests `shop_web` after a command has failed to find `web`, the service's name in its Compose file, outside the project's folder. */
-import { catching, type Api } from "../client/api.ts";
+/**
+ * Suggests `shop_web` after a command has failed to find `web`, the service's name in its Compose file, outside the project's folder.
+ * If it has failed to find `shop_web`, that project may be down.
+ */
+import { catching, send, type Api } from "../client/api.ts";
 import { STACK_LABEL } from "../contract/api/labels.ts";
 import { hasReason, onCode } from "../lib/errors.ts";
 import type { Context } from "./context.ts";
@@ -31,11 +34,18 @@ export async function suggestServices(missing: MissingServices, { err }: Context
   const [api] = missing.values();
   if (!api) return;
   const { listServices } = await import("../client/calls/services.ts");
-  const specs = (await listServices(api, {}, false).catch(onCode([]))).map(({ Spec }) => Spec);
+  const services = await listServices(api, {}, false).catch(onCode(undefined));
+  if (!services) return;
+  const specs = services.map(({ Spec }) => Spec);
   for (const name of missing.keys()) {
     if (specs.some(({ Name }) => Name === name)) continue;
     const meant = specs.filter(({ Name, Labels }) => Name === `${Labels?.[STACK_LABEL]}_${name}`);
     if (meant.length > 0)
       err.write(`Did you mean ${meant.map(({ Name }) => Name).join(" or ")}?\n`);
   }
+  const running = new Set(specs.map(({ Labels }) => Labels?.[STACK_LABEL]));
+  const records = await send(api, "GET /skep/v1/stacks").catch(onCode([]));
+  for (const { Name, IsCompose, Services = [] } of records)
+    if (IsCompose && !running.has(Name) && Services.some((one) => missing.has(one.Name)))
+      err.write(`Project ${Name} was taken down. First run swarm up in its folder.\n`);
 }

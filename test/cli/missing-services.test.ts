@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { openProjectRig } from "./project-rig.ts";
 import { openReleaseRig, type ReleaseRig } from "./release-rig.ts";
 
 describe("a service that is named without its stack", function () {
@@ -35,5 +36,21 @@ describe("a service that is named without its stack", function () {
   it("is not suggested for a part of its name, or if it is in no stack", async () => {
     for (const name of ["db", "cache"])
       assert.doesNotMatch(await rig.swarm(`logs ${name}`, 1), /Did you mean/);
+  });
+});
+
+describe("a service of a project that was taken down", () => {
+  it("is missing with the advice to start the project", async () => {
+    const rig = await openProjectRig();
+    try {
+      await rig.up('  db: { image: "db:1", volumes: ["data:/data"] }\nvolumes: { data: {} }');
+      assert.doesNotMatch(await rig.swarm("backup restore shop_db", 1), /taken down/);
+      await rig.swarm("stack rm shop");
+      for (const line of ["backup restore shop_db", "logs shop_db"])
+        assert.match(await rig.swarm(line, 1), /\nProject shop was taken down.*swarm up/);
+      assert.doesNotMatch(await rig.swarm("logs shop_other", 1), /taken down/);
+    } finally {
+      await rig.close();
+    }
   });
 });
