@@ -7,7 +7,7 @@ import { make } from "../proto/codec.ts";
 import type { Handover, Https, Service, ServiceSpec, Site, Stack } from "../proto/generated.ts";
 import { isOpen } from "./handover.ts";
 import { labelOf, nameOf, ownerOf } from "./owner.ts";
-import { sitesOf } from "./sites.ts";
+import { removedSpecs, sitesOf } from "./sites.ts";
 
 /** By the names of their options. */
 const KINDS = ["password", "allow"] as const;
@@ -92,6 +92,10 @@ function optionsOf({ spec }: Pick<Claim, "spec">, flag: string, separator: strin
   return kinds.map((kind) => `${flag}${kind}${separator}${valueOf(kind)}`).join(" ");
 }
 
+function giveAgain(former: Pick<Claim, "spec">): string {
+  return `Give that again with the site; you can end it afterwards. Write it in the file, or add ${optionsOf(former, "--https-option SERVICE.", "=")} to swarm up, or ${optionsOf(former, "--https-", " ")} to swarm service update`;
+}
+
 function refusal(site: Claim, above: Claim, kind: Kind): SwarmError {
   const name = nameOf(site);
   return failedPrecondition(
@@ -170,10 +174,34 @@ function returnsOpen({ service }: Stored, next: Service, changes: Changes): Swar
     if (!site || !isProtected(spec)) continue;
     const labels = KINDS.filter((kind) => has(spec, kind)).map((kind) => `skep.https.${kind}`);
     return failedPrecondition(
-      `${urlOf(site)} of service ${nameOf(next)} would be without the ${labels.join(" and ")} that ${nameOf(former)} had before its rollback. ` +
-        `Give that again with the site; you can end it afterwards. Write it in the file, or add ${optionsOf({ spec }, "--https-option SERVICE.", "=")} to swarm up, or ${optionsOf({ spec }, "--https-", " ")} to swarm service update`,
+      `${urlOf(site)} of service ${nameOf(next)} would be without the ${labels.join(" and ")} that ${nameOf(former)} had before its rollback. ${giveAgain({ spec })}`,
     );
   }
+  return undefined;
+}
+
+/**
+ * Refuses a new site of `next` without the protection that it had when another stack of its owner was taken down, as before its
+ * folder was renamed. Within one stack, the planner carries the protection over.
+ */
+function returnsElsewhere({ service, stack }: Stored, next: Service): SwarmError | undefined {
+  const isServed = (site: Site): boolean =>
+    claimsOf(service.by("site", site.name)).some((one) => urlOf(one) === urlOf(site));
+  const added = sitesOf(next.spec).filter((site) => site.port !== 0 && !isServed(site));
+  if (added.length === 0) return undefined;
+  const own = removedSpecs(stack.all()).filter((spec) => ownerOf(spec) === ownerOf(next.spec));
+  const claims = groupBy(claimsOf(own.map((spec) => ({ spec }))), urlOf);
+  for (const site of added)
+    for (const claim of claims.get(urlOf(site)) ?? []) {
+      const former = labelOf(claim.spec, STACK_LABEL);
+      // What other stacks had before this one had the site is settled.
+      if (former === labelOf(next.spec, STACK_LABEL)) break;
+      const lacking = KINDS.filter((kind) => has(claim.spec, kind) && !has(next.spec, kind));
+      if (lacking.length > 0)
+        return failedPrecondition(
+          `${urlOf(site)} of service ${nameOf(next)} would be without the ${lacking.map((kind) => `skep.https.${kind}`).join(" and ")} that it had in stack ${former}. ${giveAgain(claim)}`,
+        );
+    }
   return undefined;
 }
 
@@ -223,7 +251,8 @@ function lostInheritance(stored: Stored, changes: Changes): SwarmError | undefin
 /** The error for a change that would take a protection from a site without its user having named it; undefined if it takes none. */
 export function lostProtection(stored: Stored, changes: Changes): SwarmError | undefined {
   const [open] = [...changes.values()].flatMap(
-    (next) => (next && returnsOpen(stored, next, changes)) ?? [],
+    (next) =>
+      (next && (returnsOpen(stored, next, changes) ?? returnsElsewhere(stored, next))) ?? [],
   );
   return open ?? lostInheritance(stored, changes);
 }

@@ -7,6 +7,7 @@ import type {
   Service,
   ServiceSpec,
   Site,
+  Stack,
   TaskSpec,
 } from "../proto/generated.ts";
 import { ownerOf } from "./owner.ts";
@@ -64,6 +65,14 @@ export function sitesOf(spec: ServiceSpec | null): readonly Site[] {
     ({ name, path }) => path === "" && !name.startsWith("www.") && !isWildcardName(name),
   );
   return [...sites, ...roots.map(({ name }) => ({ name: `www.${name}`, path: "", port: 0 }))];
+}
+
+/** The specs of all stacks' removed services, the latest first. */
+export function removedSpecs(stacks: Iterable<Stack>): readonly ServiceSpec[] {
+  const changedAt = ({ meta }: Stack): number => meta?.version?.index ?? 0;
+  return [...stacks]
+    .sort((a, b) => changedAt(b) - changedAt(a))
+    .flatMap(({ removed }) => removed.toReversed());
 }
 
 /** The services that get requests for `name` or would lose some to it: a wildcard overlaps with the names that it covers. */

@@ -1,6 +1,6 @@
 /** The sites of a stack's removed services, as after `swarm down`. Their visitors get the page with status 503, instead of a failed handshake. */
-import { sitesOf, wildcardOf } from "../../model/sites.ts";
-import type { ServiceSpec, Stack } from "../../proto/generated.ts";
+import { removedSpecs, sitesOf, wildcardOf } from "../../model/sites.ts";
+import type { ServiceSpec } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import { certificateSecretId, ownCertificate, type Keyed } from "./own-certificate.ts";
 import { digestOf, NAMES_MAX, type Host } from "./site-lookup.ts";
@@ -11,15 +11,13 @@ export type DownHost = Omit<Host, "routes" | "isOwn">;
 /** For each name that no service has now, also not by a wildcard, the spec that had it last. */
 function lastSpecs(view: StoreView, hosts: readonly Host[]): ReadonlyMap<string, ServiceSpec> {
   const served = new Set(hosts.map(({ name }) => name));
-  const changedAt = ({ meta }: Stack): number => meta?.version?.index ?? 0;
   const specs = new Map<string, ServiceSpec>();
-  for (const stack of [...view.stack.all()].sort((a, b) => changedAt(b) - changedAt(a)))
-    for (const spec of stack.removed.toReversed())
-      for (const { name } of sitesOf(spec)) {
-        if (specs.size === NAMES_MAX) return specs;
-        if (!specs.has(name) && !served.has(name) && !served.has(wildcardOf(name)))
-          specs.set(name, spec);
-      }
+  for (const spec of removedSpecs(view.stack.all()))
+    for (const { name } of sitesOf(spec)) {
+      if (specs.size === NAMES_MAX) return specs;
+      if (!specs.has(name) && !served.has(name) && !served.has(wildcardOf(name)))
+        specs.set(name, spec);
+    }
   return specs;
 }
 

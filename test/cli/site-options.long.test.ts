@@ -53,6 +53,20 @@ describe("the options of a project's sites", function () {
   const LOCK = "--https-option web.password=staff --https-option web.allow=10.0.0.0/8";
   const LOCKED = ["shop_web=staff", "shop_web=10.0.0.0/8"];
 
+  it("are demanded of another project that takes the site after down, and can be ended there", async () => {
+    await rig.up(web(), `${SITE} ${LOCK}`);
+    await rig.swarm("stack rm shop");
+    const refusal = await rig.up(web(), `-p new ${SITE}`, 1);
+    const [, advice = ""] = /had in stack shop.* add (.*) to swarm up/.exec(refusal) ?? [];
+    await rig.swarm("service create -d --name loose --https shop.test:80 app:1", 1);
+    await rig.up(web(), `-p new ${SITE} ${advice.replaceAll("SERVICE", "web")}`);
+    assert.deepEqual(await protection(), ["new_web=staff", "new_web=10.0.0.0/8"]);
+    await rig.up(web(), "-p new --https-option web.password= --https-option web.allow=");
+    await rig.swarm("stack rm new");
+    await rig.up(web(), "-p new");
+    assert.deepEqual(await protection(), ["", ""]);
+  });
+
   it("end with their site only if they are named", async () => {
     await rig.up(web(), `${SITE} ${LOCK}`);
     const unlock = "--https-option web.password= --https-option web.allow=";
