@@ -13,7 +13,7 @@ const REMEDIES: Readonly<Record<string, string>> = {
   "site-dns-wrong":
     "point the name at the nodes, and open the proxy's ports there. If a CDN or another server stands in front, point the name at that, and see that it runs and forwards everything to the proxy. If only the managers cannot reach it: swarm proxy enable --skip-dns-check",
   "site-front-failing":
-    "see that the CDN or balancer in front runs, has that address, and forwards everything to the proxy. If only the managers cannot reach it: swarm proxy enable --skip-dns-check",
+    "see that the CDN or balancer in front runs, has that address, and forwards everything to the proxy. If it sends the PROXY protocol: swarm proxy enable --proxy-protocol. If only the managers cannot reach it: swarm proxy enable --skip-dns-check",
   "site-challenge-not-forwarded":
     "let the server on port 80 of that address forward /.well-known/acme-challenge/ to the proxy's HTTP port, with the header Host. If the address is not yours, correct it in DNS",
   "site-redirect-broken":
@@ -25,7 +25,7 @@ const REMEDIES: Readonly<Record<string, string>> = {
   "site-range-unusable":
     "put the visitors' own addresses into skep.https.allow. If they are among the trusted proxies, trust only your CDN or balancer: swarm proxy enable --trusted-proxy RANGE. If they are in the range of ingress, use a password",
   "site-visitors-unknown":
-    "name each CDN and balancer in front, but no router, with swarm proxy enable --trusted-proxy RANGE, and let it add X-Forwarded-For. If it forwards TCP, add --proxy-protocol, and then switch on its PROXY protocol. If it can do neither, do not trust it, and use skep.https.password instead of skep.https.allow",
+    "each CDN or balancer in front must be trusted (swarm proxy enable --trusted-proxy RANGE), and must pass on its visitors' addresses: in X-Forwarded-For, or, if it forwards TCP, with the PROXY protocol, switched on there and with --proxy-protocol. If it cannot, do not trust it, and use skep.https.password instead of skep.https.allow",
   "site-port-closed":
     "if that node is up, open the port in its firewall, and see whether it has a proxy: swarm service ps skep-proxy",
   "site-redirect-loop":

@@ -151,6 +151,8 @@ async function enable(command: SwarmCommand, flags: EnableFlags, context: Contex
     );
   if (settings.TrustedProxies)
     context.out.write(`The proxy trusts ${settings.TrustedProxies.join(", ") || "no other"}.\n`);
+  if (settings.ProxyProtocol !== undefined)
+    context.out.write(`The PROXY protocol is ${settings.ProxyProtocol ? "on" : "off"}.\n`);
   const source = settings.ACMEDirectory
     ? `${new URL(settings.ACMEDirectory).host}, whose terms of service apply`
     : "the swarm's own CA. Your clients need to trust it: swarm proxy ca";

@@ -31,7 +31,7 @@ export interface WebReply {
   /** The start of the body. It is only compared, and never stored, logged or shown. */
   readonly text: string;
   /** The leader's end of the connection. */
-  readonly localAddress?: string | undefined;
+  readonly localPort?: number | undefined;
 }
 
 export interface Web {
@@ -100,9 +100,9 @@ export const systemWeb: Web = {
     });
     if (!reply) return undefined;
     const status = reply.statusCode ?? 0;
-    const { localAddress } = reply.socket;
+    const { localPort } = reply.socket;
     const text = status === textStatus ? await textOf(reply) : "";
     request.destroy();
-    return { status, headers: reply.headers, text, localAddress };
+    return { status, headers: reply.headers, text, localPort };
   },
 };

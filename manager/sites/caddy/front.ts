@@ -42,23 +42,7 @@ export const FORWARDED_HEADERS = {
 /** Matches a request whose client is still a trusted proxy, which has therefore not named its visitor. */
 export const HIDDEN_VISITOR = { vars: { hidden_visitor: ["yes"] } } as const;
 
-export const NOT_FORWARDED = { header: { "X-Forwarded-For": null } } as const;
-
-/** Matches a request that names a visitor, but does not come from a trusted proxy. */
-export const FORWARDED_BY_STRANGER = {
-  header: { "X-Forwarded-For": [] },
-  vars: { trusted_proxy: ["false"] },
-} as const;
-
-/** Runs `handle` if a request has passed several proxies, and the client is taken to be one of them, because that is not trusted. */
-export function ifClientIsHop(handle: readonly object[]): object {
-  const several = { "X-Forwarded-For": { name: "first", pattern: "^([0-9.]+|[0-9a-f:]+)," } };
-  const isFirst = { vars: { client_ip: ["{http.regexp.first.1}"] } };
-  const routes = [{ match: [{ not: [isFirst] }], handle }];
-  return { match: [{ header_regexp: several }], handle: [{ handler: "subroute", routes }] };
-}
-
-/** Marks the requests of {@link HIDDEN_VISITOR}, so that no site has to repeat the ranges. */
+/** Marks those requests, so that no site has to repeat the ranges. */
 export function hiddenVisitorRoutes({ trustedProxies: ranges }: ProxySpec): readonly object[] {
   const handle = [{ handler: "vars", hidden_visitor: "yes" }];
   return ranges.length === 0 ? [] : [{ match: [{ client_ip: { ranges } }], handle }];

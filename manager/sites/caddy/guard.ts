@@ -1,9 +1,8 @@
 /** The routes that keep visitors out of a site. They come before all that answers for it. */
 import { accountsIn, type Account } from "../passwords.ts";
 import type { Guard } from "../site-lookup.ts";
-import { answer } from "./answers.ts";
-import { FORWARDED_BY_STRANGER, HIDDEN_VISITOR, ifClientIsHop, NOT_FORWARDED } from "./front.ts";
 import { LOCKED_PAGE } from "./pages.ts";
+import { rangeRoutes } from "./ranges.ts";
 
 /** A pattern for how the Base64 of `name:PASSWORD` begins. Its last digit may hold bits of the password too. */
 function encodedStart(name: string): string {
@@ -52,35 +51,6 @@ const NOT_SHARED = {
 /** Whether nobody gets in, because the passwords cannot be read. */
 export function isLocked({ password }: Guard): boolean {
   return password !== undefined && (!password.secret || accountsIn(password.secret).length === 0);
-}
-
-/** With a refusal of the kind `unnamed`: the address from which the request has reached Caddy. */
-export const PEER_HEADER = "Skep-Peer";
-
-const UNKNOWN_ADDRESS =
-  "This site admits only some addresses, and yours is not known: the request comes from a trusted proxy that has named no visitor outside the trusted ranges.\n";
-
-/**
- * A trusted proxy's own address admits nobody, because it stands for all its visitors. Two refusals have a header, from which
- * `../visits/visit.ts` learns that a server in front keeps every visitor out.
- */
-function rangeRoutes(allow: readonly string[]): readonly object[] {
-  const isOutside = { not: [{ client_ip: { ranges: allow } }] };
-  const unnamed = { "Skep-Proxy": ["unnamed"], [PEER_HEADER]: ["{http.request.remote.host}"] };
-  const untrusted = answer(403, { headers: { "Skep-Proxy": ["untrusted"] } });
-  const refusals = [
-    { match: [FORWARDED_BY_STRANGER], handle: untrusted },
-    ifClientIsHop(untrusted),
-    { handle: answer(403) },
-  ];
-  return [
-    {
-      match: [{ ...HIDDEN_VISITOR, ...NOT_FORWARDED }],
-      handle: answer(403, { headers: unnamed, body: UNKNOWN_ADDRESS }),
-    },
-    { match: [HIDDEN_VISITOR], handle: answer(403, { body: UNKNOWN_ADDRESS }) },
-    { match: [isOutside], handle: [{ handler: "subroute", routes: refusals }] },
-  ];
 }
 
 export function guardRoutes({ allow, password }: Guard): readonly object[] {

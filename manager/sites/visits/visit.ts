@@ -9,7 +9,6 @@ import { HTTP_PORT, type ProxyPorts } from "../../../model/proxy-ports.ts";
 import { make } from "../../../proto/codec.ts";
 import { HttpsProtocol, type SiteVisit } from "../../../proto/generated.ts";
 import { PROOF_PATH } from "../caddy/challenge.ts";
-import { PEER_HEADER } from "../caddy/guard.ts";
 import {
   CHECK_HEADER,
   CHECK_PATH,
@@ -20,6 +19,7 @@ import {
 import { reachProblem, type Answer, type Way } from "../name-check.ts";
 import type { Route } from "../site-lookup.ts";
 import { redirectOf, REDIRECTS_MAX, type Web, type WebReply } from "../web.ts";
+import { frontFaultOf, type FrontFault } from "./front-fault.ts";
 
 const PROOF_LIMIT_MS = 5_000;
 
@@ -50,7 +50,6 @@ export interface VisitPlan {
   readonly checkKey: string;
   readonly skipsDns: boolean;
   readonly front: Way["front"];
-  readonly acceptsProxyProtocol: boolean;
   /** Whether an earlier visit got an answer at an address from DNS, so that silence there means an outage. */
   readonly wasReached: boolean;
   /** The ports at which visitors may arrive. The first one is that of the site's URL. */
@@ -81,11 +80,10 @@ type Page =
   | "protocol"
   | "unconnected"
   | "locked"
-  | "unnamed"
-  | "untrusted"
   | "late"
   | "late-after-redirect"
-  | { readonly deadEnd: string };
+  | { readonly deadEnd: string }
+  | FrontFault;
 
 /** The codes of pages that have not answered in time. */
 const SLOW: ReadonlySet<string | undefined> = new Set(["site-unanswered", "site-redirect-late"]);
@@ -109,6 +107,7 @@ function verdictOn(page: Page, { name, path, port }: Route): Verdict {
     isBroken: page !== "late" && page !== "late-after-redirect",
   });
   if (typeof page === "object") {
+    if ("problem" in page) return page;
     const text = `${name}${path} redirects its visitors to a page of ${page.deadEnd} that is not served`;
     return { ...failure("site-redirect-broken", text), ...page };
   }
@@ -129,16 +128,6 @@ function verdictOn(page: Page, { name, path, port }: Route): Verdict {
       return failure(
         "site-passwords-unreadable",
         `the secret with the passwords of ${name}${path} cannot be read, so nobody can log in`,
-      );
-    case "unnamed":
-      return failure(
-        "site-visitors-unknown",
-        `${name}${path} refuses its visitors, because the trusted proxy in front does not pass on their addresses. Whoever writes X-Forwarded-For can still get in`,
-      );
-    case "untrusted":
-      return failure(
-        "site-visitors-unknown",
-        `${name}${path} refuses its visitors, because they have the address of a server in front that is not a trusted proxy`,
       );
     case "late":
       return failure(
@@ -294,20 +283,11 @@ export class Visit {
     return own === "answered" ? own : (OWN_PAGES.get(own) ?? "unconnected");
   }
 
-  /**
-   * Whether the site's ranges were applied to a server in front instead of the leader. A leader inside a trusted range is refused
-   * as `unnamed` too, which is no fault. So that refusal counts in two cases:
-   * - Caddy has seen another address than the leader's.
-   * - The leader has called another port than the proxy's, so a server on its own node has relayed the call. With the PROXY
-   *   protocol this proves nothing, because a working balancer would have passed on the same address.
-   */
-  #frontFault({ headers, localAddress }: WebReply, { ports }: Entrance): Page | undefined {
-    const own = headers["skep-proxy"];
-    if (own !== "unnamed") return own === "untrusted" ? own : undefined;
-    const { proxies, acceptsProxyProtocol } = this.#plan;
-    const isRelayed =
-      !acceptsProxyProtocol && proxies.some((one) => one.ports.https !== ports.https);
-    return isRelayed || headers[PEER_HEADER.toLowerCase()] !== localAddress ? own : undefined;
+  #frontFault(reply: WebReply, entrance: Entrance): FrontFault | undefined {
+    const { route, proxies } = this.#plan;
+    return route.guard?.allow && !proxies.includes(entrance)
+      ? frontFaultOf(route.name + route.path, entrance.address, reply)
+      : undefined;
   }
 
   async #page(first: Entrance): Promise<Page> {

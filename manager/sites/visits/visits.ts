@@ -207,7 +207,6 @@ class Visits implements Controller {
       checkKey: checkKeyOf(proxy.accountKey, route),
       skipsDns: proxy.spec.skipsDnsCheck,
       front: frontOf(proxy.spec, route.service.spec?.https?.leavesTls),
-      acceptsProxyProtocol: proxy.spec.acceptsProxyProtocol,
       wasReached: !proxy.spec.skipsDnsCheck && visits.some(countsHere),
       proxies: entrancesOf(store.view, proxy, nodeId),
       nodeAddresses: new Set([...store.view.node.all()].map(({ status }) => status?.addr ?? "")),

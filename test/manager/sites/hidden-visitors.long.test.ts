@@ -19,6 +19,7 @@ import {
 } from "./real-caddy.ts";
 
 const [LEADER, BALANCER, ALL] = ["127.0.0.1", "127.0.0.2", "127.0.0.0/8"];
+const WARNED = ["site-visitors-unknown", false];
 const WELL = [undefined, false];
 const REFUSED = ["site-visitors-unknown", true];
 
@@ -41,9 +42,9 @@ function tcp({ from = BALANCER, hasHeader = false } = {}): Front {
 function ending({ namesClient = true, cdn = "" } = {}): Front {
   const pem = selfSigned("cdn.test");
   return (caddy) =>
-    https.createServer({ key: pem, cert: pem }, ({ url, socket }, response) => {
+    https.createServer({ key: pem, cert: pem }, ({ url, socket, headers: got }, response) => {
       const hops = [socket.remoteAddress, cdn].filter(Boolean).join(", ");
-      const sent = namesClient ? { "X-Forwarded-For": hops } : {};
+      const sent = { ...got, ...(namesClient && { "X-Forwarded-For": hops }) };
       caddy.visit(url!, { headers: sent, localAddress: BALANCER }).then(
         ({ status, headers, bytes }) => response.writeHead(status!, headers).end(bytes),
         () => response.destroy(),
@@ -76,7 +77,6 @@ describe("the leader's visit of a site with ranges, in real Caddy", function () 
         route,
         checkKey: checkKeyOf(ACCOUNT_KEY, route),
         front: undefined,
-        acceptsProxyProtocol,
         wasReached: false,
         token: "token",
         thumbprint: THUMBPRINT,
@@ -105,7 +105,11 @@ describe("the leader's visit of a site with ranges, in real Caddy", function () 
   });
 
   it("finds one on the leader's own node", async () => {
-    assert.deepEqual(await verdict(tcp({ from: LEADER }), `${LEADER}/32`), REFUSED);
+    for (const acceptsProxyProtocol of [false, true])
+      assert.deepEqual(
+        await verdict(tcp({ from: LEADER }), `${LEADER}/32`, { acceptsProxyProtocol }),
+        REFUSED,
+      );
   });
 
   it("finds a CDN that names no visitor, and one that is not trusted", async () => {
@@ -129,7 +133,18 @@ describe("the leader's visit of a site with ranges, in real Caddy", function () 
     }
   });
 
-  it("accepts ranges that admit only a CDN", async () => {
-    assert.deepEqual(await verdict(ending(), "", { allow: `${BALANCER}/32` }), WELL);
+  it("warns of a TCP balancer that is not trusted", async () => {
+    assert.deepEqual(await verdict(tcp(), ""), WARNED);
+  });
+
+  it("warns if the ranges have the address of a balancer that is not trusted", async () => {
+    for (const front of [tcp(), ending()])
+      assert.deepEqual(await verdict(front, "", { allow: `${BALANCER}/32` }), WARNED);
+  });
+
+  it("finds no fault if the ranges admit the leader", async () => {
+    for (const front of [undefined, ending()])
+      assert.deepEqual(await verdict(front, `${BALANCER}/32`, { allow: `${LEADER}/32` }), WELL);
+    assert.deepEqual(await verdict(undefined, ""), WELL);
   });
 });

@@ -80,7 +80,6 @@ describe("calls of the leader to real Caddy", function () {
       route,
       checkKey: checkKeyOf(ACCOUNT_KEY, route),
       front: undefined,
-      acceptsProxyProtocol: false,
       wasReached: false,
       token: "token",
       thumbprint: THUMBPRINT,

@@ -299,6 +299,23 @@ describe("the leader's visits of sites", () => {
     assert.deepEqual([...new Set(keyed.map(({ address }) => address))], ["10.0.0.1"]);
   });
 
+  it("do not take a router or a gateway for a balancer that hides the visitors", async () => {
+    await setOptions({ allow: ["192.0.2.0/24"] });
+    addresses = ["198.51.100.1"];
+    let peer = "";
+    page = ({ url }) => {
+      const kind = url.pathname === CHECK_PATH ? "answered" : "refused";
+      return { ...OK, headers: { "skep-proxy": kind, "skep-peer": peer }, localPort: 40_000 };
+    };
+    await lead();
+    const states = [];
+    for (peer of ["10.0.0.254 40000", "198.51.100.1 40000", "203.0.113.9 1", "198.51.100.1 1"]) {
+      await clock.advance(30 * MINUTE_MS);
+      states.push(shown());
+    }
+    assert.deepEqual(states, ["ready", "ready", "ready", "warning,site-visitors-unknown"]);
+  });
+
   it("do not make a site ready whose range lies within the trusted proxies'", async () => {
     await setProxy({ spec: make("ProxySpec", { trustedProxies: ["192.168.0.0/16"] }) });
     await setOptions({ allow: ["192.0.0.0/8"] });
