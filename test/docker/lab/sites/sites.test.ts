@@ -263,4 +263,28 @@ describe("the swarm's proxy, with Caddy and Pebble on three managers", function 
     await run("swarm up --resolve-image never");
     for (const address of addresses()) assert.equal(await statusAt(address), "200");
   });
+
+  it("tells a balancer that hides the visitors from nodes that they reach directly", async () => {
+    const becomes = (state: RegExp) =>
+      until(`the site is ${state}`, async () => state.test(await sites()) || undefined, 90_000);
+    const balancer = lab.site.lan.address(outsider().index);
+    await run("swarm up --resolve-image never --https-option web.allow=192.0.2.0/24");
+    assert.match(await sites(), new RegExp(`^https://${NAME} ready`, "m"));
+    outsider().write(
+      "/root/relay.cjs",
+      `const net = require("net");
+      for (const port of [80, 443])
+        net.createServer((from) => {
+          const to = net.connect(port, "${addresses()[1]}");
+          for (const one of [from, to]) one.on("error", () => {});
+          from.pipe(to).pipe(from);
+        }).listen(port);`,
+    );
+    await outsider().run("systemd-run --unit relay node /root/relay.cjs");
+    await resolveTo(`${balancer} ${NAME}`);
+    await run("swarm proxy enable");
+    await becomes(/\.com warning .* probably refuses all its visitors/);
+    await run(`swarm proxy enable --trusted-proxy ${balancer}`);
+    await becomes(/\.com failing .* admits anybody who writes/);
+  });
 });
