@@ -181,27 +181,46 @@ function returnsOpen({ service }: Stored, next: Service, changes: Changes): Swar
 }
 
 /**
- * Refuses a new site of `next` without the protection that it had when another stack of its owner was taken down, as before its
- * folder was renamed. Within one stack, the planner carries the protection over.
+ * Refuses a new site of `next` without the protection that it had when another stack was taken down, as before its folder was
+ * renamed. Within one stack, the planner carries the protection over. A team is bound only by its own stacks.
  */
-function returnsElsewhere({ service, stack }: Stored, next: Service): SwarmError | undefined {
-  const isServed = (site: Site): boolean =>
-    claimsOf(service.by("site", site.name)).some((one) => urlOf(one) === urlOf(site));
-  const added = sitesOf(next.spec).filter((site) => site.port !== 0 && !isServed(site));
+function returnsElsewhere(stored: Stored, next: Service, changes: Changes): SwarmError | undefined {
+  // 1. The sites that are new. One that the service had before its last update is not: it was checked when it was first added.
+  const urlsOf = (services: Iterable<Pick<Service, "spec">>): readonly string[] =>
+    claimsOf(services).map(urlOf);
+  const servedAt = ({ name }: Site): readonly string[] => urlsOf(stored.service.by("site", name));
+  const known = urlsOf([{ spec: stored.service.get(next.id)?.previousSpec ?? null }]);
+  const added = sitesOf(next.spec).filter(
+    (site) => site.port !== 0 && ![...known, ...servedAt(site)].includes(urlOf(site)),
+  );
   if (added.length === 0) return undefined;
-  const own = removedSpecs(stack.all()).filter((spec) => ownerOf(spec) === ownerOf(next.spec));
-  const claims = groupBy(claimsOf(own.map((spec) => ({ spec }))), urlOf);
-  for (const site of added)
-    for (const claim of claims.get(urlOf(site)) ?? []) {
-      const former = labelOf(claim.spec, STACK_LABEL);
-      // What other stacks had before this one had the site is settled.
-      if (former === labelOf(next.spec, STACK_LABEL)) break;
-      const lacking = KINDS.filter((kind) => has(claim.spec, kind) && !has(next.spec, kind));
-      if (lacking.length > 0)
-        return failedPrecondition(
-          `${urlOf(site)} of service ${nameOf(next)} would be without the ${lacking.map((kind) => `skep.https.${kind}`).join(" and ")} that it had in stack ${former}. ${giveAgain(claim)}`,
-        );
+  // 2. Who had each URL last.
+  const owner = ownerOf(next.spec);
+  const specs = removedSpecs(stored.stack.all()).filter(
+    (one) => owner === "" || ownerOf(one) === owner,
+  );
+  const claims = groupBy(claimsOf(specs.map((spec) => ({ spec }))), urlOf);
+  const written = urlsOf([...changes.values()].flatMap((one) => one ?? []));
+  for (const site of added) {
+    // 3. A path also had the protection of the sites above it. Those that are served pass on their present one.
+    const served = new Set([...written, ...servedAt(site)]);
+    for (const url of urlsAbove(site).filter((one) => one === urlOf(site) || !served.has(one))) {
+      const [last] = claims.get(url) ?? [];
+      const former = labelOf(last?.spec ?? null, STACK_LABEL);
+      if (!last || former === labelOf(next.spec, STACK_LABEL)) continue;
+      const lacking = KINDS.filter((kind) => has(last.spec, kind) && !has(next.spec, kind));
+      if (lacking.length === 0) continue;
+      const labels = lacking.map((kind) => `skep.https.${kind}`).join(" and ");
+      // The caller may not be allowed to read a team's settings.
+      const advice =
+        ownerOf(last.spec) === owner
+          ? giveAgain(last)
+          : "Set that with the site; you can end it afterwards";
+      return failedPrecondition(
+        `${urlOf(site)} of service ${nameOf(next)} would be without the ${labels} that it had in stack ${former}. ${advice}`,
+      );
     }
+  }
   return undefined;
 }
 
@@ -252,7 +271,8 @@ function lostInheritance(stored: Stored, changes: Changes): SwarmError | undefin
 export function lostProtection(stored: Stored, changes: Changes): SwarmError | undefined {
   const [open] = [...changes.values()].flatMap(
     (next) =>
-      (next && (returnsOpen(stored, next, changes) ?? returnsElsewhere(stored, next))) ?? [],
+      (next && (returnsOpen(stored, next, changes) ?? returnsElsewhere(stored, next, changes))) ??
+      [],
   );
   return open ?? lostInheritance(stored, changes);
 }

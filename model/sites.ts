@@ -10,7 +10,7 @@ import type {
   Stack,
   TaskSpec,
 } from "../proto/generated.ts";
-import { ownerOf } from "./owner.ts";
+import { nameOf, ownerOf } from "./owner.ts";
 import { allOf } from "./workload.ts";
 
 /** In the proxy's tasks: a file for each name, with its chain and key. */
@@ -69,10 +69,10 @@ export function sitesOf(spec: ServiceSpec | null): readonly Site[] {
 
 /** The specs of all stacks' removed services, the latest first. */
 export function removedSpecs(stacks: Iterable<Stack>): readonly ServiceSpec[] {
-  const changedAt = ({ meta }: Stack): number => meta?.version?.index ?? 0;
-  return [...stacks]
-    .sort((a, b) => changedAt(b) - changedAt(a))
-    .flatMap(({ removed }) => removed.toReversed());
+  const all = [...stacks].flatMap(({ removed, removedVersions }) =>
+    removed.map((spec) => ({ spec, version: removedVersions[nameOf({ spec })] ?? 0 })),
+  );
+  return all.sort((a, b) => b.version - a.version).map(({ spec }) => spec);
 }
 
 /** The services that get requests for `name` or would lose some to it: a wildcard overlaps with the names that it covers. */

@@ -9324,6 +9324,11 @@ export const descriptor = JSON.parse(`{
         "previousWriter": {
          "type": "StackWriter",
          "id": 6
+        },
+        "removedVersions": {
+         "keyType": "string",
+         "type": "uint64",
+         "id": 7
         }
        }
       },

@@ -4210,6 +4210,8 @@ export interface Stack {
   readonly removed: readonly ServiceSpec[];
   /** Null until `spec.previous` is first written. */
   readonly previousWriter: StackWriter | null;
+  /** The last version of each service in `removed`, by its name. Of two that had the same site, the later has the higher one. */
+  readonly removedVersions: { readonly [key: string]: number };
 }
 
 /** Any operator can write what a rollback returns to, so it matters who did. */

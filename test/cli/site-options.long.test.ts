@@ -62,9 +62,32 @@ describe("the options of a project's sites", function () {
     await rig.up(web(), `-p new ${SITE} ${advice.replaceAll("SERVICE", "web")}`);
     assert.deepEqual(await protection(), ["new_web=staff", "new_web=10.0.0.0/8"]);
     await rig.up(web(), "-p new --https-option web.password= --https-option web.allow=");
+    await rig.up(web(), "-p new --https web=other.test:80");
+    await rig.swarm("service rollback -d new_web");
     await rig.swarm("stack rm new");
     await rig.up(web(), "-p new");
     assert.deepEqual(await protection(), ["", ""]);
+  });
+
+  it("are demanded of the project that had the site earlier, whatever it has deployed since", async () => {
+    const db = (tag: number) => `  db: { image: "db:${tag}" }\n`;
+    await rig.up(web() + db(1), SITE);
+    await rig.swarm("service rm shop_web");
+    await rig.up(web(), `-p new ${SITE} ${LOCK}`);
+    await rig.swarm("stack rm new");
+    await rig.up(db(2), "--yes");
+    assert.match(await rig.up(web() + db(2), SITE, 1), /had in stack new/);
+  });
+
+  it("are demanded of a path below the site, and of an admin after a team had it", async () => {
+    await rig.up(web(), `${SITE} --https-option web.allow=10.0.0.0/8`);
+    await rig.swarm("invite ada --project shop --yes");
+    await rig.swarm("stack rm shop");
+    for (const site of [SITE, "--https web=shop.test/admin:80"]) {
+      const refusal = await rig.up(web(), `-p new ${site}`, 1);
+      assert.match(refusal, /skep.https.allow that it had in stack shop/);
+      assert.doesNotMatch(refusal, /10\.0\.0\.0/);
+    }
   });
 
   it("end with their site only if they are named", async () => {

@@ -76,6 +76,23 @@ function removedAfter(
   return kept.reverse();
 }
 
+/** The record's fields for these removed services, some of which are among `gone`. */
+function withRemoved(
+  { removedVersions }: Stack,
+  removed: readonly ServiceSpec[],
+  gone: readonly Service[],
+): Pick<Stack, "removed" | "removedVersions"> {
+  const versions = new Map([
+    ...Object.entries(removedVersions),
+    ...gone.map((one) => [nameOf(one), one.meta?.version?.index ?? 0] as const),
+  ]);
+  const names = removed.map((spec) => nameOf({ spec }));
+  return {
+    removed,
+    removedVersions: Object.fromEntries(names.map((name) => [name, versions.get(name) ?? 0])),
+  };
+}
+
 /** The image without its version, and the command. Like the planner, it leaves out a built image, which has its service's name. */
 function programOf(spec: ServiceSpec | null): string {
   const {
@@ -158,6 +175,9 @@ export function deployedRecord(
   // A team that gets the stack must not read the specs of another owner.
   const team = annotations.labels[TEAM_LABEL];
   const isReadable = (removed: ServiceSpec): boolean => !team || ownerOf(removed) === team;
+  const removed = removedAfter(view, stack.removed, gone).filter(
+    (one) => !isBack(one) && isReadable(one),
+  );
   return {
     ...stack,
     spec: {
@@ -169,9 +189,7 @@ export function deployedRecord(
     },
     releases:
       isRelease || !before ? [...stack.releases, release].slice(-RELEASES_MAX) : stack.releases,
-    removed: removedAfter(view, stack.removed, gone).filter(
-      (one) => !isBack(one) && isReadable(one),
-    ),
+    ...withRemoved(stack, removed, gone),
     ...(spec.previous !== stack.spec?.previous && { previousWriter: writerOf(deployment) }),
   };
 }
@@ -225,6 +243,7 @@ export function noteRemoval(tx: Transaction, gone: readonly Service[]): void {
     return;
   }
   const spec = isLast && before.spec ? { ...before.spec, previous: "" } : before.spec;
-  if (stored) tx.update("stack", { ...stored, spec, removed });
-  else tx.create("stack", { ...before, removed });
+  const fields = withRemoved(before, removed, remembered);
+  if (stored) tx.update("stack", { ...stored, spec, ...fields });
+  else tx.create("stack", { ...before, ...fields });
 }

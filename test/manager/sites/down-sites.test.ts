@@ -78,7 +78,9 @@ describe("the sites of a project that was taken down", function () {
       make("Site", { name: `x${at}.test` }),
     );
     const removed = [make("ServiceSpec", { https: make("Https", { sites, leavesTls: true }) })];
-    await rig.cluster.store.update((tx) => tx.create("stack", make("Stack", { id: "x", removed })));
+    await rig.cluster.store.update((tx) =>
+      tx.create("stack", make("Stack", { id: "x", removed, removedVersions: { "": 1e9 } })),
+    );
     assert.deepEqual([down().length, down().includes(NAME)], [NAMES_MAX, false]);
   });
 
