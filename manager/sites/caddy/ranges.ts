@@ -19,28 +19,32 @@ const subroute = (...routes: readonly object[]): readonly object[] => [
   { handler: "subroute", routes },
 ];
 
-/** The test request has no `X-Forwarded-For` of its own. So the first entry is the leader, and any other client is a proxy. */
+const UNTRUSTED = setting(UNTRUSTED_HEADER, "true");
+
+/** In Caddy's matcher, null stands for a header that is absent, and an empty list for one with any value. */
+const NOT_FORWARDED = {
+  match: [{ header: { [FORWARDED]: null } }],
+  handle: setting(PEER_HEADER, "{http.request.remote.host} {http.request.remote.port}"),
+} as const;
+
+const FORWARDED_BY_STRANGER = {
+  match: [{ header: { [FORWARDED]: [] }, vars: { trusted_proxy: ["false"] } }],
+  handle: UNTRUSTED,
+} as const;
+
+/** The first of several entries is the leader. If Caddy takes another for the client, that is a proxy which it does not trust. */
+const STRANGER_IN_CHAIN = {
+  match: [{ header_regexp: { [FORWARDED]: { name: "first", pattern: "^([0-9.]+|[0-9a-f:]+)," } } }],
+  handle: subroute({
+    match: [{ not: [{ vars: { client_ip: ["{http.regexp.first.1}"] } }] }],
+    handle: UNTRUSTED,
+  }),
+} as const;
+
+/** The test request has no `X-Forwarded-For` of its own. */
 const FOR_THE_LEADER = {
   match: [{ header: { "User-Agent": [USER_AGENT] } }],
-  handle: subroute(
-    {
-      match: [{ header: { [FORWARDED]: null } }],
-      handle: setting(PEER_HEADER, "{http.request.remote.host} {http.request.remote.port}"),
-    },
-    {
-      match: [{ header: { [FORWARDED]: [] }, vars: { trusted_proxy: ["false"] } }],
-      handle: setting(UNTRUSTED_HEADER, "peer"),
-    },
-    {
-      match: [
-        { header_regexp: { [FORWARDED]: { name: "first", pattern: "^([0-9.]+|[0-9a-f:]+)," } } },
-      ],
-      handle: subroute({
-        match: [{ not: [{ vars: { client_ip: ["{http.regexp.first.1}"] } }] }],
-        handle: setting(UNTRUSTED_HEADER, "hop"),
-      }),
-    },
-  ),
+  handle: subroute(NOT_FORWARDED, FORWARDED_BY_STRANGER, STRANGER_IN_CHAIN),
 } as const;
 
 function refusal(kind: string, text: string): readonly object[] {

@@ -35,22 +35,22 @@ export function frontFaultOf(
   if (headers["skep-proxy"] === "hidden")
     return isRelayed
       ? fault(
-          `${site} admits anybody who writes an allowed address into X-Forwarded-For, and refuses all others, because the trusted proxy in front does not pass on its visitors' addresses`,
+          `the ranges of ${site} admit anybody who writes an allowed address into X-Forwarded-For, and refuse all others, because the trusted proxy in front does not pass on its visitors' addresses`,
           true,
         )
       : undefined;
   const isRefused = headers["skep-proxy"] === "refused";
-  const effect = isRefused ? "refuses all its visitors" : "admits everybody";
+  const effect = isRefused ? "refuse all visitors" : "admit everybody";
   if (headers[UNTRUSTED_HEADER.toLowerCase()])
     return fault(
-      `${site} ${effect}, because visitors have the address of a server in front that is not a trusted proxy`,
+      `the ranges of ${site} ${effect}, because visitors have the address of a server in front that is not a trusted proxy`,
       isRefused,
     );
   if (!isRelayed || !(peer === called || PRIVATE.check(peer, isIPv6(peer) ? "ipv6" : "ipv4")))
     return undefined;
   // Only a warning, since a router may have relayed the leader's call alone.
   return fault(
-    `${site} probably ${effect}, because a server in front relays connections without the visitors' addresses`,
+    `the ranges of ${site} probably ${effect}, because a server in front relays connections without the visitors' addresses`,
     false,
   );
 }

@@ -308,21 +308,23 @@ export class Visit {
     }
     // Some sites redirect until their cookie comes back.
     const cookies = new Map<string, string>();
+    // Ranges that admit everybody matter only if the redirects end at a page.
+    let outcome: Page = "answered";
     for (let hops = 0; hops <= REDIRECTS_MAX; hops++) {
       const headers: Record<string, string> = {};
       if (cookies.size > 0) headers["Cookie"] = [...cookies.values()].join("; ");
       const request = { ...this.#target(url, entrance), headers, textStatus: 400 };
       const reply = await this.#web.send(request, limit.signal);
       const fault = reply ? faultOf(reply) : "late";
-      const firstFault = hops === 0 && (fault ?? (reply && this.#frontFault(reply, first)));
-      if (firstFault) return firstFault;
+      if (fault && hops === 0) return fault;
+      if (reply && hops === 0) outcome = this.#frontFault(reply, first) ?? outcome;
       if (fault === "late") return "late-after-redirect";
       if (fault && fault !== "unclear") return { deadEnd: url.hostname };
       const next = reply && redirectOf(reply, url, entrance.ports.https);
-      if (!next || (next.hostname !== name && !mayFollow(next.hostname))) return "answered";
+      if (!next || (next.hostname !== name && !mayFollow(next.hostname))) return outcome;
       if (next.hostname !== url.hostname)
         entrance = await this.#entranceOf(next.hostname, entrance);
-      if (!entrance) return "answered";
+      if (!entrance) return outcome;
       for (const line of reply.headers["set-cookie"] ?? []) {
         const [, pair, key] = /^(([!-:<>-~]+)=[ -:<-~]*)/.exec(line) ?? [];
         if (pair && key) cookies.set(key, pair);

@@ -316,6 +316,14 @@ describe("the leader's visits of sites", () => {
     assert.deepEqual(states, ["ready", "ready", "ready", "warning,site-visitors-unknown"]);
   });
 
+  it("find a loop behind a balancer that the ranges admit", async () => {
+    await setOptions({ allow: ["192.0.2.0/24"] });
+    const headers = { location: "/", "skep-untrusted": "true" };
+    page = () => ({ ...OK, status: 302, headers });
+    await lead();
+    assert.equal(shown(), "failing,site-redirect-loop");
+  });
+
   it("do not make a site ready whose range lies within the trusted proxies'", async () => {
     await setProxy({ spec: make("ProxySpec", { trustedProxies: ["192.168.0.0/16"] }) });
     await setOptions({ allow: ["192.0.0.0/8"] });

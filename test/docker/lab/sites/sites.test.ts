@@ -283,8 +283,8 @@ describe("the swarm's proxy, with Caddy and Pebble on three managers", function 
     await outsider().run("systemd-run --unit relay node /root/relay.cjs");
     await resolveTo(`${balancer} ${NAME}`);
     await run("swarm proxy enable");
-    await becomes(/\.com warning .* probably refuses all its visitors/);
+    await becomes(/\.com warning .* probably refuse all visitors/);
     await run(`swarm proxy enable --trusted-proxy ${balancer}`);
-    await becomes(/\.com failing .* admits anybody who writes/);
+    await becomes(/\.com failing .* admit anybody who writes/);
   });
 });
