@@ -42,7 +42,7 @@ await output.keep("task", { id: "container", tty: false }, new AbortController()
 // The record of a site's certificate, as the store encodes it. Its renewal has an open order, and has failed once.
 const [id, issuer] = ["shop.invalid", "https://acme.invalid/directory"];
 const keyed = { ...(await serverCertificate(id)), issuer, renewalsDone: 0 };
-const certified = issued(make("SiteCertificate", { id }), keyed, Date.now());
+const certified = issued(make("SiteCertificate", { id }), keyed, systemClock.now());
 const order = make("CertificateOrder", { directory: issuer, key: keyed.key, url: `${issuer}/1` });
 const renewing = failed({ ...certified, order }, "the server is busy", "", certified.renewAtMs);
 writeFileSync(join(directory, "site-certificate"), codec("SiteCertificate").encode(renewing));

@@ -26,7 +26,7 @@ describe("the sites of a project that was taken down", function () {
   });
   afterEach(() => rig.close());
 
-  function down(nowMs = Date.now()): readonly string[] {
+  function down(nowMs = systemClock.now()): readonly string[] {
     const { view } = rig.cluster.store;
     return downHostsOf(view, hostsOf(view, proxyOf(view)!), nowMs).map(({ name }) => name);
   }
@@ -103,7 +103,7 @@ describe("the sites of a project that was taken down", function () {
     await rig.up(WEB, "--https web=own.test:80 --https-option web.certificate=own");
     await rig.swarm("stack rm shop");
     assert.deepEqual(down(), ["own.test"]);
-    assert.deepEqual(down(Date.now() + 2 * 86_400_000), []);
+    assert.deepEqual(down(systemClock.now() + 2 * 86_400_000), []);
     await rig.swarm("secret rm own");
     assert.deepEqual(down(), []);
   });
