@@ -189,6 +189,11 @@ describe("the tasks of a team's operator", function () {
       postStart: [hook],
       preStop: [hook],
       secretEnv: ["OWN=own"],
+      writableSecrets: ["own"],
+      mounts: [...common.mounts, make("Mount", { type: MountType.TMPFS, target: "/opt" })],
+      readOnlyDirectories: ["/opt", "/opt/below"].map((name) =>
+        make("FileTarget", { name, uid: "0", gid: "0", mode: 0o777 }),
+      ),
     };
     // These concern only terminals, registries and the order of sidecars.
     const others = ["tty", "registryAuth", "awaitsAttach", "sidecarStop", "sidecarEssential"];
