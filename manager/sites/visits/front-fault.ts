@@ -19,6 +19,14 @@ function fault(text: string, isBroken: boolean): FrontFault {
   return { problem: make("SiteProblem", { code: "site-visitors-unknown", text }), isBroken };
 }
 
+/** For a site with ranges behind a server that keeps the leader out, while no proxy in front is trusted. */
+export function untrustedGuardFault(site: string): FrontFault {
+  return fault(
+    `the ranges of ${site} treat all visitors alike, because they have the address of a server in front that is not a trusted proxy`,
+    false,
+  );
+}
+
 /**
  * A balancer that forwards TCP opens a connection of its own, so Caddy sees another source port than the leader has used. Most
  * routers keep the port. A gateway for outgoing traffic may not, but its address is public, and is not the one that was called.

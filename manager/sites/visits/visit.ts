@@ -19,7 +19,7 @@ import {
 import { reachProblem, type Answer, type Way } from "../name-check.ts";
 import type { Route } from "../site-lookup.ts";
 import { redirectOf, REDIRECTS_MAX, type Web, type WebReply } from "../web.ts";
-import { frontFaultOf, type FrontFault } from "./front-fault.ts";
+import { frontFaultOf, untrustedGuardFault, type FrontFault } from "./front-fault.ts";
 
 const PROOF_LIMIT_MS = 5_000;
 
@@ -180,12 +180,14 @@ export class Visit {
   }
 
   async #throughDns(): Promise<Verdict> {
-    const { route, silent } = this.#plan;
+    const { route, silent, front } = this.#plan;
+    let isGuarded = false;
     const call = async (address: string): Promise<{ answer: Answer; page: Page | undefined }> => {
       const [proof, entrance] = silent.includes(address)
         ? ["none" as const]
         : await this.#enter(route.name, address);
       const page = entrance && (await this.#page(entrance));
+      isGuarded ||= proof === "guarded";
       return { answer: { address, result: proof === "guarded" ? "expected" : proof }, page };
     };
     const addresses = await this.#web.resolve(route.name, this.#signal);
@@ -203,7 +205,12 @@ export class Visit {
     const first = failed[0]?.verdict;
     // A name server that fails on the leader says nothing about visitors.
     const wasReached = this.#plan.wasReached && addresses !== undefined;
-    if (!first?.problem) return { ...this.#verdictOnAddresses(answers, wasReached), isReached };
+    if (!first?.problem) {
+      const verdict = this.#verdictOnAddresses(answers, wasReached);
+      return !verdict.problem && isGuarded && route.guard?.allow && !front
+        ? { ...untrustedGuardFault(route.name + route.path), isReached }
+        : { ...verdict, isReached };
+    }
     const isEverywhere = failed.length === pages.length;
     const where = isEverywhere ? "" : `at ${failed.map(({ address }) => address).join(", ")}: `;
     const problem = { ...first.problem, text: where + first.problem.text };
@@ -290,6 +297,13 @@ export class Visit {
       : undefined;
   }
 
+  /** What the reply to the site's own URL shows, whatever its redirects lead to. */
+  #firstPage(reply: WebReply, entrance: Entrance): Page {
+    const fault = faultOf(reply);
+    if (fault && fault !== "unclear") return fault;
+    return this.#frontFault(reply, entrance) ?? fault ?? "answered";
+  }
+
   async #page(first: Entrance): Promise<Page> {
     const { route, mayFollow } = this.#plan;
     using limit = deadline(this.#clock, PAGE_LIMIT_MS, this.#signal);
@@ -303,8 +317,7 @@ export class Visit {
         limit.signal,
       );
       if (!reply) return "late";
-      if (!redirectOf(reply, url))
-        return faultOf(reply) ?? this.#frontFault(reply, first) ?? "answered";
+      if (!redirectOf(reply, url)) return this.#firstPage(reply, first);
     }
     // Some sites redirect until their cookie comes back.
     const cookies = new Map<string, string>();
@@ -316,8 +329,8 @@ export class Visit {
       const request = { ...this.#target(url, entrance), headers, textStatus: 400 };
       const reply = await this.#web.send(request, limit.signal);
       const fault = reply ? faultOf(reply) : "late";
-      if (fault && hops === 0) return fault;
-      if (reply && hops === 0) outcome = this.#frontFault(reply, first) ?? outcome;
+      if (hops === 0) outcome = reply ? this.#firstPage(reply, first) : "late";
+      if (fault && hops === 0) return outcome;
       if (fault === "late") return "late-after-redirect";
       if (fault && fault !== "unclear") return { deadEnd: url.hostname };
       const next = reply && redirectOf(reply, url, entrance.ports.https);

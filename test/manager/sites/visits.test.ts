@@ -316,6 +316,27 @@ describe("the leader's visits of sites", () => {
     assert.deepEqual(states, ["ready", "ready", "ready", "warning,site-visitors-unknown"]);
   });
 
+  it("find a balancer that the ranges admit, although the application answers with an error", async () => {
+    await setOptions({ allow: ["192.0.2.0/24"] });
+    page = ({ url }) =>
+      url.pathname === CHECK_PATH
+        ? { ...OK, headers: { "skep-proxy": "answered" } }
+        : { ...OK, status: 503, headers: { "skep-untrusted": "true" } };
+    await lead();
+    assert.equal(shown(), "warning,site-visitors-unknown");
+  });
+
+  it("warn of ranges behind a CDN that keeps the leader out, until a proxy is trusted", async () => {
+    await setOptions({ allow: ["192.0.2.0/24"] });
+    [addresses, strangers] = [["10.9.9.9"], { "10.9.9.9": { ...OK, status: 403 } }];
+    page = () => ({ ...OK, headers: { "skep-proxy": "answered" } });
+    await lead();
+    assert.equal(shown(), "warning,site-visitors-unknown");
+    await setProxy({ spec: make("ProxySpec", { trustedProxies: ["10.9.0.0/16"] }) });
+    await clock.advance(MINUTE_MS);
+    assert.equal(shown(), "ready");
+  });
+
   it("find a loop behind a balancer that the ranges admit", async () => {
     await setOptions({ allow: ["192.0.2.0/24"] });
     const headers = { location: "/", "skep-untrusted": "true" };
