@@ -7,7 +7,7 @@ import { make } from "../proto/codec.ts";
 import type { Handover, Https, Service, ServiceSpec, Site, Stack } from "../proto/generated.ts";
 import { isOpen } from "./handover.ts";
 import { labelOf, nameOf, ownerOf } from "./owner.ts";
-import { removedSpecs, sitesOf } from "./sites.ts";
+import { removedServices, sitesOf } from "./sites.ts";
 
 /** By the names of their options. */
 const KINDS = ["password", "allow"] as const;
@@ -86,14 +86,19 @@ export function endedProtectionOf({ spec }: Service, stack: Stack | undefined): 
 }
 
 /** The protections of `above`, as options of a command. */
-function optionsOf({ spec }: Pick<Claim, "spec">, flag: string, separator: string): string {
+function optionsOf(
+  { spec }: Pick<Claim, "spec">,
+  flag: string,
+  separator: string,
+  among: readonly Kind[] = KINDS,
+): string {
   const valueOf = (kind: Kind): string => shellWord([spec?.https?.[kind]].flat().join(","));
-  const kinds = KINDS.filter((kind) => has(spec, kind));
+  const kinds = among.filter((kind) => has(spec, kind));
   return kinds.map((kind) => `${flag}${kind}${separator}${valueOf(kind)}`).join(" ");
 }
 
-function giveAgain(former: Pick<Claim, "spec">): string {
-  return `Give that again with the site; you can end it afterwards. Write it in the file, or add ${optionsOf(former, "--https-option SERVICE.", "=")} to swarm up, or ${optionsOf(former, "--https-", " ")} to swarm service update`;
+function giveAgain(former: Pick<Claim, "spec">, lacking: readonly Kind[]): string {
+  return `Give that again with the site; you can end it afterwards. Write it in the file, or add ${optionsOf(former, "--https-option SERVICE.", "=", lacking)} to swarm up, or ${optionsOf(former, "--https-", " ", lacking)} to swarm service update`;
 }
 
 function refusal(site: Claim, above: Claim, kind: Kind): SwarmError {
@@ -166,55 +171,60 @@ function returnsOpen({ service }: Stored, next: Service, changes: Changes): Swar
     const isSameStack = labelOf(former.spec, STACK_LABEL) === labelOf(next.spec, STACK_LABEL);
     const holdsForAll = former.id === next.id || (urls.size === 0 && isSameStack);
     const site = added.find((one) => holdsForAll || urls.has(urlOf(one)));
-    const lacking = make("Https", {
-      password: has(next.spec, "password") ? "" : ended.password,
-      allow: has(next.spec, "allow") ? [] : ended.allow,
-    });
-    const spec = make("ServiceSpec", { https: lacking });
-    if (!site || !isProtected(spec)) continue;
-    const labels = KINDS.filter((kind) => has(spec, kind)).map((kind) => `skep.https.${kind}`);
+    const spec = make("ServiceSpec", { https: ended });
+    const lacking = KINDS.filter((kind) => has(spec, kind) && !has(next.spec, kind));
+    if (!site || lacking.length === 0) continue;
+    const labels = lacking.map((kind) => `skep.https.${kind}`);
     return failedPrecondition(
-      `${urlOf(site)} of service ${nameOf(next)} would be without the ${labels.join(" and ")} that ${nameOf(former)} had before its rollback. ${giveAgain({ spec })}`,
+      `${urlOf(site)} of service ${nameOf(next)} would be without the ${labels.join(" and ")} that ${nameOf(former)} had before its rollback. ${giveAgain({ spec }, lacking)}`,
     );
   }
   return undefined;
 }
 
-/**
- * Refuses a new site of `next` without the protection that it had when another stack was taken down, as before its folder was
- * renamed. Within one stack, the planner carries the protection over. A team is bound only by its own stacks.
- */
-function returnsElsewhere(stored: Stored, next: Service, changes: Changes): SwarmError | undefined {
-  // 1. The sites that are new. One that the service had before its last update is not: it was checked when it was first added.
+/** Refuses a new site of `next` without the protection that it had at a removed service, as before a folder was renamed. A team is bound only by its own stacks. */
+function returnsElsewhere(
+  stored: Stored,
+  next: Service,
+  changes: Changes,
+  plannedStack: string | undefined,
+): SwarmError | undefined {
+  // 1. The sites that are new.
   const urlsOf = (services: Iterable<Pick<Service, "spec">>): readonly string[] =>
     claimsOf(services).map(urlOf);
   const servedAt = ({ name }: Site): readonly string[] => urlsOf(stored.service.by("site", name));
-  const known = urlsOf([{ spec: stored.service.get(next.id)?.previousSpec ?? null }]);
   const added = sitesOf(next.spec).filter(
-    (site) => site.port !== 0 && ![...known, ...servedAt(site)].includes(urlOf(site)),
+    (site) => site.port !== 0 && !servedAt(site).includes(urlOf(site)),
   );
   if (added.length === 0) return undefined;
   // 2. Who had each URL last.
   const owner = ownerOf(next.spec);
-  const specs = removedSpecs(stored.stack.all()).filter(
-    (one) => owner === "" || ownerOf(one) === owner,
+  const removed = removedServices(stored.stack.all()).filter(
+    ({ spec }) => owner === "" || ownerOf(spec) === owner,
   );
-  const claims = groupBy(claimsOf(specs.map((spec) => ({ spec }))), urlOf);
+  const claims = groupBy(
+    removed.flatMap((one) => sitesOf(one.spec).map((site) => ({ ...site, ...one }))),
+    urlOf,
+  );
   const written = urlsOf([...changes.values()].flatMap((one) => one ?? []));
+  const { previousSpec = null, specVersion } = stored.service.get(next.id) ?? {};
+  const previous = urlsOf([{ spec: previousSpec }]);
   for (const site of added) {
+    // If the service itself had the site until its last update, it has been checked against those that were removed earlier.
+    const checkedUntil = previous.includes(urlOf(site)) ? (specVersion?.index ?? 0) : 0;
     // 3. A path also had the protection of the sites above it. Those that are served pass on their present one.
     const served = new Set([...written, ...servedAt(site)]);
     for (const url of urlsAbove(site).filter((one) => one === urlOf(site) || !served.has(one))) {
       const [last] = claims.get(url) ?? [];
       const former = labelOf(last?.spec ?? null, STACK_LABEL);
-      if (!last || former === labelOf(next.spec, STACK_LABEL)) continue;
+      if (!last || last.version < checkedUntil || former === plannedStack) continue;
       const lacking = KINDS.filter((kind) => has(last.spec, kind) && !has(next.spec, kind));
       if (lacking.length === 0) continue;
       const labels = lacking.map((kind) => `skep.https.${kind}`).join(" and ");
       // The caller may not be allowed to read a team's settings.
       const advice =
         ownerOf(last.spec) === owner
-          ? giveAgain(last)
+          ? giveAgain(last, lacking)
           : "Set that with the site; you can end it afterwards";
       return failedPrecondition(
         `${urlOf(site)} of service ${nameOf(next)} would be without the ${labels} that it had in stack ${former}. ${advice}`,
@@ -267,11 +277,20 @@ function lostInheritance(stored: Stored, changes: Changes): SwarmError | undefin
   return returnsAlone(stored, added, after);
 }
 
-/** The error for a change that would take a protection from a site without its user having named it; undefined if it takes none. */
-export function lostProtection(stored: Stored, changes: Changes): SwarmError | undefined {
+/**
+ * The error for a change that would take a protection from a site without its user having named it; undefined if it takes none.
+ * @param plannedStack the stack whose planner has made the change, and has carried over the protections of its removed services
+ */
+export function lostProtection(
+  stored: Stored,
+  changes: Changes,
+  plannedStack?: string,
+): SwarmError | undefined {
   const [open] = [...changes.values()].flatMap(
     (next) =>
-      (next && (returnsOpen(stored, next, changes) ?? returnsElsewhere(stored, next, changes))) ??
+      (next &&
+        (returnsOpen(stored, next, changes) ??
+          returnsElsewhere(stored, next, changes, plannedStack))) ??
       [],
   );
   return open ?? lostInheritance(stored, changes);

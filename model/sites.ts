@@ -67,12 +67,18 @@ export function sitesOf(spec: ServiceSpec | null): readonly Site[] {
   return [...sites, ...roots.map(({ name }) => ({ name: `www.${name}`, path: "", port: 0 }))];
 }
 
-/** The specs of all stacks' removed services, the latest first. */
-export function removedSpecs(stacks: Iterable<Stack>): readonly ServiceSpec[] {
+export interface RemovedService {
+  readonly spec: ServiceSpec;
+  /** Its last version in the store. */
+  readonly version: number;
+}
+
+/** Those of all stacks, the latest first. */
+export function removedServices(stacks: Iterable<Stack>): readonly RemovedService[] {
   const all = [...stacks].flatMap(({ removed, removedVersions }) =>
     removed.map((spec) => ({ spec, version: removedVersions[nameOf({ spec })] ?? 0 })),
   );
-  return all.sort((a, b) => b.version - a.version).map(({ spec }) => spec);
+  return all.sort((a, b) => b.version - a.version);
 }
 
 /** The services that get requests for `name` or would lose some to it: a wildcard overlaps with the names that it covers. */

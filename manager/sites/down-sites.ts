@@ -1,5 +1,5 @@
 /** The sites of a stack's removed services, as after `swarm down`. Their visitors get the page with status 503, instead of a failed handshake. */
-import { removedSpecs, sitesOf, wildcardOf } from "../../model/sites.ts";
+import { removedServices, sitesOf, wildcardOf } from "../../model/sites.ts";
 import type { ServiceSpec } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import { certificateSecretId, ownCertificate, type Keyed } from "./own-certificate.ts";
@@ -12,7 +12,7 @@ export type DownHost = Omit<Host, "routes" | "isOwn">;
 function lastSpecs(view: StoreView, hosts: readonly Host[]): ReadonlyMap<string, ServiceSpec> {
   const served = new Set(hosts.map(({ name }) => name));
   const specs = new Map<string, ServiceSpec>();
-  for (const spec of removedSpecs(view.stack.all()))
+  for (const { spec } of removedServices(view.stack.all()))
     for (const { name } of sitesOf(spec)) {
       if (specs.size === NAMES_MAX) return specs;
       if (!specs.has(name) && !served.has(name) && !served.has(wildcardOf(name)))

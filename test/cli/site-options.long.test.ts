@@ -79,6 +79,37 @@ describe("the options of a project's sites", function () {
     assert.match(await rig.up(web() + db(2), SITE, 1), /had in stack new/);
   });
 
+  it("are demanded of a service that had the site before its last update, if they came later", async () => {
+    await rig.up(web(), SITE);
+    await rig.up(web(), "--https web=old.test:80");
+    await rig.up(web(), `-p new ${SITE} ${LOCK}`);
+    await rig.swarm("stack rm new");
+    assert.match(await rig.up(web(), SITE, 1), /had in stack new/);
+    assert.match(await rig.swarm("service rollback -d shop_web", 1), /had in stack new/);
+  });
+
+  it("are demanded of another service of the stack that gets the site without a plan", async () => {
+    await rig.up(web() + web("front", "entrypoint: other"), `${SITE} ${LOCK}`);
+    await rig.swarm("service rm shop_web");
+    const update = "service update -d --https shop.test:80";
+    const refusal = await rig.swarm(`${update} shop_front`, 1);
+    const [, advice] = /had in stack shop.* or (.*) to swarm service update/.exec(refusal) ?? [];
+    await rig.swarm(`${update} ${advice} shop_front`);
+    assert.deepEqual(await protection(), ["shop_front=staff", "shop_front=10.0.0.0/8"]);
+  });
+
+  it("are not demanded by flag if the file has them", async () => {
+    const file = web(
+      "web",
+      `deploy: { labels: { skep.https: "shop.test:80", ${ALLOW}: 10.0.0.0/8 } }`,
+    );
+    await rig.up(file, "--https-option web.password=staff");
+    await rig.swarm("stack rm shop");
+    const [, advice = ""] = / add (.*) to swarm up/.exec(await rig.up(file, "-p new", 1)) ?? [];
+    await rig.up(file, `-p new ${advice.replaceAll("SERVICE", "web")}`);
+    assert.deepEqual(await protection(), ["new_web=staff", "new_web=10.0.0.0/8"]);
+  });
+
   it("are demanded of a path below the site, and of an admin after a team had it", async () => {
     await rig.up(web(), `${SITE} --https-option web.allow=10.0.0.0/8`);
     await rig.swarm("invite ada --project shop --yes");

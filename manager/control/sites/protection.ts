@@ -12,12 +12,14 @@ const GUARD_ENTRIES_MAX = 20_000;
 /**
  * Throws if a site would lose a protection that it inherits, or that a rollback has ended.
  * @param changes the new services by id; null for one that is removed
+ * @param plannedStack see {@link lostProtection}
  */
 export function checkProtectionStays(
   view: StoreView,
   changes: Iterable<readonly [string, Service | null]>,
+  plannedStack?: string,
 ): void {
-  const error = lostProtection(view, new Map(changes));
+  const error = lostProtection(view, new Map(changes), plannedStack);
   if (error) throw error;
 }
 

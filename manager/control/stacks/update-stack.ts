@@ -165,7 +165,7 @@ function deploy(
     ...gone.map(({ id }) => [id, null] as const),
     ...drafts.map(({ service }) => [service.id, service] as const),
   ]);
-  checkProtectionStays(view, end);
+  checkProtectionStays(view, end, name);
   const returned = created[0] ? formerTeamWarnings(view, created[0], call.caller) : [];
   // 3. Removals come first, because they free names and claims. Each other service is checked against the end state.
   for (const service of gone) writeRemoval(tx, service);
