@@ -80,13 +80,19 @@ export class Tools {
         else if (this.#shell !== shell) reject(unavailable(`${program} did not end in time`));
       };
     });
-    const cancel = this.#clock.after(TOOL_TIMEOUT_MS, () => this.#kill(shell));
+    let isKilled = false;
+    const cancel = this.#clock.after(TOOL_TIMEOUT_MS, () => {
+      isKilled = true;
+      this.#kill(shell);
+    });
     shell.stdin.write(`${words} ${stdin}\nprintf '\\002%s\\001' $?\nprintf '\\001' >&2\n`);
     try {
       await ended;
     } finally {
       cancel();
       this.#onEnd = () => {};
+      // After a pause of this process, the program's whole output may be read before the shell's end is noticed.
+      if (isKilled) this.#shell = undefined;
     }
     return resultOf(this.#stdout.join(""), this.#stderr.join(""));
   }
