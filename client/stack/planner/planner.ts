@@ -114,7 +114,11 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan {
   const writers = writerQuestions(
     likely.services,
     prune ? [] : cast.leftOver.filter((spec) => !cast.isInactive(spec)),
-    { live: cast.live, renames: renamed, imageVolumes: (stack.compose && volumes) ?? [] },
+    {
+      live: byName(live.filter((spec) => !cast.displaced.has(spec))),
+      renames: renamed,
+      imageVolumes: (stack.compose && volumes) ?? [],
+    },
   );
   const unanswered = writers.filter(
     ({ leftOver, isRename }) =>

@@ -100,6 +100,7 @@ export function writerQuestions(
   wanted: readonly ServiceSpec[],
   staying: readonly ServiceSpec[],
   facts: {
+    /** Without those whose names go to other services. What these wrote, their namesakes only begin to write. */
     readonly live: ReadonlyMap<string, ServiceSpec>;
     readonly renames: ReadonlyMap<string, ServiceSpec>;
     /** Only in Compose mode does a renamed service get the volumes of its image. */
