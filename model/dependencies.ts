@@ -53,11 +53,18 @@ export interface Unmet {
   readonly isBusy: boolean;
 }
 
-/** The dependencies that keep tasks of `dependent` from starting now. */
-export function unmetDependencies(dependent: Service, view: DependencyView): readonly Unmet[] {
+/**
+ * The dependencies that keep tasks of `dependent` from starting now.
+ * @param isEarlier whether its spec is the one before an update: that of a rollback, or of slots that the update holds back
+ */
+export function unmetDependencies(
+  dependent: Service,
+  view: DependencyView,
+  isEarlier: boolean = isRolledBack(dependent),
+): readonly Unmet[] {
   const dependencies = dependent.spec?.dependsOn ?? [];
   if (dependencies.length === 0 || dependent.spec?.stopped) return [];
-  const holdsRelease = isNewRelease(dependent, view);
+  const holdsRelease = isNewRelease(dependent, view, isEarlier);
   const isStarting = isStartingAgain(dependent, view);
   return dependencies.flatMap((dependency) => {
     const [service] = view.service.named(dependency.serviceName);
@@ -77,13 +84,13 @@ export function unmetDependencies(dependent: Service, view: DependencyView): rea
   });
 }
 
-/** Whether the service has yet to start a task of its current spec. What a rollback returns to has run before, if anything has. */
-function isNewRelease(service: Service, view: DependencyView): boolean {
+/** Whether the service has yet to start a task of its current spec. An earlier spec has run before, if anything has. */
+function isNewRelease(service: Service, view: DependencyView, isEarlier: boolean): boolean {
   const isDirty = dirtyTest(service, (id) => view.node.get(id));
   const started: Task[] = [];
   for (const task of view.task.by("service", service.id)) {
     if (!hasStarted(task)) continue;
-    if (isRolledBack(service) || (isWanted(task) && !isDirty(task))) return false;
+    if (isEarlier || (isWanted(task) && !isDirty(task))) return false;
     started.push(task);
   }
   // Older history does not count: a release that is deployed a second time waits for its migration again.

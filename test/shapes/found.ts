@@ -1,11 +1,10 @@
 /** Random histories that have shown a fault. Each depends on its exact times. */
-import type { play } from "./explore.ts";
-import type { StepName } from "./history.ts";
+import type { AnyStep, play } from "./explore.ts";
 
 interface Found {
   readonly setup: Parameters<typeof play>[0];
   readonly steps: readonly (readonly [
-    name: StepName,
+    name: AnyStep["name"],
     pick: number,
     lastsMs: number,
     pauseMs: number,
@@ -16,6 +15,29 @@ export const FOUND: Record<string, Found> = {
   "the leader steps down while it makes the proxy's temporary certificate": {
     setup: { shape: "project", policy: "start-empty", seed: 294157916 },
     steps: [["the leader steps down", 0, 40000, 30000]],
+  },
+  "a replica crashes after a failed migration, and the others are from an unfinished restart": {
+    setup: {
+      shape: "web application with a migration and a worker",
+      policy: "start-empty",
+      seed: 1571291962,
+    },
+    steps: [
+      ["restart with --force", 0, 40000, 3000],
+      ["a task crashes", 0, 40000, 12000],
+      ["update with a failing migration", 0, 40000, 30000],
+      ["preemption", 34, 40000, 30000],
+      ["a task crashes", 27, 40000, 30000],
+    ],
+  },
+  "a service is renamed to the name of one that was left over, and that wrote to the same volume": {
+    setup: { shape: "project", policy: "start-empty", seed: 933097368 },
+    steps: [
+      ["scale", 0, 40000, 30000],
+      ["rename a service", 41, 40000, 30000],
+      ["rename a service", 46, 40000, 30000],
+      ["rename a service", 0, 40000, 30000],
+    ],
   },
   "a task is planned just as the loss of its volume is recorded": {
     setup: { shape: "database with two volumes", policy: "wait", seed: 827015689 },

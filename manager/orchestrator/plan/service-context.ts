@@ -74,7 +74,8 @@ export function contextOf(
   let holds: ReadonlyMap<string, number> | undefined;
   const about = (one: Service): ServiceContext => {
     const rule = ruleContextOf(one, view);
-    const unmet = unmetDependencies(one, view);
+    const unmet =
+      one === service ? unmetDependencies(one, view) : unmetDependencies(one, view, true);
     return {
       ...rule,
       available,
