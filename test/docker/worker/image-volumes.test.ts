@@ -86,6 +86,12 @@ describe("volumes that only an image declares", function () {
     return controller;
   }
 
+  /** The engine's list may show a container as running just after its stop. The agent would repeat a start that this refuses. */
+  async function stopLast(controller: TaskController): Promise<void> {
+    await controller.shutdown(signal, 0);
+    await eventually(async () => (await engine().docker.listContainers()).length === 0);
+  }
+
   /** Runs the task to its end and removes it. Returns how many rows it has seen. */
   async function rowsOf(task: Task): Promise<number> {
     const controller = await run(task);
@@ -150,7 +156,7 @@ describe("volumes that only an image declares", function () {
     const second = runtime.controller(taskOf(ADD_ROW), noFiles);
     await second.prepare(signal);
     await assert.rejects(second.start(signal), { code: "unavailable", message: /has stopped/ });
-    await first.shutdown(signal, 0);
+    await stopLast(first);
     await second.start(signal);
     await second.wait(signal);
     assert.equal((await linesOf(second)).length, 2);
@@ -192,7 +198,7 @@ describe("volumes that only an image declares", function () {
       const original = await keepRunning(plain(task));
       await adopted(task, TaskState.RUNNING).facts(signal);
       await assert.rejects(run(taskOf(ADD_ROW)), { code: "unavailable" });
-      await original.shutdown(signal, 0);
+      await stopLast(original);
       assert.equal(await rowsOf(taskOf(ADD_ROW)), 2);
     });
 
