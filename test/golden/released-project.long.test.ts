@@ -64,6 +64,13 @@ describe(`a project of the release ${RELEASE}`, function () {
         await swarm("service ps --format '{{.DesiredState}} {{.CurrentState}}' wiki_db"),
       ),
     );
+    // The stored task counts as running until the node has reported that its process is gone.
+    await eventually("it answers", () =>
+      swarm("service exec wiki_db true").then(
+        () => true,
+        () => false,
+      ),
+    );
     const seen = await swarm("service exec wiki_db cat /mnt/rows /media/rows");
     assert.equal(seen.trim().replaceAll("\n", " "), `${rows} ${rows}`);
   }
