@@ -42,7 +42,9 @@ export async function checkedRequest(
   const type: Record<string, string> = payload ? { "Content-Type": "application/json" } : {};
   const reply = await new Promise<RawReply>((resolve, reject) => {
     const options = { socketPath, method, path, agent: false };
-    const request = http.request({ ...options, headers: { ...type, ...headers } }, (response) => {
+    // Otherwise the server may close the connection while Node still writes a large body.
+    const all = { Connection: "keep-alive", ...type, ...headers };
+    const request = http.request({ ...options, headers: all }, (response) => {
       const chunks: Buffer[] = [];
       response.on("data", (chunk: Buffer) => chunks.push(chunk));
       response.on("error", reject);

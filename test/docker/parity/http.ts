@@ -23,7 +23,9 @@ const REPLY_TIME_MS = 30_000;
 export function send(socketPath: string, request: WireRequest): Promise<WireReply> {
   const { method, path, body } = request;
   const type = body === undefined ? {} : { "Content-Type": "application/json" };
-  const headers = { Host: "docker", ...type, ...request.headers };
+  // Node ends a large body with an empty write, which fails if the engine has already answered and closed the
+  // connection. Without an agent, this side closes it after the answer.
+  const headers = { Host: "docker", Connection: "keep-alive", ...type, ...request.headers };
   return new Promise((resolve, reject) => {
     const options = { socketPath, method, path, headers, agent: false, timeout: REPLY_TIME_MS };
     const sent = http.request(options, (response) => {
