@@ -150,6 +150,9 @@ export class FabricClient {
         socketPath,
         method: "POST",
         path: `${CALL_PREFIX}${name}`,
+        // Node ends a large body with an empty write, which fails if the process has already answered and closed the
+        // connection. Without an agent, this side closes it after the answer.
+        headers: { Connection: "keep-alive" },
         agent: false,
         signal,
       };

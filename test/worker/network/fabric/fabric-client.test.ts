@@ -45,4 +45,16 @@ describe("calls to the fabric's process", () => {
     for (let call = 0; call < 6; call++) assert.equal(await succeedsAfter(10_000), false);
     assert.equal(await succeedsAfter(10_000), true);
   });
+
+  it("keep their connection until the answer is read, and then close it", async () => {
+    const options = { dir, hasEngine: false, userNamespace: process.pid };
+    const outcome = new FabricClient(options, new SimClock()).call("heard", []);
+    const [, response] = (await once(server, "request")) as [unknown, ServerResponse];
+    const closed = once(response.socket!, "close");
+    // Otherwise the process would close it while Node may still be writing a large request.
+    assert.equal(response.shouldKeepAlive, true);
+    response.end('{"Output":{}}');
+    assert.deepEqual(await outcome, {});
+    await closed;
+  });
 });
