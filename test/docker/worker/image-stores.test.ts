@@ -20,11 +20,14 @@ import { EngineImageStore } from "../../../worker/runtime/docker/images/image-st
 import { Images } from "../../../worker/runtime/docker/images/images.ts";
 import { archiveOf, imageFiles, layerWith } from "../../fakes/image-files.ts";
 import { eventually } from "../../fakes/eventually.ts";
+import { ENGINE } from "../../lab/image.ts";
 import { useEngine, type TestEngine } from "../engine.ts";
 import { TestRegistry } from "../registry.ts";
 
 const { signal } = new AbortController();
 const OCI = "application/vnd.oci.image";
+/** Docker Engine reads such layers since 23.0. */
+const READS_ZSTD = ENGINE !== "20.10";
 const sha = (data: Uint8Array) => `sha256:${createHash("sha256").update(data).digest("hex")}`;
 
 /** A node's view of an engine, as after a start of swarmd. */
@@ -246,7 +249,7 @@ describe("images on both stores of Docker Engine", function () {
     for (const [name, compress] of Object.entries({
       plain: (data: Buffer) => data,
       gzip: (data: Buffer) => gzipSync(data),
-      zstd,
+      ...(READS_ZSTD && { zstd }),
     }))
       it(`are not sent with a ${name} layer, and the image runs and travels on without the older one`, async () => {
         const { node, layers, digests, remove } = await older(name);
@@ -261,6 +264,15 @@ describe("images on both stores of Docker Engine", function () {
         const further = nodeOn(classic());
         assert.equal((await send(node, further, id)).id, id);
         assert.equal(await releaseIn(further, id), name);
+      });
+
+    if (!READS_ZSTD)
+      it("are refused with a zstd layer by an engine that cannot read it", async () => {
+        const { layers } = await older("zstd");
+        const { id, files } = imageFiles(layers, [layers[0]!, layers[1]!, zstd(layers[2]!)]);
+        const node = nodeOn(classic());
+        await assert.rejects(receive(node, id, archiveOf(files)), /the engine refused the image/);
+        assert.equal(await node.find(id), undefined);
       });
 
     for (const omitted of [2, 0])
