@@ -210,14 +210,16 @@ function returnsElsewhere(
   const { previousSpec = null, specVersion } = stored.service.get(next.id) ?? {};
   const previous = urlsOf([{ spec: previousSpec }]);
   for (const site of added) {
-    // If the service itself had the site until its last update, it has been checked against those that were removed earlier.
+    // Only one service has a URL at a time. So if this one had it until its last update, it has been checked against the earlier ones.
     const checkedUntil = previous.includes(urlOf(site)) ? (specVersion?.index ?? 0) : 0;
     // 3. A path also had the protection of the sites above it. Those that are served pass on their present one.
     const served = new Set([...written, ...servedAt(site)]);
     for (const url of urlsAbove(site).filter((one) => one === urlOf(site) || !served.has(one))) {
       const [last] = claims.get(url) ?? [];
-      const former = labelOf(last?.spec ?? null, STACK_LABEL);
-      if (!last || last.version < checkedUntil || former === plannedStack) continue;
+      if (!last || (url === urlOf(site) && last.version < checkedUntil)) continue;
+      // A plan gives a returning service its own protection, unless its user has ended that.
+      const former = labelOf(last.spec, STACK_LABEL);
+      if (former === plannedStack && nameOf(last) === nameOf(next)) continue;
       const lacking = KINDS.filter((kind) => has(last.spec, kind) && !has(next.spec, kind));
       if (lacking.length === 0) continue;
       const labels = lacking.map((kind) => `skep.https.${kind}`).join(" and ");
@@ -279,13 +281,15 @@ function lostInheritance(stored: Stored, changes: Changes): SwarmError | undefin
 
 /**
  * The error for a change that would take a protection from a site without its user having named it; undefined if it takes none.
- * @param plannedStack the stack whose planner has made the change, and has carried over the protections of its removed services
+ * @param plannedStack the stack whose planner has made the change
  */
 export function lostProtection(
   stored: Stored,
   changes: Changes,
   plannedStack?: string,
 ): SwarmError | undefined {
+  const lost = lostInheritance(stored, changes);
+  if (lost) return lost;
   const [open] = [...changes.values()].flatMap(
     (next) =>
       (next &&
@@ -293,5 +297,5 @@ export function lostProtection(
           returnsElsewhere(stored, next, changes, plannedStack))) ??
       [],
   );
-  return open ?? lostInheritance(stored, changes);
+  return open;
 }

@@ -135,7 +135,7 @@ export function usersOf(view: StoreView, isUsed: (spec: ServiceSpec | null) => b
 /**
  * The service with a new spec. The new spec version is the service's version before the update. That is larger than
  * any earlier spec version, known before the commit, and unique for this service, which suffices because spec
- * versions are only compared for equality.
+ * versions are only compared with each other for equality.
  */
 export function updatedService(
   service: Service,

@@ -98,6 +98,45 @@ describe("the options of a project's sites", function () {
     assert.deepEqual(await protection(), ["shop_front=staff", "shop_front=10.0.0.0/8"]);
   });
 
+  it("are demanded of a path that another service of the project gets below a removed site", async () => {
+    await rig.up(web(), `${SITE} ${LOCK}`);
+    await rig.swarm("stack rm shop");
+    const [api, path] = [web("api", "entrypoint: api"), "--https api=shop.test/admin:80"];
+    const [, advice = ""] = / add (.*) to swarm up/.exec(await rig.up(api, path, 1)) ?? [];
+    await rig.up(api, `${path} ${advice.replaceAll("SERVICE", "api")}`);
+    assert.deepEqual(await protection(), ["shop_api=staff", "shop_api=10.0.0.0/8"]);
+  });
+
+  it("are demanded for a removed service's second site, after its first has returned", async () => {
+    await rig.up(web(), `--https web=a.test:80,b.test:80 ${LOCK}`);
+    await rig.swarm("stack rm shop");
+    const [front, api] = [web("front", "entrypoint: front"), web("api", "entrypoint: api")];
+    await rig.up(front, "--https front=a.test:80");
+    assert.match(await rig.up(front + api, "--https api=b.test:80", 1), /had in stack shop/);
+  });
+
+  it("are demanded of a path that returns after the site above it was removed", async () => {
+    const path = "--https web=shop.test/admin:80";
+    await rig.up(web(), `-p front ${SITE} ${LOCK}`);
+    await rig.up(web(), path);
+    await rig.up(web(), "--https web=");
+    await rig.swarm("stack rm front");
+    assert.match(await rig.up(web(), path, 1), /had in stack front/);
+    assert.match(await rig.swarm("service rollback -d shop_web", 1), /had in stack front/);
+  });
+
+  it("are demanded of another service if the file has them, and end with an edit of their own service", async () => {
+    const labelled = (more: string) =>
+      web("web", `deploy: { labels: { skep.https: "shop.test:80", ${more} } }`);
+    const api = web("api", "entrypoint: api");
+    const locked = labelled(`${PASSWORD}: staff`) + api;
+    await rig.up(locked);
+    await rig.swarm("service rm shop_web");
+    assert.match(await rig.up(locked, "api --https api=shop.test:80", 1), /had in stack shop/);
+    await rig.up(labelled("") + api);
+    assert.deepEqual(await protection(), ["", ""]);
+  });
+
   it("are not demanded by flag if the file has them", async () => {
     const file = web(
       "web",
