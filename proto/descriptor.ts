@@ -10419,6 +10419,11 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "LeftData",
          "id": 2
+        },
+        "directories": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 3
         }
        }
       },

@@ -4599,6 +4599,8 @@ export interface LeftData {
 export interface MovesPlan {
   readonly moves: readonly PlannedMove[];
   readonly left: readonly LeftData[];
+  /** Only for a drain: the directories whose current data is on the node, also if no service mounts them now. */
+  readonly directories: readonly string[];
 }
 
 /** A backup, restore or removal of a volume. */

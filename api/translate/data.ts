@@ -146,7 +146,7 @@ export function dataOperationJson(operation: DataOperation): Json.DataOperation 
   };
 }
 
-export function movesPlanJson({ moves, left }: MovesPlan): Json.MovesPlan {
+export function movesPlanJson({ moves, left, directories }: MovesPlan): Json.MovesPlan {
   return {
     Moves: moves.map(({ replicas, volumes, leavesData }) => ({
       Replicas: replicas.map(({ serviceName, slot }) => ({ Service: serviceName, Slot: slot })),
@@ -160,6 +160,7 @@ export function movesPlanJson({ moves, left }: MovesPlan): Json.MovesPlan {
       Slot: one.slot,
       Reason: one.reason,
     })),
+    ...(directories.length > 0 && { Directories: directories }),
   };
 }
 

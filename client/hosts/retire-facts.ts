@@ -14,6 +14,8 @@ import { listNodes } from "./membership.ts";
 /** What the records say of a node that does not answer. */
 export interface RecordedData extends NodeData {
   /** Sentences on the services that have directories there. */
+  readonly outcomes: readonly string[];
+  /** See {@link MovesPlan}. */
   readonly directories: readonly string[];
 }
 
@@ -33,8 +35,9 @@ export interface RetireFacts {
 async function readData(api: Api, { ID, Status }: Node): Promise<RetireFacts["data"]> {
   if (Status.State !== "ready") {
     // Without the volumes, only services with directories are affected.
-    const { outcomes: directories } = await readRemovalEffects(api, ID, []);
-    return { ...(await readNodeData(api, ID)), directories };
+    const { outcomes } = await readRemovalEffects(api, ID, []);
+    const directories = (await planDrain(api, ID, false))?.Directories ?? [];
+    return { ...(await readNodeData(api, ID)), outcomes, directories };
   }
   const plan = await planDrain(api, ID, true);
   if (plan) return plan;

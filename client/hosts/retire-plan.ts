@@ -60,10 +60,12 @@ function managerObstacles(facts: RetireFacts): readonly RetireObstacle[] {
   }));
 }
 
+const chooseAdvice = (path: string): string =>
+  `copy the files to another node, and run: swarm volume choose ${shellWord(path)} --node NODE`;
+
 function leftRemedy({ Kind, Name }: LeftData, node: string): string {
   const volume = `--node ${node} ${shellWord(Name)}`;
-  if (Kind === "bind")
-    return `stop the service, copy the files to another node, and run: swarm volume choose ${shellWord(Name)} --node NODE`;
+  if (Kind === "bind") return `stop the service, ${chooseAdvice(Name)}`;
   if (Kind === "device") return "copy its files into a named volume, and mount that instead";
   if (Kind === "anonymous")
     return "copy its files out with swarm cp, and mount a named volume there";
@@ -83,9 +85,21 @@ function leftObstacle(left: LeftData, node: string): RetireObstacle {
     const Remedy = `solve that, if necessary with another node, or remove the service: swarm service rm ${shellWord(Service)}`;
     return { Subject: "data", Cause, Remedy, keys: [`blocked ${Name}`] };
   }
-  const isPath = Kind === "bind" || Kind === "anonymous";
-  const keys = [isPath ? `path ${Service} ${Name}` : `volume ${Name}`];
+  const place = Kind === "anonymous" ? `path ${Service}` : Kind === "bind" ? "directory" : "volume";
+  const keys = [`${place} ${Name}`];
   return { Subject: "data", Cause, Remedy: leftRemedy(left, node), waiver: "--leave-data", keys };
+}
+
+/** The directories that no replica on the node mounts, as after `swarm down`. */
+function directoryObstacles({ Left, Directories = [] }: MovesPlan): readonly RetireObstacle[] {
+  const mounted = new Set(Left.flatMap(({ Kind, Name }) => (Kind === "bind" ? Name : [])));
+  return Directories.filter((path) => !mounted.has(path)).map((path) => ({
+    Subject: "data",
+    Cause: `the directory ${path} may have the data of a service that was removed or does not run, and is not copied`,
+    Remedy: chooseAdvice(path),
+    waiver: "--leave-data",
+    keys: [`directory ${path}`],
+  }));
 }
 
 function downObstacles(facts: RetireFacts, data: RecordedData): readonly RetireObstacle[] {
@@ -111,7 +125,10 @@ function downObstacles(facts: RetireFacts, data: RecordedData): readonly RetireO
       keys: ["down"],
     },
     ...(data.copies.length > 0 ? [volumes] : []),
-    ...data.directories.map((line) => lost(line, "start the machine", [line])),
+    ...data.directories.map((path) =>
+      lost(`the directory ${path} cannot be copied`, "start the machine", [`directory ${path}`]),
+    ),
+    ...data.outcomes.map((line) => lost(line, "start the machine", [line])),
     ...(data.failure === ""
       ? []
       : [lost(`its volumes are unknown: ${data.failure}`, "start the machine", ["volumes"])]),
@@ -162,12 +179,14 @@ function backupObstacles(facts: RetireFacts): readonly RetireObstacle[] {
   }));
 }
 
+/** Also for a worker, because it may have been demoted just before. */
 function repositoryObstacles(facts: RetireFacts): readonly RetireObstacle[] {
-  if (!facts.isRepositoryLocal || !isManager(facts)) return [];
+  if (!facts.isRepositoryLocal) return [];
+  const condition = isManager(facts) ? "" : `if ${nodeName(facts.node)} was once a manager, `;
   return [
     {
       Subject: "backups",
-      Cause: `the off-site repository may be a directory on ${nodeName(facts.node)}, and have the only copy of some backups`,
+      Cause: `${condition}the off-site repository may be a directory on ${nodeName(facts.node)}, and have the only copy of some backups`,
       Remedy: 'copy it to other storage, and name that with "swarm backup offsite set"',
       waiver: "--leave-backups",
       keys: ["repository"],
@@ -197,6 +216,7 @@ export function retireObstacles(facts: RetireFacts): readonly RetireObstacle[] {
     ...("Moves" in data
       ? [
           ...data.Left.map((one) => leftObstacle(one, wordFor(facts))),
+          ...directoryObstacles(data),
           ...replicaObstacles(facts, data),
         ]
       : downObstacles(facts, data)),

@@ -5,6 +5,7 @@ import path from "node:path";
 import { readContext } from "../../cli/contexts/saved-context.ts";
 import type { Context } from "../../cli/context.ts";
 import { send, type Api, type Call } from "../../client/api.ts";
+import { planDrain } from "../../client/calls/move-plans.ts";
 import { parseEndpoint } from "../../client/transport/endpoint.ts";
 import { openApi } from "../../client/transport/open-api.ts";
 import { messageOf, SwarmError } from "../../lib/errors.ts";
@@ -103,6 +104,21 @@ describe("swarm node retire, with real swarmds", () => {
         `${name} has data that belongs to no`,
       ),
     );
+  }
+  /** Leaves a directory on the node that a removed service has written to. */
+  async function bindOn(node: string, Source: string): Promise<void> {
+    const Mounts = [{ Type: "bind", Source, Target: `${root}/mnt` }];
+    const ContainerSpec = { Image: "process", Command: ["sleep", "3600"], Mounts };
+    const Placement = { Constraints: [`node.hostname==${node}`] };
+    const Labels = { "skep.runtime": "process", "skep.data": `${root}/mnt` };
+    const body = { Name: "binds", Labels, TaskTemplate: { ContainerSpec, Placement } };
+    const api = await apiOf(manager);
+    await send(api, "POST /services/create", { body });
+    await until(`${Source} is recorded`, async () =>
+      (await planDrain(api, node, false))?.Directories?.includes(Source),
+    );
+    await swarm("service rm binds");
+    await until("it has stopped", async () => !(await swarm(`node ps ${node}`)).includes("binds"));
   }
 
   before(async function () {
@@ -204,6 +220,25 @@ describe("swarm node retire, with real swarmds", () => {
     const text = await swarm("node retire --yes --leave-data w1", 1, world);
     assert.match(text, /w1 was not removed, because the plan did not have this:\n.*volume late/);
     assert.equal(await nodes(), "m2 manager active, w1 worker drain");
+  });
+
+  it("names the directory of a removed service, until another node's is chosen", async () => {
+    await join("w2", "Worker");
+    const Source = `${root}/rows`;
+    fs.mkdirSync(Source);
+    await bindOn("w2", Source);
+    const text = await swarm("node retire --yes w2", 1);
+    assert.ok(text.includes(`the directory ${Source} may have the data`), text);
+    const [, advice = ""] = /run: swarm (volume choose .*NODE)/.exec(text) ?? [];
+    fs.writeFileSync(`${Source}/copied`, "rows");
+    await swarm(advice.replace("NODE", "m2"));
+    assert.doesNotMatch(await swarm("node retire --plan w2"), /directory/);
+    await bindOn("w2", `${root}/mnt`);
+    await running.get("w2")?.stop();
+    running.delete("w2");
+    await until("w2 is away", async () => !/w2 +Ready/.test(await swarm("node ls")));
+    assert.match(await swarm("node retire --yes --gone w2", 1), /\/mnt cannot be copied/);
+    await swarm("node retire --yes --gone --leave-data w2");
   });
 
   it("removes a node that is down only with --gone, and its data only with --leave-data", async () => {

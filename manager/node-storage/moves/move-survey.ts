@@ -156,6 +156,14 @@ function strayOf(view: StoreView, nodeId: string, found: NodeVolume): readonly L
   return [make("LeftData", { kind: "left-behind", name, serviceName, slot })];
 }
 
+/** The records outlive services, so they also name the directories of a project that is down. */
+function directoriesOn(view: StoreView, node: Node): readonly string[] {
+  return [...view.directory.all()]
+    .filter((one) => [one.node, ...one.replicas].some((place) => place?.nodeId === node.id))
+    .map(({ id }) => id)
+    .toSorted();
+}
+
 function drainOf(modules: DataModules, contents: NodeContents): MovesPlan {
   const { node, residents, listed } = contents;
   const [moves, left]: [PlannedMove[], LeftData[]] = [[], []];
@@ -173,7 +181,7 @@ function drainOf(modules: DataModules, contents: NodeContents): MovesPlan {
   const used = new Set(residents.flatMap(({ volumes }) => [...volumes.keys()]));
   for (const [key, found] of listed)
     if (!used.has(key)) left.push(...strayOf(modules.store.view, node.id, found));
-  return { moves, left };
+  return { moves, left, directories: directoriesOn(modules.store.view, node) };
 }
 
 /** The replicas that a drain without data separates from their volumes. The node is not asked: it may be down. */
@@ -202,7 +210,7 @@ function plainDrainOf({ store: { view }, records }: DataModules, node: Node): Mo
     for (const name of storageAt(task, lookup, service.spec?.task).directories)
       left.push(make("LeftData", { kind, name, serviceName, slot: task.slot }));
   }
-  return { moves: [], left };
+  return { moves: [], left, directories: directoriesOn(view, node) };
 }
 
 /** See `PlanMovesWork`. */
@@ -213,7 +221,7 @@ export async function planMoves(
 ): Promise<MovesPlan> {
   if (request.service !== "") {
     const { group } = await planMove(modules, { ...request, overwrite: true }, signal);
-    return { moves: [plannedOf(group)], left: group.left };
+    return { moves: [plannedOf(group)], left: group.left, directories: [] };
   }
   const node = modules.store.view.node.resolve(request.node);
   if (request.withoutData) return plainDrainOf(modules, node);

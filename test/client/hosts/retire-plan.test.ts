@@ -69,9 +69,11 @@ describe("what stands in the way of retiring a node", () => {
     ]);
   });
 
-  it("is a repository that may be on the manager's own disk", () => {
-    assert.deepEqual(found({ isRepositoryLocal: true }), ["--leave-backups repository"]);
-    assert.deepEqual(found({ isRepositoryLocal: true, node: nodeOf("d") }), []);
+  it("is a repository that may be on the node's own disk, also after a demotion", () => {
+    for (const one of [node, nodeOf("d")])
+      assert.deepEqual(found({ isRepositoryLocal: true, node: one }), [
+        "--leave-backups repository",
+      ]);
   });
 
   it("is a list of backups that the node has not given", () => {
@@ -98,10 +100,18 @@ describe("what stands in the way of retiring a node", () => {
     const kinds = ["bind", "anonymous", "device", "global", "left-behind", "new", "blocked"];
     const Left = kinds.map((Kind) => ({ Kind, Name: Kind, Service: "db", Slot: 1, Reason: "" }));
     assert.deepEqual(found({ data: { Moves: [], Left } }), [
-      "--leave-data path db bind",
+      "--leave-data directory bind",
       "--leave-data path db anonymous",
       ...kinds.slice(2, -1).map((kind) => `--leave-data volume ${kind}`),
       "never blocked blocked",
+    ]);
+  });
+
+  it("is each directory once, whether a replica mounts it or not", () => {
+    const Left = [{ Kind: "bind", Name: "/srv/a", Service: "db", Slot: 1, Reason: "" }];
+    assert.deepEqual(found({ data: { Moves: [], Left, Directories: ["/srv/a", "/srv/b"] } }), [
+      "--leave-data directory /srv/a",
+      "--leave-data directory /srv/b",
     ]);
   });
 
