@@ -123,4 +123,12 @@ export const FOUND: Record<string, Found> = {
       ["update", 0, 40000, 500],
     ],
   },
+  "a replaced task on a node that was silent outlasts its successor": {
+    setup: { shape: "quorum of three", policy: "start-empty", seed: 175842278 },
+    steps: [
+      ["a node is silent", 49, 40000, 30000],
+      ["update", 0, 40000, 6000],
+      ["update", 0, 40000, 30000],
+    ],
+  },
 };

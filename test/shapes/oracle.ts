@@ -64,6 +64,8 @@ interface Row {
 interface Life {
   phase: string;
   servesSinceMs: number;
+  /** Whether its replica has started on another node while its own was silent. */
+  isReplaced?: boolean;
 }
 
 /** A program in messages. */
@@ -135,7 +137,7 @@ export class Oracle {
   look(): void {
     const programs = this.#machines.programs();
     for (const [program, life] of this.#running)
-      if (life.servesSinceMs < Infinity) this.#write(program);
+      if (life.servesSinceMs < Infinity) this.#write(program, life);
     for (const program of programs) {
       const { running, phase } = program.body;
       const life = this.#running.get(program);
@@ -227,10 +229,13 @@ export class Oracle {
     return this.#since(this.#nowMs() - NOTICE_MS, subject, ...events);
   }
 
-  #write(program: Program): void {
-    const isForked = [...this.#running.keys()].some(
-      (other) => other !== program && other.replica === program.replica,
-    );
+  #write(program: Program, { isReplaced = false, phase }: Life): void {
+    // A replaced program may write until its grace period ends, although its successor has already ended.
+    const isForked =
+      (isReplaced && phase === "stops") ||
+      [...this.#running.keys()].some(
+        (other) => other !== program && other.replica === program.replica,
+      );
     const id = ++this.#lastRow;
     for (const { source, disk } of program.storages) {
       const row = { id, atMs: this.#nowMs(), isForked, isGivenUp: false };
@@ -247,6 +252,9 @@ export class Oracle {
     this.#demandRows(program);
     if (role) this.#demandRelease(program, role);
     if (program.storages.length > 0) this.#noteHome(program);
+    for (const [{ replica, node }, other] of this.#running)
+      if (replica === program.replica && node !== program.node && this.#lately(node.id, "silent"))
+        other.isReplaced = true;
     const life = { phase: program.body.phase, servesSinceMs: Infinity };
     this.#running.set(program, life);
   }
