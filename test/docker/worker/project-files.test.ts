@@ -9,6 +9,7 @@ import { containerTask, noFiles } from "../../worker/runtime/tasks.ts";
 import { linesOf } from "../../worker/runtime/wait.ts";
 import { IMAGE } from "../busybox-image.ts";
 import { openEngineRuntime } from "../engine-runtime.ts";
+import { ENGINE } from "../../lab/image.ts";
 import { useEngine } from "../engine.ts";
 
 const { signal } = new AbortController();
@@ -75,9 +76,12 @@ describe("the files of a project in a container", function () {
     const data = { type: MountType.VOLUME, source: "data", target: "/c/new/data" };
     await run("echo row >/c/new/data/rows", { mounts: [make("Mount", data)] });
     const volume = make("MountVolumeOptions", { subpath: "rows", noCopy: true });
+    // Engines before 26.0 cannot mount one file of a volume, and Skep refuses that there.
+    const file = ENGINE === "20.10" ? [] : [make("Mount", { ...data, target: "/c/rows", volume })];
     const { lines } = await run(
       "stat -c '%n %u:%g %a' /c /c/empty /c/sub/a; touch /c/x /c/empty/x /c/sub/a /c/tmp/x; " +
-        "echo more >>/c/rows; echo own >/c/own; cat /c/new/data/rows /c/sub/a /c/own",
+        `echo more >>${file[0]?.target ?? "/c/new/data/rows"}; ` +
+        "echo own >/c/own; cat /c/new/data/rows /c/sub/a /c/own",
       {
         dir: "/c/work",
         secrets: [secret("a", "/c/sub/a"), secret("b", "/c/own")],
@@ -87,7 +91,7 @@ describe("the files of a project in a container", function () {
           make("Mount", { type: MountType.TMPFS, target: "/c" }),
           make("Mount", { type: MountType.TMPFS, target: "/c/tmp" }),
           make("Mount", data),
-          make("Mount", { ...data, target: "/c/rows", volume }),
+          ...file,
         ],
       },
     );
