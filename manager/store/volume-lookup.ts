@@ -19,6 +19,14 @@ export function copiesOf(view: Tables, volume: VolumeName): readonly VolumeCopy[
   return [...view.volumeCopy.by("volume", volumeKey(volume))];
 }
 
+/** The directories whose current data is on a node. Their records outlive services, so those of a project that is down count too. */
+export function directoriesOn(view: Tables, nodeId: string): readonly string[] {
+  return [...view.directory.all()]
+    .filter(({ node, replicas }) => [node, ...replicas].some((place) => place?.nodeId === nodeId))
+    .map(({ id }) => id)
+    .toSorted();
+}
+
 /** The stored tasks of a slot. Its node matters only for a global service. */
 export function tasksInSlot(
   view: StoreView,

@@ -20,7 +20,7 @@ import {
   type VolumeName,
 } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
-import { volumeLookupOf } from "../../store/volume-lookup.ts";
+import { directoriesOn, volumeLookupOf } from "../../store/volume-lookup.ts";
 import type { DataModules } from "../modules.ts";
 import {
   groupOf,
@@ -156,14 +156,6 @@ function strayOf(view: StoreView, nodeId: string, found: NodeVolume): readonly L
   return [make("LeftData", { kind: "left-behind", name, serviceName, slot })];
 }
 
-/** The records outlive services, so they also name the directories of a project that is down. */
-function directoriesOn(view: StoreView, node: Node): readonly string[] {
-  return [...view.directory.all()]
-    .filter((one) => [one.node, ...one.replicas].some((place) => place?.nodeId === node.id))
-    .map(({ id }) => id)
-    .toSorted();
-}
-
 function drainOf(modules: DataModules, contents: NodeContents): MovesPlan {
   const { node, residents, listed } = contents;
   const [moves, left]: [PlannedMove[], LeftData[]] = [[], []];
@@ -181,7 +173,7 @@ function drainOf(modules: DataModules, contents: NodeContents): MovesPlan {
   const used = new Set(residents.flatMap(({ volumes }) => [...volumes.keys()]));
   for (const [key, found] of listed)
     if (!used.has(key)) left.push(...strayOf(modules.store.view, node.id, found));
-  return { moves, left, directories: directoriesOn(modules.store.view, node) };
+  return { moves, left, directories: directoriesOn(modules.store.view, node.id) };
 }
 
 /** The replicas that a drain without data separates from their volumes. The node is not asked: it may be down. */
@@ -210,7 +202,7 @@ function plainDrainOf({ store: { view }, records }: DataModules, node: Node): Mo
     for (const name of storageAt(task, lookup, service.spec?.task).directories)
       left.push(make("LeftData", { kind, name, serviceName, slot: task.slot }));
   }
-  return { moves: [], left, directories: directoriesOn(view, node) };
+  return { moves: [], left, directories: directoriesOn(view, node.id) };
 }
 
 /** See `PlanMovesWork`. */

@@ -219,7 +219,7 @@ describe("a volume that only the image declares", () => {
     await start();
     cluster.disks.set(`node2/${VOLUME}`, { rows: [] });
     const plan = await planMoves(make("PlanMovesWork", { node: "node2" }), cluster.modules, signal);
-    assert.deepEqual(plan, { moves: [], left: [] });
+    assert.deepEqual(plan, { moves: [], left: [], directories: [] });
     await drain("node2");
     assert.deepEqual([homeOf(), findings()], ["node1", []]);
   });
