@@ -1,4 +1,5 @@
 /** Generates histories with fast-check, and runs them. */
+import { setImmediate } from "node:timers/promises";
 import fc from "fast-check";
 import type { Tally } from "../histories/history.ts";
 import { Violation } from "../sim/violation.ts";
@@ -104,6 +105,9 @@ export async function play(
     throw error;
   }
   tally.add("history");
+  // A history never returns to the event loop. Work that it has given to Node.js's threads, such as the key of the proxy's
+  // account, would keep the whole cluster in memory until the last history has ended.
+  await setImmediate();
   return history;
 }
 
