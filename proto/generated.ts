@@ -4599,7 +4599,7 @@ export interface LeftData {
 export interface MovesPlan {
   readonly moves: readonly PlannedMove[];
   readonly left: readonly LeftData[];
-  /** Only for a drain: the directories whose current data is on the node, also if no service mounts them now. */
+  /** Only for a drain: the directories whose current data is on the node, even if no service mounts them now. */
   readonly directories: readonly string[];
 }
 

@@ -85,8 +85,11 @@ function leftObstacle(left: LeftData, node: string): RetireObstacle {
     const Remedy = `solve that, if necessary with another node, or remove the service: swarm service rm ${shellWord(Service)}`;
     return { Subject: "data", Cause, Remedy, keys: [`blocked ${Name}`] };
   }
-  const place = Kind === "anonymous" ? `path ${Service}` : Kind === "bind" ? "directory" : "volume";
-  const keys = [`${place} ${Name}`];
+  const places: Partial<Record<LeftData["Kind"], string>> = {
+    anonymous: `path ${Service}`,
+    bind: "directory",
+  };
+  const keys = [`${places[Kind] ?? "volume"} ${Name}`];
   return { Subject: "data", Cause, Remedy: leftRemedy(left, node), waiver: "--leave-data", keys };
 }
 

@@ -225,7 +225,7 @@ export interface MovesPlan {
     readonly LeavesData: boolean;
   }[];
   readonly Left: readonly LeftData[];
-  /** For a drain: the bind mounts' directories whose current data is on the node, also if no service mounts them now. Since 0.6.0; missing if there are none. */
+  /** For a drain: the bind mounts' directories whose current data is on the node, even if no service mounts them now. Since 0.6.0; missing if there are none. */
   readonly Directories?: readonly string[];
 }
 
