@@ -98,6 +98,54 @@ describe("the options of a project's sites", function () {
     assert.deepEqual(await protection(), ["shop_front=staff", "shop_front=10.0.0.0/8"]);
   });
 
+  describe("after another service has taken the site of a removed one", () => {
+    const front = web("front", "entrypoint: other");
+    const TAKE = "--https front=shop.test:80";
+    const BACK = /shop.test gets its \S+ and \S+ back from a removed service.* up with (.*)/;
+    beforeEach(async () => {
+      await rig.up(web() + front, `${SITE} ${LOCK}`);
+      await rig.swarm("service rm shop_web");
+      assert.match(await rig.up(front, TAKE), BACK);
+    });
+
+    it("do not return without a word once they were ended", async () => {
+      assert.doesNotMatch(await rig.up(front), /back from/);
+      await rig.up(front, "--https-option front.password= --https-option front.allow=");
+      await rig.up(front, "--https front=");
+      const [, advice] = BACK.exec(await rig.up(front, TAKE)) ?? [];
+      assert.deepEqual(await protection(), ["shop_front=staff", "shop_front=10.0.0.0/8"]);
+      await rig.up(front, advice);
+      assert.deepEqual(await protection(), ["", ""]);
+    });
+
+    it("return with the site if that service has moved to another name", async () => {
+      await rig.up(front, "--https front=other.test:80");
+      await rig.up(web() + front, SITE);
+      assert.equal((await protection())[0], "shop_front=staff shop_web=staff");
+    });
+
+    it("return with the site if that service was rolled back and removed", async () => {
+      await rig.swarm("service rollback -d shop_front");
+      await rig.swarm("stack rm shop");
+      assert.match(await rig.up(web(), `-p new ${SITE}`, 1), /had in stack shop/);
+      await rig.up(web(), SITE);
+      assert.deepEqual(await protection(), LOCKED);
+    });
+  });
+
+  it("are not lost without a word if the file had them, and another service takes the site", async () => {
+    const labels = `deploy: { labels: { skep.https: "shop.test:80", ${PASSWORD}: staff } }`;
+    const front = web("front", "entrypoint: other");
+    await rig.up(web("web", labels) + front);
+    const take = "--https front=shop.test:80 --remove-orphans";
+    const loss = /! The site shop.test loses the skep.https.password of shop_web/;
+    assert.match(await rig.up(front, `${take} --plan`), loss);
+    assert.doesNotMatch(
+      await rig.up(front, `${take} --https-option front.password=staff`),
+      /loses/,
+    );
+  });
+
   it("are demanded of a path that another service of the project gets below a removed site", async () => {
     await rig.up(web(), `${SITE} ${LOCK}`);
     await rig.swarm("stack rm shop");
