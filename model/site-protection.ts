@@ -7,7 +7,7 @@ import { make } from "../proto/codec.ts";
 import type { Handover, Https, Service, ServiceSpec, Site, Stack } from "../proto/generated.ts";
 import { isOpen } from "./handover.ts";
 import { labelOf, nameOf, ownerOf } from "./owner.ts";
-import { removedServices, sitesOf } from "./sites.ts";
+import { removedServices, sitesOf, type RemovedService } from "./sites.ts";
 
 /** By the names of their options. */
 const KINDS = ["password", "allow"] as const;
@@ -182,42 +182,63 @@ function returnsOpen({ service }: Stored, next: Service, changes: Changes): Swar
   return undefined;
 }
 
-/** Refuses a new site of `next` without the protection that it had at a removed service, as before a folder was renamed. A team is bound only by its own stacks. */
+/** A site that a service has had, until that version of the store. */
+type FormerClaim = Site & RemovedService;
+
+/** Who has had each URL before `next`, the latest first: the other services of the change, and then the removed ones. A team is bound only by its own. */
+function formerClaims(
+  { service, stack }: Stored,
+  next: Service,
+  changes: Changes,
+): ReadonlyMap<string, readonly FormerClaim[]> {
+  const changed = [...changes.keys()].flatMap((id) => {
+    const spec = id === next.id ? null : service.get(id)?.spec;
+    return spec ? { spec, version: Infinity } : [];
+  });
+  const owner = ownerOf(next.spec);
+  const binding = [...changed, ...removedServices(stack.all())].filter(
+    ({ spec }) => owner === "" || ownerOf(spec) === owner,
+  );
+  return groupBy(
+    binding.flatMap((one) => sitesOf(one.spec).map((site) => ({ ...site, ...one }))),
+    urlOf,
+  );
+}
+
+/**
+ * Refuses a new site of `next` without the protection that it had at another service: one that gives it up in the same change, or
+ * one that was removed, as before a folder was renamed.
+ */
 function returnsElsewhere(
   stored: Stored,
   next: Service,
   changes: Changes,
   plannedStack: string | undefined,
 ): SwarmError | undefined {
-  // 1. The sites that are new.
+  // 1. The sites that are new to it. One that stays with another service is refused elsewhere.
   const urlsOf = (services: Iterable<Pick<Service, "spec">>): readonly string[] =>
     claimsOf(services).map(urlOf);
-  const servedAt = ({ name }: Site): readonly string[] => urlsOf(stored.service.by("site", name));
+  const untouchedAt = ({ name }: Site): readonly string[] =>
+    urlsOf([...stored.service.by("site", name)].filter(({ id }) => !changes.has(id)));
+  const { spec = null, previousSpec = null, specVersion } = stored.service.get(next.id) ?? {};
+  const had = new Set(urlsOf([{ spec }]));
   const added = sitesOf(next.spec).filter(
-    (site) => site.port !== 0 && !servedAt(site).includes(urlOf(site)),
+    (site) => site.port !== 0 && !had.has(urlOf(site)) && !untouchedAt(site).includes(urlOf(site)),
   );
   if (added.length === 0) return undefined;
   // 2. Who had each URL last.
-  const owner = ownerOf(next.spec);
-  const removed = removedServices(stored.stack.all()).filter(
-    ({ spec }) => owner === "" || ownerOf(spec) === owner,
-  );
-  const claims = groupBy(
-    removed.flatMap((one) => sitesOf(one.spec).map((site) => ({ ...site, ...one }))),
-    urlOf,
-  );
+  const claims = formerClaims(stored, next, changes);
   const written = urlsOf([...changes.values()].flatMap((one) => one ?? []));
-  const { previousSpec = null, specVersion } = stored.service.get(next.id) ?? {};
   const previous = urlsOf([{ spec: previousSpec }]);
   for (const site of added) {
     // Only one service has a URL at a time. So if this one had it until its last update, it has been checked against the earlier ones.
     const checkedUntil = previous.includes(urlOf(site)) ? (specVersion?.index ?? 0) : 0;
-    // 3. A path also had the protection of the sites above it. Those that are served pass on their present one.
-    const served = new Set([...written, ...servedAt(site)]);
+    // 3. A path also had the protection of the sites above it. Those that are served pass on their present one, and so does its own former site.
+    const served = new Set([...written, ...untouchedAt(site), ...had]);
     for (const url of urlsAbove(site).filter((one) => one === urlOf(site) || !served.has(one))) {
       const [last] = claims.get(url) ?? [];
       if (!last || (url === urlOf(site) && last.version < checkedUntil)) continue;
-      // A plan gives a returning service its own protection, unless its user has ended that.
+      // A plan gives a returning or replaced service its own protection, unless its user has ended that.
       const former = labelOf(last.spec, STACK_LABEL);
       if (former === plannedStack && nameOf(last) === nameOf(next)) continue;
       const lacking = KINDS.filter((kind) => has(last.spec, kind) && !has(next.spec, kind));
@@ -225,11 +246,11 @@ function returnsElsewhere(
       const labels = lacking.map((kind) => `skep.https.${kind}`).join(" and ");
       // The caller may not be allowed to read a team's settings.
       const advice =
-        ownerOf(last.spec) === owner
+        ownerOf(last.spec) === ownerOf(next.spec)
           ? giveAgain(last, lacking)
           : "Set that with the site; you can end it afterwards";
       return failedPrecondition(
-        `${urlOf(site)} of service ${nameOf(next)} would be without the ${labels} that it had in stack ${former}. ${advice}`,
+        `${urlOf(site)} of service ${nameOf(next)} would be without the ${labels} that it had in stack ${former}, at service ${nameOf(last)}. ${advice}`,
       );
     }
   }

@@ -118,6 +118,18 @@ describe("the options of a project's sites", function () {
       assert.deepEqual(await protection(), ["", ""]);
     });
 
+    it("do not end by that advice while a path inherits them, and say what to do first", async () => {
+      const both = front + web("api", "entrypoint: api");
+      await rig.up(both, "--https api=shop.test/api:80");
+      const end = (name: string) =>
+        `--https-option ${name}.password= --https-option ${name}.allow=`;
+      const [, first] = /afterwards: swarm (.*)/.exec(await rig.up(both, end("front"), 1)) ?? [];
+      await rig.swarm(`${first} -d`);
+      await rig.up(both, end("front"));
+      await rig.up(both, end("api"));
+      assert.deepEqual(await protection(), ["", ""]);
+    });
+
     it("return with the site if that service has moved to another name", async () => {
       await rig.up(front, "--https front=other.test:80");
       await rig.up(web() + front, SITE);
@@ -133,17 +145,54 @@ describe("the options of a project's sites", function () {
     });
   });
 
-  it("are not lost without a word if the file had them, and another service takes the site", async () => {
-    const labels = `deploy: { labels: { skep.https: "shop.test:80", ${PASSWORD}: staff } }`;
-    const front = web("front", "entrypoint: other");
-    await rig.up(web("web", labels) + front);
-    const take = "--https front=shop.test:80 --remove-orphans";
-    const loss = /! The site shop.test loses the skep.https.password of shop_web/;
-    assert.match(await rig.up(front, `${take} --plan`), loss);
-    assert.doesNotMatch(
-      await rig.up(front, `${take} --https-option front.password=staff`),
-      /loses/,
-    );
+  describe("when one deployment takes the site from a service that has them in the file", () => {
+    const labelled = (name: string, labels: string) =>
+      web(name, `entrypoint: ${name}, deploy: { labels: { ${labels} } }`);
+    const front = web("front", "entrypoint: front");
+    const locked = (site: string) => `skep.https: "${site}:80", ${PASSWORD}: staff`;
+    const TAKE = "--https front=shop.test:80";
+    beforeEach(() => rig.up(labelled("web", locked("shop.test")) + front));
+
+    for (const [how, file, flags] of [
+      ["is removed", front, `${TAKE} --remove-orphans`],
+      ["stays without a site", labelled("web", "") + front, TAKE],
+      ["moves to another name", labelled("web", locked("other.test")) + front, TAKE],
+      ["leaves a new path below it", front, "--https front=shop.test/admin:80 --remove-orphans"],
+      [
+        "is followed by a site in the file",
+        labelled("front", 'skep.https: "shop.test:80"'),
+        "--remove-orphans",
+      ],
+    ] as const)
+      it(`are demanded if that service ${how}, and can be ended afterwards`, async () => {
+        const before = await rig.specs();
+        const refusal = await rig.up(file, `${flags} --yes`, 1);
+        assert.deepEqual(await rig.specs(), before);
+        const [, advice = ""] = /at service shop_web.* add (.*) to swarm up/.exec(refusal) ?? [];
+        await rig.up(file, `${flags} --yes ${advice.replaceAll("SERVICE", "front")}`);
+        assert.match(await rig.labels(PASSWORD), /shop_front=staff/);
+        await rig.up(file, "--https-option front.password=");
+        assert.doesNotMatch(await rig.labels(PASSWORD), /shop_front/);
+      });
+
+    it("are demanded of a service that is only renamed, if the same edit drops them", async () => {
+      const renamed = (labels: string) => labelled("web", labels).replace("web:", "app:") + front;
+      const open = renamed('skep.https: "shop.test:80"');
+      assert.match(await rig.up(open, "--remove-orphans", 1), /at service shop_web/);
+      await rig.up(renamed(locked("shop.test")), "--remove-orphans");
+      assert.equal(await rig.labels(PASSWORD), "shop_app=staff");
+      await rig.up(open);
+      assert.equal(await rig.labels(PASSWORD), "");
+    });
+
+    it("are not demanded of a path below, if another service keeps the site protected", async () => {
+      const file = labelled("app", locked("shop.test")) + front;
+      await rig.up(file, "--https front=shop.test/admin:80 --remove-orphans");
+      assert.equal(
+        await rig.swarm("proxy ls --format '{{.Protection}}'"),
+        "password\npassword (from shop.test)\n",
+      );
+    });
   });
 
   it("are demanded of a path that another service of the project gets below a removed site", async () => {

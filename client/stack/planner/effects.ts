@@ -49,7 +49,7 @@ export interface Change {
 
 type Effect = (Service: string, Subject: string, Text: string) => PlanEffect;
 
-export const effect =
+const effect =
   (Kind: PlanEffect["Kind"], Action: PlanEffect["Action"], Weight: PlanEffect["Weight"]): Effect =>
   (Service, Subject, Text) => ({ Kind, Action, Service, Subject, Text, Weight });
 
@@ -85,7 +85,7 @@ export function sharedBy({ service, other, source }: Twins, isAgreed: boolean): 
 }
 
 /** The first service for each key. */
-export function holdersOf(
+function holdersOf(
   specs: readonly ServiceSpec[],
   keysOf: (spec: ServiceSpec) => readonly string[],
 ): ReadonlyMap<string, ServiceSpec> {

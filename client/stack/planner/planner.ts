@@ -9,7 +9,7 @@ import { castOf, settledRenames, unfinishedRenames } from "./cast.ts";
 import { copyIn, effectsOf, keptUnder, movedTo, sharedBy } from "./effects.ts";
 import type { Facts, Wishes } from "./facts.ts";
 import { inherit } from "./inherit.ts";
-import { protectionEffects } from "./protection-effects.ts";
+import { returningProtection } from "./returning-protection.ts";
 import { checkMode, isDirectoryVolume } from "./mode.ts";
 import { formerNamesOf, recordedVolumes } from "./next-record.ts";
 import { ALL_VOLUMES, OpenQuestions, writerQuestions } from "./questions.ts";
@@ -217,7 +217,7 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan {
       ...told,
       ...twins.map((one) => sharedBy(one, isShared(one))),
       ...others,
-      ...protectionEffects(facts, wanted, httpsOptions),
+      ...returningProtection(facts, wanted, httpsOptions),
     ],
     answered: new Set([...asked].filter((source) => answerFor(source, wishes) === "leave")),
     fresh,
