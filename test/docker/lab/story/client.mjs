@@ -1,4 +1,4 @@
-// client.mjs NAME CA ADDRESS…: posts numbered rows and files to the site, at each address in turn, until its input ends.
+// client.mjs NAME CA LOGIN ADDRESS…: posts numbered rows and files to the site, at each address in turn, until its input ends.
 // Prints "rows N" or "files N" for each that the site has acknowledged.
 import { once } from "node:events";
 import fs from "node:fs";
@@ -8,8 +8,9 @@ import { setTimeout } from "node:timers/promises";
 const PAUSE_MS = 500;
 const ANSWER_MS = 5_000;
 
-const [name, caFile, ...addresses] = process.argv.slice(2);
-const site = { servername: name, headers: { Host: name }, ca: fs.readFileSync(caFile) };
+const [name, caFile, auth, ...addresses] = process.argv.slice(2);
+const ca = fs.readFileSync(caFile);
+const site = { servername: name, headers: { Host: name }, ca, auth };
 
 async function isStored(kind, n) {
   const request = https.request({

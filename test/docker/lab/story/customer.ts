@@ -7,6 +7,9 @@ import type { Machine } from "../../../lab/machine.ts";
 import { DOMAIN, type Team } from "../../../lab/team.ts";
 import { until } from "../../../system/until.ts";
 
+/** What the story's clients send, whether or not the site has a password yet. */
+export const LOGIN = "customer:open sesame";
+
 const KINDS = ["rows", "files"] as const;
 export type Kind = (typeof KINDS)[number];
 
@@ -33,6 +36,7 @@ export class Customer {
       path.join(import.meta.dirname, "client.mjs"),
       DOMAIN,
       team.laptop.file("/root/root.crt"),
+      LOGIN,
       ...entrances.map(({ address }) => address),
     );
     const child = spawn(program, args, { stdio: ["pipe", "pipe", "inherit"] });

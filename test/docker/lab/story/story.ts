@@ -8,7 +8,7 @@ import { LAN } from "../../../docs/setting.ts";
 import { missingForHttps } from "../../../lab/https.ts";
 import type { Machine } from "../../../lab/machine.ts";
 import { useSite } from "../../../lab/site.ts";
-import { setUpTeam, type Team } from "../../../lab/team.ts";
+import { DOMAIN, setUpTeam, type Team } from "../../../lab/team.ts";
 import { skipWhere } from "../../../skip-where.ts";
 import type { Run } from "../../../system/swarm-process.ts";
 import { until } from "../../../system/until.ts";
@@ -46,6 +46,8 @@ export class Story {
   directory = "data";
   /** The machine to which the domain leads, if not to the nodes. */
   front: Machine | undefined;
+  /** Whether the site must refuse visitors who do not log in. */
+  hasPassword = false;
   /** The services that must have a backup schedule. */
   scheduled: readonly string[] = [];
   /** What the last backup has at least. */
@@ -173,9 +175,19 @@ export class Story {
     await until(`${this.#awaitedOffSite.join(", ")} are off-site`, areCopied, SETTLE_MS);
   }
 
+  /** The site asks for its password at each of `machines` if it has one, and otherwise at none. */
+  async assertPasswordHolds(from: Machine, machines: readonly Machine[]): Promise<void> {
+    for (const { name, address } of machines.filter(({ isRunning }) => isRunning)) {
+      // Without .curlrc, which has the login.
+      const curl = `curl -q -sSk -m 30 -o /dev/null -w '%{http_code}' --connect-to ::${address}: https://${DOMAIN}/motd.txt`;
+      assert.equal(await from.run(curl), this.hasPassword ? "401" : "200", `a stranger at ${name}`);
+    }
+  }
+
   /** All promises. A step ends with this, and names the services to back up if the database is not enough. */
   async assertAllIsWell(services: readonly string[] = [this.database]): Promise<void> {
     await this.assertDataIsWhole();
+    await this.assertPasswordHolds(this.team.laptop, this.team.nodes);
     await this.assertBackupsGoOn(services);
   }
 

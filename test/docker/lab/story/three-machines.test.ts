@@ -4,12 +4,13 @@ import { disaster } from "./chapters/disaster.ts";
 import { edits } from "./chapters/edits.ts";
 import { firstDay } from "./chapters/first-day.ts";
 import { lostNode } from "./chapters/lost-node.ts";
+import { password } from "./chapters/password.ts";
 import { releases } from "./chapters/releases.ts";
 import { tell } from "./story.ts";
 
 tell(
   "a shop on three machines",
   3,
-  [firstDay, backups, daily, edits, lostNode, releases],
+  [firstDay, backups, password, daily, edits, lostNode, releases],
   disaster,
 );

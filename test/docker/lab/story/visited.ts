@@ -5,6 +5,7 @@ import path from "node:path";
 import { createInterface } from "node:readline";
 import { DOMAIN } from "../../../lab/team.ts";
 import { until } from "../../../system/until.ts";
+import { LOGIN } from "./customer.ts";
 import type { Story } from "./story.ts";
 
 /** Each step numbers its uploads from the next multiple of this, far above those of the customer. */
@@ -39,6 +40,7 @@ export async function visited(
     path.join(import.meta.dirname, "visitors.mjs"),
     DOMAIN,
     laptop.file("/root/root.crt"),
+    LOGIN,
     uploadPath,
     String(story.firstUpload),
     ...addressesOf(story),

@@ -1,4 +1,4 @@
-// visitors.mjs NAME CA PATH FIRST ADDRESS…: reads a page and posts uploads to PATH, numbered from FIRST, at each address until its input ends.
+// visitors.mjs NAME CA LOGIN PATH FIRST ADDRESS…: reads a page and posts uploads to PATH, numbered from FIRST, at each address until its input ends.
 // Prints "ready" after the first answers, and at the end JSON with what was answered and what has failed.
 import { once } from "node:events";
 import fs from "node:fs";
@@ -10,8 +10,9 @@ const UPLOAD_PAUSE_MS = 2_000;
 /** Longer than the proxy holds a request, so that a busy machine fails none. */
 const ANSWER_MS = 90_000;
 
-const [name, caFile, uploadPath, first, ...addresses] = process.argv.slice(2);
-const site = { servername: name, headers: { Host: name }, ca: fs.readFileSync(caFile) };
+const [name, caFile, auth, uploadPath, first, ...addresses] = process.argv.slice(2);
+const ca = fs.readFileSync(caFile);
+const site = { servername: name, headers: { Host: name }, ca, auth };
 const result = { pages: 0, uploads: [], failures: [] };
 const leaving = new AbortController();
 let next = Number(first);

@@ -90,6 +90,7 @@ export function disaster(story: Story): void {
           );
         }
       }
+      await story.assertPasswordHolds(first(), spares);
     });
 
     it("lets the team go on from a fresh clone, which replaces no task", async () => {
