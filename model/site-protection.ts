@@ -7,7 +7,7 @@ import { make } from "../proto/codec.ts";
 import type { Handover, Https, Service, ServiceSpec, Site, Stack } from "../proto/generated.ts";
 import { isOpen } from "./handover.ts";
 import { labelOf, nameOf, ownerOf } from "./owner.ts";
-import { removedServices, sitesOf, type RemovedService } from "./sites.ts";
+import { removedServices, sitesOf } from "./sites.ts";
 
 /** By the names of their options. */
 const KINDS = ["password", "allow"] as const;
@@ -20,6 +20,8 @@ export interface Claim extends Site {
 type ByUrl = ReadonlyMap<string, readonly Claim[]>;
 
 const has = (spec: ServiceSpec | null, kind: Kind): boolean => Boolean(spec?.https?.[kind].length);
+const valueOf = (spec: ServiceSpec | null, kind: Kind): string =>
+  [spec?.https?.[kind]].flat().join(",");
 const isProtected = (spec: ServiceSpec | null): boolean => KINDS.some((kind) => has(spec, kind));
 
 export const urlOf = ({ name, path }: Site): string => name + path;
@@ -92,9 +94,10 @@ function optionsOf(
   separator: string,
   among: readonly Kind[] = KINDS,
 ): string {
-  const valueOf = (kind: Kind): string => shellWord([spec?.https?.[kind]].flat().join(","));
   const kinds = among.filter((kind) => has(spec, kind));
-  return kinds.map((kind) => `${flag}${kind}${separator}${valueOf(kind)}`).join(" ");
+  return kinds
+    .map((kind) => `${flag}${kind}${separator}${shellWord(valueOf(spec, kind))}`)
+    .join(" ");
 }
 
 function giveAgain(former: Pick<Claim, "spec">, lacking: readonly Kind[]): string {
@@ -182,8 +185,14 @@ function returnsOpen({ service }: Stored, next: Service, changes: Changes): Swar
   return undefined;
 }
 
-/** A site that a service has had, until that version of the store. */
-type FormerClaim = Site & RemovedService;
+/** A claim of another service, with that service's last version in the store. */
+interface FormerClaim extends Site {
+  readonly spec: ServiceSpec;
+  readonly version: number;
+}
+
+/** The version of a claim that lasts until the change, and so is later than all others. */
+const UNTIL_NOW = Infinity;
 
 /** Who has had each URL before `next`, the latest first: the other services of the change, and then the removed ones. A team is bound only by its own. */
 function formerClaims(
@@ -193,7 +202,7 @@ function formerClaims(
 ): ReadonlyMap<string, readonly FormerClaim[]> {
   const changed = [...changes.keys()].flatMap((id) => {
     const spec = id === next.id ? null : service.get(id)?.spec;
-    return spec ? { spec, version: Infinity } : [];
+    return spec ? { spec, version: UNTIL_NOW } : [];
   });
   const owner = ownerOf(next.spec);
   const binding = [...changed, ...removedServices(stack.all())].filter(
@@ -202,6 +211,22 @@ function formerClaims(
   return groupBy(
     binding.flatMap((one) => sitesOf(one.spec).map((site) => ({ ...site, ...one }))),
     urlOf,
+  );
+}
+
+function takenOpen(site: Claim, last: FormerClaim, lacking: readonly Kind[]): SwarmError {
+  const labels = lacking.map((kind) => `skep.https.${kind}`).join(" and ");
+  const origin =
+    last.version === UNTIL_NOW
+      ? `that it has at service ${nameOf(last)}. If it is to be open, first end that there, in a deployment of its own`
+      : `that it had in stack ${labelOf(last.spec, STACK_LABEL)}`;
+  // The caller may not be allowed to read a team's settings.
+  const advice =
+    ownerOf(last.spec) === ownerOf(site.spec)
+      ? giveAgain(last, lacking)
+      : "Set that with the site; you can end it afterwards";
+  return failedPrecondition(
+    `${urlOf(site)} of service ${nameOf(site)} would be without the ${labels} ${origin}. ${advice}`,
   );
 }
 
@@ -218,40 +243,37 @@ function returnsElsewhere(
   // 1. The sites that are new to it. One that stays with another service is refused elsewhere.
   const urlsOf = (services: Iterable<Pick<Service, "spec">>): readonly string[] =>
     claimsOf(services).map(urlOf);
-  const untouchedAt = ({ name }: Site): readonly string[] =>
-    urlsOf([...stored.service.by("site", name)].filter(({ id }) => !changes.has(id)));
+  const untouchedAt = ({ name }: Site): readonly Service[] =>
+    [...stored.service.by("site", name)].filter(({ id }) => !changes.has(id));
   const { spec = null, previousSpec = null, specVersion } = stored.service.get(next.id) ?? {};
-  const had = new Set(urlsOf([{ spec }]));
-  const added = sitesOf(next.spec).filter(
-    (site) => site.port !== 0 && !had.has(urlOf(site)) && !untouchedAt(site).includes(urlOf(site)),
+  const had = urlsOf([{ spec }]);
+  const added = claimsOf([next]).filter(
+    (site) => site.port !== 0 && ![...had, ...urlsOf(untouchedAt(site))].includes(urlOf(site)),
   );
   if (added.length === 0) return undefined;
   // 2. Who had each URL last.
   const claims = formerClaims(stored, next, changes);
-  const written = urlsOf([...changes.values()].flatMap((one) => one ?? []));
+  const written = [...changes.values()].flatMap((one) => one ?? []);
   const previous = urlsOf([{ spec: previousSpec }]);
   for (const site of added) {
     // Only one service has a URL at a time. So if this one had it until its last update, it has been checked against the earlier ones.
     const checkedUntil = previous.includes(urlOf(site)) ? (specVersion?.index ?? 0) : 0;
-    // 3. A path also had the protection of the sites above it. Those that are served pass on their present one, and so does its own former site.
-    const served = new Set([...written, ...untouchedAt(site), ...had]);
-    for (const url of urlsAbove(site).filter((one) => one === urlOf(site) || !served.has(one))) {
+    // 3. A path also had the protection of the sites above it. Those that are still served pass on their present one.
+    // One that `next` itself gives up does not count, because an edit of a service may end its own protection.
+    const after = groupBy(claimsOf([...written, ...untouchedAt(site)]), urlOf);
+    const isGone = (url: string): boolean => !after.has(url) && !had.includes(url);
+    for (const url of urlsAbove(site).filter((one) => one === urlOf(site) || isGone(one))) {
       const [last] = claims.get(url) ?? [];
       if (!last || (url === urlOf(site) && last.version < checkedUntil)) continue;
       // A plan gives a returning or replaced service its own protection, unless its user has ended that.
-      const former = labelOf(last.spec, STACK_LABEL);
-      if (former === plannedStack && nameOf(last) === nameOf(next)) continue;
-      const lacking = KINDS.filter((kind) => has(last.spec, kind) && !has(next.spec, kind));
-      if (lacking.length === 0) continue;
-      const labels = lacking.map((kind) => `skep.https.${kind}`).join(" and ");
-      // The caller may not be allowed to read a team's settings.
-      const advice =
-        ownerOf(last.spec) === ownerOf(next.spec)
-          ? giveAgain(last, lacking)
-          : "Set that with the site; you can end it afterwards";
-      return failedPrecondition(
-        `${urlOf(site)} of service ${nameOf(next)} would be without the ${labels} that it had in stack ${former}, at service ${nameOf(last)}. ${advice}`,
-      );
+      if (labelOf(last.spec, STACK_LABEL) === plannedStack && nameOf(last) === nameOf(next))
+        continue;
+      // 4. Any protection of its own will do, but an inherited one only if it is the same.
+      const isKept = (kind: Kind): boolean =>
+        has(next.spec, kind) ||
+        valueOf(protectorOf(site, after, kind)?.spec ?? null, kind) === valueOf(last.spec, kind);
+      const lacking = KINDS.filter((kind) => has(last.spec, kind) && !isKept(kind));
+      if (lacking.length > 0) return takenOpen(site, last, lacking);
     }
   }
   return undefined;

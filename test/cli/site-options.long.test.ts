@@ -185,6 +185,26 @@ describe("the options of a project's sites", function () {
       assert.equal(await rig.labels(PASSWORD), "");
     });
 
+    it("can be ended at that service first, as the refusal says", async () => {
+      const [before, after] = [labelled("web", 'skep.https: "shop.test:80"'), labelled("web", "")];
+      const refusal = await rig.up(after + front, `${TAKE} --https-option front.password=`, 1);
+      assert.match(refusal, /at service shop_web. If it is to be open, first end that there/);
+      await rig.up(before + front);
+      await rig.up(after + front, TAKE);
+      assert.deepEqual(await protection(), ["", ""]);
+    });
+
+    it("are not demanded of a path that goes on to inherit the same ones", async () => {
+      const path = "--https front=shop.test/api:80";
+      await rig.up(labelled("web", locked("shop.test:80,shop.test/api")) + front);
+      await send(rig.admin, "POST /secrets/create", { body: { Name: "all", Data: btoa("c:d") } });
+      const file = labelled("web", locked("shop.test")) + front;
+      assert.match(await rig.up(file.replace("staff", "all"), path, 1), /at service shop_web/);
+      await rig.up(file, path);
+      assert.equal(await rig.labels(PASSWORD), "shop_web=staff");
+      assert.match(await rig.swarm("service update -d --https-password= shop_web", 1), /inherits/);
+    });
+
     it("are not demanded of a path below, if another service keeps the site protected", async () => {
       const file = labelled("app", locked("shop.test")) + front;
       await rig.up(file, "--https front=shop.test/admin:80 --remove-orphans");
@@ -354,6 +374,28 @@ describe("the options of a project's sites", function () {
     assert.match(
       await rig.swarm("stack rollback -d --force --yes shop", 1),
       /shop_old cannot go back .* without the password/,
+    );
+  });
+
+  it("do not close a public site without a word when a swap of sites is rolled back", async () => {
+    const both = web() + web("next", "entrypoint: next");
+    await rig.up(both, `${SITE} --https next=next.test:80 --https-option next.password=staff`);
+    const swap = "--https web=next.test:80 --https next=shop.test:80";
+    await rig.up(both, `${swap} --https-option next.password=`);
+    const said = await rig.swarm("stack rollback -d --force --yes shop");
+    const closes = /! The site (\S+) gets the skep.https.password .* swarm (.*)/g;
+    const [[, site, advice] = [], ...others] = said.matchAll(closes);
+    assert.deepEqual([site, others], ["shop.test", []]);
+    await rig.swarm(`${advice} -d`);
+    assert.deepEqual(await protection(), ["shop_next=staff", ""]);
+  });
+
+  it("end with a path, and the deployment says who gets its requests", async () => {
+    const admin = "--https admin=shop.test/a/admin:80 --https-option admin.password=staff";
+    await rig.up(web() + web("admin", "entrypoint: admin"), `${SITE} ${admin}`);
+    assert.match(
+      await rig.up(web(), "--remove-orphans"),
+      /The site shop.test\/a\/admin of shop_admin ends, and shop_web gets its requests.* Its protection ends too/,
     );
   });
 

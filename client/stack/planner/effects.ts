@@ -10,7 +10,7 @@ import { isSpread } from "../../../contract/spread.ts";
 import { shellWord } from "../../../lib/words.ts";
 import { hasSeveralCopies, localDirectories, localVolumes } from "../../views/volumes.ts";
 import { questionText, type DataQuestion } from "./questions.ts";
-import { isProtection, BACKUP_LABEL, NO_BACKUP_LABEL, sitesIn } from "./settings.ts";
+import { BACKUP_LABEL, NO_BACKUP_LABEL, protectionOf, sitesIn } from "./settings.ts";
 import {
   contentOf,
   imageOwnerOf,
@@ -257,11 +257,35 @@ function* backupEffects(change: Change): Iterable<PlanEffect> {
 }
 
 /** The options of a site end with it. */
-function protectionRemark({ Labels }: ServiceSpec): string {
-  const labels = Object.keys(Labels ?? {}).filter(isProtection);
+function protectionRemark(spec: ServiceSpec): string {
+  const labels = protectionOf(spec);
   return labels.length === 0
     ? ""
     : `. Its protection ends too: give ${labels.join(" and ")} again with the site`;
+}
+
+/** The requests for a path that ends go to the nearest site above it. */
+function successorRemark(site: string, after: ReadonlyMap<string, ServiceSpec>): string {
+  const parts = site.split("/");
+  const [above] = parts.flatMap((_, less) => after.get(parts.slice(0, -less - 1).join("/")) ?? []);
+  return above ? `, and ${nameOf(above)} gets its requests` : "";
+}
+
+/** The sites that a rollback closes to their present visitors. A service that gets another site back brings its protection along. */
+export function* closedSites(
+  live: readonly ServiceSpec[],
+  wanted: readonly ServiceSpec[],
+): Iterable<PlanEffect> {
+  const before = holdersOf(live, sitesIn);
+  for (const [site, spec] of holdersOf(wanted, sitesIn)) {
+    const holder = before.get(site);
+    const gained = protectionOf(spec).filter((label) => !protectionOf(holder).includes(label));
+    if (!holder || gained.length === 0) continue;
+    const name = nameOf(spec);
+    const flags = gained.map((label) => `--https-${label.slice(HTTPS_LABEL.length + 1)}=`);
+    const text = `The site ${site} gets the ${gained.join(" and ")} of ${name}, which it does not have now. To end that afterwards: swarm service update ${flags.join(" ")} ${name}`;
+    yield effect("site", "keep", "risky")(name, site, text);
+  }
 }
 
 function* siteEffects({ live, removed, wanted, staying }: Change): Iterable<PlanEffect> {
@@ -282,7 +306,7 @@ function* siteEffects({ live, removed, wanted, staying }: Change): Iterable<Plan
   for (const [site, spec] of before) {
     if (after.has(site)) continue;
     const entry = entriesOf(spec.Labels?.[HTTPS_LABEL])[sitesIn(spec).indexOf(site)];
-    const text = `The site ${site} of ${nameOf(spec)} ends. To go on serving it, give a service the label ${HTTPS_LABEL}=${shellWord(entry ?? site)}${protectionRemark(spec)}`;
+    const text = `The site ${site} of ${nameOf(spec)} ends${successorRemark(site, after)}. To go on serving it, give a service the label ${HTTPS_LABEL}=${shellWord(entry ?? site)}${protectionRemark(spec)}`;
     yield effect("site", "end", "risky")(nameOf(spec), site, text);
   }
 }

@@ -3,13 +3,8 @@ import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { PlanEffect } from "../../../contract/api/stack-types.ts";
 import { HTTPS_LABEL } from "../../../contract/sites/site-option.ts";
 import type { Facts } from "./facts.ts";
-import { givenOptions, isProtection, sitesIn } from "./settings.ts";
+import { givenOptions, protectionOf, sitesIn } from "./settings.ts";
 import { nameOf } from "./storage.ts";
-
-const protectionOf = (spec: ServiceSpec | undefined): readonly string[] =>
-  Object.entries(spec?.Labels ?? {}).flatMap(([label, value]) =>
-    value && isProtection(label) ? label : [],
-  );
 
 /** The labels of protection that `specs` can hand on: those of the first with that site, and of the first with that name. */
 function protectionIn(specs: readonly ServiceSpec[], site: string, name: string): Set<string> {

@@ -5,7 +5,7 @@ import type { RecordedVolume } from "../../../contract/api/stack-record-types.ts
 import type { PlanEffect } from "../../../contract/api/stack-types.ts";
 import { databaseFilesOf } from "../../../contract/database.ts";
 import { isStopped } from "../../views/stopped.ts";
-import { effectsOf, sharedBy, switchedBy } from "./effects.ts";
+import { closedSites, effectsOf, sharedBy, switchedBy } from "./effects.ts";
 import { isDirectoryVolume, isInComposeMode } from "./mode.ts";
 import { dataQuestions, questionText, type DataQuestion } from "./questions.ts";
 import { findRenames } from "./renames.ts";
@@ -183,6 +183,7 @@ export function planRollback(facts: RollbackFacts): RollbackPlan {
       ...twins.map((one) => sharedBy(one, false)),
       ...untold.map(switchedBy),
       ...effects.filter((one) => !isOverruled(one)),
+      ...closedSites(live, wanted),
     ],
   };
 }

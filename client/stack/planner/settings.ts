@@ -35,6 +35,12 @@ export const isProtection = (label: string): boolean =>
   [PASSWORD_LABEL, ALLOW_LABEL].includes(label);
 const isBackupLabel = (label: string): boolean => label.startsWith("skep.backup.");
 
+/** The labels with the password and the ranges that the service has. */
+export const protectionOf = (spec: ServiceSpec | undefined): readonly string[] =>
+  Object.entries(spec?.Labels ?? {}).flatMap(([label, value]) =>
+    value && isProtection(label) ? label : [],
+  );
+
 /** Whether a label can be set beside the files. */
 export function isSetting(label: string): boolean {
   return isSiteLabel(label) || isBackupLabel(label);
