@@ -108,7 +108,7 @@ function refusal(site: Claim, above: Claim, kind: Kind): SwarmError {
   const name = nameOf(site);
   return failedPrecondition(
     `${urlOf(site)} of service ${name} would lose the skep.https.${kind} that it inherits from ${urlOf(above)}. ` +
-      `Remove that path first, with --https SERVICE= in a project. Or give it its own, which you can end afterwards: swarm service update ${optionsOf(above, "--https-", " ")} ${name}`,
+      `Keep that on ${urlOf(above)}, whichever service has it. Or remove the path first, in its file or with --https SERVICE=. Or give the path its own, which you can end afterwards: swarm service update ${optionsOf(above, "--https-", " ")} ${name}`,
     { details: { reason: "site-protects", name } },
   );
 }

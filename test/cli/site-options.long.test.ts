@@ -254,6 +254,22 @@ describe("the options of a project's sites", function () {
     assert.deepEqual(await protection(), ["", ""]);
   });
 
+  it("do not end without a word if the file drops their labels", async () => {
+    const open = web("web", 'deploy: { labels: { skep.https: "shop.test:80" } }');
+    await rig.up(open.replace('80"', `80", ${PASSWORD}: staff`));
+    const ends = /The site shop.test is served without the skep.https.password that shop_web had/;
+    assert.match(await rig.up(open), ends);
+    assert.doesNotMatch(await rig.up(open), ends);
+  });
+
+  it("stay with their site by the refusal's advice, if the file has dropped that", async () => {
+    await rig.up(web("web", 'deploy: { labels: { skep.https: "shop.test:80" } }'), LOCK);
+    const [, advice] = /as with (--https \S+)\. /.exec(await rig.up(web(), "", 1)) ?? [];
+    await rig.up(web(), advice);
+    assert.equal(await rig.labels("skep.https"), "shop_web=shop.test:80");
+    assert.deepEqual(await protection(), LOCKED);
+  });
+
   it("are not demanded by flag if the file has them", async () => {
     const file = web(
       "web",

@@ -271,23 +271,6 @@ function successorRemark(site: string, after: ReadonlyMap<string, ServiceSpec>):
   return above ? `, and ${nameOf(above)} gets its requests` : "";
 }
 
-/** The sites that a rollback closes to their present visitors. A service that gets another site back brings its protection along. */
-export function* closedSites(
-  live: readonly ServiceSpec[],
-  wanted: readonly ServiceSpec[],
-): Iterable<PlanEffect> {
-  const before = holdersOf(live, sitesIn);
-  for (const [site, spec] of holdersOf(wanted, sitesIn)) {
-    const holder = before.get(site);
-    const gained = protectionOf(spec).filter((label) => !protectionOf(holder).includes(label));
-    if (!holder || gained.length === 0) continue;
-    const name = nameOf(spec);
-    const flags = gained.map((label) => `--https-${label.slice(HTTPS_LABEL.length + 1)}=`);
-    const text = `The site ${site} gets the ${gained.join(" and ")} of ${name}, which it does not have now. To end that afterwards: swarm service update ${flags.join(" ")} ${name}`;
-    yield effect("site", "keep", "risky")(name, site, text);
-  }
-}
-
 function* siteEffects({ live, removed, wanted, staying }: Change): Iterable<PlanEffect> {
   const before = holdersOf([...live, ...removed], sitesIn);
   const after = holdersOf([...wanted, ...staying], sitesIn);
@@ -308,6 +291,37 @@ function* siteEffects({ live, removed, wanted, staying }: Change): Iterable<Plan
     const entry = entriesOf(spec.Labels?.[HTTPS_LABEL])[sitesIn(spec).indexOf(site)];
     const text = `The site ${site} of ${nameOf(spec)} ends${successorRemark(site, after)}. To go on serving it, give a service the label ${HTTPS_LABEL}=${shellWord(entry ?? site)}${protectionRemark(spec)}`;
     yield effect("site", "end", "risky")(nameOf(spec), site, text);
+  }
+}
+
+/** Deleting a label from the file ends a protection, which a careless merge can do too. */
+function* openedSites({ live, removed, wanted }: Change): Iterable<PlanEffect> {
+  const before = holdersOf([...live, ...removed], (spec) => [nameOf(spec)]);
+  for (const spec of wanted) {
+    const name = nameOf(spec);
+    const ended = protectionOf(before.get(name)).filter((one) => !protectionOf(spec).includes(one));
+    if (ended.length === 0) continue;
+    for (const site of sitesIn(spec)) {
+      const text = `The site ${site} is served without the ${ended.join(" and ")} that ${name} had`;
+      yield effect("site", "keep", "notable")(name, site, text);
+    }
+  }
+}
+
+/** The sites that a rollback closes to their present visitors. A service that gets another site back brings its protection along. */
+export function* closedSites(
+  live: readonly ServiceSpec[],
+  wanted: readonly ServiceSpec[],
+): Iterable<PlanEffect> {
+  const before = holdersOf(live, sitesIn);
+  for (const [site, spec] of holdersOf(wanted, sitesIn)) {
+    const holder = before.get(site);
+    const gained = protectionOf(spec).filter((label) => !protectionOf(holder).includes(label));
+    if (!holder || gained.length === 0) continue;
+    const name = nameOf(spec);
+    const flags = gained.map((label) => `--https-${label.slice(HTTPS_LABEL.length + 1)}=`);
+    const text = `The site ${site} gets the ${gained.join(" and ")} of ${name}, which it does not have now. To end that afterwards: swarm service update ${flags.join(" ")} ${name}`;
+    yield effect("site", "keep", "risky")(name, site, text);
   }
 }
 
@@ -337,6 +351,7 @@ export function effectsOf(change: Change): readonly PlanEffect[] {
     imageEffects,
     backupEffects,
     siteEffects,
+    openedSites,
   ];
   return [...finders.flatMap((find) => [...find(all)]), ...leftOverEffects(change)];
 }

@@ -284,9 +284,10 @@ export function checkProtectionEnds(
     if (!site || lost.length === 0) continue;
     const key = nameOf(spec).slice(stack.length + 1);
     const flags = lost.map((label) => `--https-option ${key}${label.slice(HTTPS_LABEL.length)}=`);
+    const entry = entriesOf(source.spec.Labels?.[HTTPS_LABEL]).find((one) => siteOf(one) === site);
     throw failedPrecondition(
       `the site ${site} would end with its ${lost.join(" and ")}, and be open to everybody if it came back. So nothing was deployed. ` +
-        `To end its protection too, run swarm up with ${flags.join(" ")}, or write each label with an empty value in the file`,
+        `To keep the site, give it to a service, as with --https ${key}=${entry}. To end its protection too, run swarm up with ${flags.join(" ")}, or write each label with an empty value in the file`,
     );
   }
 }

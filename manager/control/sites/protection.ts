@@ -10,7 +10,7 @@ import type { StoreView } from "../../store/tables.ts";
 const GUARD_ENTRIES_MAX = 20_000;
 
 /**
- * Throws if a site would lose a protection that it inherits, that another service has given it, or that a rollback has ended.
+ * Throws if a site would lose a protection that it inherits, that it had at another service, or that a rollback has ended.
  * @param changes the new services by id; null for one that is removed
  * @param plannedStack see {@link lostProtection}
  */
