@@ -47,7 +47,8 @@ const PER_HUNDRED_MIN: Readonly<Record<string, number>> = {
 };
 
 describe("simulated histories of volumes", function () {
-  this.timeout(120_000 + HISTORIES * 2_000);
+  // The limit only ends a hang. A history computes for about a second, and in the release tests gets a fraction of a core.
+  this.timeout(120_000 + HISTORIES * 10_000);
 
   it(`lose no row, and keep every row visible to its replica, in ${HISTORIES} histories`, async () => {
     const tally = new Tally();

@@ -26,7 +26,8 @@ const MOMENTS_MIN = 20;
 const MOMENT_STRIDE = Math.min(MOMENTS_MIN, Math.ceil(1_500 / HISTORIES));
 
 describe("shapes and operations, with faults", function () {
-  this.timeout(120_000 + HISTORIES * 2_000);
+  // The limit only ends a hang. A history computes for about a second, and in the release tests gets a fraction of a core.
+  this.timeout(120_000 + HISTORIES * 10_000);
 
   it(`keep their promises in ${HISTORIES} histories`, async () => {
     const tally = new Tally();
