@@ -7,6 +7,8 @@ import { useEngine } from "../engine.ts";
 
 const VOLUMES = 10_000;
 const CREATED_AT_ONCE = 50;
+/** Until all have records. That takes under half a minute alone, but over a minute beside other release tests. */
+const RECORDS_MS = 300_000;
 /** Longer than the maximum interval between a node's volume scans. */
 const IDLE_MS = 130_000;
 
@@ -27,10 +29,11 @@ describe(`${VOLUMES} volumes of a real engine`, function () {
     await cluster.init(manager);
     const flags = ["--runtime", "docker", "--docker-host", engine().host];
     await cluster.join(await cluster.add("w1", flags), "Worker");
-    await until("all have records", async () => {
+    const haveRecords = async () => {
       const { Volumes } = await manager.get<SwarmVolumes>("/skep/v1/volumes?recorded=1");
       return Volumes.length === VOLUMES || undefined;
-    });
+    };
+    await until("all have records", haveRecords, RECORDS_MS);
     const commit = async (): Promise<number> => {
       const [only] = await manager.get<Manager[]>("/skep/v1/managers");
       return only?.Report?.Commit ?? 0;
