@@ -242,7 +242,11 @@ for (const [kind, at] of [
         await api.createSecret(make("CreateSecretRequest", { spec }), call);
         const remove = () => api.removeSecret({ ref: "staff" }, call);
         const route = () => hostsOf(view(), proxyOf(view())!)[0]!.routes[0]!;
-        await begin(service("web", "old", { https: { ...at(81).https!, password: "staff" } }));
+        const locked = { https: { ...at(81).https!, password: "staff" } };
+        await begin(service("web", "old", locked));
+        // The receiver has to take the password with the site, and can end it only afterwards.
+        await assert.rejects(deploy(service("front", "slow", at(81))), /it has at service web/);
+        await deploy(service("front", "slow", locked));
         await deploy(service("front", "slow", at(81)));
         assert.equal(route().guard?.password?.secret, view().secret.resolve("staff"));
         await assert.rejects(remove(), /the old tasks of web still serve/);
