@@ -39,8 +39,10 @@ export function upgrade(story: Story): void {
         await story.type("dpkg -i ~/skep_*.deb && swarm upgrade --package ~/skep_*.deb");
         await story.type(story.up);
       };
-      // With or without an upgrade, the proxy of 0.5.0 cuts off some uploads that are answered early.
+      // With or without an upgrade, the proxy of 0.5.0 cuts off some uploads that are answered before it has seen the end of
+      // the body. On a busy machine, that can be after the service has read all of it.
       const { failures } = await visited(story, upgrade, "/cgi-bin/files/read-first");
+      // The first new leader reloads each proxy. A request of that very moment fails with "socket hang up" (decision 36).
       assert.deepEqual(failures, []);
       assert.deepEqual([await story.tasks(), await specs()], before);
       assert.equal(
