@@ -269,6 +269,8 @@ function wantedTasks(mode: ServiceMode | undefined): number | undefined {
  * state `complete` from the start.
  */
 function isOver({ DesiredState: desired, Status: { State: state } }: Task): boolean {
+  // Withdrawn, such as the stand-in for a task whose node is back. It is deleted next, and its slot goes on.
+  if (desired === "remove") return false;
   if (state === "complete") return stateRank(desired) >= stateRank("complete");
   return stateRank(state) > stateRank("complete") && stateRank(desired) > stateRank("complete");
 }

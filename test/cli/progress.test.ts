@@ -186,6 +186,11 @@ describe("progress of a service", () => {
       assert.deepEqual([outcome(stopped).kind, outcome(held).kind], ["failed", "waiting"]);
     });
 
+    it("waits if a stand-in was withdrawn, because the node with the data is back", () => {
+      const withdrawn = ended(snapshot(1, ["shutdown"]), "remove", "no suitable node");
+      assert.deepEqual(outcome(withdrawn), { kind: "waiting" });
+    });
+
     it("fails with a reason when one has failed", () => {
       const failed = snapshot(2, ["complete", "failed"]);
       assert.deepEqual(outcome(ended(failed, "shutdown", "", "task: non-zero exit (1)")), {
