@@ -163,8 +163,17 @@ export function causesAmong(
     return lacking?.Level === "note" ? undefined : lacking;
   }
 
+  /** Replicas that share a volume leave it together, and one choice settles them all. */
+  const adviceOf = ({ Evidence, Next }: Finding): string => `${Evidence}\n${Next}`;
+  const leavers = groupBy(
+    findings.filter(({ Code }) => Code === "volumes-left-behind"),
+    adviceOf,
+  );
+
   return (finding) => {
     const { Code, Subject } = finding;
+    const first = Code === "volumes-left-behind" && leavers.get(adviceOf(finding))?.[0];
+    if (first && first !== finding) return first;
     if (Code === "disk-full" || Code === "disk-pressure") {
       const disks = about.get(Subject.ID)?.filter((one) => one.Code === "disk-full") ?? [];
       const full = disks.findLast(({ Level }) => Level === "broken");

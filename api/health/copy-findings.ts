@@ -87,7 +87,7 @@ function left(
       Cause: `${userName(user)} goes on from a backup of local volume ${old.Name}`,
       Evidence:
         `what it wrote after that backup is only on ${describeAll(copies, facts.nowMs)}. ` +
-        `If that node is back, this returns to its data: ${choose(old)}`,
+        `If that node is back, this returns to its data: ${choose(old)}. The next command gives that data up`,
       Next: choose(now),
     };
   const accept = now ? ` To keep the new data instead: ${choose(now)}` : "";

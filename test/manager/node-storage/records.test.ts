@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { foldConsequences } from "../../../api/health/consequences.ts";
 import { copyFindings } from "../../../api/health/copy-findings.ts";
 import type { Facts } from "../../../api/health/facts.ts";
 import { dataOn, dataRulesOf } from "../../../manager/control/volume-forecast.ts";
@@ -493,6 +494,26 @@ describe("the records of local volumes", () => {
           "swarm volume choose data --node node2",
         ],
       ],
+    );
+    await cluster.choose("node2");
+    assert.deepEqual(findings(), []);
+  });
+
+  it("report a shared volume that runs on a backup once, and one choice settles it", async () => {
+    await createOn("node3", "web", { sticky: true, replicas: 2 });
+    await createOn("node3", "worker", { sticky: true });
+    await set("node3", NodeState.DOWN);
+    cluster.disk("node2").add("data");
+    const on = (nodeId: string) => ({ nodeId, volume: { runtime: "docker", name: "data" } });
+    await cluster.harness.store.update((tx) =>
+      handOver(tx, on("node3"), on("node2"), 1, { isLeftBehind: true }),
+    );
+    await cluster.settle();
+    assert.deepEqual(
+      foldConsequences(findings(), {} as Facts).map((one) =>
+        [one, ...(one.Effects ?? [])].map(({ Cause }) => Cause.split(" ")[0]),
+      ),
+      [["web.1", "web.2", "worker.1"]],
     );
     await cluster.choose("node2");
     assert.deepEqual(findings(), []);
