@@ -33,6 +33,17 @@ export interface Retirement {
 
 const say = (text: string, { err }: Context): void => err.write(`${printable(text)}\n`);
 
+/**
+ * The moves have verified their copies. What they leave behind would count as a last copy if the volume has another name on
+ * its new node, or if an unrelated copy of its name is out of reach.
+ */
+function withoutMoved(facts: RetireFacts, planned: RetireFacts): RetireFacts {
+  if (!("Moves" in facts.data)) return facts;
+  const moved = new Set(movesOf(planned).flatMap(({ Volumes }) => Volumes));
+  const setAside = facts.data.setAside.filter((name) => !moved.has(name));
+  return { ...facts, data: { ...facts.data, setAside } };
+}
+
 /** Reads everything again, and throws if there is data to move or anything that the user has not given up. */
 async function mustBeEmpty(
   { api, planned, givenUp }: Retirement,
@@ -51,7 +62,9 @@ async function mustBeEmpty(
     Cause: `${namesText([...Replicas.map(({ Service }) => Service), ...Volumes])} can be moved`,
     Remedy: "",
   }));
-  const found = retireObstacles(facts).filter(({ keys }) => !keys.every((key) => givenUp.has(key)));
+  const found = retireObstacles(withoutMoved(facts, planned)).filter(
+    ({ keys }) => !keys.every((key) => givenUp.has(key)),
+  );
   if (arrived.length + found.length === 0) return facts;
   const title = `${name} was not removed, because the plan did not have this`;
   throw failedPrecondition(obstacleSection(title, [...arrived, ...found]).trimEnd());

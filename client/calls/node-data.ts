@@ -1,6 +1,7 @@
 /** The data that leaves the swarm with a node. */
 import type { NodeVolume } from "../../contract/api/data-types.ts";
-import { messageOf } from "../../lib/errors.ts";
+import { isReplacedName } from "../../contract/local-volume.ts";
+import { messageOf, unavailable } from "../../lib/errors.ts";
 import type { Requests } from "../api.ts";
 import { userText } from "../views/inventory.ts";
 import { listVolumes } from "./inventory.ts";
@@ -9,19 +10,38 @@ import { listVolumes } from "./inventory.ts";
 const NAMED_MAX = 20;
 
 export interface NodeData {
-  /** The copies that hold or may hold the latest data, those that services need first. */
+  /** The copies whose data may be nowhere else, those that services need first. */
   readonly copies: readonly NodeVolume[];
   /** Why they are not known; empty if they are. */
   readonly failure: string;
+}
+
+/**
+ * Whether the copy is superseded, but may be the last of its data: it is from before a restore, or a newer copy is lost.
+ * The latter shows as `IsProtected`, and only in a list for which the node was asked.
+ */
+function isSetAside({ Name, State, Users, IsProtected, IsEmpty, DeletedAt }: NodeVolume): boolean {
+  if (IsEmpty || DeletedAt) return false;
+  // It has no record yet. If a service mounts it, it counts as that service's data.
+  if (State === undefined) return isReplacedName(Name) && Users.length === 0;
+  return State === "superseded" && (isReplacedName(Name) || IsProtected === true);
+}
+
+/** The names of such copies, which no move or drain looks at. Throws if the node does not answer. */
+export async function readSetAside(api: Requests, node: string): Promise<readonly string[]> {
+  const { Volumes, SkippedNodes } = await listVolumes(api, { node, size: false });
+  if (SkippedNodes[0]) throw unavailable(SkippedNodes[0].Reason);
+  return Volumes.filter(isSetAside).map(({ Name }) => Name);
 }
 
 /** Reads the records of a node, which need not answer. A failure is part of the result. */
 export async function readNodeData(api: Requests, node: string): Promise<NodeData> {
   try {
     const { Volumes, SkippedNodes } = await listVolumes(api, { node, recorded: true, size: false });
+    const isLatest = ({ State, IsLocal, DeletedAt }: NodeVolume): boolean =>
+      IsLocal && !DeletedAt && State !== "superseded" && State !== "incoming";
     const copies = Volumes.filter(
-      ({ State, IsLocal, DeletedAt, IsProtected }) =>
-        IsProtected || (IsLocal && !DeletedAt && State !== "superseded" && State !== "incoming"),
+      (one) => one.IsProtected || isLatest(one) || isSetAside(one),
     ).toSorted((a, b) => Number(b.IsProtected ?? false) - Number(a.IsProtected ?? false));
     return { copies, failure: SkippedNodes[0]?.Reason ?? "" };
   } catch (error) {

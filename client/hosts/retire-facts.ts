@@ -6,7 +6,7 @@ import type { Node } from "../../contract/api/types.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
 import { ifFound, send, type Api } from "../api.ts";
 import { planDrain } from "../calls/move-plans.ts";
-import { readNodeData, type NodeData } from "../calls/node-data.ts";
+import { readNodeData, readSetAside, type NodeData } from "../calls/node-data.ts";
 import { readRemovalEffects } from "../calls/node-removal.ts";
 import { readNode } from "../calls/nodes.ts";
 import { listNodes } from "./membership.ts";
@@ -19,13 +19,19 @@ export interface RecordedData extends NodeData {
   readonly directories: readonly string[];
 }
 
+/** What a node that answers has. */
+export interface SurveyedData extends MovesPlan {
+  /** Superseded volumes whose data is nowhere else. */
+  readonly setAside: readonly string[];
+}
+
 export interface RetireFacts {
   readonly node: Node;
   readonly nodes: readonly Node[];
   /** With their numbers of tasks. */
   readonly services: readonly Service[];
   readonly loss: NodeLoss;
-  readonly data: MovesPlan | RecordedData;
+  readonly data: SurveyedData | RecordedData;
   readonly backups: VolumeBackups;
   readonly images: readonly KeptImage[];
   /** Whether the off-site repository is a directory on a manager's own disk. */
@@ -40,7 +46,7 @@ async function readData(api: Api, { ID, Status }: Node): Promise<RetireFacts["da
     return { ...(await readNodeData(api, ID)), outcomes, directories };
   }
   const plan = await planDrain(api, ID, true);
-  if (plan) return plan;
+  if (plan) return { ...plan, setAside: await readSetAside(api, ID) };
   throw failedPrecondition(
     "the leader is too old to say which data the node has. Next: swarm upgrade",
   );

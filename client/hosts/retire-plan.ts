@@ -2,6 +2,7 @@
 import type { LeftData, MovesPlan } from "../../contract/api/data-types.ts";
 import { nameIn } from "../../contract/api/image.ts";
 import { leftDataText } from "../../contract/left-data.ts";
+import { isReplacedName } from "../../contract/local-volume.ts";
 import { counted, namesText } from "../../lib/counted.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { quorumOf } from "../../lib/quorum.ts";
@@ -63,14 +64,17 @@ function managerObstacles(facts: RetireFacts): readonly RetireObstacle[] {
 const chooseAdvice = (path: string): string =>
   `copy the files to another node, and run: swarm volume choose ${shellWord(path)} --node NODE`;
 
-function leftRemedy({ Kind, Name }: LeftData, node: string): string {
-  const volume = `--node ${node} ${shellWord(Name)}`;
+const saveAdvice = (volume: string, node: string): string =>
+  `save it with "swarm backup volume save --node ${node} ${shellWord(volume)} FILE"`;
+
+function leftRemedy({ Kind, Name }: Pick<LeftData, "Kind" | "Name">, node: string): string {
   if (Kind === "bind") return `stop the service, ${chooseAdvice(Name)}`;
   if (Kind === "device") return "copy its files into a named volume, and mount that instead";
   if (Kind === "anonymous")
     return "copy its files out with swarm cp, and mount a named volume there";
-  const save = `save it with "swarm backup volume save ${volume} FILE"`;
-  return Kind === "global" ? save : `${save}, and delete it with "swarm volume rm ${volume}"`;
+  const save = saveAdvice(Name, node);
+  const remove = `swarm volume rm --node ${node} ${shellWord(Name)}`;
+  return Kind === "global" ? save : `${save}, and delete it with "${remove}"`;
 }
 
 function leftObstacle(left: LeftData, node: string): RetireObstacle {
@@ -91,6 +95,19 @@ function leftObstacle(left: LeftData, node: string): RetireObstacle {
   };
   const keys = [`${places[Kind] ?? "volume"} ${Name}`];
   return { Subject: "data", Cause, Remedy: leftRemedy(left, node), waiver: "--leave-data", keys };
+}
+
+function setAsideObstacle(Name: string, node: string): RetireObstacle {
+  const common = { Subject: "data", waiver: "--leave-data", keys: [`volume ${Name}`] } as const;
+  if (isReplacedName(Name)) {
+    const Cause = `volume ${Name} has the only copy of data that a restore or a move has replaced`;
+    return { ...common, Cause, Remedy: leftRemedy({ Kind: "unused", Name }, node) };
+  }
+  return {
+    ...common,
+    Cause: `volume ${Name} is superseded, but a newer copy may be missing, empty, or on a node that is not ready`,
+    Remedy: `start the nodes that are down, and check the copies with "swarm volume ls -o wide". To keep this one, ${saveAdvice(Name, node)}`,
+  };
 }
 
 /** The directories that no replica on the node mounts, as after `swarm down`. */
@@ -219,6 +236,7 @@ export function retireObstacles(facts: RetireFacts): readonly RetireObstacle[] {
     ...("Moves" in data
       ? [
           ...data.Left.map((one) => leftObstacle(one, wordFor(facts))),
+          ...data.setAside.map((name) => setAsideObstacle(name, wordFor(facts))),
           ...directoryObstacles(data),
           ...replicaObstacles(facts, data),
         ]

@@ -6,8 +6,10 @@ import { readContext } from "../../cli/contexts/saved-context.ts";
 import type { Context } from "../../cli/context.ts";
 import { send, type Api, type Call } from "../../client/api.ts";
 import { planDrain } from "../../client/calls/move-plans.ts";
+import { readNodeData } from "../../client/calls/node-data.ts";
 import { parseEndpoint } from "../../client/transport/endpoint.ts";
 import { openApi } from "../../client/transport/open-api.ts";
+import { isReplacedName } from "../../contract/local-volume.ts";
 import { messageOf, SwarmError } from "../../lib/errors.ts";
 import type { Swarmd } from "../../node/swarmd.ts";
 import { sandboxRefusal } from "../../worker/runtime/process/sandbox.ts";
@@ -220,6 +222,56 @@ describe("swarm node retire, with real swarmds", () => {
     const text = await swarm("node retire --yes --leave-data w1", 1, world);
     assert.match(text, /w1 was not removed, because the plan did not have this:\n.*volume late/);
     assert.equal(await nodes(), "m2 manager active, w1 worker drain");
+  });
+
+  it("names the data from before a restore, until it is saved and deleted as advised", async () => {
+    await join("w3", "Worker");
+    await create("notes", ["node.hostname==w3"]);
+    const file = `${root}/notes.tar`;
+    await swarm(`backup volume save notes ${file}`);
+    fs.writeFileSync(`${volume("w3", "notes")}/later`, "only here");
+    const files = { [file]: fs.readFileSync(file) };
+    await swarm(`backup volume restore --stop --overwrite notes ${file}`, 0, { files });
+    await swarm("service update --detach --constraint-rm node.hostname==w3 notes");
+    const text = await swarm("node retire --yes w3", 1);
+    const [, save = "", remove = ""] =
+      /notes\.skep-replaced-\S+ has the only copy.*\n.*"swarm (.*) FILE".*"swarm (.*)"/.exec(
+        text,
+      ) ?? assert.fail(text);
+    const { copies } = await readNodeData(await apiOf(manager), "w3");
+    assert.equal(copies.filter(({ Name }) => isReplacedName(Name)).length, 1);
+    await swarm(`${save} ${root}/before.tar`);
+    assert.ok(fs.readFileSync(`${root}/before.tar`).includes("only here"));
+    await swarm(remove);
+    assert.doesNotMatch(await swarm("node retire --plan w3"), /skep-replaced/);
+  });
+
+  it("names the old copy of a moved volume while the node with the new one is away", async () => {
+    await until("notes runs", async () => /Running +Running/.test(await swarm("service ps notes")));
+    await join("w4", "Worker");
+    await swarm("service move notes.1 --to w4");
+    assert.doesNotMatch(await swarm("node retire --plan w3"), /notes/);
+    await running.get("w4")?.stop();
+    await until("w4 is away", async () => !/w4 +Ready/.test(await swarm("node ls")));
+    assert.match(await swarm("node retire --yes w3", 1), /volume notes is superseded, but/);
+    await start("w4");
+    await until("w4 is back", async () => /w4 +Ready/.test(await swarm("node ls")));
+    for (const name of ["w3", "w4"]) await swarm(`node retire --yes ${name}`);
+    assert.equal(fs.readFileSync(`${volume("m2", "notes")}/rows`, "utf8"), "rows of notes");
+  });
+
+  it("moves a volume that is named after its node, and does not stop at the old copy", async () => {
+    await join("w5", "Worker");
+    const Mounts = [{ Type: "volume", Source: "own-{{.Node.Hostname}}", Target: `${root}/mnt` }];
+    const ContainerSpec = { Image: "process", Command: ["sleep", "3600"], Mounts };
+    const Placement = { Constraints: ["node.hostname==w5"] };
+    const Labels = { "skep.runtime": "process", "skep.volume": "sticky" };
+    const body = { Name: "own", Labels, TaskTemplate: { ContainerSpec, Placement } };
+    await send(await apiOf(manager), "POST /services/create", { body });
+    fs.writeFileSync(`${volume(await homeOf("own"), "own-w5")}/rows`, "rows of own");
+    await swarm("service update --detach --constraint-rm node.hostname==w5 own");
+    await swarm("node retire --yes w5");
+    assert.equal(fs.readFileSync(`${volume("m2", "own-m2")}/rows`, "utf8"), "rows of own");
   });
 
   it("names the directory of a removed service, until another node's is chosen", async () => {

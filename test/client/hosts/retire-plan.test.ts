@@ -23,7 +23,7 @@ const EMPTY: RetireFacts = {
   nodes: [node, nodeOf("b", "reachable"), nodeOf("c", "reachable")],
   services: [],
   loss: { KeepsQuorum: true, Services: [] },
-  data: { Moves: [], Left: [] },
+  data: { setAside: [], Moves: [], Left: [] },
   backups: { Backups: [], SkippedNodes: [] },
   images: [],
   isRepositoryLocal: false,
@@ -99,7 +99,7 @@ describe("what stands in the way of retiring a node", () => {
   it("is data of every kind, also of one that only a newer leader knows", () => {
     const kinds = ["bind", "anonymous", "device", "global", "left-behind", "new", "blocked"];
     const Left = kinds.map((Kind) => ({ Kind, Name: Kind, Service: "db", Slot: 1, Reason: "" }));
-    assert.deepEqual(found({ data: { Moves: [], Left } }), [
+    assert.deepEqual(found({ data: { setAside: [], Moves: [], Left } }), [
       "--leave-data directory bind",
       "--leave-data path db anonymous",
       ...kinds.slice(2, -1).map((kind) => `--leave-data volume ${kind}`),
@@ -107,12 +107,20 @@ describe("what stands in the way of retiring a node", () => {
     ]);
   });
 
+  it("is each superseded volume whose data is nowhere else", () => {
+    const setAside = ["db.skep-replaced-20270105T101500Z", "media"];
+    assert.deepEqual(
+      found({ data: { setAside, Moves: [], Left: [] } }),
+      setAside.map((name) => `--leave-data volume ${name}`),
+    );
+  });
+
   it("is each directory once, whether a replica mounts it or not", () => {
     const Left = [{ Kind: "bind", Name: "/srv/a", Service: "db", Slot: 1, Reason: "" }];
-    assert.deepEqual(found({ data: { Moves: [], Left, Directories: ["/srv/a", "/srv/b"] } }), [
-      "--leave-data directory /srv/a",
-      "--leave-data directory /srv/b",
-    ]);
+    assert.deepEqual(
+      found({ data: { setAside: [], Moves: [], Left, Directories: ["/srv/a", "/srv/b"] } }),
+      ["--leave-data directory /srv/a", "--leave-data directory /srv/b"],
+    );
   });
 
   it("is a site whose name has the node's address", () => {
