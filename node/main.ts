@@ -17,6 +17,7 @@ import { buildVersion } from "../lib/version.ts";
 import { systemRandom } from "../lib/random.ts";
 import { SystemdWatchdog } from "../lib/systemd-watchdog.ts";
 import { Departure } from "../proto/generated.ts";
+import { reportOnSignal } from "./diagnostic-report.ts";
 import { reportEngineStop, watchForEngineStop } from "./engine-stop.ts";
 import { isMachineStopping } from "./machine-state.ts";
 import { swarmdCommand, type SwarmdOptions } from "./options.ts";
@@ -93,6 +94,7 @@ async function run(options: SwarmdOptions, isValidation: boolean): Promise<void>
   for (const [flag, reason] of Object.entries(options.unusedFlags ?? {}))
     log.warn({ flag, reason }, "a setting has no effect");
   if (options.configFile) log.info({ file: options.configFile }, "read the configuration file");
+  reportOnSignal(options.stateDir, { clock: systemClock, log, version: VERSION });
   const starting = new AbortController();
   const stopped = stopSignal(log);
   using watchdog = SystemdWatchdog.start(process, HANG_NOTES.swarmd, { clock: systemClock, log });

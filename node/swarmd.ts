@@ -30,6 +30,7 @@ import type { SwarmdOptions } from "./options.ts";
 import { NOTIFICATIONS_FILE, StateDir } from "./state-dir.ts";
 import { openTaskSocket } from "./task-socket.ts";
 import type { TraceExporter } from "./traces/exporter.ts";
+import { nodeCommand } from "../lib/node-command.ts";
 
 export interface SwarmdModules extends BaseModules {
   readonly version: string;
@@ -86,7 +87,7 @@ interface RunningSchedule {
 }
 
 /** The command line of this program, to start it again as a separate process. */
-const SELF = [process.execPath, ...process.execArgv, process.argv[1] ?? ""];
+const SELF = nodeCommand(...process.execArgv, process.argv[1] ?? "");
 
 const prove: ScheduleModules["prove"] = async (backup, signal) =>
   (await import("../programs/prove-backup.ts")).proveBackup(SELF, backup, signal);

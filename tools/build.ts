@@ -9,7 +9,7 @@ import { SWARMD_NODE_FLAGS } from "../contract/node-flags.ts";
 import { buildMetadata } from "./build-metadata.ts";
 import { lineMapOf } from "./line-map.ts";
 import { noticesOf } from "./notices.ts";
-import { commandStarter, type Command } from "./starter.ts";
+import { commandStarter, noDebugger, type Command } from "./starter.ts";
 
 const ROOT = path.join(import.meta.dirname, "..");
 const DIST = path.join(ROOT, "dist");
@@ -70,7 +70,9 @@ async function buildProgram(
       "import.meta.url": "__url",
     },
     // A directive counts only at the beginning of the file.
-    banner: { js: '"use strict";const __url=require("node:url").pathToFileURL(__filename).href;' },
+    banner: {
+      js: `"use strict";${noDebugger("require")}const __url=require("node:url").pathToFileURL(__filename).href;`,
+    },
     inject: ["lib/map-uncaught.ts"],
     // Comments and indentation are a fifth of the code, and stack traces name the sources. Names stay.
     minifyWhitespace: true,
@@ -104,7 +106,13 @@ const metafiles = await Promise.all([
   buildProgram("node", { name: "swarmd", flags: SWARMD_NODE_FLAGS }, HELPERS),
   buildProgram("cli", { name: "swarm", flags: [] }),
   bundle("client", { ...FOR_NODE, entryPoints: ["client/index.ts"] }),
-  bundle("demo", { ...FOR_NODE, entryPoints: DEMO }),
+  bundle("demo", {
+    ...FOR_NODE,
+    entryPoints: DEMO,
+    banner: {
+      js: `import { createRequire } from "node:module";\n${noDebugger("createRequire(import.meta.url)")}`,
+    },
+  }),
   bundle("dashboard", {
     entryPoints: PAGE,
     splitting: true,

@@ -7,6 +7,7 @@ import { SwarmError, unavailable } from "../lib/errors.ts";
 import type { HostPort } from "../lib/host-port.ts";
 import { spawn } from "../lib/spawn.ts";
 import type { Sockets } from "./sockets.ts";
+import { nodeCommand } from "../lib/node-command.ts";
 
 const HELPER_IDLE_MS = 30_000;
 /** Timeout of the helper's connection attempts, milliseconds. */
@@ -125,7 +126,7 @@ export class NamespaceSockets implements Sockets {
   }
 
   #start(): ChildProcess {
-    const [program, ...words] = [...this.#enter, process.execPath, "-e", HELPER];
+    const [program = "", ...words] = [...this.#enter, ...nodeCommand("-e", HELPER)];
     const env = { PATH: process.env["PATH"] };
     const helper = spawn(program, words, { env, stdio: ["ignore", "ignore", "ignore", "ipc"] });
     this.#helper = helper;

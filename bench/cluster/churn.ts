@@ -15,7 +15,7 @@ export async function churn(cluster: Cluster): Promise<readonly CaseResult[]> {
   const { managers, options } = cluster;
   const { clock, signal, say } = cluster.modules;
   const leader = await managers.leader();
-  using inspector = await Inspector.of(leader.process, leader.inspectPort, signal);
+  using inspector = await Inspector.of(leader.inspectPort, signal);
   let services = 0;
   const cycle = async (replicas: number, meanwhile?: () => Promise<void>): Promise<void> => {
     const name = `churn-${++services}`;

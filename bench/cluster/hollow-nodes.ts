@@ -91,7 +91,6 @@ export class HollowNodes implements AsyncDisposable {
     };
     group.process.on("message", (counts: HollowCounts) => (group.counts = counts));
     this.groups.push(group);
-    // Until Node.js runs, the signal that starts the inspector would end the process.
     await once(group.process, "message");
     return group;
   }

@@ -1,4 +1,3 @@
-import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
 import { WebSocket } from "ws";
 import { until } from "../waiting.ts";
@@ -10,9 +9,9 @@ interface Reply {
   readonly result?: unknown;
 }
 
-/** The Node.js flag for a process that may be inspected later. It listens only once {@link Inspector.of} asks it to. */
+/** The Node.js flag for a process that may be inspected later. */
 export function inspectableAt(port: number): string {
-  return `--inspect-port=127.0.0.1:${port}`;
+  return `--inspect=127.0.0.1:${port}`;
 }
 
 /** A connection to the main thread of another Node.js process. */
@@ -31,8 +30,7 @@ export class Inspector implements Disposable {
   }
 
   /** Connects to a process that was started with {@link inspectableAt}. */
-  static async of(child: ChildProcess, port: number, signal: AbortSignal): Promise<Inspector> {
-    child.kill("SIGUSR1");
+  static async of(port: number, signal: AbortSignal): Promise<Inspector> {
     const address = async (): Promise<string | undefined> => {
       const response = await fetch(`http://127.0.0.1:${port}/json/list`).catch(() => undefined);
       const targets = (await response?.json()) as { webSocketDebuggerUrl: string }[] | undefined;

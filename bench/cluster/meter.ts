@@ -34,7 +34,7 @@ async function profile(
   const subjects = options.profile === "" ? [] : [...managers.all, ...hollow.groups.slice(0, 1)];
   const profiled = await Promise.all(
     subjects.map(async (subject) => {
-      const inspector = await Inspector.of(subject.process, subject.inspectPort, modules.signal);
+      const inspector = await Inspector.of(subject.inspectPort, modules.signal);
       await inspector.startProfile();
       return { inspector, whose: "hostname" in subject ? subject.hostname : "hollow" };
     }),

@@ -7,6 +7,7 @@ import { SWARMD_NODE_FLAGS } from "../../contract/node-flags.ts";
 import { packageRoot } from "../../lib/package-root.ts";
 import { spawn } from "../../lib/spawn.ts";
 import type { Endpoint } from "../../client/transport/endpoint.ts";
+import { nodeCommand } from "../../lib/node-command.ts";
 
 /** Deadline for a new swarmd to answer on its socket, long enough for a busy machine. */
 const START_DEADLINE_MS = 60_000;
@@ -46,15 +47,14 @@ export type DaemonStarter = (
 ) => Promise<StartedDaemon>;
 
 /** Program and arguments that run the swarmd of this installation, compiled or not. */
-export const SWARMD: readonly string[] = [
-  process.execPath,
+export const SWARMD: readonly string[] = nodeCommand(
   ...process.execArgv,
   ...SWARMD_NODE_FLAGS,
   join(
     packageRoot(import.meta.dirname),
     import.meta.filename.endsWith(".ts") ? "node/main.ts" : "dist/node/main.js",
   ),
-];
+);
 
 /** The starter for production: runs `program` detached, with its log in the state directory. */
 export function daemonStarter(program: readonly string[], clock: Clock): DaemonStarter {

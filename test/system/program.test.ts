@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { openListener } from "../../api/listener.ts";
 import { SWARMD_NODE_FLAGS } from "../../contract/node-flags.ts";
+import { NO_DEBUGGER_FLAG } from "../../lib/node-command.ts";
 import { packageVersion } from "../../lib/package-root.ts";
 import { createTestCa } from "../fakes/certificates.ts";
 import { run, SWARM, SWARMD } from "./swarm-process.ts";
@@ -29,7 +30,7 @@ describe("swarmd as a program", () => {
     await writeFile(path.join(directory, "node"), script, { mode: 0o755 });
     const { out } = await start(directory, "--hostname", "two words", "");
     const passed = [link, "--hostname", "two words", ""];
-    assert.deepEqual(out.split("\n"), [...SWARMD_NODE_FLAGS, ...passed, ""]);
+    assert.deepEqual(out.split("\n"), [NO_DEBUGGER_FLAG, ...SWARMD_NODE_FLAGS, ...passed, ""]);
   });
 
   it("reports the required and the installed Node version, in both programs", async () => {

@@ -4,6 +4,7 @@ import { once } from "node:events";
 import fs from "node:fs";
 import path from "node:path";
 import { SWARMD_NODE_FLAGS } from "../../contract/node-flags.ts";
+import { nodeCommand } from "../../lib/node-command.ts";
 
 const SWARMD = path.join(import.meta.dirname, "..", "node", "main.js");
 /** The `swarm` command. */
@@ -57,7 +58,8 @@ export class DemoNode {
     flags.push("--hostname", this.name, "--runtime", this.#runtime);
     flags.push("--data-plane", "proxy");
     // A separate process group, so that Ctrl-C reaches only the demo, which then stops its nodes.
-    this.#process = spawn(process.execPath, [...SWARMD_NODE_FLAGS, SWARMD, ...flags], {
+    const [program, ...args] = nodeCommand(...SWARMD_NODE_FLAGS, SWARMD, ...flags);
+    this.#process = spawn(program, args, {
       stdio: ["ignore", log, log],
       detached: true,
     });
@@ -76,7 +78,8 @@ export class DemoNode {
 
 /** Runs the `swarm` command against a node, as a user would, and returns its output. */
 export async function swarm(node: DemoNode, ...args: readonly string[]): Promise<string> {
-  const child = spawn(process.execPath, [SWARM, "--host", `unix://${node.socket}`, ...args], {
+  const [program, ...words] = nodeCommand(SWARM, "--host", `unix://${node.socket}`, ...args);
+  const child = spawn(program, words, {
     stdio: ["ignore", "pipe", "pipe"],
   });
   const chunks: Buffer[] = [];

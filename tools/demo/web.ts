@@ -8,6 +8,7 @@ import { DEMO_IMAGE, REPLICA_IN_IMAGE, TARGET_PORT } from "./image.ts";
 import { swarm, type DemoNode } from "./swarm-node.ts";
 import { ask } from "./traffic.ts";
 import { waitFor } from "./wait.ts";
+import { nodeCommand } from "../../lib/node-command.ts";
 
 const SERVICE = "web";
 const REPLICA = path.join(import.meta.dirname, "replica.js");
@@ -63,7 +64,7 @@ export class WebService {
     const marker = this.#cluster.root;
     const what =
       this.#options.runtime === "process"
-        ? ["--runtime", "process", "--", process.execPath, REPLICA, marker]
+        ? ["--runtime", "process", "--", ...nodeCommand(REPLICA, marker)]
         : ["--no-resolve-image", DEMO_IMAGE, "/node", REPLICA_IN_IMAGE, marker];
     await swarm(this.#cluster.manager(), "service", "create", ...flags, ...what);
   }

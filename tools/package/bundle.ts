@@ -6,6 +6,7 @@ import { SWARMD_NODE_FLAGS } from "../../contract/node-flags.ts";
 import { writeManPages } from "./man.ts";
 import type { Runtime } from "./runtime.ts";
 import { runTool } from "./tool.ts";
+import { shellFlags } from "../starter.ts";
 
 /** The fields of package.json that are used here. */
 interface Manifest {
@@ -67,7 +68,7 @@ export function makeBundle(root: string, runtime: Runtime, directory: string): B
 
 /** A script that runs `main` with the bundle's runtime, wherever the bundle is. It leaves PATH alone: tasks inherit it. */
 function launcherOf(main: string, flags: readonly string[]): string {
-  const command = [`"$bundle/${BUNDLE_NODE}"`, ...flags, `"$bundle/${main}"`, '"$@"'];
+  const command = [`"$bundle/${BUNDLE_NODE}"`, shellFlags(flags), `"$bundle/${main}"`, '"$@"'];
   return [
     "#!/bin/sh",
     'self=$(readlink -f "$0")',

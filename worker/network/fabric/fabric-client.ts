@@ -19,6 +19,7 @@ import {
   type FabricCalls,
   type Greeting,
 } from "./protocol.ts";
+import { nodeCommand } from "../../../lib/node-command.ts";
 
 /** Maximum time for a call, milliseconds; systemd may have to start the process first. */
 const CALL_MAX_MS = 20_000;
@@ -114,7 +115,7 @@ export class FabricClient {
     mkdirSync(dir, { recursive: true, mode: 0o700 });
     const entry = fileURLToPath(new URL("./fabric-entry.js", import.meta.url));
     const flags = ["--dir", dir, "--user-namespace", `${userNamespace}`];
-    const started = new Detached([process.execPath, ...FABRIC_NODE_FLAGS, entry, ...flags], dir);
+    const started = new Detached(nodeCommand(...FABRIC_NODE_FLAGS, entry, ...flags), dir);
     const answers = (): Promise<boolean> => this.call("hello", null).then(Boolean, () => false);
     const failure = await started.until(answers, this.#clock, NEVER);
     if (failure !== "") throw unavailable(`the process for overlays does not start: ${failure}`);

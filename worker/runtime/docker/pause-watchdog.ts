@@ -3,6 +3,7 @@ import { once } from "node:events";
 import type { Socket } from "node:net";
 import type { Cancel } from "../../../lib/clock.ts";
 import { spawn } from "../../../lib/spawn.ts";
+import { nodeCommand } from "../../../lib/node-command.ts";
 
 /** How much longer than the limit of a pause it leaves to swarmd. */
 const PATIENCE_MS = 5_000;
@@ -37,7 +38,8 @@ export async function startWatchdog(
   note: string,
   limitMs: number,
 ): Promise<Cancel> {
-  const child = spawn(process.execPath, ["-e", PROGRAM, dockerHost, note, String(limitMs)], {
+  const [node, ...args] = nodeCommand("-e", PROGRAM, dockerHost, note, String(limitMs));
+  const child = spawn(node, args, {
     stdio: ["pipe", "ignore", "ignore"],
     detached: true,
     env: {},

@@ -7,6 +7,7 @@ import { unavailable } from "../../../lib/errors.ts";
 import { onAbort } from "../../../lib/abort.ts";
 import { KNOWN_SOCKETS } from "../../../lib/inherited-files.ts";
 import { spawn } from "../../../lib/spawn.ts";
+import { nodeCommand } from "../../../lib/node-command.ts";
 
 const ERROR_CHARS_MAX = 200;
 
@@ -53,7 +54,10 @@ export function openSpares(
   count: number,
   signal: AbortSignal,
 ): Promise<readonly SpareSocket[]> {
-  const [program, ...words] = [...enter, process.execPath, "-e", HELPER, namespace, String(count)];
+  const [program = "", ...words] = [
+    ...enter,
+    ...nodeCommand("-e", HELPER, namespace, String(count)),
+  ];
   const env = { PATH: process.env["PATH"] };
   const helper = spawn(program, words, { env, stdio: ["ignore", "ignore", "pipe", "ipc"] });
   const spares: SpareSocket[] = [];

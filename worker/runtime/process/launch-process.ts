@@ -6,6 +6,7 @@ import { spawn } from "../../../lib/spawn.ts";
 import type { Launched, Launcher, LaunchRequest } from "./launch.ts";
 import { WORKER_MARK } from "../proc.ts";
 import type { ProcessRecord } from "./process-record.ts";
+import { nodeCommand } from "../../../lib/node-command.ts";
 
 /** Keeps the heap small: every fork copies its pages, garbage included. */
 const FLAGS = ["--max-semi-space-size=1", "--v8-pool-size=1"];
@@ -73,8 +74,9 @@ export class LaunchProcess implements Launcher {
 
   #fork(): ChildProcess {
     const env = { [WORKER_MARK]: this.#worker };
+    const [node, ...args] = nodeCommand(...FLAGS, entryPoint());
     // In its own session, it does not get the signals sent to swarmd's terminal.
-    const child = spawn(process.execPath, [...FLAGS, entryPoint()], {
+    const child = spawn(node, args, {
       env,
       detached: true,
       stdio: ["inherit", "inherit", "inherit", "ipc"],

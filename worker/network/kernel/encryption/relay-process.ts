@@ -8,6 +8,7 @@ import { TOOL_ENV } from "../tools.ts";
 import type { FromRelay, RelayPlace, ToRelay } from "./relay-entry.ts";
 import { LOCAL_PORT } from "./relay-path.ts";
 import type { RelayedOverlay } from "./relay.ts";
+import { nodeCommand } from "../../../../lib/node-command.ts";
 
 /** Timeout for the process to start or exit before it is killed, milliseconds. */
 const WAIT_MAX_MS = 20_000;
@@ -36,7 +37,7 @@ export class RelayProcess {
     this.#modules = modules;
     const { enter, clock, tls } = modules;
     const entry = fileURLToPath(new URL("./relay-entry.js", import.meta.url));
-    const [program, ...args] = [...enter, process.execPath, entry];
+    const [program = "", ...args] = [...enter, ...nodeCommand(entry)];
     const child = spawn(program, args, {
       cwd: "/",
       env: TOOL_ENV,
