@@ -6,14 +6,13 @@ import {
   NodeState,
   TaskState,
   UpdateConfigOrder,
-  VolumePolicy,
   VolumeWait,
   type Service,
   type Task,
 } from "../proto/generated.ts";
 import { storageAt } from "./data/bind-sources.ts";
 import { nodeFits } from "./constraint.ts";
-import type { DataContext } from "./data/volume-policy.ts";
+import { waitsBySwarmPolicy, type DataContext } from "./data/volume-policy.ts";
 import { hasPassed } from "./pre-start.ts";
 import { isBlocked, isStoppingFirst, mayHaveStarted, takesNoRoom } from "./replacement-phase.ts";
 import { replicasOf } from "./scale.ts";
@@ -207,8 +206,7 @@ export function waitsForEviction(
   task: Task,
 ): boolean {
   const isCareful =
-    ctx.cluster?.spec?.volumePolicy === VolumePolicy.WAIT ||
-    ctx.service.spec?.replaceAfter?.forever;
+    waitsBySwarmPolicy(ctx.service.spec, ctx.cluster) || ctx.service.spec?.replaceAfter?.forever;
   return Boolean(isCareful) && exclusiveShares(ctx, task).length > 0;
 }
 

@@ -8423,8 +8423,9 @@ export const descriptor = JSON.parse(`{
       },
       "VolumePolicy": {
        "values": {
-        "VOLUME_POLICY_START_EMPTY": 0,
-        "VOLUME_POLICY_WAIT": 1
+        "VOLUME_POLICY_UNSET": 0,
+        "VOLUME_POLICY_WAIT": 1,
+        "VOLUME_POLICY_START_EMPTY": 2
        }
       },
       "SecretSpec": {

@@ -324,8 +324,9 @@ export type HttpsAffinity = (typeof HttpsAffinity)[keyof typeof HttpsAffinity];
 
 /** What a replica does when it cannot run on the node with its local volumes. */
 export const VolumePolicy = {
-  START_EMPTY: 0,
+  UNSET: 0,
   WAIT: 1,
+  START_EMPTY: 2,
 } as const;
 export type VolumePolicy = (typeof VolumePolicy)[keyof typeof VolumePolicy];
 
@@ -3467,7 +3468,7 @@ export interface Placement {
   readonly stickyVolumes: boolean;
   /** All nodes see the same files in the directories that the task mounts, directly or through a volume. */
   readonly sharedDirectories: boolean;
-  /** The user does not want the service to wait for its data, as Compose mode otherwise has it do. */
+  /** The user does not want the service to wait for its data. */
   readonly startsEmpty: boolean;
 }
 

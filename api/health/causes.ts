@@ -8,11 +8,10 @@ import {
 } from "../../client/views/swarm.ts";
 import {
   dataNodeOf,
+  hasWaitPolicy,
   localDirectories,
   localVolumes,
   STICKY,
-  waitsForVolumes,
-  waitsInComposeMode,
 } from "../../client/views/volumes.ts";
 import type { FindingCode } from "../../contract/api/finding-codes.ts";
 import type { Service } from "../../contract/api/service-types.ts";
@@ -87,11 +86,9 @@ export function causesAmong(
   /** Whether the node's advice is not enough for the service's data: it may start without it, or cannot go elsewhere with it. */
   function needsOwnAdvice({ Spec }: Service): boolean {
     if (localVolumes(Spec).length + localDirectories(Spec).length === 0) return false;
-    const setting = Spec.Labels?.[STICKY.key];
     const waits =
-      setting === STICKY.value ||
-      waitsInComposeMode(Spec) ||
-      (setting === undefined && waitsForVolumes(facts.swarm.Cluster?.Spec.Labels));
+      Spec.Labels?.[STICKY.key] === STICKY.value ||
+      hasWaitPolicy(Spec, facts.swarm.Cluster?.Spec.Labels);
     return !waits || Boolean(Spec.TaskTemplate.Placement?.Constraints?.length);
   }
 

@@ -124,13 +124,11 @@ export const volumes: Check = (facts) => {
     ? copyFindings(facts.volumes, facts)
     : services.flatMap((service) => leftVolumes(service, byService.get(service.ID) ?? []) ?? []);
   const named = new Set(found.map(({ Subject }) => Subject.ID));
-  const mayLeave = nodes.length > 1 && !waitsForVolumes(swarm.Cluster?.Spec.Labels);
+  const mayLeave = !waitsForVolumes(swarm.Cluster?.Spec.Labels);
   // A one-off run never starts elsewhere.
-  const notes = mayLeave
-    ? services
-        .filter(({ ID, Spec }) => !named.has(ID) && Spec.Labels?.[FILES_OF_LABEL] === undefined)
-        .flatMap((one) => unguarded(one) ?? unpinned(one) ?? [])
-    : [];
+  const notes = (nodes.length > 1 ? services : [])
+    .filter(({ ID, Spec }) => !named.has(ID) && Spec.Labels?.[FILES_OF_LABEL] === undefined)
+    .flatMap((one) => unguarded(one) ?? (mayLeave ? unpinned(one) : undefined) ?? []);
   const directories = services.flatMap(
     (service) =>
       leftDirectory(service, byService.get(service.ID) ?? [], facts) ??

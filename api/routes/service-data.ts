@@ -4,7 +4,7 @@ import { isDeclaredData, isSystemPath, mayHoldData } from "../../contract/bind-m
 import { deletionNotice } from "../../contract/kept-backups.ts";
 import { countsOf } from "../../model/backup-retention.ts";
 import { backupRuleOf } from "../../model/backup-schedule.ts";
-import { hasWaitPolicy } from "../../model/data/volume-policy.ts";
+import { waitsBySwarmPolicy } from "../../model/data/volume-policy.ts";
 import { labelOf } from "../../model/owner.ts";
 import { hasLocalVolume, storageOf } from "../../model/data/task-storage.ts";
 import { allOf } from "../../model/workload.ts";
@@ -104,7 +104,7 @@ export async function dataWarnings(
   if (targets.length === 0 && !startsEmpty && !optsOut) return [];
   const { consistency, call } = request;
   const { cluster } = await request.control().getCluster({ consistency }, call);
-  const isSwarmWide = hasWaitPolicy(null, cluster ?? undefined);
+  const isSwarmWide = waitsBySwarmPolicy(spec, cluster ?? undefined);
   const name = `service ${spec.annotations?.name}`;
   const warnings: string[] = [];
   if (optsOut && !spec.volumeBackup && cluster?.spec?.volumeBackup)

@@ -86,6 +86,6 @@ function placementLines(labels: Labels): readonly string[] {
     ...Object.entries(GRACE_TITLES).flatMap(([label, title]) =>
       labels[label] ? `  ${title}: ${labels[label]}` : [],
     ),
-    ...(waitsForVolumes(labels) ? ["  Volume Policy: wait"] : []),
+    `  Volume Policy: ${waitsForVolumes(labels) ? "wait" : "start-empty"}`,
   ];
 }

@@ -12,15 +12,11 @@ import { addSwarmFlags, applySwarmFlags, type SwarmFlags } from "../flags/swarm.
 import { joinAdvice, tokenOf } from "../render/join-advice.ts";
 
 interface InitFlags extends SwarmFlags, DaemonFlags, AddressFlags {
-  readonly volumePolicy?: string;
   readonly dataPathPort?: number;
   readonly defaultAddrPool?: readonly (readonly string[])[];
   readonly defaultAddrPoolMaskLength?: number;
   readonly forceNewCluster?: boolean;
 }
-
-const VOLUME_POLICY_ADVICE =
-  'Recommended: "swarm update --volume-policy wait", so that a replica whose node is lost waits for its volumes instead of starting empty.\n';
 
 /** `swarm init`: makes this node the first manager of a new swarm. */
 export function addInit(command: SwarmCommand, context: Context): void {
@@ -62,7 +58,6 @@ async function runInit(flags: InitFlags, command: SwarmCommand, context: Context
     const replaced = ReplacedStates.at(-1);
     if (replaced !== undefined) context.out.write(`\n${undoAdvice(replaced)}`);
   }
-  if (isNew && flags.volumePolicy === undefined) context.err.write(VOLUME_POLICY_ADVICE);
   await printWarnings(api, context);
   if (flags.autolock) context.out.write(unlockAdvice(await readUnlockKey(api)));
 }

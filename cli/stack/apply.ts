@@ -211,7 +211,7 @@ async function unchanged(api: Api, { name, services }: Stack): Promise<readonly 
   return services.map(({ Name = "" }) => ({ ID: ids.get(Name) ?? Name, Name, Changed: false }));
 }
 
-/** Points out the services that would leave their data behind. They cannot in a swarm of one node, or whose policy is `wait`. */
+/** Points out the services that would leave their data behind. That takes several nodes, and the policy `start-empty`. */
 async function noteUnpinned(api: Api, { services }: Stack, { err }: Context): Promise<void> {
   const unpinned = services.filter((spec) => unpinnedVolumes(spec).length > 0);
   if (unpinned.length === 0) return;

@@ -4,12 +4,7 @@ import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { emptyStartAdvice, recoveryAdvice } from "../../contract/lost-data.ts";
 import { send, type Requests } from "../api.ts";
 import { serviceName } from "../views/swarm.ts";
-import {
-  dataNodeOf,
-  localDirectories,
-  waitsForVolumes,
-  waitsInComposeMode,
-} from "../views/volumes.ts";
+import { dataNodeOf, hasWaitPolicy, localDirectories } from "../views/volumes.ts";
 import { isImageVolume } from "../../contract/image-volume.ts";
 
 export interface RemovalEffects {
@@ -69,7 +64,7 @@ export async function readRemovalEffects(
   // No replica waits for a volume that only its image declares.
   const waits = ({ spec, volumes, directories }: Affected): boolean =>
     (directories.length > 0 || !volumes.every(isImageVolume)) &&
-    (waitsForVolumes(Swarm.Cluster?.Spec.Labels) || waitsInComposeMode(spec));
+    hasWaitPolicy(spec, Swarm.Cluster?.Spec.Labels);
   const outcomeOf = (one: Affected): string => {
     const data = [...one.volumes, ...one.directories].join(", ");
     return waits(one)

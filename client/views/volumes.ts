@@ -23,18 +23,24 @@ const START_EMPTY = "start-empty";
 /** A constraint that names a node. A label of nodes counts too: it is the usual way to do that. */
 const NAMES_NODE = /^\s*node\.(?:id|hostname|labels\.[^=!\s]+)\s*==/i;
 
-/** Whether the swarm whose spec has these labels makes every replica wait for the node with its local volumes. */
-export function waitsForVolumes(
-  labels: Readonly<Record<string, string>> | null | undefined,
-): boolean {
-  return labels?.[VOLUME_POLICY_LABEL] === "wait";
+type Labels = Readonly<Record<string, string>> | null | undefined;
+
+/** Whether the swarm whose spec has these labels makes replicas wait for the node with their local volumes. */
+export function waitsForVolumes(labels: Labels): boolean {
+  return labels?.[VOLUME_POLICY_LABEL] !== START_EMPTY;
 }
 
-/** Whether Compose mode gives the service the policy `wait`, as the managers decide it in model/data/volume-policy.ts. */
-export function waitsInComposeMode({ Labels, Mode }: ServiceSpec): boolean {
+/** Whether Compose mode gives the service the policy `wait`. */
+function waitsInComposeMode({ Labels, Mode }: ServiceSpec): boolean {
   const setting = Labels?.[STICKY.key] ?? "";
   if (Labels?.[COMPOSE_LABEL] !== "true" || setting === START_EMPTY) return false;
   return setting !== "" || !Mode?.Replicated;
+}
+
+/** Whether the policy `wait` applies to the service, as the managers decide it in model/data/volume-policy.ts. */
+export function hasWaitPolicy(spec: ServiceSpec, swarmLabels: Labels): boolean {
+  if (swarmLabels?.[VOLUME_POLICY_LABEL] === "wait" || waitsInComposeMode(spec)) return true;
+  return waitsForVolumes(swarmLabels) && spec.Labels?.[STICKY.key] !== START_EMPTY;
 }
 
 /** Whether the replicas of the service may each have their own copy of a volume with one name. */
@@ -56,7 +62,7 @@ export function localVolumes(spec: ServiceSpec): readonly string[] {
   return [...new Set(mounts.map(({ Source = "" }) => Source))];
 }
 
-/** The local volumes that the service leaves behind when a node is lost; none if it is pinned to its nodes, or its user has asked for that. */
+/** The local volumes that the service leaves behind under the policy `start-empty`; none if it is pinned to its nodes, or its user has asked for that. */
 export function unpinnedVolumes(spec: ServiceSpec): readonly string[] {
   const { Labels, Mode, TaskTemplate } = spec;
   if (Mode?.Global || Mode?.GlobalJob || Labels?.[STICKY.key] === STICKY.value) return [];

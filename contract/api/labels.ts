@@ -43,7 +43,7 @@ export const SCHEDULE_LABEL = "skep.schedule";
 /** The label of the config with the Compose files of a stack. Its value counts the deployments with other files. */
 export const STACK_FILES_LABEL = "skep.stack-files";
 
-/** On the swarm's spec: `wait` if replicas wait for the node with their local volumes. The default is `start-empty`. */
+/** On the swarm's spec: `wait` or `start-empty`. Without it, replicas wait for the node with their data unless their service opts out. */
 export const VOLUME_POLICY_LABEL = "skep.volume-policy";
 
 /** Swarm mode's labels that identify the task of a container. They are also the details of its log lines. */

@@ -254,7 +254,7 @@ export const SERVICE_OPTIONS: OptionTable = {
       shared: "sharedDirectories",
       "start-empty": "startsEmpty",
     }),
-    help: "sticky: a replica waits for the node with its data. shared: all nodes see the same files in its directories. start-empty: it does not wait, although its stack is in Compose mode",
+    help: "sticky: a replica waits for the node with its data. shared: all nodes see the same files in its directories. start-empty: if that node is lost or drained, it starts elsewhere without its data",
   },
   "skep.data": {
     field: "task.dataTargets",
@@ -578,9 +578,9 @@ export const SWARM_OPTIONS: OptionTable = {
   },
   "skep.volume-policy": {
     field: "volumePolicy",
-    type: values.choice("start-empty", "wait"),
+    type: values.choice("", "wait", "start-empty"),
     flag: "volume-policy",
-    help: "What a replica does if it cannot run on the node with its local volumes, start-empty by default",
+    help: "What a replica does if it cannot run on the node with its local volumes. By default it waits, unless its service has the label skep.volume=start-empty",
   },
   "skep.offsite.min-age": {
     field: "offsiteMinAgeNs",

@@ -168,7 +168,7 @@ export function byVolumes(
   const main = volumes.find((one) => (own ? one.own === own : one.copy));
   if (!main) return undefined;
   const other = main.found.length === 1 ? main.found[0] : undefined;
-  // The default policy accepts the loss of a node, but not that of data which may still be somewhere.
+  // The policy `start-empty` accepts the loss of a node, but not that of data which may still be somewhere.
   const lacksCopy = owned.some(isMissing);
   const needsData = mustWait(ctx) || (lacksCopy && !ctx.service.spec?.needsNoBackup);
   // A copy that was left behind is older, and after something has gone back in time, any other may be.

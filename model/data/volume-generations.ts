@@ -26,7 +26,7 @@ function checkOf(copy: VolumeCopy, task: Task, lookup: VolumeLookup, waits: bool
   const replica = replicaOfTask(task);
   // The task may have been sent here because of a record that has since turned out to be wrong.
   const isStale = (task.meta?.createdAtMs ?? 0) < (copy.meta?.updatedAtMs ?? 0);
-  // Without another copy, the default policy starts the replica on whatever is there.
+  // Without another copy, the policy `start-empty` starts the replica on whatever is there.
   const takesAny = !waits && lookup.copies(copy).length === 1;
   switch (trustOf(copy)) {
     case "restored":
@@ -50,7 +50,7 @@ function checkOf(copy: VolumeCopy, task: Task, lookup: VolumeLookup, waits: bool
 /**
  * By name, the generation that each volume of the task must have, or its node does not prepare it. The leader learns only
  * with a heartbeat that a disk was put back to a snapshot, and may have sent a task by then. So it sends the generation of
- * each copy that the replica has claimed, unless the replica would start there anyway: under the default policy, on the
+ * each copy that the replica has claimed, unless the replica would start there anyway: under `start-empty`, on the
  * volume's only copy. If the record itself says that the task should not start there, it sends a generation that no disk
  * has, since nodes know no other way to refuse. The task's successor is then bound by the corrected records.
  */

@@ -37,12 +37,22 @@ export function waitsInComposeMode(spec: ServiceSpec | null | undefined): boolea
   return spec.mode === "replicated" ? Boolean(stickyVolumes || sharedDirectories) : !startsEmpty;
 }
 
+/** Whether the swarm gives the service the policy `wait`. A service can opt out of the default, but not of an admin's setting. */
+export function waitsBySwarmPolicy(
+  spec: ServiceSpec | null | undefined,
+  cluster: Cluster | undefined,
+): boolean {
+  const policy = cluster?.spec?.volumePolicy ?? VolumePolicy.UNSET;
+  if (policy === VolumePolicy.UNSET) return !spec?.task?.placement?.startsEmpty;
+  return policy === VolumePolicy.WAIT;
+}
+
 /** Whether the policy `wait` applies to a service: as that of the cluster, or of Compose mode. */
 export function hasWaitPolicy(
   spec: ServiceSpec | null | undefined,
   cluster: Cluster | undefined,
 ): boolean {
-  return cluster?.spec?.volumePolicy === VolumePolicy.WAIT || waitsInComposeMode(spec);
+  return waitsBySwarmPolicy(spec, cluster) || waitsInComposeMode(spec);
 }
 
 /** Whether the policy forbids a replica of the service to start without its data. */

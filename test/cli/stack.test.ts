@@ -78,6 +78,11 @@ describe("swarm stack", function () {
 volumes: { rows: {} }
 `;
     const deploy = ["stack", "deploy", "--resolve-image", "never", "-d", "app"];
+    assert.match(await succeeds("info"), /^ +Volume Policy: wait$/m);
+    assert.equal((await swarm(...deploy)).err, "");
+    await succeeds("update", "--volume-policy", "start-empty");
+    await succeeds("update", "--task-history-limit", "3");
+    assert.match(await succeeds("info"), /^ +Volume Policy: start-empty$/m);
     assert.equal(
       (await swarm(...deploy)).err,
       "Note: if its node is lost, app_db starts elsewhere without the data in app_rows. " +

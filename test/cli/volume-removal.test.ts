@@ -125,7 +125,7 @@ describe("commands that remove data", () => {
         if (path === "/info") return { json: { Swarm: { Cluster: { Spec: {} } } } };
         return path === "/services" ? { json: [{ ID: "1", Spec }] } : undefined;
       });
-    serve({ "skep.volume": "sticky" });
+    serve({ "skep.volume": "start-empty" });
     const declined = await swarm("node rm gamma", answering("n"));
     assert.match(
       declined.err,
@@ -133,7 +133,7 @@ describe("commands that remove data", () => {
     );
     assert.deepEqual([declined.status, removed], [1, []]);
     assert.match((await swarm("node rm gamma")).err, /db starts on another node without its data/);
-    serve({ "skep.volume": "sticky", "skep.compose": "true" });
+    serve({});
     const waits = await swarm("node rm gamma", answering("n"));
     assert.match(waits.err, /db does not start until[^]*volume choose db --node NODE --empty/);
     assert.deepEqual(removed, ["gamma", "gamma"]);

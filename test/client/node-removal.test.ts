@@ -6,8 +6,8 @@ import { MINUTE, service, task } from "../fakes/lists.ts";
 describe("the effects of a node's removal", () => {
   it("have one outcome for each service with a directory there, apart from the advice", async () => {
     const Mounts = [{ Type: "bind", Source: "/srv/data", Target: "/data" }];
-    const waiting = { "skep.compose": "true", "skep.volume": "sticky" };
-    const services = Object.entries({ db: waiting, wiki: {} }).map(([name, Labels]) => {
+    const leaving = { "skep.volume": "start-empty" };
+    const services = Object.entries({ db: {}, wiki: leaving }).map(([name, Labels]) => {
       const plain = service(name);
       return {
         ...plain,

@@ -2,11 +2,10 @@
 import { PRE_START_LABEL, SIDECARS_LABEL } from "../../../contract/api/extra-containers.ts";
 import { extrasIn } from "../../views/containers.ts";
 import { isDockersTmpfsOption } from "../../../contract/api/tmpfs.ts";
-import { STICKY, unpinnedVolumes } from "../../views/volumes.ts";
+import { unpinnedVolumes } from "../../views/volumes.ts";
 import type { Obstacle } from "../../hosts/prerequisites.ts";
 import { isSkepLabel, optionOf } from "../../../contract/options/labels.ts";
 import { SERVICE_OPTIONS } from "../../../contract/options/table.ts";
-import { STACK_LABEL } from "../../../contract/api/labels.ts";
 import { isJobSpec } from "../../calls/services.ts";
 import {
   constraintsOf,
@@ -217,13 +216,6 @@ function copiesRule(service: MovedService, target: Product): Rule {
   ];
 }
 
-/** How a service is kept with its volumes in Skep. A deploy removes the labels that the stack's file does not have. */
-function pinAdvice({ name, spec }: MovedService): string {
-  return spec.Labels?.[STACK_LABEL] === undefined
-    ? `swarm service update --label-add ${STICKY.key}=${STICKY.value} ${name}`
-    : `add "${STICKY.key}: ${STICKY.value}" to its deploy.labels, and deploy the stack`;
-}
-
 function serviceNotes(
   service: MovedService,
   target: Product,
@@ -252,11 +244,9 @@ function serviceNotes(
     ],
     [
       // Docker ignores the label that makes a service sticky.
-      !isAlone && unpinnedVolumes(isBack ? { ...spec, Labels: {} } : spec).length > 0,
+      isBack && !isAlone && unpinnedVolumes({ ...spec, Labels: {} }).length > 0,
       "it starts with empty volumes if its host is lost later",
-      isBack
-        ? "add a constraint that names the host"
-        : `afterwards, for this service alone: ${pinAdvice(service)}`,
+      "add a constraint that names the host",
     ],
     [
       isBack &&
@@ -309,8 +299,8 @@ export function notesOf(snapshot: Snapshot, target: Product): readonly Obstacle[
         target === "skep" &&
           nodes.length > 1 &&
           services.some(({ spec }) => unpinnedVolumes(spec).length > 0),
-        "as in Docker, a replica whose host is lost starts elsewhere with empty volumes",
-        "to make all replicas wait for their data, afterwards: swarm update --volume-policy wait",
+        "unlike in Docker, a replica waits for the host with its data if that host is lost or drained",
+        "to let a service start elsewhere with empty volumes, give it the label skep.volume=start-empty",
       ],
       [
         services.length > 0,

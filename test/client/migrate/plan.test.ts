@@ -144,13 +144,8 @@ describe("migrate: the plan", () => {
       assert.deepEqual(blocked(swarm(spec, "m1", ["m1"])), []);
     });
 
-    it("recommends waiting for data, in a way that outlasts the next deploy", () => {
-      const spec = aSpec("db", 1, "data");
-      assert.match(text(swarm(spec, "m2")), /swarm update --volume-policy wait/);
-      assert.match(text(swarm(spec, "m2")), /--label-add skep\.volume=sticky db/);
-      const inStack = text(swarm({ ...spec, Labels: { "com.docker.stack.namespace": "s" } }, "m2"));
-      assert.match(inStack, /"skep\.volume: sticky" to its deploy\.labels/);
-      assert.doesNotMatch(inStack, /--label-add/);
+    it("names the label with which a service does not wait for its data", () => {
+      assert.match(text(swarm(aSpec("db", 1, "data"), "m2")), /skep\.volume=start-empty/);
     });
   });
 

@@ -316,7 +316,8 @@ describe("control: forecasts", () => {
 
   describe("with local volumes", () => {
     const withData = (cpus: number, stickyVolumes: boolean): ServiceSpec => {
-      const { task } = sizedService("db", { cpus, placement: { stickyVolumes } }).spec!;
+      const placement = { stickyVolumes, startsEmpty: !stickyVolumes };
+      const { task } = sizedService("db", { cpus, placement }).spec!;
       const mounts = [make("Mount", { type: MountType.VOLUME, source: "data", target: "/data" })];
       const container = make("ContainerSpec", { image: "busybox", mounts });
       return aServiceSpec("db", {
@@ -351,7 +352,7 @@ describe("control: forecasts", () => {
       assert.equal(await lostWithN2(), 1);
     });
 
-    it("moves any other replica when its node is lost", async () => {
+    it("moves a replica that may start empty when its node is lost", async () => {
       await deploy(false, "n2");
       assert.equal(await lostWithN2(), 0);
     });

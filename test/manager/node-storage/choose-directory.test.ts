@@ -12,6 +12,7 @@ import {
 import { aService } from "../../fakes/objects.ts";
 import { bind, taskWith } from "../stop-rule/cluster.ts";
 import { MoveCluster } from "./move-fixture.ts";
+import { allowEmptyStarts } from "../../fakes/volume-policy.ts";
 
 const PATH = "/srv/data";
 
@@ -40,6 +41,7 @@ describe("the choice of a directory's node", () => {
   // Two services write to the directory on node1, and a drain takes them to node2.
   beforeEach(async () => {
     cluster = await MoveCluster.open();
+    await allowEmptyStarts(cluster.harness.store);
     await report("node1", BindSourceState.FILLED);
     await report("node2", BindSourceState.EMPTY);
     for (const name of ["db", "dump"])

@@ -23,10 +23,15 @@ import {
   type TaskStatus,
 } from "../../../proto/generated.ts";
 import { RecordCluster, type Wanted } from "./record-cluster.ts";
+import { allowEmptyStarts, setVolumePolicy } from "../../fakes/volume-policy.ts";
 
 describe("the records of local volumes", () => {
   let cluster: RecordCluster;
-  beforeEach(async () => void (cluster = await RecordCluster.open()));
+  // Most of what the records track comes from starts without the data. `waitPolicy` returns to the default.
+  beforeEach(async () => {
+    cluster = await RecordCluster.open();
+    await allowEmptyStarts(cluster.harness.store);
+  });
   afterEach(() => cluster.harness.stop());
 
   const NODES = ["node1", "node2", "node3"];
@@ -56,16 +61,7 @@ describe("the records of local volumes", () => {
     });
     await cluster.settle();
   };
-  const waitPolicy = () =>
-    cluster.harness.store.update((tx) =>
-      tx.create(
-        "cluster",
-        make("Cluster", {
-          id: "c",
-          spec: make("ClusterSpec", { volumePolicy: VolumePolicy.WAIT }),
-        }),
-      ),
-    );
+  const waitPolicy = () => setVolumePolicy(cluster.harness.store, VolumePolicy.UNSET);
   /** db has run on node3, which was away for a while, and has started empty on node2. */
   const failOver = async (wanted?: Wanted) => {
     await createOn("node3", "db", wanted);
@@ -238,6 +234,7 @@ describe("the records of local volumes", () => {
     it("if a drain is undone before the successor has started", async () => {
       await cluster.harness.stop();
       cluster = await RecordCluster.open({ fate: () => ({ stopMs: 100_000 }) });
+      await allowEmptyStarts(cluster.harness.store);
       await createOn("node3", "db");
       await hang(true);
       await cluster.harness.newImage(cluster.service("db").id, "other");
@@ -289,6 +286,7 @@ describe("the records of local volumes", () => {
           ? { stuckAt: Math.max(status!.state, TaskState.READY) as TaskState }
           : {};
       cluster = await RecordCluster.open({ fate });
+      await allowEmptyStarts(cluster.harness.store);
       await failOver();
       cluster.disk("node2").add("data");
       cluster.details.set("node2/data", { instanceId: "new", isEmpty: true });
@@ -776,6 +774,7 @@ describe("the records of local volumes", () => {
     await cluster.harness.stop();
     let hasRecords = false;
     cluster = await RecordCluster.open({ hasRecords: () => hasRecords });
+    await allowEmptyStarts(cluster.harness.store);
     cluster.modules.records.onHeartbeat = () => {};
     await failOver();
     await createOn("node1", "archive", { volumes: ["old"] });

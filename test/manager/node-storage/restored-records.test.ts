@@ -12,7 +12,6 @@ import {
   NodeState,
   TaskState,
   VolumeCopyState as State,
-  VolumePolicy,
   type NodeVolume,
   type VolumeCopy,
 } from "../../../proto/generated.ts";
@@ -26,6 +25,7 @@ import { SeededRandom } from "../../../lib/random.ts";
 import { LocalRaft } from "../../fakes/local-raft.ts";
 import { aNode, aService, aTask } from "../../fakes/objects.ts";
 import { SimClock } from "../../fakes/sim-clock.ts";
+import { allowEmptyStarts } from "../../fakes/volume-policy.ts";
 
 const VOLUME = { runtime: "docker", name: "data" };
 const claim = (service: string) => ({ service, slot: 1, hasLeft: false });
@@ -120,11 +120,9 @@ describe("the records of volumes after a restore of version 100", () => {
     assert.equal(records.isDue(store.view, "b"), false);
   });
 
-  it("wait for a node that is down under the policy wait, until it is removed", async () => {
+  it("wait for a node that is down by default, until it is removed", async () => {
     const status = make("NodeStatus", { state: NodeState.DOWN });
-    const spec = make("ClusterSpec", { volumePolicy: VolumePolicy.WAIT });
     await store.update((tx) => {
-      tx.create("cluster", make("Cluster", { id: "cluster", spec }));
       tx.update("node", { ...tx.view.node.resolve("b"), status });
     });
     await list("a", { "db.1": 90 });
@@ -146,6 +144,7 @@ describe("the records of volumes after a restore of version 100", () => {
     });
 
   it("do not wait for ever for a node whose list fails", async () => {
+    await allowEmptyStarts(store);
     records.noteFailure("b");
     await list("a", { "db.1": 90 });
     assert.equal(copies()[0], "unconfirmed");
@@ -165,6 +164,7 @@ describe("the records of volumes after a restore of version 100", () => {
   });
 
   it("otherwise do not wait for a node that is down, and protect its newer copy when it returns", async () => {
+    await allowEmptyStarts(store);
     const status = make("NodeStatus", { state: NodeState.DOWN });
     await store.update((tx) => tx.update("node", { ...tx.view.node.resolve("b"), status }));
     await list("a", { "db.1": 90 });

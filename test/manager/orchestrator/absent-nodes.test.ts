@@ -11,6 +11,7 @@ import {
   NodeState,
   RestartPolicyCondition,
   TaskState,
+  VolumePolicy,
   type Mount,
   type ServiceSpec,
   type Task,
@@ -19,6 +20,7 @@ import {
 import { aService } from "../../fakes/objects.ts";
 import type { Fate } from "../../fakes/scripted-agents.ts";
 import { Harness } from "./harness.ts";
+import { allowEmptyStarts, setVolumePolicy } from "../../fakes/volume-policy.ts";
 
 const VOLUME = make("Mount", { type: MountType.VOLUME, source: "data", target: "/data" });
 const BIND = make("Mount", { type: MountType.BIND, source: "/srv", target: "/data" });
@@ -121,6 +123,7 @@ describe("tasks on unreachable nodes", () => {
   ] as const)
     it(`waits four heartbeats for ${what}`, async () => {
       await open(replicas, spec);
+      await allowEmptyStarts(cluster.store);
       await down(19_999);
       assert.equal(cluster.store.view.task.get(first.id), first);
       assert.equal(wanted().length, what === "the only replica" ? 1 : 2);
@@ -148,6 +151,7 @@ describe("tasks on unreachable nodes", () => {
 
   it("keeps the original if its node is back before the successor runs", async () => {
     await open(1, { task: taskWith([VOLUME]) });
+    await allowEmptyStarts(cluster.store);
     fate = { prepareMs: 60_000 };
     await down(20_000);
     assert.equal(wanted().length, 2);
@@ -161,6 +165,7 @@ describe("tasks on unreachable nodes", () => {
   it("never starts a successor beside the original when no other node fits", async () => {
     const placement = make("Placement", { constraints: ["node.id==node1"] });
     await open(1, { task: taskWith([VOLUME], { placement }) });
+    await allowEmptyStarts(cluster.store);
     await down(20_000);
     cluster.store.onCommit(() =>
       assert.deepEqual(
@@ -204,6 +209,47 @@ describe("tasks on unreachable nodes", () => {
     assert.deepEqual([cluster.tasks("app").length, wanted().length], [4, 0]);
   });
 
+  for (const [what, mount] of [
+    ["volume", VOLUME],
+    ["bind mount", BIND],
+  ] as const)
+    for (const [event, leave] of [
+      ["is down", () => down(86_400_000)],
+      ["is drained", () => cluster.setAvailability("node1", NodeAvailability.DRAIN)],
+    ] as const)
+      describe(`by default, a replica with a ${what} whose node ${event}`, () => {
+        const elsewhere = () => places().filter((node) => node !== "node1");
+        beforeEach(async () => {
+          await open(1, { task: taskWith([mount]) });
+          await leave();
+          await pass(600_000);
+        });
+        const optOut = async () => {
+          const task = taskWith([mount], { placement: make("Placement", { startsEmpty: true }) });
+          await cluster.respec("app", (spec) => ({ ...spec, task }));
+          await pass(60_000);
+        };
+
+        it("waits for that node", async () => {
+          assert.deepEqual(elsewhere(), []);
+          await cluster.setAvailability("node1", NodeAvailability.ACTIVE);
+          await back();
+          await pass(10_000);
+          assert.deepEqual(places(), ["node1"]);
+        });
+
+        it("starts elsewhere once its service opts out", async () => {
+          await optOut();
+          assert.deepEqual(elsewhere(), ["node2"]);
+        });
+
+        it("cannot opt out if the policy is set to wait", async () => {
+          await setVolumePolicy(cluster.store, VolumePolicy.WAIT);
+          await optOut();
+          assert.deepEqual(elsewhere(), []);
+        });
+      });
+
   describe("with a local volume", () => {
     it("stays on its node through updates, failures and scaling", async () => {
       await open(2, { task: taskWith([VOLUME]) });
@@ -242,6 +288,7 @@ describe("tasks on unreachable nodes", () => {
 
     it("names the node with its data when it starts elsewhere, also after a crash", async () => {
       await open(1, { task: taskWith([VOLUME]) });
+      await allowEmptyStarts(cluster.store);
       fate = { ends: { state: TaskState.FAILED, afterMs: 2_000 } };
       await down(20_000);
       const left = () => cluster.running("app").map((task) => leftVolumesOf(task)?.nodeId);
@@ -258,6 +305,7 @@ describe("tasks on unreachable nodes", () => {
 
     it("moves to another node after its node has refused it for 30 seconds", async () => {
       await open(1, { task: taskWith([VOLUME]) });
+      await allowEmptyStarts(cluster.store);
       await cluster.setAvailability("node1", NodeAvailability.PAUSE);
       await cluster.newImage("app", "next");
       await pass(DATA_NODE_WAIT_MS - 1_000);
@@ -322,6 +370,7 @@ describe("tasks on unreachable nodes", () => {
 
     it("starts it elsewhere if the machine is not back in five minutes", async () => {
       await open(1, { task: taskWith([VOLUME]) });
+      await allowEmptyStarts(cluster.store);
       await shutDown();
       await off(300_000);
       assert.deepEqual(

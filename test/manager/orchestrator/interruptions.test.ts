@@ -16,6 +16,7 @@ import {
 import type { ServiceSpec, Task, TaskStatus } from "../../../proto/generated.ts";
 import { aService } from "../../fakes/objects.ts";
 import { Harness } from "./harness.ts";
+import { allowEmptyStarts } from "../../fakes/volume-policy.ts";
 
 const taskWith = (more: object, mounts: readonly object[] = []) =>
   make("TaskSpec", {
@@ -135,6 +136,7 @@ describe("tasks of unhealthy nodes", () => {
   it("wait for the node with their volume for their whole grace period, if that is longer", async () => {
     const task = taskWith({}, [{ type: MountType.VOLUME, source: "data", target: "/data" }]);
     await open(1, { task, replaceAfter: make("Grace", { durationNs: 300e9 }) });
+    await allowEmptyStarts(cluster.store);
     await report("node1", "disk-full");
     await interrupt({ state: TaskState.FAILED, interruption: Interruption.NONE });
     await pass(290_000);

@@ -23,6 +23,7 @@ import {
 } from "../../../../proto/generated.ts";
 import { aNode, aService, aTask } from "../../../fakes/objects.ts";
 import { JOB_MS, MoveCluster } from "../move-fixture.ts";
+import { allowEmptyStarts } from "../../../fakes/volume-policy.ts";
 
 const { signal } = new AbortController();
 const KEPT = `node2/${replacedName("data", 0)}`;
@@ -315,6 +316,7 @@ describe("a move", () => {
   });
 
   it("continues with warnings if the image cannot be sent ahead or there is a bind mount", async () => {
+    await allowEmptyStarts(cluster.harness.store);
     await start(serviceOf("db", "data", { type: MountType.BIND, source: "/srv" }));
     cluster.sendAhead = fail;
     await cluster.move({ service: "db" });
@@ -460,6 +462,8 @@ describe("a move", () => {
 
     it("is not part of a plain drain, whose plan lists the replicas that lose their volumes", async () => {
       await start(serviceOf("db", "data"), serviceOf("stateless"));
+      assert.deepEqual(await plan({ withoutData: true }), ["waits data db"]);
+      await allowEmptyStarts(cluster.harness.store);
       assert.deepEqual(await plan({ withoutData: true }), ["starts-empty data db"]);
     });
   });
