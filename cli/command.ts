@@ -44,6 +44,8 @@ export type Load = (command: SwarmCommand) => Promise<void>;
 export class SwarmCommand extends Command {
   /** Whether the command only groups others. Known before those are loaded. */
   isGroup = false;
+  /** See {@link readOnly}. */
+  isReadOnly = false;
   /** Whether the flags of a group apply to its commands. */
   sharesFlags = false;
   /** Commands of the tool that this group imitates, each with the reason why it lacks them. */
@@ -91,6 +93,12 @@ export class SwarmCommand extends Command {
         );
       });
     return super.addOption(option);
+  }
+
+  /** Declares that the command changes nothing. Any other command refuses a service's name that has two meanings. */
+  readOnly(): this {
+    this.isReadOnly = true;
+    return this;
   }
 
   addOptions(...options: readonly Option[]): this {

@@ -1,6 +1,6 @@
 import { exitStatus, SwarmError } from "../lib/errors.ts";
 import { buildVersion } from "../lib/version.ts";
-import { isHelpShown, SwarmCommand, UsageError } from "./command.ts";
+import { givenFlags, isHelpShown, SwarmCommand, UsageError } from "./command.ts";
 import { addBackupCommands } from "./commands/backup/family.ts";
 import { addCompose } from "./commands/compose/index.ts";
 import { systemSwarmdAdvice } from "./system-swarmd.ts";
@@ -216,8 +216,8 @@ export async function runProgram(argv: readonly string[], context: Context): Pro
   const sharing = sharingClients(context);
   const program = buildProgram(notingMissing(sharing, missing));
   program.hook("preAction", async (_, command) => {
-    if (command.args.length === 0) return;
-    await (await import("./short-names.ts")).expandShortNames(command as SwarmCommand, sharing);
+    if (command.args.length === 0 && givenFlags(command).length === 0) return;
+    await (await import("./short-names.ts")).resolveServiceNames(command as SwarmCommand, sharing);
   });
   try {
     if (argv.length === 0) {

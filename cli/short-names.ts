@@ -1,16 +1,16 @@
 /** In the folder of a project, `web` means `shop_web` wherever a command takes a service. */
 import { join, resolve } from "node:path";
+import type { Option } from "commander";
 import { send, type Api } from "../client/api.ts";
 import { FILE_NAMES } from "../client/compose/file-names.ts";
-import type { Outline, OutlinedService } from "../client/compose/outline.ts";
-import { isSwarmError, onCode, SwarmError } from "../lib/errors.ts";
+import type { Outline } from "../client/compose/outline.ts";
+import { STACK_LABEL } from "../contract/api/labels.ts";
+import { invalid, isSwarmError, onCode, SwarmError } from "../lib/errors.ts";
 import { apiOf, type SwarmCommand } from "./command.ts";
 import { isOfCompose } from "./commands/compose/index.ts";
+import { serviceCalled } from "./compose/service-called.ts";
 import type { Context } from "./context.ts";
 import { foldersUpFrom } from "./stack/folders-up.ts";
-
-/** The commands that change nothing, and so need not say which service they took. */
-const SHOWS = /^(?:logs|ps|inspect|history|why|why-not|stats|top|wait|autoscale)$/;
 
 /** Tells it without loading the reader of Compose files, which takes longer than most commands. */
 export async function mayBeInProject({ env, readFile }: Context): Promise<boolean> {
@@ -44,87 +44,156 @@ export async function stackOrProject(name: string | undefined, context: Context)
   );
 }
 
-/** What a word means without a project: the name of an object, the ID that it begins, or nothing. */
-async function meaningOf(
-  api: Api,
-  name: string,
-  mayBeTask: boolean,
-): Promise<"named" | { readonly id: string } | undefined> {
-  // A prefix of several IDs is invalid.
-  const none = onCode(undefined, "not-found", "invalid");
-  for (const id of new Set([name, withoutPlace(name)])) {
-    const service = await send(api, "GET /services/:id", { id }).catch(none);
-    if (service)
-      return service.Spec.Name === id || service.ID === id ? "named" : { id: service.ID };
-  }
-  const task = mayBeTask ? await send(api, "GET /tasks/:id", { id: name }).catch(none) : undefined;
-  return task && { id: task.ID };
+/** An ID as lists show it. Nobody types so many of its characters by chance. */
+const SHORT_ID_LENGTH = 12;
+
+/** An operand or a flag that names services or tasks. */
+interface Input {
+  /** The words of its placeholder: `SERVICE` and `TASK` for `SERVICE|TASK`. */
+  readonly nouns: readonly string[];
+  readonly words: readonly string[];
+  readonly replace: (words: readonly string[]) => void;
 }
 
-/** `web` for the task `web.1`. */
-const withoutPlace = (name: string): string => name.replace(/(?<=.)\.[^.]+$/, "");
+/** What a name means outside any project's folder. */
+interface Meaning {
+  readonly id: string;
+  readonly serviceId: string;
+  readonly text: string;
+  /** Whether the name is its ID, or starts with the name of its stack, and so is not a short name. */
+  readonly isQualified: boolean;
+}
+
+/** What the resolution of one command's names shares. */
+interface Resolution {
+  readonly command: SwarmCommand;
+  readonly context: Context;
+  readonly api: () => Promise<Api>;
+  /** The project, or the reason why its files cannot be read. */
+  readonly outline: Outline | SwarmError;
+  /** Whether a sidecar's name can become the value of `--container`. */
+  readonly takesContainer: boolean;
+}
+
+const nounsOf = (placeholder: string): readonly string[] =>
+  placeholder.toUpperCase().split(/[^A-Z]+/);
+
+const placeholderOf = ({ flags }: Option): string => /<(.*)>/.exec(flags)?.[1] ?? "";
+
+/** The placeholder in the usage decides, so that a command cannot take a service and skip the resolution. */
+function inputsOf(command: SwarmCommand): readonly Input[] {
+  const input = (placeholder: string, value: unknown, set: (value: unknown) => void): Input => ({
+    nouns: nounsOf(placeholder),
+    words: [value].flat().filter((word) => typeof word === "string"),
+    replace: (words) => set(Array.isArray(value) ? words : words[0]),
+  });
+  const operands = command.registeredArguments.map((argument, at) =>
+    input(argument.name(), command.processedArgs[at], (to) => (command.processedArgs[at] = to)),
+  );
+  const flags = command.options.map((option) => {
+    const key = option.attributeName();
+    const set = (to: unknown): unknown => command.setOptionValueWithSource(key, to, "cli");
+    return input(placeholderOf(option), command.getOptionValue(key), set);
+  });
+  return [...operands, ...flags].filter(
+    ({ nouns, words }) => words.length > 0 && (nouns.includes("SERVICE") || nouns.includes("TASK")),
+  );
+}
+
+/** A prefix of several IDs is invalid, and a service of another team may be denied. */
+const asNone = onCode(undefined, "not-found", "invalid", "denied");
+
+async function meaningOf(
+  api: Api,
+  names: readonly string[],
+  mayBeTask: boolean,
+): Promise<Meaning | undefined> {
+  const isId = (name: string, id: string): boolean =>
+    name.length >= SHORT_ID_LENGTH && id.startsWith(name);
+  for (const name of names) {
+    const service = await send(api, "GET /services/:id", { id: name }).catch(asNone);
+    if (!service) continue;
+    const { ID, Spec } = service;
+    const stack = Spec.Labels?.[STACK_LABEL];
+    const isQualified = isId(name, ID) || (stack !== undefined && name.startsWith(`${stack}_`));
+    return { id: ID, serviceId: ID, text: `the service ${Spec.Name}`, isQualified };
+  }
+  const [id = ""] = names;
+  const task = mayBeTask ? await send(api, "GET /tasks/:id", { id }).catch(asNone) : undefined;
+  if (!task) return undefined;
+  const { ID, ServiceID = "" } = task;
+  return { id: ID, serviceId: ServiceID, text: `the task ${ID}`, isQualified: isId(id, ID) };
+}
+
+/** The name in `word`, and then that name without a replica's place: `web.1` and `web`. A site's name has no place. */
+function namesIn(word: string, nouns: readonly string[]): readonly string[] {
+  const [name = ""] = word.split("=");
+  return nouns.includes("SITE") ? [name] : [...new Set([name, name.replace(/(?<=.)\.[^.]+$/, "")])];
+}
+
+function ambiguous(message: string, name: string, other: Meaning, cause?: SwarmError): SwarmError {
+  return invalid(message, { details: { reason: "ambiguous-name", name, id: other.id }, cause });
+}
+
+/** The word that the command sends to the swarm for `word`. */
+async function resolved(word: string, { nouns }: Input, resolution: Resolution): Promise<string> {
+  const { command, context, api, outline, takesContainer } = resolution;
+  const names = namesIn(word, nouns);
+  const outside = async (): Promise<Meaning | undefined> =>
+    meaningOf(await api(), names, nouns.includes("TASK"));
+  if (outline instanceof SwarmError) {
+    const other = command.isReadOnly ? undefined : await outside();
+    if (!other || other.isQualified) return word;
+    const message = `${word} may also be a service of the project in this folder, whose files cannot be read: ${outline.message}\nNothing was changed. For ${other.text}, write its ID ${other.id}, or run this in another folder`;
+    throw ambiguous(message, word, other, outline);
+  }
+  const service = names.map((name) => serviceCalled(outline.services, name)).find(Boolean);
+  if (!service) return word;
+  const { key, owner } = service;
+  const full = (await import("../client/compose/objects.ts")).serviceNameOf(outline.name, owner);
+  const other = await outside();
+  const own = other && (await meaningOf(await api(), [full], false));
+  if (other && other.serviceId !== own?.id) {
+    const ways = `Write ${full} for the project's service, or the ID ${other.id} for the other`;
+    const text = `${key} has two meanings here: ${full} of the project in this folder, and ${other.text}`;
+    if (!command.isReadOnly) throw ambiguous(`${text}. Nothing was changed. ${ways}`, key, other);
+    context.err.write(`WARNING: ${text}. This shows ${own ? full : other.text}. ${ways}\n`);
+    if (!own) return word;
+  }
+  if (key !== owner) {
+    if (!takesContainer)
+      throw invalid(`${key} is a sidecar of ${full}. To act on that whole service, name ${owner}`);
+    command.setOptionValue("container", key);
+  }
+  if (!command.isReadOnly) context.err.write(`${key} is ${full}, of the project in this folder\n`);
+  return full + word.slice(key.length);
+}
 
 /**
- * Replaces the short names among the operands of `command`, before it runs. A name that the swarm knows keeps its meaning. If the
- * files or the swarm cannot be read, the operands stay as they are.
+ * Replaces the short names in the command line of `command`, before it runs. The commands of `swarm compose` reach only
+ * their project's services, so a name has one meaning there.
+ * @throws SwarmError `ambiguous-name` if the command may change something, and a name has or may have two meanings
  */
-export async function expandShortNames(command: SwarmCommand, context: Context): Promise<void> {
-  const operands = command.registeredArguments.flatMap((argument, at) => {
-    const nouns = argument.name().split(/[|=]/);
-    const words = [(command.processedArgs[at] ?? []) as string | string[]].flat();
-    const mayBeTask = nouns.includes("TASK");
-    return (mayBeTask || nouns.includes("SERVICE")) && words.length > 0
-      ? { at, words, mayBeTask, argument }
-      : [];
-  });
-  if (isOfCompose(command) || operands.length === 0 || !(await mayBeInProject(context))) return;
-  const takesContainer =
-    operands.flatMap(({ words }) => words).length === 1 &&
-    command.options.some(({ long }) => long === "--container");
+export async function resolveServiceNames(command: SwarmCommand, context: Context): Promise<void> {
+  const inputs = isOfCompose(command) ? [] : inputsOf(command);
+  if (inputs.length === 0 || !(await mayBeInProject(context))) return;
   let connecting: Promise<Api> | undefined;
-  let reading: Promise<Outline> | undefined;
-
-  async function expanded(word: string, mayBeTask: boolean): Promise<string> {
-    const [name = ""] = word.split("=");
-    connecting ??= apiOf(command, context);
-    const meaning = await meaningOf(await connecting, name, mayBeTask);
-    if (meaning === "named") return word;
-    const { name: project, services } = await (reading ??= outlineHere(context));
-    // In the swarm's names, and so in hints, a key has dashes for its dots.
-    const called = (text: string): OutlinedService | undefined =>
-      services.find(({ key }) => key === text || key.replaceAll(".", "-") === text);
-    const service = called(name) ?? called(withoutPlace(name));
-    if (!service) return word;
-    const { key, owner } = service;
-    const full = (await import("../client/compose/objects.ts")).serviceNameOf(project, owner);
-    if (meaning) {
-      context.err.write(
-        `${key} is taken as the ID ${meaning.id}. The project's service is ${full}\n`,
-      );
-      return word;
-    }
-    if (key !== owner) {
-      // The command would act on the whole service.
-      if (!takesContainer || command.getOptionValue("container") !== undefined) {
-        context.err.write(`${key} is a sidecar of ${full}\n`);
-        return word;
-      }
-      command.setOptionValue("container", key);
-    }
-    if (!SHOWS.test(command.name()))
-      context.err.write(`${key} is ${full}, of the project in this folder\n`);
-    return full + word.slice(key.length);
-  }
-
-  for (const { at, words, mayBeTask, argument } of operands) {
-    const names: string[] = [];
-    for (const word of words)
-      names.push(
-        await expanded(word, mayBeTask).catch((error: unknown) => {
-          if (error instanceof SwarmError && !context.signal.aborted) return word;
-          throw error;
-        }),
-      );
-    command.processedArgs[at] = argument.variadic ? names : names[0];
+  const resolution: Resolution = {
+    command,
+    context,
+    api: () => (connecting ??= apiOf(command, context)),
+    outline: await outlineHere(context).catch((error: unknown) => {
+      if (error instanceof SwarmError && !context.signal.aborted) return error;
+      throw error;
+    }),
+    takesContainer:
+      inputs.flatMap(({ words }) => words).length === 1 &&
+      command.options.some(({ long }) => long === "--container") &&
+      command.getOptionValue("container") === undefined,
+  };
+  for (const input of inputs) {
+    const words: string[] = [];
+    for (const word of input.words) words.push(await resolved(word, input, resolution));
+    input.replace(words);
   }
 }

@@ -73,6 +73,8 @@ export type ErrorReason =
   /** An off-site repository refuses to delete. */
   | "append-only"
   | "already-member"
+  /** With `name`, a short name, and the `id` of the service or task that it also means. */
+  | "ambiguous-name"
   | "bad-join-token"
   | "bad-unlock-key"
   /** A backup is damaged, and a reader has already tried to record that. */

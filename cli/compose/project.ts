@@ -18,6 +18,7 @@ import { identityOf } from "../stack/folder-identity.ts";
 import { readOutline } from "../stack/read-stack.ts";
 import { workOf } from "../work.ts";
 import { projectSourceOf, type ProjectSource } from "./project-flags.ts";
+import { serviceCalled } from "./service-called.ts";
 
 export interface ProjectService extends OutlinedService {
   /** The name in the swarm of the service in whose tasks it runs. */
@@ -135,7 +136,7 @@ export function servicesNamed(
   if (keys.length === 0) return services.filter(({ isActive, isOrphan }) => isActive && !isOrphan);
   const found = keys.map((key) => {
     const one =
-      services.find((own) => own.key === key) ??
+      serviceCalled(services, key) ??
       services.find((own) => own.name === key && own.owner === own.key);
     if (one) return one;
     const all = services.map((own) => own.key).join(", ");

@@ -38,6 +38,7 @@ export function addInspect<T>(
 ): void {
   const command = parent
     .command("inspect")
+    .readOnly()
     .description(`Display detailed information on one or more ${kind}s`);
   addInspectFlags(command, pretty !== undefined);
   command.actionOnNames(kind.toUpperCase(), async (names, flags: InspectFlags) => {

@@ -26,7 +26,7 @@ export interface TaskListFlags extends ListFlags {
 }
 
 export function addTaskListFlags(command: SwarmCommand): SwarmCommand {
-  return addListFlags(command, "Only display task IDs")
+  return addListFlags(command.readOnly(), "Only display task IDs")
     .addOption(boolFlag("no-resolve", "Do not map IDs to Names"))
     .addOption(boolFlag("no-trunc", "Do not truncate output"));
 }

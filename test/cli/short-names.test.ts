@@ -1,6 +1,11 @@
 import assert from "node:assert/strict";
+import type { SwarmCommand } from "../../cli/command.ts";
+import { isOfCompose } from "../../cli/commands/compose/index.ts";
 import { withShortNames } from "../../cli/compose/short-hints.ts";
-import { stackOrProject } from "../../cli/short-names.ts";
+import { QuietExit } from "../../cli/exit.ts";
+import { fullName } from "../../cli/help.ts";
+import { buildProgram } from "../../cli/program.ts";
+import { resolveServiceNames, stackOrProject } from "../../cli/short-names.ts";
 import { invalid } from "../../lib/errors.ts";
 import { openComposeRig, type ComposeRig } from "./compose-rig.ts";
 import { contextOf, runSwarm, words } from "./harness.ts";
@@ -11,6 +16,12 @@ services:
   cache: { image: "cache:1" }
   agent: { image: "agent:1", network_mode: "service:web" }
 `;
+
+async function commandsBelow(command: SwarmCommand): Promise<readonly SwarmCommand[]> {
+  await command.load();
+  const below = await Promise.all((command.commands as SwarmCommand[]).map(commandsBelow));
+  return [command, ...below.flat()];
+}
 
 describe("short names in the folder of a project", function () {
   this.timeout(30_000);
@@ -53,25 +64,111 @@ describe("short names in the folder of a project", function () {
     );
   });
 
-  it("give way to a service of that name, and to the beginning of an ID", async () => {
-    assert.equal((await swarm("service inspect -f {{.Spec.Name}} cache")).out, "cache\n");
-    const prefix = (await swarm("service inspect -f {{.ID}} cache")).out.slice(0, 8);
-    const files = { "compose.yaml": `${FILE}  "${prefix}": { image: a }` };
-    const { out, err } = await swarm(`service inspect -f {{.Spec.Name}} ${prefix}`, files);
-    assert.equal(out, "cache\n");
-    assert.match(err, /is taken as the ID/);
+  const idOf = async (name: string): Promise<string> =>
+    (await swarm(`service inspect -f {{.ID}} ${name}`, {})).out.trim();
+
+  /** The words of every command outside `swarm compose` that takes a service, with `name` for that. */
+  async function linesWith(name: string): Promise<readonly (readonly [string, SwarmCommand])[]> {
+    const commands = await commandsBelow(buildProgram(contextOf(undefined)));
+    return commands.flatMap((command) => {
+      const nouns = command.registeredArguments.map((argument) => argument.name());
+      const flag = command.options.find(({ flags }) => /<.*(service|task)/i.test(flags));
+      if (isOfCompose(command) || !(flag ?? /service|task/i.test(nouns.join()))) return [];
+      const operands = nouns.map((noun) =>
+        /service|task/i.test(noun) ? name + (noun.includes("=") ? "=1" : "") : "1",
+      );
+      const line = [fullName(command).slice("swarm ".length), flag ? [flag.long, name] : []];
+      return [[[...line.flat(), ...operands].join(" "), command] as const];
+    });
+  }
+
+  /** Runs only the resolution of a command line, and returns what the command would get. */
+  async function resolve(line: string, file = FILE): Promise<string> {
+    const env = { SWARM_HOST: rig.cluster.server.addresses[0]! };
+    const context = contextOf(undefined, { env, files: { "compose.yaml": file } });
+    const program = buildProgram(context);
+    let got = "";
+    program.hook("preAction", async (_, command) => {
+      await resolveServiceNames(command as SwarmCommand, context);
+      got = JSON.stringify([command.processedArgs, command.opts()]);
+      throw new QuietExit(0);
+    });
+    await assert.rejects(program.parseAsync(words(line), { from: "user" }), (error) => {
+      if (error instanceof QuietExit) return true;
+      throw error;
+    });
+    return got;
+  }
+
+  it("mean the same to every command that takes a service", async () => {
+    for (const [line] of await linesWith("web"))
+      assert.match(await resolve(line), /"shop_web/, line);
+  });
+
+  it("are refused if they have two meanings, except by the commands that only read", async () => {
+    const details = { reason: "ambiguous-name", name: "cache", id: await idOf("cache") };
+    const reading: string[] = [];
+    for (const [line, command] of await linesWith("cache"))
+      if (command.isReadOnly) {
+        reading.push(fullName(command).slice("swarm ".length));
+        assert.match(await resolve(line), /"shop_cache/, line);
+      } else await assert.rejects(resolve(line), { details }, line);
+    assert.deepEqual(reading.toSorted(), [
+      "logs",
+      "ps",
+      ...["autoscale", "history", "inspect", "logs", "ps", "wait"].map((verb) => `service ${verb}`),
+      ...["inspect", "logs", "stats", "top", "why", "why-not"].map((verb) => `task ${verb}`),
+    ]);
+  });
+
+  it("can be avoided with the two names that the refusal gives", async () => {
+    const id = await idOf("cache");
+    const { status, err } = await swarm("service rm web cache");
+    assert.equal(status, 1);
+    assert.match(err, RegExp(`two meanings.* shop_cache .* ID ${id}`));
+    assert.notEqual(await idOf("shop_web"), "");
+    for (const name of [id, "shop_cache"])
+      for (const [line] of await linesWith(name))
+        assert.ok((await resolve(line)).includes(`"${name}`), line);
+  });
+
+  it("have two meanings also as the beginning of an ID, and while the project is down", async () => {
+    const id = await idOf("cache");
+    const prefix = id.slice(0, 8);
+    await assert.rejects(resolve(`service rm ${prefix}`, `${FILE}  "${prefix}": { image: a }`), {
+      details: { reason: "ambiguous-name", name: prefix, id },
+    });
+    const down = FILE.replace("shop", "down");
+    await assert.rejects(resolve("backup restore cache.1", down), {
+      details: { reason: "ambiguous-name", name: "cache", id },
+    });
+    const { out, err } = await swarm("service inspect -f {{.ID}} cache", { "compose.yaml": down });
+    assert.equal(out.trim(), id);
+    assert.match(err, /^WARNING: cache has two meanings/);
+  });
+
+  it("are not taken from the name of a site", async () => {
+    assert.match(await resolve("proxy maintenance on web.test"), /"web\.test"/);
   });
 
   it("do not let a sidecar stand for its whole service", async () => {
     const { status, err } = await swarm("service rm agent");
     assert.equal(status, 1);
-    assert.match(err, /^agent is a sidecar of shop_web\n/);
+    assert.match(err, /agent is a sidecar of shop_web/);
+    assert.match(await resolve("service logs agent"), /"shop_web".*"container":"agent"/);
   });
 
-  it("are not there if the file is broken, which disturbs nothing else", async () => {
-    const files = { "compose.yaml": "services: [" };
-    assert.equal((await swarm("ps shop_web", files)).status, 0);
+  it("are unknown if the file is broken, so that only IDs and full names change something", async () => {
+    const broken = "services: [";
+    const files = { "compose.yaml": broken };
+    const id = await idOf("cache");
+    assert.equal((await swarm("ps cache", files)).status, 0);
     assert.match((await swarm("ps web", files)).err, /^swarm: no such service: web/);
+    await assert.rejects(resolve("service rm cache", broken), {
+      details: { reason: "ambiguous-name", name: "cache", id },
+    });
+    for (const name of ["shop_cache", id, id.slice(0, 12)])
+      assert.ok((await resolve(`service rm ${name}`, broken)).includes(`"${name}"`));
   });
 
   it("make a bare swarm logs show the project", async () => {

@@ -8,6 +8,7 @@ import { addAnswerFlags, printAnswer, type AnswerFlags } from "../../verbs/answe
 export function addServiceAutoscale(parent: SwarmCommand, context: Context): void {
   const command = parent
     .command("autoscale")
+    .readOnly()
     .description("Show the autoscaler's current decision, its reason and recent scaling events")
     .argument("SERVICE");
   addAnswerFlags(command).action(async (name: string, flags: AnswerFlags) => {

@@ -10,6 +10,7 @@ import { REVISION_LISTING, revisionRows } from "../../render/revision-rows.ts";
 export function addServiceHistory(parent: SwarmCommand, context: Context): void {
   const command = parent
     .command("history")
+    .readOnly()
     .description("Show the revisions of a service, and their changes")
     .argument("SERVICE");
   command

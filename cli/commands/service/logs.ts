@@ -62,9 +62,11 @@ export function addProjectOrServiceLogs(command: SwarmCommand, context: Context)
 
 function addNamedFlags(command: SwarmCommand): SwarmCommand {
   return addLogFlags(
-    command.addOption(
-      textFlag("container", "Show only this container: main, a sidecar or an init step"),
-    ),
+    command
+      .readOnly()
+      .addOption(
+        textFlag("container", "Show only this container: main, a sidecar or an init step"),
+      ),
   );
 }
 

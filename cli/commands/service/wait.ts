@@ -20,6 +20,7 @@ interface WaitFlags {
 
 export function addServiceWait(command: SwarmCommand, context: Context): void {
   command
+    .readOnly()
     .addOption(boolFlag("q,quiet", "Suppress progress output"))
     .addOption(durationFlag("timeout", "Maximum time to wait (default: no limit)"))
     .actionOnNames("SERVICE", async (names, flags: WaitFlags) => {

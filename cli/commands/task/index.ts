@@ -34,6 +34,7 @@ function addTaskLs(parent: SwarmCommand, context: Context): void {
 function addTaskTop(parent: SwarmCommand, context: Context): void {
   const command = parent
     .command("top")
+    .readOnly()
     .description("Display the processes of a running task")
     .argument("TASK")
     .addOption(textFlag("container", "Show this sidecar or init step (default main)"));

@@ -30,6 +30,7 @@ interface StatsFlags extends ListOptions {
 export function addTaskStats(parent: SwarmCommand, context: Context): void {
   const command = parent
     .command("stats")
+    .readOnly()
     .description("Display the resource usage of running tasks (default: of all services)")
     .argument("[TASK|SERVICE...]");
   command

@@ -17,6 +17,7 @@ import { addAnswerFlags, printAnswer, type AnswerFlags } from "../../verbs/answe
 export function addTaskWhy(parent: SwarmCommand, context: Context): void {
   const command = parent
     .command("why")
+    .readOnly()
     .description("Explain why a task waits or fails, and what it lacks on each node")
     .argument("TASK|SERVICE");
   addAnswerFlags(command).action(async (name: string, flags: AnswerFlags) => {
@@ -68,6 +69,7 @@ async function failuresText(api: Api, task: Task): Promise<string> {
 export function addTaskWhyNot(parent: SwarmCommand, context: Context): void {
   const command = parent
     .command("why-not")
+    .readOnly()
     .description("Explain why a task is not on a given node")
     .argument("TASK")
     .argument("NODE");
