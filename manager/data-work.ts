@@ -69,12 +69,12 @@ function afterLeaderChange(ask: AccessRequest): string {
 }
 
 async function sendInventory(
-  { images, volumes, unasked, hasRecords }: Inventory,
+  { images, volumes, unasked }: Inventory,
   client: Client,
 ): Promise<void> {
   const send = (fields: Partial<Inventory>): Promise<void> =>
     client.send({ kind: "inventory", inventory: make("Inventory", fields) });
-  await send({ unasked, hasRecords });
+  await send({ unasked, hasRecords: true });
   for (let at = 0; at < Math.max(images.length, volumes.length); at += LISTED_AT_ONCE) {
     const end = at + LISTED_AT_ONCE;
     await send({ images: images.slice(at, end), volumes: volumes.slice(at, end) });
@@ -154,8 +154,6 @@ export class DataWork {
     modules: DataModules,
     signal: AbortSignal,
   ): Promise<Inventory> {
-    const hasRecords = modules.records.areKept;
-    if (request.recorded) modules.records.mustBeKept();
     try {
       let list: Inventory;
       if (request.recorded || request.troubled) {
@@ -164,7 +162,7 @@ export class DataWork {
         list = make("Inventory", { volumes });
       } else list = withRemovals(modules, await shownVolumes(modules, request, signal));
       modules.faults?.passed(listingOf(request));
-      return { ...list, hasRecords };
+      return list;
     } catch (error) {
       return salvagedList(modules, request, error, signal);
     }

@@ -1,6 +1,5 @@
 import { sleep, type Clock } from "../lib/clock.ts";
 import { gracesOf } from "../model/graces.ts";
-import { hasFeature } from "../model/node-features.ts";
 import { NodeState, type ReportResponse } from "../proto/generated.ts";
 import type { ServedStream } from "../proto/node-stream/server.ts";
 import { NODE_FACTOR, silenceMsOf, standbySilenceMs } from "../proto/node-stream/watchdog.ts";
@@ -59,9 +58,8 @@ export class NodeStreams {
     if (this.#startedAtMs + noticeMs > dueMs) return [];
     const present = new Set([this.#own.nodeId, ...this.open.values(), ...this.#closedAtMs.keys()]);
     const readyByMs = this.#clock.now() - graceMs;
-    // The streams came with 0.4.0, like that feature.
     return [...nodes.all()]
-      .filter((node) => !present.has(node.id) && hasFeature(node, "direct-transfers"))
+      .filter((node) => !present.has(node.id))
       .filter(({ status }) => status?.state === NodeState.READY && status.sinceMs <= readyByMs)
       .map(({ id }) => id);
   }

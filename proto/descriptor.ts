@@ -10747,12 +10747,14 @@ export const descriptor = JSON.parse(`{
         "reason": {
          "type": "string",
          "id": 2
-        },
-        "isOlder": {
-         "type": "bool",
-         "id": 3
         }
-       }
+       },
+       "reserved": [
+        [
+         3,
+         3
+        ]
+       ]
       },
       "Inventory": {
        "fields": {

@@ -4350,7 +4350,7 @@ export interface NodeVolume {
   /** Added by the leader. */
   readonly nodeId: string;
   readonly users: readonly VolumeUser[];
-  /** Null for an anonymous volume, and while some manager cannot store records. */
+  /** Null for an anonymous volume. */
   readonly record: VolumeCopy | null;
   /** Whether it has data that an existing service needs. */
   readonly isProtected: boolean;
@@ -4471,7 +4471,7 @@ export interface StoredBackup {
   readonly isTreeCopy: boolean;
 }
 
-/** One request about the backups that a node keeps. It needs the node feature `backups`. */
+/** One request about the backups that a node keeps. */
 export interface BackupFileWork {
   readonly step: BackupFileWorkStep;
   readonly backup: StoredBackup | null;
@@ -4497,7 +4497,7 @@ export interface TreePass {
   readonly failure: string;
 }
 
-/** Like `export_work`, but sends the archive as it is stored: with its manifest, and encrypted if there is a key. It needs the node feature `direct-archives`. */
+/** Like `export_work`, but sends the archive as it is stored: with its manifest, and encrypted if there is a key. */
 export interface PackArchiveWork {
   readonly exportWork: VolumeWork | null;
   /** The lineage of the data, for the manifest. */
@@ -4507,7 +4507,7 @@ export interface PackArchiveWork {
   readonly key: Uint8Array;
 }
 
-/** Like `import_work`, but receives an archive as it is stored, unencrypted, and fails with `invalid` if that is damaged. It needs the node feature `direct-archives`. */
+/** Like `import_work`, but receives an archive as it is stored, unencrypted, and fails with `invalid` if that is damaged. */
 export interface UnpackArchiveWork {
   readonly importWork: VolumeWork | null;
   readonly requireManifest: boolean;
@@ -4518,7 +4518,7 @@ export type NodeWork = {
 
 } & ({ readonly kind: "listImages"; readonly listImages: ListImagesWork } | { readonly kind: "saveImage"; readonly saveImage: SaveImageWork } | { readonly kind: "loadImage"; readonly loadImage: LoadImageWork } | { readonly kind: "listVolumes"; readonly listVolumes: ListVolumesWork } | { readonly kind: "volume"; readonly volume: VolumeWork } | { readonly kind: "backupFile"; readonly backupFile: BackupFileWork } | { readonly kind: "freeze"; readonly freeze: FreezeWork } | { readonly kind: "openOffsite"; readonly openOffsite: OffsiteSpec } | { readonly kind: "packArchive"; readonly packArchive: PackArchiveWork } | { readonly kind: "unpackArchive"; readonly unpackArchive: UnpackArchiveWork } | { readonly kind: "buildImage"; readonly buildImage: BuildImageWork } | { readonly kind?: undefined });
 
-/** Work whose data goes straight to another node and comes from it. It needs the node feature `direct-transfers`. The receiver answers with `listening_port` when it needs data, and the leader then asks the sender. The grant and the connection end with the session. */
+/** Work whose data goes straight to another node and comes from it. The receiver answers with `listening_port` when it needs data, and the leader then asks the sender. The grant and the connection end with the session. */
 export interface DirectWork {
   readonly work: NodeWork | null;
   /** Random, and the same for both nodes. It admits one connection. Never logged. */
@@ -4707,8 +4707,6 @@ export type SwarmWork = {
 export interface UnaskedNode {
   readonly nodeId: string;
   readonly reason: string;
-  /** Whether its version of swarmd does not know the request. */
-  readonly isOlder: boolean;
 }
 
 export interface Inventory {
@@ -4718,9 +4716,9 @@ export interface Inventory {
   readonly backups: readonly StoredBackup[];
   /** In a node's list of backups: whether its swarmd has a `--backup-dir`. */
   readonly hasBackupDir: boolean;
-  /** The runtimes whose volumes a node has listed. Older nodes name none. */
+  /** The runtimes whose volumes a node has listed. */
   readonly volumeRuntimes: readonly string[];
-  /** In the leader's list of volumes: whether all managers can store their records. */
+  /** True in the leader's lists. A manager that forwards a list of volumes may ignore its records otherwise. */
   readonly hasRecords: boolean;
   /** The answer to PlanMovesWork. */
   readonly plan: MovesPlan | null;

@@ -167,5 +167,5 @@ export function movesPlanJson({ moves, left, directories }: MovesPlan): Json.Mov
 export function skippedJson(parts: readonly Inventory[]): readonly Json.SkippedNode[] {
   return parts
     .flatMap(({ unasked }) => unasked)
-    .map(({ nodeId, reason, isOlder }) => ({ NodeID: nodeId, Reason: reason, IsOlder: isOlder }));
+    .map(({ nodeId, reason }) => ({ NodeID: nodeId, Reason: reason, IsOlder: false }));
 }

@@ -12,7 +12,7 @@ import {
 } from "../../proto/generated.ts";
 import { withCommonId } from "./image-sources.ts";
 import type { ImageCopies } from "./images.ts";
-import { engineNodes, hasOlderEngineNodes, listImages } from "./list-images.ts";
+import { engineNodes } from "./list-images.ts";
 import type { Client } from "../node-work/client.ts";
 import { hostnameOf, type WithNodes } from "../node-work/node-calls.ts";
 
@@ -28,11 +28,10 @@ function builderRank(node: Node): number {
  */
 export function builderAmong(all: readonly Node[], options: readonly string[]): Node {
   const labelled = all.filter(({ spec }) => spec?.annotations?.labels[BUILDER_LABEL] === "true");
-  const usable =
+  const nodes =
     labelled.length > 0
       ? labelled.filter(({ status }) => status?.state === NodeState.READY)
       : all.filter(isSchedulable);
-  const nodes = usable.filter((node) => hasFeature(node, "builds"));
   const wanted = options.flatMap((one) => /^--platform=(?:linux\/)?([^/]+)/.exec(one)?.[1] ?? []);
   const kindOf = ({ description }: Node): string =>
     architectureOf(description?.platform?.architecture ?? "");
@@ -49,7 +48,7 @@ export function builderAmong(all: readonly Node[], options: readonly string[]): 
   const [absent] = labelled.map(hostnameOf);
   throw failedPrecondition(
     absent === undefined
-      ? "no active node has a Docker Engine and a swarmd that can build"
+      ? "no active node has a Docker Engine"
       : `no node with the label ${BUILDER_LABEL} is ready to build. To let another build: swarm node update --label-rm ${BUILDER_LABEL} ${absent}`,
   );
 }
@@ -69,12 +68,10 @@ export async function buildImage(
   for await (const output of modules.nodes.outputs(end, signal, inputs))
     if (output.kind === "stdout") await client.send(output);
     else if (output.kind === "inventory") [reported] = output.inventory.images;
-  // Another command may have moved the name by now, but a node before 0.6.0 reports no image.
-  const [image] = reported
-    ? [withCommonId({ ...reported, nodeId: node.id }, "", hasOlderEngineNodes(modules.store.view))]
-    : (await listImages(modules, name, [node], signal)).images;
-  if (!image)
+  // The node reports the image, because another command may have moved the name by now.
+  if (!reported)
     throw new SwarmError("not-found", `${hostnameOf(node)} does not have ${name} after the build`);
+  const image = withCommonId({ ...reported, nodeId: node.id }, "");
   await modules.images.tagOwn(name, image, signal);
   client.report({ step: "pushed", subject: image.id });
 }

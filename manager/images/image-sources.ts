@@ -11,18 +11,11 @@ export function isRunnableOn({ os, architecture }: NodeImage, node: Node): boole
   );
 }
 
-/**
- * A node's image under the id that is the same on all nodes. It keeps its engine's id if `reference` pins that id, or
- * if `hasOlderNodes`, because they find images only by that id.
- */
-export function withCommonId(
-  image: NodeImage,
-  reference: string,
-  hasOlderNodes: boolean,
-): NodeImage {
+/** A node's image under the id that is the same on all nodes. It keeps its engine's id if `reference` pins that id. */
+export function withCommonId(image: NodeImage, reference: string): NodeImage {
   const { id, configId } = image;
   const pinned = pinnedId(reference);
-  const isCommon = configId === pinned || (configId !== "" && id !== pinned && !hasOlderNodes);
+  const isCommon = configId === pinned || (configId !== "" && id !== pinned);
   return isCommon ? { ...image, id: configId, engineId: id } : image;
 }
 

@@ -26,7 +26,7 @@ import {
   sourcesOf,
   withCommonId,
 } from "./image-sources.ts";
-import { engineNodes, hasOlderEngineNodes, listImages } from "./list-images.ts";
+import { engineNodes, listImages } from "./list-images.ts";
 import { isFromRegistry, targetsFor } from "./keep-plan.ts";
 import type { Client, Reporter } from "../node-work/client.ts";
 import { Feed, hostnameOf, type End, type WithNodes } from "../node-work/node-calls.ts";
@@ -343,7 +343,7 @@ export class ImageCopies {
     // A copy keeps the id by which it was requested, if it has that id; an upload gets the common id.
     const asked = work.image?.nodeId ? work.image.id : "";
     const own = make("NodeImage", { ...loaded, nodeId });
-    const image = withCommonId(own, asked, hasOlderEngineNodes(this.#modules.store.view));
+    const image = withCommonId(own, asked);
     this.#note(image);
     report({ ...step, step: "image-done", doneBytes });
     return image;

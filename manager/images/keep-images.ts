@@ -3,7 +3,6 @@ import { deadline } from "../../lib/deadline.ts";
 import { isCopyTag, listedName, pinnedId } from "../../contract/api/image.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { Scope } from "../../lib/scope.ts";
-import { hasFeature } from "../../model/node-features.ts";
 import { make } from "../../proto/codec.ts";
 import { NodeRole, type KeptImage, type Node, type NodeImage } from "../../proto/generated.ts";
 import { runController, type Controller } from "../store/controller.ts";
@@ -36,8 +35,6 @@ const COPY_LIMIT_MS = 3_600_000;
 const RETRY_MS = 300_000;
 const TAG_LIMIT_MS = 10_000;
 const ERROR_CHARS_MAX = 500;
-/** See `Store.heldBack`. */
-const RECORD_FIELD = "StoreObject.400";
 
 type KeeperModules = WithNodes & { readonly images: Pick<ImageCopies, "keepOn" | "tagOwn"> };
 
@@ -76,7 +73,7 @@ export class ImageKeeper {
   }
 
   run(signal: AbortSignal): Promise<void> {
-    const { store, clock } = this.#modules;
+    const { clock } = this.#modules;
     const scope = new Scope(signal);
     let roundAtMs = clock.monotonic() + ROUND_MS;
     const controller: Controller = {
@@ -90,7 +87,7 @@ export class ImageKeeper {
       act: async () => {
         if (clock.monotonic() >= roundAtMs) {
           roundAtMs = clock.monotonic() + ROUND_MS;
-          if (!store.heldBack.has(RECORD_FIELD)) await this.#round(scope);
+          await this.#round(scope);
         }
         return roundAtMs - clock.monotonic();
       },
@@ -183,10 +180,9 @@ export class ImageKeeper {
 
   /** Tags the originals of a pinned image as copies; otherwise a build or a prune at the engine deletes them. */
   async #tag(reference: string, images: readonly NodeImage[], signal: AbortSignal): Promise<void> {
-    const { store, clock, log } = this.#modules;
+    const { clock, log } = this.#modules;
     const name = listedName(reference);
     for (const image of images.filter(({ tags }) => name !== "" && !tags.some(isCopyTag))) {
-      if (!hasFeature(store.view.node.get(image.nodeId), "image-configs")) continue;
       using limit = deadline(clock, TAG_LIMIT_MS, signal);
       await this.#modules.images.tagOwn(reference, image, limit.signal).catch((error: unknown) => {
         if (signal.aborted || !isSwarmError(error)) throw error;

@@ -1,7 +1,6 @@
 /** Plans where to keep an image that exists only on nodes. Pure. */
 import { listedName, pinnedId } from "../../contract/api/image.ts";
 import { conditionsOf } from "../../model/conditions.ts";
-import { hasFeature } from "../../model/node-features.ts";
 import {
   NodeAvailability,
   NodeState,
@@ -64,6 +63,6 @@ export function targetsFor(
     (node.spec?.availability === NodeAvailability.DRAIN ? 1 : 0);
   return nodes
     .filter((node) => node.status?.state === NodeState.READY && !others.has(node.id))
-    .filter((node) => hasFeature(node, "data") && isRunnableOn(image, node))
+    .filter((node) => isRunnableOn(image, node))
     .toSorted((a, b) => rank(a) - rank(b));
 }

@@ -1,4 +1,3 @@
-import { hasFeature } from "../../model/node-features.ts";
 import { NodeRole, type Inventory, type Node, type NodeWork } from "../../proto/generated.ts";
 import { askAll, LIST_WAIT_MS } from "../node-work/ask-all.ts";
 import type { WithNodes } from "../node-work/node-calls.ts";
@@ -14,11 +13,6 @@ export function engineNodes(view: StoreView): readonly Node[] {
   return all.toSorted((a, b) => rank(a) - rank(b));
 }
 
-/** Whether some node knows images only by the ids of its own engine. */
-export function hasOlderEngineNodes(view: StoreView): boolean {
-  return engineNodes(view).some((node) => !hasFeature(node, "image-configs"));
-}
-
 /** The images of `nodes`, or on each node the one that `reference` resolves to. */
 export async function listImages(
   modules: WithNodes,
@@ -29,7 +23,5 @@ export async function listImages(
   const work: NodeWork = { kind: "listImages", listImages: { reference } };
   const asked = reference === "" ? nodes : nodes.slice(0, SEARCHED_NODES_MAX);
   const found = await askAll(modules, asked, { work, waitMs: LIST_WAIT_MS }, signal);
-  const hasOlder =
-    found.images.some(({ configId }) => configId !== "") && hasOlderEngineNodes(modules.store.view);
-  return { ...found, images: found.images.map((one) => withCommonId(one, reference, hasOlder)) };
+  return { ...found, images: found.images.map((one) => withCommonId(one, reference)) };
 }

@@ -7,7 +7,6 @@ import { deadline } from "../../lib/deadline.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { Scope } from "../../lib/scope.ts";
 import { imagesOf } from "../../model/containers.ts";
-import { hasFeature } from "../../model/node-features.ts";
 import { isLive, isSchedulable } from "../../model/task-state.ts";
 import { runController, type Controller, type WithStore } from "../store/controller.ts";
 import type { StoreView } from "../store/tables.ts";
@@ -45,8 +44,7 @@ async function send(copy: Copy, modules: Modules, signal: AbortSignal): Promise<
   const { store, clock, log, images } = modules;
   const { reference, nodeId } = copy;
   const node = store.view.node.get(nodeId);
-  if (!node || !isWanted(store.view, copy) || !isSchedulable(node) || !hasFeature(node, "data"))
-    return;
+  if (!node || !isWanted(store.view, copy) || !isSchedulable(node)) return;
   using limit = deadline(clock, COPY_LIMIT_MS, signal);
   await images.offer(reference, node, limit.signal).catch((error: unknown) => {
     if (signal.aborted) return;

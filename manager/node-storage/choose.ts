@@ -226,7 +226,6 @@ export async function chooseVolume(
   client: Client,
 ): Promise<void> {
   const { store, records, nodes } = modules;
-  records.mustBeKept();
   const { id: nodeId, status } = store.view.node.resolve(request.node);
   const node = nodes.nameOf(nodeId);
   if (status?.state !== NodeState.READY)

@@ -46,7 +46,7 @@ export async function listVolumes(
   const found = await askForVolumes(modules, request, signal, onAnswer);
   return {
     ...found,
-    volumes: visibleVolumes(modules, described(store.view, found.volumes, records.areKept)),
+    volumes: visibleVolumes(modules, described(store.view, found.volumes)),
   };
 }
 
@@ -60,7 +60,7 @@ export function recordedVolumes(
   const copies = (troubled ? troubledCopies(view) : [...view.volumeCopy.all()]).filter(
     (copy) => (name === "" || copy.name === name) && (nodeId === "" || copy.nodeId === nodeId),
   );
-  return visibleVolumes(modules, described(view, copies.map(unlisted), modules.records.areKept));
+  return visibleVolumes(modules, described(view, copies.map(unlisted)));
 }
 
 /** The volumes shown to users: those that nodes have, and those known only from records that hold or held data. */

@@ -179,7 +179,7 @@ async function refreshSuccessors(
 function mustBeRemovable(request: UserVolumeWork, modules: DataModules, found: ListedVolume): void {
   const { view } = modules.store;
   const { nodeId, volume } = found;
-  const now = { ...found, ...described(view, [found], modules.records.areKept)[0], volume };
+  const now = { ...found, ...described(view, [found])[0], volume };
   const what = `volume ${volume.name} on node ${hostOf(modules, now)}`;
   const node = view.node.get(nodeId);
   const [task] = node && !now.isUnlisted ? usersOf(view, node, volume) : [];
@@ -242,6 +242,5 @@ export async function removeVolume(
     await nodes.onVolume(found, { step: VolumeWorkStep.REMOVE }, signal);
   }
   // The record goes last. Data without its record would be found again as a current copy.
-  if (records.areKept)
-    await store.update((tx) => forget(tx, found), decidedBy("the removal of a volume", signal));
+  await store.update((tx) => forget(tx, found), decidedBy("the removal of a volume", signal));
 }

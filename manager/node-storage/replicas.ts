@@ -23,7 +23,6 @@ import type { Client } from "../node-work/client.ts";
 import type { DataModules } from "./modules.ts";
 import { untilStored } from "../node-work/until-stored.ts";
 import { mayMountImageVolume } from "../../model/data/image-volumes.ts";
-import { SWARM_BACKUP_FIELD } from "../store/unstorable.ts";
 
 /** How long a replica may take to run again before the command stops waiting for it. */
 const START_WAIT_MS = 300_000;
@@ -110,10 +109,10 @@ function warnIfBelowMinimum(modules: DataModules, tasks: readonly Task[], client
 }
 
 /** Whether the task's orchestrator knows holds. A global service has one at a time, for one node. A one-off run cannot begin again. */
-export function canBeHeld({ view, heldBack }: Store, { serviceId }: Task): boolean {
+export function canBeHeld({ view }: Store, { serviceId }: Task): boolean {
   const service = view.service.get(serviceId);
   const mode = service?.isOneOff ? undefined : service?.spec?.mode;
-  return mode === "replicated" || (mode === "global" && !heldBack.has(SWARM_BACKUP_FIELD));
+  return mode === "replicated" || mode === "global";
 }
 
 /** Throws unless the replica can be stopped now, and started again on its node. */
@@ -123,12 +122,7 @@ export function mustBeHoldable(modules: DataModules, task: Task): void {
   const service = view.service.get(task.serviceId);
   const node = view.node.get(task.nodeId);
   if (!service?.spec || !canBeHeld(store, task))
-    throw refusal(
-      task,
-      service?.spec?.mode === "global"
-        ? "for a global service, that needs Skep 0.6.0 on all managers"
-        : "it belongs to a job. Try again when that has ended",
-    );
+    throw refusal(task, "it belongs to a job. Try again when that has ended");
   if (service.holds.some(({ slot }) => slot === task.slot))
     throw refusal(task, "it is being started again");
   const others = tasksInSlot(view, task).filter(

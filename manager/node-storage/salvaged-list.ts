@@ -37,7 +37,7 @@ export async function salvagedList(
   error: unknown,
   signal: AbortSignal,
 ): Promise<Inventory> {
-  const { store, records, faults, log } = modules;
+  const { store, faults, log } = modules;
   if (!faults || signal.aborted || isSwarmError(error) || error instanceof InvariantError)
     throw error;
   log.error({ err: error }, "the volumes could not be listed completely");
@@ -58,7 +58,7 @@ export async function salvagedList(
   const failedOn = new Set<string>();
   const volumes = [...found.volumes, ...others.map(unlisted)].flatMap((one) => {
     try {
-      return described(view, [one], records.areKept);
+      return described(view, [one]);
     } catch {
       failedOn.add(one.nodeId);
       return { ...one, record: view.volumeCopy.get(idOf(one)) ?? null };
@@ -68,7 +68,6 @@ export async function salvagedList(
   const reasonFor = (id: string): string =>
     `the records of some volumes${id && ` on ${modules.nodes.nameOf(id)}`} cannot be read: see "swarm doctor"`;
   return make("Inventory", {
-    hasRecords: records.areKept,
     volumes: visibleVolumes(modules, volumes).map((one) => ({
       ...one,
       isProtected: true,
@@ -79,7 +78,6 @@ export async function salvagedList(
       ...(incomplete.size > 0 ? [...incomplete] : [nodeId]).map((id) => ({
         nodeId: id,
         reason: reasonFor(id),
-        isOlder: false,
       })),
     ],
   });

@@ -26,9 +26,7 @@ export async function askAll(
 ): Promise<Inventory> {
   const ask = async (node: Node): Promise<Partial<Inventory>> => {
     const nodeId = node.id;
-    const unasked = (reason: string, isOlder = false): Partial<Inventory> => ({
-      unasked: [{ nodeId, reason, isOlder }],
-    });
+    const unasked = (reason: string): Partial<Inventory> => ({ unasked: [{ nodeId, reason }] });
     if (node.status?.state !== NodeState.READY)
       return unasked(`node ${hostnameOf(node)} is not ready`);
     if (conditionsOf(node).some(({ reason }) => reason === "engine-hung"))
@@ -45,7 +43,7 @@ export async function askAll(
     } catch (error) {
       if (signal.aborted || !isSwarmError(error)) throw error;
       if (limit.signal.aborted) return unasked(`node ${hostnameOf(node)}: ${error.message}`);
-      return unasked(error.message, error.code === "unimplemented");
+      return unasked(error.message);
     }
   };
   const limit = new Limit(ASKED_AT_ONCE);

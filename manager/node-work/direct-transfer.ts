@@ -2,7 +2,6 @@ import { SwarmError } from "../../lib/errors.ts";
 import { hostPortText } from "../../lib/host-port.ts";
 import { newId } from "../../lib/ids.ts";
 import { Scope } from "../../lib/scope.ts";
-import { hasFeature } from "../../model/node-features.ts";
 import { underlayOf } from "../../model/overlay.ts";
 import { make } from "../../proto/codec.ts";
 import type { AccessOutput, Inventory, NodeWork, WorkProgress } from "../../proto/generated.ts";
@@ -35,9 +34,6 @@ async function grant(
   { store, nodes, random }: Modules,
   signal: AbortSignal,
 ): Promise<Inventory> {
-  for (const id of [senderId, receiver.nodeId])
-    if (!hasFeature(store.view.node.get(id), "direct-transfers"))
-      throw new NotConnected(`${nodes.nameOf(id)} does not support direct transfers`);
   const from = nodes.nameOf(senderId);
   const to = nodes.nameOf(receiver.nodeId);
   const host = underlayOf(store.view.node.resolve(receiver.nodeId));

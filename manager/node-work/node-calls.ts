@@ -2,7 +2,6 @@ import { BoundedQueue } from "../../lib/bounded-queue.ts";
 import { CHUNK_BYTES } from "../../lib/chunks.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { Scope } from "../../lib/scope.ts";
-import { hasFeature } from "../../model/node-features.ts";
 import { make, type Fields } from "../../proto/codec.ts";
 import type {
   AccessInput,
@@ -103,8 +102,6 @@ export class NodeCalls {
     inputs: AsyncIterable<AccessInput> = noInputs(),
   ): AsyncIterable<AccessOutput> {
     try {
-      if (!hasFeature(this.#store.view.node.get(nodeId), "data"))
-        throw new SwarmError("unimplemented", "its swarmd is too old for this: upgrade it");
       yield* this.#open(nodeId, make("AccessRequest", fields), inputs, signal);
     } catch (error) {
       if (signal.aborted || !isSwarmError(error)) throw error;

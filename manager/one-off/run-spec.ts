@@ -113,7 +113,7 @@ export async function runSpec(
   checks: RunChecks,
   client: Client & Call,
 ): Promise<void> {
-  const { store, random, leases, records } = modules;
+  const { store, random, leases } = modules;
   const { signal, caller } = client;
   const given = run.spec ?? make("ServiceSpec");
   const ask = commandOf(given, run.exec ?? make("ExecAsk"));
@@ -124,10 +124,7 @@ export async function runSpec(
   if (run.detaches && ask.stdin) throw invalid("a detached command gets no input");
   let service = make("Service", { spec: given });
   const hasVolumes = volumeSources(given.task).length > 0;
-  if (hasVolumes) {
-    records.mustBeKept();
-    await untilConfirmed(service, modules, signal);
-  }
+  if (hasVolumes) await untilConfirmed(service, modules, signal);
   const id = newId(random);
   using _ = leases.take(id, "the service");
   const create = (tx: Transaction): void => {

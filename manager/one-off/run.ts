@@ -84,7 +84,6 @@ export async function runOnce(
   const { store, random, leases } = modules;
   const { signal, caller } = client;
   const slot = run.volumesOfSlot;
-  if (slot > 0) modules.records.mustBeKept();
   const id = newId(random);
   using _ = leases.take(id, "the service");
   await store.update(

@@ -4,7 +4,6 @@ import type { LeftVolumes, Node, Service, Task, VolumeCopy } from "../../proto/g
 import { hasEngineFailed } from "../conditions.ts";
 import { nodeFits } from "../constraint.ts";
 import { newestOf } from "../newest-task.ts";
-import { hasFeature } from "../node-features.ts";
 import { labelOf } from "../owner.ts";
 import { slotCount } from "../scale.ts";
 import {
@@ -113,7 +112,8 @@ export function goesByRecords({ spec }: Service, tasks: readonly Task[]): boolea
 
 /** Whether the leader will get a list of the node's volumes soon, if it asks. */
 export function canListVolumes(node: Node | undefined): boolean {
-  return !isLost(node) && !hasEngineFailed(node) && hasFeature(node, "volume-reports");
+  const hasRegistered = Boolean(node?.description?.hostname);
+  return hasRegistered && !isLost(node) && !hasEngineFailed(node);
 }
 
 /** The `copies` that pass the test, or all of them if none does. */

@@ -44,7 +44,6 @@ function serveRuns({ cluster }: ComposeRig, onRun: (task: Task, ask: ExecAsk) =>
     ...base,
     leases,
     nodes,
-    records: { mustBeKept() {} },
   } as unknown as DataModules;
   const checks = runChecks({ raft: { status: () => ({ members: [] }) as unknown as RaftStatus } });
   cluster.access = {

@@ -25,7 +25,6 @@ const OTHERS = NODES.slice(1);
 const description = make("NodeDescription", {
   hostname: "host",
   storable: STORABLE,
-  features: ["direct-transfers"],
 });
 const { READY, DISCONNECTED, DOWN } = NodeState;
 
@@ -215,10 +214,9 @@ describe("nodes that reach only some managers", () => {
     assert.deepEqual([swarm.status("w2"), swarm.commits], [[READY, ""], 0]);
   });
 
-  it("are not reported if they are too old for such streams, are not ready, or have just become so", async () => {
+  it("are not reported if they are not ready, or have just become so", async () => {
     await pass(40_000);
-    for (const id of ["m3", "w1", "w2"]) swarm.close(id);
-    await swarm.health.ready("m3", { ...description, features: [] }, "m3");
+    for (const id of ["w1", "w2"]) swarm.close(id);
     for (const id of ["w1", "w2"]) swarm.health.disconnected(id);
     await pass(20_000);
     await swarm.health.ready("w2", description, "w2");

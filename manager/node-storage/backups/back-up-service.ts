@@ -93,8 +93,7 @@ export async function backUpService(
   const catalog = await underAllNames(modules, service, (name) =>
     readCatalog(modules, name, attempt.signal),
   );
-  // While a manager is older, the operation does not say who asked. The schedule has no client.
-  const requestedBy = operation.backup?.requestedBy || (attempt.hasClient ? "user" : "");
+  const requestedBy = operation.backup?.requestedBy ?? "";
   const doneBefore = operation.backup?.doneSlots ?? [];
   const doneSlots = [...doneBefore];
   const made: ScheduledSet[] = [];

@@ -3,7 +3,6 @@ import { deadline } from "../../../lib/deadline.ts";
 import { DEFAULTS } from "../../../contract/defaults.ts";
 import { failedPrecondition, SwarmError } from "../../../lib/errors.ts";
 import { briefDuration, NS_PER_MS } from "../../../lib/units.ts";
-import { hasFeature } from "../../../model/node-features.ts";
 import { stateOf } from "../../../model/task-state.ts";
 import {
   TaskState,
@@ -30,7 +29,7 @@ import {
   type ServiceSlot,
 } from "./command.ts";
 import { existingCopy, type FoundVolume } from "./find-copy.ts";
-import { mustSupportPause, PausedReplicas } from "./paused-replicas.ts";
+import { PausedReplicas } from "./paused-replicas.ts";
 import { StoppedReplicas, tasksOn } from "./stopped-replicas.ts";
 import { archiveOf, tarOf, type Source } from "./transfer.ts";
 import { storageOf } from "../../../model/data/task-storage.ts";
@@ -97,7 +96,6 @@ export class Backup {
     using paused = new PausedReplicas(modules, this.#client);
     for (const found of stop ? this.#volumes : []) mustOwnAlone(modules, found);
     if (scheduled && (stop || pause)) this.#mustHaveStarted();
-    for (const found of pause ? this.#volumes : []) mustSupportPause(modules, found.nodeId);
     for (const found of stop || pause || command !== "" ? this.#volumes : [])
       await this.#mustBeReadable(found);
     await prepare();
@@ -158,16 +156,15 @@ export class Backup {
     throw new StillStarting("failed-precondition", text);
   }
 
-  /** One for each volume; empty if its node is too old. */
+  /** One for each volume. */
   async #fingerprints(): Promise<readonly string[]> {
-    const { store, nodes } = this.#modules;
+    const { nodes } = this.#modules;
     const all: string[] = [];
     for (const { nodeId, volume } of this.#volumes) {
       const work = volumeWork({ step: VolumeWorkStep.FINGERPRINT, volume });
       let text = "";
-      if (hasFeature(store.view.node.get(nodeId), "backup-pause"))
-        for await (const output of nodes.outputs({ nodeId, work }, this.#client.signal))
-          if (output.kind === "stdout") text += Buffer.from(output.stdout).toString();
+      for await (const output of nodes.outputs({ nodeId, work }, this.#client.signal))
+        if (output.kind === "stdout") text += Buffer.from(output.stdout).toString();
       all.push(text);
     }
     return all;

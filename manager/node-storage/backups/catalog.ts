@@ -11,7 +11,6 @@ import {
 } from "../../../lib/errors.ts";
 import { Limit } from "../../../lib/limit.ts";
 import { setOf } from "../../../model/backup-sets.ts";
-import { hasFeature } from "../../../model/node-features.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import {
   BackupFileWorkStep as Step,
@@ -70,12 +69,8 @@ async function listNode(
 ): Promise<Partial<Catalog>> {
   const nodeId = node.id;
   const hostname = hostnameOf(node);
-  const unasked = (reason: string, isOlder = false): Partial<Catalog> => ({
-    unasked: [{ nodeId, reason, isOlder }],
-  });
+  const unasked = (reason: string): Partial<Catalog> => ({ unasked: [{ nodeId, reason }] });
   if (node.status?.state !== NodeState.READY) return unasked(`node ${hostname} is not ready`);
-  if (!hasFeature(node, "backups"))
-    return unasked(`swarmd on node ${hostname} is too old to list backups`, true);
   using limit = deadline(clock, LIST_WAIT_MS, signal);
   const backups: StoredBackup[] = [];
   let hasBackupDir = false;
@@ -141,7 +136,7 @@ async function listOffsite(
     if (signal.aborted || !isSwarmError(error)) throw error;
     // Restic's messages name the repository, which only admins may know.
     const reason = `${what} cannot be read${team ? "" : `: ${error.message}`}`;
-    return [{ nodeId: OFFSITE, reason, isOlder: false }];
+    return [{ nodeId: OFFSITE, reason }];
   };
   try {
     return await list(true).then(
@@ -221,7 +216,6 @@ export async function listBackups(
     .map(({ id }) => ({
       nodeId: OFFSITE,
       reason: `the off-site copy of ${id} is damaged`,
-      isOlder: false,
     }));
   await client.send({
     kind: "inventory",
@@ -312,12 +306,11 @@ export async function removeBackup(
       throw failedPrecondition(text, { cause });
     });
   const reason = `its off-site copy is from before this swarm was restored, and another swarm may need it. To delete it, add --node ${OFFSITE}`;
-  const kept = files.some(isInherited) ? [{ nodeId: OFFSITE, reason, isOlder: false }] : [];
+  const kept = files.some(isInherited) ? [{ nodeId: OFFSITE, reason }] : [];
   if (files.some(isYoung))
     kept.push({
       nodeId: OFFSITE,
       reason: `its off-site copy has not reached the minimum age. To delete it, add --node ${OFFSITE}`,
-      isOlder: false,
     });
   const inventory = make("Inventory", { unasked: [...silent, ...kept] });
   await client.send({ kind: "inventory", inventory });

@@ -3,9 +3,6 @@ import type { Service } from "../../../proto/generated.ts";
 import type { Store } from "../../store/store.ts";
 import { drillStatusOf } from "./drill-status.ts";
 
-/** `DrillStatus.offsite_at_ms`; see `Store.heldBack`. */
-const OFFSITE_AT_FIELD = "DrillStatus.1060";
-
 const HOUR_MS = 3_600_000;
 /** Reading from there costs traffic, so it is done once a week. */
 const EVERY_MS = 7 * 24 * HOUR_MS;
@@ -13,10 +10,10 @@ const EVERY_MS = 7 * 24 * HOUR_MS;
 const COPY_WAIT_MS = 2 * HOUR_MS;
 
 /** A drill that is urgent, because none has passed or the last has failed, takes the nodes' files. */
-export function isOffsiteTurn(service: Service, { view, heldBack }: Store, nowMs: number): boolean {
+export function isOffsiteTurn(service: Service, { view }: Store, nowMs: number): boolean {
   const [offsite] = view.offsite.all();
   const { passedAtMs, failure, offsiteAtMs } = drillStatusOf(service);
-  if (!offsite?.spec || heldBack.has(OFFSITE_AT_FIELD) || passedAtMs === 0 || failure) return false;
+  if (!offsite?.spec || passedAtMs === 0 || failure) return false;
   return Math.abs(nowMs - offsiteAtMs) >= EVERY_MS;
 }
 

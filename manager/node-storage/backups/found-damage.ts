@@ -1,6 +1,6 @@
 /** The only writer of `Service.backup_damage`, by which the doctor reports what a reader has found. */
 import { ID_PRECISION_MS, parseBackupId } from "../../../contract/backup-id.ts";
-import { failedPrecondition, invalid, messageOf, type SwarmError } from "../../../lib/errors.ts";
+import { invalid, messageOf, type SwarmError } from "../../../lib/errors.ts";
 import { ownerOf } from "../../../model/owner.ts";
 import type { Service, StoredBackup } from "../../../proto/generated.ts";
 import { decidedBy } from "../../store/asker.ts";
@@ -12,9 +12,6 @@ import { madeAtMs } from "./retention.ts";
 import { ownNamesOf } from "./standing.ts";
 
 const TEXT_CHARS_MAX = 500;
-
-/** `Service.backup_damage`; see `Store.heldBack`. */
-const DAMAGE_FIELD = "Service.1331";
 
 /** The service that has made the backup, under any of its names. A removed one of that name may have been another team's. */
 function makerOf(view: StoreView, file: StoredBackup): Service | undefined {
@@ -48,7 +45,6 @@ export async function noteDamage(
   };
   const seen = { cause, details: { reason: "damage-seen" } } as const;
   try {
-    if (store.heldBack.has(DAMAGE_FIELD)) throw failedPrecondition("a manager is older than 0.6.0");
     await store.update(note, decidedBy("a damaged backup", signal));
     return invalid(cause.message, seen);
   } catch (error) {

@@ -5,9 +5,6 @@ import { decidedBy } from "../../store/asker.ts";
 import type { Transaction } from "../../store/transaction.ts";
 import type { DataModules } from "../modules.ts";
 
-/** `StoreObject.data_operation`; see `Store.heldBack`. */
-const OPERATION_FIELD = "StoreObject.660";
-
 /** How many ended operations are kept: of one kind and subject, and in all. */
 const ENDED_MAX = { alike: 3, all: 1_000 };
 
@@ -30,24 +27,20 @@ function surplusOf(
   return new Set([...alike.slice(ENDED_MAX.alike - 1), ...ended.slice(ENDED_MAX.all - 1)]);
 }
 
-/**
- * The operations on data. They are in the store, unless a manager is too old for that. Then they are only in this leader's
- * memory, so that backups go on during an upgrade.
- */
+/** The stored operations on data. */
 export class OperationTable {
   readonly #modules: Pick<DataModules, "store" | "random">;
-  readonly #unstored = new Map<string, DataOperation>();
 
   constructor(modules: Pick<DataModules, "store" | "random">) {
     this.#modules = modules;
   }
 
   all(): readonly DataOperation[] {
-    return [...this.#modules.store.view.dataOperation.all(), ...this.#unstored.values()];
+    return [...this.#modules.store.view.dataOperation.all()];
   }
 
   get(id: string): DataOperation | undefined {
-    return this.#unstored.get(id) ?? this.#modules.store.view.dataOperation.get(id);
+    return this.#modules.store.view.dataOperation.get(id);
   }
 
   /** Adds an operation. `onId` gets its id before anybody can see the operation. */
@@ -59,12 +52,6 @@ export class OperationTable {
     const { store, random } = this.#modules;
     const operation = make("DataOperation", { ...fields, id: newId(random) });
     onId(operation.id);
-    if (store.heldBack.has(OPERATION_FIELD)) {
-      for (const { id } of surplusOf([...this.#unstored.values()], operation))
-        this.#unstored.delete(id);
-      this.#unstored.set(operation.id, operation);
-      return;
-    }
     await store.update(
       (tx) => {
         for (const old of surplusOf([...tx.view.dataOperation.all()], operation))
@@ -90,7 +77,5 @@ export class OperationTable {
       },
       decidedBy("an operation on volumes", signal),
     );
-    const unstored = this.#unstored.get(id);
-    if (unstored) this.#unstored.set(id, change(unstored));
   }
 }

@@ -3,7 +3,6 @@ import { DEFAULTS } from "../../../contract/defaults.ts";
 import { messageOf, SwarmError } from "../../../lib/errors.ts";
 import { newId } from "../../../lib/ids.ts";
 import { NS_PER_MS } from "../../../lib/units.ts";
-import { hasFeature } from "../../../model/node-features.ts";
 import { serves } from "../../../model/task-state.ts";
 import type { AccessOutput, Task } from "../../../proto/generated.ts";
 import { type Client, warn } from "../../node-work/client.ts";
@@ -14,13 +13,6 @@ import { mustStayAvailable, replicaName } from "../replicas.ts";
 
 /** How long the leader waits for the node to resume the tasks and to remove its clones. */
 const END_MS_MAX = 300_000;
-
-/** Throws if the node is too old to pause a task. */
-export function mustSupportPause({ store, nodes }: DataModules, nodeId: string): void {
-  if (hasFeature(store.view.node.get(nodeId), "backup-pause")) return;
-  const text = `the swarmd of node ${nodes.nameOf(nodeId)} is too old for skep.backup.pause: upgrade it, or use skep.backup.stop`;
-  throw new SwarmError("unimplemented", text);
-}
 
 /** Replicas on one node that are paused for a backup. Their node resumes them on disposal at the latest. */
 export class PausedReplicas implements Disposable {
@@ -56,8 +48,6 @@ export class PausedReplicas implements Disposable {
     if (!first) return undefined;
     mustStayAvailable(this.#modules, tasks);
     const serviceIds = [...new Set(tasks.map(({ serviceId }) => serviceId))];
-    if (serviceIds.length > 1 && !hasFeature(store.view.node.get(first.nodeId), "shared-pause"))
-      throw new SwarmError("aborted", "another service has started on the volumes: try again");
     const isServedElsewhere = (serviceId: string): boolean =>
       [...store.view.task.by("service", serviceId)]
         .filter((other) => !tasks.some(({ id }) => id === other.id))

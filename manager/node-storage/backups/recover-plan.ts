@@ -8,7 +8,6 @@ import {
   isOutdated,
   roleOf,
 } from "../../../model/data/copy-state.ts";
-import { hasFeature } from "../../../model/node-features.ts";
 import { hasEnded, isLost } from "../../../model/task-state.ts";
 import {
   copyId,
@@ -289,8 +288,6 @@ export function replacedOn(view: StoreView, group: Group, node: Node): readonly 
 export function obstacleFor(store: Store, group: Group, node: Node): string {
   const { view } = store;
   const there = replacedOn(view, group, node);
-  if (!hasFeature(node, there.length > 0 ? "keeps-replaced" : "data"))
-    return `upgrade swarmd on node ${hostnameOf(node)}`;
   for (const copy of there) {
     const other = neededBy(view, copy).find((claim) => !isIn(group, claim));
     if (other)

@@ -280,8 +280,7 @@ export async function recoverNode(
   modules: DataModules,
   client: Client,
 ): Promise<void> {
-  const { store, records } = modules;
-  records.mustBeKept();
+  const { store } = modules;
   if (request.to !== "") store.view.node.resolve(request.to);
   const lostId = request.nodeId;
   mustBeLost(store.view, lostId);

@@ -29,9 +29,6 @@ import type { Service } from "../../../proto/generated.ts";
 import { Coverage, ruleOf } from "../../store/backup-coverage.ts";
 import { writersOf } from "./writers.ts";
 
-/** `RestoreOperation.may_fall_back`; see `Store.heldBack`. */
-const FALL_BACK_FIELD = "RestoreOperation.1060";
-
 /** The work of the operations that any leader can make an attempt at. */
 export function handlerOf(leader: LeaderParts): Handler {
   return (operation, modules, attempt) => {
@@ -183,7 +180,7 @@ export async function performWork(
       const restore = make("RestoreOperation", {
         ...which,
         isDone: false,
-        mayFallBack: !which?.latestMs && !modules.store.heldBack.has(FALL_BACK_FIELD),
+        mayFallBack: !which?.latestMs,
         latestMs: which?.latestMs || modules.clock.now(),
       });
       const fields = { subject: nameOf(service), serviceId: service.id, teamId, isForced: force };

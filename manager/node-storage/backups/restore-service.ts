@@ -57,9 +57,6 @@ import {
 import { StoppedReplicas, tasksOn } from "./stopped-replicas.ts";
 import { imageLabelsOf } from "./recover-plan.ts";
 
-/** `SlotHold.is_pinned`; see `Store.heldBack`. */
-const PIN_FIELD = "SlotHold.660";
-
 type Candidates = Map<PlacedVolume, readonly StoredBackup[]>;
 
 interface ChosenSet {
@@ -239,15 +236,6 @@ function mustNotBeHeldElsewhere(replicas: readonly Task[], { store }: DataModule
   mustNotBeHalfRestored(store.view, global);
 }
 
-/** An older manager would drop the pin, and start the replica on a part of its set. */
-function mustBePinnable(replicas: readonly ReplicaVolumes[], { store }: DataModules): void {
-  if (!store.heldBack.has(PIN_FIELD) || replicas.every(({ volumes }) => volumes.length === 1))
-    return;
-  const text =
-    "restoring several volumes of a replica together needs Skep 0.5.0 on all managers. Next: swarm info";
-  throw failedPrecondition(text);
-}
-
 /** The replicas on these volumes that an earlier attempt has left stopped. */
 function pinnedOn(volumes: readonly PlacedVolume[], { store }: DataModules): readonly Task[] {
   const isRestored = ({ nodeId, volumes: own }: ReplicaVolumes): boolean =>
@@ -303,7 +291,6 @@ export async function restoreService(
   const replicas = meant.filter((own) => client.hasClient || isPinned(own));
   if (replicas.length === 0) return await giveUp(meant, modules);
   // 1. Choose the sets and check. A refusal here has changed nothing.
-  mustBePinnable(replicas, modules);
   const all = await restorableOf(service, modules, client);
   const choose = (own: ReplicaVolumes): ChosenSet => ({
     own,

@@ -6,7 +6,6 @@ import { plainFiles } from "../../../contract/volume-archive/plain-files.ts";
 import { verified, type Manifest } from "../../../contract/volume-archive/archive.ts";
 import { shellWord } from "../../../lib/words.ts";
 import { isCurrent, roleOf } from "../../../model/data/copy-state.ts";
-import { hasFeature } from "../../../model/node-features.ts";
 import {
   hasKnownOwner,
   hasRecordedOwner,
@@ -121,10 +120,9 @@ function teamAfter(view: StoreView, placed: PlacedVolume): string {
 export async function noteRestore(
   placed: PlacedVolume & { readonly teamId: string },
   known: string,
-  { store, clock, random, records }: DataModules,
+  { store, clock, random }: DataModules,
   { signal }: Client,
 ): Promise<void> {
-  if (!records.areKept) return;
   await store.update(
     (tx) => {
       const isFree = otherCopies(tx.view, placed).every(({ dataId }) => dataId !== known);
@@ -180,21 +178,12 @@ export async function restoreVolume(
   const placed = found ?? (recorded ? placeOf(recorded) : newPlace(request, modules));
   const node = modules.nodes.nameOf(placed.nodeId);
   if (team) {
-    modules.records.mustBeKept();
     // The node may have a volume that it has not reported yet, and that the member's search does not show.
     await modules.records.refresh(placed.nodeId, client.signal);
     mustBeNew(request, placed, modules);
   }
   if (stop) for (const task of tasksOn(modules, placed)) mustBeHoldable(modules, task);
   else mustBeUnused(modules, placed, USE_STOP);
-  if (
-    found &&
-    overwrite &&
-    !hasFeature(modules.store.view.node.get(found.nodeId), "keeps-replaced")
-  ) {
-    const message = `The replaced data will not be kept, because swarmd on ${node} is too old for that.`;
-    warn(client, message);
-  }
   using stopped = new StoppedReplicas(modules, client);
   {
     // Ending the lease unlocks the copy, so that must happen before the replicas start.

@@ -102,7 +102,7 @@ function isBeforeRename(file: StoredBackup, made: StoredBackup): boolean {
   return isSameData && isSamePlace && file.teamId === made.teamId;
 }
 
-/** A backup on several nodes counts once. A node that was put back to 0.5.0 does not report its kind, but another may. */
+/** A backup on several nodes counts once. Its kind counts if any of them has recorded it. */
 function datedAmong(files: readonly StoredBackup[]): readonly Dated[] {
   return [...groupBy(files, ({ id }) => id)].map(([id, same]) => ({
     id,

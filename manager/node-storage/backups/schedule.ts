@@ -52,7 +52,7 @@ export function* dueBackups(
     .map((service) => backupOf(service));
 }
 
-/** By the versions in the store, which no clock affects. Operations that are not stored are listed in their order. */
+/** By the versions in the store, which no clock affects. */
 function isLater(one: DataOperation, other: DataOperation | undefined): boolean {
-  return (one.meta?.version?.index ?? Infinity) >= (other?.meta?.version?.index ?? 0);
+  return (one.meta?.version?.index ?? 0) >= (other?.meta?.version?.index ?? 0);
 }

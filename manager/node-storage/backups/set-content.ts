@@ -11,13 +11,13 @@ import {
 import { invalid, SwarmError } from "../../../lib/errors.ts";
 import { setOf } from "../../../model/backup-sets.ts";
 import type { VolumePath } from "../../../model/data/container-paths.ts";
-import { hasFeature } from "../../../model/node-features.ts";
 import { BackupFileWorkStep as Step, type StoredBackup } from "../../../proto/generated.ts";
 import { withProgress, type Reporter } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import { onFiles } from "./catalog.ts";
 import { hasUnknownOrigin } from "./retention.ts";
 import { openFile } from "./transfer.ts";
+import { OFFSITE } from "../offsite/copies.ts";
 
 const NEAR_MAX = 8;
 const TYPES: Readonly<Record<string, SetFile["Type"]>> = {
@@ -104,7 +104,7 @@ export class SetContent {
 
   get #hasIndex(): boolean {
     const { isIncremental, nodeId } = this.#file;
-    return isIncremental && hasFeature(this.#modules.store.view.node.get(nodeId), "single-files");
+    return isIncremental && nodeId !== OFFSITE;
   }
 
   async *#entries(signal: AbortSignal): AsyncIterable<Listed> {

@@ -1,9 +1,8 @@
 /** Lists a set of a service, and sends or restores one of its files or folders. The replicas keep running. */
 import { joined } from "../../../contract/volume-archive/archive.ts";
-import { failedPrecondition, invalid, isSwarmError, SwarmError } from "../../../lib/errors.ts";
+import { invalid, isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { locate, type VolumePath } from "../../../model/data/container-paths.ts";
 import { nodeScopeOf, replicaOf } from "../../../model/data/volume-mounts.ts";
-import { hasFeature } from "../../../model/node-features.ts";
 import { copyId } from "../../../model/data/volume-copies.ts";
 import { nameOf } from "../../../model/owner.ts";
 import { make } from "../../../proto/codec.ts";
@@ -166,10 +165,6 @@ export async function restoreFiles(
   const { nodeId } = meant.own;
   const to = { nodeId, volume: place.volume };
   mustOwnAlone(modules, to);
-  if (!hasFeature(store.view.node.get(nodeId), "single-files"))
-    throw failedPrecondition(
-      `restoring single files needs Skep 0.6.0 on node ${nodes.nameOf(nodeId)}. Upgrade it, or get the files with --tar`,
-    );
   mustNotBeHalfRestored(store.view, [{ serviceId: meant.service.id, slot: meant.own.slot }]);
   using _ = leaseVolume(modules, to);
   const copiesOf = await backupsOf([place], meant, request, modules, client);

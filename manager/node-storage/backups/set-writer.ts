@@ -1,7 +1,6 @@
 /** Writes one set to one keeper: as trees, or where that cannot be done, as archives. */
 import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { volumeOf } from "../../../model/backup-sets.ts";
-import { hasFeature } from "../../../model/node-features.ts";
 import { make } from "../../../proto/codec.ts";
 import { BackupFileWorkStep as Step, type StoredBackup } from "../../../proto/generated.ts";
 import type { Client } from "../../node-work/client.ts";
@@ -41,7 +40,7 @@ export class SetWriter implements AsyncDisposable {
     { isEncrypted, isBrief }: { readonly isEncrypted: boolean; readonly isBrief: boolean },
   ): Promise<void> {
     const reason = isEncrypted ? "it is encrypted" : "";
-    await this.#tryTrees(set, reason, volumes[0]?.nodeId ?? "", async (tree, file) => {
+    await this.#tryTrees(set, reason, async (tree, file) => {
       for (const found of volumes.filter(({ volume }) => volume.name === volumeOf(file)))
         await tree.copyAhead(found, isBrief).catch((error: unknown) => {
           this.wasInterrupted =
@@ -84,9 +83,7 @@ export class SetWriter implements AsyncDisposable {
   async copy(files: readonly StoredBackup[]): Promise<void> {
     const [first] = files;
     try {
-      await this.#tryTrees(files, first?.fullReason ?? "", first?.nodeId ?? "", (tree, file) =>
-        tree.copyFrom(file),
-      );
+      await this.#tryTrees(files, first?.fullReason ?? "", (tree, file) => tree.copyFrom(file));
       if (this.#trees.size > 0) this.#read.push(...files.map((file) => this.#own(file)));
       await this.finish();
     } catch (error) {
@@ -119,16 +116,10 @@ export class SetWriter implements AsyncDisposable {
   async #tryTrees(
     set: readonly StoredBackup[],
     reason: string,
-    senderId: string,
     fill: (tree: TreeTransfer, file: StoredBackup) => Promise<void>,
   ): Promise<void> {
-    const { store, nodes } = this.#modules;
-    const older = [senderId, this.#nodeId].find(
-      (id) => !hasFeature(store.view.node.get(id), "incremental-sets"),
-    );
-    this.#fullReason =
-      reason ||
-      (older === undefined ? "" : `swarmd on node ${nodes.nameOf(older)} is older than 0.6.0`);
+    const { nodes } = this.#modules;
+    this.#fullReason = reason;
     try {
       for (const file of this.#fullReason === "" ? set : []) {
         const tree = new TreeTransfer(this.#own(file), this.#modules, this.#client);

@@ -1,9 +1,8 @@
 /** One set of a replica's backups: it is made, stored on other nodes, and replaces older ones. */
 import { backupId, parseBackupId } from "../../../contract/backup-id.ts";
 import { assert } from "../../../lib/assert.ts";
-import { failedPrecondition, invalid, isSwarmError, SwarmError } from "../../../lib/errors.ts";
+import { invalid, isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { shellWord } from "../../../lib/words.ts";
-import { hasFeature } from "../../../model/node-features.ts";
 import { copyId } from "../../../model/data/volume-copies.ts";
 import { make } from "../../../proto/codec.ts";
 import type { BackupKeepers, StoredBackup, VolumeBackup } from "../../../proto/generated.ts";
@@ -105,7 +104,6 @@ export class ScheduledSet {
       (keeper) => keeper !== first && isTrusted(keeper),
     );
     await this.#firstTo(seconds, async (nodeId) => {
-      this.#checkKeeper(nodeId, files);
       await using writer = new SetWriter(nodeId, modules, client);
       await writer.copy(files);
       this.#damaged.push(...writer.damaged);
@@ -160,7 +158,6 @@ export class ScheduledSet {
     const prepare = async (): Promise<void> => {
       const planned = this.#describe(volumes, how.isEncrypted);
       const copyAhead = async (nodeId: string): Promise<void> => {
-        this.#checkKeeper(nodeId, planned);
         writer = new SetWriter(nodeId, modules, client);
         await writer.prepare(planned, volumes, how);
       };
@@ -269,17 +266,5 @@ export class ScheduledSet {
         if (isTrusted(keeper)) warn(this.#client, error.message);
       }
     return undefined;
-  }
-
-  /** Throws unless the node can record what the set's retention depends on. */
-  #checkKeeper(nodeId: string, set: readonly StoredBackup[]): void {
-    const { store, nodes } = this.#modules;
-    const kind = set[0]?.wasStopped
-      ? "the backups of a stopped service"
-      : set[0]?.requestedBy && "requested backups apart from scheduled ones";
-    if (kind && !hasFeature(store.view.node.get(nodeId), "stopped-sets"))
-      throw failedPrecondition(
-        `swarmd on node ${nodes.nameOf(nodeId)} is older than 0.6.0, and cannot keep ${kind}`,
-      );
   }
 }

@@ -3,7 +3,6 @@ import { parseBackupId } from "../../../contract/backup-id.ts";
 import { failedPrecondition, invalid, isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { newStreamKey, sealed, unsealed } from "../../../contract/sealed-stream.ts";
 import { withManifest } from "../../../contract/volume-archive/archive.ts";
-import { hasFeature } from "../../../model/node-features.ts";
 import { copyId } from "../../../model/data/volume-copies.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import {
@@ -25,6 +24,7 @@ import { fillIncoming } from "./restore.ts";
 import { hasUnknownOrigin } from "./retention.ts";
 import { volumeOf } from "../../../model/backup-sets.ts";
 import { upload } from "./upload.ts";
+import { OFFSITE } from "../offsite/copies.ts";
 
 /** A volume that is ready to be read. */
 export interface Source extends FoundVolume {
@@ -85,17 +85,6 @@ export async function* archiveOf(
   }
 }
 
-/** False also for a file that is not on a node of the swarm. */
-export function mayGoDirectly(
-  { store }: DataModules,
-  senderId: string,
-  receiverId: string,
-): boolean {
-  return [senderId, receiverId]
-    .map((id) => store.view.node.get(id))
-    .every((node) => hasFeature(node, "direct-transfers") && hasFeature(node, "direct-archives"));
-}
-
 /** Returns false if the nodes cannot connect, so that nothing was sent. A node that is both ends connects to itself. */
 async function sendDirectly(
   transfer: Omit<Transfer, "subject" | "onSent">,
@@ -126,7 +115,6 @@ async function storeDirectly(
   modules: DataModules,
   client: Client,
 ): Promise<boolean> {
-  if (!mayGoDirectly(modules, source.nodeId, file.nodeId)) return false;
   // The passphrase also opens the swarm's state and other nodes' backups, so the node gets only this file's key.
   const key = passphrase === undefined ? {} : await newStreamKey(passphrase, modules.random);
   const packArchive = make("PackArchiveWork", {
@@ -172,11 +160,7 @@ export async function copyFile(
   const { nodeId } = copy;
   const progress = { step: "copy", subject: volumeOf(file), node: modules.nodes.nameOf(nodeId) };
   const receiver = writing(copy);
-  if (
-    mayGoDirectly(modules, file.nodeId, nodeId) &&
-    (await sendDirectly({ ...reading(file), receiver }, progress, modules, client))
-  )
-    return;
+  if (await sendDirectly({ ...reading(file), receiver }, progress, modules, client)) return;
   const content = (signal: AbortSignal): AsyncIterable<Uint8Array> =>
     withProgress(readFile(modules, file, signal), progress, client);
   await upload(modules, receiver, content, client.signal);
@@ -211,8 +195,7 @@ async function fillDirectly(
   client: Client,
 ): Promise<boolean> {
   // The key of an encrypted file depends on the salt inside it, so the leader reads and decrypts such a file itself.
-  if (parseBackupId(file.id)?.isEncrypted || !mayGoDirectly(modules, file.nodeId, nodeId))
-    return false;
+  if (parseBackupId(file.id)?.isEncrypted || file.nodeId === OFFSITE) return false;
   const { nodes } = modules;
   const neededBytes = file.sizeBytes;
   const work = volumeWork({ step: VolumeWorkStep.PREPARE, volume, overwrite: true, neededBytes });

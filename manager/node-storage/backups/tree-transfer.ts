@@ -21,7 +21,7 @@ import { volumeWork, type End } from "../../node-work/node-calls.ts";
 import type { DataModules } from "../modules.ts";
 import { onFiles } from "./catalog.ts";
 import type { FoundVolume } from "./find-copy.ts";
-import { mayGoDirectly, type Source } from "./transfer.ts";
+import { type Source } from "./transfer.ts";
 
 /** Passes while the replica runs. Another follows one that was large, and had at most half of the one before. */
 const EARLY_PASSES_MAX = 3;
@@ -208,10 +208,9 @@ export class TreeTransfer implements AsyncDisposable {
     const subject = progress.subject ?? "";
     const send = (): End["work"] => sender.work;
     const transfer = { subject, senderId: sender.nodeId, send, receiver, onSent, onProgress };
-    const direct =
-      !this.#isRelayed && mayGoDirectly(modules, sender.nodeId, receiver.nodeId)
-        ? await transferDirectly(transfer, modules, { signal, report: () => {} })
-        : undefined;
+    const direct = this.#isRelayed
+      ? undefined
+      : await transferDirectly(transfer, modules, { signal, report: () => {} });
     // The last pass must not wait for a firewall again.
     this.#isRelayed = !direct;
     const { treePass } =

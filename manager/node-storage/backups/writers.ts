@@ -1,5 +1,4 @@
 /** How the swarm's schedule keeps volumes still, where no user has said how. */
-import { hasFeature } from "../../../model/node-features.ts";
 import { activeClaims, copyId, volumeKey } from "../../../model/data/volume-copies.ts";
 import { mayMountImageVolume } from "../../../model/data/image-volumes.ts";
 import type { Task } from "../../../proto/generated.ts";
@@ -47,11 +46,6 @@ export function meansFor(
   volumes: readonly PlacedVolume[],
 ): { readonly pause: boolean; readonly stop: boolean } {
   const writers = writersOf(modules, volumes);
-  const isShared = new Set(writers.map(({ serviceId }) => serviceId)).size > 1;
-  const pause = volumes.every(
-    ({ nodeId, volume }) =>
-      volume.runtime === "docker" &&
-      hasFeature(modules.store.view.node.get(nodeId), isShared ? "shared-pause" : "backup-pause"),
-  );
+  const pause = volumes.every(({ volume }) => volume.runtime === "docker");
   return { pause, stop: !pause && writers.every((task) => canBeHeld(modules.store, task)) };
 }

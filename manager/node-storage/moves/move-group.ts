@@ -7,7 +7,7 @@ import { nameOf } from "../../../model/owner.ts";
 import { isLocalMount } from "../../../model/data/task-storage.ts";
 import { hasEnded } from "../../../model/task-state.ts";
 import { replicaKey, volumeKey } from "../../../model/data/volume-copies.ts";
-import { replicaOf, volumesOf } from "../../../model/data/volume-mounts.ts";
+import { replicaOf } from "../../../model/data/volume-mounts.ts";
 import { taskMounts } from "../../../model/workload.ts";
 import { make } from "../../../proto/codec.ts";
 import {
@@ -67,8 +67,8 @@ export function isLatest(view: StoreView, task: Task): boolean {
   return newestOf(tasksInSlot(view, task))?.id === task.id;
 }
 
-/** The replicas on `node`. Without records, a replica that does not run is known only from its last task. */
-export function residentsOf(view: StoreView, node: Node, hasRecords: boolean): readonly Resident[] {
+/** The replicas on `node`. The volumes of one that does not run are known from the records. */
+export function residentsOf(view: StoreView, node: Node): readonly Resident[] {
   const all = new Map<string, Omit<Resident, "directories" | "sharesData">>();
   const add = (
     service: Service,
@@ -92,7 +92,7 @@ export function residentsOf(view: StoreView, node: Node, hasRecords: boolean): r
     const service = view.service.get(task.serviceId);
     if (!service || service.isOneOff) continue;
     if (!hasEnded(task)) add(service, task.slot, allVolumesOf(task, node), [task]);
-    else if (isLatest(view, task)) add(service, task.slot, hasRecords ? [] : volumesOf(task, node));
+    else if (isLatest(view, task)) add(service, task.slot, []);
   }
   for (const copy of view.volumeCopy.by("node", node.id))
     for (const claim of isOutdated(copy) ? [] : inUseBy(view, copy)) {

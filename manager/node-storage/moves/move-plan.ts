@@ -2,7 +2,6 @@
 import { failedPrecondition, isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { hasFiles, isOutdated } from "../../../model/data/copy-state.ts";
 import { directoriesBefore } from "../../../model/data/task-notes.ts";
-import { hasFeature } from "../../../model/node-features.ts";
 import { nameOf } from "../../../model/owner.ts";
 import { sharesData } from "../../../model/data/shared-data.ts";
 import { hasEnded, isLive, isWanted } from "../../../model/task-state.ts";
@@ -142,16 +141,12 @@ export function mustBeMovable(modules: DataModules, group: Group): void {
   mustOwnServices(modules, services);
   const [first] = group.members;
   for (const member of group.members) {
-    const { service, name, tasks } = member;
+    const { service } = member;
     const shares = member === first ? "" : ` has to stay with ${first?.name}, and`;
     if (isOnEachNode(service))
       throw failedPrecondition(
         `${nameOf(service)}${shares} runs on each node, so it cannot be moved. ` +
           `To copy the volume, use swarm backup volume save and swarm backup volume restore`,
-      );
-    if (!modules.records.areKept && (tasks.length === 0 || service.spec?.mode !== "replicated"))
-      throw failedPrecondition(
-        `${name}${shares} is stopped or a job, which can be moved only when all managers are upgraded. Next: swarm info`,
       );
   }
   for (const task of heldTasks(group)) {
@@ -186,9 +181,9 @@ export function endsOf(plan: MovePlan, volume: VolumeName): Record<"from" | "to"
   return { from, to: { nodeId: plan.target.id, volume: nameOnTarget(plan, volume) } };
 }
 
-/** Whether the copy has data that only `--overwrite` may replace. An older node does not say if it is empty, but checks. */
-function isInTheWay(copy: VolumeCopy, node: Node): boolean {
-  return !isOutdated(copy) && hasFeature(node, "keeps-replaced") && hasFiles(copy);
+/** Whether the copy has data that only `--overwrite` may replace.  */
+function isInTheWay(copy: VolumeCopy): boolean {
+  return !isOutdated(copy) && hasFiles(copy);
 }
 
 /** Throws unless the target's volume for `from` may be replaced. */
@@ -204,7 +199,7 @@ export function mustBeFree(view: StoreView, plan: MovePlan, from: VolumeName): v
         `Choose another node with --to`,
     );
   const copy = view.volumeCopy.get(copyId(target.id, to));
-  if (overwrite || !copy || !isInTheWay(copy, target)) return;
+  if (overwrite || !copy || !isInTheWay(copy)) return;
   const [claim] = claimantsOf(copy);
   const whose = claim ? ` of ${claim.service}.${claim.slot}` : "";
   throw new SwarmError(
@@ -224,9 +219,7 @@ export function mustFit(store: Store, { group, source, target }: MovePlan): void
         `${name} ${tasks.length > 0 ? "runs" : "has its data"} on node ${there} already`,
       );
     const task = tasks[0] ?? replicaOf(service, slot);
-    const obstacle = hasFeature(target, "data")
-      ? obstacleOn(store, task, target, arrived)
-      : `upgrade swarmd on node ${there}`;
+    const obstacle = obstacleOn(store, task, target, arrived);
     const [first] = group.members;
     const who = name === first?.name ? name : `${name}, which has to stay with ${first?.name},`;
     if (obstacle !== "")

@@ -1,7 +1,6 @@
 /** What a move writes to the store, besides the holds of its replicas. */
 import { failedPrecondition } from "../../../lib/errors.ts";
 import { isOutdated } from "../../../model/data/copy-state.ts";
-import { hasFeature } from "../../../model/node-features.ts";
 import { nameOf } from "../../../model/owner.ts";
 import { hasEnded } from "../../../model/task-state.ts";
 import { copyId, volumeKey } from "../../../model/data/volume-copies.ts";
@@ -23,7 +22,7 @@ export interface Replacement {
   readonly dropReplaced: boolean;
 }
 
-/** How the target's volume for `from` is replaced. An outdated copy of other data needs a node that keeps it. */
+/** How the target's volume for `from` is replaced. An outdated copy of other data is kept under another name. */
 export function replacementOf(view: StoreView, plan: MovePlan, from: VolumeName): Replacement {
   const { source, target, overwrite } = plan;
   const old = view.volumeCopy.get(copyId(target.id, endsOf(plan, from).to.volume));
@@ -31,7 +30,7 @@ export function replacementOf(view: StoreView, plan: MovePlan, from: VolumeName)
   const moved = view.volumeCopy.get(copyId(source.id, from));
   const dropReplaced = old.dataId !== "" && old.dataId === moved?.dataId;
   return {
-    overwrite: overwrite || dropReplaced || hasFeature(target, "keeps-replaced"),
+    overwrite: true,
     dropReplaced,
   };
 }

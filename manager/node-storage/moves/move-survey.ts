@@ -52,20 +52,16 @@ export async function contentsOf(
 ): Promise<NodeContents> {
   if (node.status?.state !== NodeState.READY)
     throw unavailable(`node ${hostnameOf(node)} is not ready. Next: swarm node ls`);
-  const inventory = await records.survey(node.id, signal);
+  const inventory = await records.refresh(node.id, signal);
   const listed = new Map(
     inventory.volumes.flatMap((one) => (one.volume ? [[volumeKey(one.volume), one] as const] : [])),
   );
-  return { node, listed, residents: residentsOf(store.view, node, records.areKept) };
+  return { node, listed, residents: residentsOf(store.view, node) };
 }
 
 /** The group of the replica `name`, as the store has it now. */
-export function groupNow(
-  { store, records }: DataModules,
-  contents: NodeContents,
-  name: string,
-): Group {
-  const residents = residentsOf(store.view, contents.node, records.areKept);
+export function groupNow({ store }: DataModules, contents: NodeContents, name: string): Group {
+  const residents = residentsOf(store.view, contents.node);
   const first = residents.find((one) => one.name === name);
   if (first) return groupOf(first, { ...contents, residents });
   throw failedPrecondition(
@@ -177,9 +173,9 @@ function drainOf(modules: DataModules, contents: NodeContents): MovesPlan {
 }
 
 /** The replicas that a drain without data separates from their volumes. The node is not asked: it may be down. */
-function plainDrainOf({ store: { view }, records }: DataModules, node: Node): MovesPlan {
+function plainDrainOf({ store: { view } }: DataModules, node: Node): MovesPlan {
   const [cluster] = view.cluster.all();
-  const left = residentsOf(view, node, records.areKept).flatMap((one) => {
+  const left = residentsOf(view, node).flatMap((one) => {
     const kind = staysWithData({ service: one.service, cluster }) ? "waits" : "starts-empty";
     if (kind === "waits" && one.volumes.size === 0 && one.tasks.length > 0 && machineOf(one) !== "")
       return leftOf(one, "waits-for-machine", one.name);

@@ -2,9 +2,7 @@ import { deadline } from "../../../lib/deadline.ts";
 import { failedPrecondition, isSwarmError, messageOf } from "../../../lib/errors.ts";
 import { newId } from "../../../lib/ids.ts";
 import { leftDataText } from "../../../contract/left-data.ts";
-import { isAnonymousName } from "../../../contract/local-volume.ts";
 import { mustWait } from "../../../model/data/volume-policy.ts";
-import { hasFeature } from "../../../model/node-features.ts";
 import { hasEnded } from "../../../model/task-state.ts";
 import { volumeKey } from "../../../model/data/volume-copies.ts";
 import type { LeftData, MoveWork } from "../../../proto/generated.ts";
@@ -92,16 +90,14 @@ class ReplicaMove {
       mustFit(store, { ...plan, target: view.node.resolve(plan.target.id) });
     };
     check(store.view);
-    const hasRecords = records.areKept;
     client.report({ step: "switch", node: hostnameOf(plan.target) });
     // 3. The target gets the data while its record is INCOMING. The source is untouched, so a failure still loses nothing.
-    for (const transfer of this.transfers) await this.#commit(transfer, hasRecords);
+    for (const transfer of this.transfers) await this.#commit(transfer);
     // 4. Replicas and records change sides in one write, so no leader sees one without the other.
     await this.#write((tx) => {
       check(tx.view);
       releaseOn(tx, tasks, plan.target.id);
-      if (hasRecords)
-        handOverAll(tx, plan, { nowMs: clock.now(), newId: () => newId(modules.random) });
+      handOverAll(tx, plan, { nowMs: clock.now(), newId: () => newId(modules.random) });
     });
     return plan;
   }
@@ -169,12 +165,12 @@ class ReplicaMove {
     return this.#plan;
   }
 
-  async #commit(transfer: VolumeTransfer, hasRecords: boolean): Promise<void> {
+  async #commit(transfer: VolumeTransfer): Promise<void> {
     const plan = this.#plan;
     const from = transfer.from.volume;
-    const replacement = hasRecords
-      ? await this.#write((tx) => markIncoming(tx, plan, from, newId(this.#modules.random)))
-      : { overwrite: plan.overwrite, dropReplaced: false };
+    const replacement = await this.#write((tx) =>
+      markIncoming(tx, plan, from, newId(this.#modules.random)),
+    );
     for (const { name } of await transfer.commit(replacement))
       this.#client.report({ step: "replaced", subject: name, node: hostnameOf(plan.target) });
   }
@@ -192,8 +188,7 @@ function isLasting({ kind }: LeftData): boolean {
 /** Refuses a move that leaves data behind without consent, and names that data. Bind mounts only cause a warning, except under the policy `wait`. */
 function announce(
   view: StoreView,
-  { group, source, target, overwrite }: MovePlan,
-  { listed }: NodeContents,
+  { group, source }: MovePlan,
   { leaveData }: MoveWork,
   client: Client,
 ): void {
@@ -206,15 +201,6 @@ function announce(
   if (!leaveData && group.left.some(({ kind }) => kind !== "bind" || waits))
     throw failedPrecondition(`${texts.join("; ")}. To move without this data, add --leave-data`);
   texts.forEach(warn);
-  const mayHaveAnonymous = [...listed.values()].some(
-    ({ volume, isMounted }) => isMounted && isAnonymousName(volume?.name ?? ""),
-  );
-  if (mayHaveAnonymous && !hasFeature(source, "keeps-replaced"))
-    warn(
-      `anonymous volumes are not copied, and swarmd on ${hostnameOf(source)} is too old to say whose they are`,
-    );
-  if (overwrite && !hasFeature(target, "keeps-replaced"))
-    warn(`swarmd on ${hostnameOf(target)} is too old to keep the data that is replaced`);
   for (const { name } of group.members)
     client.report({ step: "move", subject: name, node: hostnameOf(source) });
 }
@@ -248,7 +234,7 @@ export async function moveReplica(
     sources.add(leaseVolume(modules, from));
     targets.add(leaseVolume(modules, to));
   }
-  announce(modules.store.view, first, contents, request, client);
+  announce(modules.store.view, first, request, client);
   try {
     await move.prepare(images);
     const { group } = await move.switch();

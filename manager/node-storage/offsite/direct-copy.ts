@@ -3,7 +3,6 @@ import type { Saved } from "../../../contract/offsite/repository.ts";
 import type { Entry } from "../../../contract/offsite/snapshots.ts";
 import { failedPrecondition, isSwarmError } from "../../../lib/errors.ts";
 import { volumeOf } from "../../../model/backup-sets.ts";
-import { hasFeature } from "../../../model/node-features.ts";
 import { make } from "../../../proto/codec.ts";
 import { BackupFileWorkStep, NodeRole, type StoredBackup } from "../../../proto/generated.ts";
 import type { Reporter } from "../../node-work/client.ts";
@@ -90,7 +89,7 @@ export class DirectCopies {
     const node = this.#modules.store.view.node.get(nodeId);
     if (node?.role !== NodeRole.MANAGER || node.spec?.desiredRole !== NodeRole.MANAGER)
       return "is not a manager, so it must not get the repository's password";
-    return hasFeature(node, "offsite-trees") ? "" : "has an older Skep";
+    return "";
   }
 
   async #copyFrom(file: StoredBackup): Promise<Saved> {

@@ -1,6 +1,6 @@
 /** Sets and removes the off-site repository. */
 import { deadline } from "../../../lib/deadline.ts";
-import { failedPrecondition, isSwarmError, SwarmError } from "../../../lib/errors.ts";
+import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { newId } from "../../../lib/ids.ts";
 import { make } from "../../../proto/codec.ts";
 import { NodeRole, type Offsite, type OffsiteSpec } from "../../../proto/generated.ts";
@@ -8,9 +8,6 @@ import { decidedBy } from "../../store/asker.ts";
 import { type Client, warn } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import { dropLostRemarks, inheritedStatus } from "./end-restore.ts";
-
-/** `StoreObject.offsite`; see `Store.heldBack`. */
-const OFFSITE_FIELD = "StoreObject.661";
 
 const MANAGER_WAIT_MS = 60_000;
 
@@ -53,8 +50,6 @@ export async function setOffsite(
 ): Promise<void> {
   const { store, clock, random, openRepository, nodes } = modules;
   const { signal } = client;
-  if (store.heldBack.has(OFFSITE_FIELD))
-    throw failedPrecondition("off-site copies need Skep 0.5.0 on all managers. Next: swarm info");
   let warning = "";
   let isNew = false;
   if (spec) {

@@ -14,9 +14,6 @@ import { afterReading, EVERYTHING, nextPart } from "./rotation.ts";
 import { UNREADABLE_MAX, type RunStatus } from "./status.ts";
 import { unmarkedToKeep } from "./unmarked.ts";
 
-/** `OffsiteStatus.damage`; see `Store.heldBack`. */
-const DAMAGE_FIELD = "OffsiteStatus.1063";
-
 /** After this long, a run leaves the search for unreadable snapshots to the next one, so that new backups are copied meanwhile. */
 const SURVEY_MS_MAX = 3_600_000;
 
@@ -63,23 +60,17 @@ export class Upkeep {
     const part = nextPart(readAtMs, await repository.countPacks(signal), checkedAtMs);
     // An earlier run has read the data, and has begun to locate the damage.
     if (known && !known.isSurveyed && known.readSerial > 0) return this.#repair(copyAgain, part);
-    const needsAll = this.#isForgetful || (known ? hasClient || !known.isSurveyed : isSuspect);
+    const needsAll = known ? hasClient || !known.isSurveyed : isSuspect;
     await this.#read(needsAll ? EVERYTHING : part);
     // Stored first, so that a step that keeps failing does not have the data read at every retry.
-    if (!this.#isForgetful) await status.note({ checkedAtMs });
+    await status.note({ checkedAtMs });
     if (!status.now.damage && !status.now.isAppendOnly) await this.#prune();
     if (status.now.damage) await this.#repair(copyAgain, part);
-    if (this.#isForgetful && !status.now.damage) await status.note({ checkedAtMs });
   }
 
   /** While there is damage, a new snapshot may rely on it. So each is read before it counts as good. */
   async readNewSnapshots(): Promise<void> {
     if (this.#status.now.damage?.isSurveyed) await this.#survey();
-  }
-
-  /** Without a place for them, the next run knows neither which part is due nor that there is damage. */
-  get #isForgetful(): boolean {
-    return this.#modules.store.heldBack.has(DAMAGE_FIELD);
   }
 
   get #damage(): OffsiteDamage {
@@ -171,7 +162,7 @@ export class Upkeep {
   async #survey(): Promise<boolean> {
     const { signal, report } = this.#attempt;
     const { clock } = this.#modules;
-    const untilMs = this.#isForgetful ? Infinity : clock.now() + SURVEY_MS_MAX;
+    const untilMs = clock.now() + SURVEY_MS_MAX;
     // This also ends the watch over the last transfer.
     report({ step: "offsite-repair" });
     const { isSurveyed, readSerial, unreadable } = this.#damage;

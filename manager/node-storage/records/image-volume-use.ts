@@ -59,7 +59,7 @@ export function noteImageVolumes(task: Task, draft: CopyDraft, moment: Moment): 
 
 /**
  * Whether the claim's replica runs without this image volume, although it has started on no other copy: its image or
- * its mounts have changed, or its node is too old. That is not stored, so that a rollback finds the volume again.
+ * its mounts have changed. That is not stored, so that a rollback finds the volume again.
  */
 export function runsWithout(
   view: StoreView,

@@ -54,16 +54,15 @@ export function troubledCopies(view: StoreView): readonly VolumeCopy[] {
   return [...groupBy(troubled, volumeKey).values()].flatMap(([one]) => copiesOf(view, one));
 }
 
-/** The tasks on those nodes that pass `counts`, by the id of each copy that they mount. */
+/** The tasks on those nodes that have not ended, by the id of each copy that they mount. */
 function tasksByCopy(
   view: StoreView,
   nodeIds: ReadonlySet<string>,
-  counts: (task: Task) => boolean,
 ): ReadonlyMap<string, ReadonlySet<Task>> {
   const found = new Map<string, Set<Task>>();
   for (const node of [...nodeIds].flatMap((id) => view.node.get(id) ?? []))
     for (const task of view.task.by("node", node.id))
-      if (counts(task))
+      if (!hasEnded(task))
         for (const one of allVolumesOf(task, node)) addTo(found, copyId(node.id, one), task);
   return found;
 }
@@ -88,19 +87,9 @@ function usersOf(
   return [...users.values()];
 }
 
-/**
- * Adds each volume's record and the fields derived from it.
- * @param areKept whether there are records. Without them, each task of an existing service counts as a user, even an
- * ended one
- */
-export function described(
-  view: StoreView,
-  volumes: readonly NodeVolume[],
-  areKept: boolean,
-): readonly NodeVolume[] {
-  const counts = (task: Task): boolean =>
-    !hasEnded(task) || (!areKept && view.service.get(task.serviceId) !== undefined);
-  const tasks = tasksByCopy(view, new Set(volumes.map(({ nodeId }) => nodeId)), counts);
+/** Adds each volume's record and the fields derived from it. */
+export function described(view: StoreView, volumes: readonly NodeVolume[]): readonly NodeVolume[] {
+  const tasks = tasksByCopy(view, new Set(volumes.map(({ nodeId }) => nodeId)));
   const troubleOf = troublesIn(view);
   return volumes.map((one) => {
     const id = one.volume ? copyId(one.nodeId, one.volume) : "";

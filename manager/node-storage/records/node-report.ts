@@ -14,7 +14,6 @@ import {
   usedBy,
   withClaims,
 } from "../../../model/data/copy-state.ts";
-import { hasFeature } from "../../../model/node-features.ts";
 import {
   activeClaims,
   claimOf,
@@ -223,7 +222,6 @@ export function noteReport(report: NodeReport, draft: CopyDraft, moment: Moment)
   const node = draft.view.node.get(nodeId);
   if (!node) return true;
   const { hostname } = nodeScopeOf(node);
-  const hasGenerations = hasFeature(node, "volume-generations");
   const listed = new Set<string>();
   for (const one of report.volumes) {
     if (!one.volume || isAnonymousName(one.volume.name)) continue;
@@ -237,9 +235,7 @@ export function noteReport(report: NodeReport, draft: CopyDraft, moment: Moment)
       draft,
     );
     // Generation and identity are compared with the old record, so they come before `found` overwrites it.
-    const dated = hasGenerations
-      ? withGeneration(copy, one, draft, moment.nowMs)
-      : { ...copy, generation: 0 };
+    const dated = withGeneration(copy, one, draft, moment.nowMs);
     const next = { ...found(identified(dated, one, draft, moment), one, moment), hostname };
     // While records are restored, the copy may be a newer one, which the comparison finds out.
     const isUnknown = !known.meta && !copiesOf(draft.view, next).some(awaitsComparison);

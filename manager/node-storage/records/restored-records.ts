@@ -12,7 +12,6 @@ import {
 } from "../../../model/data/copy-state.ts";
 import { canListVolumes } from "../../../model/data/locator.ts";
 import { hasWaitPolicy, waitsInComposeMode } from "../../../model/data/volume-policy.ts";
-import { hasFeature } from "../../../model/node-features.ts";
 import { isLost, keepsRunning } from "../../../model/task-state.ts";
 import {
   activeClaims,
@@ -104,7 +103,7 @@ export class RestoredRecords {
     );
     const isAwaited = (node: Node | undefined): boolean => {
       if (!node || this.#listed.has(node.id)) return false;
-      if (needsAll) return hasFeature(node, "volume-reports");
+      if (needsAll) return Boolean(node.description);
       return canListVolumes(node) && (this.#failedLists.get(node.id) ?? 0) < FAILED_LISTS_MAX;
     };
     if (isAwaited(view.node.get(this.#awaitedId))) return false;
@@ -135,7 +134,7 @@ export class RestoredRecords {
       // 2. Only copies whose node has sent its list are confirmed. The others stay open until theirs does.
       for (const copy of listed) {
         const generation = Math.max(copy.generation, highestOf(this.#notesOf(copy)));
-        // A node older than 0.5.0 has no notes, and a note may be of a service that this state does not have.
+        // A disk may have no notes, and a note may be of a service that this state does not have.
         // Nothing starts on a superseded copy, so any start that its record lacks is from another course of events.
         const known = copy.generation > 0 && awaitsComparison(copy) ? copy.generation : version;
         const mayBeNewer = generation === 0 ? copy.hasGoneBack : generation > known;

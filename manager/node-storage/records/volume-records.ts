@@ -1,5 +1,5 @@
 import { deadline } from "../../../lib/deadline.ts";
-import { failedPrecondition, isSwarmError, messageOf, onCode } from "../../../lib/errors.ts";
+import { isSwarmError, messageOf, onCode } from "../../../lib/errors.ts";
 import { newId } from "../../../lib/ids.ts";
 import { inSlices } from "../../../lib/in-slices.ts";
 import {
@@ -9,7 +9,6 @@ import {
   isDeleted,
 } from "../../../model/data/copy-state.ts";
 import { canListVolumes } from "../../../model/data/locator.ts";
-import { hasFeature } from "../../../model/node-features.ts";
 import { isNodeOwn, type Replica } from "../../../model/data/volume-copies.ts";
 import { generationsDigest, volumesDigest } from "../../../proto/volumes-digest.ts";
 import { ChangeKind, type Inventory, type Task } from "../../../proto/generated.ts";
@@ -29,10 +28,6 @@ import { RestoredRecords } from "./restored-records.ts";
 import { hasNewUse, noteUse } from "./task-use.ts";
 import { mayHaveBackups } from "../../store/backup-coverage.ts";
 
-/** The field of `StoreObject` with a record. */
-const RECORD_FIELD = "StoreObject.12";
-/** `VolumeCopy.generation`, which came with the other fields for a state that has gone back. */
-const GENERATION_FIELD = "VolumeCopy.672";
 const TASKS_PER_TRANSACTION_MAX = 64;
 /** Maximum number of nodes that list their volumes at once because their heartbeats differ from the records. */
 const LISTED_AT_ONCE = 8;
@@ -65,11 +60,6 @@ export class VolumeRecords implements Controller {
     this.isolation = new Isolation({ loop: "volumeRecords", kind: "task" }, modules);
   }
 
-  /** False while some manager cannot store records. */
-  get areKept(): boolean {
-    return !this.#modules.store.heldBack.has(RECORD_FIELD);
-  }
-
   init(_view: StoreView): void {
     // After a restart of the loop, changes have been missed.
     this.#hasScanned = false;
@@ -85,11 +75,6 @@ export class VolumeRecords implements Controller {
 
   async act(signal: AbortSignal): Promise<undefined> {
     const { store, clock } = this.#modules;
-    if (!this.areKept) {
-      this.#tasks.clear();
-      this.#hasScanned = false;
-      return undefined;
-    }
     if (!this.#hasScanned)
       await inSlices(store.scan("task"), (task) => this.#markTask(task), clock, signal);
     this.#hasScanned = true;
@@ -114,12 +99,10 @@ export class VolumeRecords implements Controller {
   async doubt(signal: AbortSignal): Promise<void> {
     const { store, log } = this.#modules;
     const { version } = store;
-    if (store.view.node.size < 2 || store.heldBack.has(GENERATION_FIELD)) return;
+    if (store.view.node.size < 2) return;
+    // Only a node that has joined, and is still in the swarm, can confirm its records.
     const trusted = confirmedAmong(store.view.volumeCopy.all()).filter(
-      (copy) =>
-        hasFeature(store.view.node.get(copy.nodeId), "volume-generations") &&
-        !isNodeOwn(copy) &&
-        !copy.isRemote,
+      (copy) => store.view.node.get(copy.nodeId)?.description && !isNodeOwn(copy) && !copy.isRemote,
     );
     try {
       for (let at = 0; at < trusted.length; at += RECORD_CHANGES_MAX)
@@ -141,20 +124,16 @@ export class VolumeRecords implements Controller {
 
   /** Takes the digests of a heartbeat. If they differ from the records, the node is asked for its volumes. */
   onHeartbeat(nodeId: string, volumes: string, generations = ""): void {
-    if (this.#listing.has(nodeId) || !this.areKept) return;
+    if (this.#listing.has(nodeId)) return;
     const { store, log, faults } = this.#modules;
-    const digest = volumes + (store.heldBack.has(GENERATION_FIELD) ? "" : generations);
+    const digest = volumes + generations;
     // A record that can be confirmed now is compared with a new list, since the last node may just have gone down.
     const mustList =
       this.#restored.awaits(store.view, nodeId) || this.#restored.isDue(store.view, nodeId);
     if (this.#agreed.get(nodeId) === digest && !mustList) return;
-    const node = store.view.node.get(nodeId);
-    // An older node sends no digest, and is asked once by each leader.
-    const hasNoList =
-      digest === "" && (hasFeature(node, "volume-reports") || !hasFeature(node, "data"));
     // Replicas wait for that list, and a node's first heartbeat has no digest yet.
-    const isUrgent = mustList && canListVolumes(node);
-    if ((hasNoList && !isUrgent) || this.#listing.size >= LISTED_AT_ONCE) return;
+    const isUrgent = mustList && canListVolumes(store.view.node.get(nodeId));
+    if ((digest === "" && !isUrgent) || this.#listing.size >= LISTED_AT_ONCE) return;
     if (!mustList && this.#digestOf(nodeId) === digest)
       return void this.#agreed.set(nodeId, digest);
     this.#listing.add(nodeId);
@@ -176,18 +155,13 @@ export class VolumeRecords implements Controller {
   }
 
   /** Asks the node for its volumes, and updates its records. Returns its list. */
-  async survey(nodeId: string, signal: AbortSignal): Promise<Inventory> {
+  async refresh(nodeId: string, signal: AbortSignal): Promise<Inventory> {
     const { store, nodes, clock } = this.#modules;
     using limit = deadline(clock, LIST_WAIT_MS, signal);
     const { version } = store;
     const inventory = await nodes.call({ nodeId, work: listVolumesWork() }, limit.signal);
     await this.note(nodeId, inventory, { version, name: "" }, signal);
     return inventory;
-  }
-
-  /** Like {@link survey}, but the node is not asked while there are no records. */
-  async refresh(nodeId: string, signal: AbortSignal): Promise<void> {
-    if (this.areKept) await this.survey(nodeId, signal);
   }
 
   /** Updates a node's records from its list of volumes (all, or those with `name`), made after store `version`. */
@@ -198,13 +172,9 @@ export class VolumeRecords implements Controller {
     signal: AbortSignal,
   ): Promise<void> {
     const { store, leases } = this.#modules;
-    const node = store.view.node.get(nodeId);
-    const runtimes = hasFeature(node, "volume-reports")
-      ? volumeRuntimes
-      : (node?.description?.runtimes ?? []);
     const report = {
       nodeId,
-      runtimes,
+      runtimes: volumeRuntimes,
       volumes,
       version,
       name,
@@ -213,7 +183,7 @@ export class VolumeRecords implements Controller {
     this.#agreed.delete(nodeId);
     // Records that have changed since the node was asked are left as they are, so this list cannot confirm them.
     let isOvertaken: boolean | undefined;
-    for (let isDone = false; !isDone && this.areKept;)
+    for (let isDone = false; !isDone;)
       isDone =
         (await this.#write((tx) => {
           const own = [...tx.view.volumeCopy.by("node", nodeId)];
@@ -236,21 +206,11 @@ export class VolumeRecords implements Controller {
 
   /** Keeps new tasks off a copy until the caller's lease on the volume ends. */
   async lock(placed: PlacedVolume, signal: AbortSignal): Promise<void> {
-    if (!this.areKept) return;
     const build = (tx: Transaction): true => {
       noteLocked(tx, placed, this.#moment().newId);
       return true;
     };
     while (!(await this.#write(build, decidedBy("a copy of volumes", signal))));
-  }
-
-  /** @throws SwarmError `failed-precondition` while some manager cannot store records */
-  mustBeKept(): void {
-    const managers = this.#modules.store.heldBack.get(RECORD_FIELD);
-    if (!managers) return;
-    throw failedPrecondition(
-      `volumes have no records yet, because an older version of swarmd runs on ${managers.join(", ")}. Upgrade all managers`,
-    );
   }
 
   #moment(): Moment {

@@ -1,5 +1,4 @@
 /** A node's volumes and backups in memory, and its answers to the leader. It follows worker/data, without tar and rsync. */
-import assert from "node:assert/strict";
 import { SwarmError } from "../../../lib/errors.ts";
 import { incomingName, replacedName } from "../../../contract/local-volume.ts";
 import { make } from "../../../proto/codec.ts";
@@ -164,7 +163,9 @@ export class SimDisk implements Disk {
     };
     return {
       isChosen: false,
-      treeStep: () => assert.fail("simulated nodes keep no trees"),
+      treeStep: () => {
+        throw new SwarmError("unimplemented", "simulated nodes keep no trees");
+      },
       list: async (service) =>
         [...files.values()]
           .map(({ backup }) => backup)

@@ -2,7 +2,7 @@
 import { abortable, linked } from "../../../lib/abort.ts";
 import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import type { SeededRandom } from "../../../lib/random.ts";
-import { NODE_FEATURES, type NodeFeature } from "../../../model/node-features.ts";
+import { NODE_FEATURES } from "../../../model/node-features.ts";
 import { isLocalMount } from "../../../model/data/task-storage.ts";
 import { replicaKey, replicaOfTask } from "../../../model/data/volume-copies.ts";
 import { taskMounts } from "../../../model/workload.ts";
@@ -32,13 +32,6 @@ import { SimDisk, type Work } from "./disk.ts";
 const PAUSE_MAX_US = 20_000;
 /** How often a node looks at its volumes for its heartbeats. */
 const LOOK_PERIOD_US = 10_000_000;
-/** They need sockets or an engine. Without them, archives go through the leader. */
-const LACKING: readonly NodeFeature[] = [
-  "direct-transfers",
-  "direct-archives",
-  "backup-pause",
-  "incremental-sets",
-];
 
 export const MANAGER = "m1";
 
@@ -92,7 +85,7 @@ export class SimNode implements ClusterNode {
       managers: [MANAGER],
       description: {
         hostname,
-        features: NODE_FEATURES.filter((one) => !LACKING.includes(one)),
+        features: NODE_FEATURES,
         storable: STORABLE,
       },
     };
@@ -182,6 +175,8 @@ export class SimNode implements ClusterNode {
   }
 
   async *#outputs(ask: AccessRequest, work: Work): AsyncIterable<AccessOutput> {
+    // Simulated nodes have no sockets, so data goes through the leader.
+    if (ask.kind === "direct") return yield { kind: "notConnected", notConnected: "no network" };
     if (ask.kind === "nodeWork") return yield* this.disk.answer(ask.nodeWork, work);
     await work.pause();
     const task = this.worker.programs.running().find(({ id }) => id === ask.taskIds[0]);

@@ -11,7 +11,6 @@ function node(id: string, architecture: string, labels = {}, state: NodeState = 
     status: make("NodeStatus", { state }),
     description: make("NodeDescription", {
       hostname: id,
-      features: ["builds"],
       platform: make("Platform", { architecture }),
     }),
   });
@@ -29,7 +28,7 @@ describe("the node that builds", () => {
   it("has BuildKit, or else may have it, if a node with that CPU does", () => {
     const having = (id: string, architecture: string, feature: string) => {
       const one = node(id, architecture);
-      return { ...one, description: { ...one.description!, features: ["builds", feature] } };
+      return { ...one, description: { ...one.description!, features: [feature] } };
     };
     const [legacy, older] = [having("a", "x86_64", "legacy-builder"), node("b", "x86_64")];
     assert.equal(builderAmong([legacy, older, having("c", "x86_64", "buildkit")], []).id, "c");

@@ -83,7 +83,6 @@ describe("an image that exists only on nodes", () => {
       for (const hostname of Object.keys(disks)) {
         const description = make("NodeDescription", {
           hostname,
-          features: ["data", "image-configs"],
           runtimes: ["docker"],
           platform: { os: "linux", architecture: hostname === "arm" ? "aarch64" : "x86_64" },
         });

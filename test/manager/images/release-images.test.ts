@@ -99,7 +99,6 @@ describe("a new build", () => {
       tx.create("service", service);
       for (const nodeId of Object.keys(known)) {
         const description = make("NodeDescription", {
-          features: ["data", "image-configs", "builds"],
           runtimes: ["docker"],
           platform: nodeId === "arm" ? { ...platform, architecture: "aarch64" } : platform,
         });

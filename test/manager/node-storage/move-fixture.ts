@@ -14,7 +14,6 @@ import { runDirectoryRecords } from "../../../manager/orchestrator/directory-rec
 import { runReplicatedJobs, runReplicated } from "../../../manager/orchestrator/service-modes.ts";
 import { runScheduler } from "../../../manager/scheduler/scheduler.ts";
 import { runController } from "../../../manager/store/controller.ts";
-import { NODE_FEATURES } from "../../../model/node-features.ts";
 import { allVolumesOf } from "../../../model/data/image-volumes.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import {
@@ -90,7 +89,6 @@ export class MoveCluster {
       await harness.changeNode(id, (node) => ({
         ...node,
         status: make("NodeStatus", { ...node.status, addr: "10.0.0.1" }),
-        description: make("NodeDescription", { ...node.description, features: NODE_FEATURES }),
       }));
     return (cluster = new MoveCluster(harness));
   }

@@ -9,7 +9,6 @@ import { ORCHESTRATORS } from "../../../manager/orchestrator/orchestrators.ts";
 import { runScheduler } from "../../../manager/scheduler/scheduler.ts";
 import { runController } from "../../../manager/store/controller.ts";
 import { nodeVolumeJson } from "../../../api/translate/data.ts";
-import { NODE_FEATURES } from "../../../model/node-features.ts";
 import { highestOf } from "../../../model/data/volume-generations.ts";
 import { volumesOf } from "../../../model/data/volume-mounts.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
@@ -78,7 +77,6 @@ export class RecordCluster {
         ...node,
         description: node.description && {
           ...node.description,
-          features: NODE_FEATURES,
           runtimes: ["docker"],
         },
       }));

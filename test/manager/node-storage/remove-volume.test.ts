@@ -118,8 +118,7 @@ describe("the removal of volumes", () => {
     [disks, silent, onRemove] = [new Set(), "", () => {}];
     await store.update((tx) => {
       for (const hostname of ["a", "b", "c"]) {
-        const features = ["data", "volume-reports"];
-        const description = make("NodeDescription", { hostname, features, runtimes: [runtime] });
+        const description = make("NodeDescription", { hostname, runtimes: [runtime] });
         const status = make("NodeStatus", { state: NodeState.READY });
         tx.create("node", aNode(hostname, { description, status }));
       }
@@ -260,8 +259,7 @@ describe("the removal of volumes", () => {
     );
   });
 
-  it("protects every copy that a service mounts while there are no records", async () => {
-    Object.defineProperty(modules.records, "areKept", { value: false });
+  it("protects every copy that a service mounts before a replica has claimed it", async () => {
     disks.add("a/data").add("a/other");
     await assert.rejects(remove("a"), /db may need/);
     assert.deepEqual(await pruned(PruneClass.UNUSED), ["a/other"]);

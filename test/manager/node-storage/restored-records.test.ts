@@ -50,9 +50,8 @@ describe("the records of volumes after a restore of version 100", () => {
         hasGoneBack: true,
         ...more,
       });
-    const description = make("NodeDescription", { features: ["volume-reports"] });
     await store.update((tx) => {
-      for (const id of ["a", "b"]) tx.create("node", aNode(id, { description }));
+      for (const id of ["a", "b"]) tx.create("node", aNode(id));
       for (const name of ["db", "dump"]) tx.create("service", aService(name));
       tx.create("volumeCopy", copy("a", { claims: [claim("db"), claim("dump")] }));
       tx.create("volumeCopy", copy("b", { state: State.SUPERSEDED }));

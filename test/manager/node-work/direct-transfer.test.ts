@@ -12,7 +12,6 @@ import type { DataModules } from "../../../manager/node-storage/modules.ts";
 import { NodeCalls, type OpenSession } from "../../../manager/node-work/node-calls.ts";
 import { Store } from "../../../manager/store/store.ts";
 import { checkAsk } from "../../../manager/task-access/ask.ts";
-import { NODE_FEATURES } from "../../../model/node-features.ts";
 import { make } from "../../../proto/codec.ts";
 import { NodeState } from "../../../proto/generated.ts";
 import { TransferPort } from "../../../worker/data/direct/transfer-port.ts";
@@ -28,7 +27,7 @@ const platform = { os: "linux", architecture: "amd64" };
 const IMAGE = make("NodeImage", { id: `sha256:${"a".repeat(64)}`, ...platform });
 
 /** Starts a copy from node `a` to node `b`, whose certificate is that of `certified`. */
-async function startCopy({ features = NODE_FEATURES as readonly string[], certified = "b" } = {}) {
+async function startCopy({ certified = "b" } = {}) {
   const base = { clock: new SimClock(), random: new SeededRandom("direct"), log: silentLog };
   const store = new Store(base);
   store.attach(new LocalRaft(store));
@@ -47,7 +46,7 @@ async function startCopy({ features = NODE_FEATURES as readonly string[], certif
   });
   const workers = new Map<string, AnswerModules>();
   for (const [id, nodeId] of Object.entries({ a: "a", b: certified })) {
-    const description = make("NodeDescription", { features, platform, runtimes: ["docker"] });
+    const description = make("NodeDescription", { platform, runtimes: ["docker"] });
     const status = make("NodeStatus", { state: NodeState.READY, addr: "127.0.0.1" });
     await store.update((tx) => tx.create("node", aNode(id, { description, status })));
     const tls = { material: await ca.issue({ nodeId, role: "worker" }) };
@@ -93,17 +92,13 @@ describe("the transfer of an image", () => {
     });
   });
 
-  for (const [why, options, reason] of [
-    ["a node is older", { features: ["data"] }, /^relayed a does not support/],
-    ["the nodes cannot connect", { certified: "c" }, /^relayed a cannot connect to 127\.0\.0\.1:/],
-  ] as const)
-    it(`goes through the leader if ${why}`, async () => {
-      const { archive, loaded, seen, done } = await startCopy(options);
-      archive.end("layers");
-      await done;
-      assert.deepEqual([String(loaded.read()), seen.relayedBytes], ["layers", 6]);
-      assert.match(seen.steps[0] ?? "", reason);
-    });
+  it("goes through the leader if the nodes cannot connect", async () => {
+    const { archive, loaded, seen, done } = await startCopy({ certified: "c" });
+    archive.end("layers");
+    await done;
+    assert.deepEqual([String(loaded.read()), seen.relayedBytes], ["layers", 6]);
+    assert.match(seen.steps[0] ?? "", /^relayed a cannot connect to 127\.0\.0\.1:/);
+  });
 
   it("fails with the sender's error, and the receiver's input stays incomplete", async () => {
     const { archive, loaded, done } = await startCopy();

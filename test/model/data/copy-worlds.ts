@@ -134,14 +134,11 @@ export class Stage {
     this.world = world;
     const nodes = world.machines.flatMap(({ state }, at) => {
       const node = aNode(NODES[at]!);
-      const features = ["volume-reports", "volume-generations"];
       const status = {
         ...node.status,
         state: state === "ready" ? NodeState.READY : NodeState.DOWN,
       };
-      return state === "removed"
-        ? []
-        : { ...node, status, description: { ...node.description, features } };
+      return state === "removed" ? [] : { ...node, status };
     });
     const copies = world.machines.flatMap(({ record }, at) => {
       if (!record) return [];

@@ -23,10 +23,7 @@ function serviceWith(type: MountType, source: string, replicas = 1): Service {
 }
 
 function viewOf(objects: Partial<Record<keyof typeof SCHEMAS, readonly object[]>>): StoreView {
-  const node = ["n1", "n2"].map((id) => {
-    const one = aNode(id);
-    return { ...one, description: { ...one.description, features: ["volume-reports"] } };
-  });
+  const node = ["n1", "n2"].map((id) => aNode(id));
   const tables = Object.entries({ node, ...objects }).map(([kind, all]) => {
     const table = new Table<never>(kind as never, SCHEMAS[kind as never]);
     for (const object of all) table.add(object as never);

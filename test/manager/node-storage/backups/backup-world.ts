@@ -29,14 +29,15 @@ import { NodeCalls, type OpenSession } from "../../../../manager/node-work/node-
 import { VolumeRecords } from "../../../../manager/node-storage/records/volume-records.ts";
 import { Store } from "../../../../manager/store/store.ts";
 import { withClaims } from "../../../../model/data/copy-state.ts";
-import { NODE_FEATURES } from "../../../../model/node-features.ts";
 import { copyId } from "../../../../model/data/volume-copies.ts";
 import { make, type Fields } from "../../../../proto/codec.ts";
 import {
+  BackupFileWorkStep,
   MountType,
   NodeRole,
   NodeState,
   TaskState,
+  VolumeWorkStep,
   type AccessInput,
   type AccessOutput,
   type NodeWork,
@@ -60,6 +61,13 @@ import { SimClock } from "../../../fakes/sim-clock.ts";
 
 const volumeOf = (name: string) => ({ runtime: "process", name });
 
+function needsRsync(work: NodeWork): boolean {
+  if (work.kind === "volume") return work.volume.step === VolumeWorkStep.MARK;
+  const { BEGIN_TREE, DISCARD_TREE } = BackupFileWorkStep;
+  const step = work.kind === "backupFile" ? work.backupFile.step : undefined;
+  return step === BEGIN_TREE || step === DISCARD_TREE;
+}
+
 export class BackupWorld {
   /** What becomes of tasks from now on. */
   fate: Fate = {};
@@ -82,6 +90,8 @@ export class BackupWorld {
   exec: (command: string, signal: AbortSignal) => Promise<number> = () => Promise.resolve(0);
   /** The transfer ports of the nodes that {@link connect} was called for. */
   readonly ports = new Map<string, TransferPort>();
+  /** The nodes that have rsync, and so can make and keep incremental sets. The others have archives. */
+  readonly withRsync = new Set<string>();
   /** The engines of the nodes that have one. */
   readonly engines = new Map<string, ImageStore>();
   #ca: ReturnType<typeof createTestCa> | undefined;
@@ -182,12 +192,8 @@ export class BackupWorld {
   async addNodes(...ids: readonly string[]): Promise<void> {
     for (const id of ids) {
       const node = aNode(id, { role: id.startsWith("m") ? NodeRole.MANAGER : NodeRole.WORKER });
-      const features = NODE_FEATURES.filter(
-        (one) => one !== "direct-archives" && one !== "incremental-sets" && one !== "offsite-trees",
-      );
-      const description = make("NodeDescription", { ...node.description, features });
       fs.mkdirSync(this.path(id));
-      await this.store.update((tx) => tx.create("node", { ...node, description }));
+      await this.store.update((tx) => tx.create("node", node));
     }
   }
 
@@ -200,25 +206,7 @@ export class BackupWorld {
         id,
         new TransferPort({ host: "127.0.0.1", port: 0 }, { clock: this.clock, tls }),
       );
-      await this.#addFeature(id, "direct-archives");
     }
-  }
-
-  /** Lets these nodes make and keep incremental sets. Without this, they have archives. */
-  async allowTrees(...ids: readonly string[]): Promise<void> {
-    for (const id of ids) await this.#addFeature(id, "incremental-sets");
-  }
-
-  /** Lets these nodes run restic themselves, so the repository must be a real one. */
-  async allowOffsiteTrees(...ids: readonly string[]): Promise<void> {
-    for (const id of ids) await this.#addFeature(id, "offsite-trees");
-  }
-
-  async #addFeature(id: string, feature: string): Promise<void> {
-    const node = this.store.view.node.resolve(id);
-    const features = [...node.description!.features, feature];
-    const description = make("NodeDescription", { ...node.description, features });
-    await this.store.update((tx) => tx.update("node", { ...node, description }));
   }
 
   async lose(id: string): Promise<void> {
@@ -353,7 +341,12 @@ export class BackupWorld {
 
   async *#open(...[nodeId, ask, inputs, signal]: Parameters<OpenSession>): ReturnType<OpenSession> {
     assert.ok(ask.kind === "nodeWork" || ask.kind === "direct");
-    await this.beforeWork(nodeId, ask.kind === "direct" ? ask.direct.work! : ask.nodeWork);
+    if (ask.kind === "direct" && ![nodeId, ask.direct.peerId].every((id) => this.ports.has(id)))
+      return yield { kind: "notConnected", notConnected: "no network" };
+    const work = ask.kind === "direct" ? ask.direct.work! : ask.nodeWork;
+    if (needsRsync(work) && !this.withRsync.has(nodeId))
+      throw new SwarmError("unimplemented", "rsync is not installed");
+    await this.beforeWork(nodeId, work);
     signal.throwIfAborted();
     const { clock } = this;
     const backups =

@@ -92,7 +92,9 @@ describe("backups of volumes on the leader", () => {
       await world.addService("pay", ["data"]);
       await world.start("pay", "w1");
       await world.backUp("db", "w1", "data", { command: "id", stop: true });
-      const told = world.told.filter(({ step }) => step !== "backup").map(({ message }) => message);
+      const told = world.told
+        .filter(({ step }) => step === "warning")
+        .map(({ message }) => message);
       assert.deepEqual(told, [
         "volume data: its replica does not run, so the command was not run",
         "volume data: it was in use by pay.1: a schedule stops only its own service",

@@ -26,18 +26,13 @@ describe("the consistency of a set", () => {
       work.volume.step === Step.EXPORT &&
       work.volume.volume?.name === "wal" &&
       append("data"));
-  const downgrade = () =>
-    world.store.update((tx) => {
-      const node = tx.view.node.resolve("w1");
-      const features = node.description!.features.filter((one) => one !== "backup-pause");
-      tx.update("node", { ...node, description: { ...node.description!, features } });
-    });
 
   /** Lets the node answer freezes with `step`. Returns what it is asked, in order. */
   function scriptFreezes(step: "pause" | "resume") {
     const seen = { log: [] as string[], freezes: [] as FreezeWork[] };
     const real = world.modules.nodes;
     const nodes = new NodeCalls(world.store, async function* (nodeId, ask, inputs, signal) {
+      if (ask.kind === "direct") return yield { kind: "notConnected", notConnected: "no network" };
       assert.ok(ask.kind === "nodeWork");
       const work = ask.nodeWork;
       if (work.kind === "freeze") {
@@ -97,14 +92,6 @@ describe("the consistency of a set", () => {
     const options = { command: "dump", stop: false, scheduled };
     await new Backup([found], options, world.modules, client).make(async () => append("data"));
     assert.deepEqual(warnings(), []);
-  });
-
-  it("is not checked on an older node, which also cannot pause", async () => {
-    await downgrade();
-    writeBetweenVolumes();
-    await backUp();
-    assert.deepEqual(warnings(), []);
-    await assert.rejects(backUp({ pause: true }), /node w1 is too old for skep\.backup\.pause/);
   });
 
   it("cannot come from a pause of processes", async () => {

@@ -45,16 +45,10 @@ describe("single files of a set", function () {
       .split("\n")
       .map((line) => JSON.parse(line) as SetFile);
   const volumes = () => fs.readdirSync(world.path("w1/volumes"));
-  async function dropFeature(nodeId: string, feature: string): Promise<void> {
-    const node = world.store.view.node.resolve(nodeId);
-    const features = node.description!.features.filter((one) => one !== feature);
-    const description = make("NodeDescription", { ...node.description, features });
-    await world.store.update((tx) => tx.update("node", { ...node, description }));
-  }
   const KINDS = {
     incremental: async () => assert.ok((await world.save()).isIncremental),
     full: async () => {
-      await dropFeature("m1", "incremental-sets");
+      world.withRsync.delete("m1");
       assert.ok(!(await world.save()).isIncremental);
     },
   };
@@ -114,7 +108,7 @@ describe("single files of a set", function () {
     const operations = await world.lead();
     const spec = { repository: "/srv/repository", password: "sesame", env: {} };
     await setOffsite(spec, world.modules, "m1", world.client());
-    await dropFeature("m1", "incremental-sets");
+    world.withRsync.delete("m1");
     await world.save();
     await copyNow(operations, world.modules, world.client());
     world.sh(`rm -r rows ${world.path("m1/backups")}`);
@@ -195,7 +189,7 @@ describe("single files of a set", function () {
     assert.notDeepEqual(await list("/data"), []);
   });
 
-  it("are refused outside volumes, for other teams, during other work, and on older nodes", async () => {
+  it("are refused outside volumes, for other teams, and during other work", async () => {
     await world.save();
     await assert.rejects(list("/data/../etc"), /in no local volume of db. Those are at \/data$/);
     await assert.rejects(restore("/"), /name a path in one volume: \/data$/);
@@ -208,7 +202,5 @@ describe("single files of a set", function () {
       using _ = leaseVolume(world.modules, { nodeId: "w1", volume });
       await assert.rejects(restore("/data/rows"), /volume data/);
     }
-    await dropFeature("w1", "single-files");
-    await assert.rejects(restore("/data/rows"), /needs Skep 0.6.0 on node/);
   });
 });

@@ -32,7 +32,6 @@ export class OffsiteTreeWorld extends TreeWorld {
 
   override async open(...keepers: readonly string[]): Promise<this> {
     await super.open(...keepers);
-    await this.allowOffsiteTrees(...keepers, "w1");
     await this.store.update((tx) => {
       tx.create("cluster", make("Cluster", { id: "c1" }));
       for (const node of keepers.map((id) => tx.view.node.resolve(id)))

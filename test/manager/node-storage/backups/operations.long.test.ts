@@ -20,9 +20,6 @@ import {
   type RestoreOperation,
   type VolumeBackup,
 } from "../../../../proto/generated.ts";
-import { STORABLE } from "../../../../proto/storable.ts";
-import { aNode } from "../../../fakes/objects.ts";
-import { aMember } from "../../control/harness.ts";
 import { BackupWorld } from "./backup-world.ts";
 
 describe("operations on volumes", () => {
@@ -168,26 +165,6 @@ describe("operations on volumes", () => {
     }
     const files = world.backupsOn("m1");
     assert.deepEqual([files.length, files[0], files[2]], [4, ...scheduled]);
-  });
-
-  it("store the sets of a stop on no node that would count them as ordinary ones", async () => {
-    await schedule("db", { keep: 1 });
-    await backUp();
-    const before = world.backupsOn("m1");
-    await world.addNodes("m2");
-    await world.store.update((tx) => {
-      const db = tx.view.service.resolve("db");
-      tx.update("service", withStopNoted({ ...db, spec: { ...db.spec!, stopped: true } }, db, 0));
-      const node = tx.view.node.resolve("m1");
-      const features = node.description!.features.filter((one) => one !== "stopped-sets");
-      tx.update("node", { ...node, description: { ...node.description!, features } });
-    });
-    await until(() => log.includes("stop"));
-    await night();
-    await ended("db", 1);
-    assert.equal(before.length, 2);
-    assert.deepEqual(world.backupsOn("m1"), before);
-    assert.equal(world.backupsOn("m2").length, 2);
   });
 
   it("warn when a set is restored that has failed its drill", async () => {
@@ -357,17 +334,6 @@ describe("operations on volumes", () => {
       before,
     );
     assert.equal(world.backupsOn("m1").length, 4);
-  });
-
-  it("go on while a manager is too old to store them", async () => {
-    await schedule("db", {});
-    const storable = STORABLE.replace("StoreObject.660", "");
-    const older = aNode("older", { description: make("NodeDescription", { storable }) });
-    await world.store.update((tx) => tx.create("node", older));
-    world.raft.members = [aMember(2, "older")];
-    await night();
-    await until(() => statusOf("db")?.madeAtMs);
-    assert.deepEqual([operationOf("db"), world.backupsOn("m1").length], [undefined, 2]);
   });
 
   it("are continued by a new leader, which starts a replica that was stopped for a backup", async () => {
@@ -700,15 +666,6 @@ describe("operations on volumes", () => {
       assert.equal(fs.existsSync(world.path("w1/volumes/data.skep-incoming")), false);
       assert.match(operationOf("db")?.error ?? "", /interrupted, and no replica waits for it/);
       assert.deepEqual(rows(), ["row 3", "row 3"]);
-    });
-
-    it("only if every manager can keep its replica stopped", async () => {
-      const storable = STORABLE.replace("SlotHold.660", "");
-      await world.store.update((tx) =>
-        tx.create("node", aNode("older", { description: make("NodeDescription", { storable }) })),
-      );
-      world.raft.members = [aMember(2, "older")];
-      await assert.rejects(restore(), /needs Skep 0\.5\.0 on all managers/);
     });
 
     it("that does not expire while the restore waits for another attempt", async () => {

@@ -14,10 +14,8 @@ import {
   type UpdateServiceRequest,
   type VolumeBackup,
 } from "../../../../proto/generated.ts";
-import { STORABLE } from "../../../../proto/storable.ts";
-import { aNode } from "../../../fakes/objects.ts";
 import { SimClock } from "../../../fakes/sim-clock.ts";
-import { aMember, aServiceSpec, ControlHarness } from "../../control/harness.ts";
+import { aServiceSpec, ControlHarness } from "../../control/harness.ts";
 import { Isolation } from "../../../../manager/store/isolation.ts";
 
 const AT_THREE = { cron: "0 3 * * *" };
@@ -118,15 +116,5 @@ describe("the backup schedule of a service", () => {
     await store({ backupScheduleSetAtMs: 0 });
     await update({ ...AT_THREE, keep: 2 });
     assert.ok(isDueAt(7, 12));
-  });
-
-  it("can be changed while a manager is too old to store the time", async () => {
-    const storable = STORABLE.replace("Service.1030", "");
-    await h.put("node", aNode("older", { description: make("NodeDescription", { storable }) }));
-    h.raft.members = [aMember(2, "older")];
-    goTo(5, 12);
-    await update(AT_FOUR);
-    assert.equal(db().backupScheduleSetAtMs, 0);
-    assert.deepEqual([isDueAt(5, 12), isDueAt(6, 4)], [false, true]);
   });
 });

@@ -396,7 +396,6 @@ describe("the swarm's backup schedule", () => {
       const { signal } = world.client();
       const [file] = (await readCatalog(world.modules, "db", signal)).backups;
       const store = {
-        heldBack: new Set(),
         update: () => Promise.reject(new Error("the disk is full")),
       };
       const modules = { ...world.modules, store: store as never };

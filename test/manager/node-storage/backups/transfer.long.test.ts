@@ -51,7 +51,7 @@ describe("the transfer of an archive", () => {
 
   beforeEach(async () => {
     world = new BackupWorld();
-    await world.addNodes("m1", "m2", "w1", "older");
+    await world.addNodes("m1", "m2", "w1", "walled");
     await world.connect("m1", "m2", "w1");
     await world.fill("w1", "data", ROWS);
     const found = await existingCopy({ volume, node: "w1" }, world.modules, world.client().signal);
@@ -64,14 +64,17 @@ describe("the transfer of an archive", () => {
     return world.close();
   });
 
-  it("stores the same file and index directly as through the leader, which serves older nodes", async () => {
+  it("stores the same file and index directly as through the leader", async () => {
     await store(fileOn("m1"));
     assert.deepEqual(kinds(), ["backupFile", "packArchive"]);
     works = [];
-    await store(fileOn("older"));
+    await store(fileOn("walled"));
     assert.deepEqual(kinds(), ["backupFile", "volume"]);
-    assert.ok(fs.readFileSync(pathOn("m1")).equals(fs.readFileSync(pathOn("older"))));
-    assert.equal(fs.readFileSync(indexOn("m1"), "utf8"), fs.readFileSync(indexOn("older"), "utf8"));
+    assert.ok(fs.readFileSync(pathOn("m1")).equals(fs.readFileSync(pathOn("walled"))));
+    assert.equal(
+      fs.readFileSync(indexOn("m1"), "utf8"),
+      fs.readFileSync(indexOn("walled"), "utf8"),
+    );
   });
 
   it("stores, copies and restores without the leader, also within one node, and reports progress", async () => {

@@ -41,7 +41,7 @@ export class TreeWorld extends BackupWorld {
 
   async open(...keepers: readonly string[]): Promise<this> {
     await this.addNodes(...keepers, "w1");
-    await this.allowTrees(...keepers, "w1");
+    for (const id of [...keepers, "w1"]) this.withRsync.add(id);
     await this.addService("db", ["data"]);
     await this.fill("w1", "data", "row 1", "db");
     let isMarked = false;

@@ -193,7 +193,7 @@ describe("incremental sets, in rarer cases", function () {
     await world.addNodes("m2");
     await world.save();
     const [copy] = await world.sets("m2");
-    assert.equal(copy?.fullReason, "swarmd on node m2 is older than 0.6.0");
+    assert.equal(copy?.fullReason, "node m2: rsync is not installed");
     await world.mustRestore(copy);
     world.sh(`mkdir -p ${`${"x".repeat(200)}/`.repeat(16)}`);
     assert.match((await world.save()).fullReason, /^node w1: a path is longer than/);
