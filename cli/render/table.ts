@@ -1,5 +1,5 @@
+import { wcswidth } from "simple-wcswidth";
 import { printable } from "./printable.ts";
-import { displayWidth } from "./width.ts";
 
 /** Minimum width of a column, as in docker's tables. */
 const COLUMN_WIDTH_MIN = 10;
@@ -21,17 +21,14 @@ export function renderTable(
   const widths: number[] = [];
   for (const row of rows)
     for (const [column, cell] of row.slice(0, -1).entries())
-      widths[column] = Math.max(
-        widths[column] ?? COLUMN_WIDTH_MIN,
-        displayWidth(cell) + COLUMN_GAP,
-      );
+      widths[column] = Math.max(widths[column] ?? COLUMN_WIDTH_MIN, wcswidth(cell) + COLUMN_GAP);
   return rows
     .map((row, at) =>
       row
         .map((cell, column) => {
           const drawn = at === 0 ? cell : draw(cell, column);
           if (column === row.length - 1) return drawn;
-          return drawn + " ".repeat((widths[column] ?? 0) - displayWidth(cell));
+          return drawn + " ".repeat((widths[column] ?? 0) - wcswidth(cell));
         })
         .join(""),
     )

@@ -1,6 +1,7 @@
+import { diffIndices } from "node-diff3";
 import type { JSX } from "preact";
 import type { KeptStack } from "../../contract/api/stack-types.ts";
-import { hunksOf, splitLines } from "../core/merge-text.ts";
+import { splitLines } from "../core/merge-text.ts";
 import { Card } from "../ui/layout.tsx";
 import { textIn, textsOf, type Draft } from "./draft.ts";
 import { DiffLines, type Line } from "./plan.tsx";
@@ -12,11 +13,11 @@ function changeLines(base: KeptStack, newer: KeptStack): readonly Line[] {
   const paths = new Set([...after, ...(isSingle ? [] : before)].map(({ path }) => path));
   return [...paths].flatMap((path) => {
     const old = splitLines(textIn(before, path, isSingle));
-    return hunksOf(old, splitLines(textIn(after, path, isSingle))).flatMap(
-      ({ from, to, lines }): readonly Line[] => [
+    return diffIndices(old, splitLines(textIn(after, path, isSingle))).flatMap(
+      ({ buffer1: [from], buffer1Content: removed, buffer2Content: added }): readonly Line[] => [
         ["", `${path}, line ${from + 1}`],
-        ...old.slice(from, to).map((text): Line => ["-", text]),
-        ...lines.map((text): Line => ["+", text]),
+        ...removed.map((text): Line => ["-", text]),
+        ...added.map((text): Line => ["+", text]),
       ],
     );
   });

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { wcswidth } from "simple-wcswidth";
 import { draw, picture, shares, type Canvas } from "../../cli/top/core/draw.ts";
 import { listsOf, type Known } from "../../cli/top/core/lists.ts";
 import {
@@ -9,7 +10,6 @@ import {
   type Shown,
   type State,
 } from "../../cli/top/core/state.ts";
-import { displayWidth } from "../../cli/render/width.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Node } from "../../contract/api/types.ts";
 import { FakeDockerApi } from "../fakes/docker-api.ts";
@@ -105,7 +105,7 @@ describe("the screen of swarm top", () => {
       ] as const) {
         const lines = draw(state, crowded, "", { rows, columns, isColoured: false });
         assert.ok(lines.length <= rows, `${lines.length} lines in ${rows}`);
-        const widest = Math.max(...lines.map(displayWidth));
+        const widest = Math.max(...lines.map(wcswidth));
         assert.ok(widest <= columns, `${widest} columns in ${columns}`);
         const marked = lines.filter((line) => line.startsWith("> ")).length;
         if (rows >= 5) assert.equal(marked, chosenEntry(state, crowded) ? 1 : 0);

@@ -8,12 +8,13 @@ describe("a merge of a draft with a later deployment", () => {
     mergeText(lines(base), lines(mine), lines(theirs)).replaceAll("\n", "");
 
   it("has the changes of both sides", () => {
-    assert.equal(merged("abcde", "XabDe", "aBcdeY"), "XaBDeY");
+    assert.equal(merged("abcdef", "XabcdEf", "aBcdefY"), "XaBcdEfY");
     assert.equal(merged("abc", "aXc", "aXc"), "aXc");
     assert.equal(merged("abcd", "bcd", "abc"), "bc");
   });
 
-  it("marks lines that both have changed", () => {
+  it("marks lines that both have changed, and adjacent ones, as Git does", () => {
+    assert.equal(merged("abcd", "aBcd", "abCd"), `a${CONFLICT_START}Bc=======bC>>>>>>> deployedd`);
     assert.equal(merged("abcd", "aXd", "abYd"), `a${CONFLICT_START}X=======bY>>>>>>> deployedd`);
   });
 });

@@ -1,8 +1,9 @@
+import { wcswidth } from "simple-wcswidth";
 import { createColors } from "picocolors";
 import { colouredCell } from "../../render/colours.ts";
 import { printable } from "../../render/printable.ts";
 import { renderTable } from "../../render/table.ts";
-import { displayWidth, fitted, wrapped } from "../../render/width.ts";
+import { fitted, wrapped } from "../../render/width.ts";
 import { LIST_NAMES, matching, type Entry, type List, type Lists } from "./lists.ts";
 import {
   chosenEntry,
@@ -67,7 +68,7 @@ export function draw(state: State, shown: Shown, error: string, canvas: Canvas):
   const room = Math.max(0, rows - 2);
   let body: readonly string[];
   if (view.kind === "help")
-    body = HELP.flatMap((line) => (displayWidth(line) > columns ? wrapped(line, columns) : [line]));
+    body = HELP.flatMap((line) => (wcswidth(line) > columns ? wrapped(line, columns) : [line]));
   else if (view.kind === "log") body = logBody(state, room, columns);
   else body = withAbout(state, shown, room, canvas);
   const lines = body.slice(0, room);
@@ -157,8 +158,8 @@ function aboutLines(entry: Entry | undefined, most: number, columns: number): re
 function widthsOf({ titles, entries }: List, columns: number): readonly number[] {
   const widths = titles.map((title, column) =>
     entries.reduce(
-      (most, { cells }) => Math.max(most, displayWidth(cells[column] ?? "")),
-      displayWidth(title),
+      (most, { cells }) => Math.max(most, wcswidth(cells[column] ?? "")),
+      wcswidth(title),
     ),
   );
   const middle = widths.slice(1, -1).reduce((total, width) => total + width, 0);
