@@ -29,13 +29,12 @@ export interface Output {
 /** Reads files by name; `-` is standard input. */
 export type ReadFile = (path: string) => Promise<Buffer>;
 
-/** Reads a text file named by the user. Throws `invalid` when `decode` does not know its encoding. */
+/** Reads a text file named by the user. Throws `invalid` if it is not text. */
 export async function readText(
   path: string,
   { readFile }: Pick<Context, "readFile">,
-  decode: (bytes: Buffer, path: string) => string = textOf,
 ): Promise<string> {
-  return decode(await readFile(path), path === "-" ? "standard input" : path);
+  return textOf(await readFile(path), path === "-" ? "standard input" : path);
 }
 
 /** The environment of the commands. Tests pass their own. */

@@ -91,6 +91,8 @@ export type ErrorReason =
   | "no-such-object"
   | "node-is-manager"
   | "node-not-down"
+  /** With `path`, a file with bytes that are invalid in its encoding. */
+  | "not-text"
   /** Volumes were not read within the time for which their tasks may be paused. */
   | "pause-too-long"
   | "quota-exceeded"

@@ -19,6 +19,7 @@ import { optionValues, type Build } from "../../client/compose/build.ts";
 import type { NodeImage } from "../../contract/api/data-types.ts";
 import { withDefaultTag } from "../../contract/api/image.ts";
 import { failedPrecondition, isSwarmError, type SwarmError } from "../../lib/errors.ts";
+import { textOf } from "../../lib/text-file.ts";
 import type { Context, Output } from "../context.ts";
 import { unsendableSecret, withSecrets } from "./build-secrets.ts";
 import { dataWorkOf } from "./data-work.ts";
@@ -38,7 +39,7 @@ export function* contextPaths(directory: string, dockerfile: string): Iterable<s
   const rulesFile = [`${dockerfile}.dockerignore`, ".dockerignore"]
     .map((name) => join(directory, name))
     .find(existsSync);
-  const text = rulesFile ? readFileSync(rulesFile, "utf8").replace(/^\uFEFF/, "") : "";
+  const text = rulesFile ? textOf(readFileSync(rulesFile), rulesFile) : "";
   const rules = dockerignore.default({ ignorecase: false }).add(text);
   const exceptions = text.match(/^\s*!.*/gm) ?? [];
   const mayHaveException = (path: string): boolean =>

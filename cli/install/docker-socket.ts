@@ -3,9 +3,13 @@
  * its hard links, and systemd keeps a unit's socket open when its new path is the same file as the old one. So the
  * engine's socket has both paths while systemd reloads. Each step can be repeated after an interruption.
  */
+import { Problems } from "../../client/compose/problems.ts";
+import { parseYaml } from "../../client/compose/syntax.ts";
 import { DOCKER_SOCKET, ENGINE_SOCKET, SYSTEM_CONFIG } from "../../contract/default-paths.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
+import { readIfThere } from "../../lib/read-if-there.ts";
 import { sha256Hex } from "../../lib/sha256.ts";
+import { textOf } from "../../lib/text-file.ts";
 import {
   DOCKER_SOCKET_FILES,
   RELAY_SERVICE,
@@ -33,17 +37,18 @@ const OBSTACLES: readonly (readonly [test: string, text: string])[] = [
     `systemctl show --property ExecStart ${UNIT} | grep -q -e --docker-host -e docker.sock`,
     `your ${UNIT} names a socket of Docker. Remove that from the unit, and your overrides of docker.socket: systemctl cat swarmd docker.socket`,
   ],
-  [
-    // Without its zero bytes, UTF-16 matches too.
-    `cat ${SYSTEM_CONFIG} 2>/dev/null | tr -d '\\0' | LC_ALL=C grep -Eq '^[^#]*docker-host.? *:'`,
-    `${SYSTEM_CONFIG} sets docker-host. Remove that line`,
-  ],
 ];
 
 /** Whether an earlier `install` has put Skep at Docker's socket, or has begun to. */
 export function hasDockerSocket(root: string): boolean {
   const { files } = MadeFiles.read(root);
   return PATHS.some((path) => path in files);
+}
+
+function configuresDockerHost(): boolean {
+  const bytes = readIfThere(SYSTEM_CONFIG);
+  const parsed = bytes && parseYaml(textOf(bytes, SYSTEM_CONFIG), SYSTEM_CONFIG, new Problems());
+  return parsed?.documents.some((document) => document.has("docker-host")) ?? false;
 }
 
 /** Throws `failed-precondition` if the socket of this machine's engine cannot be moved. */
@@ -56,6 +61,10 @@ export async function checkDockerSocket(modules: MachineModules): Promise<void> 
   for (const [test, text] of OBSTACLES)
     if ((await runTool(["sh", "-c", test])) === 0)
       throw failedPrecondition(`cannot use --docker-socket: ${text}`);
+  if (configuresDockerHost())
+    throw failedPrecondition(
+      `cannot use --docker-socket: ${SYSTEM_CONFIG} sets docker-host. Remove that line`,
+    );
 }
 
 /** Makes `files`, which are those of {@link DOCKER_SOCKET_FILES}, and lets systemd apply them. */

@@ -1,5 +1,5 @@
 import { invalid } from "../../lib/errors.ts";
-import { linesOf, utf8Of } from "../../lib/text-file.ts";
+import { linesOf } from "../../lib/text-file.ts";
 import { notFound } from "../../client/transport/errors.ts";
 import { send, type Api } from "../../client/api.ts";
 import type {
@@ -70,17 +70,14 @@ async function resolveIds(
   return ids;
 }
 
-/**
- * Reads the `KEY=value` lines of `--env-file`s, which are UTF-8 as in docker. `KEY` without a value takes it from this
- * process's environment.
- */
+/** Reads the `KEY=value` lines of `--env-file`s. `KEY` without a value takes it from this process's environment. */
 export async function readEnvFiles(
   paths: readonly string[] = [],
   context: Context,
 ): Promise<readonly string[]> {
   const lines: string[] = [];
   for (const path of paths) {
-    const text = await readText(path, context, utf8Of);
+    const text = await readText(path, context);
     for (const [index, raw] of linesOf(text).entries()) {
       const line = raw.trimStart();
       if (line === "" || line.startsWith("#")) continue;

@@ -1,4 +1,5 @@
 import { invalid, messageOf } from "../../lib/errors.ts";
+import { textOf } from "../../lib/text-file.ts";
 import type { Endpoint } from "./endpoint.ts";
 
 /** PEM texts for a TLS connection, and the token that is sent over it. */
@@ -20,7 +21,7 @@ async function read(path: string, what: string): Promise<Buffer> {
 }
 
 async function readToken(path: string): Promise<string> {
-  const token = (await read(path, "token")).toString("utf8").trim();
+  const token = textOf(await read(path, "token"), path).trim();
   if (/^[\x21-\x7e]+$/.test(token)) return token;
   throw invalid(`${path} does not contain a token: a single word of ASCII characters`);
 }

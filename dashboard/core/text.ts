@@ -1,5 +1,5 @@
 import { capitalize } from "../../lib/ago.ts";
-import { invalid } from "../../lib/errors.ts";
+import { textOf } from "../../lib/text-file.ts";
 import { formatBytes } from "../../lib/units.ts";
 
 /** Characters that change the direction of the text after them. */
@@ -46,20 +46,17 @@ export function base64Of(content: Uint8Array | string): string {
   return btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(""));
 }
 
-/** The text of a file that is given in base64: UTF-8, or UTF-16 with a byte-order mark. Throws `invalid` for others. */
+const bytesOf = (base64: string): Uint8Array =>
+  Uint8Array.from(atob(base64), (character) => character.charCodeAt(0));
+
+/** {@link textOf} for a file that is given in base64. */
 export function fileText(base64: string, path: string): string {
-  const bytes = Uint8Array.from(atob(base64), (character) => character.charCodeAt(0));
-  const marked = { "255,254": "utf-16le", "254,255": "utf-16be" }[bytes.subarray(0, 2).join()];
-  try {
-    return new TextDecoder(marked ?? "utf-8", { fatal: true }).decode(bytes);
-  } catch (cause) {
-    throw invalid(`${path} is not text in UTF-8: save it as that`, { cause });
-  }
+  return textOf(bytesOf(base64), path);
 }
 
 /** The UTF-8 text in `base64`, with its byte-order mark; undefined if it is binary. */
 export function plainText(base64: string): string | undefined {
-  const bytes = Uint8Array.from(atob(base64), (character) => character.charCodeAt(0));
+  const bytes = bytesOf(base64);
   const text = new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes);
   return bytes.includes(0) || text.includes("\ufffd") ? undefined : text;
 }

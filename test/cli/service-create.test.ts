@@ -11,7 +11,7 @@ const GOLDEN = recordedRequests("service-create.json", {
 
 const FILES = {
   "vars.env": "# note\nA=1\nB=two words\n\nHOME_LIKE\n",
-  "utf16.env": Buffer.from("\uFEFFA=1", "utf16le"),
+  "latin1.env": Buffer.from("A=ü", "latin1"),
 };
 
 describe("swarm service create", () => {
@@ -149,7 +149,7 @@ describe("swarm service create", () => {
     ["--max-concurrent 2 nginx", 1, /--max-concurrent can only be used with replicated-job/],
     ["--no-healthcheck --health-cmd x nginx", 1, /--no-healthcheck conflicts/],
     ["--env-file nope.env nginx", 1, /cannot read nope.env: no such file/],
-    ["--env-file utf16.env nginx", 1, /utf16.env line 1 is not UTF-8 text. Save the file as UTF-8/],
+    ["--env-file latin1.env nginx", 1, /latin1.env .* not valid UTF-8/],
     ["--update-delay 5s --mode global-job nginx", 1, /not supported for jobs/],
     ["--detach=foo nginx", 125, /invalid argument "foo" for "--detach" flag/],
     ["", 1, /requires at least 1 argument/],

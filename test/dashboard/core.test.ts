@@ -129,7 +129,7 @@ describe("an uploaded Compose file", () => {
     const read = (text: string, encoding: BufferEncoding): string =>
       fileText(base64Of(Buffer.from(text, encoding)), "f");
     assert.deepEqual([read("\uFEFFé", "utf8"), read("\uFEFFé", "utf16le")], ["é", "é"]);
-    assert.throws(() => read("é: 1", "latin1"), /f is not text in UTF-8/);
+    assert.throws(() => read("é: 1", "latin1"), { details: { reason: "not-text", path: "f" } });
   });
 });
 

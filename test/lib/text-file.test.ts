@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { linesOf, textOf, utf8Of } from "../../lib/text-file.ts";
+import { linesOf, textOf } from "../../lib/text-file.ts";
 
 describe("the text of a user's file", () => {
   const read = (...parts: readonly (string | readonly number[])[]): string =>
@@ -16,16 +16,17 @@ describe("the text of a user's file", () => {
     const text = Buffer.from("\uFEFFPASS=grün", "utf16le");
     assert.equal(textOf(text, "a.env"), "PASS=grün");
     assert.equal(textOf(Buffer.from(text).swap16(), "a.env"), "PASS=grün");
-    assert.throws(() => utf8Of(text, "a.env"), /^SwarmError: a\.env line 1 is not UTF-8/);
   });
 
-  it("is rejected with the line number in any other encoding", () => {
-    assert.throws(
-      () => read("A=1\nPASS=gr", [0xfc], "n\n"),
-      /^SwarmError: a\.env line 2 is not UTF-8/,
-    );
-    assert.throws(() => read([0xff, 0xfe], "A\0="), /a\.env is damaged UTF-16 text/);
-    assert.throws(() => read("A\0=\0"), /a\.env line 1 is not UTF-8/);
+  it("is refused in any other encoding, and no byte is replaced", () => {
+    const refusal = { code: "invalid", details: { reason: "not-text", path: "a.env" } };
+    assert.throws(() => read("A=1\nPASS=gr", [0xfc], "n\n"), refusal);
+    assert.throws(() => read("cut in a character: ", [0xc3]), refusal);
+    assert.throws(() => read([0xff, 0xfe], "A\0="), refusal);
+    assert.throws(() => read([0xff, 0xfe, 0x00, 0xd8], "A\0"), refusal);
+    assert.throws(() => read("A\0=\0"), refusal);
+    assert.throws(() => read([0xff, 0xfe, 0, 0], "A\0\0\0"), refusal);
+    assert.throws(() => read([0xfc]), /a\.env contains bytes that are not valid UTF-8/);
   });
 
   it("is split into lines with any line ending", () => {

@@ -140,13 +140,10 @@ describe("the text of Compose files", () => {
   });
 
   it("is rejected with the cause if it cannot be read correctly", () => {
-    assert.match(
-      refusal("services:\n\tweb:\n"),
-      /2:1: YAML must be indented with spaces, not tabs/,
-    );
+    assert.match(refusal("services:\n\tweb:\n"), /2:1: Tabs are not allowed/);
     const tabbed = `x-text: |\n  a\n  \tb\n${service("hostname: a: b")}`;
     assert.match(refusal(tabbed), /7:\d+: (?!.*tabs)/);
-    assert.match(refusal(`\`\`\`yaml\n${text}\`\`\``), /1:1: this is a Markdown fence/);
+    assert.match(refusal(`\`\`\`yaml\n${text}\`\`\``), /1:1: .*reserved character `/);
     assert.match(refusal(service("hostname: a\nhostname: b")), /5:5: duplicate key/);
     assert.match(refusal("- a"), /1:1: a Compose file begins with fields/);
     assert.match(refusal(service("hostname: *none")), /no anchor|Unresolved alias/);

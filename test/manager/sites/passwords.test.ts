@@ -29,7 +29,7 @@ describe("the passwords of a site", () => {
     ["a:{SHA}hush", /not bcrypt/],
     [`a:${"hush".repeat(19)}`, /72 bytes/],
     ["# hush", /1 to 100 lines/],
-    [Buffer.from("a:hush\xe9", "latin1"), /line 1 is not UTF-8/],
+    [Buffer.from("a:hush\xe9", "latin1"), /not valid UTF-8/],
   ] as const)
     it(`refuse ${JSON.stringify(String(data))} without quoting it, and let nobody in`, () => {
       assert.throws(() => usersIn(secretOf(data)), { code: "invalid", message });
