@@ -137,7 +137,7 @@ class PageServer implements AsyncDisposable {
   }
 
   #answer(name: string, url: string): unknown {
-    if (name === "skep/v1/health") return { Findings: findingsIn(this.#swarm), Well: [] };
+    if (name === "skep/v1/health") return { Findings: findingsIn(this.#swarm), Passed: [] };
     if (name === "skep/v1/whoami") return CALLER;
     if (name === "skep/v1/usage") return HOUR;
     if (name === "tasks" && url.includes("filters=")) return this.#swarm.tasks.slice(0, CHANGES);

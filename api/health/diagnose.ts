@@ -99,7 +99,6 @@ export function diagnoseInFull(facts: Facts): Health {
   return {
     Findings: results.flatMap(({ findings }) => findings).toSorted(byLevel),
     Passed,
-    Well: Passed,
     Unknown: unchecked(facts),
   };
 }

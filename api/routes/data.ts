@@ -145,7 +145,6 @@ export const dataRoutes = {
     return json({
       Images: parts.flatMap(({ images }) => images.map(nodeImageJson)),
       SkippedNodes: skippedJson(parts),
-      Unasked: skippedJson(parts),
     });
   },
 
@@ -155,7 +154,6 @@ export const dataRoutes = {
     return json({
       Volumes: parts.flatMap(({ volumes }) => volumes.map(nodeVolumeJson)),
       SkippedNodes: skippedJson(parts),
-      Unasked: skippedJson(parts),
       HasRecords: parts.some(({ hasRecords }) => hasRecords),
     });
   },

@@ -21,7 +21,6 @@ export function networkReportJson({ findings, well, peers }: NetworkReport): Ske
       Next: some(next),
     })),
     Passed: well,
-    Well: well,
     Peers: peers.map((peer) => ({
       NodeID: peer.nodeId,
       Network: peer.network,

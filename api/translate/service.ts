@@ -96,7 +96,6 @@ function backupStatusJson({ backupStatus: status }: Service): Docker.Service["Ba
   return {
     TriedAt: timeText(status.triedAtMs),
     LastSuccessAt,
-    MadeAt: LastSuccessAt,
     Error: some(status.error),
     Warning: some(status.warning),
     NotCopied: some(status.notCopied),

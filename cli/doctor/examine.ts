@@ -56,7 +56,7 @@ export async function examine(
       Evidence: advice ?? messageOf(error),
       Next: isDenied ? `sudo swarm ${command.name()}` : "systemctl status swarmd",
     };
-    return { Findings: [finding], Passed: [], Well: [] };
+    return { Findings: [finding], Passed: [] };
   }
 }
 

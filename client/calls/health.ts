@@ -2,19 +2,18 @@ import type { Health } from "../../contract/api/skep-types.ts";
 import { send, ifFound, type Api } from "../api.ts";
 import { withOneNext } from "../views/findings.ts";
 
-const TOO_OLD: Health = {
+const NOT_SKEP: Health = {
   Findings: [
     {
       Code: "check-failed",
       Level: "warning",
       Subject: { Kind: "cluster", ID: "", Name: "" },
       Cause: "the server does not report its health",
-      Evidence: "it is a swarmd before 0.3.0, or a Docker Engine",
+      Evidence: "it is not swarmd, and may be a Docker Engine",
       Next: "swarm version",
     },
   ],
   Passed: [],
-  Well: [],
 };
 
 /**
@@ -28,8 +27,6 @@ export async function readHealth(
 ): Promise<Health> {
   const query = { fresh: isFresh || undefined, grouped: isGrouped || undefined };
   const health = await ifFound(send(api, "GET /skep/v1/health", { query }));
-  if (!health) return TOO_OLD;
-  const Findings = isGrouped ? health.Findings.map(withOneNext) : health.Findings;
-  // A swarmd of 0.3.0 sends only the deprecated name.
-  return { ...health, Findings, Passed: health.Passed ?? health.Well };
+  if (!health) return NOT_SKEP;
+  return isGrouped ? { ...health, Findings: health.Findings.map(withOneNext) } : health;
 }

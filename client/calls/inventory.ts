@@ -14,19 +14,14 @@ export interface Replica {
   readonly slot: number;
 }
 
-/** A swarmd of 0.3.0 sends only the deprecated name. */
-function withSkipped<T extends SwarmImages | SwarmVolumes>(list: T): T {
-  return { ...list, SkippedNodes: list.SkippedNodes ?? list.Unasked };
-}
-
 /** The images of all nodes, or their copies of the one that `reference` names. */
 export function listImages(api: Requests, reference?: string): Promise<SwarmImages> {
-  return send(api, "GET /skep/v1/images", { query: { reference } }).then(withSkipped);
+  return send(api, "GET /skep/v1/images", { query: { reference } });
 }
 
 /** The volumes of all nodes, or of one. */
 export function listVolumes(api: Requests, query: VolumesQuery): Promise<SwarmVolumes> {
-  return send(api, "GET /skep/v1/volumes", { query }).then(withSkipped);
+  return send(api, "GET /skep/v1/volumes", { query });
 }
 
 /** Removes a volume that nothing uses. */

@@ -178,13 +178,12 @@ async function findPin(
   return isKept ? before : undefined;
 }
 
-/** The manager may be older, or the user may not list images. */
+/** The server may be a Docker Engine, or the user may not list images. */
 const orNothing = onCode(undefined);
 
-/** The nodes' copies of an image; none unless every node could fetch one. */
+/** The nodes' copies of an image. */
 async function copiesOf(api: Requests, reference: string): Promise<readonly NodeImage[]> {
-  const found = await listImages(api, reference).catch(orNothing);
-  return !found || found.SkippedNodes.some(({ IsOlder }) => IsOlder) ? [] : found.Images;
+  return (await listImages(api, reference).catch(orNothing))?.Images ?? [];
 }
 
 /**

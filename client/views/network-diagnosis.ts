@@ -23,7 +23,7 @@ export function lost(who: Examinee, Cause: string, Evidence: string): NodeDiagno
  */
 export function diagnosisOf(
   who: Examinee,
-  { Findings, Passed, Well, Peers }: NetworkReport,
+  { Findings, Passed, Peers }: NetworkReport,
   nameOf: (id: string) => string,
   selfId: string,
 ): NodeDiagnosis {
@@ -37,5 +37,5 @@ export function diagnosisOf(
       Next: isLocal ? named(Next) : `on ${who.name}: ${Next}`,
     };
   });
-  return { ...who, findings, well: Passed ?? Well, peers: Peers };
+  return { ...who, findings, well: Passed, peers: Peers };
 }

@@ -110,16 +110,12 @@ export interface FromNodes {
 
 export interface SwarmImages extends FromNodes {
   readonly Images: readonly NodeImage[];
-  /** @deprecated Use `SkippedNodes`. */
-  readonly Unasked: readonly SkippedNode[];
 }
 
 export interface SwarmVolumes extends FromNodes {
   readonly Volumes: readonly NodeVolume[];
   /** Whether volumes have records, which needs all managers to run 0.4.0 or later. */
   readonly HasRecords?: boolean;
-  /** @deprecated Use `SkippedNodes`. */
-  readonly Unasked: readonly SkippedNode[];
 }
 
 /** A scheduled backup of a volume. */

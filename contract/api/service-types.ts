@@ -76,8 +76,6 @@ export interface Service extends Stored {
   readonly BackupStatus?: {
     readonly TriedAt: string;
     readonly LastSuccessAt?: string;
-    /** @deprecated Use `LastSuccessAt`. */
-    readonly MadeAt?: string;
     readonly Error?: string;
     readonly Warning?: string;
     /** Why a backup is only on the machine of its volume. */

@@ -206,8 +206,6 @@ export interface NetworkReport {
     readonly Next?: string;
   }[];
   readonly Passed: readonly string[];
-  /** @deprecated Use `Passed`. */
-  readonly Well: readonly string[];
   /** Some of the other nodes, and how they answer. */
   readonly Peers: readonly PeerProbe[];
 }
@@ -419,8 +417,6 @@ export interface Health {
   readonly Findings: readonly Finding[];
   /** What was checked and is fine. */
   readonly Passed: readonly string[];
-  /** @deprecated Use `Passed`. */
-  readonly Well: readonly string[];
   /** What was not checked, each with the reason. Missing before 0.4.0. */
   readonly Unknown?: readonly string[];
 }

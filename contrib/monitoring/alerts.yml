@@ -140,7 +140,7 @@ groups:
           runbook: "On a manager: swarm network doctor {{ $labels.instance }}"
 
       - alert: SwarmNetworkDrift
-        expr: increase(swarm_node_network_mended_total[15m]) > 10
+        expr: increase(swarm_node_network_repaired_total[15m]) > 10
         for: 15m
         labels: { severity: warning }
         annotations:

@@ -15,7 +15,7 @@ export function failedCheck(error: unknown): Health {
     Evidence: messageOf(error),
     Next: "swarm doctor",
   };
-  return { Findings: [finding], Passed: [], Well: [] };
+  return { Findings: [finding], Passed: [] };
 }
 
 /** What `swarm doctor` finds on this manager, by code, level and subject. */

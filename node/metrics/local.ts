@@ -33,11 +33,6 @@ export function networkFamilies(counts: NodeNetworkCounts | undefined): readonly
       "Kernel entries that other programs had changed and swarmd restored",
       counts?.mended ?? 0,
     ),
-    counter(
-      "swarm_node_network_mended_total",
-      "Deprecated name of swarm_node_network_repaired_total",
-      counts?.mended ?? 0,
-    ),
     gauge(
       "swarm_node_network_port_troubles",
       "Published ports with a fault that keeps clients from reaching them",

@@ -26,7 +26,7 @@ describe("swarm doctor", () => {
   afterEach(() => api.close());
 
   function doctor(Findings: readonly Finding[], ...flags: readonly string[]) {
-    const json = { Findings, Well: ["disk", "clocks"] };
+    const json = { Findings, Passed: ["disk", "clocks"] };
     api.script(({ path }) => (path === "/skep/v1/health" ? { json } : undefined));
     return runSwarm(["doctor", ...flags], api);
   }
@@ -52,7 +52,7 @@ describe("swarm doctor", () => {
     const answers: Record<string, unknown> = {
       "/skep/v1/health": {
         Findings: [{ ...finding("broken", "hunter2"), Cause: "hunter2" }],
-        Well: [],
+        Passed: [],
       },
       "/nodes": [{ ID: "n1", Spec: { Labels: { a: "hunter2" } }, Description: {}, Status }],
       "/version": { Version: "9.9.9" },
@@ -84,14 +84,14 @@ describe("swarm doctor", () => {
 
   it("tells users below admin which steps need one", async () => {
     for (const Role of ["viewer", "operator", "admin"]) {
-      api.script(() => ({ json: { Role, Findings: [finding("broken")], Well: [] } }));
+      api.script(() => ({ json: { Role, Findings: [finding("broken")], Passed: [] } }));
       const { status, err } = await runSwarm(["doctor"], api);
       assert.deepEqual([status, err.includes("ask an admin")], [2, Role !== "admin"]);
     }
   });
 
   it("says what was not checked, which does not change its status", async () => {
-    const json = { Findings: [], Well: ["disk"], Unknown: ["services (no leader)"] };
+    const json = { Findings: [], Passed: ["disk"], Unknown: ["services (no leader)"] };
     api.script(() => ({ json }));
     const out = "ok       disk\nunknown  services (no leader)\n";
     assert.deepEqual(await runSwarm(["doctor"], api), { status: 0, out, err: "" });
@@ -105,11 +105,11 @@ describe("swarm doctor", () => {
     );
   });
 
-  it("says that a server is too old to report its health", async () => {
+  it("says that a Docker Engine does not report its health", async () => {
     api.script(() => ({ status: 404, json: { message: "page not found" } }));
     const { status, out } = await runSwarm(["doctor"], api);
     assert.equal(status, 1);
-    assert.match(out, /a swarmd before 0\.3\.0/);
+    assert.match(out, /Docker Engine/);
   });
 
   it("tells a user without a swarmd to ask root's", async () => {

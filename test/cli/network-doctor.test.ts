@@ -44,8 +44,8 @@ describe("swarm network doctor", () => {
   afterEach(() => api.close());
 
   it("lists every node, with commands for the node that they belong to", async () => {
-    reports[`GET ${ONE}`] = { Findings: [SILENT], Well: ["names"], Peers: [] };
-    reports[`GET ${TWO}`] = { Findings: [CLOSED], Well: [], Peers: [] };
+    reports[`GET ${ONE}`] = { Findings: [SILENT], Passed: ["names"], Peers: [] };
+    reports[`GET ${TWO}`] = { Findings: [CLOSED], Passed: [], Peers: [] };
     api.objects.nodes.push(node(THREE, "machine3", { State: "down", Message: "connection lost" }));
     const { out, status } = await runSwarm(["network", "doctor"], api);
     assert.deepEqual(out.split("\n"), [
@@ -68,7 +68,7 @@ describe("swarm network doctor", () => {
       { ...PEER, NodeID: TWO, Network: "blue", Lost: 1, Latency: 1.5e6, MTU: 1_350 },
       { ...PEER, NodeID: TWO, Network: "green", Lost: 0, Latency: 1e6, MTU: 0 },
     ];
-    reports[`GET ${ONE}`] = { Findings: [], Well: ["names"], Peers: peers };
+    reports[`GET ${ONE}`] = { Findings: [], Passed: ["names"], Peers: peers };
     const { out, status } = await runSwarm(["network", "doctor", "machine1"], api);
     const cells = out.split("\n").map((line) => line.split(/ {2,}/));
     assert.equal(status, 0);
@@ -83,7 +83,7 @@ describe("swarm network doctor", () => {
   });
 
   it("repairs only on request, and succeeds if no fault remains", async () => {
-    reports[`POST ${TWO}`] = { Findings: [MENDED], Well: [], Peers: [] };
+    reports[`POST ${TWO}`] = { Findings: [MENDED], Passed: [], Peers: [] };
     const { out, status } = await runSwarm(["network", "doctor", "machine2", "--fix"], api);
     assert.equal(out, "repaired  an entry is missing: found nothing\n");
     assert.equal(status, 0);
@@ -97,7 +97,7 @@ describe("swarm network doctor", () => {
   });
 
   it("reports why a node cannot be queried, and prints JSON", async () => {
-    reports[`GET ${TWO}`] = { Findings: [], Well: ["names"], Peers: [] };
+    reports[`GET ${TWO}`] = { Findings: [], Passed: ["names"], Peers: [] };
     const { out, status } = await runSwarm(["network", "doctor", "-o", "json"], api);
     assert.equal(status, 1);
     const { Nodes } = JSON.parse(out) as { Nodes: { Hostname: string; Findings: object[] }[] };
@@ -113,7 +113,7 @@ describe("swarm network doctor", () => {
 
   it("asks a worker only about itself", async () => {
     api.info = { Name: "machine1", Swarm: { NodeID: ONE, ControlAvailable: false } };
-    reports["GET self"] = { Findings: [CLOSED], Well: [], Peers: [] };
+    reports["GET self"] = { Findings: [CLOSED], Passed: [], Peers: [] };
     const { out } = await runSwarm(["network", "doctor"], api);
     assert.match(out, /^broken {3}the firewall drops .* Next: ufw allow 4789\/udp$/m);
   });

@@ -240,7 +240,7 @@ describe("swarm top without a terminal", () => {
       };
       engine.script(({ path }) => {
         if (path === "/skep/v1/stats") return { raw: Buffer.from(sample(1) + sample(2)) };
-        if (path === "/skep/v1/health") return { json: { Findings: [unscheduled], Well: [] } };
+        if (path === "/skep/v1/health") return { json: { Findings: [unscheduled], Passed: [] } };
         if (path.endsWith("/why")) return { json: { SmallestChange: "add a node" } };
         return undefined;
       });

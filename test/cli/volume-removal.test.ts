@@ -30,7 +30,7 @@ describe("commands that remove data", () => {
     api = await FakeDockerApi.open();
     [removed, refused] = [[], ""];
     api.script(({ method, path, query }) => {
-      if (path === "/skep/v1/volumes") return { json: { Volumes: VOLUMES, Unasked: [] } };
+      if (path === "/skep/v1/volumes") return { json: { Volumes: VOLUMES, SkippedNodes: [] } };
       if (method !== "DELETE") return undefined;
       const name = path.split("/").at(-1) ?? "";
       if (name === refused) return { status: 409, json: { message: `${name} has changed` } };

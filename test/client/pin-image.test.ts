@@ -130,7 +130,7 @@ describe("an image that is in no registry", () => {
 
   /** The image of a service that had `before` and is updated to the tag. `pinned` are the copies of `before`. */
   async function updated(
-    { Images = [] as object[], Unasked = [] as object[] },
+    { Images = [] as object[], SkippedNodes = [] as object[] },
     before = "other",
     pinned: object[] = [],
     kept: object[] = [],
@@ -141,7 +141,7 @@ describe("an image that is in no registry", () => {
       if (path.startsWith("/distribution/")) return { status: 500, json: { message: "refused" } };
       if (path === "/skep/v1/images/kept") return { json: kept };
       if (path !== "/skep/v1/images") return undefined;
-      return { json: { Images: query["reference"] === IMAGE ? Images : pinned, Unasked } };
+      return { json: { Images: query["reference"] === IMAGE ? Images : pinned, SkippedNodes } };
     });
     const TaskTemplate = { ContainerSpec: { Image: before } };
     const Spec = { Name: "web", TaskTemplate, Mode: { Replicated: { Replicas: 1 } } };
@@ -190,7 +190,6 @@ describe("an image that is in no registry", () => {
   for (const [why, found] of Object.entries({
     "a node has pulled the name": { Images: [copy("2"), copy("1", { Digests: ["web@sha256:9"] })] },
     "architectures differ": { Images: [copy("2"), copy("1", { Architecture: "arm64" })] },
-    "a node is older": { Images: [copy("2")], Unasked: [{ IsOlder: true }] },
   }))
     it(`keeps its tag if ${why}`, async () => assert.equal(await updated(found), IMAGE));
 });

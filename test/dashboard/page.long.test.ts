@@ -319,7 +319,7 @@ describe("the dashboard in a browser", function () {
     const Cause = "the firewall drops VXLAN packets of other nodes";
     const finding = { Level: "broken", Cause, Evidence: "DROP", Next: "ufw allow 4789/udp" };
     await page.route("**/api/skep/v1/nodes/*/networks*", (route) =>
-      route.fulfill({ json: { Findings: [finding], Well: [], Peers: [] } }),
+      route.fulfill({ json: { Findings: [finding], Passed: [], Peers: [] } }),
     );
     await page.goto(`${address}#/networks`);
     await page.getByRole("row", { name: "backend 10.7.0.0/28" }).waitFor();

@@ -119,7 +119,7 @@ const ANSWERS: Readonly<Record<string, unknown>> = {
   "GET /version": { Version: "28", Components: [] },
   "GET /volumes": { Volumes: [] },
   "GET /containers/json": [],
-  "GET /v1/health": { Findings: [], Well: ["all"] },
+  "GET /v1/health": { Findings: [], Passed: ["all"] },
   "GET /v1/host": { ReplacedStates: [] },
   "GET /unlockkey": { UnlockKey: "SWMKEY-1-abc" },
   "GET /v1/volumes": {

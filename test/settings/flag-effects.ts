@@ -256,7 +256,7 @@ export const FLAG_EFFECTS: Readonly<Record<string, Effects>> = {
     "--client-auth post": "ClientAuth:post",
   },
   "dashboard | --url": { "--origin https://a.test": "Origin:https://a.test" },
-  doctor: answer("Well"),
+  doctor: answer("Passed"),
   status: answer("Summary"),
   history: { ...list("Name", "web"), "--limit 7": "limit:7" },
   "image ls": list("Name", "app:1", "1d"),

@@ -36,7 +36,6 @@ function jsonOf({ nodes }: Examined): object {
       Hostname: name,
       Findings: findings.map((one) => (one.Level === "mended" ? { ...one, Repaired: true } : one)),
       Passed: well,
-      Well: well,
       Peers: peers,
     })),
   };

@@ -91,7 +91,7 @@ describe("the checks of nodes and managers", () => {
       "warning: on host-m3: nc -vz m2 2378",
     ]);
     const five = [...managers, manager("m4"), manager("m5")];
-    assert.match(diagnose({ ...WELL, managers: five }).Well.join(), /2 more may fail/);
+    assert.match(diagnose({ ...WELL, managers: five }).Passed.join(), /2 more may fail/);
   });
 
   it("name the nodes that the next election may cut off, and then promise no spare manager", () => {
@@ -104,7 +104,7 @@ describe("the checks of nodes and managers", () => {
     const { steps, text } = found({ managers, nodes });
     assert.deepEqual(steps, ["warning: on host-w1: nc -vz m2 2377"]);
     assert.match(text, /^host-w1, host-w2 cannot reach manager host-m2, and would be cut off/);
-    assert.doesNotMatch(diagnose({ ...WELL, managers, nodes }).Well.join(), /more may fail/);
+    assert.doesNotMatch(diagnose({ ...WELL, managers, nodes }).Passed.join(), /more may fail/);
   });
 
   it("do not call a node switched off that answers a follower", () => {
@@ -166,7 +166,7 @@ describe("the checks of nodes and managers", () => {
   });
 
   it("find nothing in a healthy swarm, and list what was checked", () => {
-    const { Findings: findings, Well: well } = diagnose(WELL);
+    const { Findings: findings, Passed: well } = diagnose(WELL);
     assert.deepEqual(findings, []);
     assert.match(well.join(), /quorum \(3 of 3 managers are up, 2 needed: 1 more may fail\)/);
   });
@@ -373,7 +373,7 @@ describe("the checks of nodes and managers", () => {
     const leader = { ...node("m1"), ManagerStatus: { Leader: true } } as Node;
     const before = diagnose({ ...WELL, managers, nodes: [leader, node("m2"), node("m3")] });
     assert.deepEqual(before.Findings, []);
-    assert.doesNotMatch(before.Well.join(), /clocks/);
+    assert.doesNotMatch(before.Passed.join(), /clocks/);
     const nodes = [leader, ailing("m2", "Clock", "clock-skew"), node("m3")];
     assert.deepEqual(found({ managers, nodes }).steps, [
       "warning: on host-m2: timedatectl set-ntp true",
@@ -388,7 +388,7 @@ describe("the checks of nodes and managers", () => {
   it("report nothing unchecked as healthy, and say why it was not checked", () => {
     const seen = (facts: Partial<Facts>) => {
       const addressUsage = { Networks: [], Pools: [] };
-      const { Well, Unknown } = diagnose({
+      const { Passed, Unknown } = diagnose({
         ...WELL,
         tasks: [],
         receivers: [],
@@ -396,7 +396,7 @@ describe("the checks of nodes and managers", () => {
         addressUsage,
         ...facts,
       });
-      return { well: Well.map((text) => text.split(" ")[0]).join(" "), unknown: Unknown };
+      return { well: Passed.map((text) => text.split(" ")[0]).join(" "), unknown: Unknown };
     };
     const local = "membership quorum ports logs clocks disk";
     assert.deepEqual(seen({}), {
@@ -414,8 +414,11 @@ describe("the checks of nodes and managers", () => {
     const worker = { ...WELL.swarm, ControlAvailable: false };
     assert.match(seen({ swarm: worker }).unknown?.join() ?? "", /other nodes .* on a manager/);
     assert.doesNotMatch(seen({ nodes: [ailing("m2", "Disk", "disk-full")] }).well, /disk/);
-    const { Well } = diagnose({ ...WELL, managers: [manager("m1"), manager("m2"), silent("m3")] });
-    assert.match(Well.join(), /logs \(2 of 3 managers\),clocks \(2 of 3 managers\)/);
+    const { Passed } = diagnose({
+      ...WELL,
+      managers: [manager("m1"), manager("m2"), silent("m3")],
+    });
+    assert.match(Passed.join(), /logs \(2 of 3 managers\),clocks \(2 of 3 managers\)/);
   });
 
   it("report a manager's failing disk once", () => {

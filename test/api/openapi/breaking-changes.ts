@@ -24,8 +24,8 @@ function variantsOf(document: OpenApi, schema: Schema & { const?: string }): rea
 function* ofFields(at: string, [old, now]: Pair<Schema>, context: Context): Iterable<string> {
   for (const [name, schema] of Object.entries(old.properties ?? {})) {
     const kept = now.properties?.[name];
-    if (!kept) yield `${at}.${name}: removed`;
-    else yield* ofSchema(`${at}.${name}`, [schema, kept], context);
+    if (kept) yield* ofSchema(`${at}.${name}`, [schema, kept], context);
+    else if (!schema.deprecated) yield `${at}.${name}: removed`;
   }
   const [needed, given] = context.isRequest ? [now, old] : [old, now];
   for (const name of needed.required ?? [])
@@ -99,7 +99,10 @@ function* ofOperation([old, now]: Pair<Operation>, documents: Pair<OpenApi>): It
   }
 }
 
-/** The changes from `old` to `now` that can break a client. New routes, optional inputs, fields and enum values do not. */
+/**
+ * The changes from `old` to `now` that can break a client. New routes, optional inputs, fields and enum values do not,
+ * nor does the removal of a field that `old` marks as deprecated.
+ */
 export function breakingChanges(old: OpenApi, now: OpenApi): readonly string[] {
   return Object.entries(old.paths).flatMap(([path, operations]) =>
     Object.entries(operations).flatMap(([method, operation]) => {

@@ -37,7 +37,7 @@ describe("/skep/v1/nodes/ID/networks", () => {
 
   it("is answered by the local node, with a repair on request", async () => {
     const finding = { Cause: "an entry is missing", Evidence: "found nothing" };
-    const report = { Passed: ["names"], Well: ["names"], Peers: [] };
+    const report = { Passed: ["names"], Peers: [] };
     const { nodeId } = rig.node.state;
     for (const id of ["self", nodeId])
       assert.deepEqual((await rig.get(`/skep/v1/nodes/${id}/networks`)).json(), {
@@ -56,7 +56,6 @@ describe("/skep/v1/nodes/ID/networks", () => {
     assert.deepEqual((await rig.get("/skep/v1/nodes/machine2/networks")).json(), {
       Findings: [],
       Passed: ["names"],
-      Well: ["names"],
       Peers: [
         {
           NodeID: "n1",

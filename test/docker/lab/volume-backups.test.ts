@@ -76,7 +76,11 @@ describe("docs/volume-backups.md, with a PostgreSQL on three machines", function
     );
     const status = () =>
       swarm(lab, "service", "inspect", "--format", "{{json .BackupStatus}}", "db");
-    await until("a backup is made", async () => (await status()).includes("MadeAt"), 150_000);
+    await until(
+      "a backup is made",
+      async () => (await status()).includes("LastSuccessAt"),
+      150_000,
+    );
     const listed = await example("skep.backup.schedule");
     const row = `^db\\.1/pgdata/(\\w+)\\.tar .* ${await db.home()} +m1 +db\\.1/\\1 +- `;
     assert.match(listed, new RegExp(row, "m"));

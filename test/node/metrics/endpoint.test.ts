@@ -61,7 +61,6 @@ describe("the metrics of a node", () => {
     const found = [...values].filter(([name]) => name.startsWith("swarm_node_network_"));
     assert.deepEqual(Object.fromEntries(found), {
       swarm_node_network_findings: 6,
-      swarm_node_network_mended_total: 4,
       swarm_node_network_repaired_total: 4,
       swarm_node_network_narrow_paths: 8,
       swarm_node_network_silent_paths: 7,
