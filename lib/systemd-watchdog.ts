@@ -2,9 +2,9 @@
  * Lets systemd restart this process when it hangs.
  *
  * The units have no `WatchdogSec`. That timer keeps running while a machine is frozen, paused or in suspend-to-idle, and
- * then races with the process's next ping; it would also kill an older version, which sends none. Instead, the process
- * sends heartbeats to a shell, which counts only the time in which one could have been sent, and then tells systemd
- * `WATCHDOG=trigger` (sd_notify(3)). If the shell fails, nothing is killed.
+ * then races with the process's next ping. Instead, the process sends heartbeats to a shell, which counts only the time
+ * in which one could have been sent, and then tells systemd `WATCHDOG=trigger` (sd_notify(3)).
+ * If the shell fails, nothing is killed.
  */
 import type { ChildProcess } from "node:child_process";
 import type { BaseModules } from "./base-modules.ts";

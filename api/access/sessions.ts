@@ -9,7 +9,6 @@ import {
 } from "../../contract/dashboard-login.ts";
 import { assert } from "../../lib/assert.ts";
 import { deadline } from "../../lib/deadline.ts";
-import { isSwarmError } from "../../lib/errors.ts";
 import { tokenText } from "../../contract/token-text.ts";
 import type { Call } from "../../proto/call.ts";
 import { make, type Fields } from "../../proto/codec.ts";
@@ -107,12 +106,7 @@ export class Sessions {
     this.#exchanges++;
     const found = await client.userOf(verifier, search).finally(() => this.#exchanges--);
     const { user, displayName } = found;
-    const holder = { user, groups: await this.#boundGroups(found), providerId };
-    return this.#store({ ...holder, displayName }).catch((error: unknown) => {
-      // Managers of 0.4.0 cannot store the display name, which must not prevent a login.
-      if (!isSwarmError(error, "failed-precondition")) throw error;
-      return this.#store(holder);
-    });
+    return this.#store({ user, groups: await this.#boundGroups(found), providerId, displayName });
   }
 
   async personOf(secrets: SessionSecrets): Promise<Person> {

@@ -120,22 +120,6 @@ function brakeFindings(nodes: readonly Node[]): readonly KnownFinding[] {
   ];
 }
 
-/** Names the ready nodes whose version is too old to report conditions. */
-function unreportedFindings(nodes: readonly Node[]): readonly KnownFinding[] {
-  const older = nodes.filter((node) => node.Status.State === "ready" && !reportsConditions(node));
-  if (older.length === 0) return [];
-  return [
-    {
-      Code: "conditions-unknown",
-      Level: "note",
-      Subject: CLUSTER,
-      Cause: `the engines, disks and memory of some nodes were not checked (${someNames(older)})`,
-      Evidence: "their version of Skep does not report conditions",
-      Next: "swarm upgrade --help",
-    },
-  ];
-}
-
 /** Reports the conditions of every node that is ready. Those of this node are known without a leader. */
 export const conditions: Check = (facts) => {
   const { nodes = [], host, swarm } = facts;
@@ -150,6 +134,6 @@ export const conditions: Check = (facts) => {
   const checked = facts.nodes ? `${nodes.filter(reportsConditions).length} checked` : "this node";
   return {
     well: `conditions (${checked})`,
-    findings: [...brakeFindings(nodes), ...findings, ...unreportedFindings(nodes)],
+    findings: [...brakeFindings(nodes), ...findings],
   };
 };

@@ -101,7 +101,7 @@ function left(
   };
 }
 
-/** No use is recorded for a copy that was left before the upgrade to 0.4.0. */
+/** A copy that the swarm has only found on a node has no recorded use. */
 function lastUseMs({ LastUsedAt, ChangedAt }: NodeVolume): number {
   return Date.parse(LastUsedAt ?? "") || Date.parse(ChangedAt ?? "") || 0;
 }

@@ -78,7 +78,6 @@ function volumeLosses(facts: Facts, contents: OffsiteContents): readonly Loss[] 
 
 /** An image that is lost already has a finding of its own. */
 function imageLosses(facts: Facts, contents: OffsiteContents): readonly Loss[] {
-  if (contents.AreImagesUnknown) return [];
   const names = (facts.keptImages ?? [])
     .filter(({ ID, NodeIDs }) => NodeIDs.length > 0 && !contents.ImageIDs.includes(ID))
     .map(({ Image }) => nameIn(Image) || Image);

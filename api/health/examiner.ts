@@ -111,7 +111,7 @@ async function readVolumes(reader: Reader, nodes: readonly Node[] = []): Promise
   // No node is asked, so one is skipped only if its records cannot be read.
   const [skipped] = found?.SkippedNodes ?? [];
   if (skipped) reader.failures["all records of volumes"] = skipped.Reason;
-  return found?.HasRecords ? found.Volumes : undefined;
+  return found?.Volumes;
 }
 
 /** How far the leader's clock is ahead of this one, if that is more than the error of the measurement. */

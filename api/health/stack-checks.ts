@@ -66,7 +66,7 @@ export const stackNotices: Check = ({ stacks = [], services = [] }) => {
   return { well: "", findings };
 };
 
-/** Two servers of a database on one directory, which a user has agreed to, or an earlier version has deployed. */
+/** Two servers of a database on one directory, even if a user has agreed to that. */
 export const databaseTwins: Check = (facts) => {
   const { services = [] } = facts;
   // Outside Compose mode, services with one volume name may have a copy each, on different nodes.

@@ -55,9 +55,5 @@ export function unchecked(facts: Facts): readonly string[] {
   const denied = Object.entries(parts).flatMap(([what, value]) =>
     value === undefined && !(what in failures) ? [what] : [],
   );
-  const lacksImages = facts.offsiteContents?.AreImagesUnknown && facts.keptImages?.length;
-  return [
-    ...(denied.length === 0 ? [] : [`${denied.join(", ")} (not allowed for your role)`]),
-    ...(lacksImages ? ["whether images are off-site (a manager is older than 0.6.0)"] : []),
-  ];
+  return denied.length === 0 ? [] : [`${denied.join(", ")} (not allowed for your role)`];
 }

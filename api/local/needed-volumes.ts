@@ -19,11 +19,9 @@ export async function neededHere(
     return await node.neededVolumes(name, call.signal);
   } catch (error) {
     if (call.signal.aborted || !isSwarmError(error)) throw error;
-    const why =
-      error.code === "unimplemented" ? "an older version of swarmd runs there" : error.message;
     throw new RequestError(
       503,
-      `nothing was removed: the swarm's leader cannot tell whether a service needs ${name === "" ? "the named volumes" : `volume ${name}`} (${why}). ` +
+      `nothing was removed: the swarm's leader cannot tell whether a service needs ${name === "" ? "the named volumes" : `volume ${name}`} (${error.message}). ` +
         `Try again later, or delete the data anyway with "docker volume rm --force ${name || "VOLUME"}"`,
     );
   }

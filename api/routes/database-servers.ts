@@ -59,6 +59,6 @@ export function mustAddNoDatabaseReplica(
   if (source)
     throw failedPrecondition(
       `the replicas of ${next.Name} would each run a database server on ${source}, which damages it. ` +
-        "If all may write at once, deploy that with swarm up --data share, once the swarm and the command have 0.6.0",
+        "If all may write at once, deploy that with swarm up --data share",
     );
 }

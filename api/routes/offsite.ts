@@ -68,7 +68,7 @@ export const offsiteRoutes = {
   },
 
   "GET /skep/v1/offsite/contents": async ({ control, consistency, call }) => {
-    const { offsite, areImagesUnknown } = await control().getOffsite({ consistency }, call);
+    const { offsite } = await control().getOffsite({ consistency }, call);
     if (!offsite?.spec) return json({ IsSet: false, ImageIDs: [] });
     // These lists have only what the caller may see.
     const { images } = await control().listKeptImages({ consistency }, call);
@@ -87,7 +87,6 @@ export const offsiteRoutes = {
       ImageIDs,
       LackingServiceIDs: some(lacking.map(({ id }) => id)),
       IsRestoring: offsite.isRestoring || undefined,
-      AreImagesUnknown: areImagesUnknown || undefined,
       IsOnOwnDisk: isOnOwnDisk(offsite.spec.repository, mounts) || undefined,
     });
   },

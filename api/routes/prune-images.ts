@@ -34,11 +34,9 @@ async function neededHere({ modules, call }: ApiRequest): Promise<ReadonlySet<st
     return new Set(await node.neededImages(call.signal));
   } catch (error) {
     if (call.signal.aborted || !isSwarmError(error)) throw error;
-    const why =
-      error.code === "unimplemented" ? "an older version of swarmd runs there" : error.message;
     throw new RequestError(
       503,
-      `no image was removed: the swarm's leader cannot tell which ones services need (${why}). ` +
+      `no image was removed: the swarm's leader cannot tell which ones services need (${error.message}). ` +
         'Try again later, or remove single images with "docker image rm"',
     );
   }

@@ -37,7 +37,7 @@ async function visibleReceivers(request: ApiRequest): Promise<readonly ReceiverJ
   return receivers.map(receiverJson).filter(({ Team }) => !person.team || Team === person.team);
 }
 
-/** Limits a member's reference to the team's receivers. A leader of 0.4.0 would not do that. */
+/** Limits a member's reference to the team's receivers. */
 async function ownRef(request: ApiRequest, ref: string): Promise<string> {
   if (!request.person.team) return ref;
   const own = (await visibleReceivers(request)).find(({ ID, Name }) => ID === ref || Name === ref);

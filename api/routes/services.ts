@@ -4,7 +4,6 @@ import { containersOf } from "../../model/containers.ts";
 import { replicasOf } from "../../model/scale.ts";
 import { make, codec } from "../../proto/codec.ts";
 import {
-  NodeRole,
   UpdateServiceRequestRollback,
   type CreateServiceRequest,
   type ListFilter,
@@ -13,7 +12,6 @@ import {
   type ServiceSpec,
   type UpdateServiceRequest,
 } from "../../proto/generated.ts";
-import { unstorable } from "../../proto/storable.ts";
 import { checkHostPorts } from "../access/host-ports.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { commonFilter, parseFilters } from "../filters.ts";
@@ -215,18 +213,6 @@ function readRollback(
   return { rollback: UpdateServiceRequestRollback.NONE, rollbackTo };
 }
 
-/** Whether all other managers can store `JobStatus.is_skipped`. */
-async function canSkipRuns(request: ApiRequest): Promise<boolean> {
-  const filter = make("ListFilter", { roles: [NodeRole.MANAGER] });
-  const managers = { filter, page: null, consistency: request.consistency };
-  const { nodes } = await request.control().listNodes(managers, request.call);
-  const { nodeId } = request.modules.node.localState();
-  return nodes.every(
-    ({ id, description }) =>
-      id === nodeId || !unstorable(description?.storable ?? "").includes("JobStatus.3"),
-  );
-}
-
 /**
  * Reads and admits a request to update a service, or to roll it back. Throws 400, 403 and 404.
  * @param check a further one, of the spec that the service would get
@@ -298,8 +284,8 @@ export const serviceRoutes = {
 
   "GET /skep/v1/services/:id/history": async (request, { id: ref }) => {
     const service = await findService(request, ref);
-    const canSkip = service.jobStatus !== null && (await canSkipRuns(request));
-    return json({ Revisions: revisionsJson(service), ...(canSkip && { CanSkipRun: true }) });
+    const Revisions = revisionsJson(service);
+    return json({ Revisions, ...(service.jobStatus && { CanSkipRun: true }) });
   },
 
   "GET /skep/v1/services/:id/autoscale": async (request, { id: ref }) => {

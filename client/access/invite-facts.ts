@@ -9,7 +9,7 @@ import type {
 import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
 import type { Network, SecretOrConfig, Task } from "../../contract/api/types.ts";
 import type { Site } from "../../contract/sites/site-types.ts";
-import { ifFound, send, type Api } from "../api.ts";
+import { send, type Api } from "../api.ts";
 import { listNetworks } from "../calls/networks.ts";
 import { listTasks } from "../calls/tasks.ts";
 import { stackFilters } from "../stack/stack-objects.ts";
@@ -33,8 +33,7 @@ export interface InviteFacts {
 
 async function readRemoved(api: Api, project: string): Promise<readonly ServiceSpec[]> {
   const removed: ServiceSpec[] = [];
-  // Managers of 0.5.0 keep no records.
-  for (const { Name: name } of (await ifFound(send(api, "GET /skep/v1/stacks"))) ?? [])
+  for (const { Name: name } of await send(api, "GET /skep/v1/stacks"))
     if (name !== project)
       removed.push(
         ...((await send(api, "GET /skep/v1/stacks/:name", { name })).Record?.Removed ?? []),

@@ -1,6 +1,6 @@
 import type { Duplex, Readable, Writable } from "node:stream";
 import { linked, onAbort } from "../../lib/abort.ts";
-import { hasReason, isSwarmError, SwarmError, unavailable } from "../../lib/errors.ts";
+import { SwarmError, unavailable } from "../../lib/errors.ts";
 import {
   encodeFrame,
   EXEC_FRAMES,
@@ -106,17 +106,6 @@ export interface SpecCommand extends ExecMode, Pick<Command, "env"> {
   readonly detached?: { readonly removesFailed: boolean } | undefined;
 }
 
-/** Passes on an error, with advice if it is that of a manager or node that does not know the request. */
-export function refusedByOlder(what: string): (error: unknown) => never {
-  return (error) => {
-    const isNoRoute = isSwarmError(error, "not-found") && !hasReason(error, "no-such-object");
-    if (!isNoRoute && !isSwarmError(error, "unimplemented") && !hasReason(error, "unknown-request"))
-      throw error;
-    const text = `${error.message}. ${what} needs swarmd 0.6.0 or later. See: swarm version`;
-    throw new SwarmError(error.code, text, { details: error.details });
-  };
-}
-
 /** Like {@link startRun}, with the volumes of the service that the spec names. That service need not exist, and is not changed. */
 export function startSpecRun(
   api: Pick<Api, "upgrade">,
@@ -130,9 +119,9 @@ export function startSpecRun(
     ...(detached && { Detach: true, RemovesFailed: detached.removesFailed }),
   };
   const body = { Spec: spec, Env: env, Stdin: stdin, Tty: tty, Rows, Columns, ...extras };
-  return api
-    .upgrade(callTo("POST /skep/v1/services/run", { body, headers: { [CLIENT_HEADER]: client } }))
-    .catch(refusedByOlder("This kind of run"));
+  return api.upgrade(
+    callTo("POST /skep/v1/services/run", { body, headers: { [CLIENT_HEADER]: client } }),
+  );
 }
 
 /** Well below the limits of a frame, and of the message in which it goes on to the node. */

@@ -1,29 +1,20 @@
-/** What moves and drains would copy and leave behind. Undefined with 0.3.0 managers, which cannot plan this. */
+/** What moves and drains would copy and leave behind. */
 import type { MovesPlan } from "../../contract/api/data-types.ts";
-import { hasReason } from "../../lib/errors.ts";
 import { send, type Requests } from "../api.ts";
 import type { Replica } from "./inventory.ts";
-
-function ifUnknown(error: unknown): undefined {
-  if (!hasReason(error, "unknown-request")) throw error;
-}
 
 /** The move of a replica to the node `to`, or else to the best one. Throws what would prevent it. */
 export function planMove(
   api: Requests,
   { service, slot }: Replica,
   to: string | undefined,
-): Promise<MovesPlan | undefined> {
+): Promise<MovesPlan> {
   const input = { id: service, query: { slot, node: to } };
-  return send(api, "GET /skep/v1/services/:id/move-plan", input).catch(ifUnknown);
+  return send(api, "GET /skep/v1/services/:id/move-plan", input);
 }
 
 /** The drain of a node, with or without the moves of its data. */
-export function planDrain(
-  api: Requests,
-  node: string,
-  withData: boolean,
-): Promise<MovesPlan | undefined> {
+export function planDrain(api: Requests, node: string, withData: boolean): Promise<MovesPlan> {
   const input = { id: node, query: { withData } };
-  return send(api, "GET /skep/v1/nodes/:id/drain-plan", input).catch(ifUnknown);
+  return send(api, "GET /skep/v1/nodes/:id/drain-plan", input);
 }

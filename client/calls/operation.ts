@@ -3,7 +3,7 @@ import type { Duplex } from "node:stream";
 import { linked, onAbort } from "../../lib/abort.ts";
 import type { WorkProgress } from "../../contract/api/data-types.ts";
 import { CLIENT_HEADER } from "../../contract/api/extensions.ts";
-import { hasReason, isSwarmError, SwarmError } from "../../lib/errors.ts";
+import { SwarmError } from "../../lib/errors.ts";
 import { encodeFrame, EXEC_FRAMES, EXEC_PAYLOAD_BYTES_MAX } from "../../lib/frames.ts";
 import { write } from "../../lib/stream-write.ts";
 import { callTo, type Api, type Call, type Input } from "../api.ts";
@@ -45,11 +45,7 @@ export async function* operation(
   { bytes, image }: Uploads = {},
 ): AsyncIterable<Uint8Array> {
   const headers = { [CLIENT_HEADER]: client };
-  const socket = await api.upgrade({ ...call, headers }).catch((cause: unknown) => {
-    if (!isSwarmError(cause) || !hasReason(cause, "unknown-request")) throw cause;
-    const text = `${cause.message}: a manager is too old for this command. Upgrade all managers`;
-    throw new SwarmError(cause.code, text, { cause, details: cause.details });
-  });
+  const socket = await api.upgrade({ ...call, headers });
   using link = linked(signal);
   onAbort(link.signal, () => socket.destroy());
   const upload = (chunks: AsyncIterable<Uint8Array> | undefined): void => {

@@ -1,10 +1,8 @@
 /** Reads what `statusOf` needs. What cannot be read becomes a finding, and does not hide the rest. */
 import type { Finding, Health } from "../../contract/api/skep-types.ts";
 import { ruleOf } from "../../contract/node-conditions.ts";
-import { localPathOf } from "../../contract/offsite/repository.ts";
 import { messageOf, SwarmError } from "../../lib/errors.ts";
-import { ifFound, send, type Requests } from "../api.ts";
-import type { OffsiteReach } from "../views/last-backup.ts";
+import { send, type Requests } from "../api.ts";
 import type { StatusFacts } from "../views/status.ts";
 
 /** The manager's own copy, which it has without a quorum too. */
@@ -45,15 +43,6 @@ export function onlyHealth(health: Health): StatusFacts {
     offsite: none,
     tasks: none,
   };
-}
-
-/** Managers before 0.6.0 tell only admins. */
-async function readOffsite(api: Requests): Promise<OffsiteReach> {
-  const contents = await ifFound(send(api, "GET /skep/v1/offsite/contents", LOCAL));
-  if (contents) return contents;
-  const { Repository, CopiedAt } = (await ifFound(send(api, "GET /skep/v1/offsite", LOCAL))) ?? {};
-  const IsOnOwnDisk = localPathOf(Repository ?? "") !== undefined;
-  return { IsSet: Repository !== undefined, CopiedAt, IsOnOwnDisk };
 }
 
 /**
@@ -97,15 +86,10 @@ export async function readStatusFacts(
   const [services, nodes, sites, stacks, offsite, tasks] = await Promise.all([
     settled("services", send(api, "GET /services", { query: { ...LOCAL.query, status: true } })),
     settled("nodes", send(api, "GET /nodes", LOCAL)),
-    // Older managers have no such routes, and no such objects.
-    settled("the sites", ifFound(send(api, "GET /skep/v1/sites", LOCAL)).then(orNone)),
-    settled("the records of stacks", ifFound(send(api, "GET /skep/v1/stacks", LOCAL)).then(orNone)),
-    settled("what is off-site", readOffsite(api)),
+    settled("the sites", send(api, "GET /skep/v1/sites", LOCAL)),
+    settled("the records of stacks", send(api, "GET /skep/v1/stacks", LOCAL)),
+    settled("what is off-site", send(api, "GET /skep/v1/offsite/contents", LOCAL)),
     node.length > 0 ? settled("tasks", send(api, "GET /tasks", ofNodes)) : [],
   ]);
   return { services, nodes, sites, stacks, offsite, tasks, health: withAdded() };
-}
-
-function orNone<T>(list: readonly T[] | undefined): readonly T[] {
-  return list ?? [];
 }

@@ -21,7 +21,7 @@ type Context = Pick<ServiceContext, "budget" | "isCompose" | "pathOf">;
 const PAIRS = /^(?:environment|labels|sysctls|driver_opts|args|additional_contexts)$/;
 /** Fields that are lists of names, or mappings from names to settings. */
 const NAMES = new Set(["networks", "depends_on"]);
-/** Fields whose keys the user chooses. Outside Compose mode a later service called `test` replaces the earlier, as in 0.4.0. */
+/** Fields whose keys the user chooses. Outside Compose mode a later service called `test` replaces the earlier. */
 const CHOSEN = new Set([...NAMES, "services", "volumes", "secrets", "configs"]);
 /** Fields that are a string or a list of strings; later files append to them. */
 const TEXTS = new Set(["dns", "dns_search", "env_file", "label_file", "tmpfs"]);

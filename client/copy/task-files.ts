@@ -5,7 +5,7 @@ import { linked, onAbort } from "../../lib/abort.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { EXEC_FRAMES } from "../../lib/frames.ts";
 import { callTo, type Api } from "../api.ts";
-import { framesOf, refusedByOlder, sendStdin } from "../calls/exec.ts";
+import { framesOf, sendStdin } from "../calls/exec.ts";
 
 const INFO_BYTES_MAX = 64 << 10;
 
@@ -31,9 +31,7 @@ export function taskFiles(api: Api, target: Target, signal: AbortSignal): TaskFi
     input?: AsyncIterable<Uint8Array>,
   ): AsyncIterable<Uint8Array> {
     const request = { id, query: { container }, body, headers: { [CLIENT_HEADER]: client } };
-    const socket = await api
-      .upgrade(callTo("POST /skep/v1/tasks/:id/archive", request))
-      .catch(refusedByOlder("Copying files"));
+    const socket = await api.upgrade(callTo("POST /skep/v1/tasks/:id/archive", request));
     using link = linked(signal);
     const release = onAbort(signal, () => socket.destroy());
     let failure: unknown;

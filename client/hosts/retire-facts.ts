@@ -3,8 +3,7 @@ import type { KeptImage, MovesPlan, VolumeBackups } from "../../contract/api/dat
 import type { Service } from "../../contract/api/service-types.ts";
 import type { NodeLoss } from "../../contract/api/skep-types.ts";
 import type { Node } from "../../contract/api/types.ts";
-import { failedPrecondition } from "../../lib/errors.ts";
-import { ifFound, send, type Api } from "../api.ts";
+import { send, type Api } from "../api.ts";
 import { planDrain } from "../calls/move-plans.ts";
 import { readNodeData, readSetAside, type NodeData } from "../calls/node-data.ts";
 import { readRemovalEffects } from "../calls/node-removal.ts";
@@ -42,14 +41,11 @@ async function readData(api: Api, { ID, Status }: Node): Promise<RetireFacts["da
   if (Status.State !== "ready") {
     // Without the volumes, only services with directories are affected.
     const { outcomes } = await readRemovalEffects(api, ID, []);
-    const directories = (await planDrain(api, ID, false))?.Directories ?? [];
+    const directories = (await planDrain(api, ID, false)).Directories ?? [];
     return { ...(await readNodeData(api, ID)), outcomes, directories };
   }
   const plan = await planDrain(api, ID, true);
-  if (plan) return { ...plan, setAside: await readSetAside(api, ID) };
-  throw failedPrecondition(
-    "the leader is too old to say which data the node has. Next: swarm upgrade",
-  );
+  return { ...plan, setAside: await readSetAside(api, ID) };
 }
 
 export function listCountedServices(api: Api): Promise<readonly Service[]> {
@@ -66,11 +62,8 @@ export async function readRetireFacts(api: Api, nodeId: string): Promise<RetireF
     readData(api, node),
     send(api, "GET /skep/v1/volume-backups"),
     send(api, "GET /skep/v1/images/kept"),
-    ifFound(send(api, "GET /skep/v1/offsite/contents")),
+    send(api, "GET /skep/v1/offsite/contents"),
   ]);
-  // Managers of 0.5.0 cannot say, so a repository is trusted only if it is known to be elsewhere.
-  const isRepositoryLocal = offsite
-    ? offsite.IsOnOwnDisk === true
-    : backups.Backups.some(({ StoredOn }) => StoredOn.some(({ NodeID }) => NodeID === "off-site"));
+  const isRepositoryLocal = offsite.IsOnOwnDisk === true;
   return { node, nodes, services, loss, data, backups, images, isRepositoryLocal };
 }

@@ -7,7 +7,7 @@ import { failedPrecondition, messageOf, SwarmError } from "../../lib/errors.ts";
 import { readIfThere } from "../../lib/read-if-there.ts";
 import type { Snapshot } from "./core/snapshot.ts";
 
-/** Format 2 has added the route `restore-skep`. The other routes are still written as 1, which 0.3.0 can continue. */
+/** Format 2 adds the route `restore-skep`. */
 const FORMAT = 2;
 
 /** `restore` returns to a Docker swarm that still exists, and `restore-skep` to such a swarm of Skep. */
@@ -86,8 +86,7 @@ export class Journal {
 
   /** The record is durable when this resolves. */
   write(record: MoveRecord): Promise<void> {
-    const version = record.route === "restore-skep" ? FORMAT : 1;
-    return replaceFile(this.path, `${JSON.stringify({ version, ...record }, null, 2)}\n`);
+    return replaceFile(this.path, `${JSON.stringify({ version: FORMAT, ...record }, null, 2)}\n`);
   }
 
   remove(): void {

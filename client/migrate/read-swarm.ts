@@ -82,7 +82,7 @@ export function anonymousMounts({
   );
 }
 
-/** The volumes of the engines, as Skep lists them. Docker, and Skep before 0.3.0, do not have the route. */
+/** The volumes of the engines, as Skep lists them. Docker does not have the route. */
 export async function engineVolumes(manager: Api): Promise<readonly NodeVolume[]> {
   const found = await ifFound(listVolumes(manager, { size: false }));
   return found?.Volumes.filter(({ Runtime }) => Runtime === "docker") ?? [];

@@ -138,7 +138,7 @@ const TO_DOCKER: Readonly<Record<Phase, readonly Step[]>> = {
       (move) => leave(move, all(move), "skep"),
       (move) => join(move, all(move)),
     ],
-    // A move that 0.3.0 has begun has not provided the images.
+    // A resumed journal may have no `images` yet.
     ["Starting the services in Docker", attempt(provideImages), restoreNeededRoles, ...START],
     ["Restoring the roles of the nodes", ...RESTORE_NODES],
     VERIFY,

@@ -25,7 +25,7 @@ const CODE_BY_STATUS: Readonly<Record<number, ErrorCode>> = {
 /** Codes that the status does not tell: Docker answers them with 500. */
 const CODES_OF_500: readonly ErrorCode[] = ["out-of-sequence", "no-leader", "deadline"];
 
-/** What the messages of Docker, and of releases before 0.4.0, mean. Named groups become details. */
+/** What the messages of Docker mean, which sends no `Skep-Error` header. Named groups become details. */
 const DETAILS_BY_TEXT: readonly (readonly [RegExp, ErrorDetails])[] = [
   [/update out of sequence/, { code: "out-of-sequence" }],
   [/does not have a leader/, { code: "no-leader" }],
@@ -38,7 +38,7 @@ const DETAILS_BY_TEXT: readonly (readonly [RegExp, ErrorDetails])[] = [
   [/(?<kind>service|secret|config|network) \S+ already exists$/, { reason: "name-taken" }],
   [/could not (?:choose an IP address|find the system's IP)/, { reason: "no-advertise-address" }],
   [/does not have a previous spec$/, { reason: "no-previous-spec" }],
-  [/^page not found|unknown kind of request/, { reason: "unknown-request" }],
+  [/^page not found/, { reason: "unknown-request" }],
   [/^(?<kind>join token|\w+) (?<name>.+) not found$/, { reason: "no-such-object" }],
   [/must be demoted to worker before removal$/, { reason: "node-is-manager" }],
   [/is not down and can't be removed$/, { reason: "node-not-down" }],
@@ -69,7 +69,6 @@ const REASON_BY_ERRNO: Readonly<Record<string, string>> = {
 export function refused(status: number, body: string, header = ""): SwarmError {
   const text = translated(messageIn(body) || `HTTP status ${status}`);
   const sent: ErrorDetails = Object.fromEntries(new URLSearchParams(header));
-  // A manager passes on the errors of an older leader with a code, but without a reason.
   const { code, ...details } = sent.reason ? sent : { ...detailsInText(text), ...sent };
   const known = CODES_OF_500.find((one) => one === code) ?? CODE_BY_STATUS[status] ?? "internal";
   return new SwarmError(known, withNextStep(text, details), { details });

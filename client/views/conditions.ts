@@ -1,9 +1,5 @@
 import type { Node, NodeCondition } from "../../contract/api/types.ts";
 import { conditionText } from "../../contract/node-conditions.ts";
-import { nodeVersion } from "./node-versions.ts";
-
-/** The versions that report no conditions. */
-const SILENT_VERSION = /^0\.[123]\./;
 
 /** The node's problems, excluding checks that it could not run. */
 export function troublesOf({ Status }: Node): readonly NodeCondition[] {
@@ -12,7 +8,7 @@ export function troublesOf({ Status }: Node): readonly NodeCondition[] {
 
 /** Whether a node without conditions has checked that it has none. */
 export function reportsConditions(node: Node): boolean {
-  return node.Status.State === "ready" && !SILENT_VERSION.test(nodeVersion(node));
+  return node.Status.State === "ready";
 }
 
 export function conditionLine({ Reason, Subject, Detail }: NodeCondition): string {

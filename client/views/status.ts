@@ -27,7 +27,6 @@ export interface StatusFacts {
   readonly sites: readonly Site[] | undefined;
   /** With `grouped`. */
   readonly health: Health | undefined;
-  /** Empty for managers before 0.6.0. */
   readonly stacks: readonly StackRecord[] | undefined;
   readonly offsite: OffsiteReach | undefined;
   /** At least the running tasks of the nodes that have findings. */
@@ -50,7 +49,7 @@ export interface ProjectStatus {
   readonly Sites: readonly Pick<Site, "URL" | "State">[];
   /** Its published ports. */
   readonly Ports: readonly number[];
-  /** Absent for a service outside projects, and until a project is deployed with 0.6.0 or later. */
+  /** Absent for a service outside projects, and for a project whose record has no release. */
   readonly Release?: StackRelease | undefined;
   readonly Backup: LastBackup;
   readonly Services: readonly ServiceHealth[];

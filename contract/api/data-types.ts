@@ -46,7 +46,7 @@ export type VolumeTrouble = "left" | "unclear" | "deleted" | "node-removed" | "d
 /** `outdated` copies are removed by `swarm volume prune`, and `unused` ones with `--all`. */
 export type PruneClass = "outdated" | "unused";
 
-/** A copy of a volume. The optional fields are missing in answers of 0.3.0. */
+/** A copy of a volume. */
 export interface NodeVolume {
   readonly NodeID: string;
   readonly Name: string;
@@ -99,7 +99,7 @@ export interface NodeVolume {
 export interface SkippedNode {
   readonly NodeID: string;
   readonly Reason: string;
-  /** Whether its swarmd is too old for the request. */
+  /** @deprecated Always false. */
   readonly IsOlder: boolean;
 }
 
@@ -114,7 +114,7 @@ export interface SwarmImages extends FromNodes {
 
 export interface SwarmVolumes extends FromNodes {
   readonly Volumes: readonly NodeVolume[];
-  /** Whether volumes have records, which needs all managers to run 0.4.0 or later. */
+  /** @deprecated Always true. */
   readonly HasRecords?: boolean;
 }
 
@@ -127,17 +127,17 @@ export interface VolumeBackup {
   readonly CreatedAt: string;
   readonly Size: number;
   readonly IsEncrypted: boolean;
-  /** `SERVICE.SLOT/TIME`: the backups of all volumes of the replica, from one moment. Absent for backups before 0.5.0. */
+  /** `SERVICE.SLOT/TIME`: the backups of all volumes of the replica, from one moment. Absent if the volume was saved by itself. */
   readonly Set?: string;
   /** True if a volume of that set has no backup, so that the set is never restored. */
   readonly IsSetIncomplete?: boolean;
-  /** The lineage of the data, and the host name of the volume's node. Skep 0.3.0 noted neither. */
+  /** The lineage of the data, and the host name of the volume's node. Empty if the backup does not record them. */
   readonly DataID: string;
   readonly SourceNode: string;
   readonly StoredOn: readonly BackupPlace[];
-  /** True if a user asked for it. Absent for the schedule's, and for all before 0.6.0. */
+  /** True if a user asked for it. Absent for the schedule's. */
   readonly IsRequested?: boolean;
-  /** Why it is kept, such as `daily` or `minimum age`. Absent if it is about to expire, or the leader is older than 0.6.0. */
+  /** Why it is kept, such as `daily` or `minimum age`. Absent if it is about to expire. */
   readonly KeptFor?: string;
 }
 
@@ -221,7 +221,7 @@ export interface MovesPlan {
     readonly LeavesData: boolean;
   }[];
   readonly Left: readonly LeftData[];
-  /** For a drain: the bind mounts' directories whose current data is on the node, even if no service mounts them now. Since 0.6.0; missing if there are none. */
+  /** For a drain: the bind mounts' directories whose current data is on the node, even if no service mounts them now. Missing if there are none. */
   readonly Directories?: readonly string[];
 }
 

@@ -34,7 +34,6 @@ export type FindingCode =
   | "node-cut-off"
   | "many-nodes-silent"
   | "many-engines-failed"
-  | "conditions-unknown"
   | "node-unreachable"
   | "access-port-failed"
   | "address-lost"

@@ -55,7 +55,7 @@ export interface OffsiteContents {
   readonly LackingServiceIDs?: readonly string[] | undefined;
   /** Set while the swarm is being restored from the repository. The other fields then describe the lost swarm. */
   readonly IsRestoring?: boolean | undefined;
-  /** Set while a manager is older than 0.6.0. `ImageIDs` then says nothing. */
+  /** @deprecated Never set. */
   readonly AreImagesUnknown?: boolean | undefined;
   /** Set if the repository is a directory that the answering manager does not have on a network file system. */
   readonly IsOnOwnDisk?: boolean | undefined;

@@ -52,7 +52,7 @@ export interface Service extends Stored {
   readonly PreStart?: { readonly Step: string; readonly Job: string; readonly Error?: string };
   /** Set on such a job: the ID of the service that it belongs to. */
   readonly StepOf?: string;
-  /** Since when its backup schedule counts. Absent if an earlier version has set it and made a backup. */
+  /** Since when its backup schedule counts. If absent, it counts from the last backup. */
   readonly BackupScheduleSetAt?: string;
   /** What its spec does not show about its backups. */
   readonly BackupCoverage?: {

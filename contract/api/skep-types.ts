@@ -25,7 +25,7 @@ export interface Revision extends Origin {
 /** Response of `GET /skep/v1/services/ID/history`, the newest revision last. */
 export interface Revisions {
   readonly Revisions: readonly Revision[];
-  /** Set for a job if a rollback accepts `skipRun`, which needs all managers to run 0.5.0 or later. */
+  /** Set for a job, whose rollback accepts `skipRun`. */
   readonly CanSkipRun?: boolean;
 }
 
@@ -100,11 +100,11 @@ export interface TaskVerdicts {
   readonly State: string;
   readonly Message: string;
   readonly Err: string;
-  /** What it waits for, for people. Absent if it does not wait, and from 0.3.0. */
+  /** What it waits for, for people. Absent if it does not wait. */
   readonly WaitsFor?: string;
   /** Empty when the task fits somewhere. */
   readonly SmallestChange: string;
-  /** Published ports of the service that cannot be reached, with the reason. Managers of earlier versions omit it. */
+  /** Published ports of the service that cannot be reached, with the reason. */
   readonly PortTroubles?: readonly string[];
   readonly Nodes: readonly NodeVerdict[];
 }
@@ -238,11 +238,10 @@ export interface Host {
   readonly StateDir: string;
   /** Directories of the Raft states that repairs have replaced, the newest last. */
   readonly ReplacedStates: readonly string[];
-  /** Those of `rsync` and GNU's `tar` that the machine lacks. Absent from 0.3.0. */
+  /** Those of `rsync` and GNU's `tar` that the machine lacks. */
   readonly MissingDataTools?: readonly string[];
-  /** `apt`, `dnf` or `zypper`; empty for any other. Absent from 0.4.0. */
+  /** `apt`, `dnf` or `zypper`; empty for any other. */
   readonly PackageManager?: string;
-  /** Absent from 0.3.0. */
   readonly LostAddresses?: readonly LostAddress[];
   /** Flags of swarmd whose addresses the machine does not have yet. */
   readonly AwaitedListeners?: readonly { readonly Flag: string; readonly Address: string }[];
@@ -251,7 +250,7 @@ export interface Host {
   /** For how many nanoseconds the node has had no session with a leader; absent while it has one. */
   readonly Disconnected?: number;
   readonly Disk: Disk;
-  /** Absent outside a swarm, and from 0.3.0. */
+  /** Absent outside a swarm. */
   readonly Conditions?: readonly NodeCondition[];
   /** Absent when swarmd uses no Docker Engine. An empty version means that the engine does not answer. */
   readonly Engine?: {
@@ -417,7 +416,7 @@ export interface Health {
   readonly Findings: readonly Finding[];
   /** What was checked and is fine. */
   readonly Passed: readonly string[];
-  /** What was not checked, each with the reason. Missing before 0.4.0. */
+  /** What was not checked, each with the reason. */
   readonly Unknown?: readonly string[];
 }
 

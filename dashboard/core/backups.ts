@@ -3,7 +3,7 @@ import type { Service } from "../../contract/api/service-types.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import type { State } from "./states.ts";
 
-/** The backups of all volumes of a replica, from one moment. A backup from before 0.5.0 stands alone, and has no `Set`. */
+/** The backups of all volumes of a replica, from one moment. A backup without `Set` stands alone. */
 export interface BackupSet extends VolumeBackup {
   /** `service.slot` */
   readonly replica: string;

@@ -19,7 +19,7 @@ export function volumeTitle(volume: NodeVolume, swarm: Swarm): string {
   return Mount ? `${Mount.Target}${service ? ` of ${service}` : ""} (unnamed)` : "(unnamed)";
 }
 
-/** The configs in which versions before 0.6.0 kept a stack's files, and what its rollback returns to. */
+/** The record of changes is never rewritten, so it still names the configs that held a stack's files and its rollback point. */
 const STACK_CONFIG = /^(.+)\.(compose|previous)\.\d+$/;
 
 /** A line of the history. */

@@ -141,12 +141,7 @@ function bodyOf(draft: Draft): BodyOf<"POST /skep/v1/stacks/:name"> {
 /** The last deployment of a stack. It has no files if none are kept. */
 export async function readBase(name: string, signal: AbortSignal): Promise<KeptStack> {
   const request = send(changeApi(signal), "GET /skep/v1/stacks/:name/files", { name });
-  const base = (await ifFound(request)) ?? NOT_KEPT;
-  if (base.Revision) return base;
-  throw new SwarmError(
-    "unimplemented",
-    "This manager is too old to keep the values of a stack that is edited. Next: swarm upgrade",
-  );
+  return (await ifFound(request)) ?? NOT_KEPT;
 }
 
 /** Asks what deploying the draft would change. */

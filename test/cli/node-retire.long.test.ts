@@ -117,7 +117,7 @@ describe("swarm node retire, with real swarmds", () => {
     const api = await apiOf(manager);
     await send(api, "POST /services/create", { body });
     await until(`${Source} is recorded`, async () =>
-      (await planDrain(api, node, false))?.Directories?.includes(Source),
+      (await planDrain(api, node, false)).Directories?.includes(Source),
     );
     await swarm("service rm binds");
     await until("it has stopped", async () => !(await swarm(`node ps ${node}`)).includes("binds"));

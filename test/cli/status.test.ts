@@ -9,14 +9,12 @@ import { blocksOf } from "../docs/blocks.ts";
 import { assertShows } from "../docs/example.ts";
 import { attempts } from "../fakes/attempts.ts";
 import { FakeDockerApi, type Reply } from "../fakes/docker-api.ts";
-import { at, node, NOW } from "../fakes/lists.ts";
-import { answersOf, BAD_MORNING, crashes, HOUR, member, MORNING } from "../fakes/morning.ts";
+import { node, NOW } from "../fakes/lists.ts";
+import { answersOf, BAD_MORNING, crashes, member, MORNING } from "../fakes/morning.ts";
 import { runSwarm, words, type Run } from "./harness.ts";
 import { openProjectRig, type ProjectRig } from "./project-rig.ts";
 
 const SHOWN_WITHIN_MS = 30_000;
-
-const NOT_FOUND = { status: 404, json: { message: "page not found" } };
 
 describe("swarm status", () => {
   let api: FakeDockerApi;
@@ -93,20 +91,6 @@ describe("swarm status", () => {
     assert.doesNotMatch(out, /healthy|ready|is well/);
     const lists = api.requests.filter(({ path }) => !/info|health|whoami|ping/.test(path));
     assert.deepEqual([...new Set(lists.map(({ query }) => query["consistency"]))], ["local"]);
-  });
-
-  it("works with managers of 0.5.0, which tell only admins what is off-site", async () => {
-    const older = (offsite: Reply) =>
-      run("status", answersOf(), {
-        "/skep/v1/stacks": NOT_FOUND,
-        "/skep/v1/offsite/contents": NOT_FOUND,
-        "/skep/v1/offsite": offsite,
-      });
-    const ofAdmin = await older({ json: { Repository: "s3:host/bucket", CopiedAt: at(HOUR) } });
-    assert.match(ofAdmin.out, /^shop +healthy +- +6 hours ago, off-site /m);
-    const ofViewer = await older({ status: 403, json: { message: "needs an admin" } });
-    assert.match(ofViewer.out, /^shop .* 6 hours ago, off-site unknown /m);
-    assert.deepEqual([ofAdmin.status, ofViewer.status], [0, 0]);
   });
 
   it("says where to go outside a swarm, on a worker, and without a swarmd", async () => {

@@ -15,7 +15,7 @@ describe("the error for a refused request", () => {
     );
   });
 
-  it("reads the message of Docker or an older release, which send no header", () => {
+  it("reads the message of Docker, which sends no header", () => {
     const stale = body("rpc error: code = Unknown desc = update out of sequence");
     assert.equal(refused(500, stale).code, "out-of-sequence");
     assert.equal(refused(404, body("page not found")).details.reason, "unknown-request");
@@ -24,10 +24,5 @@ describe("the error for a refused request", () => {
       kind: "join token",
       name: "ci",
     });
-  });
-
-  it("reads the message of an older leader, which arrives with a code only", () => {
-    const error = refused(400, body("unknown kind of request"), "code=invalid");
-    assert.equal(error.details.reason, "unknown-request");
   });
 });

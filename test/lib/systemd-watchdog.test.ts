@@ -220,7 +220,7 @@ describe("the watchdog under systemd", () => {
     assert.equal(clock.pending, 0);
   });
 
-  it("has units without a timer, which would kill an older version, and without core dumps", () => {
+  it("has units without a timer, which would kill swarmd after a pause of the machine, and without core dumps", () => {
     for (const name of ["swarmd", "skep-fabric", "skep-docker"]) {
       const unit = fs.readFileSync(path.join(ROOT, `contrib/systemd/${name}.service`), "utf8");
       const settings = unit.match(/^(?:Watchdog|Notify).*/gm);

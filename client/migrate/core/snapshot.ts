@@ -81,14 +81,14 @@ export interface MovedService {
   readonly isUpdating: boolean;
   /** Paths at which its containers have anonymous volumes. */
   readonly anonymousVolumes: readonly string[];
-  /** Each copy of its local volumes. Journals of 0.3.0 have none. */
+  /** Each copy of its local volumes. @default none */
   readonly copies?: readonly VolumeCopy[];
 }
 
 export interface VolumeCopy {
   readonly volume: string;
   readonly hostname: string;
-  /** As Skep has recorded it. Docker and Skep 0.3.0 record nothing. */
+  /** As Skep has recorded it. Docker records nothing. */
   readonly state?: VolumeState;
 }
 

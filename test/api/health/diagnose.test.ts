@@ -346,7 +346,6 @@ describe("the checks of nodes and managers", () => {
     assert.deepEqual(text.split("\n"), [
       `manager m2 runs another version: it runs 0.2.0, this node ${own}`,
       `another version runs on w2: it is 0.3.0+99887766, this node runs ${own}`,
-      "the engines, disks and memory of some nodes were not checked (m2, w1, w2): their version of Skep does not report conditions",
     ]);
   });
 

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { disasterLosses } from "../../../api/health/disaster-checks.ts";
 import type { Facts } from "../../../api/health/facts.ts";
-import { unchecked } from "../../../api/health/unchecked.ts";
 import { isOnOwnDisk } from "../../../api/routes/offsite.ts";
 import { CHANGED_FILES_LABEL } from "../../../contract/api/labels.ts";
 import type { Mount, Service, ServiceSpec } from "../../../contract/api/service-types.ts";
@@ -137,18 +136,6 @@ describe("the finding not-off-site", () => {
       assert.match(said(own).join(), /^all copies .* own disk\): swarm backup offsite set --help$/);
     for (const away of ["/mnt/nas/repo", "local:/mnt/nas", "sftp:host:/srv/repo"])
       assert.deepEqual(said(away), []);
-  });
-
-  it("leaves images unchecked while a manager cannot store which are off-site", () => {
-    const offsiteContents = { ...COPIED, ImageIDs: [], AreImagesUnknown: true };
-    const facts = { keptImages: [image("shop")], offsiteContents };
-    assert.deepEqual(findings(facts), []);
-    const manager = {
-      ...facts,
-      swarm: { ControlAvailable: true },
-      failures: {},
-    } as unknown as Facts;
-    assert.match(unchecked(manager).join(), /whether images are off-site/);
   });
 
   it("repeats no other finding", () => {

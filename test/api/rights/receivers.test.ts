@@ -81,7 +81,7 @@ describe("the receivers of teams", () => {
     await send(blue, "DELETE /skep/v1/receivers/:id", { id: "x" });
   });
 
-  it("have no URL in the field that 0.4.0 reads", () => {
+  it("have no URL in the field of the admins' receivers", () => {
     assert.equal(swarm.cluster.store.view.receiver.resolve("red").url, "");
   });
 

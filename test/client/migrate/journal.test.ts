@@ -23,7 +23,7 @@ describe("migrate: the journal", () => {
   });
   afterEach(() => fs.rmSync(path.dirname(file), { recursive: true }));
 
-  it("opens format 1, and writes it with owner-only permissions", async () => {
+  it("opens format 1, and writes it as format 2 with owner-only permissions", async () => {
     const record = read();
     assert.equal(record?.route, "to-skep");
     const redis = planOf(record.snapshot, "skep", []).Services.find(
@@ -32,10 +32,10 @@ describe("migrate: the journal", () => {
     assert.deepEqual(redis?.DataHosts, ["machine3"]);
     using journal = new Journal(file);
     await journal.write(record);
-    assert.deepEqual(
-      JSON.parse(fs.readFileSync(file, "utf8")),
-      JSON.parse(fs.readFileSync(GOLDEN, "utf8")),
-    );
+    assert.deepEqual(JSON.parse(fs.readFileSync(file, "utf8")), {
+      ...JSON.parse(fs.readFileSync(GOLDEN, "utf8")),
+      version: 2,
+    });
     assert.equal(fs.statSync(file).mode & 0o777, 0o600);
   });
 
