@@ -59,9 +59,6 @@ async function isNodeKey(pem: string): Promise<boolean> {
   }
 }
 
-/** Suffixes of files left by a crash during a write. Versions up to 0.1.0 used the second one. */
-const UNFINISHED_SUFFIXES = [UNFINISHED_SUFFIX, ".tmp"];
-
 export interface KeyStoreOptions {
   readonly stateDirectory: string;
   /** The unlock key that encrypts a locked manager's key. @default null: stored in clear */
@@ -180,9 +177,7 @@ export class KeyStore {
       if (text === null || isSealedBy(text, unlockKey)) return false;
       // The key of a pending renewal is needed only once it is saved, and files of interrupted writes are not
       // needed at all.
-      const unfinished = [NEXT_KEY_FILE, KEY_FILE].flatMap((name) =>
-        UNFINISHED_SUFFIXES.map((suffix) => name + suffix),
-      );
+      const unfinished = [NEXT_KEY_FILE, KEY_FILE].map((name) => name + UNFINISHED_SUFFIX);
       for (const name of [NEXT_KEY_FILE, ...unfinished])
         await rm(this.#path(name), { force: true });
       const key = unsealKey(text, before);

@@ -69,13 +69,8 @@ export function lostAddresses(
   return [...lost.values()];
 }
 
-/** Whether the node chose its advertised address itself. Up to 0.3.0, only such an address had no port. */
-function isDetected({ isDetected: stored, advertise, listen }: SavedMembership): boolean {
-  return stored ?? (advertise.port === 0 && listen.port !== 0);
-}
-
 export function needsDetection(saved: SavedMembership, host: readonly HostAddress[]): boolean {
-  return !isManager(saved) && isDetected(saved) && !isOfHost(saved.advertise.host, host);
+  return !isManager(saved) && saved.isDetected === true && !isOfHost(saved.advertise.host, host);
 }
 
 /**
@@ -130,7 +125,7 @@ export function movedTo(saved: SavedMembership, request: MoveRequest): SavedMemb
       addr === hostPortText(saved.advertise) ? hostPortText(at) : addr,
     ),
     dataPathAddr: dataPathAddr || (isCarried ? "" : (base.dataPathAddr ?? "")),
-    isDetected: !advertise && isDetected(saved),
+    isDetected: !advertise && saved.isDetected === true,
     interfaces: {
       advertise: (advertise ? interfaces : saved.interfaces)?.advertise,
       dataPath: (dataPathAddr || isCarried ? interfaces : saved.interfaces)?.dataPath,

@@ -3,9 +3,10 @@ import fs from "node:fs/promises";
 import path from "node:path";
 import type { NamedInterfaces } from "../api/swarm-node.ts";
 import { isErrnoException, onErrno } from "../lib/errno.ts";
-import { failedPrecondition, messageOf, SwarmError } from "../lib/errors.ts";
+import { failedPrecondition, messageOf, onCode, SwarmError } from "../lib/errors.ts";
 import { refuseNewer } from "../lib/file-format.ts";
 import { removeStates, settleState } from "../raft/shell/offline/replaced-state.ts";
+import { convertMembership, convertStateDir } from "./conversions.ts";
 import { STATE_FORMATS } from "./formats.ts";
 import { replaceFile } from "../lib/durable-file.ts";
 import { type HostPort } from "../lib/host-port.ts";
@@ -23,7 +24,7 @@ export interface SavedMembership {
   readonly dataPathAddr?: string;
   /** The interfaces that were named instead of these addresses. */
   readonly interfaces?: NamedInterfaces | undefined;
-  /** Whether the node chose the advertised address itself. */
+  /** Whether the node chose the advertised address itself. @default false */
   readonly isDetected?: boolean;
   /** The interface on which each of these addresses was last seen. Addresses that the machine never had are absent. */
   readonly holders?: Readonly<Record<string, string>>;
@@ -71,7 +72,8 @@ export class StateDir {
   }
 
   /**
-   * Creates the directory if it is missing (0700) and locks it. A directory that cannot be written to is accepted
+   * Creates the directory if it is missing (0700), locks it and converts its files.
+   * A directory that cannot be written to is accepted
    * if it holds a membership, so that its tasks keep running; no other swarmd can lock it either.
    * @throws SwarmError `denied` when it cannot be written, `exists` when another swarmd has locked it,
    *   `failed-precondition` when a newer version has written there
@@ -82,6 +84,7 @@ export class StateDir {
     try {
       await makeDirectories(state.path);
       await state.#lock();
+      await convertStateDir(state.path);
       await settleState(state.join("raft"));
     } catch (error) {
       if (!isErrnoException(error)) throw error;
@@ -120,11 +123,10 @@ export class StateDir {
 
   /** Stores a membership; it is on disk when the promise resolves. */
   async save(membership: SavedMembership): Promise<void> {
-    const file = this.join(MEMBERSHIP_FILE);
-    const text = `${JSON.stringify(membership, null, 2)}\n`;
-    // A manager saves its membership at every start, also on a full disk.
-    if (existsSync(file) && (await fs.readFile(file, "utf8")) === text) return;
-    await replaceFile(file, text);
+    // A manager saves its membership at every start, also on a full disk. A damaged file is replaced.
+    const stored = await this.load().catch(onCode(undefined, "failed-precondition"));
+    if (JSON.stringify(stored) === JSON.stringify(membership)) return;
+    await replaceFile(this.join(MEMBERSHIP_FILE), `${JSON.stringify(membership, null, 2)}\n`);
   }
 
   /** Records that the node is leaving, so that a later start continues if this one does not reach {@link wipe}. */
@@ -248,7 +250,7 @@ export class StateDir {
 
 function parseSaved(text: string, file: string): SavedMembership {
   try {
-    return JSON.parse(text) as SavedMembership;
+    return convertMembership(JSON.parse(text) as SavedMembership);
   } catch (cause) {
     const advice =
       `${file} is damaged (${messageOf(cause)}), so this node does not know its swarm. Put back a copy of ` +

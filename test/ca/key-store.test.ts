@@ -108,7 +108,7 @@ describe("key store", () => {
 
     it("removes unencrypted files left beside the key by a crash", async () => {
       await store.save(first);
-      for (const name of ["swarm-node.key.next", "swarm-node.key.tmp", "swarm-node.key.next.tmp"])
+      for (const name of ["swarm-node.key.next", "swarm-node.key.new", "swarm-node.key.next.new"])
         await writeFile(path(name), second.key);
       await store.lock(one);
       const names = ["swarm-node.crt", "swarm-node.key", "swarm-root-ca.crt"];

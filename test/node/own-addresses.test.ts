@@ -47,12 +47,11 @@ describe("a node's own addresses", () => {
     ]);
   });
 
-  it("are detected again only on a worker that lost an auto-detected address, including state from 0.3.0", () => {
-    for (const detected of [{ isDetected: true }, { advertise: at(OLD, 0) }]) {
-      assert.ok(needsDetection(member(detected), after));
-      assert.ok(!needsDetection(member(detected), machine("eth0", NEW, OLD)));
-      assert.ok(!needsDetection(member({ ...detected, raftPort: 2_378 }), after));
-    }
+  it("are detected again only on a worker that lost an auto-detected address", () => {
+    const detected = { isDetected: true };
+    assert.ok(needsDetection(member(detected), after));
+    assert.ok(!needsDetection(member(detected), machine("eth0", NEW, OLD)));
+    assert.ok(!needsDetection(member({ ...detected, raftPort: 2_378 }), after));
     assert.ok(!needsDetection(member(), after));
     const { advertise, listen } = followed(member({ listen: at(OLD) }), after, NEW);
     assert.deepEqual([advertise, listen], [at(NEW), at(NEW)]);

@@ -1,6 +1,6 @@
 /**
- * Hands the files of an anonymous volume on to a named one. A container that an earlier version has started keeps writing
- * to the anonymous volume, so the intent is noted first, as a link beside the named volume's data. It outlasts a reboot.
+ * Hands the files of an anonymous volume on to a named one. An adopted container keeps writing to its
+ * anonymous volume, so the intent is noted first, as a link beside the named volume's data. It outlasts a reboot.
  */
 import { readlink, rename, rm, symlink } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";

@@ -17,6 +17,7 @@ import { syncPath, syncPathSync } from "../../lib/durable-file.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { Limit } from "../../lib/limit.ts";
 import { incomingName, isReplacedName, replacedName } from "../../contract/local-volume.ts";
+import { convertInterruptedSwap } from "../conversions.ts";
 import type { StoredVolume, VolumeStore } from "./node-data.ts";
 
 /** Names of replaced volumes have a resolution of one second. */
@@ -54,12 +55,10 @@ function markersOf(path: string): readonly string[] {
 export function undoInterruptedSwap(path: string, disk: SwapModules["disk"] = fs): void {
   if (fs.existsSync(path)) return;
   const marker = markersOf(path).find(hasEntries);
-  // Version 0.3.0 put the old data into the incoming volume.
-  const old = marker ?? join(incomingName(dirname(path)), "replaced");
-  if (!fs.existsSync(old)) return;
-  disk.renameSync(old, path);
+  if (!marker) return convertInterruptedSwap(path, disk);
+  disk.renameSync(marker, path);
   syncPathSync(dirname(path));
-  if (marker) disk.mkdirSync(marker);
+  disk.mkdirSync(marker);
 }
 
 async function pathOf(name: string, { store, signal }: SwapModules): Promise<string> {

@@ -12,7 +12,11 @@ import { listVolumes } from "../../../worker/data/volume-list.ts";
 import { VolumeStep } from "../../../worker/data/volume-work.ts";
 import type { VolumeStore } from "../../../worker/runtime/node-data.ts";
 import { Volumes } from "../../../worker/runtime/process/volumes.ts";
-import { swapData, type SwapModules } from "../../../worker/runtime/volume-swap.ts";
+import {
+  swapData,
+  undoInterruptedSwap,
+  type SwapModules,
+} from "../../../worker/runtime/volume-swap.ts";
 import { SimClock } from "../../fakes/sim-clock.ts";
 import { skipWhere } from "../../skip-where.ts";
 
@@ -183,4 +187,17 @@ describe("the replacement of a volume's data", () => {
     await step({ step: Step.DISCARD });
     assert.deepEqual(contents(), [OLD]);
   });
+
+  for (const isRenamed of [false, true])
+    it(`recovers that data if the recovery is killed ${isRenamed ? "after" : "before"} its rename`, async () => {
+      const path = pathOf("db");
+      fs.renameSync(path, join(dir, "db.skep-incoming", "replaced"));
+      const renameSync: typeof fs.renameSync = (from, to) => {
+        if (isRenamed) fs.renameSync(from, to);
+        throw new Error("killed");
+      };
+      assert.throws(() => undoInterruptedSwap(path, { ...fs, renameSync }), /killed/);
+      await step({ step: Step.DISCARD });
+      assert.deepEqual(contents(), [OLD]);
+    });
 });

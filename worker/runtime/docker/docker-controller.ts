@@ -90,7 +90,7 @@ export class DockerController implements TaskController {
   wait(signal: AbortSignal, beforeStop?: BeforeStop, onFacts?: OnFacts): Promise<TaskExit> {
     return this.#guarded(async (inner) => {
       const report = this.#reporter(onFacts, inner);
-      // An earlier version has started the task without reporting these volumes.
+      // The status of an adopted task may lack these volumes, as when its container has anonymous ones in their place.
       if (this.#isFromBefore && (await this.#imageVolumes(inner)).length > 0) await report();
       const wait = (until: AbortSignal): Promise<TaskExit> =>
         this.#main.wait(until, beforeStop, report);

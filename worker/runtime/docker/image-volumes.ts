@@ -98,7 +98,7 @@ export class ImageVolumes {
     return (await this.#find(signal)).map(({ name }) => name);
   }
 
-  /** Whether an earlier version has created the container with anonymous volumes, and not started it. */
+  /** Whether an adopted container, which has not started yet, has anonymous volumes in place of the named ones. */
   async areAnonymous(signal: AbortSignal): Promise<boolean> {
     const found = this.#replica === "" ? undefined : await this.#view.find(signal);
     return found ? this.#mountsOf(found).some(({ source }) => source !== "") : false;

@@ -66,7 +66,7 @@ class PortRecords {
 function read(path: string): readonly TaskPort[] {
   try {
     const ports = JSON.parse(readFileSync(path, "utf8")) as readonly TaskPort[];
-    // Earlier versions wrote fewer fields.
+    // An absent field has its default.
     return ports.map(({ port, to }) => ({ port: make("PortConfig", port), to }));
   } catch (error) {
     if (error instanceof SyntaxError) return [];

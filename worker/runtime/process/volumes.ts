@@ -132,7 +132,7 @@ export class Volumes implements VolumeStore {
   }
 
   #read(name: string): Volume {
-    // 0.5.0 wrote no labels for a volume that a restore created on the leader.
+    // A record without `labels` has none.
     const { labels = {}, options }: VolumeRecord = JSON.parse(
       readFileSync(this.#recordOf(name), "utf8"),
     );

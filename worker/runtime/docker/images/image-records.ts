@@ -25,6 +25,7 @@ export interface OwnTag {
   readonly taggedAtMs: number;
 }
 
+/** The content of the file. An absent list is empty. */
 interface Stored {
   readonly images?: readonly PulledImage[];
   readonly built?: readonly PulledImage[];
@@ -121,7 +122,6 @@ export class ImageRecords {
   save(): void {
     try {
       mkdirSync(dirname(this.#file), { recursive: true, mode: 0o700 });
-      // Built images are listed separately: versions before 0.4.0 would remove them without asking if they are needed.
       const images = this.all().filter(({ isBuilt }) => !isBuilt);
       const built = this.all().filter(({ isBuilt }) => isBuilt);
       replaceFileSync(this.#file, JSON.stringify({ images, built, ownTags: this.#ownTags }));

@@ -38,7 +38,7 @@ describe("the list of pulled images", () => {
     assert.deepEqual(open().all(), [{ id: "a", references: ["app:1"], usedAtMs: 9 }]);
   });
 
-  it("stores built images where an older version's garbage collector does not look", () => {
+  it("stores built images in a list of their own", () => {
     open().built("a", "app:skep-0123456789ab", 1);
     open().pulled("a", "app:1", 2);
     assert.equal(open().get("a")?.isBuilt, true);
