@@ -4,8 +4,6 @@ import { isSwarmError } from "../lib/errors.ts";
 import type { Caller } from "../proto/call.ts";
 
 const RETRY_MS = 500;
-/** Retry delay for a manager that does not implement the service. */
-const UNIMPLEMENTED_RETRY_MS = 60_000;
 
 /** What identifies a node in the streams of its session. */
 export interface SessionCaller {
@@ -28,15 +26,13 @@ export async function keepListening(
   signal: AbortSignal,
 ): Promise<void> {
   for (;;) {
-    let waitMs = RETRY_MS;
     try {
       await listen();
     } catch (error) {
       signal.throwIfAborted();
       if (!isSwarmError(error)) throw error;
       log.debug({ err: error }, `${what} ended`);
-      if (error.code === "unimplemented") waitMs = UNIMPLEMENTED_RETRY_MS;
     }
-    await sleep(clock, waitMs, signal);
+    await sleep(clock, RETRY_MS, signal);
   }
 }

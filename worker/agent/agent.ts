@@ -93,8 +93,8 @@ class Agent {
   }
 
   #onLeader(addr: string, term: number): void {
-    // A leader that was cut off may not know yet that it has been replaced. An older version does not state its term.
-    if (term <= this.#term || (this.#term === 0 && this.#registeredAt !== null)) return;
+    // A leader that was cut off may not know yet that it has been replaced.
+    if (term <= this.#term) return;
     this.#term = term;
     this.#announced = addr;
     if (addr !== this.#addr || this.#isWaiting)

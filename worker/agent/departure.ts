@@ -1,7 +1,7 @@
 import { sleep, type Clock } from "../../lib/clock.ts";
 import { Departure, type SessionMessage } from "../../proto/generated.ts";
 
-/** Timeout for the leader to confirm an announcement. A 0.2.0 leader never confirms. */
+/** Timeout for the leader to confirm an announcement. */
 const CONFIRMATION_MAX_MS = 4_000;
 
 /** Maximum time a shutdown waits for the leader to move and stop the node's tasks. */

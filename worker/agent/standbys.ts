@@ -9,8 +9,6 @@ import type { AgentConnection } from "./session.ts";
 
 /** How long a manager may take for its first answer. */
 const ANSWER_MS_MAX = 60_000;
-/** Pause before a manager that is older than 0.4.0 is asked again. */
-const OLDER_RETRY_MS = 300_000;
 
 export interface StandbysModules extends Pick<BaseModules, "clock" | "random"> {
   readonly caller: Caller;
@@ -64,10 +62,7 @@ export class Standbys {
     using link = standby.link;
     try {
       await sleep(clock, random.float() * spreadMs, link.signal);
-      await this.#watch(addr, standby).catch((error: unknown) => {
-        if (!isSwarmError(error, "unimplemented")) throw error;
-        return sleep(clock, OLDER_RETRY_MS, link.signal);
-      });
+      await this.#watch(addr, standby);
     } catch (error) {
       if (!isSwarmError(error)) throw error;
     } finally {

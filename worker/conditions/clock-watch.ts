@@ -31,7 +31,7 @@ export class ClockWatch {
   offset: ClockOffset | null = null;
   #skewed = 0;
 
-  /** Returns the clock's problems; undefined if this heartbeat is inconclusive. An older leader sends no time. */
+  /** Returns the clock's problems; undefined if this heartbeat is inconclusive. */
   measure(
     time: SwarmTime | null,
     { sentAtMs, tookMs }: RoundTrip,

@@ -70,7 +70,7 @@ export class Settling {
       );
       // The next leader may have been set while this one failed.
       if (this.#ask && this.#ask !== ask) return this.#isAnswered(task, signal);
-      // A leader of an older version has no network maps, and so no task with an address on them.
+      // A refusal is final: waiting for the next leader would only delay the task.
       return !isRetryable(error);
     }
   }

@@ -52,12 +52,7 @@ function unneededOver(broker: ReachBrokerApi, caller: Caller): FindUnneeded {
 
 function peersOver(broker: ReachBrokerApi, caller: Caller): ObtainImage {
   return async (request, signal) => {
-    try {
-      for await (const { id } of broker.obtainImage(request, { caller, signal })) return id;
-    } catch (error) {
-      // The leader is an older version.
-      if (!isSwarmError(error, "unimplemented")) throw error;
-    }
+    for await (const { id } of broker.obtainImage(request, { caller, signal })) return id;
     return "";
   };
 }

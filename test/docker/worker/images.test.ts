@@ -261,7 +261,8 @@ describe("images of tasks", function () {
           await pushed("shop:1", true),
           await pushed("shop:1", true),
         ];
-        const silent: FindUnneeded = () => Promise.reject(new SwarmError("unimplemented", "older"));
+        const silent: FindUnneeded = () =>
+          Promise.reject(new SwarmError("unavailable", "no leader"));
         assert.deepEqual(await collect(8 * DAY_MS, 99, silent), []);
         assert.deepEqual(await collect(8 * DAY_MS, 99, async () => [old, newest]), [old]);
         assert.deepEqual(

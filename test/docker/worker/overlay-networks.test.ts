@@ -488,6 +488,29 @@ describe("containers on overlays", function () {
     assert.equal((await engineNetworks()).length, 1);
   });
 
+  it("get a new network in place of a bridge that the engine has kept for the overlay", async () => {
+    const { docker } = engine();
+    const interfaces = [on(FRONT, "10.9.2.5")];
+    // As 0.2.0 created it. Its stopped container keeps it from being removed as unused.
+    await docker.createNetwork({
+      Name: "front",
+      Labels: { "skep.network.id": FRONT.network.id },
+      Options: { "com.docker.network.bridge.name": "ovbr4098" },
+      IPAM: { Config: [{ Subnet: "10.9.2.0/24", Gateway: FRONT.address }] },
+    });
+    const stopped = await docker.createContainer({
+      Image: IMAGE,
+      Cmd: ["true"],
+      HostConfig: { NetworkMode: "front" },
+    });
+    await stopped.start();
+    await stopped.wait();
+    await runtime.adopt(new Set(), signal);
+    assert.match(await outputOf(interfaces, ping("10.9.2.2")), /^reached 10\.9\.2\.2$/m);
+    assert.doesNotMatch(engine().enter("ip -oneline link"), /ovbr/);
+    await stopped.remove();
+  });
+
   it("are rejected with the reason if the engine has a conflicting network of its own", async () => {
     const { docker } = engine();
     const taken = await docker.createNetwork({ Name: "front" });

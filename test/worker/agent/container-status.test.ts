@@ -91,7 +91,7 @@ describe("the container in a task's status", () => {
   it("does not mark volumes as used if the task was shut down before it ran", async () => {
     const reports = await reportsOf({ start: forever }, TaskState.RUNNING, TaskState.SHUTDOWN);
     assert.deepEqual(seen(reports), [READY, STARTING, ["shutdown", [], false]]);
-    // Managers of 0.3.0 take this field as proof of a start in every state.
+    // A status names its container only after a start.
     assert.deepEqual(
       reports.map(({ status }) => status?.container),
       [null, null, null],

@@ -475,26 +475,6 @@ describe("the plan of a host's iptables rules", () => {
     assert.deepEqual(text(["-P INPUT DROP", "-P FORWARD ACCEPT"]), []);
   });
 
-  it("replaces the rules of version 0.2.0, and no others", () => {
-    const between = "-i ovbr+ -o ovbr+ -j ACCEPT";
-    const marked = (mark: string) => `-m connmark --mark ${mark}/0xffff0000 -j ACCEPT`;
-    const old = [
-      ...[between, marked("0x53570000")].map((rule) => `DOCKER-USER ${rule}`),
-      ...[between, marked("0x53570000"), marked("0x53580000")].map((rule) => `FORWARD ${rule}`),
-      ...["udp", "tcp"].map((one) => `INPUT -i ovbr+ -p ${one} -m ${one} --dport 53 -j ACCEPT`),
-    ];
-    const others = [
-      `FORWARD ${marked("0x53590000")}`,
-      "FORWARD -i ovbr0 -j ACCEPT",
-      "FORWARD -j DROP",
-    ];
-    assert.deepEqual(text([...old, ...others].map((rule) => `-A ${rule}`)), [
-      ...old.slice(0, 5).map((rule) => `-D ${rule}`),
-      ...own.map((rule, i) => `-I FORWARD ${i + 3} ${rule}`),
-      ...old.slice(5).map((rule) => `-D ${rule}`),
-    ]);
-  });
-
   const REJECT = "-j REJECT --reject-with icmp-host-prohibited";
   for (const [policy, last] of [
     ["ACCEPT", REJECT],
@@ -547,7 +527,7 @@ describe("a node's network information about itself and its tasks", () => {
       { dst: "172.17.0.0/16", dev: "docker0" },
       { dst: "10.8.0.5", dev: "wg0" },
       { dst: "169.254.83.2", dev: "skep0" },
-      // A bridge of version 0.2.0.
+      // The bridge of a network that the engine has kept for an overlay.
       { dst: "10.0.1.0/24", dev: "ovbr4097" },
       // Routes to whole private ranges, through a router or a VPN, and the wide network of an interface itself.
       { dst: "10.0.0.0/8", dev: "eth0" },
@@ -557,7 +537,12 @@ describe("a node's network information about itself and its tasks", () => {
     const ipam = (subnet: string) => ({ Config: [{ Subnet: subnet }] });
     const networks = [
       { Name: "bridge", IPAM: ipam("172.17.0.0/16") },
-      { Name: "red", IPAM: ipam("10.0.1.0/24"), Labels: { [OVERLAY_LABEL]: "net1" } },
+      {
+        Name: "red",
+        IPAM: ipam("10.0.1.0/24"),
+        Labels: { [OVERLAY_LABEL]: "net1" },
+        Options: { "com.docker.network.bridge.name": "ovbr4097" },
+      },
       { Name: "ingress", Scope: "swarm", IPAM: ipam("10.0.0.0/24") },
       { Name: "host", IPAM: { Config: null } },
     ];

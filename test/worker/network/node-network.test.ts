@@ -135,8 +135,8 @@ describe("a node's networks", () => {
     network.lead(() => Promise.resolve(answer));
     await clock.advance(0);
     await moved;
-    // A leader of an older version has no maps.
-    network.lead(() => Promise.reject(new SwarmError("unimplemented", "unknown service")));
+    // A refusal is final.
+    network.lead(() => Promise.reject(new SwarmError("denied", "refused")));
     await wait();
     await network.close();
   });

@@ -12,9 +12,6 @@ type IptablesRule = string;
 const FORWARDED: readonly IptablesRule[] = ["-i", "-o"].map(
   (way) => `${way} ${HOST_END.device} -j ACCEPT`,
 );
-/** The rules of version 0.2.0, and the chains that may have them. */
-const OLD_RULE = /^(?:-i ovbr\+ |-m connmark --mark 0x535[78]0000\/)/;
-const CHAINS = ["DOCKER-USER", "FORWARD", "INPUT"];
 
 /** Matches an unconditional final rule, with or without a comment. */
 const LAST_WORD =
@@ -35,7 +32,7 @@ type Command = readonly string[];
 export function planIptables(listing: string, isWanted: boolean): readonly Command[] {
   const lines = listing.split("\n");
   const wanted = isWanted && isClosed(lines, "FORWARD") ? FORWARDED : [];
-  return CHAINS.flatMap((chain) => planChain(lines, chain, chain === "FORWARD" ? wanted : []));
+  return planChain(lines, "FORWARD", wanted);
 }
 
 interface Chain {
@@ -71,7 +68,7 @@ function planChain(
   wanted: readonly IptablesRule[],
 ): readonly Command[] {
   const { reached, end, unreached } = chainOf(lines, chain);
-  const isOwn = (rule: IptablesRule): boolean => FORWARDED.includes(rule) || OLD_RULE.test(rule);
+  const isOwn = (rule: IptablesRule): boolean => FORWARDED.includes(rule);
   const there = reached.filter(isOwn);
   const gone = there.filter((rule) => !wanted.includes(rule));
   const useless = unreached.filter((rule) => isOwn(rule) && !there.includes(rule));
@@ -143,9 +140,7 @@ export class IptablesRules implements ComparingReconciler {
 
   /** The difference that a command removes. */
   #differenceOf(command: Command): Difference {
-    const rule = command
-      .slice(command.findIndex((word) => ["-i", "-o", "-m"].includes(word)))
-      .join(" ");
+    const rule = command.slice(command.findIndex((word) => ["-i", "-o"].includes(word))).join(" ");
     const isExtra = command[0] === "-D";
     return {
       part: "firewall",

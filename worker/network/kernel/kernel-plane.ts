@@ -33,9 +33,8 @@ import { HostPorts } from "./host-ports.ts";
 import { compareAll, NAMED_MAX, pathsOf, readHosts, Repairs } from "./inspection.ts";
 import { hostOf, type LocalOverlay } from "./local-overlay.ts";
 import { LOST_AFTER_MS, LostTasks, lostTasks } from "./lost-tasks.ts";
-import { HOST_END, isVxlan } from "./names.ts";
+import { HOST_END } from "./names.ts";
 import { readConnections } from "./nft/connection-counts.ts";
-import { removeOldLayout, resumeClients } from "./old-layout.ts";
 import { OverlayCopies } from "./overlay-copies.ts";
 import type { ChangedOverlay } from "./overlay-copy.ts";
 import { FabricParts, HostParts, type PartsModules } from "./parts.ts";
@@ -114,8 +113,6 @@ export class KernelPlane implements DataPlane {
   #wasApplied = false;
   /** Whether the last comparison found differences. */
   #hasRepaired = false;
-  /** Whether the host was checked for the layout of version 0.2.0. */
-  #isUpgraded = false;
   /** Whether the kernel is known to have overlay state. */
   #hasLeftovers = false;
   /** Whether a watch for the exit of the fabric's process is active. */
@@ -341,23 +338,16 @@ export class KernelPlane implements DataPlane {
   /** Compares everything with the kernel, repairs differences, and schedules the next comparison. */
   async #reconcile(): Promise<void> {
     if (this.#copies.inUse.size === 0) return this.#removeAll();
-    const { clock, log, tools } = this.#modules;
+    const { clock, log } = this.#modules;
     if (this.#state !== "applied") this.#endRests();
-    let hasPaused = false;
     const failures = await attempt([() => this.#openFabric()]);
-    // The old layout carries the traffic until the new one can be set up.
-    if (this.#parts)
-      failures.push(...(await attempt([async () => void (hasPaused = await this.#upgrade())])));
     const names: string[] = [];
     const repairs = (this.#parts?.all ?? []).map((part) => async () => {
       for (const { name } of await this.#repair(part)) names.push(name);
     });
     let isSuspect = false;
-    const last = [
-      async () => void (isSuspect = await this.#checkTasks()),
-      ...(hasPaused ? [() => resumeClients(tools)] : []),
-    ];
-    failures.push(...(await attempt([...repairs, ...last])));
+    const check = async (): Promise<void> => void (isSuspect = await this.#checkTasks());
+    failures.push(...(await attempt([...repairs, check])));
     this.#hasRepaired = names.length > 0;
     if (this.#wasApplied && names.length > 0) {
       this.#repairs.add(names, clock.monotonic());
@@ -385,23 +375,6 @@ export class KernelPlane implements DataPlane {
       this.#isWatching = false;
       this.review();
     });
-  }
-
-  /** Removes the layout of version 0.2.0. Returns whether there was one. */
-  async #upgrade(): Promise<boolean> {
-    if (this.#isUpgraded) return false;
-    const { tools, clock, log } = this.#modules;
-    const links = await this.#hostLinks();
-    const isOld = links.some(isVxlan);
-    if (isOld) {
-      log.info(
-        {},
-        "moving this node's overlays out of the host; tasks that are still on them are replaced",
-      );
-      await removeOldLayout(tools, links, clock);
-    }
-    this.#isUpgraded = true;
-    return isOld;
   }
 
   async #hostLinks(): Promise<readonly string[]> {
@@ -444,11 +417,9 @@ export class KernelPlane implements DataPlane {
   async #removeAll(): Promise<void> {
     this.#cancelTimer();
     if (this.#state === "idle") return;
-    const { client, tools } = this.#modules;
+    const { client } = this.#modules;
     const remove = async (): Promise<void> => {
-      const wasOld = await this.#upgrade();
-      if (wasOld) await resumeClients(tools);
-      this.#hasLeftovers ||= wasOld || (await this.#hostLinks()).includes(HOST_END.device);
+      this.#hasLeftovers ||= (await this.#hostLinks()).includes(HOST_END.device);
       if (!this.#hasLeftovers) return;
       await this.#parts?.conntrack.clear();
       this.#parts?.close();

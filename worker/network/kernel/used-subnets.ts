@@ -4,7 +4,6 @@ import { OVERLAY_LABEL } from "../../../model/overlay.ts";
 import { make } from "../../../proto/codec.ts";
 import type { UsedSubnet } from "../../../proto/generated.ts";
 import { HOST_END } from "./names.ts";
-import { isOldDevice } from "./old-layout.ts";
 import type { Tools } from "./tools.ts";
 
 /** A route as `ip -json route` prints it. */
@@ -20,6 +19,7 @@ export interface EngineNetwork {
   readonly Name: string;
   readonly Scope?: string;
   readonly Labels?: Readonly<Record<string, string>> | null;
+  readonly Options?: Readonly<Record<string, string>> | null;
   readonly IPAM?: {
     readonly Config?: readonly { readonly Subnet?: string }[] | null;
   };
@@ -43,16 +43,18 @@ export function usedSubnets(
   networks: readonly EngineNetwork[],
 ): readonly UsedSubnet[] {
   const users = new Map<string, string>();
-  for (const { Name: name, Labels: labels, IPAM: ipam, Scope: scope } of networks) {
-    if (labels?.[OVERLAY_LABEL] !== undefined || scope === "swarm") continue;
+  const ownDevices = new Set<string | undefined>([HOST_END.device]);
+  for (const { Name: name, Labels: labels, IPAM: ipam, Scope: scope, Options } of networks) {
+    const isOwn = labels?.[OVERLAY_LABEL] !== undefined;
+    if (isOwn) ownDevices.add(Options?.["com.docker.network.bridge.name"]);
+    if (isOwn || scope === "swarm") continue;
     for (const { Subnet: subnet } of ipam?.Config ?? [])
       if (subnet && isRange(subnet)) users.set(subnet, `docker network ${name}`);
   }
   for (const { dst, dev = "", protocol } of routes) {
     const subnet = dst.includes("/") ? dst : `${dst}/${dst.includes(":") ? 128 : 32}`;
     if (protocol !== "kernel" && Number(subnet.split("/")[1]) <= WIDE_BITS) continue;
-    const isOwn = dev === HOST_END.device || isOldDevice(dev);
-    if (isRange(subnet) && !isOwn && !users.has(subnet)) users.set(subnet, dev);
+    if (isRange(subnet) && !ownDevices.has(dev) && !users.has(subnet)) users.set(subnet, dev);
   }
   // The engine lists its networks in a random order, and each change of the node's description is a Raft write.
   return [...users]

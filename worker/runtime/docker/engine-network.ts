@@ -64,8 +64,3 @@ export function overlapping(
     }
   return undefined;
 }
-
-/** Whether a network with the overlay label is one of version 0.2.0, which gave each overlay a bridge in the host. */
-export function isOldBridge({ Options: options }: NetworkInspectInfo): boolean {
-  return /^ovbr\d+$/.test(options?.["com.docker.network.bridge.name"] ?? "");
-}

@@ -15,7 +15,7 @@ import type { Network } from "../../../proto/generated.ts";
 import type { TaskInterface } from "../runtime.ts";
 import { askApi, engineCall, type EngineApi } from "./engine-client.ts";
 import type { EngineModules } from "./engine-events.ts";
-import { engineNetwork, isFitting, isOldBridge, overlapping } from "./engine-network.ts";
+import { engineNetwork, isFitting, overlapping } from "./engine-network.ts";
 import { nativeNetwork, refusedNetwork } from "./native-network.ts";
 import { deadline } from "../../../lib/deadline.ts";
 import { addTo } from "../../../lib/multimap.ts";
@@ -38,8 +38,6 @@ export class OverlayNetworks {
   readonly #holders = new Map<string, Set<string>>();
   /** Networks that are being created or checked, by the overlay's id and the subnet. */
   readonly #making = new Map<string, Promise<EngineApi>>();
-  /** Ids of the networks that version 0.2.0 has left. The engine would create their bridges again when it starts. */
-  readonly #old = new Set<string>();
 
   constructor(modules: EngineModules, signal: AbortSignal) {
     this.#modules = modules;
@@ -59,7 +57,6 @@ export class OverlayNetworks {
     const ready = Promise.all(interfaces.map((joined) => this.#ready(joined)));
     const [api] = await abortable(ready, signal);
     assert(api, "a task that holds networks has an interface");
-    await abortable(this.#removeOld(), signal);
     return api;
   }
 
@@ -83,7 +80,7 @@ export class OverlayNetworks {
     for (const tasks of this.#holders.values()) tasks.delete(taskId);
     const left = [...this.#holders].filter(([, tasks]) => tasks.size === 0);
     const removals = left.map(([name]) => this.#changes.run(() => this.#removeUnheld(name)));
-    await abortable(Promise.all([...removals, this.#removeOld()]), signal);
+    await abortable(Promise.all(removals), signal);
   }
 
   /**
@@ -98,25 +95,8 @@ export class OverlayNetworks {
     for (const { Name: name } of networks) this.#holders.set(name, new Set());
     for (const [taskId, names] of held)
       for (const name of names) this.#holders.get(name)?.add(taskId);
-    for (const { Id } of networks.filter(isOldBridge)) this.#old.add(Id);
     const removals = networks.map(({ Name }) => this.#changes.run(() => this.#removeUnheld(Name)));
-    await abortable(Promise.all([...removals, this.#removeOld()]), signal);
-  }
-
-  /** Stopped containers do not keep these networks, since they cannot use them again. Running ones do. */
-  async #removeOld(): Promise<void> {
-    const { docker, log } = this.#modules;
-    for (const id of this.#old) {
-      const remove = (signal: AbortSignal): Promise<unknown> =>
-        engineCall(() => docker.getNetwork(id).remove(), signal);
-      try {
-        await this.#changes.run(() => this.#inTime(remove));
-        this.#old.delete(id);
-      } catch (error) {
-        if (isSwarmError(error, "not-found")) this.#old.delete(id);
-        else log.debug({ err: error, id }, "the engine keeps a network of version 0.2.0");
-      }
-    }
+    await abortable(Promise.all(removals), signal);
   }
 
   #ready(joined: TaskInterface): Promise<EngineApi> {

@@ -94,7 +94,7 @@ describe("keys and policies of ESP in the kernel", () => {
     const rules = [...kernel.policies];
     const esp = new EspReconciler(kernel, true);
     await esp.reconcile(overlays(0, 1));
-    assert.ok(!esp.use([]), "a manager of an older version has none");
+    assert.ok(!esp.use([]), "an empty list changes nothing");
     assert.deepEqual([...kernel.policies], rules);
     assert.equal(kernel.states.size, 2);
   });

@@ -5,7 +5,7 @@ import { PacketStream, wrap } from "../../../../worker/network/kernel/encryption
 const PORT = 4790;
 const UDP_HEADER = "9cc512b6003e0000";
 
-/** Pings on overlay 4101 as a relay of 0.2.0 sent them, and the outer headers with which it accepts them. */
+/** Pings on overlay 4101 as released relays send them, and the outer headers with which they accept them. */
 const SAMPLES = [
   {
     isIpv6: false,
@@ -24,7 +24,7 @@ const SAMPLES = [
 ] as const;
 
 describe("packets between relays", () => {
-  it("have the format of 0.2.0", () => {
+  it("have the released format", () => {
     for (const { isIpv6, old, own, datagram } of SAMPLES) {
       const carried = [{ datagram: Buffer.from(datagram, "hex"), port: PORT }];
       assert.deepEqual(new PacketStream().add(Buffer.from(old + datagram, "hex")), carried);

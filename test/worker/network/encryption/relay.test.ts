@@ -177,7 +177,7 @@ describe("relays of encrypted overlays", () => {
       host: TWO.address,
       port,
       rejectUnauthorized: false,
-      // What relays of 0.2.0 offer on newer kernels.
+      // A protocol that the relay does not know.
       ALPNProtocols: ["skep-vxlan-gso"],
     });
     await once(socket, "secureConnect");

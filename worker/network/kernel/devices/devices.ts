@@ -87,7 +87,8 @@ export function wantedVxlan(overlay: LocalOverlay, way: Underlay): Device {
   );
   // Without an address, the interface would send to IPv4 addresses.
   const local = way.isLocal || isIPv6(underlay) ? ` local ${underlay}` : "";
-  // Nodes of 0.2.0 send no UDP checksum over IPv6 (RFC 6935). This one does: the relay's socket needs it.
+  // Accepts packets without a UDP checksum (RFC 6935). Interfaces that share a UDP port must agree on this flag,
+  // so it cannot change while any of them exists.
   const unsummed = overlay.isEncrypted && isIPv6(underlay) ? ` ${NO_IPV6_CHECKSUM}` : "";
   return {
     // The inner packets have checksums; RFC 7348 (§5) asks for none in the outer UDP header.

@@ -30,7 +30,7 @@ export class EspReconciler implements Reconciler {
   use(keys: readonly EncryptionKey[]): boolean {
     const timesOf = (all: readonly EncryptionKey[]): string =>
       all.map(({ lamportTime }) => lamportTime).join(" ");
-    // Older managers send no keys, so the kernel keeps the last ones.
+    // An empty list withdraws nothing: the kernel keeps the last keys.
     if (keys.length === 0 || timesOf(keys) === timesOf(this.#keys)) return false;
     this.#keys = keys;
     return true;
