@@ -578,7 +578,7 @@ export const SWARM_OPTIONS: OptionTable = {
   },
   "skep.volume-policy": {
     field: "volumePolicy",
-    type: values.choice("", "wait", "start-empty"),
+    type: values.choice("default", "wait", "start-empty"),
     flag: "volume-policy",
     help: "What a replica does if it cannot run on the node with its local volumes. By default it waits, unless its service has the label skep.volume=start-empty",
   },

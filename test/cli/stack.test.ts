@@ -92,6 +92,8 @@ volumes: { rows: {} }
     await succeeds("update", "--task-history-limit", "3");
     assert.match(await succeeds("info"), /^ +Volume Policy: wait$/m);
     assert.equal((await swarm(...deploy)).err, "");
+    await succeeds("update", "--volume-policy", "default");
+    assert.doesNotMatch(await succeeds("info", "--format", "json"), /skep\.volume-policy/);
     await succeeds("update", "--volume-policy", "start-empty");
     assert.match((await swarm(...deploy)).err, /^Note: /);
     await succeeds("node", "rm", "--force", "w".repeat(25));

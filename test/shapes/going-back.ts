@@ -7,7 +7,7 @@ import type { SimNode } from "../histories/sim/node.ts";
 import type { History } from "./history.ts";
 import { outage, type Action } from "./operations.ts";
 
-/** After a longer one, the default policy may have started its replicas elsewhere. */
+/** After a longer one, the policy `start-empty` may have started its replicas elsewhere. */
 const LONG_OUTAGE_MS = 15_000;
 
 export const ASKS_USER = /its volume was deleted|which copy is current|on different nodes/;

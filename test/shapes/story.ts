@@ -172,7 +172,7 @@ export class Project {
   async #findings(): Promise<ReturnType<typeof diagnoseInFull>["Findings"]> {
     const facts = {
       nowMs: this.cluster.nowMs,
-      swarm: {},
+      swarm: this.cluster.client().swarm,
       failures: {},
       nodes: await send(this.api, "GET /nodes", { query: {} }),
       services: await send(this.api, "GET /services", { query: { status: true } }),
@@ -200,9 +200,9 @@ export class Project {
 
   async removal(): Promise<string> {
     const copies = await this.volumes({ recorded: true, node: "w1" });
-    // The simulated swarm has no certificates, which its route needs.
+    const { swarm: Swarm } = this.cluster.client();
     const request = (call: Call): Promise<unknown> =>
-      call.path === "/info" ? Promise.resolve({ Swarm: {} }) : this.api.request(call);
+      call.path === "/info" ? Promise.resolve({ Swarm }) : this.api.request(call);
     return (await readRemovalEffects({ request } as Api, "w1", copies)).lines.join("\n");
   }
 }

@@ -59,7 +59,7 @@ describe("unreachable nodes", function () {
   });
 
   it("reports in every view that a task has left its volume behind", async () => {
-    await ok("update", "--replace-stateful-after", "4s");
+    await ok("update", "--replace-stateful-after", "4s", "--volume-policy", "start-empty");
     assert.match(await ok("info"), /Replace Stateful Tasks After: 4s/);
     await cluster.removeService("web");
     await ok("node", "update", "--availability", "pause", "m1");

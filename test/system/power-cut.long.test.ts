@@ -26,6 +26,7 @@ describe("a power cut of all machines", function () {
     await cluster.changeNode(cluster.node("w2"), { Availability: "pause" });
     await cluster.create("db", {
       ...shape,
+      spec: { Labels: { "skep.runtime": "process", "skep.volume": "start-empty" } },
       container: { Mounts: [{ Type: "volume", Source: "data", Target }] },
     });
     await cluster.create("plain", shape);

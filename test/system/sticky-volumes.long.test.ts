@@ -34,6 +34,8 @@ describe("a replica with sticky volumes", function () {
   };
 
   it("waits for the node with its volumes, and is released when that node is removed", async () => {
+    const set = await (await cluster.manager()).swarm("update", "--volume-policy", "start-empty");
+    assert.equal(set.code, 0, set.err);
     await cluster.create("db", {
       script: "exec sleep 3600",
       spec: { Labels: { "skep.runtime": "process", "skep.volume": "sticky" } },

@@ -63,7 +63,7 @@ describe("the topics of the manual, on three machines", function () {
         for (const image of ["nginx:1.26", "nginx:1.27", "busybox"]) await addImage(machine, image);
       }),
     );
-    await first().run("swarm init --advertise-addr 10.0.0.1 --volume-policy wait");
+    await first().run("swarm init --advertise-addr 10.0.0.1");
     const token = await first().run("swarm join-token --quiet manager");
     for (const other of site().machines.slice(1))
       await other.run(`swarm join --token ${token} 10.0.0.1:2377`);

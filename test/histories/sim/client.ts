@@ -2,6 +2,7 @@
 import { nodeVolumeJson, progressJson } from "../../../api/translate/data.ts";
 import { nodeJson } from "../../../api/translate/node.ts";
 import { serviceJson } from "../../../api/translate/service.ts";
+import { swarmSpecJson } from "../../../api/translate/swarm-spec.ts";
 import type { Api } from "../../../client/api.ts";
 import { isUnused } from "../../../client/views/inventory.ts";
 import { stepText } from "../../../client/views/work-progress.ts";
@@ -9,6 +10,7 @@ import type { Facts } from "../../../api/health/facts.ts";
 import { volumes as volumeCheck } from "../../../api/health/volume-checks.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import type { Finding } from "../../../contract/api/skep-types.ts";
+import type { SwarmSpec } from "../../../contract/api/types.ts";
 import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import type { Call } from "../../../proto/call.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
@@ -114,6 +116,12 @@ export class SimClient {
     return apiOf(this.#manager, this.#call.signal);
   }
 
+  /** What `GET /info` says about the swarm. Its route needs certificates, which the simulation lacks. */
+  get swarm(): { readonly Cluster: { readonly Spec: SwarmSpec } } {
+    const [cluster] = this.#manager.store.view.cluster.all();
+    return { Cluster: { Spec: swarmSpecJson(cluster?.spec ?? null) } };
+  }
+
   async run(request: Request, setup: Setup): Promise<unknown> {
     const { control, store } = this.#manager;
     switch (request.kind) {
@@ -188,7 +196,7 @@ export class SimClient {
     const { view } = this.#manager.store;
     const nodes = [...view.node.all()].map(nodeJson);
     const services = [...view.service.all()].map((service) => serviceJson(service));
-    const facts = { nowMs, swarm: {}, nodes, services, tasks, volumes, failures: {} };
+    const facts = { nowMs, swarm: this.swarm, nodes, services, tasks, volumes, failures: {} };
     const findings = volumeCheck(facts as unknown as Facts)?.findings ?? [];
     noteDecision(nowMs, JSON.stringify({ volumes, findings }));
     return findings;

@@ -37,13 +37,9 @@ export type Machines = Pick<
 
 function bootstrapOf(policy: Setup["policy"], random: SeededRandom): readonly BootstrapObject[] {
   const names = { managers: [MANAGER], workers: WORKERS, recruits: [], older: undefined };
-  const volumePolicy = policy === "wait" ? VolumePolicy.WAIT : VolumePolicy.START_EMPTY;
-  return firstObjects(names, ANY_POOL, random).map((one) => {
-    if (one.kind === "cluster")
-      return {
-        ...one,
-        object: { ...one.object, spec: make("ClusterSpec", { ...one.object.spec, volumePolicy }) },
-      };
+  // Waiting is the default, so the histories test it without the setting.
+  const volumePolicy = policy === "wait" ? VolumePolicy.UNSET : VolumePolicy.START_EMPTY;
+  return firstObjects(names, ANY_POOL, volumePolicy, random).map((one) => {
     if (one.kind !== "node") return one;
     const spec = make("NodeSpec", { ...one.object.spec, availability: NodeAvailability.ACTIVE });
     return { ...one, object: { ...one.object, spec } };

@@ -78,6 +78,42 @@ describe("the records of local volumes", () => {
     } as unknown as Facts);
   };
 
+  describe("under the default policy", () => {
+    beforeEach(waitPolicy);
+    const drain = async (node: string) => {
+      await cluster.harness.setAvailability(node, NodeAvailability.DRAIN);
+      await cluster.settle();
+    };
+
+    it("keep a replica from starting on another node", async () => {
+      await createOn("node3", "db");
+      await drain("node3");
+      assert.deepEqual(cluster.harness.running(cluster.service("db").id), []);
+      await only(...NODES);
+      await cluster.settle();
+      assert.deepEqual(cluster.places("db"), ["node3"]);
+    });
+
+    for (const name of ["scratch-{{.Task.ID}}", "scratch-{{.Task.Name}}"])
+      it(`let a replica leave its node if each task gets a new volume: ${name}`, async () => {
+        await createOn("node3", "web", { volumes: [name] });
+        await only("node2");
+        await drain("node3");
+        assert.deepEqual(cluster.places("web"), ["node2"]);
+      });
+
+    it("let a global service be updated after one of its nodes was removed", async () => {
+      await cluster.create("agent", { mode: "global" });
+      await removeNode("node3");
+      const { id } = cluster.service("agent");
+      const before = cluster.harness.running(id).map((task) => task.id);
+      await cluster.harness.newImage(id, "next");
+      for (let round = 0; round < 3; round++) await cluster.settle();
+      const now = cluster.harness.running(id).filter((task) => !before.includes(task.id));
+      assert.deepEqual(now.map(({ nodeId }) => nodeId).toSorted(), ["node1", "node2"]);
+    });
+  });
+
   describe("place a task on the current copy", () => {
     it("after its service was scaled to 0, without keeping a task", async () => {
       await createOn("node3", "db");

@@ -3,6 +3,7 @@ import {
   type BootstrapObject,
   type BootstrapOptions,
 } from "../../../manager/control/bootstrap.ts";
+import { CLUSTER_DEFAULTS } from "../../../manager/control/defaults.ts";
 import type { SeededRandom } from "../../../lib/random.ts";
 import { make } from "../../../proto/codec.ts";
 import {
@@ -12,6 +13,7 @@ import {
   NodeRole,
   NodeState,
   type Node,
+  type VolumePolicy,
 } from "../../../proto/generated.ts";
 import { STORABLE } from "../../../proto/storable.ts";
 import { CLUSTER_ID } from "./world.ts";
@@ -56,13 +58,14 @@ export const ANY_POOL: Pool = { defaultAddressPool: [], subnetSize: 0 };
 export function firstObjects(
   { managers, workers, recruits, older }: FirstNodes,
   pool: Pool,
+  volumePolicy: VolumePolicy,
   random: SeededRandom,
 ): readonly BootstrapObject[] {
   const [first, ...others] = managers;
   const objects = bootstrapObjects(
     {
       clusterId: CLUSTER_ID,
-      spec: null,
+      spec: { ...CLUSTER_DEFAULTS, volumePolicy },
       rootCa: make("RootCa", { caCert: "root" }),
       ...pool,
       vxlanUdpPort: 0,

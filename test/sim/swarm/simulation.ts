@@ -1,7 +1,7 @@
 import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { SeededRandom } from "../../../lib/random.ts";
 import { make } from "../../../proto/codec.ts";
-import { NodeRole, type NodeNetworking } from "../../../proto/generated.ts";
+import { NodeRole, VolumePolicy, type NodeNetworking } from "../../../proto/generated.ts";
 import { STORABLE } from "../../../proto/storable.ts";
 import { isRollback, updateOptions } from "../../../model/update-options.ts";
 import { configOf } from "../../../raft/core/config.ts";
@@ -159,6 +159,8 @@ class SwarmSimulation {
       bootstrap: firstObjects(
         { managers, workers, recruits, older: this.#plan.older ? managers.at(-1) : undefined },
         this.#plan.networks ? SMALL_POOL : ANY_POOL,
+        // The checks expect every replica to run again, also if its node stays away. The shapes cover waiting for data.
+        VolumePolicy.START_EMPTY,
         random.split("bootstrap"),
       ),
       watch: this.#watch,
