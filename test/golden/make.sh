@@ -2,15 +2,16 @@
 # Writes the state directories and backups of a release, with a build of that release. Run it once for each release and
 # commit the result: a state written by the current build would prove nothing about the format of the release.
 #
-#     git clone . ../release && git -C ../release checkout 77811e8f && (cd ../release && npm ci)
-#     sudo test/golden/make.sh ../release 0.5.0 && npx oxfmt test/golden
+#     git clone . ../release && git -C ../release checkout ec561d13 && (cd ../release && npm ci)
+#     sudo test/golden/make.sh ../release 0.6.0 && npx oxfmt test/golden
 #
 # Runs a manager and two workers of that build in a network namespace, creates one object of every kind, and stops the nodes
 # while they are working: first with SIGTERM, and after a restart with SIGKILL, so that the journal has entries that the
 # database does not have yet. The file `*.json` next to each state is its content as the release itself reads it
 # (read-state.ts, run in the release's checkout). The folder `files` has what is not in these states: a client's files, those
-# of the Docker runtime (write-files.ts), a Compose project and its off-site repository.
-# Needs root, jq, curl, tar, iproute2, nftables, conntrack and restic, but no network.
+# of the Docker runtime (write-files.ts), the records that need containers (write-records.ts), a Compose project and
+# off-site repositories.
+# Needs root, jq, curl, tar, iproute2, nftables, conntrack, rsync and restic, but no network.
 # The keys and tokens were never used elsewhere.
 set -euo pipefail
 [ -n "${SKEP_OWN_NETWORK:-}" ] || SKEP_OWN_NETWORK=1 exec unshare --net --mount --uts "$0" "$@"
@@ -47,13 +48,13 @@ until_true() {
   return 1
 }
 answers() { api "$1" /_ping >"$dir/ping" 2>&1; }
-start() {
+start() { # NODE FLAG…
   # Only one node of a network namespace can use the kernel's data plane.
   local plane=proxy
   [ "$1" != manager ] || plane=kernel
   mkdir -p -m 700 "$dir/$1"
   setsid node "$build/dist/node/main.js" --state-dir "$dir/$1" -H "unix://$dir/$1/swarm.sock" --hostname "$1" \
-    --runtime process --data-plane $plane >>"$dir/$1/swarmd.log" 2>&1 </dev/null &
+    --runtime process --data-plane $plane "${@:2}" >>"$dir/$1/swarmd.log" 2>&1 </dev/null &
   pids[$1]=$!
   until_true answers "$1"
 }
@@ -66,7 +67,7 @@ tasks_are() { # SERVICE STATE COUNT [MANAGER]
   [ "$(api "${4:-manager}" "/tasks?filters=%7B%22service%22%3A%5B%22$1%22%5D%7D" | jq "[.[]|select(.Status.State==\"$2\")]|length")" = "$3" ]
 }
 snapshot_exists() { compgen -G "$dir/manager/raft/snapshots/*.snapshot" >/dev/null; }
-backup_exists() { [ -n "$(swarm manager volume backups -q)" ]; }
+backup_exists() { [ -n "$(swarm manager backup ls -q)" ]; }
 node_is() { [ "$(api manager /nodes | jq -r ".[]|select(.Description.Hostname==\"$1\").Status.State")" = "$2" ]; }
 
 start manager
@@ -90,7 +91,7 @@ api manager /volumes/create -H 'Content-Type: application/json' -d '{"Name": "da
 # The rest runs in the release's checkout, with its code.
 scripts=$build/test/golden
 mkdir -p "$scripts"
-cp read-state.ts write-files.ts "$scripts/"
+cp read-state.ts write-files.ts write-records.ts written-secret.ts "$scripts/"
 cat >"$scripts/extend.ts" <<'TS'
 import { readFile } from "node:fs/promises";
 import { KeyStore } from "../../ca/key-store.ts";
@@ -171,8 +172,8 @@ until_true tasks_are shop_db running 1
 until_true tasks_are archive running 1
 for name in shop_db archive; do swarm manager service exec $name sh -c "echo row >$dir/mnt/rows" </dev/null; done
 echo 'correct horse battery staple' >"$dir/passphrase"
-swarm manager volume backup -q archive "$dir/files/volume.tar"
-swarm manager volume backup -q --passphrase-file "$dir/passphrase" archive "$dir/files/volume.tar.sealed"
+swarm manager backup volume save -q archive "$dir/files/volume.tar"
+swarm manager backup volume save -q --passphrase-file "$dir/passphrase" archive "$dir/files/volume.tar.sealed"
 # The manager keeps the backup of the worker's volume. The schedule that stays is not due while a test runs the state.
 swarm manager service update -q -d --label-add 'skep.backup.schedule=* * * * *' --label-add skep.backup.keep=3 shop_db
 until_true backup_exists
@@ -193,14 +194,15 @@ until_true test -s "$dir/manager/worker/networks"
 
 mkdir "$out"
 cp "$dir/passphrase" "$out/"
-swarm manager backup -q "$out/plain.backup"
-swarm manager backup -q --passphrase-file "$out/passphrase" "$out/encrypted.backup"
+swarm manager backup state save -q "$out/plain.backup"
+swarm manager backup state save -q --passphrase-file "$out/passphrase" "$out/encrypted.backup"
 chmod 644 "$out"/*.backup
 for name in plain encrypted; do
   (cd "$build" && node --import=tsx test/golden/read-state.ts "$out/$name.backup") | jq . >"$out/$name.json"
 done
 
-pack() { tar c -C "$1" --sort=name --owner=0 --group=0 --numeric-owner --mtime=@0 . | gzip -9n >"$2"; }
+# Incremental sets rely on hard links, exact times and extended attributes.
+pack() { tar c -C "$1" --sort=name --numeric-owner --xattrs --pax-option=delete=atime,delete=ctime . | gzip -9n >"$2"; }
 # save STATE NODE: saves the state directory of a stopped node, and its content as the release reads it. It reads a copy,
 # because reading changes the files.
 save() {
@@ -250,6 +252,11 @@ swarm leaderless notify add --name chat "http://$address:8000/hook"
 swarm leaderless notify add --heartbeat --name alive "http://$address:8000/alive"
 swarm leaderless proxy enable -d --own-ca --skip-dns-check
 swarm leaderless service create -q -d --name site --label skep.https=shop.invalid:8000 --no-resolve-image site:1
+# The stack's record keeps the spec of the removed service, which had a site.
+for front in old new; do
+  echo "services: { $front: { image: $front:1, ports: ['8081:80'], deploy: { labels: { skep.https: 'blog.invalid:80' } } } }" >"$dir/blog.yaml"
+  swarm leaderless stack deploy -d --prune --resolve-image never -c "$dir/blog.yaml" blog
+done
 join_cluster peer leaderless manager
 end KILL peer
 until_true grep -qs '"queue":\[{' "$dir/leaderless/notifications.json"
@@ -275,29 +282,51 @@ services:
         skep.runtime: process
         skep.backup.schedule: 0 3 1 $(date -d '6 months' +%-m) *
         skep.backup.stop: "true"
+        skep.backup.keep-weekly: "2"
   web: { image: "nginx:1.27", volumes: ["./motd.txt:/www/motd.txt:ro"], deploy: { replicas: 0 } }
 volumes: { data: {}, wal: {} }
 YAML
 for edition in first second; do
   echo "EDITION=$edition" >"$dir/files/wiki/.env"
   (cd "$dir/files/wiki" && swarm project up --yes --resolve-image never)
-  swarm project service exec wiki_db sh -c "echo $edition | tee -a /mnt/rows /media/rows" </dev/null
-  swarm project service backup -q wiki_db
+  # The second set shares the file `same` with the first.
+  swarm project service exec wiki_db sh -c "echo $edition | tee -a /mnt/rows /media/rows; [ -e /mnt/same ] || echo same >/mnt/same" </dev/null
+  swarm project backup create -q wiki_db
   until_true tasks_are wiki_db running 1 project
 done
 # An empty repository whose key is quick to derive, because each start of restic in a test does that.
-tar xzf offsite-2/tree.tar.gz -C "$dir" repository/config repository/keys
-mkdir "$dir"/repository/{data,index,locks,snapshots}
+copy_off_site() { # NODE
+  rm -rf "$dir/repository"
+  tar xzf offsite-2/tree.tar.gz -C "$dir" repository/config repository/keys
+  mkdir "$dir"/repository/{data,index,locks,snapshots}
+  swarm "$1" backup offsite set "$dir/repository" --password-file "$dir/files/repository-password"
+}
 echo sesame >"$dir/files/repository-password"
-swarm project backup offsite set "$dir/repository" --password-file "$dir/files/repository-password"
+copy_off_site project
 swarm project service exec wiki_db sh -c "echo unsaved | tee -a /mnt/rows /media/rows" </dev/null
 end TERM project
 save manager-project project
 pack "$dir/repository" "$dir/files/repository.tar.gz"
 
+# A swarm that encrypts its sets, with one set here and off-site.
+start sealed --backup-dir "$dir/sealed/backups" --backup-passphrase-file "$dir/passphrase"
+swarm sealed init --listen-addr 127.0.0.1:0 --advertise-addr 127.0.0.1
+swarm sealed update --backup-schedule "0 3 1 $(date -d '6 months' +%-m) *" --backup-keep-monthly 3
+swarm sealed service create -q --runtime process --name vault --mount source=vault,target=/mnt -- sleep 3600
+swarm sealed service exec vault sh -c 'echo confidential >/mnt/rows' </dev/null
+swarm sealed backup create -q vault
+until_true tasks_are vault running 1 sealed
+copy_off_site sealed
+swarm sealed service exec vault sh -c 'echo unsaved >>/mnt/rows' </dev/null
+end TERM sealed
+cp "$dir/passphrase" "$dir/sealed/"
+save manager-sealed sealed
+pack "$dir/repository" "$dir/files/sealed-repository.tar.gz"
+
 cp "$build/contract/routes/openapi.json" "$out/"
 cp -r "$XDG_CONFIG_HOME/skep" "$dir/files/config"
 (cd "$build" && node --import=tsx test/golden/write-files.ts "$dir/files")
+(cd "$build" && node --import=tsx test/golden/write-records.ts "$dir/files")
 cp -r "$dir/files" "$out/files"
 chmod -R a+rX "$out/files"
 ls -l "$out"

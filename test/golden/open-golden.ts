@@ -1,15 +1,12 @@
-import { createReadStream, readdirSync } from "node:fs";
-import { chmod, mkdir, mkdtemp, readFile, symlink, writeFile } from "node:fs/promises";
+import { execFile } from "node:child_process";
+import { readdirSync } from "node:fs";
+import { mkdtemp, readFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { Readable } from "node:stream";
-import { buffer } from "node:stream/consumers";
-import { pipeline } from "node:stream/promises";
-import { createGunzip } from "node:zlib";
-import tar, { type Headers } from "tar-stream";
+import { promisify } from "node:util";
 
 /** The releases whose state all later versions must open. Each has a folder here; see make.sh. */
-export const RELEASES = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0"] as const;
+export const RELEASES = ["0.1.0", "0.2.0", "0.3.0", "0.4.0", "0.5.0", "0.6.0"] as const;
 
 export type Release = (typeof RELEASES)[number];
 
@@ -44,22 +41,9 @@ export async function factsOf(name: string, release: Release): Promise<object> {
 /** Unpacks the state or the other archive `name` into a new directory, which the caller removes. */
 export async function unpackGolden(name: string, release: Release = "0.1.0"): Promise<string> {
   const directory = await mkdtemp(join(tmpdir(), "skep-golden-"));
-  const files = tar.extract();
-  files.on("entry", (header, stream, next) => {
-    unpack(join(directory, header.name), header, stream).then(() => next(), next);
-  });
-  await pipeline(createReadStream(goldenFile(name + STATE_SUFFIX, release)), createGunzip(), files);
+  const archive = goldenFile(name + STATE_SUFFIX, release);
+  // Incremental sets rely on hard links, exact times and extended attributes.
+  const exactly = ["--same-permissions", "--numeric-owner", "--xattrs", "--warning=no-timestamp"];
+  await promisify(execFile)("tar", ["-xzf", archive, "-C", directory, ...exactly]);
   return directory;
-}
-
-async function unpack(
-  path: string,
-  { type, mode, linkname }: Headers,
-  stream: Readable,
-): Promise<void> {
-  const content = await buffer(stream);
-  if (type === "symlink") return symlink(linkname ?? "", path);
-  if (type === "directory") await mkdir(path, { recursive: true });
-  else await writeFile(path, content);
-  await chmod(path, mode ?? 0o600);
 }

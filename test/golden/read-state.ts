@@ -76,15 +76,20 @@ async function readManager(stateDir: string, kek: Uint8Array | null): Promise<ob
   return { identity, version, objects: objectsOf(view), notifications, marks };
 }
 
+async function passphraseIn(directory: string): Promise<string> {
+  return (await readFile(join(directory, "passphrase"), "utf8")).trim();
+}
+
 /** The scheduled backups of volumes that the node keeps, each verified against its index and its manifest. */
 async function readVolumeBackups(stateDir: string): Promise<readonly object[]> {
   const files = new BackupFiles({ stateDir }, { clock: systemClock, random: systemRandom });
   const backups = (await files.list("")).toSorted((a, b) => (a.id < b.id ? -1 : 1));
+  const archiveOf = (id: string): AsyncIterable<Uint8Array> =>
+    unsealed(files.read(id, new AbortController().signal), () => passphraseIn(stateDir), {
+      mustBeSealed: false,
+    });
   return Promise.all(
-    backups.map(async (one) => ({
-      ...one,
-      manifest: await verifyArchive(files.read(one.id, new AbortController().signal)),
-    })),
+    backups.map(async (one) => ({ ...one, manifest: await verifyArchive(archiveOf(one.id)) })),
   );
 }
 
@@ -152,8 +157,7 @@ export async function readState(directory: string): Promise<object> {
 
 /** The content of a backup in plain values. The passphrase of an encrypted one is in the file `passphrase` beside it. */
 export async function readBackup(file: string): Promise<object> {
-  const passphrase = async (): Promise<string> =>
-    (await readFile(join(dirname(file), "passphrase"), "utf8")).trim();
+  const passphrase = (): Promise<string> => passphraseIn(dirname(file));
   const chunks = unsealed(createReadStream(file), passphrase, { mustBeSealed: false });
   const { origin, tables } = await decodeBackup(chunks, systemClock);
   return plain({

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
+import { createPrivateKey, X509Certificate } from "node:crypto";
 import { createReadStream } from "node:fs";
-import { copyFile, mkdtemp, readFile, rm } from "node:fs/promises";
+import { copyFile, cp, mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { buffer } from "node:stream/consumers";
@@ -14,18 +15,26 @@ import { silentLog } from "../../lib/log.ts";
 import { unsealed } from "../../contract/sealed-stream.ts";
 import { verified, verifyArchive } from "../../contract/volume-archive/archive.ts";
 import { dueAt } from "../../manager/sites/renewal.ts";
+import { isOpen } from "../../model/handover.ts";
 import { codec, make } from "../../proto/codec.ts";
-import type { AccessToken, DrillStatus, SiteCertificate } from "../../proto/generated.ts";
+import type {
+  AccessToken,
+  DrillStatus,
+  SiteCertificate,
+  StoreObject,
+} from "../../proto/generated.ts";
 import { ImageRecords } from "../../worker/runtime/docker/images/image-records.ts";
 import { LastOutput } from "../../worker/runtime/docker/last-output.ts";
 import { inPieces } from "../fakes/tar.ts";
+import { differences } from "./differences.ts";
 import { factsOf, goldenFile } from "./open-golden.ts";
+import { placeSecret } from "./written-secret.ts";
 
 interface Facts {
   readonly manager: { readonly objects: { readonly accessToken: readonly AccessToken[] } };
 }
 
-for (const release of ["0.4.0", "0.5.0"] as const)
+for (const release of ["0.4.0", "0.5.0", "0.6.0"] as const)
   describe(`the files of release ${release} outside its state directories`, () => {
     const file = (name: string): string => goldenFile(`files/${name}`, release);
     const textOf = async (path: string): Promise<string> => (await readFile(path, "utf8")).trim();
@@ -104,23 +113,92 @@ for (const release of ["0.4.0", "0.5.0"] as const)
     });
   });
 
-describe("the records of release 0.5.0 that need containers", () => {
-  const bytesOf = (name: string) => readFile(goldenFile(`files/${name}`, "0.5.0"));
+describe("the records that need containers", () => {
+  for (const release of ["0.5.0", "0.6.0"] as const)
+    it(`a site's certificate of ${release} keeps its key, its open order and its back-off`, async () => {
+      const written = (await factsOf("files/site-certificate", release)) as SiteCertificate;
+      const bytes = await readFile(goldenFile("files/site-certificate", release));
+      const found = codec("SiteCertificate").decode(bytes);
+      const order = make("CertificateOrder", { ...written.order });
+      assert.deepEqual(found, make("SiteCertificate", { ...written, order }));
+      checkServerCertificate(found.chain, found.key, [found.id]);
+      const proxy = { ...make("Proxy"), spec: make("ProxySpec", { acmeDirectory: found.issuer }) };
+      assert.equal(dueAt(found, proxy, found.failedAtMs), written.retryAtMs);
+    });
 
-  it("a site's certificate keeps its key, its open order and its back-off", async () => {
-    const written = (await factsOf("files/site-certificate", "0.5.0")) as SiteCertificate;
-    const found = codec("SiteCertificate").decode(await bytesOf("site-certificate"));
-    const order = make("CertificateOrder", { ...written.order });
-    assert.deepEqual(found, make("SiteCertificate", { ...written, order }));
-    checkServerCertificate(found.chain, found.key, [found.id]);
-    const proxy = { ...make("Proxy"), spec: make("ProxySpec", { acmeDirectory: found.issuer }) };
-    assert.equal(dueAt(found, proxy, found.failedAtMs), written.retryAtMs);
-  });
-
-  it("a service keeps the results of its drills", async () => {
+  it("a service of 0.5.0 keeps the results of its drills", async () => {
     const written = (await factsOf("files/drilled-service", "0.5.0")) as DrillStatus;
-    const { drillStatus } = codec("Service").decode(await bytesOf("drilled-service"));
+    const bytes = await readFile(goldenFile("files/drilled-service", "0.5.0"));
+    const { drillStatus } = codec("Service").decode(bytes);
     const failure = make("DrillFailure", { ...written.failure });
     assert.deepEqual(drillStatus, make("DrillStatus", { ...written, failure }));
+  });
+});
+
+describe("the records that the controllers of 0.6.0 have written", () => {
+  let written: readonly { readonly bytes: string; readonly read: object }[];
+  let found: readonly StoreObject[];
+
+  before(async () => {
+    written = (await factsOf("files/records", "0.6.0")) as typeof written;
+    found = written.map(({ bytes }) => codec("StoreObject").decode(Buffer.from(bytes, "base64")));
+  });
+
+  it("open whole", () => {
+    const facts = written.map(({ read }) => read);
+    assert.deepEqual(differences(found, facts), []);
+  });
+
+  it("have a site's certificate that the swarm's own CA has signed, and that is not due yet", () => {
+    const [first, second] = found;
+    assert.ok(first?.object === "proxy" && second?.object === "siteCertificate");
+    const [{ proxy }, { siteCertificate }] = [first, second];
+    const { chain, key, issuedAtMs, renewAtMs } = siteCertificate;
+    const authority = new X509Certificate(proxy.caCertificate);
+    assert.ok(checkServerCertificate(chain, key, ["shop.invalid"]).verify(authority.publicKey));
+    assert.ok(authority.checkPrivateKey(createPrivateKey(proxy.caKey)));
+    assert.ok(proxy.spec);
+    assert.equal(dueAt(siteCertificate, { ...proxy, spec: proxy.spec }, issuedAtMs[0]!), renewAtMs);
+  });
+
+  it("name the nodes that keep an image", () => {
+    const record = found.find((one) => one.object === "keptImage");
+    assert.deepEqual(
+      [record?.keptImage.imageId, record?.keptImage.nodeIds],
+      [`sha256:${"1".repeat(64)}`, ["a", "b"]],
+    );
+  });
+
+  it("have an open hand-over of a site and a port", () => {
+    const { id, passages = [] } = found.find((one) => one.object === "handover")?.handover ?? {};
+    assert.deepEqual(
+      passages.map((one) => [id, one.entrance, one.receiverId, isOpen(one)]),
+      [
+        ["blog_old", "site", "blog_new", true],
+        ["blog_old", "port", "blog_new", true],
+      ],
+    );
+  });
+
+  it("have a drill that has passed, and one that has failed", () => {
+    const drills = found.find((one) => one.object === "service")?.service.drillStatus;
+    assert.deepEqual(
+      [drills?.passedSets.length, drills?.failedSets, drills?.failure?.output],
+      [1, [drills?.failure?.set], "no rows"],
+    );
+  });
+});
+
+describe("a secret that a container has written to under 0.6.0", () => {
+  it("is what the service's next task gets", async () => {
+    const directory = await mkdtemp(join(tmpdir(), "skep-golden-"));
+    try {
+      const copies = join(directory, "copies");
+      await cp(goldenFile("files/written-secrets", "0.6.0"), copies, { recursive: true });
+      const copy = placeSecret(copies, join(directory, "secret"));
+      assert.equal(await readFile(copy, "utf8"), "installed = yes\n");
+    } finally {
+      await rm(directory, { recursive: true });
+    }
   });
 });

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { VolumeWait } from "../../proto/generated.ts";
+import { differences, type Facts } from "./differences.ts";
 import {
   factsOf,
   goldenBackups,
@@ -11,30 +12,6 @@ import {
   unpackGolden,
 } from "./open-golden.ts";
 import { readBackup, readState } from "./read-state.ts";
-
-type Facts = Readonly<Record<string, unknown>>;
-
-const isObject = (value: unknown): value is Facts => typeof value === "object" && value !== null;
-
-/** Whether a field has an empty value. */
-function isEmpty(value: unknown): boolean {
-  return isObject(value) ? Object.keys(value).length === 0 : !value;
-}
-
-/**
- * The fields of `found` that differ from what the release has read. Fields that are new since then must be empty.
- */
-function differences(found: unknown, fact: unknown, path = ""): readonly string[] {
-  if (!isObject(found) || !isObject(fact))
-    return Object.is(found, fact) ? [] : [`${path}: ${String(found)} and not ${String(fact)}`];
-  const added = Object.keys(found)
-    .filter((key) => !(key in fact) && !isEmpty(found[key]))
-    .map((key) => `${path}.${key} is new, and not empty`);
-  const old = Object.keys(fact).flatMap((key) =>
-    differences(found[key], fact[key], `${path}.${key}`),
-  );
-  return [...added, ...old];
-}
 
 for (const release of RELEASES)
   describe(`the state written by release ${release}`, () => {
@@ -102,5 +79,19 @@ describe("the golden files of 0.5.0", () => {
     const { backups, generations } = (await factsOf("manager-project", "0.5.0")) as Facts;
     assert.equal(JSON.stringify(backups).match(/"id":"wiki_db\.1\//g)?.length, 4);
     assert.match(JSON.stringify(generations), /"wiki_wal"/);
+  });
+});
+
+describe("the golden files of 0.6.0", () => {
+  it("cover data that 0.5.0 did not store", async () => {
+    const expected = {
+      "manager-leaderless": [/"removed":\[\{/],
+      "manager-project": [/"stack":\[\{/, /"Format\\":4/, /"isIncremental":true/, /"keepWeekly":2/],
+      "manager-sealed": [/"keepMonthly":3/, /"id":"vault\.1\/[^"]+\.tar\.enc"/],
+    };
+    for (const [state, patterns] of Object.entries(expected)) {
+      const facts = JSON.stringify(await factsOf(state, "0.6.0"));
+      for (const pattern of patterns) assert.ok(pattern.test(facts), `${state}: ${pattern}`);
+    }
   });
 });

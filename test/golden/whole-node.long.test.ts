@@ -111,7 +111,7 @@ for (const release of RELEASES)
         });
       });
 
-    if (release === "0.4.0" || release === "0.5.0") {
+    if (RELEASES.indexOf(release) >= RELEASES.indexOf("0.4.0")) {
       it("keeps a team to its quota, and lists its roles and tokens", async () => {
         await resumeStopped();
         assert.match((await swarm("--team pay service scale -d till=5")).err, /uses 0.5 of 2,/);
@@ -122,7 +122,7 @@ for (const release of RELEASES)
       it("lists the scheduled backup that its manager keeps", async () => {
         await resumeStopped();
         await eventually("the manager has answered", async () =>
-          /^shop_db\.1\/shop_rows\/\w+\.tar\n/.test((await swarm("volume backups -q")).out),
+          /^shop_db\.1\/shop_rows\/\w+\.tar\n/.test((await swarm("backup ls -q")).out),
         );
       });
 
@@ -152,7 +152,7 @@ for (const release of RELEASES)
         };
         const flags = name === "encrypted" ? ["--passphrase-file", "passphrase"] : [];
         const { status, err } = await runSwarm(
-          ["restore", ...OWN_ADDRESS_FLAGS, ...flags, "backup"],
+          ["backup", "state", "restore", ...OWN_ADDRESS_FLAGS, ...flags, "backup"],
           undefined,
           { files, socket: join(directory, "swarm.sock") },
         );

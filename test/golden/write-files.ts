@@ -2,7 +2,7 @@
  * Writes the files that only a Docker Engine, a running proxy or a migration would cause into the directory that is its argument. make.sh runs
  * a copy in the release's checkout, so they are written by the release's code.
  */
-import { copyFileSync, writeFileSync } from "node:fs";
+import { copyFileSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import type Docker from "dockerode";
@@ -16,6 +16,7 @@ import { codec, make } from "../../proto/codec.ts";
 import { ImageRecords } from "../../worker/runtime/docker/images/image-records.ts";
 import { LastOutput } from "../../worker/runtime/docker/last-output.ts";
 import { serverCertificate } from "../fakes/certificates.ts";
+import { placeSecret } from "./written-secret.ts";
 
 const directory = process.argv[2];
 assert(directory !== undefined, "a directory is given");
@@ -48,22 +49,9 @@ const renewing = failed({ ...certified, order }, "the server is busy", "", certi
 writeFileSync(join(directory, "site-certificate"), codec("SiteCertificate").encode(renewing));
 writeFileSync(join(directory, "site-certificate.json"), JSON.stringify(renewing));
 
-// A service whose first set has passed its drill, and whose second has failed it.
-const failure = { set: "second", atMs: 4_000, reason: "exit", exitCode: 1, output: "no rows" };
-const drills = make("DrillStatus", {
-  check: "test -s /data/rows",
-  dueSinceMs: 5_000,
-  triedAtMs: 3_000,
-  backupAtMs: 2_000,
-  error: "no node has room",
-  passedAtMs: 1_000,
-  passedSets: ["first"],
-  failure,
-  failedSets: ["second"],
-});
-const drilled = make("Service", { id: "db", drillStatus: drills });
-writeFileSync(join(directory, "drilled-service"), codec("Service").encode(drilled));
-writeFileSync(join(directory, "drilled-service.json"), JSON.stringify(drills));
+const original = join(directory, "original");
+writeFileSync(placeSecret(join(directory, "written-secrets"), original), "installed = yes\n");
+rmSync(original);
 
 const file = join(directory, "migration.json");
 copyFileSync(join(import.meta.dirname, "migration-1/migration.json"), file);
