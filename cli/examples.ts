@@ -306,7 +306,7 @@ const EXAMPLES: readonly Example[] = [
   ["swarm unlock", "ask for the key, and unlock this manager"],
   ["swarm unlock-key --rotate", "replace the key, and print the new one"],
   ["swarm update --autolock=true", "lock managers when they stop"],
-  ["swarm upgrade --package skep_0.6.0_amd64.deb", "install that on each node, managers first"],
+  ["swarm upgrade --package skep_0.7.0_amd64.deb", "install that on each node, managers first"],
   ["swarm version", "the versions of this program and of the swarmd that answers"],
   ["swarm volume choose db-data --node node1", "go on with the copy on that node; deletes nothing"],
   ["swarm volume ls", "list the volumes of all nodes"],
