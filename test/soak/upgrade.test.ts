@@ -1,191 +1,173 @@
 import assert from "node:assert/strict";
-import path from "node:path";
-import { sleep, systemClock } from "../../lib/clock.ts";
-import { TIMEOUT_FACTOR } from "../fakes/timeouts.ts";
-import { until, useCluster } from "../system/cluster.ts";
-import { buildRelease, type RELEASE_COMMITS } from "../system/releases.ts";
-import { THIS_BUILD, type Build, type SwarmProcess } from "../system/swarm-process.ts";
+import fs from "node:fs";
+import { until } from "../system/cluster.ts";
+import { LAST_RELEASE, REFUSED_RELEASE, useRelease } from "../system/releases.ts";
+import { THIS_BUILD, type Run } from "../system/swarm-process.ts";
+import { buildIn, useMixedSwarm } from "./upgrade/mixed-swarm.ts";
+import { useProjects } from "./upgrade/projects.ts";
+import { useServices } from "./upgrade/services.ts";
+import { useVolumes } from "./upgrade/volumes.ts";
+import { Writer } from "./upgrade/writer.ts";
 
-interface Release {
-  readonly version: keyof typeof RELEASE_COMMITS;
-  readonly flags: readonly string[];
-  /** Whether it has `--timeout-factor`, and so needs no edit of its source. @default false */
-  readonly hasTimeoutFactor?: boolean;
-}
-
-/** The releases from which a cluster may be upgraded. */
-const RELEASES: readonly Release[] = [
-  { version: "0.1.0", flags: [] },
-  { version: "0.2.0", flags: THIS_BUILD.flags },
-  { version: "0.3.0", flags: THIS_BUILD.flags },
-  { version: "0.4.0", flags: THIS_BUILD.flags, hasTimeoutFactor: true },
-  { version: "0.5.0", flags: THIS_BUILD.flags, hasTimeoutFactor: true },
-];
-
-/** How often a cluster is upgraded and downgraded again. */
-const UPGRADES = Number(process.env["SKEP_UPGRADES"] ?? 1);
+/** How often the swarm is upgraded and downgraded again in each order. */
+const ROUNDS = Number(process.env["SKEP_UPGRADES"] ?? 1);
 const MANAGERS = ["m1", "m2", "m3"];
-const REPLICAS = 6;
-const ROUND_LIMIT_MS = 900_000;
-/** Pause of each writer after a write. */
-const WRITE_PAUSE_MS = 10;
+const WORKERS = ["w1", "w2"];
+const REPLICAS = 10;
+const TEST_LIMIT_MS = 900_000;
 
-/** Writes through one manager continuously, and records what was acknowledged. */
-class Writer {
-  readonly acknowledged: string[] = [];
-  readonly #node: SwarmProcess;
-  readonly #stop = new AbortController();
-  readonly #ended: Promise<void>;
+describe(`rolling upgrades from ${LAST_RELEASE} under load, and back`, function () {
+  this.timeout(TEST_LIMIT_MS);
+  const mixed = useMixedSwarm([...MANAGERS, ...WORKERS]);
+  const { cluster } = mixed;
+  let writers: readonly Writer[] = [];
+  let programs: readonly number[] = [];
 
-  constructor(node: SwarmProcess) {
-    this.#node = node;
-    this.#ended = this.#run();
-  }
+  const ORDERS: Readonly<Record<string, (leader: string, followers: string[]) => string[]>> = {
+    "workers first, the leader last": (leader, followers) => [...WORKERS, ...followers, leader],
+    "managers first, beginning with the leader": (leader, followers) => [
+      leader,
+      ...followers,
+      ...WORKERS,
+    ],
+  };
 
-  async #run(): Promise<void> {
-    for (let n = 0; !this.#stop.signal.aborted; n++) {
-      const config = { Name: `${this.#node.name}-${n}`, Data: "aGk=" };
-      try {
-        const { ID } = await this.#node.post<{ ID: string }>("/configs/create", config);
-        this.acknowledged.push(ID);
-      } catch {
-        // Not acknowledged: its manager is being replaced, or has lost the leader.
-      }
-      await sleep(systemClock, WRITE_PAUSE_MS, this.#stop.signal).catch(() => {});
-    }
-  }
+  before(async () => {
+    await cluster.create("web", { script: "exec sleep 100000", replicas: REPLICAS });
+    await cluster.running("web", REPLICAS);
+    programs = await cluster.processCount(REPLICAS);
+    writers = MANAGERS.map((name) => new Writer(cluster.node(name)));
+  });
 
-  stop(): Promise<void> {
-    this.#stop.abort();
-    return this.#ended;
-  }
-}
+  after(() => Promise.all(writers.map((writer) => writer.stop())));
 
-for (const release of RELEASES)
-  describe(`${UPGRADES} rolling upgrades from ${release.version} under load, and back`, function () {
-    this.timeout(UPGRADES * ROUND_LIMIT_MS);
-    const builds = useCluster(0, 0);
-    let released: Build;
-
-    before(function () {
-      this.timeout(ROUND_LIMIT_MS);
-      const dir = path.join(builds.root, release.version);
-      buildRelease(release.version, dir, release.hasTimeoutFactor ? 1 : TIMEOUT_FACTOR);
-      released = { swarmd: path.join(dir, "dist", "node", "main.js"), flags: release.flags };
-    });
-
-    for (let round = 1; round <= UPGRADES; round++)
-      describe(`round ${round}`, () => {
-        const cluster = useCluster(0, 0);
-        let writers: readonly Writer[] = [];
-        let programs: readonly number[] = [];
-
-        async function warnings(node: SwarmProcess): Promise<string> {
-          const { Swarm } = await node.get<{ Swarm: { Warnings?: string[] | null } }>("/info");
-          return (Swarm.Warnings ?? []).join("\n");
-        }
-
-        /** Replaces the running version on `node` by `build`; returns for how long the node was away. */
-        async function replace(node: SwarmProcess, build: Build): Promise<number> {
-          const from = systemClock.monotonic();
-          await node.stop("SIGTERM");
-          node.build = build;
-          node.start();
-          await until(`${node.name} has registered`, async () => node.registered || undefined);
-          const awayMs = systemClock.monotonic() - from;
-          await cluster.allReady(MANAGERS.length);
-          return awayMs;
-        }
-
-        /** Replaces the managers one by one, the leader last. */
-        async function replaceAll(
-          build: Build,
-          between: (replaced: SwarmProcess) => Promise<void>,
-        ): Promise<void> {
-          const leader = await cluster.leader();
-          let longestMs = 0;
-          for (const node of cluster.nodes.filter((one) => one !== leader)) {
-            longestMs = Math.max(longestMs, await replace(node, build));
-            await between(node);
+  for (let round = 1; round <= ROUNDS; round++)
+    for (const [title, order] of Object.entries(ORDERS))
+      for (const direction of ["upgrade", "downgrade"] as const)
+        it(`${direction} ${round} restarts no task: ${title}`, async () => {
+          const { name: leader } = await cluster.leader();
+          const followers = MANAGERS.filter((name) => name !== leader);
+          for (const name of order(leader, followers)) {
+            await mixed[direction](name);
+            await cluster.running("web", REPLICAS);
+            assert.deepEqual(await cluster.processCount(REPLICAS), programs, `after ${name}`);
           }
-          longestMs = Math.max(longestMs, await replace(leader, build));
-          await cluster.running("web", REPLICAS);
-          const before = programs;
-          programs = await cluster.processCount(REPLICAS);
-          assert.deepEqual(
-            programs,
-            before,
-            `tasks were started again; a node was away for ${longestMs.toFixed()} ms`,
-          );
-        }
-
-        before(async () => {
-          for (const name of MANAGERS) {
-            const node = cluster.place(name);
-            node.build = released;
-            node.start();
-            await cluster.answering(node);
-          }
-          const [one, ...others] = cluster.nodes;
-          await cluster.init(one!);
-          for (const node of others) await cluster.join(node, "Manager");
-          await cluster.allReady(MANAGERS.length);
-          await cluster.create("web", { script: "exec sleep 100000", replicas: REPLICAS });
-          await cluster.running("web", REPLICAS);
-          programs = await cluster.processCount(REPLICAS);
-          writers = cluster.nodes.map((node) => new Writer(node));
-        });
-
-        after(() => Promise.all(writers.map((writer) => writer.stop())));
-
-        it("is upgraded without restarting a task, and says what it waits for", async () => {
-          await replaceAll(THIS_BUILD, async (node) => {
-            assert.match(await warnings(node), /new features wait/);
-          });
-          await until("nothing is waited for", async () => {
-            for (const node of cluster.nodes) assert.equal(await warnings(node), "");
+          await until("no manager waits for another's upgrade", async () => {
+            for (const name of MANAGERS) {
+              const { Swarm } = await cluster
+                .node(name)
+                .get<{ Swarm: { Warnings?: string[] | null } }>("/info");
+              assert.deepEqual(Swarm.Warnings ?? [], []);
+            }
             return true;
           });
         });
 
-        it("is downgraded without restarting a task", () =>
-          replaceAll(released, () => Promise.resolve()));
+  it("has lost no write", async () => {
+    await Promise.all(writers.map((writer) => writer.stop()));
+    const wanted = writers.flatMap(({ acknowledged }) => acknowledged);
+    for (const { acknowledged } of writers) assert.notEqual(acknowledged.length, 0);
+    for (const name of MANAGERS) {
+      const configs = await cluster.node(name).get<readonly { ID: string }[]>("/configs");
+      const there = new Set(configs.map(({ ID }) => ID));
+      const lost = wanted.filter((id) => !there.has(id));
+      assert.deepEqual(lost, [], `writes that ${name} lacks`);
+    }
+  });
+});
 
-        it("has lost no write", async () => {
-          await Promise.all(writers.map((writer) => writer.stop()));
-          const wanted = writers.flatMap(({ acknowledged }) => acknowledged);
-          for (const { acknowledged } of writers) assert.notEqual(acknowledged.length, 0);
-          for (const node of cluster.nodes) {
-            const configs = await node.get<readonly { ID: string }[]>("/configs");
-            const there = new Set(configs.map(({ ID }) => ID));
-            const lost = wanted.filter((id) => !there.has(id));
-            assert.deepEqual(lost, [], `writes that ${node.name} lacks`);
-          }
-        });
-      });
+describe(`a swarm of ${LAST_RELEASE} that is used while it is upgraded`, function () {
+  this.timeout(TEST_LIMIT_MS);
+  const mixed = useMixedSwarm([...MANAGERS, ...WORKERS]);
+  const services = useServices(mixed);
+  const projects = useProjects(mixed);
+  const volumes = useVolumes(mixed);
+
+  describe("with old nodes", () => {
+    projects.itDeploys();
+    volumes.itKeepsRows("new", "m1");
   });
 
-// test/docker/lab/upgrade.test.ts runs the later releases as they were shipped.
-describe("release 0.1.0, unmodified", function () {
-  this.timeout(ROUND_LIMIT_MS);
-  const cluster = useCluster(0, 0);
+  describe("with an old leader, a new manager and a new worker", () => {
+    it("has restarted no task", async () => {
+      await services.upgrade("w1", "m1");
+      await mixed.lead("m2");
+    });
+    services.itOperates();
+    projects.itDeploys();
+    volumes.itKeepsRows("new", "m1");
+    services.itChangesLeaders();
+  });
 
-  it("is upgraded without restarting a task", async () => {
-    const dir = path.join(cluster.root, "release");
-    buildRelease("0.1.0", dir);
-    const node = cluster.place("m1");
-    node.build = { swarmd: path.join(dir, "dist", "node", "main.js"), flags: [] };
-    node.start();
-    await cluster.answering(node);
-    await cluster.init(node);
-    await cluster.create("web", { script: "exec sleep 100000", replicas: REPLICAS });
-    await cluster.running("web", REPLICAS);
-    const programs = await cluster.processCount(REPLICAS);
-    await node.stop("SIGTERM");
-    node.build = THIS_BUILD;
-    node.start();
-    await until("it has registered", async () => node.registered || undefined);
-    await cluster.running("web", REPLICAS);
-    assert.deepEqual(await cluster.processCount(REPLICAS), programs);
+  describe("with a new leader, and old managers", () => {
+    before(() => mixed.lead("m1"));
+    services.itOperates();
+    projects.itDeploys();
+    volumes.itKeepsRows("old", "m2");
+  });
+
+  describe("with new managers, and an old worker", () => {
+    it("has restarted no task", () => services.upgrade("m3", "m2"));
+    services.itOperates();
+    volumes.itKeepsRows("new", "m1");
+  });
+
+  describe("when all nodes are new", () => {
+    it("has restarted no task", () => services.upgrade("w2"));
+    services.itGoesOn();
+    projects.itGoesOn();
+    volumes.itKeepsRows("old", "m1");
+    volumes.itGoesOn();
+  });
+});
+
+describe(`a swarm of ${REFUSED_RELEASE} whose manager skips ${LAST_RELEASE}`, function () {
+  this.timeout(TEST_LIMIT_MS);
+  const WAY = new RegExp(`upgrade .*to ${LAST_RELEASE} first`, "i");
+  const last = useRelease();
+  const mixed = useMixedSwarm(["m1", "w1"], useRelease(REFUSED_RELEASE));
+  const { cluster } = mixed;
+  let programs: readonly number[] = [];
+
+  function assertRefused({ code, err }: Run): void {
+    assert.match(err, WAY);
+    assert.equal(code, 1);
+  }
+
+  before(async () => {
+    const template = { Placement: { Constraints: ["node.hostname==w1"] } };
+    await cluster.create("web", { script: "exec sleep 100000", template });
+    await cluster.running("web", 1);
+    programs = await cluster.processCount(1);
+  });
+
+  it("the new command refuses the old manager", async () =>
+    assertRefused(await mixed.attempt("new", "m1", "service ls")));
+
+  it("the new manager refuses the old worker, and names the way", async () => {
+    const m1 = cluster.node("m1");
+    await m1.stop("SIGTERM");
+    m1.build = THIS_BUILD;
+    m1.start();
+    await until("the worker is refused", async () => {
+      const { Status } = await m1.get<{ Status: { State: string; Message: string } }>("/nodes/w1");
+      assert.match(Status.Message, WAY);
+      assert.notEqual(Status.State, "ready");
+      return true;
+    });
+  });
+
+  it("the new manager refuses the old command's deployment, which changes nothing", async () => {
+    const file = mixed.file("compose.yaml");
+    fs.writeFileSync(file, JSON.stringify({ services: { app: { image: "app:1" } } }));
+    const deploy = `stack deploy --detach --resolve-image never -c ${file} shop`;
+    assertRefused(await mixed.attempt("old", "m1", deploy));
+    assert.equal(await mixed.swarm("new", "m1", "service ls --format {{.Name}}"), "web\n");
+  });
+
+  it(`the worker is taken back with ${LAST_RELEASE}, and its task has kept running`, async () => {
+    await mixed.replace("w1", buildIn(last));
+    await cluster.running("web", 1);
+    assert.deepEqual(await cluster.processCount(1), programs);
   });
 });

@@ -28,11 +28,7 @@ export function pageOf(story: Story, name: string): Promise<string> {
 }
 
 /** Runs `step` under load. Every upload that was acknowledged meanwhile must be there afterwards. */
-export async function visited(
-  story: Story,
-  step: () => Promise<unknown>,
-  uploadPath = "/cgi-bin/files",
-): Promise<Visits> {
+export async function visited(story: Story, step: () => Promise<unknown>): Promise<Visits> {
   const { site, laptop } = story.team;
   story.firstUpload += UPLOADS_MAX;
   const [program = "", ...args] = site.outside(
@@ -41,7 +37,6 @@ export async function visited(
     DOMAIN,
     laptop.file("/root/root.crt"),
     LOGIN,
-    uploadPath,
     String(story.firstUpload),
     ...addressesOf(story),
   );

@@ -1,4 +1,4 @@
-// visitors.mjs NAME CA LOGIN PATH FIRST ADDRESS…: reads a page and posts uploads to PATH, numbered from FIRST, at each address until its input ends.
+// visitors.mjs NAME CA LOGIN FIRST ADDRESS…: reads a page and posts uploads, numbered from FIRST, at each address until its input ends.
 // Prints "ready" after the first answers, and at the end JSON with what was answered and what has failed.
 import { once } from "node:events";
 import fs from "node:fs";
@@ -10,7 +10,7 @@ const UPLOAD_PAUSE_MS = 2_000;
 /** Longer than the proxy holds a request, so that a busy machine fails none. */
 const ANSWER_MS = 90_000;
 
-const [name, caFile, auth, uploadPath, first, ...addresses] = process.argv.slice(2);
+const [name, caFile, auth, first, ...addresses] = process.argv.slice(2);
 const ca = fs.readFileSync(caFile);
 const site = { servername: name, headers: { Host: name }, ca, auth };
 const result = { pages: 0, uploads: [], failures: [] };
@@ -38,7 +38,7 @@ async function read(host) {
 
 async function upload(host) {
   const n = next++;
-  if (await ask(host, "POST", `${uploadPath}?${n}`, `upload ${n}\n`, /^stored\n$/))
+  if (await ask(host, "POST", `/cgi-bin/files?${n}`, `upload ${n}\n`, /^stored\n$/))
     result.uploads.push(n);
 }
 

@@ -1,25 +1,36 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
-import { OWN_ADDRESS } from "../fakes/loopback.ts";
-import { until, useCluster, type SystemCluster } from "../system/cluster.ts";
-import { buildRelease } from "../system/releases.ts";
-import { run, SWARM, THIS_BUILD, type Run, type SwarmProcess } from "../system/swarm-process.ts";
+import { OWN_ADDRESS } from "../../fakes/loopback.ts";
+import { until, useCluster, type SystemCluster } from "../../system/cluster.ts";
+import { useRelease } from "../../system/releases.ts";
+import {
+  run,
+  SWARM,
+  THIS_BUILD,
+  type Build,
+  type Run,
+  type SwarmProcess,
+} from "../../system/swarm-process.ts";
 
 const HANDOVERS_MAX = 10;
 
 /** Which `swarm` command runs: that of the release, or this build's. */
 export type Client = "old" | "new";
 
-/** The releases that have `--timeout-factor`. */
-type Release = "0.4.0" | "0.5.0";
+export function buildIn(checkout: string): Build {
+  return { ...THIS_BUILD, swarmd: path.join(checkout, "dist/node/main.js") };
+}
 
 /** A swarm that begins with an unmodified release. Nodes called m… are managers, and each of the others has one `seat`. */
 export class MixedSwarm {
   readonly cluster: SystemCluster;
+  readonly #release: string;
 
-  constructor(cluster: SystemCluster) {
+  /** @param release a built checkout */
+  constructor(cluster: SystemCluster, release: string) {
     this.cluster = cluster;
+    this.#release = release;
   }
 
   /** A path that all nodes and tasks share. */
@@ -37,9 +48,8 @@ export class MixedSwarm {
     return this.file(`srv-${node}`);
   }
 
-  async form(release: Release, names: readonly string[]): Promise<void> {
+  async form(names: readonly string[]): Promise<void> {
     const { cluster } = this;
-    buildRelease(release, this.file("release"));
     fs.mkdirSync(this.nodeDirectory);
     for (const name of names) {
       const isManager = name.startsWith("m");
@@ -52,7 +62,7 @@ export class MixedSwarm {
         ...(isManager ? [] : ["--generic-resource", "seat=1"]),
       ];
       const node = cluster.place(name, flags, { address: OWN_ADDRESS, prefix });
-      node.build = { ...THIS_BUILD, swarmd: this.file("release/dist/node/main.js") };
+      node.build = buildIn(this.#release);
       node.start();
       await cluster.answering(node);
       if (cluster.nodes.length === 1) await cluster.init(node);
@@ -63,7 +73,7 @@ export class MixedSwarm {
 
   /** Runs a command against the node. `line` is split at spaces, and `more` is not. */
   attempt(client: Client, node: string, line: string, ...more: readonly string[]): Promise<Run> {
-    const program = client === "old" ? this.file("release/dist/cli/main.js") : SWARM;
+    const program = client === "old" ? path.join(this.#release, "dist/cli/main.js") : SWARM;
     const host = `unix://${this.cluster.node(node).socket}`;
     return run(process.execPath, [program, "--host", host, ...line.split(" "), ...more]);
   }
@@ -80,10 +90,18 @@ export class MixedSwarm {
     return out;
   }
 
-  async upgrade(name: string): Promise<void> {
+  upgrade(name: string): Promise<void> {
+    return this.replace(name, THIS_BUILD);
+  }
+
+  downgrade(name: string): Promise<void> {
+    return this.replace(name, buildIn(this.#release));
+  }
+
+  async replace(name: string, build: Build): Promise<void> {
     const node = this.cluster.node(name);
     await node.stop("SIGTERM");
-    node.build = THIS_BUILD;
+    node.build = build;
     await this.#start(node);
   }
 
@@ -126,8 +144,8 @@ export class MixedSwarm {
 }
 
 /** Gives a suite a {@link MixedSwarm} with these nodes. Needs root. */
-export function useMixedSwarm(release: Release, names: readonly string[]): MixedSwarm {
-  const mixed = new MixedSwarm(useCluster(0, 0));
-  before(() => mixed.form(release, names));
+export function useMixedSwarm(names: readonly string[], release = useRelease()): MixedSwarm {
+  const mixed = new MixedSwarm(useCluster(0, 0), release);
+  before(() => mixed.form(names));
   return mixed;
 }

@@ -1,15 +1,21 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
-import { runDocker } from "../docker/docker-cli.ts";
-import { until } from "../system/cluster.ts";
-import { useMixedSwarm, type Client } from "./mixed-swarm.ts";
+import { runDocker } from "../../docker/docker-cli.ts";
+import { until } from "../../system/cluster.ts";
+import type { Client, MixedSwarm } from "./mixed-swarm.ts";
 
 const SCHEDULE = "0 3 1 1 *";
 
-describe("the projects and the command of 0.5.0, while its swarm is upgraded", function () {
-  this.timeout(900_000);
-  const mixed = useMixedSwarm("0.5.0", ["m1", "m2", "m3"]);
+export interface Projects {
+  /** Adds the tests in which the new command deploys. */
+  itDeploys(): void;
+  /** Adds the tests in which both commands work on the same projects, for when all nodes are new. */
+  itGoesOn(): void;
+}
+
+/** Has the release deploy projects in Compose mode. */
+export function useProjects(mixed: MixedSwarm): Projects {
   const { cluster } = mixed;
   let stacks = 0;
 
@@ -28,6 +34,7 @@ describe("the projects and the command of 0.5.0, while its swarm is upgraded", f
       ...more,
       deploy: {
         labels: { "skep.runtime": "process", ...labels },
+        placement: { constraints: ["node.role==manager"] },
         update_config: { monitor: "1s" },
       },
     });
@@ -129,11 +136,11 @@ describe("the projects and the command of 0.5.0, while its swarm is upgraded", f
 
   before(async () => {
     await swarm("old", "proxy enable --own-ca --detach");
-    for (const stack of ["shop", "blog", "wiki"]) await deployTwice("old", stack);
+    for (const stack of ["news", "blog", "wiki"]) await deployTwice("old", stack);
   });
 
-  function itDeploysWithoutRecords(): void {
-    it("changes nothing in a project of 0.5.0", () => assertUnchangedBy("new", "wiki"));
+  function itDeploys(): void {
+    it("changes nothing in a project of the release", () => assertUnchangedBy("new", "wiki"));
 
     it("deploys, rolls back and removes a project, which the old command can deploy too", async () => {
       const stack = `app${++stacks}`;
@@ -145,46 +152,20 @@ describe("the projects and the command of 0.5.0, while its swarm is upgraded", f
     });
   }
 
-  describe("the new command, with 0.5.0", itDeploysWithoutRecords);
-
-  describe("the new command, with a new manager and an old leader", () => {
-    before(async () => {
-      await mixed.upgrade("m1");
-      await mixed.upgrade("m3");
-      await mixed.lead("m2");
-    });
-    itDeploysWithoutRecords();
-  });
-
-  describe("the new command, with a new leader and an old manager", () => {
-    before(() => mixed.lead("m1"));
-    itDeploysWithoutRecords();
-  });
-
-  describe("with new managers", () => {
-    before(async () => {
-      await mixed.upgrade("m2");
-      const m1 = cluster.node("m1");
-      const canStore = async (): Promise<boolean> =>
-        (await m1.get<{ CanStore: boolean }>("/skep/v1/stacks/shop")).CanStore;
-      await until("the managers can store records", canStore);
+  function itGoesOn(): void {
+    it("swarm up changes nothing in a project of the release, and it can be rolled back", async () => {
+      await assertUnchangedBy("new", "news");
+      await assertRuns("news", 2);
+      await rollBack("new", "news");
+      await assertRuns("news", 1);
     });
 
-    it("swarm up adopts a project of 0.5.0 without a change, and it can be rolled back", async () => {
-      await assertUnchangedBy("new", "shop");
-      assert.equal(await swarm("new", "config ls -q --filter name=shop"), "");
-      await assertUnchangedBy("new", "shop");
-      await assertRuns("shop", 2);
-      await rollBack("new", "shop");
-      await assertRuns("shop", 1);
-    });
-
-    it("a project of 0.5.0 is rolled back before any deployment", async () => {
+    it("a project of the release is rolled back before any deployment", async () => {
       await rollBack("new", "blog");
       await assertRuns("blog", 1);
     });
 
-    it("the old command rolls back a project that the new one has adopted", async () => {
+    it("the old command rolls back a project that the new one has deployed", async () => {
       await assertUnchangedBy("new", "wiki");
       await rollBack("old", "wiki");
       await assertRuns("wiki", 1);
@@ -223,19 +204,21 @@ describe("the projects and the command of 0.5.0, while its swarm is upgraded", f
         const file = mixed.file("stack.yaml");
         const stack = { version: "3.8", services: { web }, networks: { host: { external: true } } };
         fs.writeFileSync(file, JSON.stringify(stack));
-        return `stack deploy --detach=false --resolve-image never -c ${file} plain`;
+        return `stack deploy --detach=false --resolve-image never -c ${file} docked`;
       };
       const release = (): Promise<string> =>
-        swarm("new", "service exec plain_web printenv RELEASE");
+        swarm("new", "service exec docked_web printenv RELEASE");
       await swarm("new", deployment(1));
-      assert.match(await docker("stack ls"), /^plain +1\b/m);
+      assert.match(await docker("stack ls"), /^docked +1\b/m);
       await docker(deployment(2));
       assert.equal(await release(), "2\n");
       await swarm("new", deployment(3));
       assert.equal(await release(), "3\n");
-      await docker("stack rm plain shop");
-      assert.doesNotMatch(await docker("stack ls"), /plain|shop/);
-      assert.doesNotMatch(await swarm("new", "stack ls"), /plain|shop/);
+      await docker("stack rm docked news");
+      assert.doesNotMatch(await docker("stack ls"), /docked|news/);
+      assert.doesNotMatch(await swarm("new", "stack ls"), /docked|news/);
     });
-  });
-});
+  }
+
+  return { itDeploys, itGoesOn };
+}

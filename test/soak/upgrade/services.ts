@@ -1,10 +1,9 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
-import { sleep, systemClock } from "../../lib/clock.ts";
-import { until } from "../system/cluster.ts";
-import { useMixedSwarm, type Client } from "./mixed-swarm.ts";
+import { sleep, systemClock } from "../../../lib/clock.ts";
+import { until } from "../../system/cluster.ts";
+import type { Client, MixedSwarm } from "./mixed-swarm.ts";
 
-const NODES = ["m1", "m2", "m3", "w1", "w2"];
 /** The swarm is quiet if nothing is written for this long. */
 const QUIET_MS = 2_000;
 /** Several times what the operations of one test write. A loop writes that in a few seconds. */
@@ -23,9 +22,19 @@ sleep 100000 9>&- &
 wait
 `;
 
-describe("a swarm of 0.4.0, which is upgraded node by node", function () {
-  this.timeout(900_000);
-  const mixed = useMixedSwarm("0.4.0", NODES);
+export interface Services {
+  /** Upgrades these nodes, which must restart no task. */
+  upgrade(...names: readonly string[]): Promise<void>;
+  /** Adds the tests of updates, drains and preemption. */
+  itOperates(): void;
+  /** Adds the tests in which an update passes from the old leader `m2` to the new one `m1`, and back. */
+  itChangesLeaders(): void;
+  /** Adds the tests of what the release has begun, for when all nodes are new. */
+  itGoesOn(): void;
+}
+
+/** Has the release create services on the managers m1 to m3 and the workers w1 and w2. */
+export function useServices(mixed: MixedSwarm): Services {
   const { cluster } = mixed;
   const { signal } = new AbortController();
   let client: Client = "old";
@@ -38,7 +47,7 @@ describe("a swarm of 0.4.0, which is upgraded node by node", function () {
   const startsOf = (service: string): number =>
     linesOf("starts").filter((line) => line.startsWith(`${service}.`)).length;
   const backups = async (): Promise<readonly string[]> =>
-    (await swarm("volume backups -q")).split("\n").filter(Boolean);
+    (await swarm("backup ls -q vault")).split("\n").filter(Boolean);
   const updateState = (name: string): Promise<string> =>
     swarm(`service inspect ${name} --format {{.UpdateStatus.State}}`);
 
@@ -162,7 +171,8 @@ describe("a swarm of 0.4.0, which is upgraded node by node", function () {
   before(async () => {
     fs.writeFileSync(mixed.file("task.sh"), TASK);
     fs.mkdirSync(mixed.file("locks"));
-    for (const name of NODES) fs.writeFileSync(`${mixed.directoryOf(name)}/rows`, `${name}\n`);
+    for (const { name } of cluster.nodes)
+      fs.writeFileSync(`${mixed.directoryOf(name)}/rows`, `${name}\n`);
     const onM3 = "--constraint node.hostname==m3";
     await create("vault", `${onM3} --mount source=vault,target=/mnt`);
     await swarm("service exec vault sh -c", "echo row >/mnt/rows");
@@ -182,38 +192,21 @@ describe("a swarm of 0.4.0, which is upgraded node by node", function () {
     await create("slow", `--replicas 3 ${onM3} --update-delay 9h`);
     await update("slow", "-d");
     await until("the update has replaced one task", async () => startsOf("slow") === 4);
-    await until("0.4.0 has made a backup", async () => (await backups())[0], 120_000);
+    await until("the release has made a backup", async () => (await backups())[0], 120_000);
+    client = "new";
   });
 
-  describe("with an old leader, and new workers", () => {
-    it("has restarted no task", async () => {
-      await upgrade("w1", "m1");
-      client = "new";
-      await mixed.lead("m2");
-    });
-    itOperates();
-  });
-
-  describe("with a new leader, and old managers", () => {
-    it("goes on with an update of the old leader", () =>
+  function itChangesLeaders(): void {
+    it("passes an update from the old leader to a new one", () =>
       safely(() => duringUpdate(() => mixed.lead("m1"))));
-
-    itOperates();
 
     it("keeps a database with its directory", () => safely(() => updateDatabase("db1")));
 
-    it("leaves an update so that an old leader can go on with it", () =>
+    it("passes an update from the new leader to an old one", () =>
       safely(() => duringUpdate(() => mixed.lead("m2"))));
-  });
+  }
 
-  describe("with new managers, and an old worker", () => {
-    it("has restarted no task", () => upgrade("m3", "m2"));
-    itOperates();
-  });
-
-  describe("when all nodes are new", () => {
-    it("has restarted no task", () => upgrade("w2"));
-
+  function itGoesOn(): void {
     it("keeps a database with its directory", () => safely(() => updateDatabase("db2")));
 
     it("finishes the update that was in progress all the time", async () => {
@@ -242,5 +235,7 @@ describe("a swarm of 0.4.0, which is upgraded node by node", function () {
       const isNew = async (): Promise<boolean> => (await backups()).some((id) => !known.has(id));
       await until("there is a new backup", isNew, 120_000);
     });
-  });
-});
+  }
+
+  return { upgrade, itOperates, itChangesLeaders, itGoesOn };
+}
