@@ -156,11 +156,10 @@ for (const release of ["0.5.0", "0.6.0"] as const)
           assert.equal(await linesIn("vault", "/mnt/rows"), "confidential");
         });
 
-        it("restores it from its off-site repository", async () => {
+        it("restores it from its off-site repository, which needs only its own password", async () => {
           directory = fs.mkdtempSync(join(tmpdir(), "skep-golden-"));
           await open({ hostname: "sealed" });
-          const flags = `--passphrase-file passphrase ${OWN_ADDRESS_FLAGS.join(" ")}`;
-          await swarm(`backup offsite restore ${access()} ${flags}`);
+          await swarm(`backup offsite restore ${access()} ${OWN_ADDRESS_FLAGS.join(" ")}`);
           assert.equal(await linesIn("vault", "/mnt/rows"), "confidential");
         });
       });
