@@ -29,8 +29,8 @@ export function badRequest(message: string, details?: ErrorDetails): RequestErro
   return new RequestError(400, message, details);
 }
 
-export function forbidden(message: string): RequestError {
-  return new RequestError(403, message);
+export function forbidden(message: string, details?: ErrorDetails): RequestError {
+  return new RequestError(403, message, details);
 }
 
 /** The routes whose work continues after their time limit. */
@@ -98,7 +98,7 @@ export function detailsOf(error: unknown): ErrorDetails {
 export function errorHeader(error: unknown): Readonly<Record<string, string>> {
   const details = detailsOf(error);
   const sent = new URLSearchParams();
-  for (const key of ["code", "reason", "kind", "name"])
+  for (const key of ["code", "reason", "kind", "name", "field"])
     if (details[key] && details[key].length <= DETAIL_CHARS_MAX) sent.set(key, details[key]);
   return sent.size === 0 ? {} : { [ERROR_HEADER]: sent.toString() };
 }

@@ -159,7 +159,7 @@ const context: Context = {
 
 // The status if the process ends before the command has.
 process.exitCode = 1;
-void runProgram(process.argv.slice(2), context).then((status) => {
+void runProgram(process.argv.slice(2), context).then(({ status }) => {
   process.exitCode = status;
   // A response that a failed command has left unread would keep the process alive.
   interrupt.abort(cancelled("the command has ended"));

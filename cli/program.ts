@@ -210,8 +210,14 @@ function addVerbs(root: SwarmCommand, context: Context): void {
   });
 }
 
-/** Runs one command line and returns its exit status. Errors are printed to `err`. */
-export async function runProgram(argv: readonly string[], context: Context): Promise<number> {
+/** How a command ended: its exit status, and the error that ended it, if any. */
+export interface Outcome {
+  readonly status: number;
+  readonly error?: unknown;
+}
+
+/** Runs one command line. Errors are printed to `err`. */
+export async function runProgram(argv: readonly string[], context: Context): Promise<Outcome> {
   const missing: MissingServices = new Map();
   const sharing = sharingClients(context);
   const program = buildProgram(notingMissing(sharing, missing));
@@ -222,16 +228,16 @@ export async function runProgram(argv: readonly string[], context: Context): Pro
   try {
     if (argv.length === 0) {
       program.outputHelp();
-      return 0;
+      return { status: 0 };
     }
     if (argv.some((word) => word.includes("\0")))
       throw new SwarmError("invalid", "an argument contains a NUL character");
     await program.parseAsync([...argv], { from: "user" });
-    return 0;
+    return { status: 0 };
   } catch (error) {
     const status = await reportError(error, context);
     if (!context.signal.aborted) await suggestServices(missing, context);
-    return status;
+    return status === 0 ? { status } : { status, error };
   }
 }
 

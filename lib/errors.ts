@@ -68,7 +68,7 @@ export const ERROR_CODES = {
 
 export type ErrorCode = keyof typeof ERROR_CODES;
 
-/** Distinguishes errors with the same code, for callers that treat one of them specially. */
+/** The kind of cause, which distinguishes errors with the same code. Related errors differ in other details. Sorted. */
 export type ErrorReason =
   /** An off-site repository refuses to delete. */
   | "append-only"

@@ -19,7 +19,7 @@ export const VERSION_LABEL = "skep.version";
 /** A header of every reply of a manager that knows no leader. Its copy of the state may be outdated. */
 export const LEADERLESS_HEADER = "Skep-Leaderless";
 
-/** A header of refusals, whose bodies are Docker's: their `code`, `reason`, `kind` and `name`, encoded like a query. */
+/** A header of refusals, whose bodies are Docker's: their `code`, `reason`, `kind`, `name` and `field`, encoded like a query. */
 export const ERROR_HEADER = "Skep-Error";
 
 /** Docker's filter for the tasks that match their service's current spec. */

@@ -124,7 +124,11 @@ describe("the images of a project", function () {
       withImages(await plain.connect(...given));
     const [first = "", ...rest] = splitWords(line);
     const words = first === "up" ? ["up", "-d", "-f", file] : ["compose", "-f", file, first];
-    assert.equal(await runProgram([...words, ...rest], { ...plain, connect }), expected, said);
+    assert.equal(
+      (await runProgram([...words, ...rest], { ...plain, connect })).status,
+      expected,
+      said,
+    );
     return said;
   }
   const source = (text: string): void => rig.write("source", `${idOf(text)}\n`);

@@ -1,11 +1,11 @@
 import { join } from "node:path";
 import { openProjectRig } from "./project-rig.ts";
-import type { World } from "./harness.ts";
+import type { Ending, World } from "./harness.ts";
 
 /** A project rig for the commands of `swarm compose`. Its tasks run at once, and do nothing. */
 export async function openComposeRig() {
   const rig = await openProjectRig();
-  const compose = (line: string, expected = 0, world: World = {}): Promise<string> =>
+  const compose = (line: string, expected: Ending = 0, world: World = {}): Promise<string> =>
     rig.swarm(`compose -f ${join(rig.root, rig.file)} ${line}`, expected, world);
   return {
     ...rig,
@@ -13,7 +13,7 @@ export async function openComposeRig() {
     /** Writes the project's file, whose text goes on from its key `services`. */
     project: (services: string) => rig.write(rig.file, `services:\n${services}\n`),
     /** Like `swarm up -d`, which does not wait, and asks no registry. */
-    deploy: (words = "", expected = 0, world: World = {}): Promise<string> =>
+    deploy: (words = "", expected: Ending = 0, world: World = {}): Promise<string> =>
       rig.swarm(
         `up -d --resolve-image never -f ${join(rig.root, rig.file)} ${words}`,
         expected,

@@ -1,3 +1,4 @@
+import assert from "node:assert/strict";
 import { createRequire } from "node:module";
 import path from "node:path";
 import { PassThrough, Readable, type Writable } from "node:stream";
@@ -9,8 +10,9 @@ import { openApi } from "../../client/transport/open-api.ts";
 import type { Context } from "../../cli/context.ts";
 import type { DaemonStarter } from "../../cli/daemon/start.ts";
 import type { Terminal } from "../../cli/context.ts";
-import { runProgram } from "../../cli/program.ts";
+import { runProgram, type Outcome } from "../../cli/program.ts";
 import type { FakeDockerApi } from "../fakes/docker-api.ts";
+import { assertError, type ExpectedError } from "../assert-error.ts";
 
 /** The parts of a command's environment that a test can replace. */
 export interface World {
@@ -30,8 +32,7 @@ export interface World {
 }
 
 /** The result of a command. */
-export interface Run {
-  readonly status: number;
+export interface Run extends Outcome {
   readonly out: string;
   readonly err: string;
 }
@@ -120,8 +121,19 @@ export async function runSwarm(
     if (stream === "out") out += text;
     else err += text;
   });
-  const status = await runProgram(args, context);
-  return { status, out, err };
+  const outcome = await runProgram(args, context);
+  return { ...outcome, out, err };
+}
+
+/** An exit status, or the error with which a command exits with status 1. */
+export type Ending = number | ExpectedError;
+
+/** Asserts how the command `line` has ended, and returns all that it printed. */
+export function assertEnding(run: Run, expected: Ending, line = ""): string {
+  const printed = run.out + run.err;
+  assert.equal(run.status, typeof expected === "number" ? expected : 1, `${line}\n${printed}`);
+  if (typeof expected !== "number") assertError(run.error, expected);
+  return printed;
 }
 
 /** Splits a command line at spaces. `"…"` and `'…'` keep words together. */

@@ -220,7 +220,7 @@ describe("swarm node add, when SSH fails", () => {
   async function failure(line: string, more: Partial<Context>): Promise<string> {
     let text = "";
     const context = contextOf(undefined, {}, (_, written) => (text += written));
-    assert.equal(await runProgram(words(line), { ...context, ...more }), 1);
+    assert.equal((await runProgram(words(line), { ...context, ...more })).status, 1);
     return text;
   }
 

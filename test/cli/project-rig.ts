@@ -1,4 +1,3 @@
-import assert from "node:assert/strict";
 import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
@@ -8,7 +7,7 @@ import { mountsIn } from "../../client/compose/keys/edit.ts";
 import { splitWords } from "../../lib/words.ts";
 import { make } from "../../proto/codec.ts";
 import { openTeamCluster } from "../api/team-cluster.ts";
-import { runSwarm, type World } from "./harness.ts";
+import { assertEnding, runSwarm, type Ending, type World } from "./harness.ts";
 
 /** A cluster in this process, with the proxy, and a folder `shop` from which `swarm up` deploys to it. */
 export async function openProjectRig() {
@@ -18,15 +17,10 @@ export async function openProjectRig() {
   const files: Record<string, string> = {};
   cluster.volumes = [];
 
-  async function swarm(line: string, expected = 0, world: World = {}): Promise<string> {
+  async function swarm(line: string, expected: Ending = 0, world: World = {}): Promise<string> {
     const env = { SWARM_HOST: cluster.server.addresses[0]!, ...world.env };
-    const { status, out, err } = await runSwarm(splitWords(line), undefined, {
-      ...world,
-      env,
-      files,
-    });
-    assert.equal(status, expected, `${line}\n${out}${err}`);
-    return out + err;
+    const run = await runSwarm(splitWords(line), undefined, { ...world, env, files });
+    return assertEnding(run, expected, line);
   }
   function write(name: string, content: string, mode = 0o644): void {
     const path = join(root, name);
@@ -48,7 +42,7 @@ export async function openProjectRig() {
     specs,
     file: "shop/compose.yaml",
     /** Deploys a file whose text goes on from its key `services`. */
-    up(services: string, flags = "", expected = 0, world: World = {}): Promise<string> {
+    up(services: string, flags = "", expected: Ending = 0, world: World = {}): Promise<string> {
       write(rig.file, `services:\n${services}\n`);
       return swarm(
         `up -d --resolve-image never -f ${join(root, rig.file)} ${flags}`,

@@ -1,10 +1,9 @@
-import assert from "node:assert/strict";
 import { resolve } from "node:path";
 import { splitWords } from "../../lib/words.ts";
 import { containersOf } from "../../model/containers.ts";
 import { TaskState, type Task } from "../../proto/generated.ts";
 import { openTeamCluster } from "../api/team-cluster.ts";
-import { runSwarm } from "./harness.ts";
+import { assertEnding, runSwarm, type Ending } from "./harness.ts";
 
 export const QUICK = "update_config: { monitor: 50ms }";
 
@@ -31,11 +30,10 @@ export async function openReleaseRig() {
           runs.push(imageOf(event.object));
   });
 
-  async function swarm(line: string, expected = 0): Promise<string> {
+  async function swarm(line: string, expected: Ending = 0): Promise<string> {
     const env = { SWARM_HOST: cluster.server.addresses[0]! };
-    const { status, out, err } = await runSwarm(splitWords(line), undefined, { env, files });
-    assert.equal(status, expected, `${line}\n${out}${err}`);
-    return out + err;
+    const run = await runSwarm(splitWords(line), undefined, { env, files });
+    return assertEnding(run, expected, line);
   }
 
   return {
@@ -47,7 +45,7 @@ export async function openReleaseRig() {
     /** The images of the jobs and init steps that have run since the last call. */
     runs: () => runs.splice(0),
     /** `services` is the Compose file from below its key `services`. */
-    deploy(services: string, expected = 0, flags = ""): Promise<string> {
+    deploy(services: string, expected: Ending = 0, flags = ""): Promise<string> {
       files["file"] = `services:\n${services}`;
       return swarm(`stack deploy -c file --resolve-image never ${flags} app`, expected);
     },

@@ -72,7 +72,8 @@ describe("a context that knows its swarm", () => {
       if (stream === "err") err += text;
       else out += text;
     });
-    return { code: await among(machines, () => runProgram(words(line), context)), out, err };
+    const { status } = await among(machines, () => runProgram(words(line), context));
+    return { code: status, out, err };
   }
 
   for (const [what, machines, used, warning] of [

@@ -190,7 +190,7 @@ export async function perform(line: string, files?: World["files"]): Promise<Tra
   const dir = /DIR|context|build|^migrate|^image push/.test(line) ? makeDirectory() : undefined;
   try {
     const stage = new Stage(line);
-    const status = await runProgram(
+    const { status } = await runProgram(
       words(line.replaceAll("DIR", dir ?? "")),
       stage.contextIn(dir, files),
     );

@@ -113,8 +113,8 @@ export class RebootingSwarm {
         ...contextOf(undefined, world, (stream, text) => (printed[stream] += text)),
         connect,
         openHost: (name) => this.#host(this.machine(name), step, signal),
-      }).then((code) => {
-        status = code;
+      }).then((outcome) => {
+        status = outcome.status;
         begin();
       });
     });
