@@ -70,20 +70,32 @@ export type ErrorCode = keyof typeof ERROR_CODES;
 
 /** The kind of cause, which distinguishes errors with the same code. Related errors differ in other details. Sorted. */
 export type ErrorReason =
-  /** An off-site repository refuses to delete. */
-  | "append-only"
   | "already-member"
   /** With `name`, a short name, and the `id` of the service or task that it also means. */
   | "ambiguous-name"
+  /** An off-site repository refuses to delete. */
+  | "append-only"
   | "bad-join-token"
   | "bad-unlock-key"
+  /** Two options, fields or flags exclude each other. */
+  | "conflicting-options"
   /** A backup is damaged, and a reader has already tried to record that. */
   | "damage-seen"
+  | "dependency-cycle"
   | "drill-failed"
+  | "invalid-name"
+  /** The value has the right type, but is not allowed. With `field`, if one is known. */
+  | "invalid-value"
+  /** A fixed limit on a count, a size or a depth, which no smaller request avoids. */
+  | "limit-exceeded"
   | "locked"
+  /** A required field, option or flag is not given. */
+  | "missing-field"
   /** With `kind`. */
   | "name-taken"
   | "no-advertise-address"
+  /** A setting would have no effect. */
+  | "no-effect"
   /** The off-site repository was read, and has no copy that suits. */
   | "no-offsite-copy"
   | "no-previous-spec"
@@ -91,6 +103,8 @@ export type ErrorReason =
   | "no-such-object"
   | "node-is-manager"
   | "node-not-down"
+  /** Skep does not support the setting, or not in this place. */
+  | "not-supported"
   /** With `path`, a file with bytes that are invalid in its encoding. */
   | "not-text"
   /** Volumes were not read within the time for which their tasks may be paused. */
@@ -100,12 +114,21 @@ export type ErrorReason =
   | "site-protects"
   /** Another service has the site, or the swarm has no proxy. */
   | "site-unavailable"
+  /** A text cannot be parsed. */
+  | "syntax"
+  /** Another run of the command has taken over the work. */
+  | "taken-over"
   /** The request, or its transaction, exceeds a limit of size. Smaller parts of it may succeed. */
   | "too-large"
+  /** A file refers to a service, file or variable that does not exist. */
+  | "undefined-reference"
+  | "unknown-field"
   /** The server, or its leader, does not know the route or the kind of request. */
   | "unknown-request"
   /** The request has timed out, and the node keeps working on it, as on a join. */
-  | "work-continues";
+  | "work-continues"
+  /** A list, a mapping or a single value is given where another is expected. */
+  | "wrong-type";
 
 /** Additional data of an error; strings only, so that they can be passed between processes unchanged. */
 export type ErrorDetails = Readonly<Record<string, string>> & { readonly reason?: ErrorReason };

@@ -40,6 +40,12 @@ export interface BuildSources {
 }
 
 const SERVICE = "service:";
+
+/** Why a service cannot be an additional context. */
+const BASE_PROBLEMS = {
+  "dependency-cycle": "is itself built from this service",
+  "undefined-reference": "is not a service with build",
+} as const;
 const REMOTE = /^(?:[a-z][a-z0-9+.-]*:\/\/|git@)/i;
 /** Variables that would affect docker itself, or the ssh that it runs. Arguments with these names go on the command line. */
 const DOCKERS_OWN =
@@ -150,7 +156,7 @@ function readBuild(
   service: Section,
   context: ServiceContext,
   sources: BuildSources,
-  baseOf: (key: string) => Build | string,
+  baseOf: (key: string) => Build | keyof typeof BASE_PROBLEMS,
 ): Build | undefined {
   const value = service.value("build");
   if (!value) return undefined;
@@ -183,7 +189,7 @@ function readBuild(
   const bases = Object.values(build.labels("additional_contexts")).flatMap((path) => {
     const base = path.startsWith(SERVICE) ? baseOf(path.slice(SERVICE.length)) : [];
     if (typeof base !== "string") return base;
-    build.error("additional_contexts", `${path} ${base}`);
+    build.error("additional_contexts", `${path} ${BASE_PROBLEMS[base]}`, base);
     return [];
   });
   const secrets = secretsOf(build, sources, context);
@@ -202,10 +208,10 @@ export function buildReader(
 ): (key: string) => Build | undefined {
   const known = new Map<string, Build | undefined>();
   const begun = new Set<string>();
-  const baseOf = (key: string): Build | string =>
+  const baseOf = (key: string): Build | keyof typeof BASE_PROBLEMS =>
     begun.has(key) && !known.has(key)
-      ? "is itself built from this service"
-      : (buildOf(key) ?? "is not a service with build");
+      ? "dependency-cycle"
+      : (buildOf(key) ?? "undefined-reference");
   function buildOf(key: string): Build | undefined {
     const service = sources.service(key);
     if (!service || begun.has(key)) return known.get(key);

@@ -229,7 +229,7 @@ function modeOf(section: Section): number | undefined {
     : section.parsed("mode", (text) => (/^[0-7]+$/.test(text) ? Number.parseInt(text, 8) : NaN));
   if (mode === undefined) return undefined;
   if (!(mode <= MODE_MAX)) {
-    section.error("mode", "this is not a file mode: write it like 0444");
+    section.error("mode", "this is not a file mode: write it like 0444", "invalid-value");
     return undefined;
   }
   if (isNumber && /^[1-7][0-7]{2,3}$/.test(value.text))

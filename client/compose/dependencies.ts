@@ -27,7 +27,8 @@ export function dependenciesOf(key: string, service: Section, context: ServiceCo
   const value = service.value("depends_on");
   const gate = (name: string, condition = "started"): readonly string[] => {
     const owner = context.ownerOf(name);
-    if (!context.hasService(name)) service.error("depends_on", noService(name, context.profilesOf));
+    if (!context.hasService(name))
+      service.error("depends_on", noService(name, context.profilesOf), "undefined-reference");
     else if (owner !== context.ownerOf(key) || name === key)
       return [
         `${serviceNameOf(context.stack, owner)}${condition === "started" ? "" : `:${condition}`}`,

@@ -138,7 +138,7 @@ class Reader {
     const slot = this.#anchors.get(name);
     if (!slot?.target) {
       const why = slot ? `*${name} is used within its own anchor` : `there is no anchor &${name}`;
-      this.#problems.error(at, why);
+      this.#problems.error(at, why, slot ? "dependency-cycle" : "undefined-reference");
       return { kind: "scalar", text: "", value: null, at };
     }
     const { value, height, values, chars } = slot.target;
@@ -192,10 +192,11 @@ class Reader {
         this.#problems.error(
           at,
           `${key || "the key"} is not a text in YAML, but a key must be one: put it in quotes`,
+          "wrong-type",
         );
       const isMerge = key === "<<" && (isPlain || pair.key.tag === MERGE_TAG);
       if (isMerge ? merged : entries.has(key))
-        this.#problems.error(at, "duplicate key: remove one of them");
+        this.#problems.error(at, "duplicate key: remove one of them", "syntax");
       const value = this.value(pair.value, at, depth + 1);
       if (isMerge) merged = this.#merged(value);
       else entries.set(key, { at, value });

@@ -111,7 +111,7 @@ export function readDotEnv(
     } else {
       const written = cursor.value();
       if (!written) {
-        problems.error(at, `the value of ${name} has no closing quote`);
+        problems.error(at, `the value of ${name} has no closing quote`, "syntax");
         break;
       }
       const raw = written.quote === '"' ? unescaped(written.text) : written.text;

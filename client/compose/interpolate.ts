@@ -102,6 +102,7 @@ class Template {
         this.#at,
         `"${this.#text.slice(from - name.length - 2, end)}" is not a valid variable: write \${NAME}, ` +
           "${NAME:-default}, ${NAME:?message}, ${NAME:+replacement}, or $$ for a dollar sign",
+        "syntax",
       );
       return { text: "", end };
     }

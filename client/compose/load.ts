@@ -143,6 +143,7 @@ function readStack(
       stack === ""
         ? 'the stack needs a name: give one on the command line, or write "name: NAME" into the file'
         : `"${stack}" is not a valid name for a stack: use letters, digits, "-", "_" and "."`,
+      { details: { reason: "invalid-name" } },
     );
   root.text("version");
   root.ignore({ models: "has no effect in a swarm" });
@@ -167,13 +168,13 @@ function readStack(
   const sections = root.sections("services");
   const given = root.value("services");
   if (!given || (given.kind === "mapping" && given.entries.size === 0))
-    root.error("services", "there are no services");
+    root.error("services", "there are no services", "missing-field");
   const names = new Set<string>();
   for (const key of sections.keys()) {
     const name = serviceNameOf(stack, key);
     const why = names.has(name) ? "another service has that name" : wrongDnsName(name);
     if (why !== undefined)
-      root.section("services")?.error(key, `it cannot be called "${name}": ${why}`);
+      root.section("services")?.error(key, `it cannot be called "${name}": ${why}`, "invalid-name");
     names.add(name);
   }
   // Each use repeats the name of an object in a spec, and for a volume its labels and options too.
@@ -251,7 +252,11 @@ function readStack(
     const [first = ""] = circle;
     sections
       .get(first)
-      ?.error("depends_on", `the services wait for each other: ${circle.join(" → ")} → ${first}`);
+      ?.error(
+        "depends_on",
+        `the services wait for each other: ${circle.join(" → ")} → ${first}`,
+        "dependency-cycle",
+      );
   }
   root.finish();
   problems.throwErrors();

@@ -160,7 +160,8 @@ function toMount(
     ...options,
   });
   if (type === "bind" || type === "npipe") {
-    if (use.source === "") service.error("volumes", `the mount at ${target} has no source`);
+    if (use.source === "")
+      service.error("volumes", `the mount at ${target} has no source`, "missing-field");
     const path = type === "bind" ? context.pathOf(use.source, at) : use.source;
     const isOfProject =
       context.isCompose && type === "bind" && !/^([/~\\]|[A-Za-z]:)/.test(use.source);

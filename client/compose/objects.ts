@@ -63,7 +63,11 @@ function named(section: Section, key: string, { stack }: ObjectContext): Named {
   const own = section.text("name");
   const old = named?.text("name");
   if (own !== undefined && old !== undefined)
-    section.error("external", "there are two names: use only the field name");
+    section.error(
+      "external",
+      "there are two names: use only the field name",
+      "conflicting-options",
+    );
   const name = own ?? old ?? (isExternal ? key : `${stack}_${key}`);
   return {
     key,
@@ -107,7 +111,11 @@ export function readVolumes(
     const driver = withLocalPath(driverOf(section), section, context);
     const base = named(section, key, context);
     if (base.isExternal && (driver || section.pairs("labels").size > 0))
-      section.error("external", "an external volume cannot have a driver or labels here");
+      section.error(
+        "external",
+        "an external volume cannot have a driver or labels here",
+        "conflicting-options",
+      );
     section.finish();
     volumes.set(key, { ...base, ...(driver && { driver }) });
   }
@@ -149,7 +157,11 @@ function forSwarm(driver: Driver | undefined, section: Section): Driver | undefi
   const all = Object.entries(driver.Options ?? {});
   const kept = all.filter(([key]) => !key.startsWith("com.docker.network.bridge."));
   if (kept.length < all.length)
-    section.warn("driver_opts", "the options of bridges have no effect: the network is an overlay");
+    section.warn(
+      "driver_opts",
+      "the options of bridges have no effect: the network is an overlay",
+      "no-effect",
+    );
   return { Name: "overlay", ...(kept.length > 0 && { Options: Object.fromEntries(kept) }) };
 }
 
@@ -158,7 +170,8 @@ function readNetwork(section: Section, key: string, context: ObjectContext): Sta
   const base = given.isExternal ? given : { ...given, name: withoutDots(given.name) };
   const driver = forSwarm(driverOf(section), section);
   const why = base.isExternal ? undefined : wrongDnsName(base.name);
-  if (why !== undefined) section.error("name", `it cannot be called "${base.name}": ${why}`);
+  if (why !== undefined)
+    section.error("name", `it cannot be called "${base.name}": ${why}`, "invalid-name");
   const ipam = section.section("ipam");
   const subnets = (ipam?.items("config") ?? []).map(readSubnet);
   const ipamDriver = ipam?.text("driver");
@@ -218,9 +231,14 @@ export function readFiles(
     const data = contentOf(isOptional ? section.tolerant() : section, context, isElsewhere);
     if (isOptional && data.length === 0) continue;
     const why = base.isExternal ? undefined : wrongFileName(base.name);
-    if (why !== undefined) section.error("name", `it cannot be called "${base.name}": ${why}`);
+    if (why !== undefined)
+      section.error("name", `it cannot be called "${base.name}": ${why}`, "invalid-name");
     if (!isElsewhere && data.length >= BYTES_LIMITS[kind])
-      section.error("file", `the content has to be less than ${BYTES_LIMITS[kind] >> 10} KiB`);
+      section.error(
+        "file",
+        `the content has to be less than ${BYTES_LIMITS[kind] >> 10} KiB`,
+        "limit-exceeded",
+      );
     section.finish();
     files.set(key, {
       ...base,
@@ -244,22 +262,28 @@ function contentOf(section: Section, context: ObjectContext, isElsewhere: boolea
     return new Uint8Array();
   }
   if (given !== 1) {
-    section.error("file", "one of file, environment and content must be set");
+    section.error(
+      "file",
+      "one of file, environment and content must be set",
+      given === 0 ? "missing-field" : "conflicting-options",
+    );
     return new Uint8Array();
   }
   const filled = (key: string, bytes: Uint8Array | undefined, what: string): Uint8Array => {
-    if (bytes?.length === 0) section.error(key, `${what} is empty, which a swarm does not accept`);
+    if (bytes?.length === 0)
+      section.error(key, `${what} is empty, which a swarm does not accept`, "invalid-value");
     return bytes ?? new Uint8Array();
   };
   if (content !== undefined) return filled("content", Buffer.from(content), "the content");
   if (variable !== undefined) {
     const value = context.variable(variable, section.place("environment"));
-    if (value === undefined) section.error("environment", `the variable ${variable} is not set`);
+    if (value === undefined)
+      section.error("environment", `the variable ${variable} is not set`, "undefined-reference");
     const bytes = value === undefined ? undefined : Buffer.from(value);
     return filled("environment", bytes, `the variable ${variable}`);
   }
   if (path === undefined) return new Uint8Array();
   const bytes = context.readFile(path, section.place("file"));
-  if (!bytes) section.error("file", `there is no file ${path}`);
+  if (!bytes) section.error("file", `there is no file ${path}`, "undefined-reference");
   return filled("file", bytes, path);
 }

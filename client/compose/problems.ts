@@ -1,4 +1,4 @@
-import { SwarmError } from "../../lib/errors.ts";
+import { SwarmError, type ErrorReason } from "../../lib/errors.ts";
 
 /** A 1-based position in a file. */
 export interface Place {
@@ -12,6 +12,9 @@ export interface Problem {
   readonly level: "error" | "warning";
   readonly message: string;
   readonly at: Place;
+  readonly reason?: ErrorReason | undefined;
+  /** The path of the field: `services.web.image`. */
+  readonly field?: string | undefined;
 }
 
 /** Maximum errors reported, and maximum warnings: more are not worth reading. */
@@ -19,19 +22,21 @@ export const PROBLEMS_MAX = 100;
 /** A message may quote a value of any length. A longer message keeps its beginning and its end. */
 const MESSAGE_CHARS_MAX = 2_000;
 
-/** The errors of Compose files, each with its position. */
+/** The errors of Compose files, each with its position. Its details are those of the first. */
 export class ProblemsError extends SwarmError {
   readonly problems: readonly Problem[];
 
   constructor(problems: readonly Problem[]) {
-    super("invalid", problems.map(problemText).join("\n"));
+    const { reason, field } = problems[0] ?? {};
+    const details = { ...(reason && { reason }), ...(field && { field }) };
+    super("invalid", problems.map(problemText).join("\n"), { details });
     this.problems = problems;
   }
 }
 
-/** The error for a fatal problem, such as an exceeded limit. */
+/** The error for an exceeded limit, which ends the reading. */
 export function refusalAt(at: Place, message: string): ProblemsError {
-  return new ProblemsError([{ level: "error", message, at }]);
+  return new ProblemsError([{ level: "error", message, at, reason: "limit-exceeded" }]);
 }
 
 function shortened(message: string): string {
@@ -55,12 +60,12 @@ export class Problems {
     return this.#counts.error >= PROBLEMS_MAX;
   }
 
-  error(at: Place, message: string): void {
-    this.#add({ level: "error", message, at });
+  error(at: Place, message: string, reason?: ErrorReason, field?: string): void {
+    this.#add({ level: "error", message, at, reason, field });
   }
 
-  warn(at: Place, message: string): void {
-    this.#add({ level: "warning", message, at });
+  warn(at: Place, message: string, reason?: ErrorReason, field?: string): void {
+    this.#add({ level: "warning", message, at, reason, field });
   }
 
   /** Throws `invalid` with every error, when there is one. */

@@ -1,4 +1,4 @@
-import { messageOf } from "../../lib/errors.ts";
+import { messageOf, type ErrorReason } from "../../lib/errors.ts";
 import { nearest } from "../../lib/nearest.ts";
 import { parseBytes, parseDuration } from "../../lib/units.ts";
 import { listOf, type Mapping, type Scalar, type Value } from "./document.ts";
@@ -57,12 +57,17 @@ export class Section {
   }
 
   /** Reports an error in a field. */
-  error(key: string, message: string): void {
-    this.#problems.error(this.place(key), `${this.#name(key)}: ${message}`);
+  error(key: string, message: string, reason?: ErrorReason): void {
+    this.#problems.error(
+      this.place(key),
+      `${this.#name(key)}: ${message}`,
+      reason,
+      this.#name(key),
+    );
   }
 
-  warn(key: string, message: string): void {
-    this.#problems.warn(this.place(key), `${this.#name(key)}: ${message}`);
+  warn(key: string, message: string, reason?: ErrorReason): void {
+    this.#problems.warn(this.place(key), `${this.#name(key)}: ${message}`, reason, this.#name(key));
   }
 
   text(key: string): string | undefined {
@@ -79,6 +84,8 @@ export class Section {
       this.#problems.warn(
         at,
         `${this.#name(key)}: ${text} is a number and reads as ${printed}, as with Docker; put it in quotes to keep it`,
+        "wrong-type",
+        this.#name(key),
       );
     return printed;
   }
@@ -88,7 +95,7 @@ export class Section {
     const text = this.text(key);
     const word = words.find((one) => one === text?.toLowerCase());
     if (text !== undefined && word === undefined)
-      this.error(key, `"${text}" is not valid: use ${words.join(", ")}`);
+      this.error(key, `"${text}" is not valid: use ${words.join(", ")}`, "invalid-value");
     return word;
   }
 
@@ -97,7 +104,7 @@ export class Section {
     if (!scalar) return undefined;
     if (YES.test(scalar.text)) return true;
     if (NO.test(scalar.text)) return false;
-    this.error(key, `"${scalar.text}" is neither true nor false`);
+    this.error(key, `"${scalar.text}" is neither true nor false`, "invalid-value");
     return undefined;
   }
 
@@ -105,7 +112,7 @@ export class Section {
   count(key: string): number | undefined {
     const value = this.number(key);
     if (value === undefined || (Number.isSafeInteger(value) && value >= 0)) return value;
-    this.error(key, `${value} is not a whole number of 0 or more`);
+    this.error(key, `${value} is not a whole number of 0 or more`, "invalid-value");
     return undefined;
   }
 
@@ -115,7 +122,7 @@ export class Section {
     const value =
       typeof scalar.value === "number" ? scalar.value : Number(scalar.text.trim() || NaN);
     if (!Number.isNaN(value)) return value;
-    this.error(key, `"${scalar.text}" is not a number`);
+    this.error(key, `"${scalar.text}" is not a number`, "invalid-value");
     return undefined;
   }
 
@@ -144,7 +151,7 @@ export class Section {
     const value = this.value(key);
     if (!value) return undefined;
     if (value.kind === "mapping") return new Section(value, this.#name(key), this.#problems);
-    this.error(key, "fields are expected here, one per line");
+    this.error(key, "fields are expected here, one per line", "wrong-type");
     return undefined;
   }
 
@@ -157,7 +164,7 @@ export class Section {
       const mapping: Value = isEmpty ? { kind: "mapping", entries: new Map(), at } : value;
       if (mapping.kind === "mapping")
         found.set(name, new Section(mapping, `${this.#name(key)}.${name}`, this.#problems));
-      else parent?.error(name, "fields are expected here, one per line");
+      else parent?.error(name, "fields are expected here, one per line", "wrong-type");
     }
     return found;
   }
@@ -166,7 +173,7 @@ export class Section {
     const value = this.value(key);
     if (!value) return [];
     if (value.kind === "list") return value.items;
-    this.error(key, "a list is expected here");
+    this.error(key, "a list is expected here", "wrong-type");
     return [];
   }
 
@@ -174,7 +181,7 @@ export class Section {
   items(key: string): readonly Section[] {
     return this.list(key).flatMap((item) => {
       if (item.kind === "mapping") return [new Section(item, this.#name(key), this.#problems)];
-      this.error(key, "each entry must have fields");
+      this.error(key, "each entry must have fields", "wrong-type");
       return [];
     });
   }
@@ -183,7 +190,7 @@ export class Section {
   texts(key: string): readonly string[] {
     return listOf(this.value(key)).flatMap((item) => {
       if (item.kind === "scalar") return [this.textOf(item, key)];
-      this.error(key, "a list of texts is expected here");
+      this.error(key, "a list of texts is expected here", "wrong-type");
       return [];
     });
   }
@@ -203,11 +210,15 @@ export class Section {
       for (const [name, { value: item }] of value.entries)
         if (item.kind === "scalar")
           pairs.set(name, item.value === null ? null : this.textOf(item, `${key}.${name}`));
-        else this.error(key, `the value of ${name} must be a text`);
+        else this.error(key, `the value of ${name} must be a text`, "wrong-type");
       return pairs;
     }
     if (value.kind === "scalar")
-      this.error(key, `a list of KEY${separator}VALUE is expected here, or fields, one per line`);
+      this.error(
+        key,
+        `a list of KEY${separator}VALUE is expected here, or fields, one per line`,
+        "wrong-type",
+      );
     else
       for (const text of this.texts(key)) {
         const at = text.indexOf(separator);
@@ -226,8 +237,8 @@ export class Section {
   tolerant(): Section {
     const problems = this.#problems;
     const section = new Section(this.mapping, this.path, {
-      error: (at, message) => problems.warn(at, `${message}; it has no effect`),
-      warn: (at, message) => problems.warn(at, message),
+      error: (at, message, ...cause) => problems.warn(at, `${message}; it has no effect`, ...cause),
+      warn: (...given) => problems.warn(...given),
       isFull: problems.isFull,
     });
     section.#known = this.#known;
@@ -237,7 +248,7 @@ export class Section {
   /** Warns of fields that have no effect in a swarm. */
   ignore(reasons: Readonly<Record<string, string>>): void {
     for (const [key, reason] of Object.entries(reasons)) {
-      if (this.value(key) !== undefined) this.warn(key, reason);
+      if (this.value(key) !== undefined) this.warn(key, reason, "no-effect");
     }
   }
 
@@ -247,14 +258,18 @@ export class Section {
       if (this.#problems.isFull) return;
       if (this.#known.has(key) || key.startsWith("x-")) continue;
       const meant = nearest(key, this.#known);
-      this.error(key, `unknown field${meant === undefined ? "" : `; did you mean ${meant}?`}`);
+      this.error(
+        key,
+        `unknown field${meant === undefined ? "" : `; did you mean ${meant}?`}`,
+        "unknown-field",
+      );
     }
   }
 
   #scalar(key: string): Scalar | undefined {
     const value = this.value(key);
     if (!value || value.kind === "scalar") return value as Scalar | undefined;
-    this.error(key, "a single value is expected here, not a list or fields");
+    this.error(key, "a single value is expected here, not a list or fields", "wrong-type");
     return undefined;
   }
 

@@ -1,5 +1,5 @@
 import { dirname, isAbsolute, join, normalize, relative } from "node:path/posix";
-import { SwarmError } from "../../lib/errors.ts";
+import { SwarmError, type ErrorReason } from "../../lib/errors.ts";
 import { textOf } from "../../lib/text-file.ts";
 import type { Budget } from "./budget.ts";
 import {
@@ -255,7 +255,11 @@ export class SourceFiles {
     return readDocuments(textOf(bytes, path), path, this.#problems, this.budget).flatMap(
       (value) => {
         if (value.kind === "mapping") return [value];
-        this.#problems.error(value.at, "a Compose file begins with fields such as services:");
+        this.#problems.error(
+          value.at,
+          "a Compose file begins with fields such as services:",
+          "wrong-type",
+        );
         return [];
       },
     );
@@ -289,7 +293,7 @@ export class SourceFiles {
     entries.delete("include");
     const own: Mapping = { ...tree, entries };
     if (include.value.kind !== "list") {
-      this.#problems.error(include.at, "include: a list of files is expected here");
+      this.#problems.error(include.at, "include: a list of files is expected here", "wrong-type");
       return own;
     }
     const included = include.value.items.flatMap((item) => this.#included(item));
@@ -346,14 +350,14 @@ export class SourceFiles {
     const known = this.#trees.get(key);
     if (known) return known;
     if (known === null) {
-      this.#problems.error(at, `${full} includes itself`);
+      this.#problems.error(at, `${full} includes itself`, "dependency-cycle");
       return undefined;
     }
     if (this.#trees.size >= INCLUDES_MAX)
       throw new SwarmError("invalid", `more than ${INCLUDES_MAX} files are included`);
     const bytes = this.#bytes(full, at);
     if (!bytes) {
-      this.#problems.error(at, `there is no file ${full}`);
+      this.#problems.error(at, `there is no file ${full}`, "undefined-reference");
       return undefined;
     }
     this.#scopes.set(full, scope);
@@ -379,13 +383,13 @@ export class SourceFiles {
     const entries = new Map(service.entries);
     entries.delete("extends");
     const own: Mapping = { ...service, entries };
-    const refused = (why: string): Extended => {
-      this.#problems.error(at, why);
+    const refused = (why: string, reason?: ErrorReason): Extended => {
+      this.#problems.error(at, why, reason);
       return { value: own, length: 0 };
     };
     const tooLong = `${name} extends more than ${EXTENDS_MAX} services in a row`;
-    if (above.includes(place)) return refused(`${name} extends itself`);
-    if (above.length >= EXTENDS_MAX) return refused(tooLong);
+    if (above.includes(place)) return refused(`${name} extends itself`, "dependency-cycle");
+    if (above.length >= EXTENDS_MAX) return refused(tooLong, "limit-exceeded");
     const { defaults } = this.#scopeOf(at.file);
     const others =
       file === undefined
@@ -398,7 +402,7 @@ export class SourceFiles {
     this.#bases.set(others, bases);
     const extended = bases.get(base) ?? this.#extend(base, found, others, [...above, place]);
     bases.set(base, extended);
-    if (extended.length >= EXTENDS_MAX) return refused(tooLong);
+    if (extended.length >= EXTENDS_MAX) return refused(tooLong, "limit-exceeded");
     const inherited = settled(counted(extended.value, this.budget, at));
     return { value: merge(inherited, own, this), length: extended.length + 1 };
   }
@@ -413,7 +417,8 @@ export class SourceFiles {
       const bytes = this.#counted(this.#around.readFile(path), place);
       if (!bytes) {
         // The fallback has the variables of such a file.
-        if (at && !this.#bytes(path, at)) this.#problems.error(at, `there is no file ${path}`);
+        if (at && !this.#bytes(path, at))
+          this.#problems.error(at, `there is no file ${path}`, "undefined-reference");
         continue;
       }
       if (at) this.inputs.file(path);

@@ -46,7 +46,9 @@ export class RebootJournal {
     const { [LABEL]: stored, ...others } = Spec.Labels ?? {};
     if (stored !== text) {
       if (stored !== this.#text)
-        throw failedPrecondition("another swarm node reboot has taken over");
+        throw failedPrecondition("another swarm node reboot has taken over", {
+          details: { reason: "taken-over" },
+        });
       const body = { ...Spec, Labels: text === undefined ? others : { ...others, [LABEL]: text } };
       await send(this.#manager, "POST /swarm/update", { query: { version: Version.Index }, body });
     }

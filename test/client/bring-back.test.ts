@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { mustLackNothing } from "../../cli/commands/backup/offsite-restore.ts";
 import { imageVolumeAt } from "../../contract/image-volume-at.ts";
 import { notPlaced, retiredNodes } from "../../client/hosts/bring-back.ts";
+import { errorWith } from "../assert-error.ts";
 
 const AGENT = { Service: "agent", Slot: 0 };
 const RESTORED_AT = "2027-01-01T00:00:00Z";
@@ -47,7 +48,14 @@ describe("the end of a restore after a disaster", () => {
     assert.deepEqual(unplaced, ["volume own of the former node w1 (lost)"]);
     assert.throws(
       () => mustLackNothing({ images: [], volumes: [], unplaced }),
-      /\(lost\) is on no new node\nThe swarm is back, with its images\.\n.*backup recover/,
+      errorWith({
+        code: "failed-precondition",
+        mentions: [
+          "volume own of the former node w1 (lost)",
+          "with its images.",
+          "swarm backup recover",
+        ],
+      }),
     );
   });
 

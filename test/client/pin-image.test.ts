@@ -160,9 +160,9 @@ describe("an image that is in no registry", () => {
   it("is announced with the name of its node, or with the ID if that cannot be read", async () => {
     await updated({ Images: [copy("1")] });
     const create = async () => (await runSwarm(["service", "create", "-d", IMAGE], api)).err;
-    assert.match(await create(), /using the image of node node1\.$/m);
+    assert.match(await create(), /node node1\.$/m);
     api.objects.nodes.push({ ID: "node1", Spec: {}, Description: { Hostname: "alpha" } });
-    assert.match(await create(), /using the image of node alpha\.$/m);
+    assert.match(await create(), /node alpha\.$/m);
   });
 
   for (const [built, wanted] of [

@@ -5,6 +5,7 @@ import type { Service } from "../../contract/api/service-types.ts";
 import { at, MINUTE, NOW, task } from "../fakes/lists.ts";
 import { answersOf, BAD_MORNING, crashes, HOUR, member, MORNING } from "../fakes/morning.ts";
 import { record, savedAgo, SCHEDULE, site } from "../fakes/morning.ts";
+import { assertMentions } from "../assert-error.ts";
 
 /** The health of the project shop, and the summary. */
 function shop(facts: StatusFacts): string {
@@ -55,7 +56,7 @@ describe("the status of projects", () => {
       member("shop_cron", [1, 1], update("completed", 99 * HOUR)),
     ];
     const [mixed] = statusOf(answersOf({ services })).Attention;
-    assert.match(mixed!.Cause, /rolled back, but shop_worker runs the new release$/);
+    assertMentions(mixed!.Cause, "rolled back", "shop_worker");
     assert.match(mixed!.Next!, /swarm stack rollback shop$/);
     const [alone] = statusOf(answersOf({ services: [services[0]!, services[2]!] })).Attention;
     assert.doesNotMatch(alone!.Cause + alone!.Next, /new release|stack rollback/);

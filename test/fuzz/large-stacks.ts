@@ -1,5 +1,7 @@
 /** Compose files that are expensive for their size. Tests check their results, and `bench/parsers` their cost. */
 
+import type { ExpectedError } from "../assert-error.ts";
+
 /** Files by their names; those that begin with `compose` are merged in this order. */
 export type Files = Readonly<Record<string, string>>;
 
@@ -87,82 +89,84 @@ export const LARGE_STACKS: Readonly<Record<string, Growing<Files>>> = {
   },
 };
 
+const exceeds = (...mentions: readonly string[]): ExpectedError => ({
+  reason: "limit-exceeded",
+  mentions,
+});
+
 /** Small files that stand for far more than the limits allow, and the reason for which each is refused. */
-export const BOMBS: Readonly<Record<string, readonly [files: Files, why: RegExp]>> = {
+export const BOMBS: Readonly<Record<string, readonly [files: Files, why: ExpectedError]>> = {
   aliases: [
     {
       "compose.yaml": `x-0: &a0 [1]\n${times(12, (i) => `x-${i + 1}: &a${i + 1} [${`*a${i},`.repeat(9)}]\n`)}`,
     },
-    /^compose\.yaml:7:\d+: the files expand to more than 500000 values/,
+    exceeds("compose.yaml:7:", "500000 values"),
   ],
   "merged-aliases": [
     {
       "compose.yaml": `x-0: &a0 {a: 1}\n${times(30, (i) => `x-${i + 1}: &a${i + 1} {<<: [*a${i}, *a${i}]}\n`)}`,
     },
-    /expand to more than 500000 values/,
+    exceeds("500000 values"),
   ],
   "long-aliases": [
     { "compose.yaml": `x-a: &a ${"a".repeat(100_000)}\nx-b: [${"*a,".repeat(1_000)}]` },
-    /expand to more than 32 MiB/,
+    exceeds("32 MiB"),
   ],
   extended: [
     {
       "compose.yaml": `${SERVICE}    user: ${"a".repeat(100_000)}\n${times(1_000, (i) => `  s${i}: {extends: a}\n`)}`,
     },
-    /expand to more than 32 MiB/,
+    exceeds("32 MiB"),
   ],
   "extends-chain": [
     {
       "compose.yaml": `services:\n  s0: {image: x}\n${times(101, (i) => `  s${i + 1}: {extends: s${i}}\n`)}`,
     },
-    /s101 extends more than 100 services in a row/,
+    exceeds("s101", "100 services"),
   ],
   included: [
     {
       "compose.yaml": `include: [${"b.yaml,".repeat(1_000)}]`,
       "b.yaml": `x-a: ${"a".repeat(100_000)}`,
     },
-    /expand to more than 32 MiB/,
+    exceeds("32 MiB"),
   ],
   "volume-labels": [
     {
       "compose.yaml": `${SERVICE}    volumes: [${times(1_000, (i) => `"vol:/${i}",`)}]\nvolumes: {vol: {labels: {a: ${"a".repeat(100_000)}}}}`,
     },
-    /expand to more than 32 MiB/,
+    exceeds("32 MiB"),
   ],
   "inherited-variable": [
     {
       "compose.yaml": `services:\n${times(500, (i) => `  s${i}: {image: x, environment: [A]}\n`)}`,
       ".env": `A=${"a".repeat(100_000)}`,
     },
-    /expand to more than 32 MiB/,
+    exceeds("32 MiB"),
   ],
   "port-ranges": [
     { "compose.yaml": `${SERVICE}    ports: [${'"1-65535",'.repeat(10_000)}]` },
-    /^compose\.yaml:4:\d+: the files expand to more than 500000 values/,
+    exceeds("compose.yaml:4:", "500000 values"),
   ],
   brackets: [
     { "compose.yaml": `a: ${"[".repeat(500_000)}` },
-    /^compose\.yaml:1:10\d: lists and mappings are nested more than 100 levels deep/,
+    exceeds("compose.yaml:1:10", "100 levels"),
   ],
-  dashes: [{ "compose.yaml": `a:\n${"- ".repeat(200_000)}` }, /nested more than 100 levels deep/],
+  dashes: [{ "compose.yaml": `a:\n${"- ".repeat(200_000)}` }, exceeds("100 levels")],
   indentation: [
     { "compose.yaml": times(1_000, (i) => `${" ".repeat(i)}a:\n`) },
-    /^compose\.yaml:10\d:\d+: lists and mappings are nested more than 100 levels deep/,
+    exceeds("compose.yaml:10", "100 levels"),
   ],
   "deep-aliases": [
     { "compose.yaml": `x-0: &a0 1\n${times(200, (i) => `x-${i + 1}: &a${i + 1} [*a${i}]\n`)}` },
-    /nested more than 100 levels deep/,
+    exceeds("100 levels"),
   ],
-  "own-alias": [{ "compose.yaml": "a: &a [*a]" }, /\*a is used within its own anchor/],
+  "own-alias": [{ "compose.yaml": "a: &a [*a]" }, { reason: "dependency-cycle", mentions: ["*a"] }],
   "deep-variables": [
     { "compose.yaml": `${SERVICE}    user: "${"${A:-".repeat(100_000)}"` },
-    /variables are nested more than 20 deep/,
+    exceeds("20 deep"),
   ],
-  "long-key": [
-    { "compose.yaml": `? ${"a".repeat(5_000)}\n: b` },
-    /a key can have at most 4096 characters/,
-  ],
+  "long-key": [{ "compose.yaml": `? ${"a".repeat(5_000)}\n: b` }, exceeds("4096")],
 };
 
 /** The names of the files that are merged. */

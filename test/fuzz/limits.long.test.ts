@@ -4,12 +4,13 @@ import { buffer } from "node:stream/consumers";
 import { inOrder } from "../../client/stack/order.ts";
 import { nameless } from "../../contract/api/image-archive.ts";
 import { END, tarMember } from "../../contract/volume-archive/tar-blocks.ts";
+import { errorWith } from "../assert-error.ts";
 import { BOMBS, LARGE_STACKS, times } from "./large-stacks.ts";
 import { anImage, readCompose, readImage, readTemplate } from "./parsers.ts";
 
 describe("a small Compose file that expands beyond a limit is rejected with that limit", () => {
-  for (const [name, [files, message]] of Object.entries(BOMBS))
-    it(name, () => assert.throws(() => readCompose(files), { code: "invalid", message }));
+  for (const [name, [files, why]] of Object.entries(BOMBS))
+    it(name, () => assert.throws(() => readCompose(files), errorWith({ code: "invalid", ...why })));
 });
 
 describe("a Compose file within the limits", () => {

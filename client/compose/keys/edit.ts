@@ -30,7 +30,11 @@ export function isProcess({ Labels }: ServiceSpec): boolean {
 
 /** Warns that another setting in the file overrides `key`, as it does for `docker stack`. */
 export function warnOverruled(service: Section, key: string, winner: string): void {
-  service.warn(key, `has no effect, because ${winner} says otherwise: remove one of them`);
+  service.warn(
+    key,
+    `has no effect, because ${winner} says otherwise: remove one of them`,
+    "conflicting-options",
+  );
 }
 
 /** Whether a key that gives access to the node takes effect. If not, a warning names the flag. */

@@ -31,7 +31,7 @@ const STEP_KEYS = [
 function refuseOthers(section: Section, keys: readonly string[], what: string): void {
   for (const key of section.mapping.entries.keys())
     if (!keys.includes(key) && !key.startsWith("x-"))
-      section.error(key, `${what} can set only ${keys.join(", ")}`);
+      section.error(key, `${what} can set only ${keys.join(", ")}`, "not-supported");
 }
 
 function hookOf(hook: Section, context: ServiceContext): Hook {
@@ -43,6 +43,7 @@ function hookOf(hook: Section, context: ServiceContext): Hook {
     hook.error(
       "environment",
       `a hook cannot have secrets of its own: move ${variable} to the service's environment, which the hook inherits`,
+      "not-supported",
     );
   return {
     command,

@@ -78,11 +78,13 @@ export function withNetworkMode(
     service.error(
       "ports",
       "a port cannot be limited to an address with network_mode: host, where the program chooses its addresses: remove one of them",
+      "conflicting-options",
     );
   else
     service.warn(
       "ports",
       "has no effect with network_mode: host, as in Compose: the task listens on its node itself",
+      "no-effect",
     );
   return { ...moved, EndpointSpec };
 }

@@ -19,6 +19,7 @@ export function secretIn(
   section.warn(
     "environment",
     `${variable} is passed on as it is written, because the name after secret:// is not defined under the top-level secrets`,
+    "undefined-reference",
   );
   return undefined;
 }

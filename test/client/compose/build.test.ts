@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { errorWith } from "../../assert-error.ts";
 import { loadText } from "./load-text.ts";
 
 const load = (service: string) =>
@@ -76,7 +77,11 @@ secrets: { a: { environment: A }, c: { environment: A }, b: { environment: UNSET
     const on = (key: string) => `{ build: { additional_contexts: { x: "service:${key}" } } }`;
     assert.throws(
       () => loadText(`services: { a: ${on("b")}, b: ${on("a")} }`, { build: true }),
-      /service:a is itself built from this service/,
+      errorWith({
+        reason: "dependency-cycle",
+        field: "services.b.build.additional_contexts",
+        mentions: ["service:a"],
+      }),
     );
   });
 

@@ -1,5 +1,6 @@
 /** Results of `docker compose config` that Skep once missed. `parity/` compares the two programs. */
 import assert from "node:assert/strict";
+import { errorWith } from "../../assert-error.ts";
 import { loadText } from "./load-text.ts";
 
 type Options = Parameters<typeof loadText>[1];
@@ -129,7 +130,7 @@ describe("Compose's meaning of values", () => {
     ]);
     assert.throws(
       () => web(['build: { additional_contexts: { a: "service:db" } }']),
-      /service:db is not a service with build/,
+      errorWith({ reason: "undefined-reference", mentions: ["service:db"] }),
     );
   });
 

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { loadText } from "./load-text.ts";
+import { errorWith } from "../../assert-error.ts";
+import { loadText, assertProblem } from "./load-text.ts";
 
 const service = (fields: string, end = ""): string =>
   `services:\n  web:\n    image: nginx\n${fields.replace(/^/gm, "    ")}\n${end}`;
@@ -52,9 +53,9 @@ describe("variables in a Compose file", () => {
       refusal(service("hostname: ${NONE:?name the host}")),
       "compose.yml:4:15: the variable NONE is required: name the host",
     );
-    assert.match(
-      refusal(service("hostname: ${SET/a/b}")),
-      /"\$\{SET\/a\/b\}" is not a valid variable: write/,
+    assert.throws(
+      () => loadText(service("hostname: ${SET/a/b}")),
+      errorWith({ reason: "syntax", mentions: ["${SET/a/b}", "${NAME:-default}"] }),
     );
   });
 
@@ -86,7 +87,10 @@ describe("values of a Compose file", () => {
       "E=1000",
       "F=2024-01-01",
     ]);
-    assert.match(warnings(text)[0] ?? "", /^5:10 .*1\.10 is a number and reads as 1\.1.*quotes/);
+    assertProblem(loadText(text).warnings[0], {
+      reason: "wrong-type",
+      mentions: [":5:10: ", "1.10", "quotes"],
+    });
     assert.equal(warnings(text).length, 3);
   });
 
@@ -117,7 +121,15 @@ describe("values of a Compose file", () => {
     assert.equal(containerOf(withMode("440")).Configs?.[0]?.File?.Mode, 440);
     assert.match(warnings(withMode("440"))[0] ?? "", /440 is a decimal number.*0670.*write 0440/);
     for (const mode of ["rw", '"0999"', "99999"])
-      assert.match(refusal(withMode(mode)), /4:28: .*mode: this is not a file mode/, mode);
+      assert.throws(
+        () => loadText(withMode(mode)),
+        errorWith({
+          reason: "invalid-value",
+          field: "services.web.configs.mode",
+          mentions: [":4:28: "],
+        }),
+        mode,
+      );
   });
 
   it("are reported with file, line and column, all at once", () => {
@@ -145,7 +157,7 @@ describe("the text of Compose files", () => {
     assert.match(refusal(tabbed), /7:\d+: (?!.*tabs)/);
     assert.match(refusal(`\`\`\`yaml\n${text}\`\`\``), /1:1: .*reserved character `/);
     assert.match(refusal(service("hostname: a\nhostname: b")), /5:5: duplicate key/);
-    assert.match(refusal("- a"), /1:1: a Compose file begins with fields/);
+    assert.throws(() => loadText("- a"), errorWith({ reason: "wrong-type", mentions: [":1:1: "] }));
     assert.match(refusal(service("hostname: *none")), /no anchor|Unresolved alias/);
   });
 
@@ -256,8 +268,18 @@ configs:
       ({ name, data }) => `${name} ${Buffer.from(data).toString()}`,
     );
     assert.deepEqual(held, ["app_a from a file", "app_b t", "app_c v=t"]);
-    assert.match(refusal(text, { variables: { TOKEN: "t" } }), /there is no file \.\/a\.txt/);
-    assert.match(refusal(text, { files }), /the variable TOKEN is not set/);
+    assert.throws(
+      () => loadText(text, { variables: { TOKEN: "t" } }),
+      errorWith({ reason: "undefined-reference", field: "secrets.a.file", mentions: ["./a.txt"] }),
+    );
+    assert.throws(
+      () => loadText(text, { files }),
+      errorWith({
+        reason: "undefined-reference",
+        field: "secrets.b.environment",
+        mentions: ["TOKEN"],
+      }),
+    );
   });
 
   it("reports keys that a swarm ignores, and their replacements", () => {
@@ -296,7 +318,10 @@ configs:
   });
 
   it("requires a name that is a valid prefix for service names", () => {
-    assert.match(refusal(service(""), { stack: "a/b" }), /"a\/b" is not a valid name for a stack/);
+    assert.throws(
+      () => loadText(service(""), { stack: "a/b" }),
+      errorWith({ reason: "invalid-name", mentions: ['"a/b"'] }),
+    );
     assert.match(refusal(service(""), { stack: "" }), /the stack needs a name/);
     assert.equal(loadText(`name: own\n${service("")}`, { stack: "" }).name, "own");
   });

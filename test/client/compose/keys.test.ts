@@ -1,16 +1,21 @@
 import assert from "node:assert/strict";
 import { specChanges, changeText } from "../../../client/views/spec-changes.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
+import { assertMentions, errorWith } from "../../assert-error.ts";
 import { loadText } from "./load-text.ts";
 
 const files = { "/project/profile.json": '{ "a": 1 }', "/project/labels": '# c\na=1\nb="2"\n' };
 
-function load(keys: string, allowPrivileged = false): { spec: ServiceSpec; warnings: string } {
+function load(
+  keys: string,
+  allowPrivileged = false,
+): { spec: ServiceSpec; warnings: string; reasons: string } {
   const text = `services: { web: { image: x, ${keys} } }\nnetworks: { back: {} }`;
   const { services, warnings } = loadText(text, { files, allowPrivileged });
   return {
     spec: services[0] ?? assert.fail(),
     warnings: warnings.map(({ message }) => message).join("\n"),
+    reasons: warnings.map(({ reason }) => reason).join(),
   };
 }
 
@@ -138,13 +143,9 @@ describe("the Compose keys that docker stack ignores", () => {
         "deploy: { resources: { reservations: { generic_resources: [{ discrete_resource_spec: { kind: NVIDIA-GPU, value: 1 } }] } } }",
     };
     for (const [key, winner] of Object.entries(winners)) {
-      const { spec, warnings } = load(`${key}, ${winner}`, true);
+      const { spec, reasons } = load(`${key}, ${winner}`, true);
       assert.deepEqual(spec, load(winner).spec, key);
-      assert.match(
-        warnings,
-        /^[^\n]*has no effect, because .* says otherwise: remove one of them$/,
-        key,
-      );
+      assert.equal(reasons, "conflicting-options", key);
     }
     assert.equal(
       load("mem_limit: 9m, deploy: { resources: { limits: { memory: 9M } } }").warnings,
@@ -187,12 +188,13 @@ describe("the Compose keys that docker stack ignores", () => {
   });
 
   it("publish no ports on the host network, and never expose a port that is restricted to an address", () => {
-    const { spec, warnings } = load("network_mode: host, ports: ['80:80']", true);
+    const { spec, warnings, reasons } = load("network_mode: host, ports: ['80:80']", true);
     assert.deepEqual(spec.EndpointSpec, {});
-    assert.match(warnings, /ports: has no effect with network_mode: host/);
+    assert.equal(reasons, "no-effect");
+    assertMentions(warnings, "services.web.ports", "network_mode: host");
     assert.throws(
       () => load("network_mode: host, ports: ['127.0.0.1:80:80']", true),
-      /cannot be limited to an address/,
+      errorWith({ reason: "conflicting-options", field: "services.web.ports" }),
     );
   });
 });

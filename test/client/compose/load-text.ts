@@ -1,4 +1,7 @@
+import assert from "node:assert/strict";
 import { loadStack, type Stack } from "../../../client/compose/load.ts";
+import { ProblemsError, type Problem } from "../../../client/compose/problems.ts";
+import { assertError, type ExpectedError } from "../../assert-error.ts";
 
 interface LoadTextOptions {
   /** Contents by their absolute paths; the Compose files are in `/project`. */
@@ -45,4 +48,19 @@ export function loadText(
     readFile,
     project: isCompose ? { kindOf: () => "missing", filesIn: () => [] } : undefined,
   });
+}
+
+/** Asserts the reason and the field of an error or warning. Its text begins with `file:line:column: `. */
+export function assertProblem(problem: Problem | undefined, expected: ExpectedError): void {
+  assert(problem, `there is no problem like ${JSON.stringify(expected)}`);
+  assertError(new ProblemsError([problem]), expected);
+}
+
+/** For `assert.throws`: the errors of the files begin with these. */
+export function problemsWith(...expected: readonly ExpectedError[]): (error: unknown) => true {
+  return (error) => {
+    assert(error instanceof ProblemsError, String(error));
+    for (const [index, one] of expected.entries()) assertProblem(error.problems[index], one);
+    return true;
+  };
 }

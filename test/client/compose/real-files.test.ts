@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { loadText } from "./load-text.ts";
+import { loadText, assertProblem } from "./load-text.ts";
 
 const containerOf = (text: string, options?: Parameters<typeof loadText>[1]) =>
   loadText(text, options).services[0]!.TaskTemplate.ContainerSpec!;
@@ -14,7 +14,7 @@ networks:
     driver_opts: { com.docker.network.bridge.name: br0, com.docker.network.driver.mtu: 1400 }`);
     const { Driver, Options } = networks[0]!.create;
     assert.deepEqual([Driver, Options], ["overlay", { "com.docker.network.driver.mtu": "1400" }]);
-    assert.match(warnings[0]!.message, /options of bridges have no effect/);
+    assertProblem(warnings[0], { reason: "no-effect", field: "networks.back.driver_opts" });
   });
 
   it("keeps a name with dots as an alias", () => {

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { hooksIn } from "../../../client/views/containers.ts";
 import { containersIn } from "../../../contract/api/extra-containers.ts";
-import { loadText } from "./load-text.ts";
+import { errorWith } from "../../assert-error.ts";
+import { loadText, assertProblem } from "./load-text.ts";
 
 const file = (web: string, side = "", more = ""): string => `services:
   web: { image: web, ${web} }
@@ -139,7 +140,7 @@ describe("init steps and hooks in a Compose file", () => {
   it("are refused with other keys, or without a command", () => {
     assert.throws(
       () => load(file("pre_start: [{ command: a, tty: true }]")),
-      /tty: an init step can set only command/,
+      errorWith({ reason: "not-supported", field: "services.web.pre_start.tty" }),
     );
     assert.throws(() => load(file("post_start: [{ user: a }]")), /needs a command/);
   });
@@ -169,16 +170,19 @@ describe("secret:// in an environment", () => {
   });
 
   it("stays a plain value, with a warning, if the file has no such secret", () => {
-    const { container, warnings } = load(file("environment: { A: 'secret://vault/a' }"));
+    const { container, stack } = load(file("environment: { A: 'secret://vault/a' }"));
     assert.deepEqual(container("main").Env, ["A=secret://vault/a"]);
-    assert.match(warnings, /A is passed on as it is written/);
+    assertProblem(stack.warnings[0], {
+      reason: "undefined-reference",
+      field: "services.web.environment",
+    });
   });
 
   it("is refused in a hook, and where it would hide another secret", () => {
     const env = "environment: { A: 'secret://pw' }";
     assert.throws(
       () => load(file(`pre_stop: [{ command: a, ${env} }]`)),
-      /move A to the service's environment/,
+      errorWith({ reason: "not-supported", field: "services.web.pre_stop.environment" }),
     );
     assert.throws(
       () => load(file(`${env}, secrets: [{ source: key, target: pw }]`)),

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
-import { loadText } from "./load-text.ts";
+import { errorWith, type ExpectedError } from "../../assert-error.ts";
+import { loadText, problemsWith } from "./load-text.ts";
 
 type Options = Parameters<typeof loadText>[1];
 type Loaded = ReturnType<typeof loadText>;
@@ -385,8 +386,8 @@ interface Refuses {
   readonly title: string;
   readonly text: string;
   readonly options?: Options;
-  /** The expected error, with its line and column. */
-  readonly why: RegExp;
+  /** The first errors, with their lines and columns. */
+  readonly why: readonly ExpectedError[];
 }
 
 const REFUSES: readonly Refuses[] = [
@@ -394,45 +395,50 @@ const REFUSES: readonly Refuses[] = [
     title: "variables that expand without bound",
     text: web("user: $A"),
     options: { files: { "/project/.env": `A=1\n${"A=$A$A$A$A\n".repeat(30)}` } },
-    why: /^\/project\/\.env:13:1: variables expand to more than 8 MiB/,
-  },
-  {
-    title: "a quote in .env that is never closed, without the value",
-    text: web("user: a"),
-    options: { files: { "/project/.env": "A=1\nB='hunter2\n" } },
-    why: /^\/project\/\.env:2:1: the value of B has no closing quote$/,
+    why: [{ reason: "limit-exceeded", mentions: ["/project/.env:13:1: ", "8 MiB"] }],
   },
   {
     title: "an error after many warnings",
     text: web(`user: "${Array.from({ length: 200 }, (_, n) => `$V${n}`).join("")}", imgae: y`),
-    why: /imgae: unknown field/,
+    why: [{ reason: "unknown-field", field: "services.web.imgae" }],
   },
-  { title: "a text for a file", text: "hello", why: /:1:1: a Compose file begins with fields/ },
-  { title: "an empty file", text: "# nothing\n", why: /^compose\.yml is empty$/ },
+  {
+    title: "a text for a file",
+    text: "hello",
+    why: [{ reason: "wrong-type", mentions: [":1:1: ", "services:"] }],
+  },
   {
     title: "names that are numbers or switches",
     text: "services:\n  123: { image: x }\n  web: { image: x, environment: { true: a } }",
-    why: /:2:3: 123 is not a text.*quotes[^]*:3:35: true is not a text/,
+    why: [
+      { reason: "wrong-type", mentions: [":2:3: 123 "] },
+      { reason: "wrong-type", mentions: [":3:35: true "] },
+    ],
   },
   {
     title: "fields of the first format at the top",
     text: "web: { image: x }",
-    why: /:1:1: web: unknown field/,
+    why: [
+      { reason: "missing-field", field: "services" },
+      { reason: "unknown-field", field: "web", mentions: [":1:1: "] },
+    ],
   },
   {
     title: "lists and texts where services are expected",
     text: "services: [{ web: { image: x } }]",
-    why: /:1:1: services: fields are expected here/,
+    why: [{ reason: "wrong-type", field: "services", mentions: [":1:1: "] }],
   },
   {
     title: "a text for a service",
     text: "services:\n  web: nginx",
-    why: /^compose\.yml:2:3: services\.web: fields are expected here, one per line$/,
+    why: [{ reason: "wrong-type", field: "services.web", mentions: ["compose.yml:2:3: "] }],
   },
   {
     title: "names that no service in a swarm can have",
     text: "services:\n  web app: { image: x }",
-    why: /:2:3: services\.web app: it cannot be called "app_web app": .* DNS name/,
+    why: [
+      { reason: "invalid-name", field: "services.web app", mentions: [":2:3: ", '"app_web app"'] },
+    ],
   },
   {
     title: "words that a field does not know",
@@ -442,63 +448,89 @@ const REFUSES: readonly Refuses[] = [
     deploy:
       restart_policy: { condition: alway }
       update_config: { order: first }`,
-    why: /:6:24: .*"first" is not valid: use stop-first, start-first\n.*:5:25: .*"alway" is not valid: use none, /,
+    why: [
+      {
+        reason: "invalid-value",
+        field: "services.web.deploy.update_config.order",
+        mentions: [":6:24: ", "stop-first, start-first"],
+      },
+      {
+        reason: "invalid-value",
+        field: "services.web.deploy.restart_policy.condition",
+        mentions: [":5:25: ", '"alway"'],
+      },
+    ],
   },
   {
     title: "a list for an image",
     text: "services:\n  web:\n    image: [a, b]",
-    why: /:3:5: services\.web\.image: a single value is expected here/,
+    why: [{ reason: "wrong-type", field: "services.web.image", mentions: [":3:5: "] }],
   },
   {
     title: "a text for variables",
     text: "services:\n  web:\n    image: x\n    environment: A=1",
-    why: /:4:5: services\.web\.environment: .*list/,
+    why: [
+      {
+        reason: "wrong-type",
+        field: "services.web.environment",
+        mentions: [":4:5: ", "KEY=VALUE"],
+      },
+    ],
   },
   {
     title: "a list for the value of a variable",
     text: "services:\n  web:\n    image: x\n    environment:\n      A: [1]",
-    why: /:4:5: services\.web\.environment: the value of A must be a text/,
+    why: [{ reason: "wrong-type", field: "services.web.environment", mentions: [":4:5: ", " A "] }],
   },
   {
     title: "unknown fields at any depth",
     text: "services:\n  web:\n    image: x\n    deploy:\n      resources:\n        impossible: { x: 1 }",
-    why: /:6:9: services\.web\.deploy\.resources\.impossible: unknown field/,
+    why: [
+      {
+        reason: "unknown-field",
+        field: "services.web.deploy.resources.impossible",
+        mentions: [":6:9: "],
+      },
+    ],
   },
   {
     title: "an external volume with a driver",
     text: `${web("user: a")}\nvolumes:\n  v: { external: true, driver: d }`,
-    why: /:3:8: volumes\.v\.external: an external volume cannot have a driver or labels/,
+    why: [{ reason: "conflicting-options", field: "volumes.v.external", mentions: [":3:8: "] }],
   },
   {
     title: "two names for one external object",
     text: `${web("user: a")}\nsecrets:\n  s: { name: a, external: { name: b } }`,
-    why: /:3:17: secrets\.s\.external: there are two names/,
+    why: [{ reason: "conflicting-options", field: "secrets.s.external", mentions: [":3:17: "] }],
   },
   {
     title: "a secret from two sources",
     text: `${web("user: a")}\nsecrets:\n  s: { file: a, environment: B }`,
-    why: /:3:8: secrets\.s\.file: one of file, environment and content/,
+    why: [{ reason: "conflicting-options", field: "secrets.s.file", mentions: [":3:8: "] }],
   },
   {
     title: "an empty secret, and one that is too large",
     text: `${web("user: a")}\nsecrets:\n  a: { file: a }\n  b: { file: b }`,
     options: { files: { "/project/a": "", "/project/b": "x".repeat(500 << 10) } },
-    why: /:3:8: secrets\.a\.file: a is empty[^]*:4:8: secrets\.b\.file: .*less than 500 KiB/,
+    why: [
+      { reason: "invalid-value", field: "secrets.a.file", mentions: [":3:8: "] },
+      { reason: "limit-exceeded", field: "secrets.b.file", mentions: [":4:8: ", "500 KiB"] },
+    ],
   },
   {
     title: "a bind without a source",
     text: "services:\n  web:\n    image: x\n    volumes: [{ type: bind, target: /a }]",
-    why: /:4:5: services\.web\.volumes: the mount at \/a has no source/,
+    why: [{ reason: "missing-field", field: "services.web.volumes", mentions: [":4:5: ", "/a"] }],
   },
   {
     title: "unknown options of a mount",
     text: "services:\n  web:\n    image: x\n    volumes: [{ type: tmpfs, target: /a, foo: 1 }]",
-    why: /:4:42: services\.web\.volumes\.foo: unknown field/,
+    why: [{ reason: "unknown-field", field: "services.web.volumes.foo", mentions: [":4:42: "] }],
   },
   {
     title: "a negative size",
     text: "services:\n  web:\n    image: x\n    volumes: [{ type: tmpfs, target: /a, tmpfs: { size: -1 } }]",
-    why: /:4:51: services\.web\.volumes\.tmpfs\.size: /,
+    why: [{ field: "services.web.volumes.tmpfs.size", mentions: [":4:51: "] }],
   },
   {
     title: "services that wait for each other",
@@ -506,17 +538,29 @@ const REFUSES: readonly Refuses[] = [
   a: { image: x, depends_on: [b] }
   b: { image: x, depends_on: { c: { condition: service_healthy } } }
   c: { image: x, depends_on: [a] }`,
-    why: /:2:18: services\.a\.depends_on: the services wait for each other: a → b → c → a/,
+    why: [
+      {
+        reason: "dependency-cycle",
+        field: "services.a.depends_on",
+        mentions: [":2:18: ", "a → b → c → a"],
+      },
+    ],
   },
   {
     title: "a service that waits for itself",
     text: "services:\n  a: { image: x, depends_on: [a] }",
-    why: /:2:18: services\.a\.depends_on: the services wait for each other: a → a/,
+    why: [
+      {
+        reason: "dependency-cycle",
+        field: "services.a.depends_on",
+        mentions: [":2:18: ", "a → a"],
+      },
+    ],
   },
   {
     title: "a dependency whose profile is not wanted",
     text: "services:\n  a: { image: x, depends_on: [b] }\n  b: { image: x, profiles: [debug] }",
-    why: /:2:18: .*there is no service b without its profile: add --profile debug/,
+    why: [{ reason: "undefined-reference", mentions: [":2:18: ", "--profile debug"] }],
   },
   {
     title: "files that include each other",
@@ -524,30 +568,40 @@ const REFUSES: readonly Refuses[] = [
     options: {
       files: { "/project/a.yml": "include: [b.yml]", "/project/b.yml": "include:\n  - a.yml" },
     },
-    why: /b\.yml:2:5: \/project\/a\.yml includes itself/,
+    why: [{ reason: "dependency-cycle", mentions: ["b.yml:2:5: ", "/project/a.yml"] }],
   },
-  { title: "a text for what is included", text: "include: a.yml", why: /:1:1: include: a list/ },
+  {
+    title: "a text for what is included",
+    text: "include: a.yml",
+    why: [{ reason: "wrong-type", mentions: [":1:1: include: "] }],
+  },
   {
     title: "an included file without the variables that it names",
     text: "include: [{ path: a.yml, env_file: none.env }]",
     options: { files: { "/project/a.yml": web("user: a") } },
-    why: /:1:36: there is no file \/project\/none\.env/,
+    why: [{ reason: "undefined-reference", mentions: [":1:36: ", "/project/none.env"] }],
   },
   {
     title: "a wrong field of an included file, at its place",
     text: "include: [a.yml]",
     options: { files: { "/project/a.yml": "services:\n  web:\n    image: x\n    unknown: 1" } },
-    why: /\/project\/a\.yml:4:5: services\.web\.unknown: unknown field/,
+    why: [
+      {
+        reason: "unknown-field",
+        field: "services.web.unknown",
+        mentions: ["/project/a.yml:4:5: "],
+      },
+    ],
   },
   {
     title: "an anchor that merges itself",
     text: `x-a: &a\n  b: { <<: *a }\n${web("user: a")}`,
-    why: /:2:\d+: |deep/,
+    why: [{ reason: "dependency-cycle", mentions: ["compose.yml:2:"] }],
   },
   {
     title: "a duplicate field, also if one of them resets it",
     text: "services:\n  web:\n    image: x\n    command: a\n    command: !reset b",
-    why: /:5:5: duplicate key/,
+    why: [{ reason: "syntax", mentions: [":5:5: "] }],
   },
 ];
 
@@ -558,12 +612,17 @@ describe("the Compose specification", () => {
     });
   for (const { title, text, options, why } of REFUSES)
     it(`refuses ${title}`, () => {
-      assert.throws(
-        () => loadText(text, options),
-        (error: Error) => {
-          assert.match(error.message, why);
-          return true;
-        },
-      );
+      assert.throws(() => loadText(text, options), problemsWith(...why));
     });
+
+  it("refuses an empty file", () => {
+    assert.throws(() => loadText("# nothing\n"), { message: "compose.yml is empty" });
+  });
+
+  it("refuses a quote in .env that is never closed, without the value", () => {
+    const files = { "/project/.env": "A=1\nB='hunter2\n" };
+    const load = () => loadText(web("user: a"), { files });
+    assert.throws(load, errorWith({ reason: "syntax", mentions: ["/project/.env:2:1: "] }));
+    assert.throws(load, (error) => !String(error).includes("hunter2"));
+  });
 });

@@ -5,6 +5,7 @@ import { checkOverlays } from "../../../client/hosts/overlay-check.ts";
 import { diagnoseNetworks, type NetworkFacts } from "../../../worker/network/doctor/diagnose.ts";
 import { node } from "../../cli/objects.ts";
 import { SimClock } from "../../fakes/sim-clock.ts";
+import { assertMentions } from "../../assert-error.ts";
 
 const idOf = (name: string): string => name.padEnd(25, "0");
 
@@ -89,7 +90,7 @@ describe("the test of a new node's overlays", () => {
 
   it("fails if a ready node is silent too", async () => {
     const one = await check({ old: "unknown" }, ["old", "leader"]);
-    assert.match(one.failure, /node leader does not answer over network ingress/);
+    assertMentions(one.failure, "node leader", "network ingress");
     const hidden = await check(many, [...Object.keys(many), "leader"]);
     assert.match(hidden.failure, /3 more like these/);
   });

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import { service, task } from "../../cli/objects.ts";
 import type { Json } from "../../fakes/docker-api.ts";
+import { assertMentions, type ExpectedError, assertError } from "../../assert-error.ts";
+import { assertEnding } from "../../cli/harness.ts";
 import { RebootingSwarm } from "./rebooting-swarm.ts";
 
 const three = (): RebootingSwarm => new RebootingSwarm("m1", "m2", "m3");
@@ -76,10 +78,7 @@ describe("swarm node reboot", () => {
     swarm.command.failsOn = "m3";
     const { status, err } = await swarm.reboot("--all --run patch");
     assert.equal(status, 1);
-    assert.match(
-      err,
-      /stopped at m3: the command of --run has failed: exit status 100. Next: tail /,
-    );
+    assertMentions(err, "at m3", "--run", "exit status 100", "Next: tail ");
     assert.deepEqual(swarm.events.splice(0), ["run m2", "reboot m2", "run m3"]);
     swarm.command.failsOn = "";
     assert.match((await swarm.reboot("--all --run patch")).out, /m2: done by an earlier run/);
@@ -104,48 +103,52 @@ describe("swarm node reboot", () => {
       );
     });
 
-  const stops: Readonly<Record<string, readonly [(swarm: RebootingSwarm) => unknown, RegExp]>> = {
+  const late = (...mentions: readonly string[]): ExpectedError => ({
+    code: "deadline",
+    mentions: ["60 s", ...mentions],
+  });
+  const stops: Readonly<
+    Record<string, readonly [(swarm: RebootingSwarm) => unknown, ExpectedError]>
+  > = {
     "a machine that stays off": [
       (swarm) => (swarm.machine("m2").bootMs = Infinity),
-      /after 60 s: the machine does not answer \(No route to host\)\. Next: /,
+      late("No route to host"),
     ],
     "a swarmd that does not start": [
       (swarm) => (swarm.machine("m2").startsSwarmd = false),
-      /after 60 s: its swarmd does not answer yet\. Next: journalctl -u swarmd, there/,
+      late("journalctl -u swarmd, there"),
     ],
     "a task that does not return": [
       (swarm) => (swarm.machine("m2").startMs = Infinity),
-      /after 60 s: service store has 2 of its 3 tasks ready again\. Next: swarm service ps store/,
+      late("2 of its 3", "swarm service ps store"),
     ],
     "an engine that does not start": [
       (swarm) => (swarm.machine("m2").conditionsAfterBoot = [{ Reason: "engine-down" }]),
-      /after 60 s: the Docker Engine is down\. Next: swarm doctor/,
+      late("Docker Engine", "swarm doctor"),
     ],
     "a share that is not mounted again": [
       (swarm) => (swarm.machine("m2").mountsShareAtBoot = false),
-      /after 60 s: the network file system at \/mnt\/share is not mounted again\. Next: mount it on m2/,
+      late("/mnt/share", "/etc/fstab"),
     ],
     "a command that does not end": [
       (swarm) => (swarm.command.ms = Infinity),
-      /after 60 s: the command of --run still runs/,
+      late("--run", "--timeout"),
     ],
     "a machine that refuses": [
       (swarm) => (swarm.machine("m2").refusal = "Operation inhibited"),
-      /m2: Operation inhibited\n/,
+      { mentions: ["m2: Operation inhibited\n"] },
     ],
     "a machine that cannot tell whether it needs a reboot": [
       (swarm) => (swarm.machine("m2").required = "dnf: not found"),
-      /cannot tell whether a reboot is required.*dnf: not found/,
+      { code: "failed-precondition", mentions: ["dnf: not found", "--if-required"] },
     ],
   };
   for (const [what, [spoil, error]] of Object.entries(stops))
     it(`stops with the cause at ${what}`, async () => {
       const swarm = three();
       spoil(swarm);
-      const { status, err } = await swarm.reboot("--all --run patch --if-required --timeout 1m");
-      assert.equal(status, 1);
-      assert.match(err, /the reboot has stopped at m2: [^]*\nRepeat the command/);
-      assert.match(err, error);
+      const run = await swarm.reboot("--all --run patch --if-required --timeout 1m");
+      assertMentions(assertEnding(run, error), "at m2: ", "--start-over");
       assert.deepEqual(
         swarm.events.filter((event) => !event.endsWith("m2")),
         [],
@@ -192,7 +195,8 @@ describe("swarm node reboot", () => {
   it("stops when another run has taken over", async () => {
     const swarm = three();
     swarm.clock.after(5_000, () => (swarm.labels = { "skep-reboot": "{}" }));
-    assert.match((await swarm.reboot("--all")).err, /another swarm node reboot has taken over/);
+    const { error } = await swarm.reboot("--all");
+    assertError((error as Error).cause, { reason: "taken-over" });
     assert.deepEqual(swarm.events, reboots("m2"));
   });
 

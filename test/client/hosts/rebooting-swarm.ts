@@ -1,5 +1,5 @@
 /** A swarm whose machines reboot in virtual time, for `swarm node reboot`. */
-import { runProgram } from "../../../cli/program.ts";
+import { runProgram, type Outcome } from "../../../cli/program.ts";
 import type { Api, Call } from "../../../client/api.ts";
 import type { Host } from "../../../client/hosts/host.ts";
 import { BOOT_ID_FILE } from "../../../client/hosts/reboot-scripts.ts";
@@ -102,7 +102,7 @@ export class RebootingSwarm {
       ? { [BOOT_ID_FILE]: `${bootId(this.machine(this.own))}\n` }
       : {};
     const world = { clock: this.clock, signal, answer, files };
-    let status: number | undefined;
+    let outcome: Outcome | undefined;
     // The program loads its modules in real time, so virtual time begins when it connects.
     await new Promise<void>((begin) => {
       const connect = (): Promise<Api> => {
@@ -113,14 +113,14 @@ export class RebootingSwarm {
         ...contextOf(undefined, world, (stream, text) => (printed[stream] += text)),
         connect,
         openHost: (name) => this.#host(this.machine(name), step, signal),
-      }).then((outcome) => {
-        status = outcome.status;
+      }).then((ended) => {
+        outcome = ended;
         begin();
       });
     });
-    await this.clock.until(() => status !== undefined, 3_600_000);
+    await this.clock.until(() => outcome !== undefined, 3_600_000);
     kill.abort(cancelled("ended"));
-    return { status: status ?? -1, ...printed };
+    return { status: -1, ...outcome, ...printed };
   }
 
   #stopMember(machine: FakeMachine): void {
