@@ -165,7 +165,10 @@ export class JsonObject {
   }
 
   #fail(key: string, wanted: string): never {
-    throw badRequest(`invalid JSON: ${this.#name(key)} must be ${wanted}`);
+    throw badRequest(`invalid JSON: ${this.#name(key)} must be ${wanted}`, {
+      reason: "wrong-type",
+      field: this.#name(key),
+    });
   }
 }
 

@@ -19,5 +19,6 @@ const TEXTS: Readonly<Record<LocalNodeState, string>> = {
 export function notManager({ state, error }: LocalState): RequestError {
   if (state === "pending" && error !== "")
     return new RequestError(503, `This node is not a swarm manager. ${error}`);
+  if (state === "pending") return new RequestError(503, TEXTS[state], { reason: "node-starting" });
   return new RequestError(503, TEXTS[state], state === "locked" ? { reason: state } : {});
 }

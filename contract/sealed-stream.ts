@@ -101,6 +101,7 @@ export async function* unsealed(
     if (mustBeSealed)
       throw invalid(
         "the file is not encrypted, and a passphrase was given: omit it if you trust the file",
+        { details: { reason: "not-encrypted" } },
       );
     yield* reader.rest();
     return;

@@ -77,15 +77,25 @@ export type ErrorReason =
   | "append-only"
   | "bad-join-token"
   | "bad-unlock-key"
+  /** Another operation on the object has not ended yet. */
+  | "busy"
   /** Two options, fields or flags exclude each other. */
   | "conflicting-options"
   /** A backup is damaged, and a reader has already tried to record that. */
   | "damage-seen"
   | "dependency-cycle"
   | "drill-failed"
+  /** The Docker Engine does not answer, and the request has changed nothing. */
+  | "engine-silent"
+  /** The field cannot be changed once the object exists. */
+  | "immutable"
+  /** A service still needs what would be removed or taken. */
+  | "in-use"
   | "invalid-name"
   /** The value has the right type, but is not allowed. With `field`, if one is known. */
   | "invalid-value"
+  /** With `name`, a sidecar, which cannot be handled apart from its service. */
+  | "is-sidecar"
   /** A fixed limit on a count, a size or a depth, which no smaller request avoids. */
   | "limit-exceeded"
   | "locked"
@@ -99,21 +109,39 @@ export type ErrorReason =
   /** The off-site repository was read, and has no copy that suits. */
   | "no-offsite-copy"
   | "no-previous-spec"
+  | "no-running-task"
   /** With `kind` and `name`. */
   | "no-such-object"
   | "node-is-manager"
   | "node-not-down"
+  /** The node is starting, or joining a swarm. */
+  | "node-starting"
+  /** A passphrase was given for a file that is not encrypted. */
+  | "not-encrypted"
+  /** An admin has not given the caller's team this domain or address. */
+  | "not-granted"
   /** Skep does not support the setting, or not in this place. */
   | "not-supported"
   /** With `path`, a file with bytes that are invalid in its encoding. */
   | "not-text"
+  /** The object belongs to another team, or lacks the label to which the caller is limited. */
+  | "other-owner"
+  /** The request was sent, and may or may not have taken effect. */
+  | "outcome-unknown"
+  /** This manager's state differs from that of the majority. */
+  | "outvoted"
   /** Volumes were not read within the time for which their tasks may be paused. */
   | "pause-too-long"
   | "quota-exceeded"
+  /** The history of changes that a manager keeps fails its verification. */
+  | "record-altered"
+  /** The last attempt has failed, and the next one is scheduled. */
+  | "retry-pending"
   /** With `name`, the service whose site would lose the protection that it inherits. */
   | "site-protects"
   /** Another service has the site, or the swarm has no proxy. */
   | "site-unavailable"
+  | "subnet-overlaps"
   /** A text cannot be parsed. */
   | "syntax"
   /** Another run of the command has taken over the work. */
@@ -127,6 +155,8 @@ export type ErrorReason =
   | "unknown-request"
   /** The request has timed out, and the node keeps working on it, as on a join. */
   | "work-continues"
+  /** The file is not of the expected kind, or is incomplete. */
+  | "wrong-format"
   /** A list, a mapping or a single value is given where another is expected. */
   | "wrong-type";
 

@@ -82,7 +82,7 @@ export function fromLeaderStatus(error: Partial<ServiceError>): SwarmError {
   const text =
     `the connection to the leader was lost (${found.message}). The request may or may not have taken effect, ` +
     "and a command in a task may still be running. Next: check the result, and repeat it if needed";
-  return unavailable(text, { cause: error });
+  return unavailable(text, { cause: error, details: { reason: "outcome-unknown" } });
 }
 
 /** Why a server could not bind its address. grpc-js passes on the errno only in its message. */

@@ -14,10 +14,11 @@ const NEVER = new AbortController().signal;
 /** The node has an engine, but gets no answer from it. */
 export class SilentEngineError extends RequestError {
   /** `effect` is a clause that describes the consequence for the request. */
-  constructor(effect: string) {
+  constructor(effect: string, reason: "engine-silent" | "outcome-unknown" = "engine-silent") {
     super(
       503,
       `the Docker Engine of this node does not answer, so ${effect}. See: systemctl status docker`,
+      { reason },
     );
   }
 }
@@ -51,7 +52,10 @@ export class EngineWatch {
     const check = async (): Promise<void> => {
       await this.#probed();
       if (isOver) return;
-      if (this.#isHung) link.abort(new SilentEngineError("the result of the request is unknown"));
+      if (this.#isHung)
+        link.abort(
+          new SilentEngineError("the result of the request is unknown", "outcome-unknown"),
+        );
       else arm();
     };
     const arm = (): void => void (cancel = this.#clock.after(PING_AFTER_MS, () => void check()));

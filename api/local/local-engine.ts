@@ -100,7 +100,7 @@ export class LocalEngine implements Passthrough {
   }
 
   async call(request: LocalCall, signal: AbortSignal): Promise<LocalReply> {
-    const late = new SilentEngineError("the result of the request is unknown");
+    const late = new SilentEngineError("the result of the request is unknown", "outcome-unknown");
     using limit = deadline(this.#clock, CALL_MS, signal, late);
     using guard = this.#watch.guard(limit.signal);
     return await abortable(readReply(await this.#exchange(request, guard.signal)), guard.signal);

@@ -86,6 +86,7 @@ export async function pruneVolumes(request: ApiRequest): Promise<Reply> {
     throw badRequest(
       `the container engine, whose API is ${formatVersion(engine)}, would also prune volumes that ` +
         "have a name. To prune those too, add the filter all=true",
+      { reason: "not-supported" },
     );
   }
   if (modules.passthrough && (await neededHere(request)).length > 0) return pruneUnneeded(request);

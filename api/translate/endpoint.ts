@@ -73,7 +73,10 @@ export function withAddresses(
   if (stray !== undefined) {
     const named = [...known].slice(0, LABELS_NAMED);
     const others = named.length > 0 ? `, or use ${named.join(" or ")}` : "";
-    throw badRequest(`label "${stray}" names no published port of the service: remove it${others}`);
+    throw badRequest(
+      `label "${stray}" names no published port of the service: remove it${others}`,
+      { reason: "no-effect", field: stray },
+    );
   }
   // Most ports of a service have the same addresses.
   const parsed = new Map<string, readonly string[]>();

@@ -69,6 +69,7 @@ export function addHistory(command: SwarmCommand, context: Context): void {
         throw failedPrecondition(
           `the record of this manager was changed: ${Proof.Broken}. The records of others show ` +
             "what was there: 'swarm -H HOST history'",
+          { details: { reason: "record-altered" } },
         );
     });
 }

@@ -19,7 +19,9 @@ export function poolsOf(flags: PoolFlags): readonly AddressPool[] {
     const at = blocks.findIndex((block) => block.check(address, familyOf(address)));
     const subnet = subnets[at];
     if (subnet === undefined)
-      throw invalid(`no subnet given with --subnet contains the ${what} ${address}`);
+      throw invalid(`no subnet given with --subnet contains the ${what} ${address}`, {
+        details: { reason: "invalid-value", field: what },
+      });
     return subnet;
   };
   const bySubnet = (values: readonly string[] = [], what: string): ReadonlyMap<string, string> =>

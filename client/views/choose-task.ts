@@ -35,5 +35,6 @@ export function chooseTask(service: string, tasks: readonly Task[], choice: Task
   ].join("");
   throw failedPrecondition(
     `service ${service} has no running task${wanted}: "swarm service ps ${service}" shows why`,
+    { details: { reason: "no-running-task", name: service } },
   );
 }

@@ -97,7 +97,9 @@ function damaged(reason: string): SwarmError {
 function readOrigin(line: string | undefined): BackupOrigin {
   const [, format, json] = FIRST_LINE.exec(line ?? "") ?? [];
   if (format === undefined || json === undefined)
-    throw invalid('this is not a backup of a swarm: "swarm backup state save FILE" creates one');
+    throw invalid('this is not a backup of a swarm: "swarm backup state save FILE" creates one', {
+      details: { reason: "wrong-format" },
+    });
   if (Number(format) > FORMAT)
     throw failedPrecondition(
       `the backup has format ${format}, of a newer version: this version reads up to format ${FORMAT}, so upgrade it first`,

@@ -42,7 +42,9 @@ function checkKnown(kind: Kind, filter: ListFilter): void {
   const known = [...COMMON, ...(OWN[kind] ?? [])];
   for (const [key, value] of Object.entries(filter))
     if (isSet(value) && !known.includes(key as FilterKey))
-      throw invalid(`filter ${key} does not apply to a ${kind}`);
+      throw invalid(`filter ${key} does not apply to a ${kind}`, {
+        details: { reason: "unknown-field", field: key },
+      });
 }
 
 function nameOf<K extends Kind>(kind: K, object: Objects[K]): string {

@@ -34,7 +34,7 @@ export function noLeader(cause?: unknown): SwarmError {
 export function outvoted(): SwarmError {
   const text =
     "this manager's state differs from that of the others, so it answers no reads. Next: swarm doctor";
-  return failedPrecondition(text);
+  return failedPrecondition(text, { details: { reason: "outvoted" } });
 }
 
 export interface LeaderRoute {

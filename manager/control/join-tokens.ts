@@ -29,7 +29,10 @@ function makeRoom(tx: Transaction, now: number): void {
 const createJoinToken: Rpc<"createJoinToken"> = async ({ store, random, clock }, request, call) => {
   const checked = checkJoinToken(request.spec);
   const { lifetimeNs } = request;
-  if (lifetimeNs < 0) throw invalid("a join token cannot expire before it is created");
+  if (lifetimeNs < 0)
+    throw invalid("a join token cannot expire before it is created", {
+      details: { reason: "invalid-value", field: "lifetimeNs" },
+    });
   const now = clock.now();
   const expiresAtMs = lifetimeNs === 0 ? 0 : now + Math.ceil(lifetimeNs / NS_PER_MS);
   const spec = { ...checked, expiresAtMs };

@@ -56,6 +56,7 @@ function checkSubnets(view: StoreView, network: Network): void {
     const name = nameOf(network);
     throw failedPrecondition(
       `subnet ${subnet} of network ${name} overlaps with ${taken}: choose another --subnet, or none`,
+      { details: { reason: "subnet-overlaps" } },
     );
   }
 }

@@ -42,7 +42,9 @@ function checkNamed(view: StoreView, services: readonly Service[]): void {
       );
     for (const task of view.task.by("service", id))
       if (isMoving(task) && task.desiredState <= TaskState.RUNNING)
-        throw failedPrecondition(`tasks of service ${name} are already being moved`);
+        throw failedPrecondition(`tasks of service ${name} are already being moved`, {
+          details: { reason: "busy", name },
+        });
   }
 }
 

@@ -86,6 +86,7 @@ export function removeUnused(noun: Noun, tx: Transaction, ref: string): void {
   if (giver)
     throw invalid(
       `${noun} '${name}' is in use by a site that the old tasks of ${giver.annotations?.name} still serve: see swarm proxy ls`,
+      { details: { reason: "in-use", kind: noun, name } },
     );
   tx.remove(noun, object);
 }

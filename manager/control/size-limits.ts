@@ -37,5 +37,6 @@ export function checkSize(view: StoreView, spec: ServiceSpec, before: ServiceSpe
     throw failedPrecondition(
       `the services would have ${total} tasks, and a swarm can have at most ${TASKS_MAX}: scale down or remove ` +
         'others (see "swarm service ls")',
+      { details: { reason: "limit-exceeded" } },
     );
 }

@@ -38,6 +38,7 @@ export function checkGrant({ role, team }: RoleGrant): void {
   if (role === "admin" && team !== "")
     throw invalid(
       "an admin may do everything, and cannot be limited to a team: use the role operator",
+      { details: { reason: "conflicting-options" } },
     );
   if (!["viewer", "operator", "admin"].includes(role))
     throw invalid(`invalid role "${role}": use viewer, operator or admin`);

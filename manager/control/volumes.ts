@@ -44,7 +44,9 @@ function changedSpec(stored: VolumeSpec, wanted: VolumeSpec): VolumeSpec {
   const annotations = stored.annotations && { ...stored.annotations, labels };
   const spec = { ...stored, annotations, availability: wanted.availability };
   if (!isDeepStrictEqual(spec, wanted))
-    throw invalid("only updates to Labels and Availability are allowed");
+    throw invalid("only updates to Labels and Availability are allowed", {
+      details: { reason: "immutable" },
+    });
   return spec;
 }
 

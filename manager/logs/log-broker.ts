@@ -195,7 +195,9 @@ export class LogBroker implements LogsApi, LogBrokerApi {
       checked = context;
       const task = this.#modules.store.view.task.get(context?.taskId ?? "");
       if (context?.nodeId !== nodeId || (task && task.nodeId !== nodeId))
-        throw new SwarmError("denied", `node ${nodeId} may only publish logs of its own tasks`);
+        throw new SwarmError("denied", `node ${nodeId} may only publish logs of its own tasks`, {
+          details: { reason: "other-owner" },
+        });
     }
   }
 

@@ -98,6 +98,7 @@ export function planQuota(
       throw failedPrecondition(
         `team ${Team} has a quota of ${Resource}, so each ${spec?.task?.sidecars.length ? "task and each sidecar" : "task"} has to state its share: use ` +
           `--limit-${Resource === "cpus" ? "cpu" : Resource}, or deploy.resources.limits.${Resource} in a Compose file`,
+        { details: { reason: "missing-field", field: Resource } },
       );
     return {
       Team,

@@ -16,6 +16,7 @@ import { make } from "../../proto/codec.ts";
 import { placeClusterMounts } from "../../worker/runtime/mounts.ts";
 import { counts, placeAll, sizedNode, tasksOf } from "../manager/scheduler/cases.ts";
 import { noFiles } from "../worker/runtime/tasks.ts";
+import { errorWith } from "../assert-error.ts";
 import { openTeamCluster, type TeamCluster } from "./team-cluster.ts";
 import { ImageCopies } from "../../manager/images/images.ts";
 import type { DataModules } from "../../manager/node-storage/modules.ts";
@@ -119,7 +120,10 @@ describe("every container of a service", () => {
     await send(admin, "POST /skep/v1/teams/:name/quota", { name: "red", body: { cpus: "2" } });
     const one = (task: object) =>
       create({ ...spec(sidecar({}, task), {}, cpus(1)), Mode: {} }, red);
-    await assert.rejects(one({}), /each sidecar has to state its share/);
+    await assert.rejects(
+      one({}),
+      errorWith({ reason: "missing-field", field: "cpus", mentions: ["sidecar"] }),
+    );
     await assert.rejects(one(cpus(2)), /needs 3 more/);
     await one(cpus(1));
   });

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { send, type Api } from "../../client/api.ts";
 import type { Port } from "../../contract/api/types.ts";
 import { eventually } from "../fakes/eventually.ts";
+import { assertMentions } from "../assert-error.ts";
 import { openTeamCluster, type TeamCluster } from "./team-cluster.ts";
 
 describe("ports that the hosts use", () => {
@@ -59,7 +60,7 @@ describe("ports that the hosts use", () => {
     const { Warnings } = await send(swarm.admin, "POST /services/create", {
       body: specOf({ PublishedPort: 2222 }),
     });
-    assert.match(String(Warnings), /^port 2222\/tcp is used by a program on node/);
+    assertMentions(String(Warnings), "2222/tcp", "a program");
     await published(2222);
     await update(2222);
     await update(2223);

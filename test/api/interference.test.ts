@@ -13,6 +13,7 @@ import { silentLog } from "../../lib/log.ts";
 import { FakeContainerEngine } from "../fakes/container-engine.ts";
 import { eventually } from "../fakes/eventually.ts";
 import { SimClock } from "../fakes/sim-clock.ts";
+import { assertRefusal } from "../assert-error.ts";
 import { Rig, type RawReply } from "./rig.ts";
 
 describe("the API under outside interference", () => {
@@ -84,10 +85,9 @@ describe("the API under outside interference", () => {
   it("aborts a request to a hung engine, and forwards no more until it recovers", async () => {
     engine.isHung = true;
     const first = await afterWait("/containers/json", PING_AFTER_MS + HUNG_MS);
-    assert.equal(first.status, 503);
-    assert.match(first.message(), /the result of the request is unknown/);
+    assertRefusal(first, 503, { reason: "outcome-unknown" });
     const second = await afterWait("/images/json", PING_AFTER_MS);
-    assert.match(second.message(), /the request was not sent/);
+    assertRefusal(second, 503, { reason: "engine-silent" });
     assert.ok(!engine.seen.some((line) => line.includes("/images/")));
     engine.isHung = false;
     await clock.advance(HUNG_MS);

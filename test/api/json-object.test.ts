@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import fc from "fast-check";
 import { JsonObject } from "../../api/json-object.ts";
+import { errorWith } from "../assert-error.ts";
 
 const of = (value: object): JsonObject => JsonObject.parse(JSON.stringify(value));
 
@@ -40,8 +41,11 @@ describe("request JSON", () => {
     assert.throws(() => of({ n: 1.5 }).integer("n"), { status: 400 });
     assert.throws(() => of({ n: -1 }).unsigned("n"), /must be an unsigned 64-bit integer/);
     assert.throws(() => of({ n: 2 ** 64 }).integer("n"), { status: 400 });
-    assert.throws(() => of({ l: [1] }).texts("l"), /must be a list of strings/);
-    assert.throws(() => of({ m: { a: 1 } }).map("m"), /must be an object of strings/);
+    assert.throws(() => of({ l: [1] }).texts("l"), errorWith({ reason: "wrong-type", field: "l" }));
+    assert.throws(
+      () => of({ m: { a: 1 } }).map("m"),
+      errorWith({ reason: "wrong-type", field: "m" }),
+    );
     assert.throws(() => of({ o: [] }).object("o"), /must be an object/);
   });
 

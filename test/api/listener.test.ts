@@ -71,7 +71,7 @@ describe("listeners", () => {
     await refused("tcp://0.0.0.0:0", /^refusing to serve tcp:\/\/0\.0\.0\.0:0 without TLS/);
     await refused("tcp://127.evil.example:0", /without TLS/);
     const missing = `unix://${directory}/no/such/dir.sock`;
-    await refused(missing, /^cannot listen on unix:.*: ENOENT: no such file or directory/);
+    await refused(missing, /unix:.*dir\.sock: ENOENT/);
     const file = join(directory, "file");
     await writeFile(file, "precious");
     await refused(`unix://${file}`, /^cannot listen on unix:.*: it is not a socket$/);

@@ -4,6 +4,7 @@ import { quotaLines, useText, type QuotaRequest } from "../../contract/api/quota
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { recordedChanges } from "../../manager/changes/recorded-changes.ts";
 import { eventually } from "../fakes/eventually.ts";
+import { errorWith } from "../assert-error.ts";
 import { openTeamCluster, type TeamCluster } from "./team-cluster.ts";
 
 describe("a team's quota", () => {
@@ -67,7 +68,10 @@ describe("a team's quota", () => {
     await limit({ cpus: "2", memory: "1g", ports: "0" });
     const Resources = { Limits: { MemoryBytes: 256 << 20 }, Reservations: { NanoCPUs: 1e8 } };
     const spec = specOf("a", 2, { Resources });
-    await assert.rejects(create(specOf("a")), /each task has to state its share: use --limit-cpu/);
+    await assert.rejects(
+      create(specOf("a")),
+      errorWith({ reason: "missing-field", field: "cpus", mentions: ["--limit-cpu"] }),
+    );
     await assert.rejects(
       create({ ...spec, EndpointSpec: { Ports: [{ TargetPort: 80 }] } }),
       /quota of ports/,

@@ -4,6 +4,7 @@ import { readService, writeService } from "../../client/calls/services.ts";
 import { createCsr } from "../../ca/csr.ts";
 import { runSwarm } from "../cli/harness.ts";
 import { serverCertificate } from "../fakes/certificates.ts";
+import { errorWith } from "../assert-error.ts";
 import { openTeamCluster, type TeamCluster } from "./team-cluster.ts";
 
 describe("the sites of services", function () {
@@ -49,7 +50,7 @@ describe("the sites of services", function () {
       });
     await assert.rejects(
       create(blue, "www", "example.org:80", { "skep.https.www": "true" }),
-      /may not use the name www/,
+      errorWith({ reason: "not-granted", name: "www.example.org" }),
     );
     assert.deepEqual(await urls(red), ["https://shop.example.com", "https://shop.example.com/api"]);
     assert.deepEqual(await urls(blue), []);

@@ -6,6 +6,7 @@ import { systemClock } from "../../lib/clock.ts";
 import type { RoleBinding } from "../../contract/api/access-types.ts";
 import { make } from "../../proto/codec.ts";
 import { TokenPurpose, type AccessTokenSpec } from "../../proto/generated.ts";
+import { errorWith } from "../assert-error.ts";
 import { openTeamCluster, type TeamCluster } from "./team-cluster.ts";
 
 describe("tokens and role bindings in the store", () => {
@@ -44,7 +45,10 @@ describe("tokens and role bindings in the store", () => {
   it("limit a program to its own role, whatever is bound to its name", async () => {
     await bind({ User: "viewer-red", Role: "admin" });
     assert.equal(await who(await swarm.as("viewer", "red")), "viewer-red viewer red");
-    await assert.rejects(swarm.as("admin", "red"), /cannot be limited to a team/);
+    await assert.rejects(
+      swarm.as("admin", "red"),
+      errorWith({ reason: "conflicting-options", mentions: ["operator"] }),
+    );
   });
 
   it("let a person act for each of their teams with the role that they have there", async () => {

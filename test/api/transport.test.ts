@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { stat } from "node:fs/promises";
+import { assertRefusal } from "../assert-error.ts";
 import { Rig } from "./rig.ts";
 
 describe("HTTP transport", () => {
@@ -77,7 +78,7 @@ describe("HTTP transport", () => {
     rig.node.state = { ...rig.node.state, state: "active" };
     assert.match((await rig.get("/nodes")).message(), /Worker nodes can't be used to view/);
     rig.node.state = { ...rig.node.state, state: "pending" };
-    assert.match((await rig.get("/nodes")).message(), /is starting, or joining a swarm, right now/);
+    assertRefusal(await rig.get("/nodes"), 503, { reason: "node-starting" });
     rig.node.state = { ...rig.node.state, state: "locked" };
     assert.match((await rig.get("/services/x")).message(), /^Swarm is encrypted and needs to be/);
   });

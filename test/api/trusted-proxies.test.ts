@@ -3,17 +3,16 @@ import { send } from "../../client/api.ts";
 import { isAddressIn } from "../../lib/subnet.ts";
 import { trustedAmong } from "../../model/trusted-proxies.ts";
 import { make } from "../../proto/codec.ts";
-import { runSwarm } from "../cli/harness.ts";
+import { runSwarm, assertEnding, type Ending } from "../cli/harness.ts";
+import { errorWith } from "../assert-error.ts";
 import { openTeamCluster, type TeamCluster } from "./team-cluster.ts";
 
 describe("trusted proxies", function () {
   this.timeout(30_000);
   let swarm: TeamCluster;
-  async function cli(line: string, expected = 0) {
+  async function cli(line: string, expected: Ending = 0) {
     const env = { SWARM_HOST: swarm.cluster.server.addresses[0]! };
-    const { status, out, err } = await runSwarm(line.split(" "), undefined, { env });
-    assert.equal(status, expected, out + err);
-    return out + err;
+    return assertEnding(await runSwarm(line.split(" "), undefined, { env }), expected);
   }
   const settings = async () => {
     const { TrustedProxies, ProxyProtocol } = await send(swarm.admin, "GET /skep/v1/proxy");
@@ -48,7 +47,13 @@ describe("trusted proxies", function () {
   });
 
   it("stay until a request names others, and while a site or the PROXY protocol needs them", async () => {
-    await assert.rejects(create(), /Next, as an admin: swarm proxy enable --trusted-proxy RANGE/);
+    await assert.rejects(
+      create(),
+      errorWith({
+        reason: "site-unavailable",
+        mentions: ["swarm proxy enable --trusted-proxy RANGE"],
+      }),
+    );
     await cli("proxy enable -d --trusted-proxy 192.0.2.9/24 --trusted-proxy 2001:db8::1");
     await cli("proxy enable -d --proxy-protocol");
     await send(swarm.admin, "POST /skep/v1/proxy", { body: { Image: "caddy:2" } });
@@ -57,7 +62,10 @@ describe("trusted proxies", function () {
     await assert.rejects(create({ "skep.https.certificate": "tls" }), /is not used: remove one/);
     await create();
     const clear = "proxy enable -d --trusted-proxy= --proxy-protocol=false";
-    assert.match(await cli(clear, 1), /swarm service update --https-tls proxy web/);
+    await cli(clear, {
+      reason: "in-use",
+      mentions: ["swarm service update --https-tls proxy web"],
+    });
     await cli("service update -d --https-tls proxy web");
     await cli(clear);
     assert.deepEqual(await settings(), [[], false]);

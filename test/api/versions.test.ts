@@ -3,6 +3,7 @@ import { LocalEngine } from "../../api/local/local-engine.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { silentLog } from "../../lib/log.ts";
 import { FakeContainerEngine } from "../fakes/container-engine.ts";
+import { assertRefusal } from "../assert-error.ts";
 import { Rig } from "./rig.ts";
 
 const IMAGE = "nginx";
@@ -265,8 +266,7 @@ describe("versions of Docker's API", () => {
   it("pruning skips named volumes from 1.42 on, even with an older engine", async () => {
     const path = "/volumes/prune";
     const refused = await rig.post(`/v1.42${path}`);
-    assert.equal(refused.status, 400);
-    assert.match(refused.message(), /API is 1.41, would also prune volumes that have a name/);
+    assertRefusal(refused, 400, { reason: "not-supported", mentions: ["1.41", "all=true"] });
     const filters = encodeURIComponent('{"all":["true"],"label":["a"]}');
     await rig.post(`/v1.42${path}?filters=${filters}`);
     assert.equal(

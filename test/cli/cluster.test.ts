@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { FakeDockerApi, type Json } from "../fakes/docker-api.ts";
-import { runSwarm, words, type Run } from "./harness.ts";
+import { runSwarm, words, type Run, assertEnding } from "./harness.ts";
 import { fillSwarm } from "./objects.ts";
 
 describe("swarm and node commands", () => {
@@ -161,9 +161,10 @@ describe("swarm and node commands", () => {
 
   it("join-token create does not treat a limit of 0 as unlimited", async () => {
     for (const limit of ["--uses 0", "--expires 0s"]) {
-      const { status, err } = await swarm(`join-token create ${limit}`);
-      assert.equal(status, 1);
-      assert.match(err, /must be above 0: for no limit, leave it out/);
+      assertEnding(await swarm(`join-token create ${limit}`), {
+        reason: "invalid-value",
+        field: limit.split(" ")[0],
+      });
     }
   });
 
@@ -396,8 +397,11 @@ describe("swarm and node commands", () => {
       Labels: { a: "b" },
       Data: Buffer.from("hunter2").toString("base64"),
     });
-    const misplaced = await swarm("network create --subnet 10.1.0.0/24 --gateway 10.9.0.1 n2");
-    assert.match(misplaced.err, /no subnet given with --subnet contains the gateway 10\.9\.0\.1/);
+    assertEnding(await swarm("network create --subnet 10.1.0.0/24 --gateway 10.9.0.1 n2"), {
+      reason: "invalid-value",
+      field: "gateway",
+      mentions: ["10.9.0.1", "--subnet"],
+    });
   });
 
   it("asks before removing the ingress network", async () => {

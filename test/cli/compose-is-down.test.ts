@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { checkComposeIsDown } from "../../cli/stack/data-directories.ts";
 import type { Stack } from "../../client/compose/load.ts";
+import { assertMentions } from "../assert-error.ts";
 import { contextOf } from "./harness.ts";
 
 describe("the check that Compose no longer runs a project with data", () => {
@@ -30,7 +31,7 @@ describe("the check that Compose no longer runs a project with data", () => {
   it("warns if the user may not ask the engine", async () => {
     const denied =
       "echo permission denied while trying to connect to the Docker daemon >&2; exit 1";
-    assert.match(await check(denied), /^Warning: you may not ask Docker whether project shop/);
+    assertMentions(await check(denied), "Warning: ", "project shop", "sudo docker compose ps");
   });
 
   it("is silent without Docker, and while its engine is off", async () => {

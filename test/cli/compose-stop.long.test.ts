@@ -176,7 +176,7 @@ describe("swarm compose stop, start, restart and kill", function () {
   it("kills at once, orphans too, and no sidecar alone", async () => {
     await deploy("  db: { image: db }\n  web: { image: web }");
     rig.project('  web: { image: web }\n  side: { image: side, network_mode: "service:web" }');
-    assert.match(await rig.compose("stop side", 1), /sidecar in the tasks of web/);
+    await rig.compose("stop side", { reason: "is-sidecar", name: "side", mentions: ["web"] });
     await rig.compose("kill --signal SIGKILL");
     assert.equal(running(), "db");
     assert.equal(tasks("web")[0]?.stopGracePeriodNs?.value, 0);

@@ -105,7 +105,7 @@ describe("swarm compose", function () {
 
     it("deploys nothing if one of the names is wrong", async () => {
       rig.project(all(1));
-      assert.match(await rig.deploy("db wbe", 1), /no such service: wbe. Project shop has db, web/);
+      await rig.deploy("db wbe", { code: "not-found", mentions: ["wbe", "db, web"] });
       assert.equal(await rig.names(), "");
     });
 

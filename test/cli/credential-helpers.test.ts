@@ -3,6 +3,7 @@ import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
 import { FakeDockerApi } from "../fakes/docker-api.ts";
+import { assertMentions } from "../assert-error.ts";
 import { runSwarm } from "./harness.ts";
 
 const REGISTRY = "registry.example:5000";
@@ -92,7 +93,7 @@ describe("--with-registry-auth with Docker's credential helpers", () => {
 
   it("warns and sends the file's login if the helper fails", async () => {
     const { err } = await create({ credsStore: "absent", auths: IN_FILE });
-    assert.match(err, /^Using the login in Docker's config\.json: .* it is not in PATH/);
+    assertMentions(err, "config.json", "docker-credential-absent", "PATH");
     assert.deepEqual(sent(), { ...bob, serveraddress: REGISTRY });
   });
 

@@ -6,7 +6,8 @@ import { fileURLToPath } from "node:url";
 import { daemonStarter } from "../../cli/daemon/start.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { FakeDockerApi } from "../fakes/docker-api.ts";
-import { RUN_TYPESCRIPT, runSwarm, words, type Run } from "./harness.ts";
+import { assertError, assertMentions } from "../assert-error.ts";
+import { RUN_TYPESCRIPT, runSwarm, words, type Run, assertEnding } from "./harness.ts";
 import { fillSwarm } from "./objects.ts";
 
 const FAKE_SWARMD = [
@@ -60,10 +61,7 @@ describe("starting swarmd in the background", function () {
   it("stops it again when init fails, so that nothing is half done", async () => {
     const run = await swarm("init", "--state-dir", dir);
     assert.equal(run.status, 1);
-    assert.match(
-      run.err,
-      /swarm: could not choose an IP address to advertise - specify one with --advertise-addr\n/,
-    );
+    assertMentions(run.err, "could not choose an IP address", "--advertise-addr");
     assert.match(
       run.err,
       /The swarmd that was started for this has been stopped again; its log is .*swarmd\.log\n$/,
@@ -106,7 +104,8 @@ describe("starting swarmd in the background", function () {
     await writeFile(join(dir, "file"), "");
     const blocked = await swarm("init", "--state-dir", join(dir, "file", "state"));
     assert.equal(blocked.status, 1);
-    assert.match(blocked.err, /cannot create .*: a file is in the way\. .*--state-dir/s);
+    assertError(blocked.error, { code: "denied", mentions: [join(dir, "file"), "--state-dir"] });
+    assertError((blocked.error as Error).cause, { mentions: ["ENOTDIR"] });
     const long = await swarm("init", "--state-dir", join(dir, "x".repeat(100)));
     assert.match(long.err, /longer than the 107 bytes/);
   });
@@ -114,7 +113,10 @@ describe("starting swarmd in the background", function () {
   it("says what to do about a directory that is not ours", async () => {
     // /proc belongs to the kernel: not even root can create a directory there.
     const run = await swarm("init", "--state-dir", "/sys/skep/state");
-    assert.match(run.err, /permission denied\. Run as root, or keep everything in a directory/);
+    assertEnding(run, {
+      code: "denied",
+      mentions: ["/sys/skep", "permission denied", "--state-dir ~/.swarm"],
+    });
   });
 
   it("starts none when one answers", async () => {

@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { cancelled } from "../../lib/abort.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { FakeDockerApi, type Json } from "../fakes/docker-api.ts";
+import { assertError, assertMentions } from "../assert-error.ts";
 import { runSwarm, words } from "./harness.ts";
 import { fillSwarm, service, task } from "./objects.ts";
 
@@ -37,7 +38,7 @@ describe("errors", () => {
     const systemSocket = "/run/swarm/swarm.sock";
     const run = await runSwarm(["node", "ls"], undefined, { systemSocket });
     assert.equal(run.status, 1);
-    assert.match(run.err, /this machine has one at unix:\/\/\/run\/swarm\/swarm\.sock, .*sudo/);
+    assertMentions(run.err, "unix:///run/swarm/swarm.sock", "sudo");
     const named = ["-H", "unix:///nowhere/else.sock", "node", "ls"];
     assert.match(
       (await runSwarm(named, undefined, { systemSocket })).err,
@@ -192,7 +193,7 @@ describe("a swarm without a leader", () => {
     );
     const run = await runSwarm(words("service rollback web"), api);
     assert.equal(run.status, 0, run.err);
-    assert.equal(run.err.match(/Waiting for the swarm: The swarm does not/g)?.length, 1);
+    assert.equal(run.err.match(/^Waiting.*leader/gm)?.length, 1);
   });
 
   it("is tolerated only for a limited time", async () => {
@@ -210,7 +211,7 @@ describe("a swarm without a leader", () => {
     api.script(({ path }) => (path === "/tasks" ? { status: 500, json: { message } } : undefined));
     const run = await runSwarm(words("service rollback web"), api, { clock });
     assert.equal(run.status, 1);
-    assert.match(run.err, /\nswarm: The swarm does not have a leader/);
+    assertError(run.error, { code: "no-leader" });
     assert.ok(now > 30_000);
   });
 });

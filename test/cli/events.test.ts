@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { FakeDockerApi } from "../fakes/docker-api.ts";
-import { runSwarm, words } from "./harness.ts";
+import { runSwarm, words, assertEnding } from "./harness.ts";
 
 const EVENTS = [
   '{"Type":"service","Action":"update","Actor":{"ID":"s1","Attributes":{"replicas.old":"1","name":"web","replicas.new":"3"}},"scope":"swarm","time":1763625600,"timeNano":1763625600123456789}',
@@ -52,8 +52,9 @@ describe("swarm events", () => {
   });
 
   it("fails when the stream ends unexpectedly, and explains how to continue", async () => {
-    const run = await runSwarm(["events"], api);
-    assert.equal(run.status, 1);
-    assert.match(run.err, /To continue where it ended: swarm events --since 1763625601\n$/);
+    assertEnding(await runSwarm(["events"], api), {
+      code: "unavailable",
+      mentions: ["swarm events --since 1763625601"],
+    });
   });
 });

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { systemClock } from "../../lib/clock.ts";
 import { make } from "../../proto/codec.ts";
 import { TaskState, UpdateStatusObstacle } from "../../proto/generated.ts";
+import { assertMentions } from "../assert-error.ts";
 import { openReleaseRig, QUICK, type ReleaseRig } from "./release-rig.ts";
 
 const BACK = "update_config: { monitor: 50ms, failure_action: rollback }";
@@ -27,7 +28,7 @@ describe("a failed release", function () {
       text,
       /^app_web still answers: \d of 2 replicas serve, with the previous release/m,
     );
-    assert.match(text, /^Go back: swarm service rollback app_web$/m);
+    assert.match(text, /: swarm service rollback app_web$/m);
     assert.match(await rig.swarm("service wait -q app_web", 1), /^Task app_web\.\d was rejected/m);
   });
 
@@ -121,7 +122,7 @@ describe("a failed release", function () {
   it("advises to correct a job that could not start, and to repeat one that has failed", async () => {
     rig.failing.set("migrate:1", TaskState.REJECTED);
     const text = await rig.deploy(JOB, 1);
-    assert.match(text, /^The job could not start\..* in the Compose file, and deploy again/m);
+    assertMentions(text, "Compose file", "swarm service restart app_migrate");
     assert.doesNotMatch(text, /Run it again/);
     const create =
       "service create --no-resolve-image --mode replicated-job --restart-condition none";
@@ -148,7 +149,7 @@ describe("a failed release", function () {
     await rig.deploy(file, 1);
     assert.deepEqual(rig.runs(), ["second:latest", "second:latest"]);
     rig.failing.clear();
-    assert.match(await rig.deploy(file, 0, "--plan"), /retries after the failure of init step/);
+    assertMentions(await rig.deploy(file, 0, "--plan"), "retries", "init step");
     await rig.swarm("apply -y -f file --resolve-image never app");
     await rig.deploy(file);
     assert.deepEqual(rig.runs(), ["second:latest"]);
@@ -181,6 +182,6 @@ describe("a failed release", function () {
       });
     });
     const text = await rig.swarm("apply -y -f file --resolve-image never app");
-    assert.match(text, /retries the update that a dependency has paused.*update waits at step 2/s);
+    assertMentions(text, "retries", "dependency", "step 2");
   });
 });

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { systemClock, type Clock } from "../../lib/clock.ts";
 import { FakeDockerApi } from "../fakes/docker-api.ts";
-import { runSwarm, words } from "./harness.ts";
+import { runSwarm, words, assertEnding } from "./harness.ts";
 import { NOW } from "./objects.ts";
 
 const CLOCK: Clock = { ...systemClock, now: () => NOW };
@@ -63,11 +63,9 @@ describe("history", () => {
       /^3 transactions from version 9 to 14 are unchanged\.\nHash of the last one: ab12\n/,
     );
     proof = { ...PROOF, Broken: "the line at the end cannot be read" };
-    const broken = await run("--verify");
-    assert.equal(broken.status, 1);
-    assert.match(
-      broken.err,
-      /record of this manager was changed: the line at the end cannot be read/,
-    );
+    assertEnding(await run("--verify"), {
+      reason: "record-altered",
+      mentions: ["the line at the end cannot be read", "swarm -H HOST history"],
+    });
   });
 });

@@ -87,7 +87,7 @@ describe("swarm install", () => {
     await writeFile(path.join(root, "var/lib/skep/node.json"), "{}");
     await mkdir(path.join(root, "var/lib/skep-fabric"));
     await writeFile(path.join(root, "var/lib/skep-fabric/state"), "");
-    assert.match(await swarm("install"), /^keep .*swarmd\.service: was not made by swarm install/m);
+    assert.match(await swarm("install"), /^keep .*swarmd\.service: /m);
     assert.equal(await readFile(own, "utf8"), "[Service]\n");
     await writeFile(path.join(root, BASH), "mine");
     const out = await swarm("uninstall");

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { send } from "../../client/api.ts";
+import { assertMentions } from "../assert-error.ts";
 import { openComposeRig, type ComposeRig } from "./compose-rig.ts";
 import type { World } from "./harness.ts";
 import { answering } from "./project-rig.ts";
@@ -73,7 +74,7 @@ describe("swarm invite", () => {
     await rig.compose("down", 0, ada);
     await rig.deploy("", 0, ada);
     await rig.compose("down");
-    assert.match(await rig.deploy(), /stack shop belongs to team shop, as it did before/);
+    assertMentions(await rig.deploy(), "swarm team unassign stack shop");
     await rig.compose("down", 0, ada);
     await rig.deploy();
     assert.doesNotMatch(await rig.deploy(), /Updating|Creating/);
@@ -91,7 +92,7 @@ describe("swarm invite", () => {
     it("writes nothing until an admin decides, and takes it by the command that is named", async () => {
       await rig.up(BLOG, "-p blog --yes", 1);
       const refusal = await rig.up(BLOG, "-p blog", 1);
-      assert.match(refusal, /project blog belonged to team blog[^]*swarm up --team blog/);
+      assertMentions(refusal, "swarm up --team blog", "swarm team unassign stack blog");
       assert.doesNotMatch(
         (await rig.swarm("service ls")) + (await rig.swarm("network ls")),
         /blog/,
@@ -126,12 +127,9 @@ describe("swarm invite", () => {
 
   it("makes a token for CI, and can be repeated", async () => {
     const first = await invite("ci --ci --project shop --ttl 48h --yes");
-    assert.match(first, /expires in 2 days\.\nThe job runs: swarm up --build --yes -p shop/);
+    assertMentions(first, "in 2 days", "swarm up --build --yes -p shop");
     const second = await invite("ci --ci --project shop --yes");
-    assert.match(
-      second,
-      /shop:\n +1\. create the token ci[^]*Earlier tokens of that name stay valid/,
-    );
+    assert.match(second, /shop:\n +1\. create the token ci[^]*Earlier.*swarm token rm \w+/);
     for (const text of [first, second]) await rig.deploy("", 0, withToken(secretIn(text)));
   });
 
@@ -139,14 +137,17 @@ describe("swarm invite", () => {
     await invite("ada --project shop --role viewer --yes");
     await rig.swarm("access grant ada --team red --role viewer");
     const text = await invite("ada --project shop --yes");
-    assert.match(text, /as viewer in team shop[^]*has already: viewer in team red/);
+    assertMentions(text, "as viewer in team shop", "viewer in team red");
     assert.doesNotMatch(await rig.swarm("access ls"), /operator/);
   });
 
   it("refuses a name that has a role in the whole swarm", async () => {
     await rig.swarm("access grant alex --role admin");
     const before = await state();
-    assert.match(await invite("alex --project shop --yes", 1), /role admin in the whole swarm/);
+    assertMentions(
+      await invite("alex --project shop --yes", 1),
+      "swarm access invite --role admin alex",
+    );
     assert.equal(await state(), before);
   });
 
@@ -162,10 +163,7 @@ describe("swarm invite", () => {
   it("uses a team that has other members or projects only if it is named", async () => {
     await invite("bob --project blog --team shop --yes");
     const before = await state();
-    assert.match(
-      await invite("ada --project shop --yes", 1),
-      /exists already, with bob, project blog/,
-    );
+    assertMentions(await invite("ada --project shop --yes", 1), "bob, project blog", "--team shop");
     assert.match(await invite("ada --project blog --team red --yes", 1), /belongs to team shop/);
     assert.equal(await state(), before);
     assert.match(
@@ -187,9 +185,9 @@ describe("swarm invite", () => {
     await rig.swarm("service update -d --secret-add outer blog_app");
     await rig.up(shop("web", "cap_add: [SYS_ADMIN]"));
     const text = await invite("ada --project shop --yes");
-    assert.match(text, /Only an admin can deploy the project .*shop_db.*SYS_ADMIN/);
-    assert.match(text, /goes on using secret outer, which the team does not get/);
-    assert.match(text, /Only an admin can restore any earlier backups of shop_db/);
+    assert.match(text, /admin.*shop_db.*SYS_ADMIN/);
+    assert.match(text, /secret outer.*swarm down.*admin/);
+    assert.match(text, /admin.*shop_db.*swarm backup create/);
     assert.doesNotMatch(await rig.swarm("secret inspect outer"), /skep\.team/);
     assert.match(await rig.deploy("", 1, await loggedIn(text)), /may not have the capability/);
   });

@@ -129,7 +129,7 @@ describe("swarm service logs", () => {
     api.objects.services.push(service("s2", "db", 1));
     const run = await runSwarm(words("logs --no-task-ids --raw web nope db web.1"), api);
     assert.equal(run.status, 1);
-    assert.match(run.err, /^swarm: no such task or service: nope\./m);
+    assert.match(run.err, /^swarm: .*\bnope\b.*swarm task ls/m);
     const asked = api.requests.map(({ path }) => path).filter((path) => path.endsWith("/logs"));
     const paths = [`/services/${id("s1")}`, `/services/${id("s2")}`, `/tasks/${id("t1")}`];
     assert.deepEqual(

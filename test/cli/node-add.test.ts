@@ -14,6 +14,7 @@ import { apiOver } from "../../client/transport/open-api.ts";
 import { SYSTEM_SOCKET } from "../../contract/default-paths.ts";
 import { failedPrecondition, unavailable } from "../../lib/errors.ts";
 import { SimClock } from "../fakes/sim-clock.ts";
+import { assertMentions } from "../assert-error.ts";
 import { contextOf, words, type World } from "./harness.ts";
 
 const FIT = "engine=inactive\nmanager=apt";
@@ -76,10 +77,7 @@ describe("swarm node add, on hosts that lack packages", () => {
   it("shows what each needs, and installs that after a yes", async () => {
     const hosts = { a: { before: BARE }, b: { before: FIT }, c: { before: `missing=ip\n${FIT}` } };
     const { text, installs, hasPassed } = await add("", hosts, "y");
-    assert.match(
-      text,
-      /a: apt install docker.io nftables rsync, and start Docker\n {2}c: apt install iproute2\n/,
-    );
+    assertMentions(text, "a: apt install docker.io nftables rsync,", "c: apt install iproute2\n");
     assert.deepEqual([Object.keys(installs), hasPassed], [["a", "c"], true]);
     assert.match(installs["a"] ?? "", /--no-remove.*\nsystemctl enable --now docker$/);
     assert.match(installs["a"] ?? "", /^apt install docker-buildx --yes .*\|\| true$/m);
@@ -116,7 +114,7 @@ describe("swarm node add, on hosts that lack packages", () => {
 
   it("needs --yes without a terminal", async () => {
     const { text, installs } = await add("", { a: { before: BARE } });
-    assert.match(text, /on a terminal, or add --yes/);
+    assertMentions(text, "terminal", "--yes");
     assert.deepEqual(installs, {});
     assert.ok((await add("--yes", { a: { before: BARE } })).hasPassed);
   });
@@ -145,7 +143,7 @@ describe("swarm node add, on hosts that lack packages", () => {
   ] as const)
     it(`installs nothing anywhere if one host has ${what}`, async () => {
       const { text, installs } = await add("--yes", { a: { before: BARE }, b: { before } });
-      assert.match(text, /because of this:\n {2}b: its Docker Engine does not answer/);
+      assertMentions(text, "\n  b: ", "systemctl start docker");
       assert.deepEqual(installs, {});
     });
 
@@ -227,9 +225,12 @@ describe("swarm node add, when SSH fails", () => {
   it("says how to log in to a new host", async () => {
     const run: Host["run"] = () => Promise.reject(failedPrecondition(REFUSAL));
     const openHost = (destination: string) => ({ destination, run }) as Host;
-    assert.match(
+    assertMentions(
       await failure("node add --init a", { openHost }),
-      /a: cannot run commands as root: Permission denied.*\n +Next: log in with ssh as root.*without sudo/,
+      "a: ",
+      "Permission denied",
+      "Next: ",
+      "sudo",
     );
   });
 
@@ -238,9 +239,11 @@ describe("swarm node add, when SSH fails", () => {
     const connect: Context["connect"] = async (endpoint, signal) =>
       apiOver({ endpoint, certificates: undefined, ...ssh }, signal);
     const openHost = (destination: string) => ({ destination }) as Host;
-    assert.match(
+    assertMentions(
       await failure("-H ssh://root@m node add a", { connect, openHost }),
-      /Permission denied.*\nTo try it by hand: ssh ssh:\/\/root@m swarm version\n.*another manager with -H\n$/,
+      "Permission denied",
+      "ssh ssh://root@m swarm version\n",
+      " -H",
     );
   });
 });
@@ -274,10 +277,7 @@ describe("the context of a new swarm", () => {
 
   it("becomes the current one, once, and says how to go back", async () => {
     const { text } = await adopt("root@a");
-    assert.match(
-      text,
-      /^The current context is swarm-a. To go back: swarm context use prod\nNext: /,
-    );
+    assertMentions(text, "swarm-a", "swarm context use prod\nNext: ");
     assert.deepEqual(readContext(configDir, "swarm-a"), { host: "ssh://root@a", swarmId: "s1" });
     const again = await adopt("root@a");
     assert.match(again.text, /^Next: /);

@@ -7,6 +7,7 @@ import { JsonObject } from "../../api/json-object.ts";
 import { readServiceSpec, serviceSpecJson } from "../../api/translate/service-spec.ts";
 import { withPortLabels } from "../../contract/api/port-labels.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
+import { errorWith } from "../assert-error.ts";
 
 const publishing = (...flags: readonly string[]): ServiceSpec =>
   withPortLabels({
@@ -50,7 +51,11 @@ describe("the addresses of published ports", () => {
     const spec = publishing("8080:80");
     assert.throws(
       () => stored({ ...spec, Labels: { "skep.publish.80/tcp": "lo" } }),
-      /names no published port of the service: remove it, or use skep\.publish\.8080\/tcp/,
+      errorWith({
+        reason: "no-effect",
+        field: "skep.publish.80/tcp",
+        mentions: ["skep.publish.8080/tcp"],
+      }),
     );
     const EndpointSpec = { Ports: parsePublish("lo:8080:80") };
     assert.throws(() => stored({ ...spec, EndpointSpec }), /read-only/);

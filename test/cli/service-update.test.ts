@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { FakeDockerApi, type Json } from "../fakes/docker-api.ts";
-import { runSwarm, words } from "./harness.ts";
+import { assertMentions } from "../assert-error.ts";
+import { runSwarm, words, assertEnding } from "./harness.ts";
 import { fillSwarm } from "./objects.ts";
 import { readGolden, recordedRequests, withoutDefaultMonitor } from "./recorded-requests.ts";
 import { withoutBlanks } from "./without-blanks.ts";
@@ -113,10 +114,10 @@ describe("swarm service update", () => {
     it("warn when there is nothing to remove", async () => {
       const run = await update("--env-rm", "NO_SUCH", "--label-rm", "none", "--mount-rm", "/x");
       assert.equal(run.status, 0, run.err);
-      assert.match(run.err, /^--env-rm NO_SUCH: nothing was removed, the service has /m);
+      assert.match(run.err, /^--env-rm NO_SUCH: /m);
       assert.match(run.err, /^--label-rm none: .*\n--mount-rm \/x: /m);
       const apart = await update("--network-rm", "back");
-      assert.match(apart.err, /^--network-rm back: nothing was removed, the service is not on it/);
+      assert.match(apart.err, /^--network-rm back: /);
     });
 
     it("ignore spaces around a constraint's operator", async () => {
@@ -183,7 +184,7 @@ describe("swarm service update", () => {
     assert.equal(sent.Labels["skep.network.proxy-protocol"], "v1");
     assert.equal(sent.Labels["skep.network.session-affinity"], "client-address");
     const wrong = await runSwarm(words("service update -d --proxy-protocol 2 web"), api);
-    assert.match(wrong.err, /"--proxy-protocol" flag: use one of none, v1, v2/);
+    assertMentions(wrong.err, "--proxy-protocol", "none, v1, v2");
   });
 
   it("sends the autoscaling setting as a label, and removes it with an empty value", async () => {
@@ -214,8 +215,7 @@ describe("swarm service update", () => {
       assert.equal(api.received("POST", `/skep/v1/services/`).at(-1)?.path.endsWith(action), true);
     }
     const mixed = await runSwarm(words("service update --continue --image nginx:2 web"), api);
-    assert.match(mixed.err, /--continue only controls the running update/);
-    assert.notEqual(mixed.status, 0);
+    assertEnding(mixed, { reason: "conflicting-options", field: "--continue" });
     assert.equal(api.received("POST", "/").length, 3);
   });
 

@@ -4,6 +4,7 @@ import { containerSpecs, hooksIn } from "../../client/views/containers.ts";
 import { containersIn } from "../../contract/api/extra-containers.ts";
 import { splitWords } from "../../lib/words.ts";
 import { openTeamCluster, type TeamCluster } from "../api/team-cluster.ts";
+import { assertMentions } from "../assert-error.ts";
 import { runSwarm } from "./harness.ts";
 
 const SHOP = `services:
@@ -129,7 +130,7 @@ describe("sidecars, init steps and hooks in commands", () => {
     );
     assert.match(await update("--sidecar-add name=lgo,env=A=1", true), /lgo needs an image/);
     assert.match(await update("--pre-stop image=a", true), /unknown field 'image'/);
-    assert.match(await update("--sidecar-rm lgo"), /nothing was removed, the service has log/);
+    assertMentions(await update("--sidecar-rm lgo"), "--sidecar-rm lgo: ", "log");
     await update("--sidecar-rm log --pre-start '' --post-start '' --pre-stop ''");
     assert.deepEqual((await specOf("c")).Labels, {});
   });

@@ -8,6 +8,7 @@ import { readService } from "../../client/calls/services.ts";
 import { make } from "../../proto/codec.ts";
 import { aTask } from "../fakes/objects.ts";
 import { serverCertificate } from "../fakes/certificates.ts";
+import { assertMentions } from "../assert-error.ts";
 import { openProjectRig, type ProjectRig } from "./project-rig.ts";
 
 const PASSWORD = "skep.https.password";
@@ -188,7 +189,7 @@ describe("the options of a project's sites", function () {
     it("can be ended at that service first, as the refusal says", async () => {
       const [before, after] = [labelled("web", 'skep.https: "shop.test:80"'), labelled("web", "")];
       const refusal = await rig.up(after + front, `${TAKE} --https-option front.password=`, 1);
-      assert.match(refusal, /at service shop_web. If it is to be open, first end that there/);
+      assertMentions(refusal, "skep.https.password", "service shop_web");
       await rig.up(before + front);
       await rig.up(after + front, TAKE);
       assert.deepEqual(await protection(), ["", ""]);
@@ -288,7 +289,7 @@ describe("the options of a project's sites", function () {
     await rig.swarm("stack rm shop");
     for (const site of [SITE, "--https web=shop.test/admin:80"]) {
       const refusal = await rig.up(web(), `-p new ${site}`, 1);
-      assert.match(refusal, /skep.https.allow that it had in stack shop/);
+      assertMentions(refusal, "skep.https.allow", "stack shop");
       assert.doesNotMatch(refusal, /10\.0\.0\.0/);
     }
   });

@@ -40,7 +40,7 @@ describe("what a deployment reports", function () {
       const status = { ...task!.status!, container: make("ContainerStatus", { extras }) };
       tx.update("task", { ...task!, status });
     });
-    const warning = /^Warning: app_web\.1 runs without its sidecar ship: No such image\. Next: /m;
+    const warning = /^Warning: app_web\.1 .*sidecar ship: No such image.*swarm service ps app_web/m;
     assert.match(await rig.deploy(file), warning);
     assert.match(await rig.swarm("service wait -q app_web"), warning);
   });

@@ -16,6 +16,7 @@ import {
   EXEC_PAYLOAD_BYTES_MAX,
   FrameSplitter,
 } from "../../lib/frames.ts";
+import { errorWith } from "../assert-error.ts";
 
 const { signal } = new AbortController();
 
@@ -53,8 +54,14 @@ describe("choosing a task to connect to", () => {
   });
 
   it("names the task that is not running", () => {
-    assert.throws(() => chooseTask("web", tasks, { slot: 1 }), /no running task in slot 1/);
-    assert.throws(() => chooseTask("web", [], {}), /service web has no running task:/);
+    assert.throws(
+      () => chooseTask("web", tasks, { slot: 1 }),
+      errorWith({ reason: "no-running-task", mentions: ["slot 1"] }),
+    );
+    assert.throws(
+      () => chooseTask("web", [], {}),
+      errorWith({ reason: "no-running-task", name: "web", mentions: ["swarm service ps web"] }),
+    );
   });
 });
 
@@ -184,8 +191,9 @@ describe("a remote command", () => {
 
   it("reports why it was disconnected", async () => {
     const { far, code } = await session();
-    far.end(encodeFrame(EXEC_FRAMES.error, Buffer.from("the leader of the swarm has changed")));
-    await assert.rejects(code, /the leader of the swarm has changed/);
+    const message = "the leader of the swarm has changed";
+    far.end(encodeFrame(EXEC_FRAMES.error, Buffer.from(message)));
+    await assert.rejects(code, { message });
     const other = await session();
     other.far.destroy();
     await assert.rejects(other.code);

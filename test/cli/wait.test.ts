@@ -4,7 +4,7 @@ import type { Task } from "../../contract/api/types.ts";
 import { NO_NAMES } from "../../client/calls/names.ts";
 import { drainLines } from "../../cli/progress/drain.ts";
 import { FakeDockerApi, type Json } from "../fakes/docker-api.ts";
-import { runSwarm, words, type Run } from "./harness.ts";
+import { runSwarm, words, type Run, assertEnding } from "./harness.ts";
 import { fillSwarm, service, task } from "./objects.ts";
 
 /** A clock on which ten seconds pass between two polls. */
@@ -61,9 +61,10 @@ describe("commands that wait", () => {
   });
 
   it("stop when the time is up", async () => {
-    const { status, err } = await runSwarm(words("service wait --timeout 1ms db"), api);
-    assert.equal(status, 1);
-    assert.match(err, /timed out before every service converged/);
+    assertEnding(await runSwarm(words("service wait --timeout 1ms db"), api), {
+      code: "deadline",
+      mentions: ["swarm ps"],
+    });
   });
 
   it("restart by an update that changes nothing else", async () => {

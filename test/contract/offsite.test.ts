@@ -8,6 +8,7 @@ import {
   stateLabel,
   statesAmong,
 } from "../../contract/offsite/snapshots.ts";
+import { errorWith } from "../assert-error.ts";
 
 const DAY_MS = 24 * 3_600_000;
 
@@ -76,7 +77,10 @@ describe("the copies of a swarm's state in a repository", () => {
   it("count only when they are whole", () => {
     const part = unmarked("part", 9);
     assert.equal(choose([state("old", 1), part]), "old");
-    assert.throws(() => choose([part]), /has no copy of a swarm's state/);
+    assert.throws(
+      () => choose([part]),
+      errorWith({ code: "not-found", mentions: ["restic snapshots"] }),
+    );
   });
 
   it("are restored from the latest, also after an earlier disaster or a finished test", () => {
@@ -140,6 +144,9 @@ describe("the settings of a repository", () => {
     );
     assert.throws(() => check("/r", {}, ""), /password is empty/);
     for (const name of ["LD_PRELOAD", "RESTIC_PASSWORD_COMMAND", "RESTIC_REPOSITORY_FILE"])
-      assert.throws(() => check("/r", { [name]: "x" }), /is not a variable of restic's backends/);
+      assert.throws(
+        () => check("/r", { [name]: "x" }),
+        errorWith({ code: "invalid", mentions: [name, "--env-file"] }),
+      );
   });
 });

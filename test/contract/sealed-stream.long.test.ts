@@ -4,6 +4,7 @@ import { buffer } from "node:stream/consumers";
 import { isSwarmError } from "../../lib/errors.ts";
 import { SeededRandom } from "../../lib/random.ts";
 import { sealed, unsealed } from "../../contract/sealed-stream.ts";
+import { errorWith } from "../assert-error.ts";
 
 const PIECE = 64 * 1024;
 const bytesOf = (chunks: AsyncIterable<Uint8Array>): Promise<Buffer> =>
@@ -73,6 +74,6 @@ describe("a sealed stream", () => {
       () => assert.fail("asked"),
       options,
     );
-    await assert.rejects(bytesOf(open), /not encrypted, and a passphrase was given/);
+    await assert.rejects(bytesOf(open), errorWith({ reason: "not-encrypted" }));
   });
 });

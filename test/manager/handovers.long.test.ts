@@ -24,6 +24,7 @@ import {
 import { STORABLE } from "../../proto/storable.ts";
 import { aNode } from "../fakes/objects.ts";
 import type { Fate } from "../fakes/scripted-agents.ts";
+import { errorWith } from "../assert-error.ts";
 import { aMember } from "./control/harness.ts";
 import { Harness } from "./orchestrator/harness.ts";
 import { imageOf, taskWith, volume } from "./stop-rule/cluster.ts";
@@ -219,7 +220,11 @@ for (const [kind, at] of [
         assert.deepEqual([stored("back").spec!.https, view().handover.size], [null, 1]);
         await assert.rejects(
           api.removeService({ ref: "web" }, call),
-          /s81.test\/api of service api would lose the skep.https.allow/,
+          errorWith({
+            reason: "site-protects",
+            name: "api",
+            mentions: ["s81.test/api", "skep.https.allow"],
+          }),
         );
       });
 
@@ -249,7 +254,15 @@ for (const [kind, at] of [
         await deploy(service("front", "slow", locked));
         await deploy(service("front", "slow", at(81)));
         assert.equal(route().guard?.password?.secret, view().secret.resolve("staff"));
-        await assert.rejects(remove(), /the old tasks of web still serve/);
+        await assert.rejects(
+          remove(),
+          errorWith({
+            reason: "in-use",
+            kind: "secret",
+            name: "staff",
+            mentions: ["web", "swarm proxy ls"],
+          }),
+        );
         assert.deepEqual(await minute(81), ["old > slow"]);
         assert.equal(route().guard, undefined);
         await remove();

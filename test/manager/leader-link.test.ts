@@ -7,6 +7,7 @@ import { make } from "../../proto/codec.ts";
 import { LogBrokerService, type LogBrokerApi } from "../../proto/generated.ts";
 import { serve } from "../../proto/rpc-server.ts";
 import { SimClock } from "../fakes/sim-clock.ts";
+import { errorWith } from "../assert-error.ts";
 
 describe("a call that a manager has passed on to the leader", () => {
   const caller = { nodeId: "n1", role: "manager", clusterId: "c1", addr: "" } as const;
@@ -80,7 +81,11 @@ describe("a call that a manager has passed on to the leader", () => {
       it(`fails, ${kind}, if the leader stays silent and ${outcome}`, async () => {
         const failed = assert.rejects(
           start(link.api(LogBrokerService)),
-          /connection to the leader was lost .* no longer leads.* may or may not have taken effect/,
+          errorWith({
+            code: "unavailable",
+            reason: "outcome-unknown",
+            mentions: ["no longer leads"],
+          }),
         );
         await once(events, "called");
         await elect(id, 3_000);

@@ -73,6 +73,7 @@ function withoutLoneSidecar(named: readonly ProjectService[]): readonly ProjectS
   if (!lone) return named;
   throw invalid(
     `${lone.key} is a sidecar in the tasks of ${lone.owner}, and stops only with them: name ${lone.owner}`,
+    { details: { reason: "is-sidecar", name: lone.key } },
   );
 }
 

@@ -50,7 +50,9 @@ export function addJoinTokenCreate(command: SwarmCommand, context: Context): voi
       // To the API, 0 means no limit, which is the opposite of what the user asked for.
       for (const flag of ["expires", "uses"] as const)
         if (flags[flag] === 0)
-          throw invalid(`--${flag} must be above 0: for no limit, leave it out`);
+          throw invalid(`--${flag} must be above 0: for no limit, leave it out`, {
+            details: { reason: "invalid-value", field: `--${flag}` },
+          });
       const api = await apiOf(command, context);
       const made = await send(api, "POST /skep/v1/join-tokens", {
         body: {

@@ -94,6 +94,7 @@ function steeringOf(flags: AllFlags, command: SwarmCommand): Steering | undefine
     return action;
   throw invalid(
     `--${action} only controls the running update: make other changes in a separate command`,
+    { details: { reason: "conflicting-options", field: `--${action}` } },
   );
 }
 

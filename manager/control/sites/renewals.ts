@@ -30,6 +30,7 @@ function checkTeamLimits(record: SiteCertificate, nowMs: number): void {
   if (record.retryAtMs > nowMs)
     throw failedPrecondition(
       `the last order for ${record.id} has failed: ${record.error}. The swarm tries again at ${timeText(record.retryAtMs)}. ${other}`,
+      { details: { reason: "retry-pending", name: record.id } },
     );
   const spareAtMs = spareAt(record, nowMs);
   if (spareAtMs > nowMs)

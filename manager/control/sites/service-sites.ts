@@ -97,6 +97,7 @@ function checkClaims(view: StoreView, spec: ServiceSpec, selfId: string): void {
       throw new SwarmError(
         "denied",
         `team ${owner} may not use the name ${name}. Next, as an admin: swarm team update ${shellWord(owner)} --domain ${shellWord(name)}`,
+        { details: { reason: "not-granted", name } },
       );
   const foreign = foreignSite({ id: selfId, spec }, (name) => overlapping(view.service, name));
   if (foreign)

@@ -45,6 +45,7 @@ export function withCheckedTrust(view: StoreView, spec: ProxySpec): ProxySpec {
   if (user)
     throw failedPrecondition(
       `service ${nameOf(user)} leaves TLS to a trusted proxy, so one has to remain. Name it with --trusted-proxy, or first: swarm service update --https-tls proxy ${nameOf(user)}`,
+      { details: { reason: "in-use" } },
     );
   return spec;
 }

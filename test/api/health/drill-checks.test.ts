@@ -3,6 +3,7 @@ import { drills } from "../../../api/health/drill-checks.ts";
 import type { Facts } from "../../../api/health/facts.ts";
 import type { Service } from "../../../contract/api/service-types.ts";
 import { at, findingsIn, MINUTE, service, swarm } from "../../fakes/lists.ts";
+import { assertMentions } from "../../assert-error.ts";
 
 const HOUR = 60 * MINUTE;
 const Failure = { Set: "db.1/T", At: at(0), Reason: "exit code 3", Output: "no\ntable" };
@@ -32,7 +33,7 @@ describe("the findings about restore drills", () => {
     const facts = { services, offsiteContents, nowMs: 0 } as Facts;
     const [found] = drills(facts)!.findings;
     assert.equal(found?.Code, "offsite-drill-failed");
-    assert.match(found?.Evidence ?? "", /^the copy is damaged, but the nodes' files have passed/);
+    assertMentions(found?.Evidence, "the copy is damaged", "swarm backup save --node off-site");
     const surveyed = { services, offsite: { Repository: "/r" }, nowMs: 0 } as Facts;
     assert.deepEqual(drills(surveyed)!.findings, [found]);
     assert.deepEqual(codesOf(DrillStatus), []);

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import type { Facts } from "../../../api/health/facts.ts";
 import { offsiteCopies } from "../../../api/health/offsite-checks.ts";
 import type { Offsite } from "../../../contract/api/offsite-types.ts";
+import { assertMentions } from "../../assert-error.ts";
 
 const AT = "2027-01-01T00:00:00Z";
 
@@ -9,7 +10,7 @@ function findings(fields: Offsite, days = 0): readonly string[] {
   const nowMs = Date.parse(AT) + days * 24 * 3_600_000;
   const offsite = { Repository: "/r", CopiedAt: new Date(nowMs).toISOString(), ...fields };
   return offsiteCopies({ offsite, nowMs } as Facts)!.findings.map(
-    ({ Level, Evidence }) => `${Level}: ${Evidence}`,
+    ({ Level, Code, Evidence }) => `${Level} ${Code}: ${Evidence}`,
   );
 }
 
@@ -17,32 +18,42 @@ describe("the doctor and an off-site repository", () => {
   const Damage = { FoundAt: AT, Cause: "a pack is wrong", Unreadable: ["db.1/data/T.tar"] };
 
   it("calls damage broken, names the backups, and says who can repair it", () => {
-    assert.match(
+    assertMentions(
       findings({ Damage }).join(),
-      /^broken: a pack is wrong. Unreadable: db.1.*backup rm/,
+      "broken offsite-damaged: ",
+      "a pack is wrong",
+      "db.1/data/T.tar",
+      "swarm backup rm",
     );
-    assert.match(findings({ Damage, IsAppendOnly: true }).join(), /On a machine that may delete/);
+    assertMentions(
+      findings({ Damage, IsAppendOnly: true }).join(),
+      "offsite-damaged: ",
+      "restic check --read-data",
+    );
   });
 
   it("warns long before a repository has too many snapshots to be listed", () => {
     assert.deepEqual(findings({ IsAppendOnly: true, SnapshotCount: 10_000 }), []);
     assert.match(
       findings({ IsAppendOnly: true, SnapshotCount: 10_001 }).join(),
-      /^warning: it has 10001/,
+      /^warning offsite-many-snapshots: .*10001/,
     );
     assert.match(findings({ SnapshotCount: 10_001 }).join(), /What failed copies have left/);
   });
 
   it("calls the lost swarm's copy overdue only when the restored one has had time for its own", () => {
     const restored = { CopiedAt: "2026-12-01T00:00:00Z", SetAt: AT, RestoredAt: AT };
-    assert.match(findings({ ...restored, RestoredAt: undefined }).join(), /the last whole copy/);
+    assert.match(
+      findings({ ...restored, RestoredAt: undefined }).join(),
+      /^warning offsite-copy-overdue: /,
+    );
     assert.deepEqual(findings(restored, 0.2), []);
-    assert.match(findings(restored, 0.3).join(), /^warning: the last whole copy was made/);
+    assert.match(findings(restored, 0.3).join(), /^warning offsite-copy-overdue: /);
   });
 
   it("warns of a repair for three days, and never of being append-only", () => {
     const repaired = { RepairedAt: AT, IsAppendOnly: true };
-    assert.match(findings(repaired, 2).join(), /^warning: a check of all data passed/);
+    assert.match(findings(repaired, 2).join(), /^warning offsite-repaired: /);
     assert.deepEqual(findings(repaired, 4), []);
   });
 });

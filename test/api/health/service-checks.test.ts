@@ -3,6 +3,7 @@ import type { Swarm } from "../../../client/views/swarm.ts";
 import { SLOTS_SHOWN_MAX } from "../../../contract/api/extensions.ts";
 import type { ReleaseStatus, Service } from "../../../contract/api/service-types.ts";
 import { at, findingsIn, MINUTE, node, SECOND, service, swarm, task } from "../../fakes/lists.ts";
+import { assertMentions } from "../../assert-error.ts";
 
 const told = (given: Partial<Swarm>): readonly (readonly string[])[] =>
   findingsIn(swarm(given)).map(({ Cause, Evidence, Next }) => [Cause, Evidence, Next]);
@@ -166,7 +167,7 @@ describe("the checks of services", () => {
     const Mounts = [{ Type: "bind" as const, Source: "/srv/my data", Target: "/data" }];
     const tasks = [task("running", MINUTE, { Labels, Spec: { ContainerSpec: { Mounts } } })];
     const [[, evidence = "", next] = []] = told({ tasks });
-    assert.match(evidence, /^its earlier data is in the bind mount \/srv\/my data on node old\./);
+    assertMentions(evidence, "/srv/my data", "node old");
     assert.equal(next, "swarm volume choose '/srv/my data' --replica web.1 --node old");
   });
 

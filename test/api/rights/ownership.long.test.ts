@@ -7,6 +7,7 @@ import { commandConfinementOf, confinementOf } from "../../../model/confinement.
 import { ownerOf } from "../../../model/owner.ts";
 import { make } from "../../../proto/codec.ts";
 import { openTeamCluster, type TeamCluster } from "../team-cluster.ts";
+import { assertMentions, errorWith } from "../../assert-error.ts";
 import { serviceOf } from "./trials.ts";
 import { readKeptFiles } from "../../../client/stack/read-kept.ts";
 
@@ -102,7 +103,10 @@ describe("the objects of teams", () => {
     const before = owners("");
     await assert.rejects(
       deploy(blue, "shop"),
-      /stack shop already exists, and belongs to team red/,
+      errorWith({
+        code: "denied",
+        mentions: ["stack shop", "team red", "swarm invite NAME --project shop"],
+      }),
     );
     await assert.rejects(create(blue, "extra", IN_SHOP), /belongs to team red/);
     await assert.rejects(network(blue, "extra", { Labels: IN_SHOP }), /belongs to team red/);
@@ -131,7 +135,14 @@ describe("the objects of teams", () => {
       await send(red, `POST /${kind}s/create`, { body: { Name: "left_a", Data: "eA==", Labels } });
     await assert.rejects(
       deploy(blue, "left"),
-      /team red \(network left_default, secret left_a, config left_a\).*swarm stack rm left/,
+      errorWith({
+        code: "denied",
+        mentions: [
+          "team red",
+          "network left_default, secret left_a, config left_a",
+          "swarm stack rm left",
+        ],
+      }),
     );
     await send(red, "DELETE /skep/v1/stacks/:name", { name: "left" });
     await network(blue, "left_default", { Labels });
@@ -318,7 +329,7 @@ describe("the objects of teams", () => {
       await create(red, "job", PROCESS, as("app"));
       assert.deepEqual(await notes(), []);
       await grant("");
-      assert.match((await notes()).join(), /^job: it has the node's account app/);
+      assertMentions((await notes()).join(), "job: ", "account app");
       await send(red, "DELETE /services/:id", { id: "job" });
     });
 

@@ -8,6 +8,7 @@ import { aTask } from "../../fakes/objects.ts";
 import { ControlHarness } from "../../manager/control/harness.ts";
 import { sizedNode, sizedService } from "../../manager/scheduler/cases.ts";
 import { Rig } from "../rig.ts";
+import { assertRefusal } from "../../assert-error.ts";
 
 describe("/skep/v1", () => {
   let rig: Rig;
@@ -236,8 +237,7 @@ describe("/skep/v1", () => {
     assert.deepEqual([FromHostname, ToNodeID, State], ["n1", "n2", "waiting"]);
     assert.deepEqual((await ask({})).Moves, [], "a service on its way is left alone");
     const again = await rig.post("/skep/v1/services/rebalance", { Services: ["api"] });
-    assert.equal(again.status, 400);
-    assert.match(again.message(), /tasks of service api are already being moved/);
+    assertRefusal(again, 400, { reason: "busy", name: "api" });
     const tasks = (await rig.get("/tasks")).json() as { Labels: Record<string, string> }[];
     assert.deepEqual(
       tasks.flatMap(({ Labels }) => Labels["skep.move-to"] ?? []),

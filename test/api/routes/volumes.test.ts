@@ -6,6 +6,7 @@ import { make } from "../../../proto/codec.ts";
 import { FakeContainerEngine } from "../../fakes/container-engine.ts";
 import { ControlHarness } from "../../manager/control/harness.ts";
 import { Rig } from "../rig.ts";
+import { assertRefusal } from "../../assert-error.ts";
 
 const SPEC = {
   Group: "fast",
@@ -104,8 +105,7 @@ describe("/volumes", () => {
       rig.request("PUT", `/volumes/data?version=${version}`, body);
     assert.equal((await put(Index + 1, drained)).status, 500);
     const other = await put(Index, { Spec: { ...SPEC, Group: "slow" } });
-    assert.equal(other.status, 400);
-    assert.match(other.message(), /only updates to Labels and Availability are allowed$/);
+    assertRefusal(other, 400, { reason: "immutable" });
     assert.equal((await put(Index, drained)).status, 200);
     assert.deepEqual((await read()).ClusterVolume.Spec, drained.Spec);
     assert.equal((await rig.request("PUT", "/volumes/nope?version=1", drained)).status, 404);

@@ -24,10 +24,7 @@ describe("swarm proxy enable, with a broken image", function () {
       await rig.swarm("service update -d --restart-delay 10ms --update-monitor 50ms skep-proxy");
       const text = await rig.swarm("proxy enable", 1);
       assert.match(text, /^swarm: skep-proxy\.\w+ failed \d+ times: /m);
-      assert.match(
-        text,
-        /^If the image broken:1 is the cause: swarm proxy enable --image caddy:2\.\d+\.\d+$/m,
-      );
+      assert.match(text, /broken:1.*swarm proxy enable --image caddy:2\.\d+\.\d+$/m);
       assert.doesNotMatch(text, /service update|Next: swarm up/);
       assert.match(await rig.swarm("proxy enable --image caddy:2"), /Next: swarm up/);
     });

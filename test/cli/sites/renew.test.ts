@@ -9,6 +9,7 @@ import { serverCertificate } from "../../fakes/certificates.ts";
 import { eventually } from "../../fakes/eventually.ts";
 import { until } from "../../system/until.ts";
 import { openReleaseRig, type ReleaseRig } from "../release-rig.ts";
+import { assertMentions, errorWith } from "../../assert-error.ts";
 
 const DIRECTORY = "https://ca.test";
 
@@ -74,11 +75,14 @@ describe("swarm proxy renew", function () {
     await until("a proxy runs", async () => !(await rig.swarm("proxy ls")).includes("no proxy"));
     const reach = make("SiteProblem", { code: "site-port-closed", text: "one is silent" });
     await note((old) => ({ ...old, reach, error: "CAA forbids it" }));
-    assert.match(await rig.swarm("proxy ls"), /one is silent; the last order has failed: CAA/);
+    assertMentions(await rig.swarm("proxy ls"), "one is silent", "CAA forbids it");
   });
 
   it("lets a team's operators renew and see only the team's names", async () => {
-    await assert.rejects(renew(red, "red.test", "blue.test"), /no site of team red has the name/);
+    await assert.rejects(
+      renew(red, "red.test", "blue.test"),
+      errorWith({ code: "not-found", mentions: ["team red", "blue.test"] }),
+    );
     await assert.rejects(renew(await rig.as("viewer", "red")), { code: "denied" });
     assert.deepEqual([record()!.renewalsAsked, record("blue.test")], [0, undefined]);
     assert.deepEqual((await renew(red)).Names, ["red.test"]);
@@ -97,7 +101,14 @@ describe("swarm proxy renew", function () {
     }
     await assert.rejects(renew(red), /3 certificates a week .* as an admin/);
     await note((old) => ({ ...old, error: "no", retryAtMs: systemClock.now() + 3_600_000 }));
-    await assert.rejects(renew(red), /has failed: no. The swarm tries again at/);
+    await assert.rejects(
+      renew(red),
+      errorWith({
+        reason: "retry-pending",
+        name: "red.test",
+        mentions: ["swarm proxy renew red.test"],
+      }),
+    );
     await renew(rig.admin, "red.test");
     assert.equal(record()!.renewalsAsked, 3);
   });

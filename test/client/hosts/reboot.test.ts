@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { service, task } from "../../cli/objects.ts";
 import type { Json } from "../../fakes/docker-api.ts";
-import { assertMentions, type ExpectedError, assertError } from "../../assert-error.ts";
+import { assertMentions, type ExpectedError } from "../../assert-error.ts";
 import { assertEnding } from "../../cli/harness.ts";
 import { RebootingSwarm } from "./rebooting-swarm.ts";
 
@@ -195,8 +195,7 @@ describe("swarm node reboot", () => {
   it("stops when another run has taken over", async () => {
     const swarm = three();
     swarm.clock.after(5_000, () => (swarm.labels = { "skep-reboot": "{}" }));
-    const { error } = await swarm.reboot("--all");
-    assertError((error as Error).cause, { reason: "taken-over" });
+    assertEnding(await swarm.reboot("--all"), { reason: "taken-over" });
     assert.deepEqual(swarm.events, reboots("m2"));
   });
 

@@ -5,6 +5,7 @@ import { blockersOf } from "../../../client/migrate/core/findings.ts";
 import { planOf } from "../../../client/migrate/core/plan.ts";
 import type { Product, Snapshot } from "../../../client/migrate/core/snapshot.ts";
 import { changesBetween } from "../../../client/migrate/core/translate.ts";
+import { assertMentions } from "../../assert-error.ts";
 import { aMovedNode, aMovedService, aSnapshot, aSpec } from "./snapshots.ts";
 
 const TEMPLATED = { id: "1", Name: "key", Labels: {}, Templating: { Name: "golang" } };
@@ -115,7 +116,7 @@ describe("migrate: the plan", () => {
     it("names both, and the command to choose one if the current copy is unknown", () => {
       const shown = text(swarm(aSpec("db", 0, "data"), ""));
       assert.match(shown, /^db +0 +data \(copies on m1, m2\)$/m);
-      assert.match(shown, /swarm volume choose data --node NODE/);
+      assertMentions(shown, "swarm volume choose data --node NODE");
     });
 
     it("names the copy that Docker might start on", () => {

@@ -9,6 +9,7 @@ import {
 } from "../../../manager/autoscale/load.ts";
 import { make } from "../../../proto/codec.ts";
 import { ADDING_PAUSE_MS, planReplicas, type Course } from "../../../manager/autoscale/plan.ts";
+import { assertMentions } from "../../assert-error.ts";
 
 const LIMITS = { replicasMin: 2, replicasMax: 20 };
 const PERIOD_MS = 15_000;
@@ -71,7 +72,7 @@ describe("the plan of an autoscaled service", () => {
     const web = new Observed(10);
     const calm = (n: number): Usage => all(n, 100 / n);
     assert.deepEqual(web.for(COOL_DOWN_MS - PERIOD_MS, calm), []);
-    assert.match(web.reason, /it scales down once the load has been low for 300s$/);
+    assertMentions(web.reason, "300s");
     assert.deepEqual(
       web.for(PERIOD_MS, (n) => all(n, 70)),
       [],

@@ -14,6 +14,7 @@ import { encodeSnapshot } from "../../../manager/store/snapshot.ts";
 import { Tables } from "../../../manager/store/tables.ts";
 import { make } from "../../../proto/codec.ts";
 import { aConfig, aNode, aSecret, aService, aTask } from "../../fakes/objects.ts";
+import { errorWith } from "../../assert-error.ts";
 
 const ORIGIN: BackupOrigin = {
   clusterId: "c1",
@@ -97,7 +98,7 @@ describe("a backup", () => {
 
   it("is distinguished from other files and from backups of a newer version", async () => {
     for (const other of ["", "PK\u0003\u0004", "skep-backup x\n", "a line\n"])
-      await assert.rejects(decoded(Buffer.from(other)), /this is not a backup of a swarm/);
+      await assert.rejects(decoded(Buffer.from(other)), errorWith({ reason: "wrong-format" }));
     const newer = Buffer.from('skep-backup 2 {"a":1}\nsomething else');
     await assert.rejects(decoded(newer), (error) => {
       assert.ok(isSwarmError(error, "failed-precondition"));
@@ -109,7 +110,10 @@ describe("a backup", () => {
   it("is rejected if its objects violate the store's constraints", async () => {
     const tables = someTables();
     tables.load("service", { ...aService("web"), id: "another" });
-    await assert.rejects(decoded(await encoded(tables)), /name conflicts with an existing object/);
+    await assert.rejects(
+      decoded(await encoded(tables)),
+      errorWith({ mentions: ["service web already exists"] }),
+    );
     const none = new Tables();
     none.load("node", aNode("n1"));
     await assert.rejects(decoded(await encoded(none)), /it holds 0 clusters, and should hold c1/);

@@ -10,6 +10,7 @@ import {
   TaskState,
 } from "../../../proto/generated.ts";
 import { aNode, aService, aTask } from "../../fakes/objects.ts";
+import { errorWith } from "../../assert-error.ts";
 
 const ORIGIN = {
   clusterId: "c1",
@@ -131,6 +132,9 @@ describe("the state of a restored cluster", () => {
 
   it("needs the node that the backup was taken from", () => {
     const backup = { origin: { ...ORIGIN, nodeId: "gone" }, tables: tablesWith({}) };
-    assert.throws(() => originNode(backup), /does not contain node gone, from which it was taken/);
+    assert.throws(
+      () => originNode(backup),
+      errorWith({ code: "invalid", mentions: ["node gone"] }),
+    );
   });
 });

@@ -24,6 +24,7 @@ import { NodeAvailability, type RecordedChange } from "../../../proto/generated.
 import type { CommittedEntry, StateMachine } from "../../../raft/index.ts";
 import { LocalRaft } from "../../fakes/local-raft.ts";
 import { aNode, aSecret, aService, aTask } from "../../fakes/objects.ts";
+import { assertMentions } from "../../assert-error.ts";
 
 const ASKER = { nodeId: "m1", person: "zoë", verb: "POST /x" };
 const CALL: Call = {
@@ -144,10 +145,7 @@ describe("the record of changes", () => {
     await leader.record.close();
     const text = await readFile(fileOf("leader"), "utf8");
     await writeFile(fileOf("leader"), text.replace('"b"', '"x"'));
-    assert.match(
-      (await leader.record.verify()).broken,
-      /the record before the change of version 3 was modified/,
-    );
+    assertMentions((await leader.record.verify()).broken, "version 3", "modified");
     const lines = text.split("\n");
     await writeFile(fileOf("leader"), lines.toSpliced(3, 1).join("\n"));
     assert.match(

@@ -95,9 +95,9 @@ describe("control: forwarding", () => {
       random: new SeededRandom("forward"),
     });
     const read = own.listServices(make("ListServicesRequest"), leader.call);
-    await refused(read, "failed-precondition", /differs from that of the others/);
+    await refused(read, "failed-precondition", { reason: "outvoted" });
     const watch = own.watch(make("WatchRequest"), leader.call)[Symbol.asyncIterator]();
-    await refused(watch.next(), "failed-precondition", /differs from that of the others/);
+    await refused(watch.next(), "failed-precondition", { reason: "outvoted" });
   });
 
   it("holds a linearizable read until there is a leader", async () => {

@@ -11,6 +11,7 @@ import { make, type Fields } from "../../../proto/codec.ts";
 import type { ControlApi, ServiceSpec } from "../../../proto/generated.ts";
 import type { RaftMemberStatus, RaftStatus } from "../../../raft/index.ts";
 import { LocalRaft } from "../../fakes/local-raft.ts";
+import { assertError, type ExpectedError } from "../../assert-error.ts";
 
 /** A control API on its own store. The test controls the Raft membership. */
 export class ControlHarness {
@@ -87,17 +88,18 @@ export function aServiceSpec(name: string, fields: Fields<ServiceSpec> = {}): Se
   } as Fields<ServiceSpec>);
 }
 
-/** Asserts that `promise` is rejected with `code` and a message that contains or matches `text`. */
+/** Asserts that `promise` is rejected with `code` and the message or the error `expected`. */
 export async function refused(
   promise: Promise<unknown>,
   code: ErrorCode,
-  text: string | RegExp,
+  expected: string | RegExp | ExpectedError,
 ): Promise<void> {
   await assert.rejects(promise, (error) => {
     assert(isSwarmError(error), String(error));
     assert.equal(error.code, code, error.message);
-    if (typeof text === "string") assert.equal(error.message, text);
-    else assert.match(error.message, text);
+    if (typeof expected === "string") assert.equal(error.message, expected);
+    else if (expected instanceof RegExp) assert.match(error.message, expected);
+    else assertError(error, expected);
     return true;
   });
 }

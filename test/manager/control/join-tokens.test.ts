@@ -3,7 +3,6 @@ import { createCsr } from "../../../ca/csr.ts";
 import { CaServer } from "../../../ca/server.ts";
 import { newJoinTokens, tokenDigest } from "../../../ca/tokens.ts";
 import { systemClock, type Clock } from "../../../lib/clock.ts";
-import { isSwarmError, type ErrorCode } from "../../../lib/errors.ts";
 import { ReplicatedCaStore } from "../../../manager/ca-store.ts";
 import type { Call } from "../../../proto/call.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
@@ -15,7 +14,7 @@ import {
   type Node,
 } from "../../../proto/generated.ts";
 import { createTestCa } from "../../fakes/certificates.ts";
-import { ControlHarness } from "./harness.ts";
+import { ControlHarness, refused } from "./harness.ts";
 
 const HOUR_NS = 3_600e9;
 
@@ -50,12 +49,6 @@ describe("user-created join tokens", () => {
     const call = { signal: harness.abort.signal, caller };
     return harness.stored("node", (await server.issueNodeCertificate(order, call)).nodeId);
   };
-  const refused = (work: Promise<unknown>, code: ErrorCode, text: RegExp): Promise<void> =>
-    assert.rejects(work, (error) => {
-      assert.ok(isSwarmError(error, code), String(error));
-      assert.match(error.message, text);
-      return true;
-    });
 
   beforeEach(async () => {
     now = Date.parse("2026-12-21T09:00:00Z");
@@ -144,7 +137,7 @@ describe("user-created join tokens", () => {
   it("can be revoked individually", async () => {
     const [first, second] = [await create(), await create({ name: "b" })];
     await harness.api.removeJoinToken({ ref: "b" }, harness.call);
-    await refused(join(second), "invalid", /A valid join token is necessary/);
+    await refused(join(second), "invalid", { reason: "bad-join-token" });
     await join(first);
     const again = harness.api.removeJoinToken({ ref: "b" }, harness.call);
     await refused(again, "not-found", /join token b not found/);
@@ -157,7 +150,7 @@ describe("user-created join tokens", () => {
     await refused(create({ from }), "invalid", /65 ranges .* at most 64/);
     for (const range of ["10.0.0.0/33", "10", "host", "::ffff:10.0.0.0/104", ""])
       await refused(create({ from: [range] }), "invalid", /invalid range of addresses/);
-    await refused(create({}, -1), "invalid", /cannot expire before it is created/);
+    await refused(create({}, -1), "invalid", { reason: "invalid-value", field: "lifetimeNs" });
     await refused(create({ name: "a b" }), "invalid", /invalid name/);
     await create({ name: "one" });
     await refused(create({ name: "one" }), "exists", /join token one already/);

@@ -11,6 +11,7 @@ import {
 } from "../../../proto/generated.ts";
 import { MTU_OPTION } from "../../../model/overlay.ts";
 import { aNode, aService, aTask } from "../../fakes/objects.ts";
+import { errorWith } from "../../assert-error.ts";
 import { ControlHarness, refused } from "./harness.ts";
 
 describe("control: networks", () => {
@@ -120,7 +121,7 @@ describe("control: networks", () => {
     await harness.put("node", { ...node, description });
     await assert.rejects(
       create("back", pool({ subnet: "fd00:9::/48" })),
-      /subnet fd00:9::\/48 of network back overlaps with fd00:9::\/64 of eth0 on node/,
+      errorWith({ reason: "subnet-overlaps", mentions: ["fd00:9::/48", "fd00:9::/64", "eth0"] }),
     );
   });
 

@@ -145,7 +145,7 @@ describe("control: services", () => {
     await create("a", replicas(REPLICAS_MAX));
     await create("b", replicas(REPLICAS_MAX));
     const last = await create("c", replicas(TASKS_MAX - 2 * REPLICAS_MAX));
-    const full = /would have 500001 tasks, and a swarm can have at most 500000/;
+    const full = { reason: "limit-exceeded", mentions: ["500001", "500000"] } as const;
     await refused(create("d"), "failed-precondition", full);
     await refused(update(last, replicas(100_001)), "failed-precondition", full);
     await harness.put(

@@ -107,7 +107,10 @@ describe("control: tasks and lists", () => {
   });
 
   it("reject a filter meant for another kind", async () => {
-    await refused(list({ roles: [NodeRole.MANAGER] }), "invalid", /roles does not apply to a task/);
+    await refused(list({ roles: [NodeRole.MANAGER] }), "invalid", {
+      reason: "unknown-field",
+      field: "roles",
+    });
   });
 
   it("filter tasks by whether they are up to date", async () => {

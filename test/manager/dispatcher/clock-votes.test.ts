@@ -4,6 +4,7 @@ import { ClockVotes } from "../../../manager/dispatcher/clock-votes.ts";
 import { ClockWatch } from "../../../worker/conditions/clock-watch.ts";
 import { NodeConditions } from "../../../worker/conditions/node-conditions.ts";
 import { SimClock } from "../../fakes/sim-clock.ts";
+import { assertMentions } from "../../assert-error.ts";
 
 const HOUR = 3_600_000;
 
@@ -65,7 +66,7 @@ describe("the comparison of clocks through heartbeats", () => {
     swarm.set(1, HOUR);
     const [leader, worker = ""] = await swarm.beat(8);
     assert.equal(leader, "");
-    assert.match(worker, /3600.0 s ahead, but no majority of the 2 nodes agrees/);
+    assertMentions(worker, "3600.0 s ahead", "no majority");
   });
 
   it("neither raises nor clears a clock skew because of a stall", async () => {

@@ -382,7 +382,7 @@ describe("log broker", () => {
     const asked = listen("n1");
     read({ taskIds: ["t1"] });
     await settle();
-    const refusal = /may only publish logs of its own tasks/;
+    const refusal = { reason: "other-owner" } as const;
     await refused(publish("n1", lines(asked.items[0]?.id ?? "", another("x"))), "denied", refusal);
   });
 
@@ -396,7 +396,7 @@ describe("log broker", () => {
     read({ taskIds: ["t1"] }, follow);
     await settle();
     const id = asked.items[0]?.id ?? "";
-    const own = /may only publish logs of its own tasks/;
+    const own = { reason: "other-owner" } as const;
     await refused(publish("n1", lines(id, line("x", "n2"))), "denied", own);
     read({ taskIds: ["t1"] }, follow);
     await settle();

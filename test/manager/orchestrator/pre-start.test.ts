@@ -19,8 +19,10 @@ import {
   UpdateConfigFailureAction,
   UpdateStatusState,
   type Task,
+  UpdateStatusObstacle,
 } from "../../../proto/generated.ts";
 import { aService } from "../../fakes/objects.ts";
+import { assertMentions } from "../../assert-error.ts";
 import { Harness } from "./harness.ts";
 
 const STEP_MS = 10_000;
@@ -131,7 +133,11 @@ describe("init steps that run once for a service", () => {
     await cluster.setAvailability(old[0]!.nodeId, NodeAvailability.DRAIN);
     await cluster.clock.advance(60_000);
     assert.deepEqual([...new Set(started.splice(0))], ["1"]);
-    assert.match(status().message, /^update paused because init step pre-start-1 failed/);
+    assert.deepEqual(
+      [status().state, status().obstacle],
+      [UpdateStatusState.PAUSED, UpdateStatusObstacle.INIT_STEP],
+    );
+    assertMentions(status().message, "pre-start-1");
     failing = "";
     await update({ task: { ...taskSpec("2"), forceUpdate: 1 } });
     await starts("2a 2b 2 2 2");
@@ -240,7 +246,7 @@ describe("init steps that run once for a service", () => {
   it("wait for the service's dependencies, but not for ever", async () => {
     await create({ dependsOn: [make("ServiceDependency", { serviceName: "db" })] });
     await starts("", 601_000);
-    assert.match(status().message, /not started within 10m: held until service db has started/);
+    assertMentions(status().message, "10m", "service db");
     assert.equal(cluster.store.view.service.size, 1);
   });
 

@@ -19,6 +19,7 @@ import {
 } from "../../../proto/generated.ts";
 import { aService } from "../../fakes/objects.ts";
 import type { Fate } from "../../fakes/scripted-agents.ts";
+import { assertMentions } from "../../assert-error.ts";
 import { Harness } from "./harness.ts";
 
 const S = 1e9;
@@ -252,10 +253,8 @@ describe("release", () => {
     await says("checks its gates");
     const took = await cluster.clock.until(() => status()?.state !== UPDATING, 600_000);
     assert.equal(took, 300_000);
-    assert.match(
-      status()!.message,
-      /^update rolled back because its gates could not be evaluated within 5m/,
-    );
+    assert.equal(status()!.state, UpdateStatusState.ROLLBACK_STARTED);
+    assertMentions(status()!.message, "gates", "5m");
     await until(ROLLBACK_COMPLETED);
   });
 
