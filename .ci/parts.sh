@@ -25,7 +25,7 @@ show_results() {
 }
 
 usage() {
-  echo "usage: npm run test:release|test:soak [-- [--status] [PART...]]"
+  echo "usage: npm run test:release|test:soak [-- [--status | --list] [PART...]]"
   echo "Without parts, runs those that have not passed on this commit."
   echo "test:release: ${RELEASE_PARTS[*]}"
   echo "test:soak: ${SOAK_PARTS[*]}"
@@ -39,6 +39,7 @@ read_arguments() {
     case $word in
       --soak) wanted=("${SOAK_PARTS[@]}") ;;
       --status) only_status=true ;;
+      --list) printf '%s\n' "${wanted[@]}" && exit ;;
       --help) usage && exit ;;
       *)
         [[ " ${RELEASE_PARTS[*]} ${SOAK_PARTS[*]} " == *" $word "* ]] || { echo "there is no part '$word'" >&2 && usage && exit 2; }

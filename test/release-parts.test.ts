@@ -75,6 +75,11 @@ describe("the runner of the release tests", () => {
     assert.match(stdout, /a: FAILED \(exit code 130\)/);
   });
 
+  it("lists its parts without running them", () => {
+    assert.equal(run("", "--list").stdout, "a\nb\nc\nalone\n");
+    assert.equal(run("", "--soak", "--list").stdout, "hours\n");
+  });
+
   it("refuses an unknown part", () => {
     const { status, started } = run("", "a", "d");
     assert.deepEqual([status, started], [2, []]);
@@ -118,38 +123,65 @@ describe("steps beside each other", () => {
 });
 
 describe("the gate and the release tests", () => {
+  let home = "";
+  let gate: readonly string[] = [];
+  let release: readonly string[] = [];
+  let soak: readonly string[] = [];
+
+  /** The test files that the script would run. */
+  function filesOf(script: string): readonly string[] {
+    const { scripts } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as {
+      scripts: { test: string };
+    };
+    const env = { PATH: process.env.PATH, NPM_TEST: scripts.test };
+    const options = { cwd: home, env, encoding: "utf8" } as const;
+    const { stdout, stderr } = spawnSync("bash", ["--norc", "-c", `bash ${script}`], options);
+    assert.equal(stderr, "");
+    return stdout.trim().split("\n");
+  }
+
+  before(() => {
+    home = mkdtempSync(join(tmpdir(), "skep-parts-"));
+    cpSync(join(ROOT, ".ci"), join(home, ".ci"), { recursive: true });
+    for (const script of ["steps.sh", "parts.sh"])
+      cpSync(join(ROOT, "test/fakes/listing-steps.sh"), join(home, ".ci", script));
+    symlinkSync(join(ROOT, "test"), join(home, "test"));
+    gate = filesOf(".ci/run");
+    release = filesOf(".ci/release");
+    soak = filesOf(".ci/release --soak");
+  });
+  after(() => rmSync(home, { recursive: true }));
+
   it("run every test file, and name none that is missing, of which mocha would only warn", () => {
-    const home = mkdtempSync(join(tmpdir(), "skep-parts-"));
-    try {
-      cpSync(join(ROOT, ".ci"), join(home, ".ci"), { recursive: true });
-      for (const script of ["steps.sh", "parts.sh"])
-        cpSync(join(ROOT, "test/fakes/listing-steps.sh"), join(home, ".ci", script));
-      symlinkSync(join(ROOT, "test"), join(home, "test"));
-      const { scripts } = JSON.parse(readFileSync(join(ROOT, "package.json"), "utf8")) as {
-        scripts: { test: string };
-      };
-      const env = { PATH: process.env.PATH, NPM_TEST: scripts.test };
-      const options = { cwd: home, env, encoding: "utf8" } as const;
-      const { stdout, stderr } = spawnSync(
-        "bash",
-        ["--norc", "-c", "bash .ci/run; bash .ci/release"],
-        options,
-      );
-      assert.equal(stderr, "");
-      // test/esp/run.sh starts mocha for this one, in QEMU.
-      const named = new Set([...stdout.trim().split("\n"), "test/esp/esp.test.ts"]);
-      const present = readdirSync(join(ROOT, "test"), { recursive: true, encoding: "utf8" })
-        .filter((file) => file.endsWith(".test.ts"))
-        .map((file) => `test/${file}`);
-      assert.deepEqual(
-        {
-          notRun: present.filter((file) => !named.has(file)),
-          missing: [...named].filter((file) => !present.includes(file)),
-        },
-        { notRun: [], missing: [] },
-      );
-    } finally {
-      rmSync(home, { recursive: true });
-    }
+    // test/esp/run.sh starts mocha for this one, in QEMU.
+    const named = new Set([...gate, ...release, ...soak, "test/esp/esp.test.ts"]);
+    const present = readdirSync(join(ROOT, "test"), { recursive: true, encoding: "utf8" })
+      .filter((file) => file.endsWith(".test.ts"))
+      .map((file) => `test/${file}`);
+    assert.deepEqual(
+      {
+        notRun: present.filter((file) => !named.has(file)),
+        missing: [...named].filter((file) => !present.includes(file)),
+      },
+      { notRun: [], missing: [] },
+    );
+  });
+
+  it("repeat nothing of the gate in test:release", () => {
+    // The gate runs this one only as an ordinary user, and the release tests as root.
+    const both = release.filter((file) => gate.includes(file));
+    assert.deepEqual(both, ["test/system/errors.long.test.ts"]);
+  });
+
+  it("guard data and upgrades in test:release", () => {
+    const guards = [
+      "soak/upgrade",
+      ...["upgrade", "data", "volume-backups", "off-site"].map((name) => `docker/lab/${name}`),
+      ...["three-machines", "one-machine", "upgraded"].map((name) => `docker/lab/story/${name}`),
+    ];
+    assert.deepEqual(
+      guards.filter((name) => !release.includes(`test/${name}.test.ts`)),
+      [],
+    );
   });
 });

@@ -7,11 +7,25 @@ on:
 permissions:
   contents: read
 jobs:
+  # All parts of test:soak together take longer than a job may, so each gets its own.
+  plan:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 5
+    outputs:
+      runs: ${{ steps.list.outputs.runs }}
+    steps:
+      - uses: actions/checkout@v5
+        with: { persist-credentials: false }
+      - id: list
+        run: |
+          runs=$(bash .ci/release --soak --list | jq -Rnc '[{suite: "release", part: ""}, {suite: "soak", part: inputs}]')
+          echo "runs=$runs" >>"$GITHUB_OUTPUT"
   long:
+    needs: plan
     strategy:
       fail-fast: false
       matrix:
-        suite: [release, soak]
+        include: ${{ fromJSON(needs.plan.outputs.runs) }}
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     container:
@@ -24,11 +38,11 @@ jobs:
       - uses: mamba-org/setup-micromamba@v2
       - run: chown -R root .
       - run: npm ci
-      - run: npm run test:${{ matrix.suite }}
+      - run: npm run test:${{ matrix.suite }} -- ${{ matrix.part }}
       - uses: actions/upload-artifact@v4
         if: always()
         with:
-          name: logs-${{ matrix.suite }}
+          name: logs-${{ matrix.part || matrix.suite }}
           path: ~/.local/state/skep-release
           include-hidden-files: true
   node:

@@ -24,5 +24,8 @@ step() {
 }
 finish() { exit 0; }
 beside() { "$1"; "$2"; }
-read_arguments() { :; }
-run_parts() { for part in "${RELEASE_PARTS[@]}" "${SOAK_PARTS[@]}"; do "part_$part"; done; }
+read_arguments() {
+  wanted=("${RELEASE_PARTS[@]}")
+  [ "${1:-}" != --soak ] || wanted=("${SOAK_PARTS[@]}")
+}
+run_parts() { for part in "${wanted[@]}"; do "part_$part"; done; }

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
-import { ENGINE_MAX_MS } from "../../../worker/network/fabric/driver.ts";
-import { useLab } from "../../lab/lab.ts";
-import { OverlayLab } from "../../lab/overlay-lab.ts";
-import { until } from "../../system/until.ts";
-import { IMAGE } from "../busybox-image.ts";
+import { ENGINE_MAX_MS } from "../../../../worker/network/fabric/driver.ts";
+import { useLab } from "../../../lab/lab.ts";
+import { OverlayLab } from "../../../lab/overlay-lab.ts";
+import { until } from "../../../system/until.ts";
+import { IMAGE } from "../../busybox-image.ts";
 
 /** Each round restarts the engine and the fabric's process. */
 const ROUNDS = Number(process.env["SKEP_RESTARTS"] ?? 100);

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { setTimeout } from "node:timers/promises";
-import { useLab } from "../../lab/lab.ts";
-import type { Machine } from "../../lab/machine.ts";
-import { until } from "../../system/until.ts";
-import { IMAGE } from "../busybox-image.ts";
+import { useLab } from "../../../lab/lab.ts";
+import type { Machine } from "../../../lab/machine.ts";
+import { until } from "../../../system/until.ts";
+import { IMAGE } from "../../busybox-image.ts";
 
 const UNITS = ["swarmd", "skep-fabric", "skep-docker"] as const;
 /** The time that a process may hang, in all tests but the first. */

@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { availableParallelism } from "node:os";
-import { APP_IMAGE } from "../../lab/app/app-image.ts";
-import { useLab } from "../../lab/lab.ts";
-import { allAnswered, OverlayLab, WHOAMI_PORT } from "../../lab/overlay-lab.ts";
-import { until } from "../../system/until.ts";
+import { APP_IMAGE } from "../../../lab/app/app-image.ts";
+import { useLab } from "../../../lab/lab.ts";
+import { allAnswered, OverlayLab, WHOAMI_PORT } from "../../../lab/overlay-lab.ts";
+import { until } from "../../../system/until.ts";
 
 const RESTARTS = Number(process.env["SKEP_SWARMD_RESTARTS"] ?? 50);
 const MACHINES = ["m1", "m2", "m3"] as const;
