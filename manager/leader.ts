@@ -14,6 +14,8 @@ import { withHistory } from "./usage/meter.ts";
 import { UsageHistory } from "./usage/usage-history.ts";
 import { Autoscaler } from "./autoscale/autoscaler.ts";
 import { ReplicatedCaStore } from "./ca-store.ts";
+import { CONVERSIONS } from "./conversions/conversions.ts";
+import { Converter } from "./conversions/converter.ts";
 import { createObjects, type BootstrapObject } from "./control/bootstrap.ts";
 import type { SwarmState } from "./node-storage/backups/back-up-service.ts";
 import { Operations } from "./node-storage/backups/operations.ts";
@@ -107,6 +109,8 @@ export class Leader implements StandbyApi {
   /** The term of `#serving`; 0 without it. */
   #term = 0;
   readonly #termChanged = new Condition();
+  /** The last term in which the conversions have run. */
+  #convertedTerm = 0;
   #hasLed = false;
   #hasFollowed = false;
 
@@ -119,6 +123,12 @@ export class Leader implements StandbyApi {
   /** Undefined while this manager is not the leader. */
   get serving(): Serving | undefined {
     return this.#serving;
+  }
+
+  /** Whether this manager leads, and has run the conversions of the stored state in this term. */
+  get hasConverted(): boolean {
+    const { leading } = this.#modules.raft.status();
+    return leading !== 0 && leading === this.#convertedTerm;
   }
 
   async *watchLeadership(_: WatchLeadershipRequest, { signal }: Call): AsyncIterable<Leadership> {
@@ -184,13 +194,16 @@ export class Leader implements StandbyApi {
     const modules = this.#modules;
     const { store } = modules;
     const { bootstrap, nodeId } = this.#options;
+    const converter = new Converter(CONVERSIONS, modules);
     try {
       if (bootstrap && store.view.cluster.size === 0)
         await store.update((tx) => createObjects(tx, bootstrap), decidedBy("swarm init", signal));
+      await converter.convertAll(signal);
     } catch (error) {
-      if (isLeadershipLoss(error)) return;
+      if (signal.aborted || isLeadershipLoss(error)) return;
       throw error;
     }
+    this.#convertedTerm = term;
     const autoscaler = new Autoscaler(modules);
     const { usage } = this;
     const nodes = new NodeCalls(store, (...args) => taskAccess.call(...args));
@@ -222,6 +235,7 @@ export class Leader implements StandbyApi {
     const isSite = (name: string): boolean => store.view.service.by("site", name).size > 0;
     const callName = nameCaller(modules.web, modules.clock, isSite);
     const loops: Record<string, LeaderLoop> = {
+      conversions: (inner) => converter.retry(inner),
       allocator: (inner) => runAllocator(modules, inner),
       scheduler: (inner) => runScheduler({ ...modules, placements: schedulers.placements }, inner),
       externalSchedulers: (inner) => schedulers.run(inner),

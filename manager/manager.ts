@@ -195,6 +195,11 @@ export class Manager {
     return this.raft.status().leading !== 0 && !this.isOutvoted;
   }
 
+  /** Until the state is converted, users' changes wait as they do during an election. */
+  get #acceptsChanges(): boolean {
+    return this.isLeading && this.#leader.hasConverted;
+  }
+
   /** Whether a majority of the managers has another state than this one. */
   get isOutvoted(): boolean {
     return this.agreement === "outvoted" || this.raft.status().hasOtherEntries === true;
@@ -304,7 +309,7 @@ export class Manager {
       ...this.#modules,
       local,
       leader: () => {
-        if (this.isLeading) return { api: local, local: true };
+        if (this.#acceptsChanges) return { api: local, local: true };
         if (!this.#link.isElsewhere) return undefined;
         const { id, leaderId, members } = this.raft.status();
         const unstorable = unstorableBy(
@@ -337,7 +342,7 @@ export class Manager {
     const membership = new Membership({ store: this.store, raft: this.raft });
     return {
       // Other managers call this one. A forwarded call is not forwarded again.
-      control: orRefuse(ControlService, () => whileLeading(local)),
+      control: orRefuse(ControlService, () => (this.#acceptsChanges ? local : undefined)),
       // Agents get the leader's address instead: relaying their streams would gain nothing.
       dispatcher: orRefuse(DispatcherService, () => serving()?.dispatcher),
       networkMaps: orRefuse(NetworkMapsService, () => serving()?.dispatcher.networkMaps),

@@ -1,0 +1,65 @@
+import { InvariantError } from "../../lib/assert.ts";
+import { sleep } from "../../lib/clock.ts";
+import type { Work } from "../../lib/faults.ts";
+import { decidedBy } from "../store/asker.ts";
+import type { WithStore } from "../store/controller.ts";
+import { isLeadershipLoss } from "../store/store.ts";
+import type { Conversion } from "./conversion.ts";
+
+/** The pause before the objects that could not be converted are tried again. */
+export const RETRY_MS = 10_000;
+
+/** Runs the conversions during one term of leadership. */
+export class Converter {
+  readonly #conversions: readonly Conversion[];
+  readonly #modules: WithStore<"clock" | "log">;
+  /** What failed in the last pass, so that each failure is logged once. */
+  #failed: ReadonlySet<string> = new Set();
+
+  constructor(conversions: readonly Conversion[], modules: WithStore<"clock" | "log">) {
+    this.#conversions = conversions;
+    this.#modules = modules;
+  }
+
+  /**
+   * Converts every object that has an old form, each in its own transaction. A failure is reported, and stops no other object.
+   * @throws only when leadership ends, or an invariant is broken
+   */
+  async convertAll(signal: AbortSignal): Promise<void> {
+    const { store, log, faults } = this.#modules;
+    const failed = new Set<string>();
+    for (const conversion of this.#conversions) {
+      const { name, kind } = conversion;
+      const call = decidedBy(`the conversion of ${name}`, signal);
+      for (const id of conversion.pending(store.view)) {
+        const work: Work = { loop: `conversion of ${name}`, kind, id, everyMs: RETRY_MS };
+        try {
+          // As for a user's request, a field that some manager cannot store refuses the transaction instead of being left out.
+          await store.update((tx) => conversion.convert(tx, id), call, true);
+          faults?.passed(work);
+          log.info({ conversion: name, kind, id }, "converted an object to the current format");
+        } catch (error) {
+          if (signal.aborted || isLeadershipLoss(error) || error instanceof InvariantError)
+            throw error;
+          const key = `${name}/${id}`;
+          failed.add(key);
+          faults?.failed(work, error);
+          if (!this.#failed.has(key))
+            log.error(
+              { conversion: name, kind, id, err: error },
+              "cannot convert an object to the current format; it is left unchanged",
+            );
+        }
+      }
+    }
+    this.#failed = failed;
+  }
+
+  /** Repeats {@link convertAll} until nothing fails any more. */
+  async retry(signal: AbortSignal): Promise<void> {
+    while (this.#failed.size > 0) {
+      await sleep(this.#modules.clock, RETRY_MS, signal);
+      await this.convertAll(signal);
+    }
+  }
+}
