@@ -141,6 +141,8 @@ export type ErrorReason =
   | "site-protects"
   /** Another service has the site, or the swarm has no proxy. */
   | "site-unavailable"
+  /** The leader has not moved the configs of a stack into its record yet. */
+  | "stack-unconverted"
   | "subnet-overlaps"
   /** A text cannot be parsed. */
   | "syntax"

@@ -235,7 +235,7 @@ export class Leader implements StandbyApi {
     const isSite = (name: string): boolean => store.view.service.by("site", name).size > 0;
     const callName = nameCaller(modules.web, modules.clock, isSite);
     const loops: Record<string, LeaderLoop> = {
-      conversions: (inner) => converter.retry(inner),
+      conversions: (inner) => converter.run(inner),
       allocator: (inner) => runAllocator(modules, inner),
       scheduler: (inner) => runScheduler({ ...modules, placements: schedulers.placements }, inner),
       externalSchedulers: (inner) => schedulers.run(inner),

@@ -4218,7 +4218,7 @@ export interface Stack {
 /** Any operator can write what a rollback returns to, so it matters who did. */
 export interface StackWriter {
   readonly timeMs: number;
-  /** Empty if the text was taken over from the config that an earlier version had written. */
+  /** Empty if the text was converted from a config. */
   readonly person: string;
   readonly configId: string;
   readonly configName: string;

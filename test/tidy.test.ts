@@ -13,7 +13,7 @@ const MANAGER_PARTS: Readonly<Record<string, readonly string[]>> = {
   autoscale: ["store", "metric"],
   backup: ["store"],
   changes: ["store"],
-  conversions: ["store"],
+  conversions: ["store", "control/stacks/record.ts"],
   // The scheduler only for forecasts: another test keeps its loop out.
   control: [
     "store",

@@ -18,7 +18,6 @@ import { param } from "../route.ts";
 import { findConfig } from "../routes/configs.ts";
 import { findSecret } from "../routes/secrets.ts";
 import { findService, readSpec } from "../routes/services.ts";
-import { removesView } from "../stacks/older-clients.ts";
 import { findTask } from "../routes/tasks.ts";
 import { withoutNewEmptySections } from "../../model/empty-sections.ts";
 import { grantedAccounts, isEquivalent, runsTheSame } from "../../model/confinement.ts";
@@ -98,7 +97,6 @@ class ScopeCheck {
         return this.#checkNetwork();
       case "secret":
       case "config": {
-        if (removesView(request)) return;
         const find = about === "secret" ? findSecret : findConfig;
         await this.#checkInPath(about, await find(request, param(request, "id")));
         break;

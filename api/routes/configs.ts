@@ -1,6 +1,6 @@
 import { assert } from "../../lib/assert.ts";
 import type { SecretOrConfig } from "../../contract/api/types.ts";
-import type { Config } from "../../proto/generated.ts";
+import type { Config, ConfigSpec } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { commonFilter, parseFilters } from "../filters.ts";
 import { versionOf } from "../query.ts";
@@ -12,7 +12,6 @@ import { visible } from "../access/reach.ts";
 import { labelOf } from "../../model/owner.ts";
 import { STACK_FILES_LABEL } from "../../contract/api/labels.ts";
 import { forbidden } from "../request-error.ts";
-import { removesView, viewsFor } from "../stacks/older-clients.ts";
 
 const FILTER_KEYS = ["id", "name", "label"];
 
@@ -28,6 +27,12 @@ function isWithheld({ person }: ApiRequest, { spec }: Config): boolean {
   return person.role === "viewer" && labelOf(spec, STACK_FILES_LABEL) !== "";
 }
 
+/** The leader moves such a config into its stack's record, which a caller with limited access must not be able to overwrite. */
+function checkFilesLabel({ person }: ApiRequest, spec: ConfigSpec): void {
+  if (person.label !== "" && labelOf(spec, STACK_FILES_LABEL) !== "")
+    throw forbidden(`the label ${STACK_FILES_LABEL} is reserved: remove it from the config`);
+}
+
 function listed(request: ApiRequest, config: Config): SecretOrConfig {
   const whole = configJson(config);
   return isWithheld(request, config)
@@ -41,9 +46,7 @@ async function listAll(request: ApiRequest): Promise<ReplyTo<"GET /configs">> {
   const { consistency, call } = request;
   const { configs } = await control.listConfigs({ filter, page: null, consistency }, call);
   const seen = await visible(request, configs);
-  return list([...seen, ...(await viewsFor(request, filter, seen))], (slice) =>
-    slice.map((config) => listed(request, config)),
-  );
+  return list(seen, (slice) => slice.map((config) => listed(request, config)));
 }
 
 async function inspect(request: ApiRequest): Promise<ReplyTo<"GET /configs/:id">> {
@@ -59,6 +62,7 @@ async function create(request: ApiRequest): Promise<ReplyTo<"POST /configs/creat
   refuseTemplate(request, "config");
   const control = request.control();
   const spec = await withOwner(request, readConfigSpec(request.body), null);
+  checkFilesLabel(request, spec);
   const { config } = await control.createConfig({ spec }, request.call);
   assert(config, "a response to createConfig has a config");
   return json({ ID: config.id });
@@ -70,13 +74,13 @@ async function update(request: ApiRequest): Promise<ReplyTo<"POST /configs/:id/u
   const given = readConfigSpec(request.body);
   const { id, spec: stored } = await findConfig(request, param(request, "id"));
   const spec = await withOwner(request, given, stored);
+  checkFilesLabel(request, spec);
   await control.updateConfig({ id, version, spec }, request.call);
   return empty();
 }
 
 async function remove(request: ApiRequest): Promise<ReplyTo<"DELETE /configs/:id">> {
-  if (!removesView(request))
-    await request.control().removeConfig({ ref: param(request, "id") }, request.call);
+  await request.control().removeConfig({ ref: param(request, "id") }, request.call);
   return empty();
 }
 

@@ -70,13 +70,13 @@ export const stackRecordRoutes = {
     json((await readRecords(request)).stacks.map(stackSummaryJson)),
 
   "GET /skep/v1/stacks/:name": async (request, { name }) => {
-    const { stacks, canStore, handovers } = await readRecords(request, name);
+    const { stacks, handovers } = await readRecords(request, name);
     const spec = stacks[0]?.spec;
     const team = spec?.isCompose && request.person.label === "" ? ownerOf(spec) : "";
     return json({
       Record: stacks[0] && stackRecordJson(stacks[0]),
       Team: team || undefined,
-      CanStore: canStore,
+      CanStore: true,
       Handovers: some(handovers),
     });
   },

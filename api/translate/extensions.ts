@@ -21,12 +21,8 @@ import {
   optionOf,
   unknownLabel,
 } from "../../contract/options/labels.ts";
-import {
-  SERVICE_OPTIONS,
-  SWARM_OPTIONS,
-  type OptionTable,
-  type SkepOption,
-} from "../../contract/options/table.ts";
+import { SERVICE_OPTIONS, SWARM_OPTIONS, type OptionTable } from "../../contract/options/table.ts";
+import { isSet, optionValue } from "../../contract/options/option-value.ts";
 import { refuse } from "../../contract/options/values.ts";
 import { leftDirectoriesOf, leftVolumesOf } from "../../model/data/task-notes.ts";
 import { make, messageType } from "../../proto/codec.ts";
@@ -41,22 +37,6 @@ const CHARS_MAX = 512 << 10;
 const TABLES = { ServiceSpec: SERVICE_OPTIONS, ClusterSpec: SWARM_OPTIONS };
 
 type SpecName = keyof typeof TABLES;
-
-/** Protobuf does not store default values. */
-const isSet = (value: unknown): boolean =>
-  Array.isArray(value) ? value.length > 0 : Boolean(value);
-
-/** The value of an option in `spec`; undefined if it has the default. */
-export function optionValue(spec: object | null, { field }: SkepOption): unknown {
-  let parent: unknown;
-  let value: unknown = field && spec;
-  for (const key of field?.split(".") ?? []) {
-    // A oneof holds the name of the member that is set.
-    parent = typeof value === "string" ? (parent as Tree)[value] : value;
-    value = (parent as Tree | null)?.[key];
-  }
-  return isSet(value) ? value : undefined;
-}
 
 /** A copy of `message` with `value` at `path`. Creates the messages on the way, and appends to a list. */
 function withField(type: Type, message: unknown, path: readonly string[], value: unknown): unknown {

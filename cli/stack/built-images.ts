@@ -3,7 +3,7 @@ import { send, type Api } from "../../client/api.ts";
 import { listImages } from "../../client/calls/inventory.ts";
 import { imageOf, type Pin } from "../../client/calls/pin-image.ts";
 import { revisionsIfKept } from "../../client/calls/services.ts";
-import { digestOf } from "../../client/compose/name-digest.ts";
+import { digestOf } from "../../contract/name-digest.ts";
 import { imageLabel } from "../../client/compose/service.ts";
 import { containersIn } from "../../contract/api/extra-containers.ts";
 import { buildTag, nameIn } from "../../contract/api/image.ts";
@@ -36,9 +36,7 @@ export function projectTag(stack: string, image: string): string {
 
 /** The image that last got the name `tag` on a node, pinned as `image`. None for a role that may not list images. */
 export async function findTagged(api: Api, tag: string, image: string): Promise<Found> {
-  const found = await listImages(api, tag).catch(
-    onCode(undefined, "denied", "not-found", "unimplemented"),
-  );
+  const found = await listImages(api, tag).catch(onCode(undefined, "denied"));
   const all = (found?.Images ?? []).map(({ ID, OS, Architecture, TaggedAt = "" }) => ({
     pin: { image: `${nameIn(image)}@${ID}`, platforms: [{ OS, Architecture }] },
     taggedAtMs: Date.parse(TaggedAt) || 0,
@@ -57,9 +55,7 @@ export async function findLost(
 ): Promise<ReadonlySet<string>> {
   const lost = new Set<string>();
   if (pinned.size === 0) return lost;
-  const kept = await send(api, "GET /skep/v1/images/kept").catch(
-    onCode([], "denied", "not-found", "unimplemented"),
-  );
+  const kept = await send(api, "GET /skep/v1/images/kept").catch(onCode([], "denied"));
   const looks = kept
     .filter(({ Image }) => pinned.has(Image))
     .map(async ({ Image, NodeIDs }) => {

@@ -1,6 +1,6 @@
 /**
- * Nodes keep the volumes that only an image declares. This says what such a volume still lacks: backups, releases without a gap, and any protection at
- * all if a node or a manager is older than 0.6.0.
+ * Nodes keep the volumes that only an image declares. This says what such a volume still lacks: backups and releases without a gap.
+ * It also warns of the anonymous volumes of running containers, which end with their tasks.
  */
 import { send, type Api } from "../../client/api.ts";
 import { listTasks } from "../../client/calls/tasks.ts";
@@ -15,8 +15,6 @@ import { printable } from "../render/printable.ts";
 import { IMAGE_PATH_LABEL, imageVolumeOwner, ownerInName } from "../../contract/image-volume.ts";
 import type { NodeVolume } from "../../contract/api/data-types.ts";
 import type { Service } from "../../contract/api/service-types.ts";
-import { nodeVersion } from "../../client/views/node-versions.ts";
-import type { Node } from "../../contract/api/types.ts";
 import { isBackedUp } from "../../client/views/backups.ts";
 
 interface ImageVolume {
@@ -25,31 +23,12 @@ interface ImageVolume {
   readonly advice: string;
 }
 
-/** A node that does not say its version may be an older one. */
-function keepsImageVolumes(node: Node): boolean {
-  return /^(?:[1-9]|0\.(?:[6-9]|\d\d))/.test(nodeVersion(node));
-}
-
 /** The service's image volumes that a container has. */
 function keptBy({ Spec }: Service, volumes: readonly NodeVolume[]): readonly NodeVolume[] {
   const owner = imageVolumeOwner(Spec.Name ?? "", Spec.Labels);
   return volumes.filter(
     ({ Name, IsMounted }) => owner !== "" && IsMounted && ownerInName(Name) === owner,
   );
-}
-
-/** Older managers do not know whose these are, and may start the next task on another node. */
-function unknownToManagers(
-  service: Service,
-  volumes: readonly NodeVolume[],
-): readonly ImageVolume[] {
-  return keptBy(service, volumes)
-    .filter(({ Users }) => Users.length === 0)
-    .map(({ Name, IsEmpty }) => ({
-      serviceId: service.ID,
-      hasData: !IsEmpty,
-      advice: `${service.Spec.Name} may leave its volume ${Name} behind until all managers are upgraded`,
-    }));
 }
 
 function notesOn(
@@ -83,27 +62,20 @@ async function imageVolumes(api: Api, stack: string): Promise<Found> {
   const wanted = await listTasks(api, { ...stackFilters(stack), "desired-state": ["running"] });
   const tasks = wanted.filter(({ Status }) => Status.State === "running");
   if (tasks.length === 0) return NOTHING;
-  const { Volumes, SkippedNodes } = await send(api, "GET /skep/v1/volumes");
+  const { Volumes } = await send(api, "GET /skep/v1/volumes");
   const services = await send(api, "GET /services", { query: { filters: stackFilters(stack) } });
-  const nodes = SkippedNodes.length > 0 ? await send(api, "GET /nodes") : [];
-  const keeping = new Set(nodes.filter(keepsImageVolumes).map(({ ID }) => ID));
   const mounted = Volumes.filter(({ Mount }) => Mount);
-  const anonymous = tasks.flatMap(({ ID, NodeID, ServiceID: serviceId = "" }) => {
+  const anonymous = tasks.flatMap(({ ID, ServiceID: serviceId = "" }) => {
     const name = services.find((one) => one.ID === serviceId)?.Spec.Name;
-    const skipped = SkippedNodes.find((one) => one.NodeID === NodeID && !one.IsOlder);
-    if (skipped && !keeping.has(skipped.NodeID)) {
-      const advice = `${name} may have a volume that ends with its task, but ${skipped.Reason}`;
-      return { serviceId, hasData: true, advice };
-    }
     return mounted
       .filter(({ Mount }) => Mount?.TaskID === ID)
       .map(({ Mount, IsEmpty }) => {
-        const advice = `the image of ${name} declares a volume at ${Mount?.Target}, which ends with its task. To keep it, upgrade swarmd on its node`;
+        const advice = `the image of ${name} declares a volume at ${Mount?.Target}, which ends with its task. To keep such files, name the path under volumes`;
         return { serviceId, hasData: !IsEmpty, advice };
       });
   });
   return {
-    risky: [...anonymous, ...services.flatMap((one) => unknownToManagers(one, Volumes))],
+    risky: anonymous,
     notes: services.flatMap((one) =>
       notesOn(one, Volumes, tasks.filter(({ ServiceID }) => ServiceID === one.ID).length),
     ),
@@ -133,7 +105,7 @@ export async function noteImageVolumes(
   );
 }
 
-/** Asks before a deployment changes a service whose files the swarm is too old to keep. Returns the notes that hold now. */
+/** Asks before a deployment changes a service with files in an anonymous volume. Returns the notes that hold now. */
 export async function confirmImageVolumes(
   api: Api,
   { stack, services, plan, pruned, replaced }: Prepared,

@@ -182,7 +182,7 @@ function serviceLines({
   ];
 }
 
-export function isEmpty({ Objects, Services, Removed, Effects = [] }: StackPlan): boolean {
+export function isEmpty({ Objects, Services, Removed, Effects }: StackPlan): boolean {
   // Keeping a volume under a new name changes only the stack's record.
   const isKept = Effects.some(({ Action }) => Action === "hand-over");
   return Objects.length + Services.length + Removed.length === 0 && !isKept;

@@ -94,7 +94,7 @@ export async function watchStack(
   }
 }
 
-/** Says which sites and ports the services that had them before still serve. Managers before 0.6.0 lack the route. */
+/** Says which sites and ports the services that had them before still serve. */
 async function stillServed(api: Api, name: string): Promise<readonly string[]> {
   const found = await send(api, "GET /skep/v1/stacks/:name", { name }).catch(onCode(undefined));
   return (found?.Handovers ?? []).map((text) => `${text}.`);

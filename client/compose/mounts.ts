@@ -2,7 +2,7 @@ import { cleanPath } from "../../contract/bind-mount.ts";
 import type { Mount } from "../../contract/api/service-types.ts";
 import type { Value } from "./document.ts";
 import type { Place } from "./problems.ts";
-import { digestOf } from "./name-digest.ts";
+import { digestOf } from "../../contract/name-digest.ts";
 import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { pick } from "./present.ts";
 import { Section } from "./section.ts";

@@ -8,7 +8,7 @@ import { mapContainers, withContainer } from "../../contract/api/extra-container
 import { BYTES_LIMITS } from "../../contract/api/object-rules.ts";
 import type { Mount, ServiceSpec } from "../../contract/api/service-types.ts";
 import { isProcess, mountsIn } from "./keys/edit.ts";
-import { digestOf } from "./name-digest.ts";
+import { digestOf } from "../../contract/name-digest.ts";
 import { entriesOf } from "../../contract/api/host-access.ts";
 import { cleanPath, isDeclaredData, mayHoldData } from "../../contract/bind-mount.ts";
 import {
@@ -23,6 +23,7 @@ import {
   TARGETS,
   type Directory,
 } from "../../contract/options/files.ts";
+import { volumeNameOf } from "../../contract/directory-volume.ts";
 import { isSpread } from "../../contract/spread.ts";
 import type { StackFile } from "./objects.ts";
 import type { Place, Problems } from "./problems.ts";
@@ -95,7 +96,7 @@ export interface Relocated {
   readonly plain: PlainCopies;
 }
 
-/** The services as releases before 0.6.0 made them, where that is possible: each file is a read-only copy, and each read-only directory a tmpfs. */
+/** The services with plain copies, where that is possible: each file is a read-only copy, and each read-only directory a tmpfs. */
 export interface PlainCopies {
   readonly services: readonly ServiceSpec[];
   readonly secrets: readonly StackFile[];
@@ -130,18 +131,11 @@ const MISSING_DIRECTORY: ProjectFile = { Path: "", Mode: 0o755, UID: 0, GID: 0 }
 
 const isWithin = (path: string, dir: string): boolean => !/^\.\.(\/|$)/.test(relative(dir, path));
 
-/** Data is found by this name, so it depends on nothing but the path, and two paths never share one. */
-export function volumeNameOf(stack: string, path: string): string {
-  const plain = path.replaceAll("/", ".");
-  if (/^[\w/-]*$/.test(path)) return `${stack}_dir${plain && `.${plain}`}`;
-  return `${stack}_dir-${digestOf(path)}.${plain.replaceAll(/[^\w.-]/g, "-")}`;
-}
-
 const declaredIn = ({ Labels }: ServiceSpec): readonly string[] =>
   entriesOf(Labels?.[DATA_LABEL] ?? "");
 
 /** Whether the service has several tasks, and no constraint keeps them on one node. */
-export function hasLooseReplicas({ Mode, TaskTemplate }: ServiceSpec): boolean {
+function hasLooseReplicas({ Mode, TaskTemplate }: ServiceSpec): boolean {
   const count = Mode?.Replicated?.Replicas ?? Mode?.ReplicatedJob?.TotalCompletions ?? 1;
   const isPinned = TaskTemplate.Placement?.Constraints?.some((one) =>
     /^node\.(id|hostname) *==/.test(one),

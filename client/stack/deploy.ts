@@ -6,8 +6,14 @@ import { send } from "../api.ts";
 import { isJobSpec } from "../calls/services.ts";
 import type { Stack } from "../compose/load.ts";
 import { announceEffects, announceRemovals } from "./announce.ts";
-import { commitStack, deploymentConflict } from "./commit.ts";
-import { removeOldVersions, versionNames, withVersions, writeVersions } from "./file-versions.ts";
+import { checkSize, commitStack, deploymentConflict, type Commit } from "./commit.ts";
+import {
+  removeOldVersions,
+  versionNames,
+  withVersions,
+  writeVersions,
+  type FileVersions,
+} from "./file-versions.ts";
 import { hostAccessLines } from "./host-access.ts";
 import { keptText } from "./kept-files.ts";
 import { newKeyWarnings } from "./keys.ts";
@@ -17,7 +23,6 @@ import { noticesAfter, type Consent } from "./planner/next-record.ts";
 import { prepare, type DeployOptions } from "./prepare.ts";
 import { removedBy, type Prepared, type PreparedService } from "./prepared.ts";
 import { editConflict } from "./read-kept.ts";
-import { mustHaveRetriedStep } from "./retries.ts";
 import type { StackWork } from "./steps.ts";
 import { isStopChange } from "../views/stopped.ts";
 
@@ -58,21 +63,9 @@ export async function deployStack(
     for (const warning of newKeyWarnings(prepared)) work.onWarning(warning);
     announceEffects(work, prepared.plan.effects);
   }
-  const consent =
-    (await options.beforeWrites?.(prepared)) ?? (planned === undefined ? "none" : "plan");
-
-  // Networks and the versions of secrets and configs come first. Nothing uses them until the commit.
-  await createNetworks(work, prepared);
-  const versions = await writeVersions(work, prepared.stack, prepared.versions);
   const { present, recorded, services } = prepared;
   const removed = removedBy(prepared);
   const conflict = edit ? editConflict(stack.name) : deploymentConflict(stack.name);
-  const { previous, text: Previous } = await nextPrevious(work.api, prepared).catch(
-    (error: unknown) => {
-      // One of the services has been removed since they were read.
-      throw isSwarmError(error, "not-found") ? conflict : error;
-    },
-  );
   const Files = keptText(stack, versionNames(stack, prepared.versions, edit?.baseVersions));
   if (Files === "")
     work.onWarning(
@@ -84,9 +77,8 @@ export async function deployStack(
   // The kept files of an edit differ in form from those that they were read from, even if nothing was edited.
   const before = edit?.base ? keptText(edit.base, edit.baseVersions ?? {}) : recorded.files;
   const isRelease = hasChanges || Files !== before;
-  const ids = await commitStack(work, {
+  const commitWith = (versions: FileVersions, consent: Consent, Previous: string): Commit => ({
     stack: stack.name,
-    present,
     recorded,
     writes: services
       .filter((one) => !one.isUntouched && !isLeftJob(one))
@@ -102,11 +94,23 @@ export async function deployStack(
     isRelease,
     conflict,
   });
+  // What a rollback returns to is read later, and has about the size of the present files.
+  checkSize(commitWith(prepared.versions, "none", recorded.files));
+  const consent =
+    (await options.beforeWrites?.(prepared)) ?? (planned === undefined ? "none" : "plan");
+
+  // Networks and the versions of secrets and configs come first. Nothing uses them until the commit.
+  await createNetworks(work, prepared);
+  const versions = await writeVersions(work, prepared.stack, prepared.versions);
+  const { previous, text: Previous } = await nextPrevious(work.api, prepared).catch(
+    (error: unknown) => {
+      // One of the services has been removed since they were read.
+      throw isSwarmError(error, "not-found") ? conflict : error;
+    },
+  );
+  const ids = await commitStack(work, commitWith(versions, consent, Previous));
   announceRemovals(work, removed);
   for (const one of services) announce(work, one);
-  for (const one of services)
-    if (one.service && one.retry && !isChanged(one))
-      await mustHaveRetriedStep(work.api, one.service);
   const deployed = services.map((one): Deployed => ({
     ID: one.service?.ID ?? ids.get(one.name) ?? "",
     Name: one.name,

@@ -8,7 +8,7 @@ export interface Kept {
   readonly Format: number;
   readonly Files: readonly KeptFile[];
   readonly Inputs?: StackInputs | undefined;
-  /** Absent in the records of earlier releases. */
+  /** Absent if the stack has no files of secrets or configs, or their versions were not recorded. */
   readonly Versions?: VersionNames;
 }
 

@@ -64,7 +64,7 @@ export function newKeyWarnings({
       ({ Field }) => Field !== "Image" && byKeys.has(Field) && !byOthers.has(Field),
     );
     if (fresh.length === 0) return [];
-    return `Service ${name} gets settings from keys that docker stack and Skep 0.3.0 ignore: ${fresh.map(changeText).join("; ")}. ${isJobSpec(spec) ? "The job runs again. " : ""}To run it without them, remove those keys from the file.`;
+    return `Service ${name} gets settings from keys that docker stack ignores: ${fresh.map(changeText).join("; ")}. ${isJobSpec(spec) ? "The job runs again. " : ""}To run it without them, remove those keys from the file.`;
   });
   return [...warnings, ...absorbed.map(absorbedWarning)];
 }

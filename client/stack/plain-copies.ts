@@ -1,6 +1,6 @@
 /**
- * Decides which services keep plain copies of the project's files, as releases before 0.6.0 made them. An upgrade must not
- * replace their tasks, and older nodes can give them nothing else.
+ * Decides which services get plain copies of the project's files: those that are deployed that way, whose tasks must not be
+ * replaced for it, and those that need a part of a volume while some Docker Engine cannot mount one.
  */
 import { isDeepStrictEqual } from "node:util";
 import { VERSION_LABEL } from "../../contract/api/extensions.ts";
@@ -32,8 +32,6 @@ const WRITE_BITS = 0o222;
 
 export interface FormFacts {
   readonly live: readonly ServiceSpec[];
-  /** Whether all managers have 0.6.0 or later. */
-  readonly canStore: boolean;
   /** An edit has no files, so it changes the form of no service. */
   readonly isEdit: boolean;
 }
@@ -112,17 +110,14 @@ export function withPlainCopies(stack: Stack, names: ReadonlySet<string>): Stack
 const releaseOf = ({ Description }: Node): string =>
   Description?.Engine?.Labels?.[VERSION_LABEL]?.replace(/\+.*/, "") ?? "";
 
-/** Why some node can give a service only plain copies; empty if none is too old. The managers are known not to be. */
-function lackOf(nodes: readonly Node[], needsSubpaths: boolean): string {
-  const current = new Set(nodes.filter(({ Spec }) => Spec.Role === "manager").map(releaseOf));
+/** Why some node cannot mount a file of a volume; empty if all can. */
+function lackOfSubpaths(nodes: readonly Node[]): string {
   for (const node of nodes) {
     const release = releaseOf(node);
-    if (/^0\.[1-5]\./.test(release) && !current.has(release))
-      return `node ${nodeName(node)} runs Skep ${release}`;
     // A node without an engine reports the version of Skep instead.
     const engine = node.Description?.Engine?.EngineVersion ?? "";
     const isEngine = !release || !engine.startsWith(release);
-    if (needsSubpaths && isEngine && Number.parseInt(engine, 10) < ENGINE_WITH_SUBPATHS)
+    if (isEngine && Number.parseInt(engine, 10) < ENGINE_WITH_SUBPATHS)
       return `node ${nodeName(node)} has Docker Engine ${engine}, and a file of a volume needs ${ENGINE_WITH_SUBPATHS}.0`;
   }
   return "";
@@ -153,10 +148,7 @@ export async function findPlainCopies(
       );
     const isPlain = files.every(([place]) => ((had.get(place)?.Mode ?? 0) & WRITE_BITS) === 0);
     if (hasMovedOn || !isPlain) return "";
-    nodes ??= await send(api, "GET /nodes");
-    const lack = facts.canStore
-      ? lackOf(nodes, inVolumes.length > 0)
-      : "a manager runs a release before 0.6.0";
+    const lack = inVolumes.length > 0 && lackOfSubpaths((nodes ??= await send(api, "GET /nodes")));
     if (lack) return `, because ${lack}`;
     if (!live) return "";
     // Edits in the folder have reached the copy, but not the volume, and later ones would no longer arrive.

@@ -18,6 +18,7 @@ import { serviceChanges } from "../views/service-changes.ts";
 import type { Work } from "../work.ts";
 import type { StackFolder } from "../../contract/api/stack-record-types.ts";
 import { findAbsorbed } from "./absorbed.ts";
+import { checkServiceCount } from "./commit.ts";
 import { withCreatedPaths } from "./created-paths.ts";
 import { applyEdit, type StackEdit } from "./edit.ts";
 import { findVersions, withVersions, type FileVersions } from "./file-versions.ts";
@@ -26,7 +27,6 @@ import { hostAccessChange } from "./host-access.ts";
 import { interruptionNotes, readRunning, withDeployedOrder } from "./interruptions.ts";
 import { withOfferedGpus } from "./keys.ts";
 import { readLagging } from "./lagging.ts";
-import { checkLooseReplicas } from "./loose-replicas.ts";
 import { withFollowers } from "./followers.ts";
 import { tellNew, withEarlier } from "./notes.ts";
 import { inOrder } from "./order.ts";
@@ -43,7 +43,7 @@ import { editConflict } from "./read-kept.ts";
 import { readDeployed, type Recorded } from "./record.ts";
 import type { StackObjects } from "./stack-objects.ts";
 import { validate } from "./validate.ts";
-import { REQUESTS_MAX, type Prepared, type PreparedService } from "./prepared.ts";
+import { removedBy, REQUESTS_MAX, type Prepared, type PreparedService } from "./prepared.ts";
 import { STACK_LABEL, TEAM_LABEL } from "../../contract/api/labels.ts";
 import { readSwarmBackups } from "./swarm-backups.ts";
 
@@ -226,7 +226,7 @@ async function makePlan(
   if (edit && edit.revision !== recorded.revision) throw editConflict(given.name);
   const live = present.services.map(({ Spec }) => Spec);
   checkRefusedAddresses(work, given, live);
-  const facts = { live, canStore: recorded.canStore, isEdit: Boolean(edit?.base) };
+  const facts = { live, isEdit: Boolean(edit?.base) };
   const formed = async (one: Stack): Promise<Stack> =>
     withPlainCopies(one, await findPlainCopies(work, one, facts));
   const loaded = await formed(given);
@@ -262,8 +262,8 @@ async function makePlan(
   const state = {
     live,
     lagging,
-    // An edit must keep a stop-first that a user has set outside the files. Without a record, the managers could not end a start-first.
-    running: facts.isEdit || !recorded.canStore ? [] : running,
+    // An edit must keep a stop-first that a user has set outside the files.
+    running: facts.isEdit ? [] : running,
     removed,
     services,
     recordedVolumes,
@@ -272,11 +272,6 @@ async function makePlan(
     swarmBackups: await readSwarmBackups(work.api, present.services, [...live, ...removed]),
   };
   const plan = planDeployment({ loaded, names, stack, ...state, filled, engineVolumes }, options);
-  if (!recorded.canStore) checkLooseReplicas(plan.stack);
-  if (!recorded.canStore && plan.volumes.some(({ Name, Volume }) => Name !== Volume))
-    work.onWarning(
-      "A manager before 0.6.0 cannot record that data is kept under a new name, so the next deployment asks again.",
-    );
   const before = new Map(stack.services.map((spec) => [spec.Name, spec]));
   const isAsEdited = (spec: ServiceSpec): boolean =>
     Boolean(untouched?.has(nameOf(spec))) &&
@@ -295,6 +290,8 @@ async function makePlan(
  * @throws SwarmError `invalid` with every error, each with its place in the files; OpenQuestions
  */
 export async function prepare(work: Work, given: Stack, options: DeployOptions): Promise<Prepared> {
+  // An edit writes only the services that it changes.
+  if (!options.edit?.base) checkServiceCount(given.name, given.services.length);
   const { present, recorded } = await readDeployed(work.api, given.name);
   const loaded = withFormerTeam(given, present, recorded, options.folder);
   const { plan, versions, untouched, running } = await makePlan(
@@ -364,6 +361,8 @@ export async function prepare(work: Work, given: Stack, options: DeployOptions):
     told,
   };
   const prepared = { ...asked, services: await withoutRefusedAddresses(work, asked) };
+  const written = prepared.services.filter(({ isUntouched }) => !isUntouched);
+  checkServiceCount(given.name, written.length + removedBy(prepared).length);
   await validate(work, prepared, limit);
   await warnOfReplacedFiles(work, prepared);
   return prepared;

@@ -34,7 +34,7 @@ export interface Previous {
   readonly Services: readonly Earlier[];
   /** The JSON of the kept files, in base64; absent if there were none. */
   readonly Files?: { readonly Data?: string | undefined } | undefined;
-  /** Where the services' settings came from. Absent if a version before 0.6.0 has written this. */
+  /** Where the services' settings came from. Without it, a rollback keeps the present entries. */
   readonly Origins?: readonly RecordedService[] | undefined;
   /** How many failed deployments lie between it and the last one. */
   readonly Skipped: number;

@@ -1,9 +1,4 @@
-/**
- * What the swarm knows of a stack beyond its objects. That is its record, except for what an earlier version has written
- * since: that is in configs, and the next deployment takes it over.
- */
-import { resolve } from "node:path/posix";
-import { STACK_LABEL } from "../../contract/api/labels.ts";
+/** What the swarm knows of a stack beyond its objects. */
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import {
   ORDER_FIELDS,
@@ -14,24 +9,18 @@ import {
   type StackWriter,
 } from "../../contract/api/stack-record-types.ts";
 import { NO_REVISION } from "../../contract/api/stack-types.ts";
-import { HTTPS_LABEL } from "../../contract/sites/site-option.ts";
+import { stackConfigOf, unconvertedStack } from "../../contract/stack-configs.ts";
+import { failedPrecondition } from "../../lib/errors.ts";
 import { ifFound, send, type Api } from "../api.ts";
-import { volumeNameOf } from "../compose/project-paths.ts";
-import { parseKept } from "./kept-files.ts";
-import { filesIn, previousIn, textOf } from "./older-configs.ts";
 import { isInComposeMode } from "./planner/mode.ts";
-import { GIVEN_SITES_LABEL, isSetting } from "./planner/settings.ts";
-import { sourcesOf } from "./planner/storage.ts";
+import { nameOf } from "./planner/storage.ts";
 import { readStackObjects, type StackObjects } from "./stack-objects.ts";
-import { writtenIn } from "./written-settings.ts";
 
 export interface Recorded {
   /** Undefined if the stack has none. */
   readonly record: StackRecord | undefined;
   /** The team that had the project at its last deployment; undefined if the caller acts for a team. */
   readonly team: string | undefined;
-  /** False while some manager is older than 0.6.0, and with Docker's own swarm mode. */
-  readonly canStore: boolean;
   /** The JSON with the kept files; empty if there are none. */
   readonly files: string;
   /** Identifies those files in an edit. A stack without services has none to edit. */
@@ -43,37 +32,10 @@ export interface Recorded {
   readonly volumes: readonly RecordedVolume[];
 }
 
-/** The entries for services that an earlier version has deployed from the kept `files`. */
-export function adoptedServices(
-  specs: readonly ServiceSpec[],
-  files: string,
-): readonly RecordedService[] {
-  if (specs.length === 0) return [];
-  const { Files = [], Inputs } = parseKept(files) ?? {};
-  const texts = Files.map(({ Data }) => Buffer.from(Data, "base64").toString());
-  const others = Object.values(Inputs?.Texts ?? {});
-  const isInFiles = writtenIn(texts, others);
-  const isOrderChosen = [...texts, ...others].some((text) => text.includes("start-first"));
-  const Inferred = isOrderChosen ? [] : Object.values(ORDER_FIELDS);
-  return specs.map((spec) => {
-    const { Name = "", Labels } = spec;
-    const isWritten = (label: string): boolean =>
-      isSetting(label) &&
-      !(label === HTTPS_LABEL && Labels?.[GIVEN_SITES_LABEL]) &&
-      isInFiles(Name.slice(`${Labels?.[STACK_LABEL]}_`.length), label);
-    const Written = Object.keys(Labels ?? {}).filter(isWritten);
-    return { Name, Written, Inferred: isInComposeMode(spec) ? Inferred : [] };
-  });
-}
-
-/** The project's directories, as the kept files of an earlier version show them. */
-function adoptedVolumes(stack: string, files: string): readonly RecordedVolume[] {
-  const { Directory = "/", Paths = {} } = parseKept(files)?.Inputs ?? {};
-  return Object.entries(Paths).flatMap(([path, { Kind, Files }]) => {
-    const Name = volumeNameOf(stack, path);
-    const isVolume = !Files && (Kind === "directory" || Kind === "missing");
-    return isVolume ? { Name, Volume: Name, Path: resolve(Directory, path) } : [];
-  });
+/** The entry of a service that the record lacks, as after `docker stack deploy`. Its settings count as set beside the files, so they are kept. */
+function defaultEntry(spec: ServiceSpec): RecordedService {
+  const Inferred = isInComposeMode(spec) ? Object.values(ORDER_FIELDS) : [];
+  return { Name: nameOf(spec), Written: [], Inferred };
 }
 
 function revisionOf({ Releases, Files }: StackRecord): string {
@@ -81,52 +43,38 @@ function revisionOf({ Releases, Files }: StackRecord): string {
   return last && Files ? `${last.Number}-${Date.parse(last.At)}` : NO_REVISION;
 }
 
-function recordedOf(
-  name: string,
-  found: FoundStack | undefined,
-  { services: live, configs }: StackObjects,
-): Recorded {
-  const record = found?.Record;
-  const [filesConfig] = filesIn(configs);
-  const [previousConfig] = previousIn(name, configs);
-  const files = filesConfig ? textOf(filesConfig) : (record?.Files ?? "");
+function recordedOf({ Record: record, Team }: FoundStack, { services }: StackObjects): Recorded {
   const entries = new Map(record?.Services?.map((one) => [one.Name, one]));
-  const unknown = live
-    .map(({ Spec }) => Spec)
-    .filter(({ Name = "" }) => filesConfig ?? !entries.has(Name));
-  for (const one of adoptedServices(unknown, files))
-    entries.set(one.Name, { ...entries.get(one.Name), ...one });
-  const mounted = sourcesOf(live.map(({ Spec }) => Spec));
-  const adopted = adoptedVolumes(name, record ? "" : files).filter(({ Name }) => mounted.has(Name));
-  const ownRevision = record && live.length > 0 ? revisionOf(record) : NO_REVISION;
+  for (const { Spec } of services)
+    if (!entries.has(nameOf(Spec))) entries.set(nameOf(Spec), defaultEntry(Spec));
   return {
     record,
-    team: found?.Team,
-    canStore: found?.CanStore ?? false,
-    files,
-    revision: filesConfig?.ID ?? ownRevision,
-    previous: previousConfig ? textOf(previousConfig) : (record?.Previous ?? ""),
-    previousWriter: previousConfig
-      ? {
-          At: previousConfig.CreatedAt,
-          ConfigID: previousConfig.ID,
-          ConfigName: previousConfig.Spec.Name,
-        }
-      : record?.PreviousWriter,
+    team: Team,
+    files: record?.Files ?? "",
+    revision: record && services.length > 0 ? revisionOf(record) : NO_REVISION,
+    previous: record?.Previous ?? "",
+    previousWriter: record?.PreviousWriter,
     services: [...entries.values()],
-    volumes: record?.Volumes ?? adopted,
+    volumes: record?.Volumes ?? [],
   };
 }
 
 /**
  * Reads a stack's objects and its record. The record comes first: if a deployment happens in between, its version is the
  * outdated one, and whatever is planned on these objects is refused.
+ * @throws SwarmError `failed-precondition` if the server has no records, or the leader has not converted this stack yet
  */
 export async function readDeployed(
   api: Api,
   name: string,
 ): Promise<{ readonly present: StackObjects; readonly recorded: Recorded }> {
   const found = await ifFound(send(api, "GET /skep/v1/stacks/:name", { name }));
+  if (!found)
+    throw failedPrecondition(
+      'this server keeps no records of stacks, so it is not a manager of Skep. For Docker\'s swarm mode, use "docker stack", or move to Skep: swarm migrate plan',
+    );
   const present = await readStackObjects(api, name);
-  return { present, recorded: recordedOf(name, found, present) };
+  const old = present.configs.find(({ Spec }) => stackConfigOf(Spec.Name, Spec.Labels));
+  if (old) throw unconvertedStack(name, old.Spec.Name);
+  return { present, recorded: recordedOf(found, present) };
 }

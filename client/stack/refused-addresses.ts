@@ -1,6 +1,6 @@
 /**
- * Fixed addresses that a service cannot have. Releases before 0.6.0 ignored them, so a service that is deployed goes on
- * without them, unless it would lose one that it has.
+ * Fixed addresses that a service cannot have. A service that is deployed without them, as by `docker stack`, goes on
+ * that way, unless it would lose one that it has.
  */
 import { entriesOf } from "../../contract/api/host-access.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";

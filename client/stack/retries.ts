@@ -1,9 +1,8 @@
 /** Finds the failed migrations that a repeated deployment runs again, and the updates that they have paused. */
 import { SCHEDULE_LABEL } from "../../contract/api/labels.ts";
 import type { Service } from "../../contract/api/service-types.ts";
-import { failedPrecondition } from "../../lib/errors.ts";
 import { ifFound, type Api } from "../api.ts";
-import { isJobSpec, readService } from "../calls/services.ts";
+import { isJobSpec } from "../calls/services.ts";
 import { tasksOf } from "../calls/tasks.ts";
 import { hasEnded, isOfThisRun, isPaused, type Snapshot } from "../progress/snapshot.ts";
 import { endedTasks } from "../progress/step.ts";
@@ -25,19 +24,6 @@ async function pausedRetry(api: Api, service: Service): Promise<string | undefin
       : undefined;
   const tasks = (await ifFound(tasksOf(api, step.Job))) ?? [];
   return tasks.every(hasEnded) ? `after the failure of init step ${step.Step}` : undefined;
-}
-
-/**
- * Checks that a write with `retry` has dropped the failed init step of `before`, if it had one.
- * @throws SwarmError `failed-precondition` if a manager before 0.5.0 has ignored that parameter
- */
-export async function mustHaveRetriedStep(api: Api, before: Service): Promise<void> {
-  const { PreStart: step } = before;
-  if (!step?.Error || (await readService(api, before.ID)).PreStart?.Job !== step.Job) return;
-  throw failedPrecondition(
-    `init step ${step.Step} of service ${before.Spec.Name} was not retried, because a manager is older than 0.5.0: ` +
-      `upgrade all managers, or run: swarm service update --force ${before.Spec.Name}`,
-  );
 }
 
 export async function withRetries(

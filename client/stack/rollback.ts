@@ -6,7 +6,7 @@ import type { Deployed, ServiceChange, StackPlan } from "../../contract/api/stac
 import type { RecordedService } from "../../contract/api/stack-record-types.ts";
 import { SCHEDULE_LABEL } from "../../contract/api/labels.ts";
 import { failedPrecondition, isSwarmError, SwarmError } from "../../lib/errors.ts";
-import { send, type Api } from "../api.ts";
+import type { Api } from "../api.ts";
 import { listVolumesIfAllowed } from "../calls/inventory.ts";
 import { differs, isSameRelease } from "../calls/rollback-target.ts";
 import { isJobSpec, planService } from "../calls/services.ts";
@@ -15,7 +15,7 @@ import { jobTotal } from "../progress/tally.ts";
 import { extrasIn } from "../views/containers.ts";
 import { serviceChanges } from "../views/service-changes.ts";
 import { announceRemovals } from "./announce.ts";
-import { commitStack, deploymentConflict, isPartial } from "./commit.ts";
+import { checkServiceCount, commitStack, deploymentConflict } from "./commit.ts";
 import { hostAccessChange } from "./host-access.ts";
 import { readLagging } from "./lagging.ts";
 import { inOrder, neededBy } from "./order.ts";
@@ -36,7 +36,7 @@ import {
   type Live,
   type Previous,
 } from "./previous.ts";
-import { adoptedServices, readDeployed, type Recorded } from "./record.ts";
+import { readDeployed, type Recorded } from "./record.ts";
 import { mustExist, type StackObjects } from "./stack-objects.ts";
 import type { StackWork } from "./steps.ts";
 import { keepingStop } from "../views/stopped.ts";
@@ -143,13 +143,6 @@ async function planReturn(
   }
 }
 
-/** An older manager would ignore the request not to run a job. */
-async function checkJobs(api: Api, stack: string, returns: readonly Return[]): Promise<void> {
-  const id = returns.find(({ spec, service }) => service && isJobSpec(spec))?.service?.ID;
-  if (id && !(await send(api, "GET /skep/v1/services/:id/history", { id })).CanSkipRun)
-    throw refusal(stack, ["a manager is older than 0.5.0, and would run its jobs again"]);
-}
-
 /**
  * Determines what a rollback changes, and has the managers validate it. Writes nothing. The result depends only on the
  * record and the present state, so a rollback that was cut off can be repeated.
@@ -231,7 +224,7 @@ export async function prepareRollback(
   });
   if (dangers.length > 0) throw refusal(stack, dangers);
   if (doubts.length > 0 && !isForced) throw refusal(stack, doubts, true);
-  await checkJobs(api, stack, returns);
+  checkServiceCount(stack, returns.length + removed.length);
   const ordered = inOrder(returns, ({ spec }) => spec);
   return { stack, previous, present, recorded, returns: ordered, removed, missing, ...plan };
 }
@@ -299,16 +292,9 @@ export async function rollbackPlan(
 }
 
 /** Where the services' settings come from after the rollback. A service remembers the names that it has had since. */
-function originsAfter(rollback: Rollback, files: string): readonly RecordedService[] {
-  const { previous, recorded, returns, renames } = rollback;
+function originsAfter({ previous, recorded, renames }: Rollback): readonly RecordedService[] {
   const now = new Map(recorded.services.map((one) => [one.Name, one]));
-  const earlier =
-    previous.Origins ??
-    adoptedServices(
-      returns.map(({ spec }) => spec),
-      files,
-    );
-  const all = new Map([...now, ...earlier.map((one) => [one.Name, one] as const)]);
+  const all = new Map([...now, ...(previous.Origins ?? []).map((one) => [one.Name, one] as const)]);
   return [...all.values()].map((one) => ({
     ...one,
     FormerNames: formerNamesOf(one.Name, renames.get(one.Name), now.has(one.Name) ? now : all),
@@ -336,14 +322,13 @@ export async function rollBackStack(
   const { Notices = [], Folders, Told } = recorded.record ?? {};
   const ids = await commitStack(work, {
     stack,
-    present,
     recorded,
     writes: returns,
     removed,
     record: {
       Files,
       Previous: recorded.previous,
-      Services: originsAfter(rollback, Files),
+      Services: originsAfter(rollback),
       Volumes: recorded.volumes,
       Notices: noticesAfter(Notices, { effects }, isConfirmed ? "plan" : "none"),
       Folders,
@@ -356,9 +341,8 @@ export async function rollBackStack(
     const { code, message, details } = error;
     const isRefused = ["invalid", "exists", "failed-precondition", "denied"].includes(code);
     // After other errors, such as a lost connection, it may have been stored.
-    if (!isRefused && !isPartial(error)) throw error;
-    const extent = isPartial(error) ? "only partly" : "not";
-    throw new SwarmError(code, `stack ${stack} was ${extent} rolled back: ${message}`, {
+    if (!isRefused) throw error;
+    throw new SwarmError(code, `stack ${stack} was not rolled back: ${message}`, {
       details,
       cause: error,
     });

@@ -61,8 +61,7 @@ async function checkNewNetworks(
   for (const { name, isExternal, create } of stack.networks) {
     if (isExternal || present.networks.some(({ Name }) => Name === name)) continue;
     try {
-      // Docker's swarm mode and older managers do not have the route.
-      await ifFound(send(api, "POST /skep/v1/networks/plan", { body: create }));
+      await send(api, "POST /skep/v1/networks/plan", { body: create });
     } catch (error) {
       if (!isSwarmError(error, "denied", "invalid")) throw error;
       refuse("network", name, error.message);
@@ -116,7 +115,7 @@ export async function validate(work: Work, prepared: Prepared, limit: Limit): Pr
   );
   const written = new Map(prepared.plan.services.map(({ Name, Written }) => [Name, Written]));
   for (const [at, result] of results.entries()) {
-    // Docker's own swarm mode does not have the route.
+    // The commit reports a service that was removed meanwhile as a conflict.
     if (result.status === "fulfilled" || isSwarmError(result.reason, "not-found")) continue;
     const error: unknown = result.reason;
     if (isSwarmError(error, "denied"))

@@ -2,7 +2,7 @@
 import type { ServiceRequest, ServiceSpec } from "./service-types.ts";
 
 /** The most services that one deployment changes at once. */
-export const WRITES_MAX = 200;
+export const WRITES_MAX = 1_000;
 
 /** The size of `Files`, and of `Previous`. */
 export const RECORD_TEXT_BYTES_MAX = 1_000 << 10;
@@ -92,7 +92,7 @@ export interface StackRecord extends StackRecordSpec {
 /** Who wrote `Previous`, and when. */
 export interface StackWriter {
   readonly At: string;
-  /** Absent if it was taken over from the config that an earlier version had written. */
+  /** Absent if it was converted from a config. The record of changes says who created that. */
   readonly Person?: string;
   readonly ConfigID?: string;
   readonly ConfigName?: string;
@@ -103,7 +103,7 @@ export interface FoundStack {
   readonly Record?: StackRecord;
   /** The team that had the Compose project at its last deployment. Absent for a caller who is limited to a team or a label. */
   readonly Team?: string;
-  /** Whether all managers can store records. */
+  /** Always true. */
   readonly CanStore: boolean;
   /** A sentence for each site and port that the service which had it before still serves. */
   readonly Handovers?: readonly string[];
@@ -129,7 +129,7 @@ export interface StackCommit {
   /** The `Version` of the record that it was planned on; 0 if there was none. */
   readonly Version?: number;
   readonly Record?: StackRecordSpec;
-  /** At most 200. */
+  /** At most 1,000. */
   readonly Writes?: readonly StackWrite[];
   /** Whether a service or the files change. */
   readonly IsRelease?: boolean;

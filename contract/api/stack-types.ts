@@ -68,7 +68,7 @@ export interface KeptStack {
   readonly Files: readonly KeptFile[];
   /** The `Base` for an edit of these files. */
   readonly Revision: string;
-  /** Absent if version 0.3.0 or older deployed the stack. */
+  /** Absent if only the Compose files were kept. */
   readonly Inputs?: KeptInputs;
 }
 
@@ -153,8 +153,7 @@ export interface StackPlan {
   /** Names of the services that the files no longer have: those that would be removed, and those that would stay. */
   readonly Removed: readonly string[];
   readonly LeftOver: readonly string[];
-  /** Absent in the answers of managers before 0.6.0. */
-  readonly Effects?: readonly PlanEffect[];
+  readonly Effects: readonly PlanEffect[];
 }
 
 /** A change to an object of a stack. */

@@ -13,7 +13,6 @@ import { askerOf } from "../store/asker.ts";
 import { limitedTeam } from "../store/quota.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
-import { STACK_FIELD } from "../store/unstorable.ts";
 import { readView, bindCalls, type ControlModules, type Rpc } from "./context.ts";
 import { formerTeamWarnings, splitOwnerWarnings, withDataAccess } from "./data-access.ts";
 import { withServiceDefaults } from "./defaults.ts";
@@ -127,7 +126,7 @@ const removeService: Rpc<"removeService"> = async ({ store }, request, call) => 
     const service = tx.view.service.resolve(request.ref);
     checkProtectionStays(tx.view, [[service.id, null]]);
     writeRemoval(tx, service);
-    if (!store.heldBack.has(STACK_FIELD)) noteRemoval(tx, [service]);
+    noteRemoval(tx, [service]);
   };
   await store.update(remove, call);
   return {};

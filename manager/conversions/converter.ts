@@ -1,8 +1,7 @@
 import { InvariantError } from "../../lib/assert.ts";
-import { sleep } from "../../lib/clock.ts";
 import type { Work } from "../../lib/faults.ts";
 import { decidedBy } from "../store/asker.ts";
-import type { WithStore } from "../store/controller.ts";
+import { runController, type WithStore } from "../store/controller.ts";
 import { isLeadershipLoss } from "../store/store.ts";
 import type { Conversion } from "./conversion.ts";
 
@@ -55,11 +54,16 @@ export class Converter {
     this.#failed = failed;
   }
 
-  /** Repeats {@link convertAll} until nothing fails any more. */
-  async retry(signal: AbortSignal): Promise<void> {
-    while (this.#failed.size > 0) {
-      await sleep(this.#modules.clock, RETRY_MS, signal);
-      await this.convertAll(signal);
-    }
+  /** Repeats {@link convertAll} while something fails, and after changes that may bring an old form back. */
+  run(signal: AbortSignal): Promise<void> {
+    const watching = this.#conversions.filter(({ watches }) => watches);
+    const act = async (inner: AbortSignal): Promise<number | undefined> => {
+      const { view } = this.#modules.store;
+      if (this.#failed.size > 0 || watching.some((one) => one.pending(view).length > 0))
+        await this.convertAll(inner);
+      return this.#failed.size > 0 ? RETRY_MS : undefined;
+    };
+    const kinds = watching.flatMap(({ watches }) => watches ?? []);
+    return runController({ kinds, act }, this.#modules, signal);
   }
 }

@@ -28,14 +28,8 @@ export const STOPS_FIRST_FIELD: FieldKey = "Task.650";
 /** `Task.lacks_room`. While it is held back, no trial is assigned to a full node, where it would then start. */
 export const LACKS_ROOM_FIELD: FieldKey = "Task.651";
 
-/** `StoreObject.stack`. While it is held back, clients deploy service by service, and keep a stack's files in configs. */
-export const STACK_FIELD: FieldKey = "StoreObject.900";
-
 /** `ClusterSpec.volume_backup`. While it is held back, a manager may not know holds of global services, so none is taken. */
 export const SWARM_BACKUP_FIELD: FieldKey = "ClusterSpec.1100";
-
-/** `StoreObject.handover`. While it is held back, a site or port changes hands at once. */
-export const HANDOVER_FIELD: FieldKey = "StoreObject.920";
 
 /**
  * Fields that managers write into users' objects: `Service.revisions`, `VirtualIp.ipv6`, `Service.traceparent`,

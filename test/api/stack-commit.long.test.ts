@@ -5,18 +5,18 @@ import { loadStack } from "../../client/compose/load.ts";
 import { deployStack, type PlannedOptions } from "../../client/stack/deploy.ts";
 import { readKeptFiles } from "../../client/stack/read-kept.ts";
 import { removeStack } from "../../client/stack/remove.ts";
-import { prepare } from "../../client/stack/prepare.ts";
 import { prepareRollback, rollBackStack } from "../../client/stack/rollback.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
 import { TEAM_LABEL } from "../../contract/api/labels.ts";
 import { WRITES_MAX, type StackWrite } from "../../contract/api/stack-record-types.ts";
 import { linked } from "../../lib/abort.ts";
 import { systemClock } from "../../lib/clock.ts";
-import { SwarmError } from "../../lib/errors.ts";
+import { hasReason, SwarmError } from "../../lib/errors.ts";
 import { make } from "../../proto/codec.ts";
 import { eventually } from "../fakes/eventually.ts";
 import { openTeamCluster, type TeamCluster } from "./team-cluster.ts";
 
+const isTooLarge = (error: unknown): boolean => hasReason(error, "too-large");
 const DENIED = { code: "denied" };
 const service = (name: string, tag: number, more = "") =>
   `  ${name}: { image: "${name}:${tag}", deploy: { replicas: 0 }, ${more} }\n`;
@@ -80,13 +80,6 @@ describe("a deployment that is stored as a whole", function () {
       return swarm.admin.request<T>(call);
     },
   });
-  /** The API of a manager before 0.6.0. */
-  const olderManager = () =>
-    intercepting(({ path }) => {
-      if (path.startsWith("/skep/v1/stacks")) throw new SwarmError("not-found", "page not found");
-    });
-  const configNames = async () =>
-    (await send(swarm.admin, "GET /configs")).map(({ Spec }) => Spec.Name).toSorted();
 
   it("leaves the old release or the new one, wherever its client is killed", async () => {
     const file = (tag: number) =>
@@ -304,58 +297,57 @@ describe("a deployment that is stored as a whole", function () {
     assert.deepEqual([record?.Name, record?.Removed ?? []], ["app", []]);
   });
 
-  it("is written in parts if it is too large, and says so", async () => {
-    const file = Array.from({ length: WRITES_MAX + 1 }, (_, at) => service(`s${at}`, 1)).join("");
-    assert.equal((await deploy(file)).filter(({ ID }) => ID !== "").length, WRITES_MAX + 1);
-    assert.match(warnings.join(), /too large to be stored at once/);
-    assert.equal(await kept(), file);
+  it("refuses too many services before any request, and too many bytes or values before any write", async () => {
+    const requests: string[] = [];
+    const api = intercepting(({ method, path }) => void requests.push(`${method} ${path}`));
+    const many = (count: number, more = "") =>
+      Array.from({ length: count }, (_, at) => service(`s${at}`, 1, more)).join("");
+    await assert.rejects(deploy(many(WRITES_MAX + 1), api), isTooLarge);
+    assert.deepEqual(requests, []);
+    const large = `  first: { image: x, secrets: [], environment: &e [A=${"x".repeat(100_000)}] }\n`;
+    await assert.rejects(deploy(large + many(40, "environment: *e"), api), isTooLarge);
+    const variables = Array.from({ length: 1_000 }, (_, at) => `V${at}=1`).join();
+    const wordy = `  first: { image: x, environment: &e [${variables}] }\n`;
+    await assert.rejects(deploy(wordy + many(30, "environment: *e"), api), isTooLarge);
+    assert.deepEqual(
+      requests.filter((one) => !/^GET |\/plan$/.test(one)),
+      [],
+    );
   });
 
-  it("takes over the configs of an earlier version, which older managers still get", async () => {
-    for (const tag of [1, 2]) await deploy(service("a", tag), olderManager());
-    assert.deepEqual(
-      [await configNames(), await recordOf()],
-      [["app.compose.2", "app.previous.1"], undefined],
-    );
-    assert.deepEqual(
-      (await deploy(service("a", 2))).map(({ Changed }) => Changed),
-      [false],
-    );
-    assert.deepEqual(await configNames(), []);
-    await rollBackStack(workOf(swarm.admin), await prepareRollback(swarm.admin, "app", false));
-    assert.deepEqual([await images(), await kept()], ["a:1", service("a", 1)]);
-  });
-
-  it("lets replicas share a directory of the project only under managers that keep them together", async () => {
-    const text = "services: { a: { image: a, volumes: [./data:/d], deploy: { replicas: 2 } } }";
-    const stack = loadStack([{ path: "c", bytes: Buffer.from(text) }], {
-      stack: "app",
-      variables: {},
-      directory: "/p",
-      profiles: [],
-      readFile: () => undefined,
-      project: { kindOf: () => "missing", filesIn: () => [] },
+  it("removes a stack that has more services than one deployment can write", async () => {
+    const template = make("ServiceSpec", { mode: "replicated", replicated: { replicas: 0 } });
+    await swarm.cluster.store.update((tx) => {
+      for (let at = 0; at <= WRITES_MAX; at++) {
+        const annotations = { name: `app_s${at}`, labels: specOf("").Labels };
+        tx.create("service", make("Service", { id: `s${at}`, spec: { ...template, annotations } }));
+      }
     });
-    const plan = (api: Api) => prepare(workOf(api), stack, { resolveImage: "never" });
-    await assert.rejects(plan(olderManager()), /cannot share \.\/data while a manager runs/);
-    assert.equal((await plan(swarm.admin)).services[0]?.spec.Mode?.Replicated?.Replicas, 2);
+    await assert.rejects(deploy(service("a", 1), swarm.admin, { prune: true }), isTooLarge);
+    await removeStack(workOf(swarm.admin), "app", true);
+    assert.equal((await services()).length, 0);
   });
 
-  it("shows its record to clients before 0.6.0 as configs, which they can replace and remove", async () => {
-    const red = await swarm.as("operator", "red");
-    for (const tag of [1, 2]) await deploy(service("a", tag), red);
-    const older: Api = {
-      ...red,
-      request: (call) =>
-        call.path.startsWith("/skep/v1/stacks")
-          ? Promise.reject(new SwarmError("not-found", "they do not know the route"))
-          : red.request({ ...call, headers: { ...call.headers, "User-Agent": "" } }),
-    };
-    assert.equal(await kept(older), service("a", 2));
-    await rollBackStack(workOf(older), await prepareRollback(older, "app", false));
-    assert.deepEqual([await images(), await kept(red), warnings], ["a:1", service("a", 1), []]);
-    await deploy(service("a", 3), red);
-    await removeStack(workOf(older), "app", true);
-    assert.deepEqual([await configNames(), await recordOf()], [[], undefined]);
+  it("shortens the histories of its services if it does not fit otherwise, and can be rolled back", async () => {
+    const file = (tag: number) =>
+      `  s: { image: "s:${tag}", deploy: { replicas: 0 }, environment: &e [A=${"x".repeat(6_000)}] }\n` +
+      Array.from({ length: 79 }, (_, at) => service(`s${at}`, tag, "environment: *e")).join("");
+    const revisions = () => swarm.cluster.store.view.service.resolve("app_s").revisions.length;
+    const counts: number[] = [];
+    for (let tag = 1; tag <= 7; tag++) {
+      await deploy(file(tag));
+      counts.push(revisions());
+    }
+    assert.deepEqual([counts, warnings.length], [[0, 2, 3, 4, 5, 6, 2], 1]);
+    await rollBackStack(workOf(swarm.admin), await prepareRollback(swarm.admin, "app", false));
+    assert.equal(await kept(), file(6));
+  });
+
+  it("is refused by a server without records, before any write", async () => {
+    const docker = intercepting(({ path }) => {
+      if (path.startsWith("/skep/")) throw new SwarmError("not-found", "page not found");
+    });
+    await assert.rejects(deploy(service("a", 1), docker), { code: "failed-precondition" });
+    assert.equal((await services()).length, 0);
   });
 });

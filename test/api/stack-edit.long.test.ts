@@ -19,7 +19,6 @@ import { readStackObjects } from "../../client/stack/stack-objects.ts";
 import type { StackWork } from "../../client/stack/steps.ts";
 import { linked } from "../../lib/abort.ts";
 import { systemClock } from "../../lib/clock.ts";
-import { STACK_FILES_LABEL } from "../../contract/api/labels.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import type { StackRequest } from "../../contract/api/stack-types.ts";
 import { openTeamCluster, type TeamCluster } from "./team-cluster.ts";
@@ -315,12 +314,10 @@ secrets: { pw: { file: secrets/pw.txt } }`);
     await deploy(PLAIN);
     const { Versions: _, ...kept } = JSON.parse(await record());
     const Labels = { "com.docker.stack.namespace": name };
-    await send(api, "POST /configs/create", {
-      body: {
-        Name: `${name}.compose.2`,
-        Labels: { ...Labels, [STACK_FILES_LABEL]: "2" },
-        Data: btoa(JSON.stringify(kept)),
-      },
+    const { Record } = await send(api, "GET /skep/v1/stacks/:name", { name });
+    await send(api, "POST /skep/v1/stacks/:name/commit", {
+      name,
+      body: { Version: Record!.Version, Record: { ...Record, Files: JSON.stringify(kept) } },
     });
     await send(api, "POST /secrets/create", {
       body: { Name: `${name}_password.2`, Labels, Data: btoa("new") },

@@ -102,15 +102,10 @@ describe("the files of a project", function () {
     assert.match(await rig.up(WEB + declared, "--plan"), /db.sqlite3 is copied into the volume/);
   });
 
-  it("stay plain copies while a node is too old for more, but do not go back to that", async () => {
+  it("stay plain copies where a Docker Engine is too old for a file of a volume", async () => {
     await describeWorker({ engineVersion: "20.10.24" });
     assert.match(await rig.up(WEB + db()), /shop_db has plain .* has Docker Engine 20\.10\.24/);
     assert.equal(await rig.mounts(), "shop_web");
-    await describeWorker({ labels: { "skep.version": "0.4.0" } });
-    assert.match(
-      await rig.up(WEB + WEB.replace("web:", "new:")),
-      /shop_new has plain .* runs Skep 0\.4\.0/,
-    );
     assert.equal(await rig.labels("skep.writable-secrets"), 'shop_web=["/site.conf"]');
   });
 

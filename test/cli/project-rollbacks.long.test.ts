@@ -1,10 +1,8 @@
 import assert from "node:assert/strict";
 import { planRollback } from "../../client/stack/planner/rollback.ts";
-import { prepareRollback, rollBackStack } from "../../client/stack/rollback.ts";
 import type { NodeVolume } from "../../contract/api/data-types.ts";
 import { COMPOSE_LABEL } from "../../contract/api/labels.ts";
 import { IMAGE_PATH_LABEL, imageVolumeName } from "../../contract/image-volume.ts";
-import { systemClock } from "../../lib/clock.ts";
 import { answering, openProjectRig, type ProjectRig } from "./project-rig.ts";
 
 const DATA = "/var/lib/postgresql/data";
@@ -113,30 +111,6 @@ describe("the rollback of a project", function () {
     assert.match(await rollBack("", 1), /shop_db would start empty/);
     await rig.fill("shop_dir.data", "shop_db");
     await rollBack("", 0);
-  });
-
-  it("says how far it got if a write is refused after others", async () => {
-    const web = (port: number) =>
-      `  web: { image: web, ports: ["${port}:80"], depends_on: [app] }\n`;
-    const app = (tag: number) => `  app: { image: "app:${tag}" }\n`;
-    await rig.up(app(1) + web(8080));
-    await rig.up(`${app(2) + web(8081)}  new: { image: new, ports: ["8080:80"] }`);
-    const warnings: string[] = [];
-    const work = {
-      api: rig.admin,
-      clock: systemClock,
-      signal: new AbortController().signal,
-      onWarning: (text: string) => void warnings.push(text),
-      onStep() {},
-    };
-    const planned = await prepareRollback(rig.admin, "shop", true);
-    const oneByOne = { ...planned, recorded: { ...planned.recorded, canStore: false } };
-    await rig.swarm("service update -d --no-resolve-image --env-add A=1 shop_web");
-    await assert.rejects(rollBackStack(work, oneByOne, true), /shop was only partly rolled back: /);
-    assert.deepEqual(warnings.slice(-2), [
-      "Removed before the failure: shop_new.",
-      "Written before the failure: shop_app.",
-    ]);
   });
 
   it("names the data of a service that it removes", async () => {

@@ -3,11 +3,11 @@ import { send, type Call } from "../../client/api.ts";
 import { listServices } from "../../client/calls/services.ts";
 import { prepareRollback, rollBackStack } from "../../client/stack/rollback.ts";
 import { systemClock } from "../../lib/clock.ts";
-import { make } from "../../proto/codec.ts";
-import { NodeRole, TaskState } from "../../proto/generated.ts";
-import { STORABLE } from "../../proto/storable.ts";
+import { silentLog } from "../../lib/log.ts";
+import { CONVERSIONS } from "../../manager/conversions/conversions.ts";
+import { Converter } from "../../manager/conversions/converter.ts";
+import { TaskState } from "../../proto/generated.ts";
 import { eventually } from "../fakes/eventually.ts";
-import { aNode } from "../fakes/objects.ts";
 import { openReleaseRig, QUICK, type ReleaseRig } from "./release-rig.ts";
 
 const PREVIOUS_LABELS = { "com.docker.stack.namespace": "app", "skep.stack-files": "previous" };
@@ -33,24 +33,13 @@ describe("swarm stack rollback", function () {
       .map(({ TaskTemplate }) => TaskTemplate.ContainerSpec?.Image ?? "")
       .toSorted()
       .join(" ");
+  const convert = () =>
+    new Converter(CONVERSIONS, {
+      store: rig.cluster.store,
+      clock: systemClock,
+      log: silentLog,
+    }).convertAll(new AbortController().signal);
   const kept = async () => (await rig.swarm("stack cat app")).replace("services:\n", "");
-
-  it("changes nothing while another manager could not store that a job is skipped", async () => {
-    const file = (tag: number) => service("db", tag) + job("migrate", tag);
-    await rig.deploy(file(1));
-    await rig.deploy(file(2));
-    const storable = STORABLE.split(" ")
-      .filter((key) => key !== "JobStatus.3")
-      .join(" ");
-    const older = aNode("older", {
-      role: NodeRole.MANAGER,
-      spec: make("NodeSpec", { desiredRole: NodeRole.MANAGER }),
-      description: make("NodeDescription", { storable }),
-    });
-    await rig.cluster.store.update((tx) => tx.create("node", older));
-    assert.match(await rig.swarm("stack rollback app", 1), /a manager is older than 0.5.0/);
-    assert.equal(await images(), "db:2 migrate:2");
-  });
 
   it("undoes what the last deployment changed, and nothing else", async () => {
     const file = (web: number, db: number) =>
@@ -208,10 +197,11 @@ describe("swarm stack rollback", function () {
       body: { Version: Record!.Version, Record: { Previous: atob(Data) } },
     });
     assert.match(await rig.swarm("stack rollback app", 1), /app_db would be removed, but is older/);
-    // Nor does an admin vouch for the config of an earlier version by taking it over.
+    // Nor do the leader and an admin vouch for a config by converting it and deploying afterwards.
     await send(other, "POST /configs/create", {
       body: { Name: "app.previous.9", Labels: PREVIOUS_LABELS, Data: btoa(`${atob(Data)} `) },
     });
+    await convert();
     assert.match(await rig.swarm("stack rollback app", 1), /app_db would be removed, but is older/);
     await rig.deploy(service("db", 1));
     assert.equal(await rig.swarm("config ls -q"), "");
@@ -276,6 +266,7 @@ describe("swarm stack rollback", function () {
       Data: btoa('{"Format":2,"Services":[]}'),
     };
     await send(rig.admin, "POST /configs/create", { body });
+    await convert();
     assert.match(await rig.swarm("stack rollback app", 1), /written by a newer version/);
   });
 });

@@ -138,7 +138,7 @@ volumes: { rows: {} }
     await succeeds(...deploy);
     files["compose.yaml"] = `services: { web: { image: y, ${keys}: 8m } }`;
     const said =
-      /^Service app_web gets settings from keys .* ignore: Privileges.NoNewPrivileges false → true; Resources.Limits.MemoryBytes 8388608; Resources.MemorySwappiness 0; RestartPolicy.Condition none\. /;
+      /^Service app_web gets settings from keys .* ignores: Privileges.NoNewPrivileges false → true; Resources.Limits.MemoryBytes 8388608; Resources.MemorySwappiness 0; RestartPolicy.Condition none\. /;
     assert.match((await swarm(...deploy, "--plan")).err, said);
     assert.match((await swarm(...deploy)).err, said);
     assert.equal(await succeeds("stack", "diff", "app"), "Nothing would change.\n");

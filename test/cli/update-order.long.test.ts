@@ -1,12 +1,9 @@
 import assert from "node:assert/strict";
-import type { Call } from "../../client/api.ts";
-import { openApi } from "../../client/transport/open-api.ts";
 import { IMAGE_PATH_LABEL } from "../../contract/image-volume.ts";
 import { isWanted, stateOf } from "../../model/task-state.ts";
 import { make } from "../../proto/codec.ts";
 import { TaskState, type Task } from "../../proto/generated.ts";
 import { eventually } from "../fakes/eventually.ts";
-import type { World } from "./harness.ts";
 import { openProjectRig, type ProjectRig } from "./project-rig.ts";
 
 const UPLOADS = 'volumes: ["./up:/up"]';
@@ -118,23 +115,6 @@ describe("the order of a release in Compose mode", function () {
     assert.equal(await startingFirst(), "shop_web");
     await rig.up(site("web"), "--prune --yes");
     assert.equal(await startingFirst(), "");
-  });
-
-  it("is stop-first while the managers cannot record who chose it", async () => {
-    const connect: World["connect"] = async (endpoint, signal) => {
-      const api = await openApi(endpoint, signal);
-      const request = async <T>(call: Call): Promise<T> => {
-        const answer = await api.request<T>(call);
-        return call.path === "/skep/v1/stacks/shop" ? { ...answer, CanStore: false } : answer;
-      };
-      return { ...api, request };
-    };
-    const file = site("web") + service("worker", UPLOADS);
-    await rig.up(file);
-    await run(2);
-    const flags = "--force-recreate --plan";
-    assert.match(await rig.up(file, flags), /→ start-first/);
-    assert.doesNotMatch(await rig.up(file, flags, 0, { connect }), /→ start-first/);
   });
 
   it("counts builds as one image, whatever their services depend on", async () => {

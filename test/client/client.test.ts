@@ -168,17 +168,19 @@ secrets: { key: { environment: KEY } }`;
   });
 
   it("reads kept files of format 1, and refuses other formats", async () => {
-    const keep = (version: number, text: string) => {
-      const Labels = { "com.docker.stack.namespace": "old", "skep.stack-files": `${version}` };
-      const body = { Name: `old.compose.${version}`, Labels, Data: btoa(text) };
-      return client.api.request({ method: "POST", path: "/configs/create", body });
+    await client.deployStack(await load("services: { web: { image: x } }"), NEVER);
+    const name = "app";
+    const keep = async (Files: string) => {
+      const { Record } = await client.send("GET /skep/v1/stacks/:name", { name });
+      const body = { Version: Record!.Version, Record: { Files } };
+      await client.send("POST /skep/v1/stacks/:name/commit", { name, body });
     };
-    await keep(1, '{"Format":1,"Files":[{"Path":"compose.yaml","Data":"c2VydmljZXM6Cg=="}]}');
-    assert.deepEqual(await client.stackFiles("old"), [
+    await keep('{"Format":1,"Files":[{"Path":"compose.yaml","Data":"c2VydmljZXM6Cg=="}]}');
+    assert.deepEqual(await client.stackFiles(name), [
       { Path: "compose.yaml", Data: btoa("services:\n") },
     ]);
-    await keep(2, '{"Format":3,"Files":[]}');
-    await assert.rejects(client.stackFiles("old"), /written by a newer version/);
+    await keep('{"Format":3,"Files":[]}');
+    await assert.rejects(client.stackFiles(name), /written by a newer version/);
   });
 
   it("writes nothing of a stack that has errors, and names the line of each", async () => {

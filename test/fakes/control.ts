@@ -471,7 +471,7 @@ export class FakeControl implements Partial<ControlApi> {
   listDataOperations: ControlApi["listDataOperations"] = async () => ({ operations: [] });
   listStacks: ControlApi["listStacks"] = async () => ({
     stacks: [],
-    canStore: false,
+    canStore: true,
     handovers: [],
   });
 

@@ -109,6 +109,8 @@ for (const release of ["0.5.0", "0.6.0"] as const)
       await eventually("it leads", () => node.member?.manager?.isLeading);
       await assertRows("first second unsaved");
 
+      assert.equal(await swarm("config ls -q --filter label=skep.stack-files"), "");
+      assert.equal(await swarm("stack cat wiki"), fs.readFileSync(compose, "utf8"));
       const spec = (): Promise<string> =>
         swarm("service inspect --format '{{json .Spec}}' wiki_db");
       const before = await spec();
@@ -129,6 +131,7 @@ for (const release of ["0.5.0", "0.6.0"] as const)
       await swarm(`backup offsite restore ${access()} ${OWN_ADDRESS_FLAGS.join(" ")}`);
       await assertRows("first second");
 
+      assert.equal(await swarm("stack cat wiki"), fs.readFileSync(compose, "utf8"));
       const inherited = await sets();
       assert.equal(inherited.length, 2);
       await swarm("backup create wiki_db");

@@ -5,13 +5,11 @@ import { OverlayBooks } from "../../manager/dispatcher/networks/overlay-books.ts
 import { runHandovers } from "../../manager/handovers.ts";
 import { ORCHESTRATORS } from "../../manager/orchestrator/orchestrators.ts";
 import { hostsOf, proxyOf } from "../../manager/sites/site-lookup.ts";
-import { HANDOVER_FIELD } from "../../manager/store/unstorable.ts";
 import { HANDOVER_MS_MAX } from "../../model/handover.ts";
 import { isOnNode, isWanted, stateOf } from "../../model/task-state.ts";
 import { make, type Fields } from "../../proto/codec.ts";
 import {
   NodeAvailability,
-  NodeRole,
   PublishMode,
   TaskState,
   UpdateConfigFailureAction,
@@ -21,11 +19,8 @@ import {
   type ServiceSpec,
   type StackWrite,
 } from "../../proto/generated.ts";
-import { STORABLE } from "../../proto/storable.ts";
-import { aNode } from "../fakes/objects.ts";
 import type { Fate } from "../fakes/scripted-agents.ts";
 import { errorWith } from "../assert-error.ts";
-import { aMember } from "./control/harness.ts";
 import { Harness } from "./orchestrator/harness.ts";
 import { imageOf, taskWith, volume } from "./stop-rule/cluster.ts";
 
@@ -417,20 +412,6 @@ for (const [kind, at] of [
       await api.createService(make("CreateServiceRequest", { spec }), call);
       await harness.clock.advance(5_000);
       assert.deepEqual([alive(), writersMax], [["db", "stuck"], 1]);
-    });
-
-    it("changes hands at once while a manager cannot store a hand-over", async () => {
-      const storable = STORABLE.replace(HANDOVER_FIELD, "").replace("  ", " ");
-      const older = aNode("older", {
-        role: NodeRole.MANAGER,
-        spec: make("NodeSpec", { availability: NodeAvailability.DRAIN }),
-        description: make("NodeDescription", { storable }),
-      });
-      harness.raft.members = [aMember(2, "older")];
-      await harness.store.update((tx) => tx.create("node", older));
-      await begin(service("web", "old", at(81)));
-      await deploy(service("front", "slow", at(81)));
-      assert.deepEqual(await minute(81), ["nobody > slow"]);
     });
 
     it("does not let a team keep more and more removed services beside its quota", async () => {

@@ -6,7 +6,6 @@ import { effectsOf } from "../../client/stack/planner/effects.ts";
 import { readDeployed } from "../../client/stack/record.ts";
 import { STACK_LABEL } from "../../contract/api/labels.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
-import { WRITES_MAX } from "../../contract/api/stack-record-types.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { troublesIn } from "../../manager/node-storage/records/troubles.ts";
 import type { StoreView } from "../../manager/store/tables.ts";
@@ -259,39 +258,27 @@ describe("replicas that share data", () => {
       assert.deepEqual(await places(project, "app"), [first, first]);
     });
 
-    for (const canStore of [false, true])
-      story(
-        `keep their name with a separate ${mount.Type} ${canStore ? "in a very large stack" : "under an older manager"}`,
-        async (project) => {
-          const own = (Name: string) => ({ ...web(2, { [STACK_LABEL]: "shop" }), Name });
-          await divide(project, own("web"));
-          const { api, cluster } = project;
-          const { present, recorded } = await readDeployed(api, "shop");
-          const others = Array.from({ length: canStore ? WRITES_MAX : 0 }, (_, at) =>
-            service(`s${at}`, mount),
-          );
-          const { signal } = new AbortController();
-          const commit = commitStack(
-            { api, clock: systemClock, signal, onWarning() {} },
-            {
-              stack: "shop",
-              present,
-              recorded: { ...recorded, canStore },
-              writes: [own("app"), ...others].map((spec) => ({ spec, service: undefined })),
-              removed: present.services,
-              record: {},
-              isRelease: true,
-              conflict: deploymentConflict("shop"),
-            },
-          );
-          const isTold = canStore || mount.Type === "volume";
-          await assert.rejects(
-            commit,
-            isTold ? /: the replicas of web have separate copies/ : /do not tell whether/,
-          );
-          assert.equal(cluster.view.service.named("web").size, 1);
+    story(`keep their name with a separate ${mount.Type} in a deployment`, async (project) => {
+      const own = (Name: string) => ({ ...web(2, { [STACK_LABEL]: "shop" }), Name });
+      await divide(project, own("web"));
+      const { api, cluster } = project;
+      const { present, recorded } = await readDeployed(api, "shop");
+      const { signal } = new AbortController();
+      const commit = commitStack(
+        { api, clock: systemClock, signal, onWarning() {} },
+        {
+          stack: "shop",
+          recorded,
+          writes: [{ spec: own("app"), service: undefined }],
+          removed: present.services,
+          record: {},
+          isRelease: true,
+          conflict: deploymentConflict("shop"),
         },
       );
+      await assert.rejects(commit, /the replicas of web have separate copies/);
+      assert.equal(cluster.view.service.named("web").size, 1);
+    });
 
     story(`keep their name with a separate ${mount.Type} after a removal`, async (project) => {
       const own = (Name: string) => ({ ...web(2, { [STACK_LABEL]: "shop" }), Name });

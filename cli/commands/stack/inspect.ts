@@ -1,5 +1,5 @@
 import { readJson } from "../../../client/stack/kept-files.ts";
-import { isSetting } from "../../../client/stack/planner/settings.ts";
+import { isSetting } from "../../../contract/stack-settings.ts";
 import { nameOf, usesOf } from "../../../client/stack/planner/storage.ts";
 import { readDeployed } from "../../../client/stack/record.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
@@ -35,7 +35,7 @@ export function addStackInspect(parent: SwarmCommand, context: Context): void {
     if (!record)
       throw new SwarmError(
         "not-found",
-        `stack ${name} has no record. It gets one when swarm deploys it and all managers are 0.6.0 or later. Next: swarm stack ls`,
+        `stack ${name} has no record. It gets one when swarm deploys it. Next: swarm stack ls`,
       );
     const { Name, IsCompose, Releases, Volumes, Notices, Removed = [] } = record;
     const origins = new Map(services.map((one) => [one.Name, one]));

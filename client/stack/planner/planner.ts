@@ -15,7 +15,7 @@ import { ALL_VOLUMES, OpenQuestions, writerQuestions } from "./questions.ts";
 import { findPassings } from "./replacements.ts";
 import { returningProtection } from "./returning-protection.ts";
 import { checkNewVolumes, checkPassings, continuedLater } from "./selection.ts";
-import { isSetting } from "./settings.ts";
+import { isSetting } from "../../../contract/stack-settings.ts";
 import { byName, contentOf, nameOf, sourcesOf } from "./storage.ts";
 import { findTwins, type Twins } from "./twins.ts";
 import { withUpdateOrders } from "./update-order.ts";
@@ -69,7 +69,7 @@ function copiesOf(facts: Facts, stack: Stack, { data = {} }: Wishes): readonly P
   return [...directories, ...uploads];
 }
 
-/** A stack that an earlier version has removed has no record, but its directories' volumes show by their names. */
+/** A removed stack may have no record, but its directories' volumes show by their names. */
 function forgottenServices({ stack, live, removed, volumes = [] }: Facts): readonly ServiceSpec[] {
   if (live.length + removed.length > 0 || !stack.compose) return [];
   return volumes

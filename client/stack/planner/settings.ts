@@ -13,6 +13,7 @@ import {
   SITES,
 } from "../../../contract/sites/site-option.ts";
 import { SERVICE_OPTIONS } from "../../../contract/options/table.ts";
+import { GIVEN_SITES_LABEL, isBackupLabel, isSiteLabel } from "../../../contract/stack-settings.ts";
 import { failedPrecondition, invalid, messageOf } from "../../../lib/errors.ts";
 import { isJobSpec } from "../../calls/services.ts";
 import type { Stack } from "../../compose/load.ts";
@@ -23,28 +24,18 @@ import { versionOf } from "../file-versions.ts";
 import { hostAccessChange } from "../host-access.ts";
 import { nameOf, usesOf } from "./storage.ts";
 
-/** A copy of `skep.https`, if that came from the command line. The `swarm` of 0.5.0 keeps a site by it. */
-export const GIVEN_SITES_LABEL = "com.docker.stack.https";
-
 export const BACKUP_LABEL = "skep.backup.schedule";
 export const NO_BACKUP_LABEL = "skep.backup.none";
 const COMMAND_LABELS = ["skep.backup.command", "skep.backup.check"];
 
-const isSiteLabel = (label: string): boolean => /^skep\.https(\.|$)/.test(label);
 export const isProtection = (label: string): boolean =>
   [PASSWORD_LABEL, ALLOW_LABEL].includes(label);
-const isBackupLabel = (label: string): boolean => label.startsWith("skep.backup.");
 
 /** The labels with the password and the ranges that the service has. */
 export const protectionOf = (spec: ServiceSpec | undefined): readonly string[] =>
   Object.entries(spec?.Labels ?? {}).flatMap(([label, value]) =>
     value && isProtection(label) ? label : [],
   );
-
-/** Whether a label can be set beside the files. */
-export function isSetting(label: string): boolean {
-  return isSiteLabel(label) || isBackupLabel(label);
-}
 
 /** `shop.example.com/api` for `shop.example.com/api:8000`. */
 const siteOf = (entry: string): string => entry.toLowerCase().replace(/\/?:\d+$/, "");

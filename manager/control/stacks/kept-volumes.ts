@@ -21,6 +21,6 @@ export function checkKeptVolumes(view: StoreView, { service, stored, isRollback 
   if (kept)
     throw failedPrecondition(
       `service ${nameOf(service)} would get an empty volume ${kept.name}, because stack ${stack.id} keeps that data in the volume ` +
-        `${kept.volume}: deploy it with swarm 0.6.0 or later, or mount that volume`,
+        `${kept.volume}: deploy it with the swarm command, or mount that volume`,
     );
 }

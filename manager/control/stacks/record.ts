@@ -6,19 +6,18 @@ import {
   TEAM_LABEL,
 } from "../../../contract/api/labels.ts";
 import { imagesOf } from "../../../model/containers.ts";
-import { labelOf, nameOf, ownerOf } from "../../../model/owner.ts";
+import { labelOf, nameOf, ownerOf, type Annotated } from "../../../model/owner.ts";
 import { storageOf } from "../../../model/data/task-storage.ts";
 import { allOf } from "../../../model/workload.ts";
 import { codec, make } from "../../../proto/codec.ts";
 import type {
   Annotations,
-  Config,
   Service,
   ServiceSpec,
   Stack,
   StackService,
   StackSpec,
-  StackWriter,
+  StackRelease,
 } from "../../../proto/generated.ts";
 import { rememberedSpec } from "../../../model/site-protection.ts";
 import type { StoreView } from "../../store/tables.ts";
@@ -33,10 +32,14 @@ export function servicesOf(view: StoreView, stack: string): readonly Service[] {
   return [...view.service.by("stack", stack)];
 }
 
-const isInComposeMode = ({ spec }: Service): boolean => labelOf(spec, COMPOSE_LABEL) === "true";
+export const isInComposeMode = ({ spec }: Service): boolean =>
+  labelOf(spec, COMPOSE_LABEL) === "true";
 
 /** The labels that all services have. Whoever is limited to one of them can access the whole stack, and so its record. */
-function annotationsOf(name: string, services: readonly Service[]): Annotations {
+export function annotationsOf(
+  name: string,
+  services: readonly { readonly spec: Annotated | null }[],
+): Annotations {
   const common = Object.entries(services[0]?.spec?.annotations?.labels ?? {}).filter(
     ([key, value]) =>
       (key === TEAM_LABEL || key === STACK_LABEL || !/^(?:skep|com\.docker)\./.test(key)) &&
@@ -113,20 +116,20 @@ export interface Deployment {
   readonly present: readonly Service[];
   readonly services: readonly Service[];
   readonly gone: readonly Service[];
-  /** The configs of an earlier version that the record replaces. */
-  readonly configs: readonly Config[];
   readonly isRelease: boolean;
   readonly person: string;
   readonly timeMs: number;
 }
 
-/** Taking over a config does not vouch for its content. */
-function writerOf({ spec, configs, person, timeMs }: Deployment): StackWriter {
-  const text = Buffer.from(spec.previous);
-  const config = configs.find((one) => one.spec && text.equals(one.spec.data));
-  if (!config) return make("StackWriter", { timeMs, person });
-  const origin = { configId: config.id, configName: nameOf(config) };
-  return make("StackWriter", { timeMs: config.meta?.createdAtMs ?? 0, ...origin });
+/** The releases of `stack`, and one more with the images of `services`. */
+export function withRelease(
+  { releases }: Stack,
+  services: readonly Service[],
+  origin: Pick<StackRelease, "timeMs" | "person">,
+): readonly StackRelease[] {
+  const images = [...new Set(services.flatMap((one) => imagesOf(one.spec?.task)))].toSorted();
+  const release = { number: (releases.at(-1)?.number ?? 0) + 1, ...origin, images };
+  return [...releases, release].slice(-RELEASES_MAX);
 }
 
 /**
@@ -155,8 +158,6 @@ export function deployedRecord(
 ): Stack {
   const { name, spec, services, gone, isRelease, person, timeMs } = deployment;
   const stack = before ?? make("Stack", { id: name });
-  const images = [...new Set(services.flatMap((one) => imagesOf(one.spec?.task)))].toSorted();
-  const release = { number: (stack.releases.at(-1)?.number ?? 0) + 1, timeMs, person, images };
   // A service that is back, under its name or another, has taken over what its entry remembered.
   const live = new Map(services.map((one) => [nameOf(one), one]));
   const known = new Map(stack.spec?.services.map((one) => [one.name, one.formerNames]));
@@ -188,9 +189,11 @@ export function deployedRecord(
       notices,
     },
     releases:
-      isRelease || !before ? [...stack.releases, release].slice(-RELEASES_MAX) : stack.releases,
+      isRelease || !before ? withRelease(stack, services, { timeMs, person }) : stack.releases,
     ...withRemoved(stack, removed, gone),
-    ...(spec.previous !== stack.spec?.previous && { previousWriter: writerOf(deployment) }),
+    ...(spec.previous !== stack.spec?.previous && {
+      previousWriter: make("StackWriter", { timeMs, person }),
+    }),
   };
 }
 
@@ -223,7 +226,7 @@ export function noteRemoval(tx: Transaction, gone: readonly Service[]): void {
   if (name === "") return;
   const stored = tx.view.stack.get(name);
   const isCompose = gone.some(isInComposeMode);
-  // Only in Compose mode does a stack that an earlier version has deployed need a record from here on.
+  // Only in Compose mode does a stack without a record need one from here on.
   if (!stored && !isCompose) return;
   const services = servicesOf(tx.view, name);
   const annotations = annotationsOf(name, services);

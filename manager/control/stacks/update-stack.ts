@@ -1,7 +1,14 @@
 /** Stores a deployment as a whole: the services of a stack and its record change in one transaction, or not at all. */
-import { STACK_FILES_LABEL, STACK_LABEL } from "../../../contract/api/labels.ts";
+import { STACK_LABEL } from "../../../contract/api/labels.ts";
 import { RECORD_TEXT_BYTES_MAX, WRITES_MAX } from "../../../contract/api/stack-record-types.ts";
-import { failedPrecondition, invalid, isSwarmError, SwarmError } from "../../../lib/errors.ts";
+import { stackConfigOf, unconvertedStack } from "../../../contract/stack-configs.ts";
+import {
+  failedPrecondition,
+  hasReason,
+  invalid,
+  isSwarmError,
+  SwarmError,
+} from "../../../lib/errors.ts";
 import { DOCKER_TEXTS } from "../../../model/docker-texts.ts";
 import { labelOf, nameOf, type Annotated } from "../../../model/owner.ts";
 import { endedProtectionOf } from "../../../model/site-protection.ts";
@@ -19,7 +26,6 @@ import { leavesData } from "../../store/stack-data.ts";
 import { versionOf } from "../../store/table.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
-import { HANDOVER_FIELD, STACK_FIELD } from "../../store/unstorable.ts";
 import { checkVersion, readView, type ControlModules, type Rpc } from "../context.ts";
 import { formerTeamWarnings, splitOwnerWarnings } from "../data-access.ts";
 import { hasLabel } from "../filter.ts";
@@ -37,6 +43,9 @@ import { passingPorts, viewAtEnd, type EndState } from "./end-state.ts";
 import { withoutOutdated } from "./outdated.ts";
 import { deployedRecord, noteRemoval, servicesOf } from "./record.ts";
 import { checkSeparateCopies } from "./separate-copies.ts";
+
+/** The new revision, and the one that a rollback returns to. */
+const REVISIONS_MIN = 2;
 
 /** Whether a caller who is limited to `label` may access the object. */
 function isWithin(label: string, { spec }: { readonly spec: Annotated | null }): boolean {
@@ -56,7 +65,7 @@ export const listStacks: Rpc<"listStacks"> = async (
       .filter((stack) => isWithin(label, stack))
       .map((stack) => withoutOutdated(view, stack, nowMs)),
     handovers: handoverTexts(view, name, (receiver) => isWithin(label, receiver)),
-    canStore: !modules.store.heldBack.has(STACK_FIELD),
+    canStore: true,
   };
 };
 
@@ -119,16 +128,14 @@ function writeRecord(
   if (services.length === 0 || ![...present, ...services].every((one) => isWithin(label, one)))
     return false;
   const gone = present.filter(({ id }) => end.get(id) === null);
-  // Earlier versions kept the files and the previous release in configs. The caller has taken them over.
-  const configs = [...view.config.all()].filter(
-    (config) =>
-      labelOf(config.spec, STACK_LABEL) === name &&
-      labelOf(config.spec, STACK_FILES_LABEL) !== "" &&
-      isWithin(label, config) &&
-      view.service.by("config", config.id).size === 0,
-  );
-  for (const config of configs) tx.remove("config", config);
-  const deployment = { name, spec, present, services, gone, configs, isRelease, person, timeMs };
+  // A later conversion could not tell what in the record is outdated.
+  for (const config of view.config.all())
+    if (
+      stackConfigOf(nameOf(config), config.spec?.annotations?.labels)?.stack === name &&
+      isWithin(label, config)
+    )
+      throw unconvertedStack(name, nameOf(config));
+  const deployment = { name, spec, present, services, gone, isRelease, person, timeMs };
   const record = deployedRecord(view, isForeign ? undefined : stored, deployment);
   if (stored) tx.update("stack", { ...record, meta: stored.meta });
   else tx.create("stack", record);
@@ -175,8 +182,7 @@ function deploy(
     const writer = { modules, call, view: viewAtEnd(view, end, draft.service.id) };
     return about(nameOf(draft.service), () => writeDraft(tx, draft, writer));
   });
-  if (!modules.store.heldBack.has(HANDOVER_FIELD))
-    beginHandovers(tx, viewAtEnd(view, end), name, modules.clock.now());
+  beginHandovers(tx, viewAtEnd(view, end), name, modules.clock.now());
   const origin = { end, person: call.caller.person ?? "", timeMs: modules.clock.now() };
   return {
     serviceIds: steps.map((step) => subjectOf(step).id),
@@ -191,6 +197,16 @@ function deploy(
   };
 }
 
+/** The transaction carries all revisions of each service that gets a new one. */
+function dropOldRevisions(tx: Transaction): void {
+  for (const change of tx.changes) {
+    if (change.kind !== "service" || change.action !== "update") continue;
+    const { id, revisions } = change.object;
+    if (revisions !== tx.view.service.get(id)?.revisions)
+      tx.update("service", { ...change.object, revisions: revisions.slice(-REVISIONS_MIN) });
+  }
+}
+
 export const updateStack: Rpc<"updateStack"> = async (modules, request, call) => {
   const { name, spec, writes } = request;
   const details = { reason: "too-large" } as const;
@@ -203,7 +219,18 @@ export const updateStack: Rpc<"updateStack"> = async (modules, request, call) =>
   )
     throw invalid(`the files of a stack may have ${RECORD_TEXT_BYTES_MAX >> 10} KiB at most`);
   if (name === "") throw invalid("a stack needs a name");
-  return retryOnConflict(() =>
-    modules.store.update((tx) => deploy(tx, modules, request, call), call),
-  );
+  const store = (build: (tx: Transaction) => UpdateStackResponse): Promise<UpdateStackResponse> =>
+    retryOnConflict(() => modules.store.update(build, call));
+  try {
+    return await store((tx) => deploy(tx, modules, request, call));
+  } catch (error) {
+    if (!hasReason(error, "too-large")) throw error;
+    // Otherwise a stack that fits at first would outgrow the transaction by being deployed again and again.
+    return store((tx) => {
+      const done = deploy(tx, modules, request, call);
+      dropOldRevisions(tx);
+      const warning = `stack ${name} is so large that its changed services keep only their last ${REVISIONS_MIN} revisions`;
+      return { ...done, warnings: [...done.warnings, warning] };
+    });
+  }
 };

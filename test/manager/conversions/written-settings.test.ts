@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { writtenIn } from "../../client/stack/written-settings.ts";
+import { writtenIn } from "../../../manager/conversions/written-settings.ts";
 
 const LABEL = "skep.backup.schedule";
 
