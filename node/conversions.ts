@@ -7,7 +7,7 @@
  */
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import type { SavedMembership } from "./state-dir.ts";
+import type { HostPort } from "../lib/host-port.ts";
 
 /**
  * Interrupted writes of 0.1.0. They may hold the node's key in clear, and the key store, which removes its own
@@ -21,11 +21,17 @@ export async function convertStateDir(stateDir: string): Promise<void> {
     await rm(join(stateDir, "certificates", name), { force: true });
 }
 
+interface StoredAddresses {
+  readonly listen: HostPort;
+  readonly advertise: HostPort;
+  readonly isDetected?: boolean;
+}
+
 /**
  * Converts the content of `node.json`; the file follows when the membership next changes. Up to 0.3.0 there was no
  * `isDetected`, and only an address that the node had chosen itself lacked the port on which the node listens.
  */
-export function convertMembership(stored: SavedMembership): SavedMembership {
+export function convertMembership<T extends StoredAddresses>(stored: T): T {
   const { isDetected, advertise, listen } = stored;
   const wasDetected = isDetected === undefined && advertise.port === 0 && listen.port !== 0;
   return wasDetected ? { ...stored, isDetected: true } : stored;
