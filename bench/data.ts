@@ -50,7 +50,7 @@ async function sourceOf(lab: Lab, db: Postgres, { clock }: BenchModules): Promis
 async function measureBackup(lab: Lab, { tar, speedOf }: Source): Promise<Round> {
   const m1 = lab.member("m1").host;
   const peer = await speedOf(m1.run(`${tar} >/dev/null`));
-  return { peer, ours: await speedOf(m1.run("swarm volume backup -q pgdata - >/dev/null")) };
+  return { peer, ours: await speedOf(m1.run("swarm backup volume save -q pgdata - >/dev/null")) };
 }
 
 async function measureMove(

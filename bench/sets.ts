@@ -83,7 +83,7 @@ async function measureOffsite(
   for (let round = 0; round < count; round++) {
     await change(round);
     const before = await offsiteCountersOf(keeper);
-    await keeper.run("swarm service backup files && swarm backup offsite copy");
+    await keeper.run("swarm backup create files && swarm backup offsite copy");
     const after = await offsiteCountersOf(keeper);
     rounds.push(after.map((total, at) => (100 * (total - (before[at] ?? 0))) / bytes));
   }
@@ -127,7 +127,7 @@ async function measureFiles(
   const peer = await secondsOf(m1.run(copy), modules);
   await m1.run(`rm ${BACKUPS}/copy && sync -f ${BACKUPS}`);
   modules.say(`tar over ssh: ${peer.toFixed(1)} s`);
-  const first = await secondsOf(m1.run("swarm service backup files"), modules);
+  const first = await secondsOf(m1.run("swarm backup create files"), modules);
   modules.say(`the first backup: ${first.toFixed(1)} s`);
   const [stored, sent, down]: [number[], number[], number[]] = [[], [], []];
   const change = (round: number): Promise<string> =>
@@ -136,7 +136,7 @@ async function measureFiles(
   for (let round = 0; round < rounds; round++) {
     await change(round);
     const [writtenBefore = 0, receivedBefore = 0] = await countersOf(m1);
-    await m1.run("swarm service backup files && sleep 1");
+    await m1.run("swarm backup create files && sleep 1");
     const [written = 0, received = 0] = await countersOf(m1);
     stored.push((100 * (written - writtenBefore)) / bytes);
     sent.push((100 * (received - receivedBefore)) / bytes);
@@ -195,7 +195,7 @@ async function measurePostgres(
       const writer = db.write();
       try {
         await writer.untilCommits();
-        await lab.member("m1").host.run("swarm service backup db");
+        await lab.member("m1").host.run("swarm backup create db");
         down.push((await writer.untilCommits()) / 1_000);
       } finally {
         await writer.stop();

@@ -50,10 +50,8 @@ export class SwarmCommand extends Command {
   sharesFlags = false;
   /** Commands of the tool that this group imitates, each with the reason why it lacks them. */
   refusedCommands: ReadonlyMap<string, string> = new Map();
-  /** For an older spelling, which runs as ever but is not listed: the command's usual words, such as `swarm backup ls`. */
-  usualSpelling: string | undefined;
-  /** Turns the words after the command's name into those that are parsed, for an older form that parsing would misread. */
-  respell: ((argv: readonly string[]) => readonly string[]) | undefined;
+  /** What to tell a user who gives this group a word that is none of its commands. */
+  adviceOnUnknown: (word: string) => string | undefined = () => undefined;
   #passesThrough = false;
   #load: Load | undefined;
   #takesConnection = false;
@@ -66,7 +64,7 @@ export class SwarmCommand extends Command {
     this.configureHelp({ formatHelp: (command) => formatHelp(command as SwarmCommand) });
     this.exitOverride();
     this.hook("preSubcommand", (_, command) => {
-      // The flags of `swarm` itself apply to every command. Those of `backup` do not apply to `backup ls`.
+      // The flags of `swarm` itself apply to every command. Those of `join-token` do not apply to `join-token ls`.
       const [stray] = this.parent && !this.sharesFlags ? givenFlags(this) : [];
       if (stray === undefined) return (command as SwarmCommand).load();
       const text = `${stray} before "${command.name()}" has no effect: the flags of "${fullName(command)}" follow its name`;
@@ -158,12 +156,13 @@ export class SwarmCommand extends Command {
 
   override error(message: string, options: { readonly code?: string } = {}): never {
     const exit = FLAG_FAILURES.has(options.code ?? "") ? EXIT_BAD_FLAG : EXIT_FAILURE;
-    if (options.code === "commander.missingArgument" && this.isGroup) this.help();
+    const advice =
+      options.code === "commander.unknownCommand" && this.adviceOnUnknown(this.args[0] ?? "");
     const text =
       options.code === "commander.missingArgument"
         ? `"${fullName(this)}" requires ${this.#arity()}`
         : inDockerWords(message);
-    throw new UsageError(this, text, exit);
+    throw new UsageError(this, advice ? `${text}\n${advice}` : text, exit);
   }
 
   #arity(): string {
@@ -175,7 +174,7 @@ export class SwarmCommand extends Command {
 
   /** Accepts `--flag=true` and `--flag=false` for boolean flags, which commander does not support. */
   override parseOptions(argv: string[]): { operands: string[]; unknown: string[] } {
-    return super.parseOptions(this.#rewriteBooleans(this.respell?.(argv) ?? argv));
+    return super.parseOptions(this.#rewriteBooleans(argv));
   }
 
   #rewriteBooleans(argv: readonly string[]): string[] {

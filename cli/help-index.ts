@@ -120,6 +120,10 @@ export function seeAlso(name: string): readonly (readonly [command: string, purp
 /** Commands that people know from other tools, and those that do the job here. */
 export const GUESSES: ReadonlyMap<string, string> = new Map([
   ["deploy", '"swarm up"'],
+  [
+    "restore",
+    '"swarm backup restore SERVICE", or for the swarm itself "swarm backup state restore"',
+  ],
   ["rollback", '"swarm stack rollback STACK" or "swarm service rollback SERVICE"'],
   ["scale", '"swarm service scale SERVICE=REPLICAS"'],
 ]);

@@ -17,27 +17,21 @@ type Row = readonly [term: string, description: string];
 /** Whether a command only groups others is known before those are loaded. */
 interface HelpedCommand extends Command {
   readonly isGroup: boolean;
-  readonly usualSpelling: string | undefined;
 }
 
 /** Formats help in docker's layout: usage, description, aliases, options, commands. That of `swarm` itself has only the daily commands. */
 export function formatHelp(command: HelpedCommand): string {
   if (!command.parent) return firstPage(command);
   const name = fullName(command);
-  const usual = usualName(command);
   const commands = visibleCommands(command).map((sub): Row => [sub.name(), sub.description()]);
   return page([
     `Usage:  ${usageLine(command)}`,
     command.description(),
-    usual === name ? "" : `This is an older spelling of '${usual}'.`,
-    section("See also:", seeAlso(usual)),
+    section("See also:", seeAlso(name)),
     aliasLine(command),
     section("Options:", optionRows(command)),
     section("Commands:", commands),
-    isOnlyGroup(command) ? "" : section("Examples:", examplesOf(usual)),
-    command.isGroup && command.usualSpelling
-      ? `'${name} FILE' is an older spelling of '${command.usualSpelling} FILE'.`
-      : "",
+    isOnlyGroup(command) ? "" : section("Examples:", examplesOf(name)),
     commands.length > 0 ? moreAbout(name) : "",
   ]);
 }
@@ -93,16 +87,10 @@ export function usageLine(command: Command): string {
   return [...words, ...usage].join(" ");
 }
 
-/** A few commands that group others also take arguments themselves. Those of a declared group are an older spelling, and not shown. */
+/** A few commands that group others also take arguments themselves. */
 function isOnlyGroup(command: Command): boolean {
   if ((command as HelpedCommand).isGroup) return true;
   return command.commands.length > 0 && command.registeredArguments.length === 0;
-}
-
-/** The words under which the manual and the examples know `command`. */
-export function usualName(command: Command): string {
-  const { isGroup, usualSpelling } = command as HelpedCommand;
-  return isGroup || usualSpelling === undefined ? fullName(command) : usualSpelling;
 }
 
 /** The words that run `command`, such as `swarm service create`. */
@@ -118,9 +106,6 @@ function aliasLine(command: Command): string {
 }
 
 function visibleOptions(command: Command): readonly Option[] {
-  const { isGroup, usualSpelling } = command as HelpedCommand;
-  // They belong to the older spelling, not to the group's commands.
-  if (isGroup && usualSpelling) return [];
   return command.options.filter((option) => !option.hidden);
 }
 

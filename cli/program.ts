@@ -1,7 +1,6 @@
 import { exitStatus, SwarmError } from "../lib/errors.ts";
 import { buildVersion } from "../lib/version.ts";
 import { givenFlags, isHelpShown, SwarmCommand, UsageError } from "./command.ts";
-import { addBackupCommands } from "./commands/backup/family.ts";
 import { addCompose } from "./commands/compose/index.ts";
 import { systemSwarmdAdvice } from "./system-swarmd.ts";
 import type { Context } from "./context.ts";
@@ -32,7 +31,6 @@ export function buildProgram(context: Context): SwarmCommand {
   addGroups(root, context);
   addVerbs(root, context);
   addCompose(root, context);
-  addBackupCommands(root, context);
   return root;
 }
 

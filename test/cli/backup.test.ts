@@ -28,7 +28,7 @@ Objects:
  services: 1
 `;
 
-describe("swarm backup", () => {
+describe("swarm backup state save", () => {
   let api: FakeDockerApi;
   let dir: string;
   let file: string;
@@ -52,7 +52,10 @@ describe("swarm backup", () => {
       proved.push(await text(Readable.from(chunks)));
       return SUMMARY;
     };
-    return runSwarm(["backup", ...args], api, { proveBackup, ...world });
+    return runSwarm(["backup", "state", ...(args[0] === "verify" ? [] : ["save"]), ...args], api, {
+      proveBackup,
+      ...world,
+    });
   }
 
   it("writes a file, verifies it and prints a summary", async () => {
@@ -72,85 +75,35 @@ describe("swarm backup", () => {
       assert.match((await backup([target])).err, /no data of volumes.*backup create SERVICE\n$/);
   });
 
-  describe("with a word that is, or looks like, one of its commands", () => {
+  describe("is not what any other line means", () => {
     const checkout = process.cwd();
     beforeEach(() => process.chdir(dir));
     afterEach(() => process.chdir(checkout));
 
-    const commands = "create restore files drill recover save rm volume state".split(" ");
-    const mistakes = "list lsit lst status help remove craete restor operation".split(" ");
-
-    it("writes that file if a flag shows the older form", async () => {
-      const lines = [
-        ...[...commands, ...mistakes, "ls", "operations"].map((word) => `${word} --force`),
-        "-q ls",
-        "-qf ls",
-        "operations -q -f",
-        "--force=true ls",
-        "ls --team web -f",
-        "ls --passphrase-file pw",
-      ];
-      for (const line of lines) {
-        const { status, out, err } = await backup(line.split(" "), { files: { pw: "words" } });
-        assert.equal(status, 0, `${line}: ${err}`);
-        const [written = ""] = await readdir(dir);
-        assert.ok(line.split(" ").includes(written), line);
-        assert.ok(out.startsWith(`Backed up to ${written} (`), line);
-        assert.match(err, /is the name of a file .* does not run/, line);
-        await rm(written);
-      }
-    });
-
-    it("lists for ls, also with -q after it", async () => {
-      api.script(({ path }) =>
-        path === "/skep/v1/volume-backups"
-          ? { json: { Backups: [], SkippedNodes: [] } }
-          : undefined,
-      );
-      for (const line of [["ls"], ["ls", "-q"]]) {
-        const { status, err } = await backup(line);
-        assert.equal(status, 0, err);
-      }
-      assert.deepEqual([await readdir(dir), proved], [[], []]);
-    });
-
-    it("fails and writes nothing if no flag shows the older form", async () => {
-      const lines = [
-        ...[...commands, ...mistakes].flatMap((word) => [[word], [word, "-q"]]),
-        ["--force", "verify"],
-        ["offsite", "--force"],
-        ["ls", "db", "--force"],
-        ["-q", "create", "db"],
-        [],
-        ["nope", "db"],
-      ];
-      for (const line of lines) {
-        const { status, out, err } = await backup(line);
-        assert.ok(status !== 0 && out === "" && err.includes("Usage:"), line.join(" "));
-      }
-      assert.deepEqual([await readdir(dir), proved], [[], []]);
-    });
-
-    it("names the command, and the way to write such a file", async () => {
-      assert.match(
-        (await backup(["list"])).err,
-        /^swarm: unknown command 'list'\. Did you mean "swarm backup ls"\?\n.*: swarm backup state save list\n/,
-      );
-      assert.match((await backup([])).err, /needs a command\n\nUsage: {2}swarm backup COMMAND\n/);
-    });
-
-    it("still writes files of other names, and of any name with state save", async () => {
-      const lines = ["nightly", "last", "state1", "state.bak", "./ls", "state save list"];
-      for (const line of lines) assert.equal((await backup(line.split(" "))).status, 0, line);
-      assert.deepEqual((await readdir(dir)).toSorted(), [
-        "last",
-        "list",
-        "ls",
-        "nightly",
-        "state.bak",
-        "state1",
-      ]);
-    });
+    for (const [line, hint] of [
+      ["backup db", /swarm backup create db\n.*swarm backup state save FILE\n/],
+      ["backup ./state --force", /swarm backup create SERVICE\n.*swarm backup state save FILE\n/],
+      ["backup -", /swarm backup state save FILE\n/],
+      ["backup -q state.bak", /unknown flag: -q/],
+      ["backup ls --force", /unknown flag: --force/],
+      ["backup list", /"swarm backup ls"/],
+      ["backup restor db", /Did you mean restore\?/],
+      ["backup verify b", /"swarm backup state verify"/],
+      ["backup", /needs a command/],
+      ["restore b", /"swarm backup restore SERVICE".*"swarm backup state restore"/],
+      ...[
+        ...["backup", "restore", "files", "drill"].map((verb) => `service ${verb} db`),
+        ...["backups", "backups rm", "backup", "restore", "recover", "operations"].map(
+          (verb) => `volume ${verb} data`,
+        ),
+      ].map((wrong) => [wrong, /"swarm backup --help"/] as const),
+    ] as const)
+      it(`swarm ${line} sends and writes nothing, and says what to type`, async () => {
+        const { status, out, err } = await runSwarm(line.split(" "), api);
+        assert.notEqual(status, 0);
+        assert.match(err, hint);
+        assert.deepEqual([out, api.requests, await readdir(dir)], ["", [], []]);
+      });
   });
 
   it("leaves no file when verification fails", async () => {

@@ -26,7 +26,7 @@ describe("swarm backup ls", () => {
           ? { json: { Backups: [backup], SkippedNodes: [] } }
           : undefined,
     );
-    const { out, err } = await runSwarm(["volume", "backups", "--format", "{{.Drill}}"], api);
+    const { out, err } = await runSwarm(["backup", "ls", "--format", "{{.Drill}}"], api);
     assert.equal(out, "failed\n", err);
   });
 
@@ -34,7 +34,7 @@ describe("swarm backup ls", () => {
     const on = (NodeID: string) => ({ ID: NodeID, Size: 1, StoredOn: [{ NodeID, Node: NodeID }] });
     const json = { Backups: [on("m1"), on("off-site")], SkippedNodes: [] };
     api.script(({ path }) => ({ json: path === "/services" ? [] : json }));
-    const { out, err } = await runSwarm(["volume", "backups", "--format", "{{.Added}}"], api);
+    const { out, err } = await runSwarm(["backup", "ls", "--format", "{{.Added}}"], api);
     assert.equal(out, "all\n-\n", err);
   });
 });

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { examplesOf, FIRST_STEPS } from "../../cli/examples.ts";
 import type { SwarmCommand } from "../../cli/command.ts";
 import { DAILY_COMMANDS, seeAlso } from "../../cli/help-index.ts";
-import { fullName, usualName, visibleCommands } from "../../cli/help.ts";
+import { fullName, visibleCommands } from "../../cli/help.ts";
 import { buildProgram } from "../../cli/program.ts";
 import { contextOf, runSwarm, words } from "./harness.ts";
 
@@ -30,7 +30,7 @@ describe("help", () => {
   });
 
   it("prints for help COMMAND what COMMAND --help prints", async () => {
-    for (const name of ["backup", "backup state save", "service list", "volume backups rm"]) {
+    for (const name of ["backup", "backup state save", "service list", "backup rm"]) {
       const { out, status } = await runSwarm(words(`help ${name}`), undefined);
       assert.equal(status, 0);
       assert.equal(out, (await runSwarm(words(`${name} --help`), undefined)).out);
@@ -60,7 +60,7 @@ describe("help", () => {
       const name = fullName(command);
       command.action(() => void (ran = name));
       // Hidden commands, which only programs run, have no description.
-      if (command.description() !== "") names.push(usualName(command));
+      if (command.description() !== "") names.push(fullName(command));
     }
     assert.ok(names.includes("swarm service create"), names.join());
     for (const name of names)
@@ -97,7 +97,7 @@ describe("help", () => {
       ["backup state restore", "recover"],
       ["recover", "rejoin"],
       ["rejoin", "backup state restore"],
-      ["restore", "backup restore"],
+      ["backup state restore", "backup restore"],
       ["backup recover", "recover"],
       ["backup create", "backup state save"],
     ];

@@ -28,9 +28,9 @@ describe("a service that is named without its stack", function () {
     });
 
   it("is suggested after an operation, unless a service has the name that was given", async () => {
-    assert.match(await rig.swarm("service backup web", 1), /\nDid you mean app_web\?\n$/);
+    assert.match(await rig.swarm("backup create web", 1), /\nDid you mean app_web\?\n$/);
     await rig.swarm("service create -d --no-resolve-image --name my_db db:1");
-    assert.doesNotMatch(await rig.swarm("service backup my_db", 1), /Did you mean/);
+    assert.doesNotMatch(await rig.swarm("backup create my_db", 1), /Did you mean/);
   });
 
   it("is not suggested for a part of its name, or if it is in no stack", async () => {

@@ -12,12 +12,17 @@ describe("swarm backup state restore", () => {
 
   function swarm(...args: readonly string[]): Promise<Run> {
     const host = ["-H", `unix://${rig.socketPath}`];
-    return runSwarm([...host, ...args], undefined, { files: { b: "the whole state" } });
+    return runSwarm([...host, ...args], undefined, {
+      files: { b: "the whole state" },
+    });
   }
+
+  const restore = (...args: readonly string[]): Promise<Run> =>
+    swarm("backup", "state", "restore", ...args);
 
   it("sends the backup to a node, and prints the remaining steps", async () => {
     const args = ["--advertise-addr", "10.0.0.7", "--node-grace", "90s", "b"];
-    const { status, out, err } = await swarm("restore", ...args);
+    const { status, out, err } = await restore(...args);
     assert.equal(status, 0, err);
     const [{ request, received } = assert.fail("nothing was restored")] = rig.node.restores;
     assert.equal(received, "the whole state");
@@ -34,11 +39,11 @@ describe("swarm backup state restore", () => {
 
   it("is refused on a swarm member, and explains why a backup is invalid", async () => {
     rig.node.failure = new SwarmError("invalid", "the backup is damaged: it is cut short");
-    const damaged = await swarm("restore", "--advertise-addr", "10.0.0.7", "b");
+    const damaged = await restore("--advertise-addr", "10.0.0.7", "b");
     const text = "swarm: the backup is damaged: it is cut short\n";
     assert.deepEqual([damaged.status, damaged.err], [1, text]);
     rig.node.activate();
-    const second = await swarm("restore", "--advertise-addr", "10.0.0.7", "b");
+    const second = await restore("--advertise-addr", "10.0.0.7", "b");
     assert.equal(second.status, 1);
     assert.match(second.err, /This node is already part of a swarm/);
     assert.deepEqual(rig.node.restores, []);
@@ -47,14 +52,14 @@ describe("swarm backup state restore", () => {
   it("names the restore of a service if the file is missing, or the swarm exists", async () => {
     rig.node.activate();
     for (const file of ["notes_db", "b"]) {
-      const { status, err } = await swarm("restore", "--advertise-addr", "10.0.0.7", file);
+      const { status, err } = await restore("--advertise-addr", "10.0.0.7", file);
       assert.equal(status, 1);
       assert.match(err, /a service's data: swarm backup restore SERVICE\n$/);
     }
   });
 
   it("does not read the backup and its passphrase from the same source", async () => {
-    const { status, err } = await swarm("restore", "--passphrase-file", "-", "-");
+    const { status, err } = await restore("--passphrase-file", "-", "-");
     assert.equal(status, 1);
     assert.match(err, /cannot both come from standard input/);
   });

@@ -90,7 +90,7 @@ describe("commands that remove data", () => {
       let text = "";
       const context = contextOf(api, {}, (_, more) => (text += more));
       assert.equal(
-        (await runProgram(["volume", "recover", name], { ...context, connect })).status,
+        (await runProgram(["backup", "recover", name], { ...context, connect })).status,
         1,
       );
       return text;
@@ -116,8 +116,8 @@ describe("commands that remove data", () => {
     });
     let text = "";
     const context = { ...contextOf(api, {}, (_, more) => (text += more)), connect };
-    assert.equal((await runProgram(["volume", "recover", "beta"], context)).status, 0);
-    assert.equal((await runProgram(["volume", "recover", "gamma"], context)).status, 1);
+    assert.equal((await runProgram(["backup", "recover", "beta"], context)).status, 0);
+    assert.equal((await runProgram(["backup", "recover", "gamma"], context)).status, 1);
     assert.match(text, /not recovered: volume own .* recover gamma --to NODE/);
   });
 

@@ -155,7 +155,7 @@ describe("a finding in the dashboard", () => {
       "start the machine and its swarmd. If it is gone for good: <swarm node demote a && swarm node rm a>",
       "on a: <swarm rejoin b:1> (this manager was at c:1). Otherwise: <swarm node ps a>",
       "give eth0 the address 10.0.0.1 again, or <swarm rejoin --advertise-addr ADDRESS>",
-      "start node a, then <swarm volume choose v>; if it is lost, <swarm volume recover a>",
+      "start node a, then <swarm volume choose v>; if it is lost, <swarm backup recover a>",
     ]) {
       const parts = adviceParts(marked.replace(/[<>]/g, ""));
       const texts = parts.map(({ text, isCommand }) => (isCommand ? `<${text}>` : text));

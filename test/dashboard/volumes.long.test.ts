@@ -81,7 +81,7 @@ describe("the backups of a volume in the dashboard", function () {
     const rows = (volume: string): string =>
       path.join(manager.dir, "runtime/processes/volumes", volume, "_data/rows");
     fs.writeFileSync(rows("data"), "saved");
-    const backup = await manager.swarm("service", "backup", "db");
+    const backup = await manager.swarm("backup", "create", "db");
     assert.equal(backup.code, 0, backup.err);
     fs.writeFileSync(rows("data"), "later");
     await using browser = await openBrowser(chromiumPath());
@@ -132,7 +132,7 @@ describe("the backups of a volume in the dashboard", function () {
     });
     await cluster.running("pg", 1);
     const manager = cluster.node("m1");
-    const backup = await manager.swarm("service", "backup", "pg");
+    const backup = await manager.swarm("backup", "create", "pg");
     assert.equal(backup.code, 0, backup.err);
     await using browser = await openBrowser(chromiumPath());
     const page = await browser.newPage();

@@ -2,7 +2,6 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import type { SwarmCommand } from "../../cli/command.ts";
-import { BACKUP_COMMANDS } from "../../cli/commands/backup/family.ts";
 import { examplesOf } from "../../cli/examples.ts";
 import { seeAlso } from "../../cli/help-index.ts";
 import { optionRows, usageLine, visibleCommands, fullName } from "../../cli/help.ts";
@@ -49,24 +48,10 @@ async function sections(command: SwarmCommand): Promise<readonly string[]> {
   return parts;
 }
 
-const OLDER_SPELLINGS = [
-  "## Older spellings",
-  "These commands of earlier releases keep working, with the same arguments and flags, and print no warning.",
-  [
-    "| older spelling | usual spelling |",
-    "|---|---|",
-    ...BACKUP_COMMANDS.map(({ older, usual }) => `| ${code(older)} | ${code(usual)} |`),
-  ].join("\n"),
-  "`swarm backup FILE` no longer accepts the name of one of the commands of `swarm backup` as FILE, nor a word that looks like one, such as `list` or `restor`. " +
-    "It fails and writes nothing, except that `swarm backup ls` and `swarm backup operations` print their lists. " +
-    "With `--force`, `--encrypt` or `--passphrase-file`, or after `--quiet`, such a word is still a file, unless it is `offsite` or `verify`. " +
-    "A name with a slash or a dot, such as `./ls`, is always a file, and `swarm backup state save` accepts any name.",
-];
-
 /** The text of the page. */
 export async function cliReference(): Promise<string> {
   const parts = await sections(buildProgram(contextOf(undefined)));
-  return `${HEAD}\n${[...parts, ...OLDER_SPELLINGS].join("\n\n")}\n`;
+  return `${HEAD}\n${parts.join("\n\n")}\n`;
 }
 
 if (process.argv[1] === import.meta.filename) {

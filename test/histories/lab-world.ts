@@ -136,11 +136,12 @@ function argumentsOf(request: Request): readonly string[] {
     case "node rm":
       return ["node", "rm", "--force", request.node];
     case "recover":
-      return ["volume", "recover", request.node];
+      return ["backup", "recover", request.node];
     case "backup":
       return [
-        "volume",
         "backup",
+        "volume",
+        "save",
         "--force",
         "--node",
         request.node,
@@ -150,6 +151,7 @@ function argumentsOf(request: Request): readonly string[] {
       ];
     case "restore":
       return [
+        "backup",
         "volume",
         "restore",
         "--stop",

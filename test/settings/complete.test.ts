@@ -39,8 +39,6 @@ async function flagsOf(command: Command): Promise<readonly string[]> {
       !(option.hidden && /^swarm(Host|Context|Team)$/.test(option.attributeName())),
   );
   const below = await Promise.all(command.commands.map(flagsOf));
-  // An older spelling has the flags of the usual one: test/cli/spellings.test.ts.
-  if (command instanceof SwarmCommand && command.usualSpelling) return below.flat();
   return [
     ...own.map(({ long, flags }) => setting(fullName(command), long ?? flags)),
     ...below.flat(),

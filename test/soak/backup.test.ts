@@ -57,7 +57,7 @@ describe("a swarm restored from a backup on another machine", function () {
       writes.names.length > 20 ? true : undefined;
     await Promise.race([until("configs are written", enough), writes.ended]);
     const acknowledged = [...writes.names];
-    const made = await manager.swarm("backup", file);
+    const made = await manager.swarm("backup", "state", "save", file);
     assert.equal(made.code, 0, made.err);
     assert.match(made.out, /^ services: 1$/m);
     await writes.stop();
@@ -69,7 +69,7 @@ describe("a swarm restored from a backup on another machine", function () {
     successor.start();
     await cluster.answering(successor);
     const at = ["--listen-addr", `${ELSEWHERE}:0`, "--advertise-addr", ELSEWHERE];
-    const restored = await successor.swarm("restore", file, ...at);
+    const restored = await successor.swarm("backup", "state", "restore", file, ...at);
     assert.equal(restored.code, 0, restored.err);
     const names = await configNames(cluster);
     assert.deepEqual(
@@ -90,7 +90,7 @@ describe("a swarm restored from a backup on another machine", function () {
     const own = await until("it makes backups by itself", async () =>
       fs.readdirSync(backups).find((name) => name.endsWith(".backup")),
     );
-    const verified = await successor.swarm("backup", "verify", path.join(backups, own));
+    const verified = await successor.swarm("backup", "state", "verify", path.join(backups, own));
     assert.equal(verified.code, 0, verified.err);
     assert.match(verified.out, /^Taken from: r1 /m);
 
@@ -98,7 +98,7 @@ describe("a swarm restored from a backup on another machine", function () {
     for (const node of [successor, worker]) node.start();
     await cluster.allReady(1);
     assert.deepEqual(cluster.processes("AT=w1"), [kept], "also after a restart");
-    const again = await successor.swarm("restore", file, ...at);
+    const again = await successor.swarm("backup", "state", "restore", file, ...at);
     assert.equal(again.code, 1);
     assert.match(again.err, /This node is already part of a swarm/);
   });

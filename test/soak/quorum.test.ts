@@ -33,7 +33,7 @@ describe("a swarm that lost its quorum", function () {
     assert.equal(doctor.code, 2, doctor.err);
     assert.match(doctor.out, /^broken +the quorum is lost.*: 1 of 3 managers is up, 2 needed\./);
     assert.match(doctor.out, /^warning +manager \w+ does not answer at .*ECONNREFUSED/m);
-    const backup = await left.swarm("backup", path.join(cluster.root, "backup"));
+    const backup = await left.swarm("backup", "state", "save", path.join(cluster.root, "backup"));
     assert.equal(backup.code, 0, backup.err);
     assert.match(backup.out, /^No quorum answered: .* later changes may be missing\.$/m);
     assert.match(backup.out, /^ tasks: 4$/m);

@@ -12,7 +12,7 @@ describe("a command", function () {
   });
 
   it("names an input that is a directory", async () => {
-    const { code, err } = await run(process.execPath, [SWARM, "volume", "backups", "verify", "/"]);
+    const { code, err } = await run(process.execPath, [SWARM, "backup", "volume", "verify", "/"]);
     assert.match(err, /cannot read \/: it is a directory/);
     assert.equal(code, 1);
   });

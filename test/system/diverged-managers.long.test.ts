@@ -40,7 +40,7 @@ for (const [elections, term] of [
       await doctorSays(m3, finding);
       await until("m1 knows", async () => (await m1.swarm("config", "ls")).code !== 0 || undefined);
       await doctorSays(m1, /differs from that of the majority.*swarm node demote/);
-      const backup = `backup ${path.join(cluster.root, "backup")}`;
+      const backup = `backup state save ${path.join(cluster.root, "backup")}`;
       for (const line of ["config ls", "service logs x", "events --since 1h --until 0s", backup]) {
         const { code, err } = await m1.swarm(...line.split(" "));
         assert.match(err, /differs from that of the others/, line);

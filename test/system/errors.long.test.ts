@@ -53,7 +53,15 @@ describe("error messages", function () {
   it("a backup to an existing file: the command exits without reading the response", async () => {
     const file = path.join(cluster.root, "taken");
     fs.writeFileSync(file, "");
-    const backup = [SWARM, "-H", `unix://${cluster.node("m1").socket}`, "backup", file];
+    const backup = [
+      SWARM,
+      "-H",
+      `unix://${cluster.node("m1").socket}`,
+      "backup",
+      "state",
+      "save",
+      file,
+    ];
     says(await run("timeout", ["30", ...backup]), 1, /exists already/);
   });
 

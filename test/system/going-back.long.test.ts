@@ -33,14 +33,18 @@ describe("a swarm whose state is restored from before a move", function () {
     await add("monday");
     await done(m1, "node update --availability active m1");
     await done(m1, "service move db.1 --to m1");
-    await done(m1, "backup", at("nightly"));
+    await done(m1, "backup state save", at("nightly"));
     await done(m1, "service move db.1 --to w1");
     await add("tuesday");
     const before = starts().length;
 
     const addr = (await done(m1, "node inspect m1 --format {{.ManagerStatus.Addr}}")).trim();
     await done(m1, "leave --force");
-    await done(m1, `restore --listen-addr ${addr} --advertise-addr ${addr}`, at("nightly"));
+    await done(
+      m1,
+      `backup state restore --listen-addr ${addr} --advertise-addr ${addr}`,
+      at("nightly"),
+    );
     await until("the replica starts again", async () => starts().length > before || undefined);
     assert.deepEqual(starts().slice(before), ["monday tuesday"]);
     await cluster.running("db", 1);
@@ -69,8 +73,8 @@ describe("a manager that is restored on a new machine", function () {
     );
     await cluster.running("db", 1);
     await done(m1, "service exec db sh -c", `echo monday >${at("data/rows")}`);
-    await done(m1, "service backup db");
-    await done(m1, "backup", at("nightly"));
+    await done(m1, "backup create db");
+    await done(m1, "backup state save", at("nightly"));
 
     const addr = (await done(m1, "node inspect m1 --format {{.ManagerStatus.Addr}}")).trim();
     await done(m1, "leave --force");
@@ -81,7 +85,7 @@ describe("a manager that is restored on a new machine", function () {
     await until("it answers", () => m1.get("/info"));
     const advice = await done(
       m1,
-      `restore --listen-addr ${addr} --advertise-addr ${addr}`,
+      `backup state restore --listen-addr ${addr} --advertise-addr ${addr}`,
       at("nightly"),
     );
     assert.match(advice, /lacks these volumes.*\n\n {4}data \(db\.1\)\n/);

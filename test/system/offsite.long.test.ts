@@ -61,12 +61,12 @@ describe("off-site copies with real restic", function () {
     await create("db", "skep.backup.schedule=0 3 1 1 *");
     await create("cache", "skep.backup.none=true");
     await create("bare", "note=no backup");
-    await done("service backup db");
+    await done("backup create db");
   });
 
   it("are made by one command, in a repository that stock restic reads", async () => {
     assert.match(await done(`backup offsite set ${access()}`), /are off-site/);
-    assert.match(await done("volume backups db-wal"), /^db\.1\/db-wal\/.*off-site/m);
+    assert.match(await done("backup ls db-wal"), /^db\.1\/db-wal\/.*off-site/m);
     const args = ["-r", at("repository"), "-p", at("password"), "--no-cache", "snapshots"];
     assert.match(
       execFileSync("restic", args, { encoding: "utf8" }),
@@ -124,15 +124,15 @@ describe("off-site copies with real restic", function () {
     assert.doesNotMatch(findings, /not off-site yet/);
     assert.match(findings, /goes on from a backup/);
     assert.match(err, /stays protected/);
-    assert.equal(await done("volume backups db-wal --format {{.Added}}"), "-\n");
-    await done("service backup db");
+    assert.equal(await done("backup ls db-wal --format {{.Added}}"), "-\n");
+    await done("backup create db");
     await done("backup offsite copy");
-    assert.equal((await done("volume backups db-wal")).match(/off-site/g)?.length, 2);
+    assert.equal((await done("backup ls db-wal")).match(/off-site/g)?.length, 2);
   });
 
   it("end on request", async () => {
     await done("backup offsite rm");
-    assert.doesNotMatch(await done("volume backups"), /off-site/);
+    assert.doesNotMatch(await done("backup ls"), /off-site/);
     assert.match((await swarm("backup offsite copy")).err, /has no off-site repository/);
   });
 });

@@ -57,16 +57,13 @@ describe("the volumes of a lost node", function () {
       return true;
     };
     await until("each volume has a backup", haveAll, 150_000);
-    assert.match(
-      await done("volume backups db"),
-      /^db\.1\/db\/\w+\.tar .* w1 +m1 +db\.1\/\w+ +- /m,
-    );
+    assert.match(await done("backup ls db"), /^db\.1\/db\/\w+\.tar .* w1 +m1 +db\.1\/\w+ +- /m);
     const audit = fs.readFileSync(path.join(cluster.node("m1").dir, "audit.log"), "utf8");
     assert.match(audit, /"client":"backup schedule of db".*"command":"sh -c touch /);
   });
 
   it("are not recovered while the node is ready", async () => {
-    assert.match((await swarm("volume recover w1")).err, /w1 is not down/);
+    assert.match((await swarm("backup recover w1")).err, /w1 is not down/);
   });
 
   it("are recovered by one command, which names the volume without a backup", async () => {
@@ -77,7 +74,7 @@ describe("the volumes of a lost node", function () {
       () => inTask("hasty", "test ! -e rows; touch new"),
       90_000,
     );
-    const { code, err } = await swarm("volume recover w1");
+    const { code, err } = await swarm("backup recover w1");
     assert.match(err, /Volume db is recovered on w2 from backup db\.1\/db\/.* The data is .* old/);
     assert.match(err, /The replaced data is kept as volume hasty\.skep-replaced-\w+ on w2/);
     assert.match(err, /are back:\n  volume bare has no backup\n"/);
@@ -91,25 +88,25 @@ describe("the volumes of a lost node", function () {
 
   it("are not recovered twice", async () => {
     await inTask("db", "echo after >>rows");
-    assert.match((await swarm("volume recover w1")).err, /db is left out, .* to w2 already/);
+    assert.match((await swarm("backup recover w1")).err, /db is left out, .* to w2 already/);
     assert.equal(await inTask("db", "tail -1 rows"), "after\n");
   });
 
   it("stay protected when the node returns with newer data", async () => {
     cluster.node("w1").start();
     await cluster.allReady();
-    assert.match(await done("volume backup --node w1 db -"), /^late$/m);
+    assert.match(await done("backup volume save --node w1 db -"), /^late$/m);
     assert.notEqual((await swarm("volume rm --node w1 db")).code, 0);
     assert.equal(await inTask("db", "tail -1 rows"), "after\n");
-    assert.match(await done("volume backup db -"), /^after$/m);
+    assert.match(await done("backup volume save db -"), /^after$/m);
   });
 
   it("have backups that can be saved, verified and deleted", async () => {
-    const [id = ""] = (await done("volume backups -q db")).split("\n");
+    const [id = ""] = (await done("backup ls -q db")).split("\n");
     const file = path.join(cluster.root, "saved.tar");
-    await done(`volume backups save ${id}`, file);
-    assert.match(await done("volume backups verify", file), /of volume db is complete/);
-    await done(`volume backups rm ${id}`);
-    assert.equal((await done("volume backups -q")).includes(id), false);
+    await done(`backup save ${id}`, file);
+    assert.match(await done("backup volume verify", file), /of volume db is complete/);
+    await done(`backup rm ${id}`);
+    assert.equal((await done("backup ls -q")).includes(id), false);
   });
 });

@@ -37,9 +37,9 @@ describe("a volume on real nodes", () => {
     await append("1");
 
     assert.match(await swarm("service move db --to w1"), /db\.1 runs on w1\./);
-    await swarm("volume backup data", archive);
+    await swarm("backup volume save data", archive);
     assert.equal(await append("2"), "1\n2\n");
-    await swarm("volume restore --stop --overwrite data", archive);
+    await swarm("backup volume restore --stop --overwrite data", archive);
     assert.equal(await append("3"), "1\n3\n");
   });
 });

@@ -90,7 +90,7 @@ describe("local volumes of processes", function () {
   });
 
   it("do not count as backed up if the reader of the archive goes away", async () => {
-    const script = 'set -o pipefail; "$@" volume backup --stop data - | head -c 1 >/dev/null';
+    const script = 'set -o pipefail; "$@" backup volume save --stop data - | head -c 1 >/dev/null';
     const command = [process.execPath, SWARM, "-H", `unix://${cluster.node("m1").socket}`];
     const { code, err } = await run("bash", ["-c", script, "bash", ...command]);
     assert.match(err, /swarm: cannot write output: .*EPIPE/);
@@ -100,12 +100,15 @@ describe("local volumes of processes", function () {
 
   it("are backed up and restored, also encrypted or compressed", async () => {
     fs.writeFileSync(file("pass"), "sesame\n");
-    await done("volume backup --stop data", file("a.tar"));
-    await done(`volume backup --passphrase-file ${file("pass")} data`, file("a.enc"));
+    await done("backup volume save --stop data", file("a.tar"));
+    await done(`backup volume save --passphrase-file ${file("pass")} data`, file("a.enc"));
     fs.writeFileSync(file("a.tgz"), gzipSync(fs.readFileSync(file("a.tar"))));
-    await done("volume restore --node w1 plain", file("a.tar"));
-    await done("volume restore --node w1 zipped", file("a.tgz"));
-    await done(`volume restore --node w1 --passphrase-file ${file("pass")} sealed`, file("a.enc"));
+    await done("backup volume restore --node w1 plain", file("a.tar"));
+    await done("backup volume restore --node w1 zipped", file("a.tgz"));
+    await done(
+      `backup volume restore --node w1 --passphrase-file ${file("pass")} sealed`,
+      file("a.enc"),
+    );
     for (const name of ["plain", "zipped", "sealed"])
       assert.equal(inVolume("w1", DESCRIBE, name), content);
   });
@@ -113,14 +116,14 @@ describe("local volumes of processes", function () {
   it("keep their data when a restore is not allowed or its archive is damaged", async () => {
     fs.writeFileSync(file("cut.tar"), fs.readFileSync(file("a.tar")).subarray(0, 1 << 20));
     fs.writeFileSync(file("cut.tgz"), fs.readFileSync(file("a.tgz")).subarray(0, 1 << 20));
-    await refused("volume restore plain", /--overwrite/, file("a.tar"));
-    await refused("volume restore --overwrite data", /--stop/, file("a.tar"));
-    await refused("volume restore --overwrite plain", /EOF|incomplete/, file("cut.tar"));
-    await refused("volume restore --overwrite plain", /is damaged/, file("cut.tgz"));
-    await refused("volume restore --overwrite plain", /tar|archive/, file("pass"));
+    await refused("backup volume restore plain", /--overwrite/, file("a.tar"));
+    await refused("backup volume restore --overwrite data", /--stop/, file("a.tar"));
+    await refused("backup volume restore --overwrite plain", /EOF|incomplete/, file("cut.tar"));
+    await refused("backup volume restore --overwrite plain", /is damaged/, file("cut.tgz"));
+    await refused("backup volume restore --overwrite plain", /tar|archive/, file("pass"));
     assert.equal(inVolume("w1", DESCRIBE, "plain"), content);
     inVolume("m1", "rm random && touch stray");
-    await done("volume restore --overwrite --stop data", file("a.tar"));
+    await done("backup volume restore --overwrite --stop data", file("a.tar"));
     assert.equal(inVolume("m1", DESCRIBE), content);
     await until("no partial copy is left", async () => {
       const names = /^data\ndata\.skep-replaced-\w+\nplain\nsealed\nzipped\n$/;
@@ -131,7 +134,7 @@ describe("local volumes of processes", function () {
 
   it("are not backed up if the pre-backup command fails", async () => {
     const command = ["--exec", "echo $COLOUR >&2; exit 3", "data", file("b.tar")];
-    await refused("volume backup", /exit code 3.*green/, ...command);
+    await refused("backup volume save", /exit code 3.*green/, ...command);
     assert.equal(fs.existsSync(file("b.tar")), false);
   });
 
@@ -155,14 +158,14 @@ describe("local volumes of processes", function () {
     await cluster.update("db", shape(labels));
     const isGone = async () => !fs.existsSync(path.join(dir, old[0] ?? "")) || undefined;
     await until("the oldest backup is removed", isGone, 100_000);
-    const [kept, made = "", ...others] = (await done("volume backups -q data"))
+    const [kept, made = "", ...others] = (await done("backup ls -q data"))
       .trim()
       .split("\n")
       .toSorted();
     assert.deepEqual([kept, others], [`db.1/data/${old[1]}`, []]);
     assert.match(await done("backup ls -q db"), /^No volume db has backups.*: data\n$/);
-    await done("volume backups save", made, file("nightly.tar"));
-    await done("volume restore --node w1 nightly", file("nightly.tar"));
+    await done("backup save", made, file("nightly.tar"));
+    await done("backup volume restore --node w1 nightly", file("nightly.tar"));
     assert.equal(inVolume("w1", DESCRIBE, "nightly"), content);
   });
 });

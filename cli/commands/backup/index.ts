@@ -1,9 +1,82 @@
-import { nearest } from "../../../lib/nearest.ts";
-import { UsageError, type SwarmCommand } from "../../command.ts";
+import type { SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
-import { visibleCommands } from "../../help.ts";
-import { addBackupCommands } from "./family.ts";
-import { addSaveState } from "./save-state.ts";
+
+interface BackupCommand {
+  readonly description: string;
+  readonly load: () => Promise<(command: SwarmCommand, context: Context) => void>;
+}
+
+/** In the order of the help. */
+type Commands = Readonly<Record<string, BackupCommand>>;
+
+const COMMANDS: Commands = {
+  ls: {
+    description: "List the backups of services' volumes on all nodes",
+    load: async () => (await import("../volume/backups.ts")).addBackupLs,
+  },
+  create: {
+    description: "Back up the volumes of a service now, as its schedule would",
+    load: async () => (await import("../service/backup.ts")).addServiceBackup,
+  },
+  restore: {
+    description: "Return the volumes of a service to one of its backups",
+    load: async () => (await import("../service/backup.ts")).addServiceRestore,
+  },
+  files: {
+    description: "List the files in a backup of a service, or restore some of them",
+    load: async () => (await import("../service/files.ts")).addServiceFiles,
+  },
+  drill: {
+    description: "Test the latest backup of a service with its check, on a restored copy",
+    load: async () => (await import("../service/backup.ts")).addServiceDrill,
+  },
+  recover: {
+    description: "Restore the volumes of a lost node, or those that a node lacks",
+    load: async () => (await import("../volume/recover.ts")).addVolumeRecover,
+  },
+  save: {
+    description: "Write one of the listed backups to a file",
+    load: async () => (await import("../volume/backups.ts")).addBackupSave,
+  },
+  rm: {
+    description: "Delete listed backups, or whole sets",
+    load: async () => (await import("../volume/backups.ts")).addBackupRm,
+  },
+  operations: {
+    description: "List running and recent backups, restores and recoveries",
+    load: async () => (await import("../volume/operations.ts")).addVolumeOperations,
+  },
+};
+
+const VOLUME_COMMANDS: Commands = {
+  save: {
+    description: "Write a volume to a tar archive",
+    load: async () => (await import("../volume/backup.ts")).addVolumeBackup,
+  },
+  restore: {
+    description: "Fill a volume from a tar archive",
+    load: async () => (await import("../volume/restore.ts")).addVolumeRestore,
+  },
+  verify: {
+    description: "Verify the archive of a volume, offline",
+    load: async () => (await import("../volume/backups.ts")).addVolumeVerify,
+  },
+};
+
+const STATE_COMMANDS: Commands = {
+  save: {
+    description: "Write the swarm's state to a file, without volume data",
+    load: async () => (await import("./save-state.ts")).addSaveState,
+  },
+  restore: {
+    description: "Restore a swarm from a backup of its state",
+    load: async () => (await import("../restore.ts")).addRestore,
+  },
+  verify: {
+    description: "Verify a backup of the state and show its content, offline",
+    load: async () => (await import("./verify.ts")).addBackupVerify,
+  },
+};
 
 /** Words that people try after `swarm backup`, by the command that does the job. */
 const GUESSES: Readonly<Record<string, readonly string[]>> = {
@@ -11,16 +84,35 @@ const GUESSES: Readonly<Record<string, readonly string[]>> = {
   create: ["add", "make", "now", "run", "start"],
   rm: ["remove", "delete", "prune"],
   drill: ["check", "test"],
+  "state verify": ["verify"],
   "--help": ["help"],
 };
 
-const STATE_FLAGS: readonly string[] = ["encrypt", "force", "passphrase-file"];
+function addCommands(group: SwarmCommand, commands: Commands, context: Context): void {
+  for (const [name, { description, load }] of Object.entries(commands))
+    group.later(name, description, async (command) => (await load())(command, context));
+}
 
-/** These were commands in 0.5.0 too. */
-const NEVER_FILES: readonly string[] = ["offsite", "verify"];
+/** A word that is no command is most likely the service to back up, or the file to write. */
+function adviceOn(word: string): string {
+  const meant = Object.keys(GUESSES).find((name) => GUESSES[name]?.includes(word));
+  if (meant) return `Did you mean "swarm backup ${meant}"?`;
+  return [
+    `To back up the data of a service: swarm backup create ${/^\w[\w-]*$/.test(word) ? word : "SERVICE"}`,
+    "To write the swarm's state, with its secrets but without that data: swarm backup state save FILE",
+  ].join("\n");
+}
+
+/** For the groups in which people look for the commands of `swarm backup`. */
+export function backupAdvice(word: string): string | undefined {
+  return word.startsWith("backup") || Object.hasOwn(COMMANDS, word)
+    ? 'Backups have their own commands. See "swarm backup --help"'
+    : undefined;
+}
 
 export function addBackup(backup: SwarmCommand, context: Context): void {
-  addBackupCommands(backup, context);
+  backup.adviceOnUnknown = adviceOn;
+  addCommands(backup, COMMANDS, context);
   backup.laterGroup(
     "offsite",
     "Manage the copies of backups in a restic repository",
@@ -28,78 +120,10 @@ export function addBackup(backup: SwarmCommand, context: Context): void {
       (await import("./offsite.ts")).addOffsite(offsite, context);
     },
   );
-  const addMembers = (group: SwarmCommand): Promise<void> =>
-    Promise.resolve(addBackupCommands(group, context));
-  backup.laterGroup("volume", "Save one volume to a tar archive, or fill it from one", addMembers);
-  backup.laterGroup("state", "Save or restore the swarm itself, without volume data", addMembers);
-
-  // `swarm backup FILE` is the older spelling of `swarm backup state save FILE`.
-  addSaveState(backup, context);
-  backup.usualSpelling = "swarm backup state save";
-  let isRespelled = false;
-  backup.respell = (argv) => {
-    isRespelled = savesState(backup, argv);
-    return isRespelled ? ["state", "save", ...argv] : argv;
-  };
-  backup.allowExcessArguments().hook("preAction", (_, acting) => {
-    if (acting === backup) refuseMistypedCommand(backup);
-    const [word = ""] = acting.args;
-    const meant = isRespelled ? commandMeant(backup, word) : undefined;
-    if (meant !== undefined)
-      context.err.write(
-        `WARNING: with these flags, "${word}" is the name of a file for the swarm's state, and the command "swarm backup ${meant}" does not run.\n`,
-      );
-  });
-}
-
-/**
- * Whether the line has one word, and a flag that shows it to be a file: no command takes a flag before its name, and none
- * that runs without operands takes one of {@link STATE_FLAGS}.
- */
-function savesState({ options }: SwarmCommand, argv: readonly string[]): boolean {
-  const rest = argv.flatMap((text) =>
-    /^-[fq]+$/.test(text) ? Array.from(text.slice(1), (letter) => `-${letter}`) : text,
+  backup.laterGroup("volume", "Save one volume to a tar archive, or fill it from one", (group) =>
+    Promise.resolve(addCommands(group, VOLUME_COMMANDS, context)),
   );
-  const words: string[] = [];
-  let isFile = false;
-  for (let text = rest.shift(); text !== undefined; text = rest.shift()) {
-    if (!text.startsWith("-")) {
-      words.push(text);
-      continue;
-    }
-    const [flag, value] = text.split(/=|(?<=^-H)(?=.)/);
-    const option = options.find(({ long, short }) => flag === long || flag === short);
-    if (!option) return false;
-    if (option.required && value === undefined) rest.shift();
-    const name = option.name();
-    isFile ||= STATE_FLAGS.includes(name) || (name === "quiet" && words.length === 0);
-  }
-  return isFile && words.length === 1 && !NEVER_FILES.includes(words[0] ?? "");
-}
-
-/** A mistyped command must not write the swarm's secrets to a file of that name. */
-function refuseMistypedCommand(backup: SwarmCommand): void {
-  const [word = "", ...more] = backup.args;
-  const meant = commandMeant(backup, word);
-  if (meant === undefined && more.length === 0) return;
-  const lines = [
-    `unknown command '${word}'${meant ? `. Did you mean "swarm backup ${meant}"?` : ""}`,
-    more.length > 0
-      ? []
-      : `To write the swarm's state to a file of that name: swarm backup state save ${word}`,
-  ];
-  throw new UsageError(backup, lines.flat().join("\n"));
-}
-
-/** Scripts of earlier releases pass file names here, so only a word of letters can be a mistake. */
-function commandMeant(backup: SwarmCommand, word: string): string | undefined {
-  const names = visibleCommands(backup).map((command) => command.name());
-  if (!/^[a-z]{2,}$/.test(word)) return undefined;
-  const lettersOf = (text: string): string => text.split("").toSorted().join("");
-  const hasSameLetters = (other: string): boolean => lettersOf(other) === lettersOf(word);
-  return (
-    Object.keys(GUESSES).find((name) => GUESSES[name]?.some(hasSameLetters)) ??
-    names.find(hasSameLetters) ??
-    nearest(word, names)
+  backup.laterGroup("state", "Save or restore the swarm itself, without volume data", (group) =>
+    Promise.resolve(addCommands(group, STATE_COMMANDS, context)),
   );
 }

@@ -11,7 +11,7 @@ import { serviceText } from "../../render/service-text.ts";
 import { addInspect } from "../../verbs/inspect.ts";
 import { addTaskListFlags, listTasks, type TaskListFlags } from "../../verbs/list-tasks.ts";
 import { addRm } from "../../verbs/rm.ts";
-import { addBackupCommands } from "../backup/family.ts";
+import { backupAdvice } from "../backup/index.ts";
 import { addServiceAutoscale } from "./autoscale.ts";
 import { addExec } from "./exec.ts";
 import { addServiceHistory } from "./history.ts";
@@ -23,7 +23,7 @@ import { addServiceScale } from "./scale.ts";
 
 export function addServiceCommands(service: SwarmCommand, context: Context): void {
   addServiceAutoscale(service, context);
-  addBackupCommands(service, context);
+  service.adviceOnUnknown = backupAdvice;
   service.later("create", "Create a new service", async (command) => {
     (await import("./create.ts")).addServiceCreate(command, context);
   });

@@ -10,7 +10,7 @@ import { renderListing, type ListOptions } from "../../render/listing.ts";
 import { readNodeNames } from "../../../client/calls/nodes.ts";
 import { actionOnEach } from "../../verbs/each.ts";
 import { rmCommand } from "../../verbs/rm.ts";
-import { addBackupCommands } from "../backup/family.ts";
+import { backupAdvice } from "../backup/index.ts";
 import { addPlaceFlags, type PlaceFlags } from "./place.ts";
 
 interface LsFlags extends ListOptions {
@@ -20,7 +20,7 @@ interface LsFlags extends ListOptions {
 }
 
 export function addVolumeCommands(volume: SwarmCommand, context: Context): void {
-  addBackupCommands(volume, context);
+  volume.adviceOnUnknown = backupAdvice;
   volume.later("choose", "Make one copy of a volume the current one", async (command) => {
     (await import("./choose.ts")).addVolumeChoose(command, context);
   });

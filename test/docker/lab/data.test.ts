@@ -241,9 +241,19 @@ describe("images and data on machines without a registry", function () {
 
     it("is restored from a backup", async () => {
       const node = ["--node", await db.home()];
-      await swarm(lab, "volume", "backup", "--stop", ...node, "pgdata", "db.tar");
+      await swarm(lab, "backup", "volume", "save", "--stop", ...node, "pgdata", "db.tar");
       await db.ask("drop table ballast");
-      await swarm(lab, "volume", "restore", "--stop", "--overwrite", ...node, "pgdata", "db.tar");
+      await swarm(
+        lab,
+        "backup",
+        "volume",
+        "restore",
+        "--stop",
+        "--overwrite",
+        ...node,
+        "pgdata",
+        "db.tar",
+      );
       assert.equal(await db.ask("select count(*) from ballast"), String(32 * 1024));
     });
   });

@@ -129,7 +129,7 @@ describe("docs/off-site.md, with PostgreSQL, SQLite and SeaweedFS", function () 
         const count = Number(await ask(name, "select n from counter"));
         assert.ok(count > (counted.get(name) ?? 0), `${name} is written to`);
         counted.set(name, count);
-        await swarm("service", "backup", name);
+        await swarm("backup", "create", name);
         const said = await manager.run(`swarm backup drill ${name} 2>&1`);
         passed.add(/\w+\.1\/\d{8}T\d{6}Z/.exec(said)?.[0] ?? assert.fail(said));
       }

@@ -110,7 +110,7 @@ describe("docs/volume-backups.md, with a PostgreSQL on three machines", function
       new RegExp(`pgdata is recovered on ${otherWorker(lost)} .* The data is .* old`),
     );
     await mustHaveRows();
-    const size = await swarm(lab, "volume", "backups", "--format", "{{.Size}}");
+    const size = await swarm(lab, "backup", "ls", "--format", "{{.Size}}");
     report(
       `${size.split("\n").at(-1)}: the command took ${seconds[0]} s, PostgreSQL answered after ${seconds[1]} s`,
     );

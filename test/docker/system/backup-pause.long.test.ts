@@ -50,7 +50,7 @@ function useDatabase(engineFlags: readonly string[] = []) {
     await until("the last freeze has left nothing", async () => notes("clones").length === 0);
     fs.rmSync(at("reached"), { force: true });
     fs.writeFileSync(at("gate"), "");
-    const ended = node().swarm("service", "backup", "db");
+    const ended = node().swarm("backup", "create", "db");
     await until("the scan has started", async () => fs.existsSync(at("reached")));
     return { ended };
   }
@@ -159,7 +159,7 @@ describe("a backup with a pause, on a file system without reflinks", function ()
     // The new leader may repeat the backup.
     await until(
       "no backup runs",
-      async () => !/\brunning\b/i.test(await db.swarm("volume operations")),
+      async () => !/\brunning\b/i.test(await db.swarm("backup operations")),
     );
   }
 
@@ -169,7 +169,7 @@ describe("a backup with a pause, on a file system without reflinks", function ()
     // Longer than every timeout of the probes and the health check, and than a pause may last unreported.
     await sleep(15_000);
     assert.equal(await db.states(), "paused,paused");
-    assert.match(await db.swarm("volume operations"), /Pausing db\.1 on m1/);
+    assert.match(await db.swarm("backup operations"), /Pausing db\.1 on m1/);
     assert.doesNotMatch((await db.node().swarm("doctor")).out, /service db|paused|probe/);
     assert.match(await db.swarm("service ls"), /1\/1/);
     db.release();

@@ -166,8 +166,8 @@ describe("the manual's settings for backups of databases", function () {
       );
       await until("it answers", () => exec(database.ping));
       await exec(database.fill);
-      await swarm("service", "backup", name);
-      assert.match(await swarm("service", "drill", name), /has passed/);
+      await swarm("backup", "create", name);
+      assert.match(await swarm("backup", "drill", name), /has passed/);
 
       // After a clean shutdown, no log repairs the damage.
       await swarm("service", "update", "--stop-signal", "SIGTERM", name);
@@ -179,8 +179,8 @@ describe("the manual's settings for backups of databases", function () {
         async () => (await engine().docker.listContainers()).length === 0,
       );
       damage(path.join(dir, file));
-      await swarm("service", "backup", name);
-      const { code, err } = await cluster.node("m1").swarm("service", "drill", name);
+      await swarm("backup", "create", name);
+      const { code, err } = await cluster.node("m1").swarm("backup", "drill", name);
       assert.equal(code, 1, err);
       assert.match(err, /has failed its drill: the check ended with exit code/);
       assert.match(err, database.complaint);

@@ -51,7 +51,7 @@ describe("restore drills on a real engine", function () {
     );
     await cluster.running("db", 1);
     await swarm("service exec db sh -c", "echo saved >/v/rows");
-    await swarm("service backup db");
+    await swarm("backup create db");
     await swarm("service exec db sh -c", "echo live >/v/rows");
   });
 
@@ -64,37 +64,37 @@ describe("restore drills on a real engine", function () {
       return now.DueSince === undefined && now;
     });
     assert.equal(Failure, undefined);
-    assert.equal(PassedSets.join(), await swarm("volume backups --format {{.Set}}"));
-    assert.match(await swarm("volume backups"), /DRILL .*\n.* passed .* ago /);
+    assert.equal(PassedSets.join(), await swarm("backup ls --format {{.Set}}"));
+    assert.match(await swarm("backup ls"), /DRILL .*\n.* passed .* ago /);
     assert.equal(await swarm("service exec db cat /v/rows"), "live");
     await untilClean();
   });
 
   it("are made on request, for a team only of its own services", async () => {
     await setCheck('["cat", "/v/rows"]');
-    assert.match(await swarm("--team red service drill db"), /has passed its drill/);
-    assert.notEqual((await attempt("--team blue service drill db")).code, 0);
+    assert.match(await swarm("--team red backup drill db"), /has passed its drill/);
+    assert.notEqual((await attempt("--team blue backup drill db")).code, 0);
   });
 
   it("report a check that fails, with its exit code and output", async () => {
     await setCheck("echo no such table >&2; exit 3");
-    const { code, err } = await attempt("service drill db");
+    const { code, err } = await attempt("backup drill db");
     assert.equal(code, 1);
     assert.match(err, /set db\.1\/\w+ has failed its drill: .* exit code 3:\s+no such table/);
     assert.match((await attempt("doctor")).out, /drill of service db has failed[^]*no such table/);
-    assert.match(await swarm("volume backups"), / failed .* ago /);
+    assert.match(await swarm("backup ls"), / failed .* ago /);
     await untilClean();
   });
 
   it("end a check that takes too long", async () => {
     await setCheck("sleep 3600", "1s");
-    assert.match((await attempt("service drill db")).err, /has not ended within 1s/);
+    assert.match((await attempt("backup drill db")).err, /has not ended within 1s/);
     await untilClean();
   });
 
   it("have no result if the check cannot be started", async () => {
     await setCheck('["nowhere"]');
-    assert.match((await attempt("service drill db")).err, /"nowhere": executable file not found/);
+    assert.match((await attempt("backup drill db")).err, /"nowhere": executable file not found/);
     const { PassedAt, Failure, Error } = await status();
     assert.deepEqual([PassedAt, Failure], [undefined, undefined]);
     assert.match(Error, /nowhere/);
@@ -104,7 +104,7 @@ describe("restore drills on a real engine", function () {
   it("let backups go on, and leave nothing when the leader is killed", async () => {
     await setCheck("sleep 3600");
     await until("the check runs", async () => (await checks()) !== "");
-    await swarm("service backup db");
+    await swarm("backup create db");
     await setCheck("true");
     await cluster.node("m1").stop("SIGKILL");
     cluster.node("m1").start();

@@ -37,8 +37,8 @@ describe("a team's volumes and images on real engines", function () {
     await cluster.running("db", 1);
     await swarm("--team red service exec db /bin/busybox touch /v/rows");
     await swarm("--team red service move db");
-    await swarm(`--team red volume backup --exec ["/bin/busybox","true"] data ${archive}`);
-    await swarm(`volume restore --stop --overwrite data ${archive}`);
+    await swarm(`--team red backup volume save --exec ["/bin/busybox","true"] data ${archive}`);
+    await swarm(`backup volume restore --stop --overwrite data ${archive}`);
     await swarm("--team red service rm db");
     assert.equal(await swarm("--team blue volume ls -q"), "");
     assert.match(await swarm("--team red volume ls -q"), /^data$/m);

@@ -158,7 +158,7 @@ describe("the examples for several machines", function () {
   it("backup.md: restoring at another address", async () => {
     await m1.run("swarm node demote machine3 machine2");
     await untilPrints(m2, "swarm info", /Is Manager: false/);
-    await m1.run("mkdir /backup && swarm backup /backup/swarm");
+    await m1.run("mkdir /backup && swarm backup state save /backup/swarm");
     await m1.stopService("swarmd");
     await m3.copy([m1.file("/backup")], "/");
     await m3.run("rm -r /var/lib/skep && ip address add 10.0.0.9/24 dev eth0");

@@ -205,7 +205,7 @@ describe("the examples of swarmd", function () {
     m.write("/etc/swarm/passphrase", "a long passphrase\n");
     await start(example("docs/backup.md", "--backup-dir").next());
     const file = await untilPrints(m, "ls /backup/swarm-*.backup", /Z\.backup$/);
-    await m.run(`swarm backup verify --passphrase-file /etc/swarm/passphrase ${file}`);
+    await m.run(`swarm backup state verify --passphrase-file /etc/swarm/passphrase ${file}`);
   });
 
   it("backup.md: backup and restore", async () => {

@@ -176,7 +176,7 @@ export class SimCluster {
   }
 
   /**
-   * Starts the manager again with an earlier state: as it was, or as `swarm restore` adapts it.
+   * Starts the manager again with an earlier state: as it was, or as `swarm backup state restore` adapts it.
    * @param whileOff changes the manager's machine
    */
   async goBack(saved: SavedState, isRestore: boolean, whileOff: () => void): Promise<void> {

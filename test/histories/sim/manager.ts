@@ -141,7 +141,7 @@ export class SimManager implements Process, Server {
     }
   }
 
-  /** What `swarm restore` writes for a backup of its present state. */
+  /** What `swarm backup state restore` writes for a backup of its present state. */
   async restored(): Promise<SavedState> {
     const { clock, store } = this;
     const tables = await decodeSnapshot(store.snapshot(), clock);
