@@ -3,7 +3,7 @@ import { parseBackupId, setIdOf } from "../contract/backup-id.ts";
 import { isImageVolume } from "../contract/image-volume.ts";
 import type { StoredBackup } from "../proto/generated.ts";
 
-/** The ID of the backup's set. Before Skep 0.5.0, each volume was saved by itself, so such a backup is a set of its own. */
+/** The ID of the backup's set. A backup that names no set is a set of its own. */
 export function setOf({ id, setVolumes }: StoredBackup): string {
   const name = parseBackupId(id);
   return name && setVolumes.length > 0 ? setIdOf(name) : id;

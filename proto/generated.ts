@@ -3943,7 +3943,7 @@ export interface OffsiteDamage {
 export interface OffsiteInheritance {
   /** The ancestor, as its snapshots name it. */
   readonly host: string;
-  /** Its snapshots up to this serial. Format 1 has no order, so those are named. */
+  /** Its snapshots up to this serial. Those that no serial orders are named. */
   readonly serial: number;
   readonly names: readonly string[];
 }
@@ -4428,7 +4428,7 @@ export interface VolumeWork {
   readonly existing: ExistingFiles;
 }
 
-/** The file of a scheduled backup on one node. For a file written by Skep 0.3.0, only the id and size are known. */
+/** The file of a scheduled backup on one node. Without its index entry, only the id and size are known. */
 export interface StoredBackup {
   /** `SERVICE.SLOT/VOLUME/TIME.tar`, with `.enc` if it is encrypted. */
   readonly id: string;
@@ -4446,7 +4446,7 @@ export interface StoredBackup {
   readonly hostname: string;
   /** The team that owned the copy then. */
   readonly teamId: string;
-  /** All volumes of its set: they were saved at one moment, and have the same time in their ids. Empty before Skep 0.5.0. */
+  /** All volumes of its set: they were saved at one moment, and have the same time in their ids. Empty = it belongs to no set. */
   readonly setVolumes: readonly string[];
   /** For an off-site copy: the ID of its snapshot. Its node is `off-site` then. */
   readonly snapshotId: string;
@@ -4456,14 +4456,14 @@ export interface StoredBackup {
   readonly isIncremental: boolean;
   /** For a tree: the size of the files that it does not share with the set before it. */
   readonly addedBytes: number;
-  /** For an archive: why it is not incremental. Empty before Skep 0.6.0. */
+  /** For an archive: why it is not incremental, if that was recorded. */
   readonly fullReason: string;
   /** For a tree: the damage that its node has found in it. */
   readonly damage: string;
   /** For an off-site copy: whether it is known to be unreadable, and whether an ancestor of this swarm wrote it. */
   readonly isDamaged: boolean;
   readonly isInherited: boolean;
-  /** Who asked for it: "team" for the member of a team, else "user". Empty for the schedule's, and for all before Skep 0.6.0. */
+  /** Who asked for it: "team" for the member of a team, else "user". Empty = the schedule. */
   readonly requestedBy: string;
   /** Why it has not expired; empty if it is about to. Added by the leader to listings. */
   readonly keptFor: string;

@@ -1,5 +1,5 @@
 /**
- * Formats 1 and 2 of Skep's snapshots in a repository (docs/decisions/0035-off-site-copies.md). The host of a snapshot names
+ * The format of Skep's snapshots in a repository (docs/decisions/0035-off-site-copies.md). The host of a snapshot names
  * its writer, and a tag describes its content. It counts only once a marker names it, which is a small snapshot itself.
  */
 import { createHash } from "node:crypto";
@@ -7,12 +7,11 @@ import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { DAY_MS, protectedSince } from "../../lib/keep-by-age.ts";
 import type { Snapshot, SnapshotLabel } from "./repository.ts";
+import { convertedEntry, FORMAT_1_TAG, inWrittenOrder, successionOf } from "./format-1.ts";
 
-/** Each snapshot has one of them. Skep 0.5.0 lists only the first, so it never takes the others for debris. */
-export const FORMAT_TAGS = ["skep-1", "skep-2"] as const;
-
-/** Format 1 has no markers, and added this tag instead. Tagging deletes a snapshot, which a repository may refuse. */
-const WHOLE_TAG = "whole";
+const FORMAT_TAG = "skep-2";
+/** Each snapshot of Skep has one of them. */
+export const FORMAT_TAGS: readonly string[] = [FORMAT_1_TAG, FORMAT_TAG];
 
 const ABOUT = "about:";
 const STATE_FILE = "swarm.backup";
@@ -36,18 +35,16 @@ type About = Readonly<Record<string, unknown>>;
 
 /** A snapshot, with what the rest of the repository says about it. */
 export interface Entry extends Snapshot {
-  readonly format: 1 | 2;
   /** What markers call it. It changes with the writer, the description and the content. */
   readonly name: string;
   /** `debris` may be cut off, and is never read. A marker that names nothing any more is debris too, except a writer's latest. */
   readonly kind: "whole" | "marker" | "debris";
   /** What {@link labelOf} was given. It is empty for debris. */
   readonly about: About;
-  /**
-   * That of its marker, which is above all that the repository had before. Clocks may be wrong, so this gives the order.
-   * In format 1, only states have one; it is 0 for the rest.
-   */
+  /** That of its marker, which is above all that the repository had before. Clocks may be wrong, so this gives the order. */
   readonly serial: number;
+  /** Whether `serial` places it among all other snapshots. If not, only its name tells it from later ones. */
+  readonly isOrdered: boolean;
 }
 
 export interface StateSnapshot extends Entry, Writer {
@@ -61,7 +58,7 @@ export function hostOf({ clusterId, sinceMs }: Writer): string {
 /** The label of content that `about` describes. A tag cannot contain a comma, so that is encoded. */
 export function labelOf(writer: Writer, file: string, about: object): SnapshotLabel {
   const encoded = Buffer.from(JSON.stringify(about)).toString("base64url");
-  return { host: hostOf(writer), file, tags: [FORMAT_TAGS[1], ABOUT + encoded] };
+  return { host: hostOf(writer), file, tags: [FORMAT_TAG, ABOUT + encoded] };
 }
 
 export function stateLabel(writer: Writer, takenAtMs: number, more: object = {}): SnapshotLabel {
@@ -76,13 +73,11 @@ export function markerLabel(
 ): SnapshotLabel {
   const serial = all.reduce((most, one) => Math.max(most, one.serial), 0) + 1;
   const hasState = complete.some(({ file }) => file === STATE_FILE);
-  const follows = hasState ? statesAmong(all).filter(({ format }) => format === 1) : [];
-  const names = (entries: readonly Entry[]): readonly string[] => entries.map(({ name }) => name);
   // `restic forget --keep-last` thins out the snapshots of one path, so each marker has its own.
   return labelOf(writer, `marker-${serial}`, {
     serial,
-    whole: names(complete),
-    follows: names(follows),
+    whole: complete.map(({ name }) => name),
+    ...successionOf(hasState ? statesAmong(all) : []),
   });
 }
 
@@ -104,11 +99,12 @@ export function claimOf(snapshot: Snapshot): Entry {
   const { host, tree, tags } = snapshot;
   const tag = tags.find((one) => one.startsWith(ABOUT)) ?? "";
   const about = decoded(tag);
-  const format = tags.includes(FORMAT_TAGS[1]) ? 2 : 1;
   const digest = createHash("sha256").update(`${host} ${tag} ${tree}`).digest("hex");
   const serial = Number.isSafeInteger(about["serial"]) ? Number(about["serial"]) : 0;
-  const kind = format === 2 && "whole" in about ? "marker" : "whole";
-  return { ...snapshot, format, name: digest.slice(0, NAME_CHARS), kind, about, serial };
+  const kind = "whole" in about ? "marker" : "whole";
+  const name = digest.slice(0, NAME_CHARS);
+  const claim: Entry = { ...snapshot, name, kind, about, serial, isOrdered: true };
+  return tags.includes(FORMAT_TAG) ? claim : convertedEntry(claim);
 }
 
 /** Tells the complete snapshots from the others. It needs all snapshots of a writer. */
@@ -123,8 +119,8 @@ export function entriesOf(snapshots: readonly Snapshot[]): readonly Entry[] {
   const latest = new Map(markers.map((one) => [one.host, one]));
   const needed = new Set([...latest.values(), ...claims.map(({ name }) => markerOf.get(name))]);
   return claims.map((claim) => {
+    if (!claim.isOrdered) return claim;
     const debris: Entry = { ...claim, kind: "debris", about: {}, serial: 0 };
-    if (claim.format === 1) return claim.tags.includes(WHOLE_TAG) ? claim : debris;
     if (claim.kind === "marker") return needed.has(claim) ? claim : debris;
     const marker = markerOf.get(claim.name);
     return marker ? { ...claim, serial: marker.serial } : debris;
@@ -141,12 +137,10 @@ export function statesAmong(entries: readonly Entry[]): readonly StateSnapshot[]
       : [];
   });
   states.sort((a, b) => b.serial - a.serial || b.takenAtMs - a.takenAtMs);
-  // Skep 0.5.0 may have led again, and its serials ignore format 2. What the latest marker has not seen came after it.
-  const latest = states.find(({ format }) => format === 2);
-  const marker = entries.find(({ about }) => namesIn(about["whole"]).includes(latest?.name));
-  const seen = new Set(namesIn(marker?.about["follows"]));
-  const rank = ({ format, name }: Entry): number => (format === 2 ? 1 : seen.has(name) ? 2 : 0);
-  return states.sort((a, b) => rank(a) - rank(b));
+  return inWrittenOrder(
+    states,
+    ({ name }) => entries.find(({ about }) => namesIn(about["whole"]).includes(name))?.about,
+  );
 }
 
 /**

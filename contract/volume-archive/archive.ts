@@ -47,7 +47,7 @@ class Tally {
   }
 }
 
-/** The manifest with a checksum of its own, and the zeros with which Skep 0.3.0 expects an archive to end. */
+/** The manifest with a checksum of its own, padded with zeros to a whole record. The padding is part of the format. */
 function trailerOf(manifest: Manifest): Buffer {
   const manifestSha256 = createHash("sha256").update(JSON.stringify(manifest)).digest("hex");
   const member = commentMember(JSON.stringify({ ...manifest, manifestSha256 }));
@@ -140,7 +140,7 @@ async function* checkedMembers(reader: TarReader): AsyncGenerator<Uint8Array, Ma
 
 /**
  * The plain archive in a backup. Its end is yielded, and `onManifest` called, only once the backup is verified. For an
- * archive without a manifest (from Skep 0.3.0 or another program), only the structure can be checked.
+ * archive without a manifest (such as one that tar has made), only the structure can be checked.
  * @throws SwarmError `invalid`, or `failed-precondition` for a newer format
  */
 export function verified(

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { checkAccess, type Snapshot } from "../../contract/offsite/repository.ts";
 import {
+  claimOf,
   chooseState,
   entriesOf,
   expiredStates,
@@ -76,7 +77,14 @@ describe("the copies of a swarm's state in a repository", () => {
 
   it("count only when they are whole", () => {
     const part = unmarked("part", 9);
-    assert.equal(choose([state("old", 1), part]), "old");
+    const oldPart = state("old-part", 9);
+    const untagged = { ...oldPart, tags: oldPart.tags.filter((tag) => tag !== "whole") };
+    assert.equal(choose([state("old", 1), part, untagged]), "old");
+    // Only a snapshot that may have lost its marker is kept for what it claims to be.
+    assert.deepEqual(
+      entriesOf([part, untagged]).map((entry) => claimOf(entry).about["takenAtMs"]),
+      [9, undefined],
+    );
     assert.throws(
       () => choose([part]),
       errorWith({ code: "not-found", mentions: ["restic snapshots"] }),

@@ -1,6 +1,6 @@
 /**
- * The scheduled backups that this node keeps, mostly of other nodes' volumes. An archive is `volumes/ID`, as in Skep
- * 0.3.0. `volume-index/ID.json` holds its origin and checksum. Incremental sets are in `trees/tree-store.ts`.
+ * The scheduled backups that this node keeps, mostly of other nodes' volumes. An archive is `volumes/ID`, and
+ * `volume-index/ID.json` holds its origin and checksum. Incremental sets are in `trees/tree-store.ts`.
  */
 import { createHash } from "node:crypto";
 import { createReadStream, existsSync } from "node:fs";
@@ -51,7 +51,7 @@ async function crc32Of(chunks: AsyncIterable<Uint8Array>): Promise<number> {
   return crc;
 }
 
-/** A backup's index entry; none for a backup made by Skep 0.3.0. */
+/** A backup as its index entry describes it. Without an entry, only the ID is known. */
 async function describe(dir: string, id: string): Promise<StoredBackup> {
   const index = await readFacts(indexIn(dir, id));
   return backupFrom(id, index["version"] === INDEX_FORMAT ? index : {});

@@ -5,10 +5,10 @@ import type { DataModules } from "../modules.ts";
 import type { PlacedVolume } from "../records/copy-draft.ts";
 import { warnOfDrill } from "./catalog.ts";
 import { noteDamage } from "./found-damage.ts";
-import { hasUnknownOrigin } from "./retention.ts";
 import { chooseFiles, setOf } from "../../../model/backup-sets.ts";
 import { fillFromFile } from "./transfer.ts";
 import { inconsistencyOf } from "./live-copies.ts";
+import { warnOfConversion } from "./old-backups.ts";
 
 /**
  * Unpacks backups that fit together beside the volumes, and returns the file of each. If one is damaged, the choice is made
@@ -49,11 +49,7 @@ export async function fillFromSets(
       );
     }
   }
-  for (const { id } of [...filled.values()].filter(hasUnknownOrigin))
-    warn(
-      client,
-      `Backup ${id} is from Skep 0.3.0, which did not note its node or checksums: check the data.`,
-    );
+  for (const file of filled.values()) warnOfConversion(file, client);
   for (const file of filled.values()) if (live.has(file)) warn(client, inconsistencyOf(file));
   return filled;
 }

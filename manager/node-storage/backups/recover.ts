@@ -78,7 +78,7 @@ class Recovery {
     for (const copy of whole.copies) this.#refuseIfOutdone(copy);
     const lacking = whole.copies.filter((copy) => this.#filesOf(copy).length === 0);
     const group = { ...whole, copies: whole.copies.filter((copy) => !lacking.includes(copy)) };
-    // Many images declare a volume that they never fill, and earlier releases did not save them.
+    // Many images declare a volume that they never fill, and a set may lack it.
     const isNeeded = ({ name }: VolumeCopy): boolean => !isImageVolume(name);
     const missed = lacking.filter((copy) => isNeeded(copy) || !copy.isEmpty);
     const lack = missed.map((copy) => this.#noBackup(copy)).join(", ");

@@ -46,7 +46,7 @@ import {
 } from "../../store/backup-coverage.ts";
 import { isImageVolume } from "../../../contract/image-volume.ts";
 import { commitIncoming, noteRestore, refreshRecords } from "./restore.ts";
-import { hasUnknownOrigin, madeAtMs, newestFirst } from "./retention.ts";
+import { madeAtMs, newestFirst } from "./retention.ts";
 import {
   chooseFiles,
   completeAmong,
@@ -130,10 +130,7 @@ export function filesFor(
     const name = parseBackupId(file.id);
     const copy = view.volumeCopy.get(copyId(own.nodeId, volume));
     // A removed service of this name may have been another team's. Its sets are restored only if one is named.
-    const isOfOwner =
-      hasUnknownOrigin(file) ||
-      file.teamId === (team?.id ?? "") ||
-      (copy?.isBound && file.teamId === "");
+    const isOfOwner = file.teamId === (team?.id ?? "") || (copy?.isBound && file.teamId === "");
     const savedAs = sets.filter(({ volumes }) => volumes.some((one) => one.name === volume.name));
     const hasName = [{ service, place: own.place }, ...savedAs].some(
       (one) => name?.service === nameOf(one.service) && name.slot === one.place,
@@ -142,7 +139,7 @@ export function filesFor(
     const isOwn =
       (hasName && (isOfOwner || which.isExact)) ||
       (file.dataId !== "" && file.dataId === copy?.dataId);
-    // Before sets, the volumes of a replica were saved one after the other, so none has the exact time of another.
+    // Backups that belong to no set were not made at one moment, so a replica's other volumes get their latest earlier ones.
     const isInTime =
       which.isExact && file.setVolumes.length > 0
         ? madeAtMs(file) === which.latestMs
@@ -186,7 +183,7 @@ export function filesFor(
         file.setVolumes.includes(volume.name) && madeAtMs(other) > madeAtMs(file),
     );
   for (const [to, files] of candidates) {
-    // Earlier releases did not save the volumes of images, and the image of the chosen set may not have had this one.
+    // The chosen set may lack the volume of an image, for example because the image did not declare it then.
     if (isFound && isImageVolume(to.volume.name) && isPassedOver(chosen.get(to))) {
       candidates.delete(to);
       continue;

@@ -45,11 +45,6 @@ export function latestPlausibleMs(
   return isBehind ? Infinity : nowMs;
 }
 
-/** Skep 0.3.0 did not record which copy it had backed up. */
-export function hasUnknownOrigin({ sourceNodeId }: StoredBackup): boolean {
-  return sourceNodeId === "";
-}
-
 export interface Retention extends Policy {
   /** A file for each volume of the set that has just been made. They are included in the list of backups. */
   readonly made: readonly StoredBackup[];
@@ -86,12 +81,12 @@ export function retentionOf(
 /** The replica and the volume of a backup. */
 export const directoryOf = ({ id }: StoredBackup): string => id.slice(0, id.lastIndexOf("/"));
 
-/** Without records, copies can be distinguished only by their node. */
+/** Without a lineage, copies can be distinguished only by their node. A backup that names neither may be of any data. */
 function isSameLineage(a: StoredBackup, b: StoredBackup): boolean {
   if (a.runtime !== b.runtime) return false;
   return a.dataId !== "" && b.dataId !== ""
     ? a.dataId === b.dataId
-    : a.sourceNodeId === b.sourceNodeId;
+    : a.sourceNodeId !== "" && a.sourceNodeId === b.sourceNodeId;
 }
 
 /** Whether the file was made of the same data and replica as `made`, while its service had another name. */
@@ -114,7 +109,7 @@ function datedAmong(files: readonly StoredBackup[]): readonly Dated[] {
 
 /**
  * The files of one volume that compete with its new backup, each with the reason why it stays; empty if it expires. The new one
- * replaces only backups of its own lineage, and those of unknown origin while no data of the volume is known to be lost.
+ * replaces only backups of its own lineage.
  */
 function judgeVolume(
   all: readonly StoredBackup[],
@@ -126,20 +121,17 @@ function judgeVolume(
   const beside = all.filter(
     (one) => directoryOf(one) === directoryOf(made) || isBeforeRename(one, made),
   );
-  const isOnlyLineage =
-    lostOn.size === 0 && beside.every((one) => hasUnknownOrigin(one) || isSameLineage(one, made));
   const own = newestFirst(beside, retention.latestMs ?? retention.nowMs).filter((one) =>
-    hasUnknownOrigin(one) ? isOnlyLineage : isSameLineage(one, made),
+    isSameLineage(one, made),
   );
   // The new one comes first whatever the dates say, since clocks can be wrong.
   const keptAmong = (files: readonly StoredBackup[]): ReadonlyMap<string, string> =>
     keptOf(datedAmong([made, ...files]), retention);
   // A damaged backup displaces no sound one. It stays for its usual time, since most of its files are of use.
   const kept = new Map([...keptAmong(own.filter(({ damage }) => !damage)), ...keptAmong(own)]);
-  // Beyond that, the newest of each kind stays that later backups may not replace: of unknown origin, with any files,
+  // Beyond that, the newest of each kind stays that later backups may not replace: with any files,
   // stored away from the volume's node, and from each node where data was lost or left.
   const lasts = [
-    own.find(hasUnknownOrigin),
     own.find((one) => !one.isEmpty),
     own.find((one) => one.nodeId !== made.sourceNodeId),
     ...[...lostOn].map((nodeId) => own.find((one) => one.sourceNodeId === nodeId)),
@@ -196,5 +188,6 @@ export function backupsOf(
       ? one.sourceNodeId === copy.nodeId && isNamed(one)
       : one.dataId === copy.dataId,
   );
-  return [...known, ...sorted.filter((one) => hasUnknownOrigin(one) && isNamed(one))];
+  // A backup that names no node may be of another copy with that name, so it is the last resort.
+  return [...known, ...sorted.filter((one) => one.sourceNodeId === "" && isNamed(one))];
 }

@@ -15,9 +15,9 @@ import { BackupFileWorkStep as Step, type StoredBackup } from "../../../proto/ge
 import { withProgress, type Reporter } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import { onFiles } from "./catalog.ts";
-import { hasUnknownOrigin } from "./retention.ts";
 import { openFile } from "./transfer.ts";
 import { OFFSITE } from "../offsite/copies.ts";
+import { convertedArchive } from "./old-backups.ts";
 
 const NEAR_MAX = 8;
 const TYPES: Readonly<Record<string, SetFile["Type"]>> = {
@@ -137,11 +137,11 @@ export class SetContent {
     const file = this.#file;
     const [stored, totalBytes] = this.#hasIndex
       ? [this.#ask(Step.READ_FILES, signal), 0]
-      : [openFile(file, this.#modules, signal), file.sizeBytes];
+      : [convertedArchive(file, openFile(file, this.#modules, signal)), file.sizeBytes];
     const progress = { step: "read-set", subject: file.id, node: file.hostname, totalBytes };
     let hasManifest = false;
     const counted = withProgress(stored, progress, { signal, report: this.#report });
     yield* verified(counted, () => (hasManifest = true));
-    if (!hasManifest && !hasUnknownOrigin(file)) throw invalid("it has no manifest");
+    if (!hasManifest) throw invalid("it has no manifest");
   }
 }

@@ -23,9 +23,9 @@ import { replicaVolumesOf, type ReplicaVolumes } from "../../store/backup-covera
 import { inconsistencyOf, liveAmong } from "./live-copies.ts";
 import { filesFor, restorableOf } from "./restore-service.ts";
 import { noteDamage } from "./found-damage.ts";
-import { hasUnknownOrigin } from "./retention.ts";
 import { SetContent } from "./set-content.ts";
 import { upload } from "./upload.ts";
+import { warnOfConversion } from "./old-backups.ts";
 
 interface Meant extends ReturnType<typeof locate> {
   readonly service: Service;
@@ -87,8 +87,7 @@ async function backupsOf(
     if (file && liveAmong(view, view.volumeCopy.get(copyId(nodeId, volume)), [file]).size > 0)
       warn(client, inconsistencyOf(file));
     if (file) warnOfDrill(file, modules, client);
-    if (file && hasUnknownOrigin(file))
-      warn(client, `Backup ${file.id} is from Skep 0.3.0, which noted no checksums.`);
+    if (file) warnOfConversion(file, client);
   }
   return ({ volume }) => found.find(([to]) => to.volume.name === volume.name)?.[1] ?? [];
 }

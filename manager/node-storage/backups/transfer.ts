@@ -21,10 +21,10 @@ import type { PlacedVolume } from "../records/copy-draft.ts";
 import { onFiles, readFile } from "./catalog.ts";
 import type { FoundVolume } from "./find-copy.ts";
 import { fillIncoming } from "./restore.ts";
-import { hasUnknownOrigin } from "./retention.ts";
 import { volumeOf } from "../../../model/backup-sets.ts";
 import { upload } from "./upload.ts";
 import { OFFSITE } from "../offsite/copies.ts";
+import { convertedArchive, needsConversion } from "./old-backups.ts";
 
 /** A volume that is ready to be read. */
 export interface Source extends FoundVolume {
@@ -195,14 +195,15 @@ async function fillDirectly(
   client: Client,
 ): Promise<boolean> {
   // The key of an encrypted file depends on the salt inside it, so the leader reads and decrypts such a file itself.
-  if (parseBackupId(file.id)?.isEncrypted || file.nodeId === OFFSITE) return false;
+  if (parseBackupId(file.id)?.isEncrypted) return false;
+  if (file.nodeId === OFFSITE || needsConversion(file)) return false;
   const { nodes } = modules;
   const neededBytes = file.sizeBytes;
   const work = volumeWork({ step: VolumeWorkStep.PREPARE, volume, overwrite: true, neededBytes });
   await nodes.call({ nodeId, work }, client.signal);
   const unpackArchive = make("UnpackArchiveWork", {
     importWork: make("VolumeWork", { step: VolumeWorkStep.IMPORT, volume }),
-    requireManifest: !hasUnknownOrigin(file),
+    requireManifest: true,
   });
   const receiver: End = { nodeId, work: { kind: "unpackArchive", unpackArchive } };
   const node = nodes.nameOf(nodeId);
@@ -222,12 +223,12 @@ export async function fillFromFile(
 ): Promise<void> {
   if (await fillDirectly(to, file, modules, client)) return;
   const content = (signal: AbortSignal): AsyncIterable<Uint8Array> =>
-    openFile(file, modules, signal);
+    convertedArchive(file, openFile(file, modules, signal));
   const manifest = await fillIncoming(
     to,
     { content, overwrite: true, neededBytes: file.sizeBytes },
     modules,
     client,
   );
-  if (!manifest && !hasUnknownOrigin(file)) throw invalid("it has no manifest");
+  if (!manifest) throw invalid("it has no manifest");
 }

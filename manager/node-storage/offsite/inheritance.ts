@@ -11,8 +11,8 @@ import type { OffsiteInheritance } from "../../../proto/generated.ts";
  * What `ancestor` wrote before it was restored. At the first listing after a restore, that is all it has: also the sets that
  * are newer than the restored state.
  *
- * Skep 0.5.0 settled nothing, so there may be later snapshots. That shows in the order of the states. Only then do clocks
- * decide, because format 1 has nothing else. They cannot hide the last sets of a swarm that was really lost.
+ * If that listing was not stored, the ancestor may have written more since. That shows in the order of the states. Only then
+ * do clocks decide, because not every snapshot has a serial. They cannot hide the last sets of a swarm that was really lost.
  */
 function writtenBefore(
   ancestor: Writer,
@@ -43,14 +43,11 @@ export function inheritanceOf(
     const isMeant = (one: { readonly host: string }): boolean => one.host === host;
     if (settled.some(isMeant) || !all.some(isMeant)) return [];
     const entries = writtenBefore(ancestor, line.slice(at + 1), all);
-    const serial = entries.reduce(
-      (most, one) => Math.max(most, one.format === 2 ? one.serial : 0),
-      0,
-    );
+    const serial = entries.reduce((most, one) => Math.max(most, one.isOrdered ? one.serial : 0), 0);
     return {
       host,
       serial,
-      names: entries.filter(({ format }) => format === 1).map(({ name }) => name),
+      names: entries.filter(({ isOrdered }) => !isOrdered).map(({ name }) => name),
     };
   });
   return [...settled, ...added];
@@ -65,8 +62,8 @@ export function visibleTo(
   const serials = new Map(inherited.map(({ host, serial }) => [host, serial]));
   const names = new Set(inherited.flatMap((one) => one.names));
   return all.filter(
-    ({ host, format, name, serial }) =>
+    ({ host, isOrdered, name, serial }) =>
       host === hostOf(writer) ||
-      (format === 1 ? names.has(name) : serial <= (serials.get(host) ?? -1)),
+      (isOrdered ? serial <= (serials.get(host) ?? -1) : names.has(name)),
   );
 }

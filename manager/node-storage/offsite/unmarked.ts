@@ -30,7 +30,7 @@ export function unmarkedToKeep(
   const entries = all.filter(({ id }) => !unreadable.has(id));
   const present = new Set(["", ...entries.map(claimedIdOf)]);
   const claims = all
-    .filter(({ kind, format }) => kind === "debris" && format === 2)
+    .filter(({ kind }) => kind === "debris")
     .map(claimOf)
     .filter((one) => !present.has(claimedIdOf(one)))
     .sort((a, b) => a.timeMs - b.timeMs);

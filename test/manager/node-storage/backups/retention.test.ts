@@ -86,9 +86,16 @@ describe("the retention of backups", () => {
     assert.deepEqual(dropped(on(10, { nodeId: "w1" }), [on(8), on(9)]), [8]);
   });
 
-  it("keeps the last backup made by Skep 0.3.0, and all of them if data was lost", () => {
-    assert.deepEqual(dropped(on(10), [on(8, OLD), on(9, OLD)]), [8]);
-    assert.deepEqual(dropped(on(10), [on(8, OLD), on(9, OLD)], 1, ["w2"]), []);
+  it("replaces no backup of unknown origin, and lets none replace another", () => {
+    assert.deepEqual(dropped(on(10), [on(7, OLD), on(8, OLD), on(9)]), [9]);
+    assert.deepEqual(dropped(on(10), [on(7), on(8), on(9, OLD)], 2), [7]);
+    assert.deepEqual(dropped(on(10, OLD), [on(7, OLD), on(8, OLD), on(9)]), []);
+  });
+
+  it("offers a backup of unknown origin last for a recovery", () => {
+    const claims = [{ service: "db", slot: 1, hasLeft: false }];
+    const copy = make("VolumeCopy", { name: "data", dataId: "own", claims });
+    assert.deepEqual(days(backupsOf(copy, [on(9, OLD), on(8)], NOW_MS)), [8, 9]);
   });
 
   it("takes the kind of a backup from any node that knows it", () => {

@@ -1,9 +1,11 @@
 /** Archives between nodes with real directories, real tar and real TLS connections. */
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import fs from "node:fs";
 import { buffer } from "node:stream/consumers";
 import { inspect } from "node:util";
+import { gunzipSync } from "node:zlib";
 import { unsealed } from "../../../../contract/sealed-stream.ts";
 import { verifyArchive } from "../../../../contract/volume-archive/archive.ts";
 import {
@@ -19,6 +21,7 @@ import { inPieces, tarOf } from "../../../fakes/tar.ts";
 import { BackupWorld } from "./backup-world.ts";
 
 const ID = "db.1/data/20260102T030405Z.tar";
+const GOLDEN = new URL("../../../golden/volume-backup-0.3.0/volume.tar.gz", import.meta.url);
 const volume = { runtime: "process", name: "data" };
 /** Several chunks. */
 const ROWS = randomBytes(300_000).toString("hex");
@@ -161,12 +164,37 @@ describe("the transfer of an archive", () => {
       await assert.rejects(fill("w1", fileOn("m1")), { code: "invalid", message: /^node w1/ });
     });
 
-  it("restores an archive without a manifest only if Skep 0.3.0 has made it", async () => {
+  it("takes an archive without a manifest for damaged if it was stored with one", async () => {
     await store(fileOn("m1"));
     fs.writeFileSync(pathOn("m1"), tarOf({ rows: "plain" }));
     fs.rmSync(indexOn("m1"));
-    await assert.rejects(fill("m2", fileOn("m1")), { code: "invalid", message: /no manifest/ });
-    await fill("m2", make("StoredBackup", { id: ID, nodeId: "m1" }));
-    assert.deepEqual(world.rowsOn("m2"), { "data.skep-incoming": "plain" });
+    for (const nodeId of ["m2", "walled"])
+      await assert.rejects(fill(nodeId, fileOn("m1")), { code: "invalid", message: /no manifest/ });
+  });
+
+  describe("without an index entry", () => {
+    const unindexed = make("StoredBackup", { id: ID, nodeId: "m1" });
+    const old = gunzipSync(fs.readFileSync(GOLDEN));
+    beforeEach(async () => {
+      await store(fileOn("m1"));
+      fs.rmSync(indexOn("m1"));
+    });
+
+    it("restores what Skep 0.3.0 has stored as tar does, and leaves its file as it is", async () => {
+      fs.writeFileSync(pathOn("m1"), old);
+      await fill("m2", unindexed);
+      const cwd = world.path("m2/volumes/data.skep-incoming/_data");
+      assert.equal(execFileSync("tar", ["--compare"], { cwd, input: old }).length, 0);
+      assert.equal(fs.readFileSync(`${cwd}/rows`, "utf8"), "row\n");
+      assert.ok(fs.readFileSync(pathOn("m1")).equals(old));
+    });
+
+    it("gives no new manifest to an archive that is cut off, or differs from its own", async () => {
+      const changed = fs.readFileSync(pathOn("m1")).fill("x", 300_000, 300_001);
+      for (const content of [old.subarray(0, 2_048), changed]) {
+        fs.writeFileSync(pathOn("m1"), content);
+        await assert.rejects(fill("m2", unindexed), { code: "invalid" });
+      }
+    });
   });
 });
