@@ -79,14 +79,20 @@ export type ErrorReason =
   | "bad-unlock-key"
   /** Another operation on the object has not ended yet. */
   | "busy"
+  /** With `kind` and `name`: a volume has changed, or a replica has started on it, during the operation. */
+  | "changed-meanwhile"
   /** Two options, fields or flags exclude each other. */
   | "conflicting-options"
   /** A backup is damaged, and a reader has already tried to record that. */
   | "damage-seen"
+  /** With `name`, the services or replicas that may need the data. */
+  | "data-needed"
   | "dependency-cycle"
   | "drill-failed"
   /** The Docker Engine does not answer, and the request has changed nothing. */
   | "engine-silent"
+  /** With `name`: a restore has replaced only some volumes of that replica. */
+  | "half-restored"
   /** The field cannot be changed once the object exists. */
   | "immutable"
   /** A service still needs what would be removed or taken. */
@@ -104,12 +110,18 @@ export type ErrorReason =
   /** With `kind`. */
   | "name-taken"
   | "no-advertise-address"
+  /** With `name`, the volume. */
+  | "no-backup"
   /** A setting would have no effect. */
   | "no-effect"
   /** The off-site repository was read, and has no copy that suits. */
   | "no-offsite-copy"
   | "no-previous-spec"
   | "no-running-task"
+  /** With `name`: all backups of that volume that were asked for are damaged. */
+  | "no-sound-backup"
+  /** With `name`: the node does not have that volume, or no node has that replica's data. */
+  | "no-such-copy"
   /** With `kind` and `name`. */
   | "no-such-object"
   | "node-is-manager"
@@ -128,6 +140,10 @@ export type ErrorReason =
   | "other-owner"
   /** The request was sent, and may or may not have taken effect. */
   | "outcome-unknown"
+  /** With `name`: the copy of that volume has been superseded. */
+  | "outdated-copy"
+  /** A path is not inside one local volume. */
+  | "outside-volumes"
   /** This manager's state differs from that of the majority. */
   | "outvoted"
   /** Volumes were not read within the time for which their tasks may be paused. */
@@ -150,11 +166,15 @@ export type ErrorReason =
   | "taken-over"
   /** The request, or its transaction, exceeds a limit of size. Smaller parts of it may succeed. */
   | "too-large"
+  /** With `name`: several nodes may have that replica's data. */
+  | "unclear-copy"
   /** A file refers to a service, file or variable that does not exist. */
   | "undefined-reference"
   | "unknown-field"
   /** The server, or its leader, does not know the route or the kind of request. */
   | "unknown-request"
+  /** With `name`: that replica cannot run on the node. */
+  | "unsuitable-node"
   /** The request has timed out, and the node keeps working on it, as on a join. */
   | "work-continues"
   /** The file is not of the expected kind, or is incomplete. */

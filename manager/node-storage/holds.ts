@@ -30,7 +30,9 @@ export function mustNotBeHalfRestored(
     const service = view.service.get(serviceId);
     if (!service?.holds.some((hold) => hold.slot === slot && hold.isPinned)) continue;
     const text = `a restore has replaced only a part of the volumes of ${nameOf(service)}.${slot}. Next: swarm doctor`;
-    throw failedPrecondition(text);
+    throw failedPrecondition(text, {
+      details: { reason: "half-restored", name: `${nameOf(service)}.${slot}` },
+    });
   }
 }
 

@@ -192,6 +192,7 @@ function mustBeRemovable(request: UserVolumeWork, modules: DataModules, found: L
     throw new SwarmError(
       "not-found",
       `only the record of ${what} is left (${stateText(view, now)}). To drop it, add --force`,
+      { details: { reason: "no-such-copy", name: volume.name } },
     );
   const names = protectorsOf(view, now).join(", ");
   if (names !== "") {
@@ -201,12 +202,14 @@ function mustBeRemovable(request: UserVolumeWork, modules: DataModules, found: L
         : `has data that ${names} may need (${stateText(view, now)})`;
     throw failedPrecondition(
       `${what} ${why}. Next: swarm volume ls. To delete the data anyway: swarm volume rm --force --node ${hostOf(modules, now)} ${volume.name}`,
+      { details: { reason: "data-needed", name: names } },
     );
   }
   const isPruned = [PruneClass.OUTDATED, request.pruneClass].includes(pruneClassOf(view, now));
   if (request.pruneClass !== PruneClass.KEPT && !isPruned)
     throw failedPrecondition(
       `${what} has changed since it was listed, and is kept. Next: swarm volume ls`,
+      { details: { reason: "changed-meanwhile", kind: "volume", name: volume.name } },
     );
 }
 

@@ -67,6 +67,7 @@ export class Leases implements Controller {
       throw new Busy(
         "failed-precondition",
         `another command is moving, backing up or restoring ${what}: try again when it has ended`,
+        { details: { reason: "busy", name: what } },
       );
     this.#taken.add(key);
     return {

@@ -20,7 +20,9 @@ function nodeWithData(service: Service, slot: number, view: StoreView): string |
   const cause = other
     ? `it is not clear which node has the data of ${name}`
     : `no node has data of ${name}`;
-  throw failedPrecondition(`${cause}. Next: swarm volume ls`);
+  throw failedPrecondition(`${cause}. Next: swarm volume ls`, {
+    details: { reason: other ? "unclear-copy" : "no-such-copy", name },
+  });
 }
 
 /**

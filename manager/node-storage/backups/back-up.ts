@@ -178,6 +178,13 @@ export class Backup {
     if (this.#options.scheduled?.isOfSwarm)
       throw failedPrecondition(
         `files of volume ${namesOf(changed).join(", ")} have changed while they were read, so the backup was not kept. A task has started meanwhile, or is a job that can be neither paused nor stopped. Choose a time at which it does not run`,
+        {
+          details: {
+            reason: "changed-meanwhile",
+            kind: "volume",
+            name: namesOf(changed).join(", "),
+          },
+        },
       );
     const remedy = this.#options.scheduled ? "skep.backup.pause or skep.backup.stop" : "--stop";
     this.#warn(

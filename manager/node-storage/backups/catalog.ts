@@ -303,7 +303,7 @@ export async function removeBackup(
         ? "is deleted on the nodes, but "
         : "";
       const text = `${request.id} ${done}stays off-site, because the repository is append-only. Only a machine that may delete there can remove it`;
-      throw failedPrecondition(text, { cause });
+      throw failedPrecondition(text, { cause, details: { reason: APPEND_ONLY } });
     });
   const reason = `its off-site copy is from before this swarm was restored, and another swarm may need it. To delete it, add --node ${OFFSITE}`;
   const kept = files.some(isInherited) ? [{ nodeId: OFFSITE, reason }] : [];

@@ -30,6 +30,7 @@ export async function fillFromSets(
       throw new SwarmError(
         "not-found",
         `volume ${lacking.volume.name} has no backup that is sound among those asked for. For other sets: swarm backup ls`,
+        { details: { reason: "no-sound-backup", name: lacking.volume.name } },
       );
     const [to, file] = [...chosen].find(([one, its]) => filled.get(one)?.id !== its.id) ?? [];
     if (!to || !file) break;

@@ -32,6 +32,7 @@ export class LateWriters implements Disposable {
       if (now && stateOf(now) < TaskState.STARTING) continue;
       throw failedPrecondition(
         `${replicaName(task)} has started while its volumes were read, so the backup was not kept. If it runs regularly, choose a time at which it does not`,
+        { details: { reason: "changed-meanwhile", kind: "replica", name: replicaName(task) } },
       );
     }
   }

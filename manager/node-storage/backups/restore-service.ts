@@ -190,7 +190,9 @@ export function filesFor(
     }
     if (!chosen.has(to) || !isFound) {
       const text = `${nameOf(service)}.${own.place} has no such backup of volume ${to.volume.name}${hiddenFrom(asker)}. Next: swarm backup ls`;
-      throw new SwarmError("not-found", text);
+      throw new SwarmError("not-found", text, {
+        details: { reason: "no-backup", name: to.volume.name },
+      });
     }
     if (!mayFallBack)
       candidates.set(

@@ -57,13 +57,16 @@ function meantBy({ service: ref, place, path }: SetFilesWork, modules: DataModul
     mounted.size > 0
       ? `${JSON.stringify(path)} is in no local volume of ${name}. Those are at ${[...mounted].join(", ")}`
       : `${place ? `${name}.${place}` : name} does not exist, or has no local volumes. Next: swarm volume ls`;
-  throw new SwarmError("not-found", text);
+  throw new SwarmError("not-found", text, { details: { reason: "outside-volumes" } });
 }
 
 /** The one file or folder that is to be sent or restored. */
 function onlyPlace({ at, below }: Meant, client: Client): VolumePath {
   const others = below.map(({ shown }) => shown).join(", ");
-  if (!at) throw invalid(`name a path in one volume: ${others}`);
+  if (!at)
+    throw invalid(`name a path in one volume: ${others}`, {
+      details: { reason: "outside-volumes" },
+    });
   if (others !== "") warn(client, `These are mounts of their own, and are left out: ${others}`);
   return at;
 }

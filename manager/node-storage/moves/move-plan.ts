@@ -223,7 +223,9 @@ export function mustFit(store: Store, { group, source, target }: MovePlan): void
     const [first] = group.members;
     const who = name === first?.name ? name : `${name}, which has to stay with ${first?.name},`;
     if (obstacle !== "")
-      throw failedPrecondition(`${who} cannot run on node ${there}. First ${obstacle}`);
+      throw failedPrecondition(`${who} cannot run on node ${there}. First ${obstacle}`, {
+        details: { reason: "unsuitable-node", name },
+      });
     arrived.push(...tasks);
   }
 }
@@ -266,5 +268,7 @@ export function bestMove(store: Store, move: Omit<MovePlan, "target">): MovePlan
   if (!first) throw failedPrecondition("the swarm has no other node");
   // The first node may be excluded on purpose, and the next only by a fault that the user can repair.
   const texts = new Set(refusals.map(({ message }) => message));
-  throw new SwarmError(first.code, [...texts].slice(0, REFUSALS_SHOWN).join("\n"));
+  throw new SwarmError(first.code, [...texts].slice(0, REFUSALS_SHOWN).join("\n"), {
+    details: first.details,
+  });
 }

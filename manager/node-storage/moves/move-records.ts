@@ -66,6 +66,7 @@ export function mustBeUntouched(view: StoreView, plan: MovePlan, known: readonly
   if (late)
     throw failedPrecondition(
       `${replicaName(late)} has started on the old copy during the move: try again`,
+      { details: { reason: "changed-meanwhile", kind: "replica", name: replicaName(late) } },
     );
 }
 

@@ -125,6 +125,7 @@ class Chooser {
     if (mustExist && !copy.isPresent && !this.#choice.empty)
       throw failedPrecondition(
         `there is no ${where}. To start there without its data, add --empty`,
+        { details: { reason: "no-such-copy", name: copy.name } },
       );
     const dataId = isDeleted(copy) || copy.dataId === "" ? this.#newId() : copy.dataId;
     const fresh = isDeleted(copy) ? { dataId, lastUsedAtMs: 0, teamId: "" } : { dataId };
@@ -225,6 +226,7 @@ class Chooser {
       `${name} also mounts volume ${copy.name}, whose copy on node ${copy.hostname} is outdated. ` +
         `To keep the data that is on node ${newer.hostname}: swarm service move ${name}. ` +
         `To go back to the outdated copy: swarm volume choose ${copy.name} --node ${copy.hostname}`,
+      { details: { reason: "outdated-copy", name: copy.name } },
     );
   }
 

@@ -13,6 +13,7 @@ import { aService } from "../../fakes/objects.ts";
 import { bind, taskWith } from "../stop-rule/cluster.ts";
 import { MoveCluster } from "./move-fixture.ts";
 import { allowEmptyStarts } from "../../fakes/volume-policy.ts";
+import { errorWith } from "../../assert-error.ts";
 
 const PATH = "/srv/data";
 
@@ -100,7 +101,7 @@ describe("the choice of a directory's node", () => {
       await store.update((tx) => recordDirectory(tx, PATH, null));
       await pin();
       await pass();
-      await assert.rejects(choose("node1"), /only a part of the volumes of db\.1/);
+      await assert.rejects(choose("node1"), errorWith({ reason: "half-restored", name: "db.1" }));
       await pass();
       assert.deepEqual(holds(), PINNED);
       assert.deepEqual(placeOf("db"), []);
@@ -118,7 +119,7 @@ describe("the choice of a directory's node", () => {
         }
         return result;
       };
-      await assert.rejects(choose("node1"), /only a part of the volumes of db\.1/);
+      await assert.rejects(choose("node1"), errorWith({ reason: "half-restored", name: "db.1" }));
       await pass();
       assert.deepEqual(holds(), PINNED);
       assert.deepEqual(placeOf("db"), []);

@@ -24,6 +24,7 @@ import {
 import { aService } from "../../fakes/objects.ts";
 import { MoveCluster } from "./move-fixture.ts";
 import { planRecovery } from "../../../manager/node-storage/backups/recover-plan.ts";
+import { assertMentions } from "../../assert-error.ts";
 
 const { signal } = new AbortController();
 const LABELS = { [COMPOSE_LABEL]: "true", [STACK_LABEL]: "shop" };
@@ -233,9 +234,11 @@ describe("a volume that only the image declares", () => {
     assert.equal(homeOf(), "node1");
     cluster.disks.set(`node1/${VOLUME}`, { rows: [] });
     await drain("node1");
-    assert.match(
+    assertMentions(
       findings()[0]?.Evidence ?? "",
-      /copy on node node2, which may be older.*gives up what it has written since/,
+      "node node2",
+      "older",
+      "swarm backup volume save",
     );
     await choose("node2");
     assert.deepEqual(findings(), []);

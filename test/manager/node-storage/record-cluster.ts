@@ -13,6 +13,7 @@ import { highestOf } from "../../../model/data/volume-generations.ts";
 import { volumesOf } from "../../../model/data/volume-mounts.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import {
+  type VolumeWait,
   MountType,
   TaskState,
   type ChooseVolumeWork,
@@ -203,6 +204,14 @@ export class RecordCluster {
       .filter(({ desiredState }) => desiredState <= TaskState.COMPLETE)
       .toSorted((a, b) => a.slot - b.slot || a.nodeId.localeCompare(b.nodeId))
       .map(({ nodeId, status }) => nodeId || (status?.err ?? ""));
+  }
+
+  /** Why the service's tasks that should run have no node. */
+  waits(name: string): VolumeWait[] {
+    return this.harness
+      .tasks(this.service(name).id)
+      .filter(({ desiredState, nodeId }) => desiredState <= TaskState.COMPLETE && nodeId === "")
+      .map(({ volumeWait }) => volumeWait);
   }
 
   /** The records as `GET /skep/v1/volumes` lists them. */

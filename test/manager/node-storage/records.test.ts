@@ -15,6 +15,7 @@ import { workloadOf } from "../../../model/workload.ts";
 import { hasEnded, isWanted } from "../../../model/task-state.ts";
 import { make } from "../../../proto/codec.ts";
 import {
+  VolumeWait,
   NodeAvailability,
   NodeState,
   TaskState,
@@ -24,6 +25,7 @@ import {
 } from "../../../proto/generated.ts";
 import { RecordCluster, type Wanted } from "./record-cluster.ts";
 import { allowEmptyStarts, setVolumePolicy } from "../../fakes/volume-policy.ts";
+import { assertMentions, errorWith } from "../../assert-error.ts";
 
 describe("the records of local volumes", () => {
   let cluster: RecordCluster;
@@ -164,7 +166,7 @@ describe("the records of local volumes", () => {
       assert.equal(workloadOf(spec)?.mounts[0]?.source, "db-1");
       assert.throws(
         () => withVolumesOf(spec, db, 2, cluster.harness.store.view),
-        /no node has data of db.2/,
+        errorWith({ reason: "no-such-copy", name: "db.2" }),
       );
     });
 
@@ -236,7 +238,7 @@ describe("the records of local volumes", () => {
       for (const node of ["node1", "node3"]) cluster.disk(node).add("data");
       await cluster.settle();
       await cluster.create("db");
-      assert.match(cluster.places("db")[0]!, /not known which copy is current/);
+      assert.deepEqual(cluster.waits("db"), [VolumeWait.UNCLEAR]);
       assert.deepEqual(
         findings().map(({ Code }) => Code),
         ["volume-copies-unclear"],
@@ -363,7 +365,7 @@ describe("the records of local volumes", () => {
       ]);
       const [finding] = findings();
       assert.equal(finding?.Next, "swarm volume choose data --node node3");
-      assert.match(finding.Evidence, /new data instead: swarm volume choose data --node node2/);
+      assertMentions(finding.Evidence, "swarm volume choose data --node node2");
     });
 
     it("also if constraints keep a new service from the only copy", async () => {
@@ -405,7 +407,10 @@ describe("the records of local volumes", () => {
       await failOver();
       await only("node2");
       await assert.rejects(cluster.choose("node3"), /db.1 cannot run on node node3/);
-      await assert.rejects(cluster.choose("node1"), /there is no volume data on node node1/);
+      await assert.rejects(
+        cluster.choose("node1"),
+        errorWith({ reason: "no-such-copy", name: "data", mentions: ["node1"] }),
+      );
       assert.deepEqual(cluster.places("db"), ["node2"]);
     });
   });
@@ -415,7 +420,7 @@ describe("the records of local volumes", () => {
     await cluster.choose("node2");
     await only("node2", "node3");
     await set("node2", NodeState.DOWN);
-    assert.match(cluster.places("db")[0]!, /an outdated copy of a volume on 1 node/);
+    assertMentions(cluster.places("db")[0]!, "outdated copy", "1 node");
     await cluster.choose("node3");
     assert.deepEqual(cluster.places("db"), ["node3"]);
   });
@@ -437,7 +442,7 @@ describe("the records of local volumes", () => {
     it("keep a replica from starting after its node was removed, until a user chooses to start empty", async () => {
       await createOn("node3", "db");
       await removeNode("node3");
-      assert.match(cluster.places("db")[0]!, /on a node that was removed/);
+      assert.deepEqual(cluster.waits("db"), [VolumeWait.LOST]);
       assert.equal(findings()[0]?.Next, "swarm backup recover node3");
       await cluster.choose("node2", { empty: true });
       assert.deepEqual(cluster.places("db"), ["node2"]);
@@ -465,8 +470,11 @@ describe("the records of local volumes", () => {
       cluster.disk("node2").add("wal");
       await cluster.settle();
       await cluster.create("db", { volumes: ["data", "wal"] });
-      assert.match(cluster.places("db")[0]!, /its volumes are on different nodes/);
-      await assert.rejects(cluster.choose("node1"), /no volume wal on node node1.*--empty/);
+      assert.deepEqual(cluster.waits("db"), [VolumeWait.SPLIT]);
+      await assert.rejects(
+        cluster.choose("node1"),
+        errorWith({ reason: "no-such-copy", name: "wal", mentions: ["node1", "--empty"] }),
+      );
     });
 
     it("do not let the choice of a current copy take another volume back to old data", async () => {
@@ -478,7 +486,7 @@ describe("the records of local volumes", () => {
       await cluster.scale("db", 1);
       await assert.rejects(
         cluster.choose("node3"),
-        /volume wal, whose copy on node node3 is outdated/,
+        errorWith({ reason: "outdated-copy", name: "wal", mentions: ["node3"] }),
       );
       await cluster.choose("node3", { volume: { runtime: "", name: "wal" } });
       assert.deepEqual(cluster.places("db"), ["node3"]);
@@ -659,7 +667,7 @@ describe("the records of local volumes", () => {
     );
     await cluster.settle();
     await cluster.settle();
-    assert.match(cluster.places("db").join(), /on a node that was removed/);
+    assert.deepEqual(cluster.waits("db"), [VolumeWait.LOST]);
     assert.equal(cluster.copies()[1], "data node4 left-behind -db.1 !left");
   });
 
@@ -767,10 +775,7 @@ describe("the records of local volumes", () => {
     await cluster.choose("node2");
     await waitPolicy();
     await removeNode("node2");
-    assert.match(
-      findings()[0]?.Evidence ?? "",
-      /Older data is on node node3 .*choose data --node node3\./,
-    );
+    assertMentions(findings()[0]?.Evidence ?? "", "swarm volume choose data --node node3.");
   });
 
   it("keep a new service waiting for another's data on a removed node, under the wait policy", async () => {
@@ -778,7 +783,7 @@ describe("the records of local volumes", () => {
     await createOn("node3", "db");
     await removeNode("node3");
     await cluster.create("report", { mode: "job" });
-    assert.match(cluster.places("report").join(), /on a node that was removed/);
+    assert.deepEqual(cluster.waits("report"), [VolumeWait.LOST]);
   });
 
   it("report a copy that a removed service has left behind, while another one mounts the volume", async () => {

@@ -29,6 +29,7 @@ import { LocalRaft } from "../../fakes/local-raft.ts";
 import { aNode, aService, aTask } from "../../fakes/objects.ts";
 import { SimClock } from "../../fakes/sim-clock.ts";
 import { NO_OFFSITE } from "../../fakes/repository.ts";
+import { errorWith } from "../../assert-error.ts";
 
 const { signal } = new AbortController();
 const runtime = "docker";
@@ -206,7 +207,7 @@ describe("the removal of volumes", () => {
       await lose();
       await assert.rejects(
         remove("b"),
-        /only the record of volume data on node b is left.*--force/,
+        errorWith({ reason: "no-such-copy", name: "data", mentions: ["node b", "--force"] }),
       );
       assert.ok(recordOn("b"));
       await remove("b", { force: true });
@@ -224,7 +225,10 @@ describe("the removal of volumes", () => {
     assert.deepEqual(await pruned(PruneClass.UNUSED), ["c/other"]);
     const pruneClass = PruneClass.OUTDATED;
     await remove("a", { pruneClass });
-    await assert.rejects(remove("c", { pruneClass }, "other"), /has changed since it was listed/);
+    await assert.rejects(
+      remove("c", { pruneClass }, "other"),
+      errorWith({ reason: "changed-meanwhile", kind: "volume", name: "other" }),
+    );
     using _ = leaseVolume(modules, { nodeId: "c", volume: { runtime, name: "data" } });
     assert.deepEqual(await pruned(PruneClass.OUTDATED), ["b/data.skep-replaced-1"]);
     await assert.rejects(remove("c", { pruneClass }, "data.skep-incoming"), /another command/);
@@ -243,7 +247,11 @@ describe("the removal of volumes", () => {
       await lose();
       await assert.rejects(
         remove("a", { pruneClass: PruneClass.UNUSED }),
-        /last copy of the data of db|cannot be checked/,
+        errorWith(
+          silent
+            ? { code: "unavailable" }
+            : { reason: "data-needed", mentions: ["last copy", "db"] },
+        ),
       );
       assert.ok(disks.has("a/data"));
     });

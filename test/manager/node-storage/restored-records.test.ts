@@ -8,6 +8,7 @@ import { RestoredRecords } from "../../../manager/node-storage/records/restored-
 import { Store } from "../../../manager/store/store.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import {
+  Interruption,
   MountType,
   NodeState,
   TaskState,
@@ -26,6 +27,7 @@ import { LocalRaft } from "../../fakes/local-raft.ts";
 import { aNode, aService, aTask } from "../../fakes/objects.ts";
 import { SimClock } from "../../fakes/sim-clock.ts";
 import { allowEmptyStarts } from "../../fakes/volume-policy.ts";
+import { errorWith } from "../../assert-error.ts";
 
 const VOLUME = { runtime: "docker", name: "data" };
 const claim = (service: string) => ({ service, slot: 1, hasLeft: false });
@@ -222,7 +224,7 @@ describe("the generations beside a volume", () => {
     await check(10);
     await assert.rejects(
       check(11),
-      /volume data is missing on this node, or may not be the latest/,
+      errorWith({ interruption: String(Interruption.NODE), mentions: ["volume data"] }),
     );
   });
 

@@ -15,6 +15,7 @@ import { Volumes } from "../../../worker/runtime/process/volumes.ts";
 import { BackupWorld } from "./backups/backup-world.ts";
 import { END, tarMember } from "../../../contract/volume-archive/tar-blocks.ts";
 import { aService } from "../../fakes/objects.ts";
+import { errorWith } from "../../assert-error.ts";
 
 const teamOf = (name: string) =>
   make("Team", { id: name, spec: make("TeamSpec", { annotations: { name, labels: {} } }) });
@@ -171,7 +172,10 @@ describe("a member's restore", () => {
 
   it("leaves nothing behind if the archive has more than plain files", async () => {
     const device = Buffer.concat([tarMember("disk", "4", Buffer.alloc(0)), archive]);
-    await assert.rejects(fillAsRed("data", {}, device), /"disk" in the archive is a device/);
+    await assert.rejects(
+      fillAsRed("data", {}, device),
+      errorWith({ code: "invalid", mentions: ['"disk"', "device"] }),
+    );
     assert.deepEqual(world.rowsOn("w1"), {});
     await fillAsRed("data");
   });

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { mountKey, mountRefusal } from "../../../model/data/volume-access.ts";
 import { make } from "../../../proto/codec.ts";
 import { MountType } from "../../../proto/generated.ts";
+import { assertMentions } from "../../assert-error.ts";
 
 describe("a volume that a move or a restore fills", () => {
   function refusal(name: string, isByAdmin: boolean): string {
@@ -12,7 +13,7 @@ describe("a volume that a move or a restore fills", () => {
   }
 
   it("can be mounted only by an admin, and not by an operator outside teams", () => {
-    assert.match(refusal("data.skep-incoming", false), /only an admin may mount it/);
+    assertMentions(refusal("data.skep-incoming", false), "data.skep-incoming", "admin");
     assert.deepEqual([refusal("data.skep-incoming", true), refusal("data", false)], ["", ""]);
   });
 });

@@ -8,6 +8,7 @@ import { make, type Fields } from "../../../../proto/codec.ts";
 import { VolumeCopyState as State, type RecoverWork } from "../../../../proto/generated.ts";
 import { withEnv } from "../../../with-env.ts";
 import { BackupWorld } from "./backup-world.ts";
+import { errorWith } from "../../../assert-error.ts";
 
 describe("backups of volumes on the leader", () => {
   let world: BackupWorld;
@@ -108,7 +109,10 @@ describe("backups of volumes on the leader", () => {
       const PATH = `${world.path()}:${process.env["PATH"]}`;
       await assert.rejects(withEnv({ PATH }, backUp), /not GNU tar/);
       world.setOptions("w1", "data", { type: "ext4", device: "/dev/none" });
-      await assert.rejects(backUp(), /a file system of its own/);
+      await assert.rejects(
+        backUp(),
+        errorWith({ code: "failed-precondition", mentions: ["volume data", "file system"] }),
+      );
       assert.deepEqual(
         [world.store.view.service.resolve("db").holds, backedUp("m1")],
         [[], ["row 1"]],
@@ -290,7 +294,10 @@ describe("backups of volumes on the leader", () => {
       await world.addService("shop", ["data"]);
       await world.fill("w2", "data", "row shop", "shop");
       await world.lose("w1");
-      await assert.rejects(recover({ to: "w2" }), /shop\.1, which has its own volume data/);
+      await assert.rejects(
+        recover({ to: "w2" }),
+        errorWith({ code: "failed-precondition", mentions: ["move shop.1", "volume data", "w2"] }),
+      );
       assert.deepEqual(world.rowsOn("w2"), { data: "row shop" });
     });
 

@@ -21,6 +21,7 @@ import {
 } from "../../../../proto/generated.ts";
 import { aService } from "../../../fakes/objects.ts";
 import { BackupWorld } from "./backup-world.ts";
+import { errorWith } from "../../../assert-error.ts";
 
 const HOUR_MS = 3_600_000;
 
@@ -279,7 +280,10 @@ describe("restore drills", () => {
     await drill();
     assert.deepEqual(seen, ["w1: 3,3"]);
     damage("m2");
-    await assert.rejects(drill(), /has failed its drill: backup db\.1\/wal\/.* is damaged/);
+    await assert.rejects(
+      drill(),
+      errorWith({ reason: "drill-failed", mentions: ["db.1/wal/", "damaged"] }),
+    );
     assert.deepEqual([seen.length, scratch()], [1, []]);
   });
 

@@ -17,6 +17,7 @@ import {
 import { merge } from "../../../../worker/data/merge.ts";
 import { skipWhere } from "../../../skip-where.ts";
 import { pictureOf, TreeWorld } from "./tree-world.ts";
+import { errorWith } from "../../../assert-error.ts";
 
 describe("single files of a set", function () {
   this.timeout(120_000);
@@ -158,7 +159,10 @@ describe("single files of a set", function () {
     const how = { from, to: world.volume, suffix: ".old", signal: new AbortController().signal };
     world.sh(`${fill}; ln -s ${outside} d`);
     for (const existing of [ExistingFiles.REFUSE, ExistingFiles.SKIP, ExistingFiles.REPLACE])
-      await assert.rejects(merge({ ...how, existing }), /"d" is a folder in the set, but no/);
+      await assert.rejects(
+        merge({ ...how, existing }),
+        errorWith({ code: "exists", mentions: ['"d"', "folder", "--tar"] }),
+      );
     assert.equal(world.sh("readlink d"), `${outside}\n`);
     world.sh("rm d; mkdir d");
     // The signal is asked before each file: three times in the trial, then for d, and then for the first one in it.
@@ -184,15 +188,21 @@ describe("single files of a set", function () {
     });
     await assert.rejects(
       readFiles(request("/data", {}), { ...world.modules, team }, world.client()),
-      /no such backup of volume data\. Your team does not see backups from before .* An admin can/,
+      errorWith({ reason: "no-backup", name: "data", mentions: ["team", "admin"] }),
     );
     assert.notDeepEqual(await list("/data"), []);
   });
 
   it("are refused outside volumes, for other teams, and during other work", async () => {
     await world.save();
-    await assert.rejects(list("/data/../etc"), /in no local volume of db. Those are at \/data$/);
-    await assert.rejects(restore("/"), /name a path in one volume: \/data$/);
+    await assert.rejects(
+      list("/data/../etc"),
+      errorWith({ code: "not-found", reason: "outside-volumes", mentions: [" /data"] }),
+    );
+    await assert.rejects(
+      restore("/"),
+      errorWith({ code: "invalid", reason: "outside-volumes", mentions: [" /data"] }),
+    );
     const spec = make("TeamSpec", { annotations: make("Annotations", { name: "red" }) });
     const member = { ...world.modules, team: make("Team", { id: "t1", spec }) };
     for (const work of [readFiles, restoreFiles])

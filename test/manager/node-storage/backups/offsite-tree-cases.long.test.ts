@@ -57,7 +57,7 @@ describe("off-site copies of later sets, and those that go wrong,", function () 
     "restic ends with status 3": [() => world.around("", "exit 3"), /restic failed/],
     "restic could not give an attribute back": [
       () => world.sh(`python3 -c 'import os; os.setxattr("rows", "user.a=b", b"c")'`),
-      /"rows" has too many holes, or attributes/,
+      /"rows" .*attributes/,
     ],
     "the keeper has another repository at that address": [
       () => {
@@ -69,7 +69,7 @@ describe("off-site copies of later sets, and those that go wrong,", function () 
             spec: { ...work.backupFile.offsite.spec, repository: world.path("other") },
           });
       },
-      /another place than on the leader/,
+      /address .*leader/,
     ],
   };
   for (const [name, [prepare, reason]] of Object.entries(detours))

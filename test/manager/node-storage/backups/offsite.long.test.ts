@@ -42,6 +42,7 @@ import { setOf } from "../../../../model/backup-sets.ts";
 import { copyId } from "../../../../model/data/volume-copies.ts";
 import { MemoryRepository } from "../../../fakes/repository.ts";
 import { BackupWorld } from "./backup-world.ts";
+import { assertMentions, errorWith } from "../../../assert-error.ts";
 
 const SPEC = { repository: "/srv/repository", password: "sesame", env: {} };
 const HOUR_MS = 3_600_000;
@@ -358,12 +359,18 @@ describe("off-site copies", () => {
       world.repository.skipped = new SwarmError("invalid", "a file is damaged");
       await world.recover({ to: "w2" });
       assert.deepEqual(world.rowsOn("w2"), { data: "first", wal: "first" });
-      assert.match(warnings(), /may be newer backups, but a part of the off-site repository/);
+      assertMentions(warnings(), "newer backups", "a part", "off-site");
     });
 
     it("are not called missing", async () => {
       world.repository.before = () => Promise.reject(new SwarmError("deadline", "no answer"));
-      await assert.rejects(world.recover({ to: "w2" }), /data may have a backup off-site, but/);
+      await assert.rejects(
+        world.recover({ to: "w2" }),
+        errorWith({
+          code: "failed-precondition",
+          mentions: ["volume data", "off-site", "no answer"],
+        }),
+      );
     });
 
     it("give a state only with a warning, and after a passing failure only if it is named", async () => {
@@ -373,7 +380,10 @@ describe("off-site copies", () => {
       world.repository.skipped = new SwarmError("invalid", "a file is damaged");
       const { id } = await choose("");
       world.repository.skipped = new SwarmError("failed-precondition", "timeout");
-      await assert.rejects(choose(""), /timeout. Next: run the command again/);
+      await assert.rejects(
+        choose(""),
+        errorWith({ code: "failed-precondition", mentions: ["timeout", "--snapshot"] }),
+      );
       await choose(id);
       assert.match(said.join(), /may be newer.*is damaged,There may be newer.*timeout/);
     });
@@ -414,7 +424,7 @@ describe("off-site copies", () => {
     await world.lose("m1");
     await assert.rejects(
       copy(),
-      /latest backup of service db cannot be found, and node m1 is not ready/,
+      errorWith({ code: "failed-precondition", mentions: ["service db", "m1 is not ready"] }),
     );
   });
 
@@ -500,7 +510,7 @@ describe("off-site copies", () => {
       await copy();
       await assert.rejects(
         removeBackup({ id: copies()[0] ?? "", node: "off-site" }, world.modules, world.client()),
-        /tar stays off-site, because the repository is append-only/,
+        errorWith({ reason: "append-only", mentions: [".tar stays"] }),
       );
     });
 
@@ -825,7 +835,7 @@ describe("off-site copies", () => {
     await backUp("second");
     const { backups, unasked } = await findBackups(world.modules, "db", world.client().signal);
     assert.equal(backups.length, 4);
-    assert.match(unasked[0]?.reason ?? "", /off-site repository cannot be read: no answer/);
+    assertMentions(unasked[0]?.reason ?? "", "off-site", "no answer");
   });
 
   it("keep their repository if another one cannot be opened", async () => {

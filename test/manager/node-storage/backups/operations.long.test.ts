@@ -21,6 +21,7 @@ import {
   type VolumeBackup,
 } from "../../../../proto/generated.ts";
 import { BackupWorld } from "./backup-world.ts";
+import { assertMentions, errorWith } from "../../../assert-error.ts";
 
 describe("operations on volumes", () => {
   let world: BackupWorld;
@@ -266,7 +267,7 @@ describe("operations on volumes", () => {
     assert.match(statusOf("db")?.error ?? "", /does not run yet/);
     await world.clock.advance(30_000);
     await ended("db", 2);
-    assert.match(statusOf("db")?.warning ?? "", /db\.1 did not start again, so its set may hold/);
+    assertMentions(statusOf("db")?.warning ?? "", "db.1", "damaged data");
     assert.deepEqual(
       [operationOf("db")?.phase, world.backupsOn("m1").length],
       [Phase.SUCCEEDED, 2],
@@ -459,7 +460,10 @@ describe("operations on volumes", () => {
         await world.store.update((tx) => tx.remove("node", tx.view.node.resolve("w1")));
       }
       assert.deepEqual([tasksOf("wiki")[0]?.nodeId, await advice()], ["", whole]);
-      await assert.rejects(world.recover(), /pins it to the lost node, follow "swarm task why/);
+      await assert.rejects(
+        world.recover(),
+        errorWith({ code: "failed-precondition", mentions: ["constraint", "swarm task why"] }),
+      );
 
       await change(0, []);
       // Longer than the deadline of an update.
@@ -545,14 +549,14 @@ describe("operations on volumes", () => {
       );
       await assert.rejects(
         restore({ latestMs: firstAtMs - 1_000 }),
-        /db\.1 has no such backup of volume data/,
+        errorWith({ reason: "no-backup", name: "data", mentions: ["db.1"] }),
       );
     });
 
     it("or nothing, if one of its files is damaged", async () => {
       const file = world.backupsOn("m1").at(-1)!;
       fs.writeFileSync(file, fs.readFileSync(file, "latin1").replace("row ", "rot "), "latin1");
-      await assert.rejects(restore(), /volume wal has no backup that is sound/);
+      await assert.rejects(restore(), errorWith({ reason: "no-sound-backup", name: "wal" }));
       assert.deepEqual([rows(), log], [["row 3", "row 3"], []]);
     });
 
@@ -582,7 +586,7 @@ describe("operations on volumes", () => {
       const files = world.backupsOn("m1");
       await restoreHalf();
       world.clock.set(1_000);
-      await assert.rejects(backUp(), /only a part of the volumes of db\.1/);
+      await assert.rejects(backUp(), errorWith({ reason: "half-restored", name: "db.1" }));
       assert.deepEqual(world.backupsOn("m1"), files);
     });
 
@@ -599,7 +603,7 @@ describe("operations on volumes", () => {
         putHolds(tx, [{ serviceId: db().id, slot: 1, nodeId: "w1" }], "held"),
       );
       await until(() => tasksOf("db").length === 0 && log.length > 0);
-      await assert.rejects(restore(), /another command is moving, backing up or restoring db\.1/);
+      await assert.rejects(restore(), errorWith({ reason: "busy", name: "db.1" }));
       assert.deepEqual(rows(), ["row 3", "row 3"]);
     });
 
@@ -607,7 +611,7 @@ describe("operations on volumes", () => {
       await world.addService("report", ["data"], ["node.id==nowhere"]);
       await world.claim("w1", "data", ["db", "report"], false);
       using _ = world.modules.leases.take(slotLease("report", 1), "report.1");
-      await assert.rejects(restore(), /another command is moving, backing up or restoring report/);
+      await assert.rejects(restore(), errorWith({ reason: "busy", name: "report.1" }));
       assert.deepEqual([rows(), log], [["row 3", "row 3"], []]);
     });
 
@@ -664,7 +668,7 @@ describe("operations on volumes", () => {
       await world.lead(true);
       await until(() => operationOf("db")?.phase === Phase.FAILED);
       assert.equal(fs.existsSync(world.path("w1/volumes/data.skep-incoming")), false);
-      assert.match(operationOf("db")?.error ?? "", /interrupted, and no replica waits for it/);
+      assertMentions(operationOf("db")?.error ?? "", "interrupted", "no replica");
       assert.deepEqual(rows(), ["row 3", "row 3"]);
     });
 

@@ -94,7 +94,7 @@ describe("the retention of backups", () => {
 
   it("offers a backup of unknown origin last for a recovery", () => {
     const claims = [{ service: "db", slot: 1, hasLeft: false }];
-    const copy = make("VolumeCopy", { name: "data", dataId: "own", claims });
+    const copy = make("VolumeCopy", { name: "data", nodeId: "w1", dataId: "own", claims });
     assert.deepEqual(days(backupsOf(copy, [on(9, OLD), on(8)], NOW_MS)), [8, 9]);
   });
 

@@ -35,6 +35,7 @@ import {
 import { Volumes } from "../../../../worker/runtime/process/volumes.ts";
 import { aService, aTask } from "../../../fakes/objects.ts";
 import { BackupWorld } from "./backup-world.ts";
+import { assertMentions, errorWith } from "../../../assert-error.ts";
 
 const DAY_MS = 86_400_000;
 const GLOBAL = { mode: "global", global: {} } as const;
@@ -205,8 +206,14 @@ describe("the swarm's backup schedule", () => {
         At: "",
         Slot: 0,
       });
-    await assert.rejects(choose("other.1"), /must be the ID of a set of this service/);
-    await assert.rejects(restore("cron", await choose("app.2")), /cron.1 has no such backup/);
+    await assert.rejects(
+      choose("other.1"),
+      errorWith({ mentions: ['"other.1/', "swarm backup ls"] }),
+    );
+    await assert.rejects(
+      restore("cron", await choose("app.2")),
+      errorWith({ reason: "no-backup", mentions: ["cron.1"] }),
+    );
     await restore("cron", await choose("app.1"));
     assert.equal(world.rowsOn("w1")["spool"], "row 1");
   });
@@ -288,7 +295,10 @@ describe("the swarm's backup schedule", () => {
       work.kind === "volume" &&
       work.volume.volume?.name === "wal" &&
       write("w1", "data", "x".repeat(++size));
-    await assert.rejects(backUp("job"), /files of volume data have changed/);
+    await assert.rejects(
+      backUp("job"),
+      errorWith({ reason: "changed-meanwhile", kind: "volume", name: "data" }),
+    );
     assert.deepEqual(saved(), []);
     world.beforeWork = () => {};
     await backUp("job");
@@ -401,7 +411,7 @@ describe("the swarm's backup schedule", () => {
       const modules = { ...world.modules, store: store as never };
       const { code, message } = await noteDamage(file!, invalid("it differs"), modules, signal);
       assert.equal(code, "invalid");
-      assert.match(message, /^it differs\. The doctor will not report this.*the disk is full$/);
+      assertMentions(message, "it differs", "doctor", "the disk is full");
     });
 
     it("recovers from the reader's set if the writer's is damaged, with a warning", async () => {
@@ -559,7 +569,10 @@ describe("the swarm's backup schedule", () => {
       await world.start("job", "w1");
       await setState("job-1", TaskState.COMPLETE);
     };
-    await assert.rejects(backUp("app"), /job\.\S+ has started while its volumes were read/);
+    await assert.rejects(
+      backUp("app"),
+      errorWith({ reason: "changed-meanwhile", kind: "replica", mentions: ["job."] }),
+    );
     assert.deepEqual(saved(), []);
   });
 
@@ -711,7 +724,7 @@ describe("the swarm's backup schedule", () => {
         [...view().volumeCopy.all()].filter(troublesIn(view())).map(({ nodeId }) => nodeId);
       await remove("w1");
       await world.recover();
-      assert.match(warnings(), /no node takes the place of w1/);
+      assertMentions(warnings(), "Add a new node", "swarm backup recover w1 --to");
       assert.deepEqual(missed(), ["w1"]);
       await assert.rejects(world.recover({ to: "w2" }), /node w2 has data of its own/);
       assert.deepEqual(world.rowsOn("w2"), { own: "of w2" });

@@ -13,6 +13,7 @@ import { framed } from "../../../../worker/data/trees/listing.ts";
 import { RELEASED, sendVolume } from "../../../../worker/data/trees/send.ts";
 import { skipWhere } from "../../../skip-where.ts";
 import { isLastPass, pictureOf, TreeWorld } from "./tree-world.ts";
+import { assertMentions } from "../../../assert-error.ts";
 
 /** Changes a file's content, and leaves its size and mtime. */
 const rewrite = (name: string, text: string): string =>
@@ -163,7 +164,7 @@ describe("incremental sets", function () {
       (await world.sets()).map(({ damage }) => damage !== ""),
       [false, true, false],
     );
-    assert.match(world.warnings(), /No other node that answers has a sound copy/);
+    assertMentions(world.warnings(), "keep it", "swarm backup files");
   });
 
   it("that are damaged on one node come with advice that keeps the other's copy", async () => {

@@ -9,6 +9,7 @@ import { unpack } from "../../../../worker/data/tar.ts";
 import { LabDisk } from "../../../lab/disk.ts";
 import { skipWhere } from "../../../skip-where.ts";
 import { pictureOf, TreeWorld } from "./tree-world.ts";
+import { errorWith } from "../../../assert-error.ts";
 
 /** Changes a file's content, and leaves its size and mtime. */
 const rewrite = (name: string, text: string): string =>
@@ -115,8 +116,10 @@ describe("incremental sets, in rarer cases", function () {
       assert.ok((await world.save()).isIncremental);
       world.sh("head -c 2M /dev/urandom >new; head -c 2M /dev/urandom >newer");
       world.beforeLastPass = () => assert.fail("the replica was stopped");
-      const message = /no node can store the backup: node m1: .* has no room .* it needs 4/;
-      await assert.rejects(world.save(), { code: "exhausted", message });
+      await assert.rejects(
+        world.save(),
+        errorWith({ code: "exhausted", mentions: ["node m1", "no room", "needs 4"] }),
+      );
       assert.deepEqual([(await world.sets()).length, drafts()], [2, []]);
     } finally {
       for (const disk of disks) disk.scrap();

@@ -24,6 +24,7 @@ import {
 import { aNode, aService, aTask } from "../../../fakes/objects.ts";
 import { JOB_MS, MoveCluster } from "../move-fixture.ts";
 import { allowEmptyStarts } from "../../../fakes/volume-policy.ts";
+import { assertMentions, errorWith } from "../../../assert-error.ts";
 
 const { signal } = new AbortController();
 const KEPT = `node2/${replacedName("data", 0)}`;
@@ -121,7 +122,7 @@ describe("a move", () => {
     assert.deepEqual(cluster.rows(), { "node1/data": "db" });
     await cluster.move(move, true);
     assert.equal(homeOf("db"), "node2");
-    assert.match(cluster.told.join("\n"), /--force goes on although service db would have 0/);
+    assertMentions(cluster.told.join("\n"), "--force", "service db", " 0 ");
   });
 
   it("tries a direct connection only once, and says why the data goes through the leader", async () => {
@@ -178,7 +179,10 @@ describe("a move", () => {
       serviceId: "",
     });
     once(Step.COMMIT, () => cluster.harness.store.update((tx) => tx.create("task", late)));
-    await assert.rejects(cluster.move({ service: "db" }), /late\.1 has started on the old copy/);
+    await assert.rejects(
+      cluster.move({ service: "db" }),
+      errorWith({ reason: "changed-meanwhile", kind: "replica", name: "late.1" }),
+    );
     await pass();
     assert.deepEqual([homeOf("db"), stateOn("node2")], ["node1", State.INCOMING]);
   });
@@ -221,7 +225,7 @@ describe("a move", () => {
     await constrain("web", "node.hostname==node1");
     await assert.rejects(
       cluster.move({ service: "db" }),
-      /web\.1, which has to stay with db\.1, cannot run/,
+      errorWith({ reason: "unsuitable-node", name: "web.1", mentions: ["db.1"] }),
     );
     await constrain("web");
     await cluster.move({ service: "db" });
