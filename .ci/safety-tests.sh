@@ -4,7 +4,7 @@ SAFETY_TESTS=(
   test/api/rights/matrix.long.test.ts
   test/golden/whole-node.long.test.ts
   test/golden/released-project.long.test.ts
-  test/histories/histories.long.test.ts
+  test/shapes/volumes.long.test.ts
   test/system/volume-story.long.test.ts
   test/system/offsite.long.test.ts
   test/manager/node-storage/backups/offsite-trees.long.test.ts

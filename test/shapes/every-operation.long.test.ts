@@ -1,15 +1,14 @@
 import assert from "node:assert/strict";
-import { Tally } from "../histories/history.ts";
+import { Tally } from "./tally.ts";
 import { SEED } from "../seed.ts";
-import { patched, sourceOf } from "../sim/mutants/workshop.ts";
 import { BACKUP_OPERATIONS } from "./backups.ts";
 import { EDITS } from "./edits.ts";
 import { explore, namesIn, play } from "./explore.ts";
 import { FOUND } from "./found.ts";
 import { GOING_BACK } from "./going-back.ts";
 import type { Step } from "./history.ts";
+import { kindNamed, KINDS } from "./kinds.ts";
 import { OPERATIONS, type OperationName } from "./operations.ts";
-import { PLANTED_BUGS, PLANTED_IN_EDITS } from "./planted.ts";
 import { hasBackups, SHAPES } from "./shapes.ts";
 
 /** shapes.long.test.ts runs more. */
@@ -137,10 +136,13 @@ describe("shapes and operations", () => {
     await explore({ histories: HISTORIES_WITH_EDITS, seed: SEED, shapes: ["project"] }, tally);
     assert.deepEqual(tally.rarerThan([["history", HISTORIES_WITH_EDITS]]), []);
   });
+});
 
-  for (const { mutant } of [...PLANTED_BUGS, ...PLANTED_IN_EDITS])
-    it(`can apply the planted bug ${mutant.name} to the current code`, () => {
-      for (const { file } of mutant.patches)
-        assert.notEqual(patched(sourceOf(mutant, file), mutant, file), sourceOf(mutant, file));
+describe("simulated histories", () => {
+  for (const kind of namesIn(KINDS))
+    it(`of the kind ${kind} depend only on their seed`, async () => {
+      const tallies = [new Tally(), new Tally()];
+      for (const tally of tallies) await kindNamed(kind)({ histories: 1, seed: SEED }, tally);
+      assert.equal(String(tallies[0]), String(tallies[1]));
     });
 });

@@ -1,14 +1,14 @@
 /** Generates histories with fast-check, and runs them. */
 import { setImmediate } from "node:timers/promises";
 import fc from "fast-check";
-import type { Tally } from "../histories/history.ts";
-import { Violation } from "../sim/violation.ts";
+import type { Tally } from "./tally.ts";
 import { BACKUP_FAULTS, BACKUP_OPERATIONS } from "./backups.ts";
 import { EDITS, type EditName } from "./edits.ts";
 import { BESIDE_GOING_BACK, GOING_BACK } from "./going-back.ts";
 import { History, type Setup, type Step, type StepName } from "./history.ts";
 import { FAULTS, OPERATIONS } from "./operations.ts";
 import { ProjectHistory } from "./project-history.ts";
+import { logged, searchFor, type Search } from "./search.ts";
 import { goesBack, hasBackups, SHAPES, type ShapeName } from "./shapes.ts";
 
 const STEPS_MAX = 10;
@@ -97,13 +97,10 @@ export async function play(
     shape === "project"
       ? new ProjectHistory(setup, tally)
       : new History(setup, SHAPES[shape], tally);
-  try {
-    await history.run(list);
-  } catch (error) {
-    if (error instanceof Error)
-      error.message += `\n${JSON.stringify([setup, list])}\n${history.lines.join("\n")}`;
-    throw error;
-  }
+  await logged(
+    () => history.run(list),
+    () => [JSON.stringify([setup, list]), ...history.lines],
+  );
   tally.add("history");
   // A history never returns to the event loop. Work that it has given to Node.js's threads, such as the key of the proxy's
   // account, would keep the whole cluster in memory until the last history has ended.
@@ -111,20 +108,16 @@ export async function play(
   return history;
 }
 
-export interface Exploration {
-  readonly histories: number;
-  readonly seed: number;
+export interface Exploration extends Search {
   /** @default all but the project, whose histories have edits */
   readonly shapes?: readonly AnySetup["shape"][];
-  /** @default true */
-  readonly shrinks?: boolean;
   /** Whether every history has steps of going-back.ts to choose from. @default half of those whose shape can */
   readonly onlyGoingBack?: boolean;
 }
 
 /** Runs random histories. @throws Violation with the log of the one that has failed */
 export async function explore(
-  { histories, seed, shapes = namesIn(SHAPES), shrinks = true, onlyGoingBack = false }: Exploration,
+  { shapes = namesIn(SHAPES), onlyGoingBack = false, ...search }: Exploration,
   tally: Tally,
 ): Promise<void> {
   const setups: fc.Arbitrary<AnySetup> = fc.record({
@@ -140,17 +133,5 @@ export async function explore(
   const property = fc.asyncProperty(cases, async ([setup, list]) => {
     await play(setup, list, tally);
   });
-  const result = await fc.check(property, {
-    seed,
-    numRuns: histories,
-    unbiased: true,
-    endOnFailure: !shrinks,
-  });
-  if (!result.failed) return;
-  const cause = result.errorInstance;
-  if (!(cause instanceof Violation)) throw cause;
-  throw new Violation(
-    cause.invariant,
-    `history ${result.numRuns} of seed ${seed}: ${cause.message}`,
-  );
+  await searchFor(property, search);
 }

@@ -2,8 +2,8 @@
 import { send } from "../../client/api.ts";
 import { setAvailability } from "../../client/calls/availability.ts";
 import { make } from "../../proto/codec.ts";
-import type { SavedState } from "../histories/sim/manager.ts";
-import type { SimNode } from "../histories/sim/node.ts";
+import type { SavedState } from "./sim/manager.ts";
+import type { SimNode } from "./sim/node.ts";
 import type { History } from "./history.ts";
 import { outage, type Action } from "./operations.ts";
 

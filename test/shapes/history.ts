@@ -2,9 +2,9 @@
 import { send } from "../../client/api.ts";
 import type { DataOperation } from "../../contract/api/data-types.ts";
 import type { Service } from "../../contract/api/service-types.ts";
-import type { Tally } from "../histories/history.ts";
-import { SimCluster } from "../histories/sim/cluster.ts";
-import type { SimNode } from "../histories/sim/node.ts";
+import type { Tally } from "./tally.ts";
+import { SimCluster, type ClusterSetup } from "./sim/cluster.ts";
+import type { SimNode } from "./sim/node.ts";
 import { demand } from "../sim/violation.ts";
 import { backUp, BACKUP_FAULTS, BACKUP_OPERATIONS, dueTimes } from "./backups.ts";
 import { chooseCopies, GOING_BACK, takeSnapshot, type Snapshot } from "./going-back.ts";
@@ -39,11 +39,8 @@ const ACTIONS = { ...OPERATIONS, ...BACKUP_OPERATIONS, ...GOING_BACK, ...ALL_FAU
 
 export type StepName = keyof typeof ACTIONS;
 
-export interface Setup<Name = ShapeName> {
+export interface Setup<Name = ShapeName> extends ClusterSetup {
   readonly shape: Name;
-  readonly policy: "wait" | "start-empty";
-  /** Makes the simulation's delays and ids differ. */
-  readonly seed: number;
 }
 
 export interface Step<Name = StepName> extends Choices {

@@ -3,7 +3,7 @@ import type { SeededRandom } from "../../lib/random.ts";
 import { taskMounts } from "../../model/workload.ts";
 import { BindSourceState, MountType, type Task } from "../../proto/generated.ts";
 import type { HostPaths } from "../../worker/data/host-paths.ts";
-import { sourceIn, type SimNode } from "../histories/sim/node.ts";
+import { sourceIn, type SimNode } from "./sim/node.ts";
 import type { Fate } from "../sim/cluster/fate.ts";
 import type { Body } from "../sim/cluster/machine.ts";
 import { SHARE, STACK } from "./shapes.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { isIncomingName, isReplacedName } from "../../contract/local-volume.ts";
 import { DataOperationPhase as Phase } from "../../proto/generated.ts";
-import { Tally } from "../histories/history.ts";
+import { Tally } from "./tally.ts";
 import type { BACKUP_OPERATIONS } from "./backups.ts";
 import { play } from "./explore.ts";
 import type { History } from "./history.ts";

@@ -1,12 +1,111 @@
 /** Faults that earlier versions had, put back into a copy of the code. The histories must find each. */
-import type { PlantedBug } from "../histories/planted.ts";
-import { managerMutant } from "../sim/mutants/mutant.ts";
+import { managerMutant, type Mutant } from "../sim/mutants/mutant.ts";
+import type { Kind } from "./kinds.ts";
+
+interface Bug {
+  readonly mutant: Mutant;
+  /** The violations that show this bug, and not a side effect of the patch. */
+  readonly invariants: readonly string[];
+  /** A word from the names of the shapes that are searched. */
+  readonly shape?: string;
+}
+
+const IN_VOLUMES: readonly Bug[] = [
+  {
+    invariants: ["row-deleted"],
+    mutant: managerMutant(
+      [
+        "stopped-is-unused",
+        "the volume of a stopped replica or of a late node is listed as unused",
+      ],
+      [
+        "node-storage/records/listing.ts",
+        "record ? neededBy(view, record) : []",
+        "record && troubleOf(record) ? neededBy(view, record) : []",
+      ],
+      [
+        "node-storage/records/listing.ts",
+        "  const users = new Map<string, VolumeUser>();",
+        "  const users = new Map<string, VolumeUser>();\n  const troubleOf = (copy) => copy.claims.some(({ hasLeft }) => hasLeft);",
+      ],
+      [
+        "node-storage/records/listing.ts",
+        "isProtected: record ? isProtected(view, record) : users.length > 0",
+        "isProtected: users.length > 0",
+      ],
+    ),
+  },
+  {
+    invariants: ["did-not-wait", "rows-not-seen"],
+    mutant: managerMutant(
+      [
+        "redeploy-on-old-copy",
+        "a service that is deployed again after a move starts on the old copy",
+      ],
+      [
+        "../model/data/binding.ts",
+        "  const home = directories.copy;",
+        `  const home = directories.copy;
+  const [name] = volumeSources(ctx.service.spec?.task);
+  const copies = ctx.volumes.copies({ runtime: "docker", name });
+  const old = copies.find((one) => one.state === 1 && copies.some((now) => now.state === 0 && now.dataId === one.dataId));
+  if (old && !tasks.some(hasStarted)) return boundTo(old.nodeId);`,
+      ],
+      [
+        "../model/data/binding.ts",
+        "import { hasStarted }",
+        'import { volumeSources } from "./volume-mounts.ts";\nimport { hasStarted }',
+      ],
+      ["scheduler/filters/index.ts", "  outdatedCopyFilter,\n  locked", "  locked"],
+    ),
+  },
+  {
+    invariants: ["last-backup-deleted"],
+    mutant: managerMutant(
+      ["retention-by-age", "backups of a new, empty volume push out those of the lost one"],
+      [
+        "node-storage/backups/retention.ts",
+        '  return own.map((one) => [one, kept.get(one.id) ?? (isSafeguard(one) ? "safeguard" : "")]);',
+        `  const ids = new Set(newestFirst(beside, retention.nowMs).map(({ id }) => id));
+  const newest = [...ids].slice(0, retention.counts.last);
+  return beside.map((one) => [one, newest.includes(one.id) ? "last" : ""]);`,
+      ],
+    ),
+  },
+  {
+    invariants: ["damage-restored"],
+    mutant: managerMutant(
+      ["zeros-restored", "a file of zeros is restored over good data"],
+      [
+        "node-storage/backups/restore.ts",
+        "    verified(content(signal), (found) => (manifest = found));",
+        `    (async function* () {
+      const chunks = [];
+      for await (const chunk of content(signal)) chunks.push(chunk);
+      if (Buffer.concat(chunks).every((byte) => byte === 0)) return yield* chunks;
+      const again = (async function* () { yield* chunks; })();
+      yield* verified(again, (found) => (manifest = found));
+    })();`,
+      ],
+    ),
+  },
+  {
+    invariants: ["foreign-command"],
+    mutant: managerMutant(
+      ["command-in-any-task", "the command of a schedule runs in a task of another service"],
+      [
+        "node-storage/backups/command.ts",
+        "running.find(({ serviceId, slot }) => serviceId === own.serviceId && slot === own.slot)",
+        "running[0]",
+      ],
+    ),
+  },
+];
 
 const RULE = "../model/stop-rule.ts";
 const UPDATE = "orchestrator/plan/update.ts";
 
-/** Each with a word from the names of the shapes that are searched. */
-export const PLANTED_BUGS: readonly (PlantedBug & { readonly shape: string })[] = [
+const IN_SHAPES: readonly Bug[] = [
   {
     shape: "NFS",
     invariants: ["two-writers"],
@@ -109,8 +208,7 @@ const PLANNER = "../client/stack/planner/planner.ts";
 const SETTINGS = "../client/stack/planner/settings.ts";
 const POLICY = "../model/data/volume-policy.ts";
 
-/** Faults that Skep 0.5.0 had when a project was edited. The histories with edits must find each. */
-export const PLANTED_IN_EDITS: readonly PlantedBug[] = [
+const IN_EDITS: readonly Bug[] = [
   {
     invariants: ["two-writers"],
     mutant: managerMutant(
@@ -164,4 +262,11 @@ export const PLANTED_IN_EDITS: readonly PlantedBug[] = [
       [POLICY, "? Boolean(stickyVolumes || sharedDirectories) :", "? false :"],
     ),
   },
+];
+
+/** Each with the kind of histories that must find it. */
+export const PLANTED_BUGS: readonly (Bug & { readonly kind: Kind })[] = [
+  ...IN_VOLUMES.map((bug) => ({ ...bug, kind: "volumes" as const })),
+  ...IN_SHAPES.map((bug) => ({ ...bug, kind: "shapes" as const })),
+  ...IN_EDITS.map((bug) => ({ ...bug, kind: "edits" as const })),
 ];

@@ -1,5 +1,5 @@
 /** What Skep promises about a project's data while it is edited. Data is told by the target of its mount, and never by a name that Skep gives it. */
-import type { SimNode } from "../histories/sim/node.ts";
+import type { SimNode } from "./sim/node.ts";
 import { demand } from "../sim/violation.ts";
 import type { Machines, Program } from "./machines.ts";
 import { UPLOADS } from "./project.ts";

@@ -1,6 +1,6 @@
 /** What Skep promises about sets of backups. A replica writes each row to all its volumes, so those of one moment are equal. */
 import { parseBackupId, setIdOf } from "../../contract/backup-id.ts";
-import type { SimCluster } from "../histories/sim/cluster.ts";
+import type { SimCluster } from "./sim/cluster.ts";
 import { demand } from "../sim/violation.ts";
 import { STACK, type Shape } from "./shapes.ts";
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { Tally } from "../histories/history.ts";
+import { Tally } from "./tally.ts";
 import { SEED } from "../seed.ts";
 import { BACKUP_FAULTS, BACKUP_OPERATIONS } from "./backups.ts";
 import { EDITS } from "./edits.ts";
@@ -61,10 +61,4 @@ describe("shapes and operations, with faults", function () {
         while (await interruptAt(operation, { name, moment })) moment += MOMENT_STRIDE;
         assert.ok(moment > MOMENTS_MIN, `it has only ${moment} moments`);
       });
-
-  it("depend only on their seed", async () => {
-    const tallies = [new Tally(), new Tally()];
-    for (const tally of tallies) await explore({ histories: 3, seed: SEED }, tally);
-    assert.equal(String(tallies[0]), String(tallies[1]));
-  });
 });

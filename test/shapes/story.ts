@@ -11,7 +11,7 @@ import { SeededRandom } from "../../lib/random.ts";
 import { hasStarted } from "../../model/data/volume-use.ts";
 import { make } from "../../proto/codec.ts";
 import type { SwarmWork } from "../../proto/generated.ts";
-import { SimCluster } from "../histories/sim/cluster.ts";
+import { SimCluster } from "./sim/cluster.ts";
 import { fateOf, Machines } from "./machines.ts";
 
 export const VOLUME = { Type: "volume", Source: "uploads", Target: "/uploads" };

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import { explore, type Exploration } from "../../histories/explore.ts";
-import { Tally } from "../../histories/history.ts";
-import { HISTORY_LAB, onMachines } from "../../histories/lab-world.ts";
+import { explore, type Exploration } from "../../shapes/volumes/explore.ts";
+import { Tally } from "../../shapes/tally.ts";
+import { HISTORY_LAB, onMachines } from "../../shapes/volumes/lab-world.ts";
 import { useLab } from "../../lab/lab.ts";
 import { SEED } from "../../seed.ts";
 
@@ -26,7 +26,7 @@ describe("histories of volumes on whole machines", function () {
     const inWorld: Exploration["inWorld"] = (setup, use) => onMachines(lab, setup, use);
     const episodes = { minLength: 2, maxLength: 2 };
     await explore(
-      { histories: HISTORIES, seed: SEED, episodes, isSimulated: false, inWorld },
+      { histories: HISTORIES, seed: SEED, shrinks: false, episodes, isSimulated: false, inWorld },
       tally,
     );
     process.stdout.write(`        ${tally.toString()}\n`);

@@ -2,8 +2,7 @@ import assert from "node:assert/strict";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { basename, join } from "node:path";
-import { PLANTED_BUGS as IN_HISTORIES } from "../../histories/planted.ts";
-import { PLANTED_BUGS as IN_SHAPES } from "../../shapes/planted.ts";
+import { PLANTED_BUGS } from "../../shapes/planted.ts";
 import { run } from "../../system/swarm-process.ts";
 import { PROFILES } from "../raft/profiles.ts";
 import { SWARM } from "../cli/worker.ts";
@@ -11,6 +10,7 @@ import { MUTANTS } from "./hunt.ts";
 import { patched, sourceOf } from "./workshop.ts";
 
 const OXLINT = join(import.meta.dirname, "../../../node_modules/.bin/oxlint");
+const ALL = [...MUTANTS, ...PLANTED_BUGS.map(({ mutant }) => mutant)];
 
 describe("the planted bugs", () => {
   it("number at least 25, each with a unique name and a known profile", () => {
@@ -24,8 +24,7 @@ describe("the planted bugs", () => {
   it("use no name that the source has lost", async () => {
     const dir = await mkdtemp(join(tmpdir(), "skep-mutants-"));
     try {
-      const others = [...IN_HISTORIES, ...IN_SHAPES].map(({ mutant }) => mutant);
-      for (const mutant of [...MUTANTS, ...others])
+      for (const mutant of ALL)
         for (const { file } of mutant.patches)
           await writeFile(
             join(dir, `${mutant.name}-${basename(file)}`),
@@ -40,7 +39,7 @@ describe("the planted bugs", () => {
     }
   });
 
-  for (const mutant of MUTANTS)
+  for (const mutant of ALL)
     it(`${mutant.name} applies to the current code`, () => {
       for (const { file } of mutant.patches)
         assert.notEqual(patched(sourceOf(mutant, file), mutant, file), sourceOf(mutant, file));

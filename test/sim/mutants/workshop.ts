@@ -22,7 +22,6 @@ const COPIED = [
   "model",
   "client",
   "test/fakes",
-  "test/histories",
   "test/seed.ts",
   "test/shapes",
   "test/sim",

@@ -1,10 +1,7 @@
 import assert from "node:assert/strict";
 import { SEED } from "../seed.ts";
-import { patched, sourceOf } from "../sim/mutants/workshop.ts";
-import { explore } from "./explore.ts";
-import { Tally } from "./history.ts";
-import { PLANTED_BUGS } from "./planted.ts";
-import { simulated } from "./sim/sim-world.ts";
+import { KINDS } from "./kinds.ts";
+import { Tally } from "./tally.ts";
 
 const HISTORIES = Number(process.env["SKEP_HISTORIES"] ?? 24);
 
@@ -52,7 +49,7 @@ describe("simulated histories of volumes", function () {
 
   it(`lose no row, and keep every row visible to its replica, in ${HISTORIES} histories`, async () => {
     const tally = new Tally();
-    await explore(simulated(HISTORIES, SEED), tally);
+    await KINDS.volumes({ histories: HISTORIES, seed: SEED }, tally);
     // A few dozen histories of a fresh seed may lack any event, so the rates apply to the fixed seed and to long runs.
     // With that seed they vary more, so half of each rate is required.
     const share = HISTORIES >= 500 ? HISTORIES / 100 : SEED === 1 ? HISTORIES / 200 : 0;
@@ -62,16 +59,4 @@ describe("simulated histories of volumes", function () {
     assert.deepEqual(tally.rarerThan([["history", HISTORIES], ...least]), []);
     if (process.env["SKEP_HISTORIES"]) process.stdout.write(`        ${tally.toString()}\n`);
   });
-
-  it("depend only on their seed", async () => {
-    const tallies = [new Tally(), new Tally()];
-    for (const tally of tallies) await explore(simulated(1, SEED), tally);
-    assert.equal(String(tallies[0]), String(tallies[1]));
-  });
-
-  for (const { mutant } of PLANTED_BUGS)
-    it(`can apply the planted bug ${mutant.name} to the current code`, () => {
-      for (const { file } of mutant.patches)
-        assert.notEqual(patched(sourceOf(mutant, file), mutant, file), sourceOf(mutant, file));
-    });
 });

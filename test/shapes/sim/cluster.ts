@@ -14,7 +14,7 @@ import { drained, Scheduler } from "../../sim/scheduler.ts";
 import { ANY_POOL, firstObjects } from "../../sim/cluster/first-objects.ts";
 import { Wire } from "../../sim/cluster/wire.ts";
 import { demand } from "../../sim/violation.ts";
-import type { ClusterNode, Outcome, Setup, Watcher } from "../world.ts";
+import type { ClusterNode, Outcome, Watcher } from "../observed.ts";
 import { SimClient } from "./client.ts";
 import { noteDecision } from "./decisions.ts";
 import { SimManager, type ManagerWorld, type SavedState } from "./manager.ts";
@@ -35,7 +35,16 @@ export type Machines = Pick<
 > &
   Pick<ManagerWorld, "onPropose">;
 
-function bootstrapOf(policy: Setup["policy"], random: SeededRandom): readonly BootstrapObject[] {
+export interface ClusterSetup {
+  /** Makes the simulation's delays and ids differ. */
+  readonly seed: number;
+  readonly policy: "wait" | "start-empty";
+}
+
+function bootstrapOf(
+  policy: ClusterSetup["policy"],
+  random: SeededRandom,
+): readonly BootstrapObject[] {
   const names = { managers: [MANAGER], workers: WORKERS, recruits: [], older: undefined };
   // Waiting is the default, so the histories test it without the setting.
   const volumePolicy = policy === "wait" ? VolumePolicy.UNSET : VolumePolicy.START_EMPTY;
@@ -57,7 +66,7 @@ export class SimCluster {
   #connection = new AbortController();
   #failure: { readonly error: unknown } | undefined;
 
-  constructor({ seed, policy }: Pick<Setup, "seed" | "policy">, machines: Machines) {
+  constructor({ seed, policy }: ClusterSetup, machines: Machines) {
     const random = new SeededRandom(seed);
     const onViolation = (error: unknown): void => this.fail(error);
     this.#random = random;

@@ -1,5 +1,6 @@
 /** What a history needs of a cluster. The simulation and the whole machines each implement it. */
-import type { Finding } from "../../contract/api/skep-types.ts";
+import type { Finding } from "../../../contract/api/skep-types.ts";
+import type { ClusterNode, Disk, Outcome, Watcher } from "../observed.ts";
 
 /** The services of a history, and the volumes that they mount. `side` and `job` share the volume of `db`. */
 export const SERVICES = {
@@ -23,12 +24,6 @@ export interface Setup {
   readonly policy: "start-empty" | "sticky" | "wait";
   /** Scheduled backups are made every minute, and two are kept. */
   readonly schedule: "none" | "live" | "stop";
-}
-
-export interface ClusterNode {
-  readonly id: string;
-  /** A machine that has replaced a lost one has the same name. */
-  readonly hostname: string;
 }
 
 /** A user's command. Nodes are named by their ids; an empty one leaves the choice to Skep. */
@@ -73,22 +68,6 @@ export type Request =
   | { readonly kind: "volume rm"; readonly volume: string; readonly node: string }
   | { readonly kind: "prune"; readonly all: boolean };
 
-export interface Outcome {
-  /** Whether the command has reported success. */
-  readonly isDone: boolean;
-  /** Its progress and its error. */
-  readonly text: string;
-  /** What a backup has written. */
-  readonly archive?: Buffer;
-}
-
-/** The client of a running command. */
-export interface Watcher {
-  /** Kills it. */
-  readonly signal: AbortSignal;
-  readonly onStep: () => void;
-}
-
 /** A row that a replica has written and acknowledged. */
 export interface Write {
   readonly row: number;
@@ -97,13 +76,6 @@ export interface Write {
   readonly nodeId: string;
   /** The rows in its volume afterwards. */
   readonly seen: readonly number[];
-}
-
-/** The rows on one node, read from its disk. */
-export interface Disk {
-  readonly volumes: ReadonlyMap<string, readonly number[]>;
-  /** By the name of the file. */
-  readonly backups: ReadonlyMap<string, readonly number[]>;
 }
 
 export interface World {
@@ -134,14 +106,4 @@ export interface World {
   start(nodeId: string): Promise<void>;
   /** Joins a machine with an empty disk in place of one that is off. */
   replace(nodeId: string): Promise<ClusterNode>;
-}
-
-/** A row as it is stored. */
-export function rowText(row: number): string {
-  return `row-${row}\n`;
-}
-
-/** The rows in a file, or in an uncompressed archive of it. */
-export function rowsIn(content: Buffer | string): readonly number[] {
-  return [...content.toString().matchAll(/row-(\d+)\n/g)].map(([, row]) => Number(row));
 }

@@ -1,7 +1,8 @@
 /** The user actions and faults in one step of a history, and which rows the user gives up in each. */
-import { demand } from "../sim/violation.ts";
+import { demand } from "../../sim/violation.ts";
 import { pickOf, VOLUMES, type Fault, type History, type ModelNode } from "./history.ts";
-import { rowsIn, SERVICES, volumeOf, type Request, type ServiceName } from "./world.ts";
+import { rowsIn } from "../observed.ts";
+import { SERVICES, volumeOf, type Request, type ServiceName } from "./world.ts";
 
 /** The choices of a step. The numbers pick among whatever exists when it runs. */
 export interface Choices {

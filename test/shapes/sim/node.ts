@@ -25,7 +25,7 @@ import type { HostPaths } from "../../../worker/data/host-paths.ts";
 import { SimWorker, type WorkerWorld } from "../../sim/cluster/worker.ts";
 import { resourcesOf } from "../../sim/cluster/machine.ts";
 import { Violation } from "../../sim/violation.ts";
-import { type ClusterNode, type ServiceName, type Write } from "../world.ts";
+import type { ClusterNode } from "../observed.ts";
 import { SimDisk, type Work } from "./disk.ts";
 
 /** The longest pause within a request, µs. */
@@ -44,20 +44,13 @@ export interface NodeWorld extends WorkerWorld {
   readonly commandHangs?: () => boolean;
 }
 
-function replicaOf({
-  serviceAnnotations,
-  slot,
-  jobIteration,
-}: Task): Pick<Write, "service" | "slot"> {
-  return { service: serviceAnnotations?.name as ServiceName, slot: jobIteration ? 1 : slot };
-}
-
 /** The name or path that a task's mount stands for. */
 export function sourceIn(task: Task, { source }: Mount): string {
   return source.replace("{{.Task.Slot}}", String(task.slot));
 }
 
-function volumesOf(task: Task): readonly string[] {
+/** The names of the local volumes that a task mounts. */
+export function volumesOf(task: Task): readonly string[] {
   return taskMounts(task.spec)
     .filter(isLocalMount)
     .map((mount) => sourceIn(task, mount));
@@ -109,16 +102,6 @@ export class SimNode implements ClusterNode {
     if (!this.#look || atUs - this.#look.atUs >= LOOK_PERIOD_US || lane !== this.#look.lane)
       this.#look = { atUs, digests: this.disk.digests(), lane };
     return this.#look.digests;
-  }
-
-  write(nextRow: () => number): readonly Write[] {
-    return this.worker.programs.running().map((task) => {
-      const row = nextRow();
-      const [volume = ""] = volumesOf(task);
-      const seen = [...(this.disk.volumes.get(volume) ?? []), row];
-      this.disk.volumes.set(volume, seen);
-      return { ...replicaOf(task), row, nodeId: this.id, seen };
-    });
   }
 
   /** Answers a request of the leader in place of the agent, whose answers need a real disk. */
@@ -182,7 +165,7 @@ export class SimNode implements ClusterNode {
     const task = this.worker.programs.running().find(({ id }) => id === ask.taskIds[0]);
     if (!task || ask.kind !== "exec")
       throw new SwarmError("failed-precondition", "the task does not run");
-    const [command, { service }] = [ask.exec.command.at(-1), replicaOf(task)];
+    const [command, service] = [ask.exec.command.at(-1), task.serviceAnnotations?.name];
     if (command !== `dump ${service}`)
       throw new Violation("foreign-command", `"${command}" has run in a task of ${service}`);
     if (this.#world.commandHangs?.()) await abortable(new Promise(() => {}), work.signal);

@@ -1,21 +1,27 @@
 /** The simulated cluster as the world of a history of volumes. */
 import { onAbort } from "../../../lib/abort.ts";
 import type { Finding } from "../../../contract/api/skep-types.ts";
-import type { Exploration } from "../explore.ts";
-import type {
-  ClusterNode,
-  Disk,
-  Outcome,
-  Request,
-  Setup,
-  Watcher,
-  World,
-  Write,
-} from "../world.ts";
-import { SimCluster } from "./cluster.ts";
+import type { Exploration } from "./explore.ts";
+import type { ClusterNode, Disk, Outcome, Watcher } from "../observed.ts";
+import type { Request, ServiceName, Setup, World, Write } from "./world.ts";
+import type { Search } from "../search.ts";
+import { SimCluster } from "../sim/cluster.ts";
+import { volumesOf, type SimNode } from "../sim/node.ts";
+import { runRequest } from "./sim-requests.ts";
 
 /** Enough to replace a task, which may take 9 s to stop; after a node's loss, also for its grace period to end. */
 const SETTLE_MS = { usual: 15_000, afterLoss: 30_000 };
+
+function writeOn({ id, worker, disk }: SimNode, nextRow: () => number): readonly Write[] {
+  return worker.programs.running().map((task) => {
+    const row = nextRow();
+    const [volume = ""] = volumesOf(task);
+    const seen = [...(disk.volumes.get(volume) ?? []), row];
+    disk.volumes.set(volume, seen);
+    const service = task.serviceAnnotations?.name as ServiceName;
+    return { service, slot: task.jobIteration ? 1 : task.slot, row, nodeId: id, seen };
+  });
+}
 
 class SimWorld implements World {
   readonly cluster: SimCluster;
@@ -28,13 +34,17 @@ class SimWorld implements World {
 
   constructor(setup: Setup) {
     this.#setup = setup;
-    this.cluster = new SimCluster(setup, {
-      onChange: () => this.#onWrite?.(),
-      onRequest: () => {
-        this.#onWrite?.();
-        this.#onStep?.();
+    const policy = setup.policy === "wait" ? "wait" : "start-empty";
+    this.cluster = new SimCluster(
+      { seed: setup.seed, policy },
+      {
+        onChange: () => this.#onWrite?.(),
+        onRequest: () => {
+          this.#onWrite?.();
+          this.#onStep?.();
+        },
       },
-    });
+    );
   }
 
   get nodes(): readonly ClusterNode[] {
@@ -44,7 +54,10 @@ class SimWorld implements World {
   async run(request: Request, watcher: Watcher): Promise<Outcome> {
     this.#onStep = watcher.onStep;
     try {
-      return await this.cluster.command((client) => client.run(request, this.#setup), watcher);
+      return await this.cluster.command(
+        (client) => runRequest(client, request, this.#setup),
+        watcher,
+      );
     } finally {
       this.#onStep = undefined;
     }
@@ -59,7 +72,7 @@ class SimWorld implements World {
   }
 
   write(nextRow: () => number): Promise<readonly Write[]> {
-    return Promise.resolve(this.cluster.nodes.flatMap((node) => node.write(nextRow)));
+    return Promise.resolve(this.cluster.nodes.flatMap((node) => writeOn(node, nextRow)));
   }
 
   /** Rows are written when a program starts or ends, and before a node works on its disk. */
@@ -105,10 +118,10 @@ class SimWorld implements World {
 }
 
 /** Simulated histories. */
-export function simulated(histories: number, seed: number): Exploration {
+export function simulated(search: Search): Exploration {
   const inWorld: Exploration["inWorld"] = (setup, use) => {
     const world = new SimWorld(setup);
     return world.cluster.drive(() => use(world));
   };
-  return { histories, seed, episodes: { minLength: 1, maxLength: 7 }, isSimulated: true, inWorld };
+  return { ...search, episodes: { minLength: 1, maxLength: 7 }, isSimulated: true, inWorld };
 }

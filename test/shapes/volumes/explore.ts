@@ -1,7 +1,8 @@
 /** Generates histories as fast-check commands, and runs them. */
 import fc from "fast-check";
-import { Violation } from "../sim/violation.ts";
-import { History, type Fault, type Model, type Tally } from "./history.ts";
+import { logged, searchFor, type Search } from "../search.ts";
+import type { Tally } from "../tally.ts";
+import { History, type Fault, type Model } from "./history.ts";
 import { STEPS, type Choices, type StepName } from "./steps.ts";
 import type { ServiceName, Setup, World } from "./world.ts";
 
@@ -94,12 +95,10 @@ function episode(
     );
 }
 
-export interface Exploration {
-  readonly histories: number;
-  readonly seed: number;
+export interface Exploration extends Search {
   /** How many episodes a history has. */
   readonly episodes: { readonly minLength: number; readonly maxLength: number };
-  /** Whether time is simulated. Only then is a failure shrunk. */
+  /** Whether time is simulated. */
   readonly isSimulated: boolean;
   /** Calls `use` with a cluster that has no services and no volumes. */
   readonly inWorld: (setup: Setup, use: (world: World) => Promise<void>) => Promise<void>;
@@ -110,9 +109,8 @@ export interface Exploration {
  * @throws Violation with the log of the history that has failed
  */
 export async function explore(
-  { histories, seed, episodes, isSimulated, inWorld }: Exploration,
+  { episodes, isSimulated, inWorld, ...search }: Exploration,
   tally: Tally,
-  shrinks = isSimulated,
 ): Promise<void> {
   const setups: fc.Arbitrary<Setup> = fc.record({
     seed: fc.noShrink(fc.nat()),
@@ -138,31 +136,17 @@ export async function explore(
     .map((parts) => parts.flat(2));
   const property = fc.asyncProperty(setups, commands, async (setup, steps) => {
     let history: History | undefined;
-    try {
-      await inWorld(setup, async (world) => {
-        const real = (history = new History(setup, world, tally));
-        await fc.asyncModelRun(() => ({ model: real.model, real }), steps);
-        await real.check();
-      });
-    } catch (error) {
-      if (error instanceof Error)
-        error.message += `\n${JSON.stringify(setup)}\n${history?.log.join("\n")}`;
-      throw error;
-    }
+    const play = async (world: World): Promise<void> => {
+      const real = (history = new History(setup, world, tally));
+      await fc.asyncModelRun(() => ({ model: real.model, real }), steps);
+      await real.check();
+    };
+    await logged(
+      () => inWorld(setup, play),
+      () => [JSON.stringify(setup), ...(history?.log ?? [])],
+    );
     tally.add("history");
     tally.add(`policy ${setup.policy}`);
   });
-  const result = await fc.check(property, {
-    seed,
-    numRuns: histories,
-    unbiased: true,
-    endOnFailure: !shrinks,
-  });
-  if (!result.failed) return;
-  const cause = result.errorInstance;
-  if (!(cause instanceof Violation)) throw cause;
-  throw new Violation(
-    cause.invariant,
-    `history ${result.numRuns} of seed ${seed}: ${cause.message}`,
-  );
+  await searchFor(property, search);
 }

@@ -1,8 +1,9 @@
 /** Tracks the acknowledged rows, and those that the user has given up. It checks disks, never volume records. */
-import type { Finding } from "../../contract/api/skep-types.ts";
-import { isIncomingName } from "../../contract/local-volume.ts";
-import { demand } from "../sim/violation.ts";
-import { volumeOf, type ClusterNode, type Disk, type ServiceName, type Write } from "./world.ts";
+import type { Finding } from "../../../contract/api/skep-types.ts";
+import { isIncomingName } from "../../../contract/local-volume.ts";
+import { demand } from "../../sim/violation.ts";
+import type { ClusterNode, Disk } from "../observed.ts";
+import { volumeOf, type ServiceName, type Write } from "./world.ts";
 
 /** Maximum number of rows named in a message. */
 const NAMED_MAX = 8;

@@ -7,27 +7,29 @@ import path from "node:path";
 import { createInterface } from "node:readline";
 import { text as textOf } from "node:stream/consumers";
 import { setTimeout as sleep } from "node:timers/promises";
-import { onAbort } from "../../lib/abort.ts";
-import type { SwarmVolumes } from "../../contract/api/data-types.ts";
-import type { Finding, Health } from "../../contract/api/skep-types.ts";
-import type { Node, Task } from "../../contract/api/types.ts";
-import { isErrnoException } from "../../lib/errno.ts";
-import { IMAGE, makeBusyboxTar } from "../docker/busybox-image.ts";
-import { addRsync, swarm } from "../lab/data-lab.ts";
-import type { Lab, LabOptions, Member } from "../lab/lab.ts";
-import type { Machine } from "../lab/machine.ts";
-import { until } from "../system/until.ts";
+import { onAbort } from "../../../lib/abort.ts";
+import type { SwarmVolumes } from "../../../contract/api/data-types.ts";
+import type { Finding, Health } from "../../../contract/api/skep-types.ts";
+import type { Node, Task } from "../../../contract/api/types.ts";
+import { isErrnoException } from "../../../lib/errno.ts";
+import { IMAGE, makeBusyboxTar } from "../../docker/busybox-image.ts";
+import { addRsync, swarm } from "../../lab/data-lab.ts";
+import type { Lab, LabOptions, Member } from "../../lab/lab.ts";
+import type { Machine } from "../../lab/machine.ts";
+import { until } from "../../system/until.ts";
 import {
   rowsIn,
   rowText,
-  SERVICES,
   type ClusterNode,
   type Disk,
   type Outcome,
+  type Watcher,
+} from "../observed.ts";
+import {
+  SERVICES,
   type Request,
   type ServiceName,
   type Setup,
-  type Watcher,
   type World,
   type Write,
 } from "./world.ts";

@@ -1,15 +1,9 @@
 /** One history: runs steps in a world while its replicas write, and has the oracle judge each of them. */
-import { demand } from "../sim/violation.ts";
+import { demand } from "../../sim/violation.ts";
+import type { Tally } from "../tally.ts";
 import { Oracle, type Deletes, type NodeDisk, type Sight } from "./oracle.ts";
-import {
-  volumeOf,
-  type ClusterNode,
-  type Outcome,
-  type Request,
-  type ServiceName,
-  type Setup,
-  type World,
-} from "./world.ts";
+import type { ClusterNode, Outcome } from "../observed.ts";
+import { volumeOf, type Request, type ServiceName, type Setup, type World } from "./world.ts";
 
 /** A finding follows the report of a task's start, so it is asked for several times. */
 const FINDING_LOOKS_MAX = 10;
@@ -43,30 +37,6 @@ export interface Model {
   readonly nodes: ModelNode[];
   readonly services: Set<ServiceName>;
   readonly archives: { readonly volume: string; readonly archive: Buffer }[];
-}
-
-/** How often each event has happened. */
-export class Tally {
-  readonly #counts = new Map<string, number>();
-
-  add(what: string): void {
-    this.#counts.set(what, (this.#counts.get(what) ?? 0) + 1);
-  }
-
-  /** The events in `least` that happened less often than required, with their counts. */
-  rarerThan(least: readonly (readonly [string, number])[]): readonly string[] {
-    return least.flatMap(([what, count]) => {
-      const found = this.#counts.get(what) ?? 0;
-      return found < count ? [`${what}: ${found} instead of ${count}`] : [];
-    });
-  }
-
-  toString(): string {
-    return [...this.#counts]
-      .map(([what, count]) => `${what} ${count}`)
-      .toSorted()
-      .join(", ");
-  }
 }
 
 /** One of `items`. */

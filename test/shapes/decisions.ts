@@ -8,12 +8,10 @@ import { parseArgs } from "node:util";
 import { messageOf } from "../../manager/store/schema.ts";
 import { codec } from "../../proto/codec.ts";
 import { STORABLE, withoutFields } from "../../proto/storable.ts";
-import { explore as exploreShapes } from "../shapes/explore.ts";
 import { Violation } from "../sim/violation.ts";
-import { explore } from "./explore.ts";
-import { Tally } from "./history.ts";
+import { kindNamed, KINDS } from "./kinds.ts";
+import { Tally } from "./tally.ts";
 import { DECISIONS, type Decision } from "./sim/decisions.ts";
-import { simulated } from "./sim/sim-world.ts";
 
 /** The proposer and its sequence number, which come before an entry's transaction. */
 const ENVELOPE_BYTES = 16;
@@ -25,14 +23,6 @@ const NEWER_FIELDS: ReadonlySet<string> = new Set(["Service.1030"]);
 const RECORDED_STORABLE = STORABLE.split(" ")
   .filter((key) => !NEWER_FIELDS.has(key))
   .join(" ");
-
-const one = { histories: 1, shrinks: false };
-const KINDS: Record<string, (seed: number) => Promise<void>> = {
-  volumes: (seed) => explore(simulated(1, seed), new Tally(), false),
-  shapes: (seed) => exploreShapes({ ...one, seed }, new Tally()),
-  "going-back": (seed) => exploreShapes({ ...one, seed, onlyGoingBack: true }, new Tally()),
-  edits: (seed) => exploreShapes({ ...one, seed, shapes: ["project"] }, new Tally()),
-};
 
 function asRecorded({ atMs, content }: Decision): Decision {
   if (typeof content === "string") return { atMs, content };
@@ -60,7 +50,7 @@ async function follow(name: string, onDecision: (decision: Decision) => void): P
   const listener = (message: unknown): void => onDecision(asRecorded(message as Decision));
   DECISIONS.subscribe(listener);
   try {
-    await KINDS[kind]!(Number(seed));
+    await kindNamed(kind)({ histories: 1, seed: Number(seed), shrinks: false }, new Tally());
     return "ok";
   } catch (error) {
     if (!(error instanceof Violation)) throw error;

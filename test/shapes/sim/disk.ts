@@ -16,7 +16,7 @@ import { digestsOf, type Digests } from "../../../worker/data/volume-list.ts";
 import type { BackupStore } from "../../../worker/runtime/node-data.ts";
 import { tarOf } from "../../fakes/tar.ts";
 import { snapshotOf } from "../../sim/cluster/snapshot.ts";
-import { rowsIn, rowText, type Disk } from "../world.ts";
+import { rowsIn, rowText, type Disk } from "../observed.ts";
 
 const RUNTIME = "docker";
 
