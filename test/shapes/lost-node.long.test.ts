@@ -34,7 +34,9 @@ describe("a project whose node is lost", () => {
       async (project) => {
         await project.begin(service("web", mount), job("migrate", mount));
         await project.lose();
-        assert.match(await project.removal(), /Service web does not start until it has its data/);
+        const { startsEmpty, outcomes } = await project.removal();
+        assert.equal(startsEmpty, false);
+        assert.match(outcomes.join("\n"), /\bweb\b/);
         await project.removeNode();
         await project.deploy(job("nightly", mount, { "skep.schedule": "* * * * *" }));
         await project.deploy(service("worker", mount));
@@ -165,7 +167,7 @@ describe("a project whose node is lost", () => {
       assert.match(advice["node-away"]!, /do not remove it yet.*: swarm backup recover w1$/);
       assert.match(advice["tasks-unscheduled"]!, /: swarm backup recover w1$/);
       assert.match(await project.why("db"), /swarm backup recover w1\. .* --empty$/);
-      assert.match(await project.removal(), /^Service db starts on another node without its data/);
+      assert.equal((await project.removal()).startsEmpty, true);
       await project.recover();
       assert.match((await project.advice())["node-away"]!, /: swarm node rm w1$/);
     },
@@ -232,10 +234,10 @@ describe("the label skep.data", () => {
       { ...VOLUME, Target: "/kafka/logs" },
       DIRECTORY,
     ])
-      await assert.rejects(
-        project.deploy(plain("kafka", mount, DECLARED)),
-        /skep.data names \/kafka\/logs\/, which is not the target of a writable bind mount/,
-      );
+      await assert.rejects(project.deploy(plain("kafka", mount, DECLARED)), {
+        code: "invalid",
+        message: /skep\.data\b.* \/kafka\/logs\//,
+      });
   });
 
   story("is suggested only where a policy promises to wait", async (project) => {

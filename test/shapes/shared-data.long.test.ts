@@ -248,10 +248,10 @@ describe("replicas that share data", () => {
           body: { Writes },
         });
       };
-      await assert.rejects(
-        rename(),
-        /replicas of web have separate copies.*app would get only one/,
-      );
+      await assert.rejects(rename(), {
+        code: "failed-precondition",
+        message: /\bweb\b.*separate copies.*\bapp\b/,
+      });
       await choose(project, first);
       await project.starts();
       await rename();
@@ -393,7 +393,7 @@ describe("replicas that share data", () => {
         .map(({ Text }) => Text);
     const one = service("web", VOLUME);
     for (const after of [spread(times(2, one)), { ...one, Mode: { Global: {} } }]) {
-      assert.match(notes(spread(one), after).join(), /each node has its own volume uploads/);
+      assert.match(notes(spread(one), after).join(), /\bweb\b.*own volume uploads/);
       assert.deepEqual(notes(after, after), []);
     }
     for (const single of [one, service("web", DIRECTORY)]) {

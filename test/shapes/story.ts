@@ -4,7 +4,7 @@ import { diagnoseInFull } from "../../api/health/diagnose.ts";
 import type { Facts } from "../../api/health/facts.ts";
 import { nodeVolumeJson } from "../../api/translate/data.ts";
 import { send, type Api, type Call } from "../../client/api.ts";
-import { readRemovalEffects } from "../../client/calls/node-removal.ts";
+import { readRemovalEffects, type RemovalEffects } from "../../client/calls/node-removal.ts";
 import { withComposeDefaults } from "../../client/compose/compose-mode.ts";
 import type { Mount, ServiceSpec } from "../../contract/api/service-types.ts";
 import { SeededRandom } from "../../lib/random.ts";
@@ -198,12 +198,12 @@ export class Project {
     return (await send(this.api, "GET /skep/v1/tasks/:id/why", { id })).SmallestChange ?? "";
   }
 
-  async removal(): Promise<string> {
+  async removal(): Promise<RemovalEffects> {
     const copies = await this.volumes({ recorded: true, node: "w1" });
     const { swarm: Swarm } = this.cluster.client();
     const request = (call: Call): Promise<unknown> =>
       call.path === "/info" ? Promise.resolve({ Swarm }) : this.api.request(call);
-    return (await readRemovalEffects({ request } as Api, "w1", copies)).lines.join("\n");
+    return await readRemovalEffects({ request } as Api, "w1", copies);
   }
 }
 

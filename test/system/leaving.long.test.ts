@@ -34,6 +34,7 @@ describe("a worker that leaves its swarm", function () {
     const file = path.join(cluster.root, "log");
     await cluster.create("db", {
       script: `echo start >> ${file}; trap 'sleep 2; echo stop >> ${file}; exit' TERM; while :; do sleep 0.1; done`,
+      spec: { Labels: { "skep.runtime": "process", "skep.volume": "start-empty" } },
       container: {
         Mounts: [{ Type: "volume", Source: "rows", Target: "/mnt" }],
         StopGracePeriod: 30e9,
