@@ -5,7 +5,8 @@ import type { Server as TlsServer } from "node:https";
 import { cancelled } from "../lib/abort.ts";
 import { assert } from "../lib/assert.ts";
 import type { Cancel } from "../lib/clock.ts";
-import { DASHBOARD_PATH, LEADERLESS_HEADER } from "../contract/api/extensions.ts";
+import { BASELINE_HEADER, DASHBOARD_PATH, LEADERLESS_HEADER } from "../contract/api/extensions.ts";
+import { BASELINE_RELEASE } from "../contract/baseline.ts";
 import { duplexPair } from "../lib/duplex-pair.ts";
 import { invalid, SwarmError } from "../lib/errors.ts";
 import { REQUESTS_APART_MS } from "../lib/faults.ts";
@@ -38,6 +39,7 @@ import { readJsonBody } from "./request-body.ts";
 import { RequestError, toHttpError, badRequest, lateError } from "./request-error.ts";
 import { Responder } from "./respond.ts";
 import { findRoute, type Found } from "./router.ts";
+import { refuseUnsupportedClient } from "./unsupported-clients.ts";
 import { Upgrades, type Upgrade } from "./upgrades.ts";
 import { can } from "./version-changes.ts";
 import { checkPsArgs } from "./local/secret-variables.ts";
@@ -252,6 +254,7 @@ export class ApiServer {
     response: ServerResponse,
     running: Running,
   ): Promise<void> {
+    refuseUnsupportedClient(request);
     const { headers, method = "", url = "/" } = request;
     const target = splitTarget(url);
     const { version, path } = splitVersion(target.path, this.#modules.passthrough?.versions);
@@ -331,6 +334,7 @@ export class ApiServer {
         "Api-Version": formatVersion(newest),
         Ostype: os,
         "Docker-Experimental": "false",
+        [BASELINE_HEADER]: BASELINE_RELEASE,
       };
     }
     return {

@@ -15,6 +15,7 @@ import { badRequest, RequestError } from "./request-error.ts";
 import { refuseUpgrade, replyHead } from "./respond.ts";
 import type { Takeover } from "./route.ts";
 import { findRoute, type Found } from "./router.ts";
+import { refuseUnsupportedClient } from "./unsupported-clients.ts";
 import { ADMIN } from "../contract/routes/route.ts";
 
 /** Maximum body size of a request that takes over its connection. */
@@ -90,6 +91,7 @@ export class Upgrades {
     const { authorizer, passthrough, execs, resumed, headers, report } = this.#modules;
     const abort = new AbortController();
     try {
+      refuseUnsupportedClient(request);
       const { path, query } = splitTarget(request.url ?? "/");
       const split = splitVersion(path, passthrough?.versions);
       const verb = `${request.method} ${split.path}`;

@@ -132,6 +132,8 @@ export type ErrorReason =
   | "not-encrypted"
   /** An admin has not given the caller's team this domain or address. */
   | "not-granted"
+  /** With `field`, which a manager cannot store until it is upgraded. */
+  | "not-storable-yet"
   /** Skep does not support the setting, or not in this place. */
   | "not-supported"
   /** With `path`, a file with bytes that are invalid in its encoding. */
@@ -175,6 +177,8 @@ export type ErrorReason =
   | "unknown-request"
   /** With `name`: that replica cannot run on the node. */
   | "unsuitable-node"
+  /** A node, a manager or a client is older than the oldest release that a running swarm may contain. */
+  | "unsupported-release"
   /** The request has timed out, and the node keeps working on it, as on a join. */
   | "work-continues"
   /** The file is not of the expected kind, or is incomplete. */

@@ -56,6 +56,11 @@ import { runVisits } from "./sites/visits/visits.ts";
 import type { Web } from "./sites/web.ts";
 import { runProxyUpdates } from "./sites/proxy-updates.ts";
 import { runRenewalAdvice } from "./sites/renewal-advice.ts";
+import {
+  removeUnsupported,
+  untilManagersSupported,
+  type UnsupportedManagersModules,
+} from "./unsupported-managers.ts";
 
 export interface LeaderOptions {
   readonly nodeId: string;
@@ -70,7 +75,7 @@ export interface LeaderOptions {
   readonly timeoutFactor?: number;
 }
 
-export interface LeaderModules extends WithStore {
+export interface LeaderModules extends WithStore, Pick<UnsupportedManagersModules, "askVersion"> {
   readonly raft: Pick<RaftNode, "status" | "watchStatus" | "removeMember">;
   /** An outvoted manager that is elected must not act on its state until it has handed over. @default false */
   readonly isOutvoted?: () => boolean;
@@ -196,6 +201,7 @@ export class Leader implements StandbyApi {
     const { bootstrap, nodeId } = this.#options;
     const converter = new Converter(CONVERSIONS, modules);
     try {
+      await untilManagersSupported(modules, signal);
       if (bootstrap && store.view.cluster.size === 0)
         await store.update((tx) => createObjects(tx, bootstrap), decidedBy("swarm init", signal));
       await converter.convertAll(signal);
@@ -218,6 +224,7 @@ export class Leader implements StandbyApi {
         ...modules,
         meter: withHistory(autoscaler, usage),
         onVolumes: (...args) => records.onHeartbeat(...args),
+        onUnsupported: (id) => removeUnsupported(id, modules, signal),
       },
     );
     const logs = new LogBroker(modules);

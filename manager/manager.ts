@@ -170,7 +170,8 @@ export class Manager {
       },
     };
     const isOutvoted = (): boolean => this.isOutvoted;
-    this.#leader = new Leader(options, { ...modules, ...own, ...offsite, isOutvoted });
+    const askVersion = this.#askVersion.bind(this);
+    this.#leader = new Leader(options, { ...modules, ...own, ...offsite, isOutvoted, askVersion });
     const local = this.#traced(
       openControl({
         ...modules,
@@ -238,6 +239,15 @@ export class Manager {
       isCurrent,
     };
     return encodeBackup(origin, this.store.snapshot());
+  }
+
+  async #askVersion(addr: string, signal: AbortSignal): Promise<string> {
+    const { tls, clock } = this.#modules;
+    const { nodeId, clusterId } = this.#options;
+    const caller = { nodeId, clusterId, role: "manager", addr: "" } as const;
+    using link = new RpcConnection({ addr, credentials: tls.client, now: () => clock.now() });
+    const request = { onlyState: false, absentNodeIds: [] };
+    return (await link.api(ManagersService).report(request, { caller, signal })).version;
   }
 
   /** Whether this manager has applied everything committed; false when no quorum confirms it in time. */
@@ -312,11 +322,14 @@ export class Manager {
         if (this.#acceptsChanges) return { api: local, local: true };
         if (!this.#link.isElsewhere) return undefined;
         const { id, leaderId, members } = this.raft.status();
-        const unstorable = unstorableBy(
-          { id, members: members.filter((member) => member.id === leaderId) },
-          this.store.view,
-        );
-        return { api: this.#link.api(ControlService), local: false, unstorable };
+        const leading = members.filter((member) => member.id === leaderId);
+        const { view } = this.store;
+        return {
+          api: this.#link.api(ControlService),
+          local: false,
+          unstorable: unstorableBy({ id, members: leading }, view),
+          description: view.node.get(leading[0]?.nodeId ?? "")?.description,
+        };
       },
       catchUp: (signal) => this.raft.readBarrier(signal),
       isOutvoted: () => this.isOutvoted,

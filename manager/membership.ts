@@ -1,3 +1,4 @@
+import { unsupportedRelease } from "../contract/baseline.ts";
 import { failedPrecondition, SwarmError } from "../lib/errors.ts";
 import type { Call } from "../proto/call.ts";
 import { make } from "../proto/codec.ts";
@@ -9,7 +10,7 @@ import {
   type MembershipApi,
 } from "../proto/generated.ts";
 import type { RaftNode } from "../raft/index.ts";
-import { unstorable } from "../proto/storable.ts";
+import { storesBaseline, unstorable } from "../proto/storable.ts";
 import type { Store } from "./store/store.ts";
 import { inUse } from "./store/unstorable.ts";
 import { hostPortText, splitHostPort } from "../lib/host-port.ts";
@@ -39,6 +40,8 @@ export class Membership implements MembershipApi {
     const { nodeId, addr } = call.caller;
     const { raft } = this.#modules;
     this.#mustBeManager(nodeId);
+    if (!storesBaseline(request.storable, this.#modules.store.baseline))
+      throw unsupportedRelease("swarmd on this node");
     this.#mustStoreAll(request.storable);
     await this.#noteStorable(nodeId, request.storable, call.signal);
     const { id, members } = await raft.addMember(
@@ -62,12 +65,14 @@ export class Membership implements MembershipApi {
 
   /** Refuses a manager of an older version that would lose data already in use. */
   #mustStoreAll(storable: string): void {
-    const [used] = inUse(new Set(unstorable(storable)), this.#modules.store.view);
+    const { view, baseline } = this.#modules.store;
+    const [used] = inUse(new Set(unstorable(storable, baseline)), view);
     if (!used) return;
     const [key, where] = used;
     throw failedPrecondition(
       `this node's version of swarmd is older than the swarm's: as a manager it would lose part of ${where} ` +
         `(${key}). Install the other managers' version here, then join again`,
+      { details: { reason: "not-storable-yet", field: key } },
     );
   }
 

@@ -1,17 +1,14 @@
 /** What the conditions of a node mean for its tasks. */
 import { BRAKE_HOLD_MS, BRAKE_STEP_MS, isMany } from "../contract/brake.ts";
 import { ruleOf } from "../contract/node-conditions.ts";
-import { make } from "../proto/codec.ts";
 import { NodeState, type Node, type NodeCondition, type TaskSpec } from "../proto/generated.ts";
 import { isLost } from "./task-state.ts";
 
 const NONE: readonly NodeCondition[] = [];
 
-/** The node's last reported conditions. Versions before 0.4.0 report only that they cannot write. */
+/** The node's last reported conditions. */
 export function conditionsOf(node: Node | undefined): readonly NodeCondition[] {
-  const { conditions = NONE, diskTrouble = "" } = node?.description ?? {};
-  if (conditions.length > 0 || diskTrouble === "") return conditions;
-  return [make("NodeCondition", { type: "Disk", reason: "disk-failing", detail: diskTrouble })];
+  return node?.description?.conditions ?? NONE;
 }
 
 /** The conditions of a ready node. The last report of a node that is not ready may be outdated. */

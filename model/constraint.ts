@@ -44,7 +44,7 @@ const KEYS =
 
 /**
  * Checks all constraints of a placement. Throws `invalid` for the first one that no node could ever meet, unless it
- * is among the constraints `before` the change: earlier versions accepted them.
+ * is among the constraints `before` the change, because a stored service must stay updatable.
  */
 export function checkConstraints(texts: readonly string[], before: readonly string[] = []): void {
   for (const text of texts) {

@@ -69,12 +69,11 @@ export const TRANSITIONS: readonly Transition[] = [
   [["new"], "+after preemption", "the task that it replaces was preempted"],
 ];
 
-/** @param allowsTrials false while a manager cannot store `Task.lacks_room`: a trial then preempts like any other task */
-export function replacementPhase(task: Task, allowsTrials: boolean = true): ReplacementPhase {
+export function replacementPhase(task: Task): ReplacementPhase {
   if (!isWanted(task)) return task.origin?.wasOnlyPrepared ? "withdrawn" : "stopped";
   if (task.desiredState !== TaskState.READY) return "started";
   if (task.lacksRoom) return "trying";
-  return allowsTrials && task.origin?.isTrial ? "trial" : "preparing";
+  return task.origin?.isTrial ? "trial" : "preparing";
 }
 
 /** Whether the task may have been told to start. If not, it has not written, whatever its node reports. */
@@ -84,8 +83,8 @@ export function mayHaveStarted(task: Task): boolean {
 }
 
 /** The scheduler may assign a trial to a full node, and a stand-in to the original's node just as that node returns. */
-export function needsNodeToStart(task: Task, allowsTrials: boolean = true): boolean {
-  switch (replacementPhase(task, allowsTrials)) {
+export function needsNodeToStart(task: Task): boolean {
+  switch (replacementPhase(task)) {
     case "trial":
     case "trying":
       return true;

@@ -9,10 +9,3 @@ export function hasRestrictedPort(
 ): boolean {
   return endpoint?.ports.some(isRestricted) ?? false;
 }
-
-/** An endpoint, endpoint spec or mapped service without restricted ports, for a node that would bind all addresses. */
-export function withoutRestrictedPorts<T extends { readonly ports: readonly PortConfig[] }>(
-  owner: T,
-): T {
-  return { ...owner, ports: owner.ports.filter((port) => !isRestricted(port)) };
-}

@@ -72,8 +72,6 @@ export interface Start {
   readonly others: readonly Task[];
   /** It has waited long for a predecessor that was told to stop. @default false */
   readonly isOutOfTime?: boolean;
-  /** Whether all managers can store `Task.stops_first`. */
-  readonly canPrepareFirst: boolean;
 }
 
 /** A slot's number, or its node in a global service. */
@@ -370,8 +368,7 @@ function mayOverlap(ctx: RuleContext, start: Start, other: Task): boolean {
   if (isWanted(other)) return mayRunBeside(ctx, other);
   const goesOn = start.isOutOfTime === true && updateOptions(ctx.service).startFirst;
   if (!goesOn || hasImageVolumes(other)) return false;
-  // Without the stored mark, nothing says why a predecessor was told to stop. So it may have been a drain.
-  return start.canPrepareFirst ? !isStoppingFirst(other) : startsFirst(ctx.service, "drain", other);
+  return !isStoppingFirst(other);
 }
 
 /**

@@ -907,6 +907,10 @@ export const descriptor = JSON.parse(`{
          "type": "string",
          "id": 11
         },
+        "capabilityVersion": {
+         "type": "uint32",
+         "id": 12
+        },
         "features": {
          "rule": "repeated",
          "type": "string",
@@ -3873,12 +3877,14 @@ export const descriptor = JSON.parse(`{
         "offsite": {
          "type": "Offsite",
          "id": 1
-        },
-        "areImagesUnknown": {
-         "type": "bool",
-         "id": 1200
         }
-       }
+       },
+       "reserved": [
+        [
+         1200,
+         1200
+        ]
+       ]
       },
       "SetProxyRequest": {
        "fields": {

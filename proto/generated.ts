@@ -862,13 +862,13 @@ export interface NodeDescription {
   readonly runtimes: readonly string[];
   /** Devices that tasks may request: paths below /dev and full names of CDI devices. */
   readonly devices: readonly string[];
-  /** Null from nodes whose version does not support overlays. */
   readonly networking: NodeNetworking | null;
-  /** The fields that a manager can store and version 0.1.0 could not, as `Task.22 Task.23`. Empty on workers and from 0.1.0. */
+  /** The fields that a manager can store, as `Task.22 Task.23` (proto/storable.ts). Empty on workers. */
   readonly storable: string;
-  /** Why a disk of the node allows no new tasks; empty when all do. For managers that do not know `conditions`. */
+  /** No longer written or read: see `conditions`. Stored descriptions may have it. */
   readonly diskTrouble: string;
-  /** Settings that it knows and version 0.2.0 would ignore (model/node-features.ts). */
+  /** Read and write these two only through model/capability.ts. */
+  readonly capabilityVersion: number;
   readonly features: readonly string[];
   /** TCP ports of its HTTP API, metrics and dashboard, which no service may publish. */
   readonly ownPorts: readonly number[];
@@ -877,7 +877,7 @@ export interface NodeDescription {
   /** Set from when swarmd announces its exit until it registers again. */
   readonly departure: Departure;
   readonly conditions: readonly NodeCondition[];
-  /** Null from versions before 0.5.0. */
+  /** Null if the node does not check bind sources. */
   readonly binds: BindReport | null;
 }
 
@@ -1242,7 +1242,7 @@ export interface UpdateServiceRequest {
   readonly rollbackTo: number;
   /** Also resumes a paused update, and runs a failed init step again. */
   readonly retry: boolean;
-  /** Like rollback_to, but a job does not run. It is no flag beside that, which an older leader would ignore. */
+  /** Like rollback_to, but a job does not run. */
   readonly rollbackWithoutRunTo: number;
   /** `spec` stops the service, and the same write starts it again. Every manager that can store a stop knows this. */
   readonly startAgain: boolean;
@@ -2167,8 +2167,6 @@ export interface GetOffsiteRequest {
 
 export interface GetOffsiteResponse {
   readonly offsite: Offsite | null;
-  /** Whether `OffsiteStatus.image_ids` is not kept, because a manager cannot store it. */
-  readonly areImagesUnknown: boolean;
 }
 
 export interface SetProxyRequest {
@@ -2465,7 +2463,7 @@ export interface UpdateStatus {
   readonly obstacle: UpdateStatusObstacle;
   /** All tasks are replaced, and clients need not wait: what is left is the default period for their checks, or in Compose mode the monitor period of tasks that have followed the first. */
   readonly hasConverged: boolean;
-  /** For a rollback that began by itself: why the update failed. Empty if a user asked for it, or the leader was older. */
+  /** For a rollback that began by itself: why the update failed. Empty if a user asked for it, or it was not recorded. */
   readonly failure: string;
   /** The task that made the update fail, if it got far enough to have output. */
   readonly failedTaskId: string;
@@ -3014,7 +3012,7 @@ export interface ReceiverSpec {
   readonly format: string;
   /** PEM. Empty = the CAs of the machine. */
   readonly caCert: string;
-  /** Replaces Receiver.url if the label `skep.team` is set, so that 0.4.0 cannot send all findings there. A secret. */
+  /** Replaces Receiver.url if the label `skep.team` is set. A secret. */
   readonly teamUrl: string;
 }
 
@@ -3029,7 +3027,7 @@ export interface ReportedFinding {
   readonly evidence: string;
   readonly next: string;
   readonly resolved: boolean;
-  /** For which team it was selected. A leader of 0.4.0 queues all findings, and does not set this. */
+  /** For which team it was selected. Empty for a receiver of the whole swarm. */
   readonly team: string;
 }
 
@@ -4801,7 +4799,7 @@ export interface SessionRequest {
   readonly description: NodeDescription | null;
   /** Empty for a new session; otherwise only the description is updated. */
   readonly sessionId: string;
-  /** Null from versions before 0.4.0, whose new session always replaces the node's present one. */
+  /** Null if only the description is updated. */
   readonly claim: SessionClaim | null;
 }
 
@@ -4829,7 +4827,7 @@ export interface SessionMessage {
   readonly networkKeys: readonly EncryptionKey[];
   /** PEM of the roots to trust. */
   readonly rootCa: string;
-  /** The leader's Raft term; 0 from versions before 0.4.0. */
+  /** The leader's Raft term. */
   readonly term: number;
   /** The paths that the node is to report on in its description. */
   readonly bindSources: readonly string[];
@@ -4886,7 +4884,7 @@ export interface HeartbeatRequest {
   readonly awaitedServiceIds: readonly string[];
   /** Changes with the node's volumes (`volumesDigest`); empty = they have not been listed. */
   readonly volumesDigest: string;
-  /** The same for their generations (`generationsDigest`), which an older leader does not know. */
+  /** The same for their generations (`generationsDigest`). */
   readonly generationsDigest: string;
   /** Measured at the previous heartbeat; null at the first. */
   readonly clockOffset: ClockOffset | null;
@@ -5105,7 +5103,7 @@ export interface ReportResponse {
   readonly changedAtMs: number;
   /** Null = it knows of no access port. */
   readonly accessPort: AccessPortReport | null;
-  /** The version that it has applied, and the latest digests up to it, newest first. None before 0.5.0. */
+  /** The version that it has applied, and the latest digests up to it, newest first. */
   readonly applied: number;
   readonly digests: readonly StateDigest[];
   /** The managers whose Raft port it cannot connect to. */
@@ -5119,7 +5117,7 @@ export interface ReportResponse {
   readonly nodeCount: number;
   /** Whether it has found out that a majority has another state. */
   readonly isOutvoted: boolean;
-  /** What keeps failing in its process. None before 0.6.0. */
+  /** What keeps failing in its process. */
   readonly faults: readonly LoopFault[];
 }
 
@@ -5481,7 +5479,7 @@ export interface RaftHello {
   readonly controlAddr: string;
   /** The sender's last durable entry. If it is below the last one that it has acknowledged, it has lost entries. */
   readonly lastIndex: number;
-  /** The highest term, committed index and count of starts that the sender has seen the receiver have. 0 before 0.5.0. */
+  /** The highest term, committed index and count of starts that the sender has seen the receiver have. */
   readonly seenTerm: number;
   readonly seenIndex: number;
   readonly seenBoot: number;

@@ -5,43 +5,13 @@
  */
 import protobuf from "protobufjs";
 import type { Tree } from "../lib/json-tree.ts";
+import { BASELINE_FIELDS, HIGHEST_UNREPORTED, type FieldKey } from "./baseline-fields.ts";
 import { messageType } from "./codec.ts";
 import type { Messages } from "./generated.ts";
 import { typeName } from "./type-name.ts";
 
-/** A field as `Message.number`. Both must never change as long as there is stored data. */
-export type FieldKey = string;
-
 /** The messages that managers write to disk. All others are stored as part of them. */
 const STORED: readonly (keyof Messages)[] = ["StoreTransaction", "StoreSnapshotChunk"];
-
-/**
- * The messages that version 0.1.0 could store, each with its highest field number. Managers of that version do
- * not report their fields, so this list never changes.
- */
-const FIRST = new Map(
-  `
-  Affinity 2, Annotations 2, AttachmentSpec 1, BlacklistedCertificate 1, CaConfig 5, CapacityRange 2, Certificate 6,
-  Cluster 12, ClusterSpec 8, Config 3, ConfigReference 4, ConfigSpec 3, ContainerSpec 31, ContainerStatus 3,
-  CsiNodeInfo 4, DispatcherConfig 1, DnsConfig 3, Driver 2, EncryptionConfig 1, EncryptionKey 4, Endpoint 3,
-  EndpointSpec 2, EngineDescription 3, EngineDescriptionPlugin 2, Extension 4, ExternalCa 4, FileTarget 4,
-  GenericResource 2, GenericResourceDiscrete 2, GenericResourceNamed 2, GenericRuntimeSpec 3, HealthConfig 6,
-  IpamConfig 4, IpamOptions 2, JobStatus 2, JoinTokens 2, ManagerStatus 4, Meta 3, Mount 8, MountBindOptions 5,
-  MountTmpfsOption 1, MountTmpfsOptions 3, MountVolumeOptions 4, MoveRefusal 2, Network 6, NetworkAttachment 4,
-  NetworkAttachmentConfig 5, NetworkSpec 8, Node 10, NodeDescription 8, NodeSpec 4, NodeStatus 4, NodeTlsInfo 3,
-  OptionalBool 1, OptionalInt64 1, OrchestrationConfig 1, Placement 8, PlacementPreference 1, Platform 2, PortConfig 5,
-  Privileges 5, PrivilegesAppArmor 1, PrivilegesCredentialSpec 3, PrivilegesSeLinuxContext 5, PrivilegesSeccomp 2,
-  ProcessSpec 23, RaftConfig 5, RebalanceConfig 3, ReplicatedJobMode 2, ReplicatedMode 1, Resource 5,
-  ResourceRequirements 4, Resources 4, RestartPolicy 4, RootCa 6, RootRotation 3, Schedule 4, Secret 4,
-  SecretReference 3, SecretSpec 4, Service 10, ServiceDependency 2, ServiceSpec 11, StoreChange 6, StoreObject 10,
-  StoreSnapshotChunk 5, StoreTransaction 3, Task 21, TaskDefaults 2, TaskMove 2, TaskOrigin 9, TaskSpec 11,
-  TaskStatus 8, Topology 1, TopologyRequirement 2, Ulimit 3, UpdateConfig 7, UpdateStatus 4, Version 1, VirtualIp 2,
-  Volume 8, VolumeAccessMode 4, VolumeAccessModeMountAccess 2, VolumeAttachment 3, VolumeInfo 4,
-  VolumePublishStatus 5, VolumeSecret 2, VolumeSpec 8`
-    .split(",")
-    .map((entry) => entry.trim().split(" "))
-    .map(([message = "", highest]) => [message, Number(highest)]),
-);
 
 const keyOf = (field: protobuf.Field): FieldKey => `${typeName(field.parent!)}.${field.id}`;
 
@@ -72,23 +42,38 @@ export function fieldsInside(key: FieldKey): readonly FieldKey[] {
   return type instanceof protobuf.Type ? fieldsBelow([type]).map(keyOf) : [];
 }
 
-function fieldsSinceFirstRelease(): readonly FieldKey[] {
+function reportedFields(): readonly FieldKey[] {
   return fieldsBelow(STORED.map((name) => messageType(name)))
-    .filter((field) => field.id > (FIRST.get(typeName(field.parent!)) ?? 0))
+    .filter((field) => field.id > (HIGHEST_UNREPORTED.get(typeName(field.parent!)) ?? 0))
     .map(keyOf)
     .toSorted();
 }
 
-const OWN = fieldsSinceFirstRelease();
+const OWN = reportedFields();
 
-/** The fields that this build can store and 0.1.0 could not, as managers report them. */
+/** The fields that this build can store, as managers report them. */
 export const STORABLE: string = OWN.join(" ");
 
-/** The fields of this build that a manager cannot store if it reports `storable`. */
-export function unstorable(storable: string): readonly FieldKey[] {
+/**
+ * The fields of this build that a manager cannot store if it reports `storable`. Those of the `baseline` are never
+ * among them: a report that lacks one was stored before that manager's upgrade, or the manager is refused.
+ */
+export function unstorable(
+  storable: string,
+  baseline: ReadonlySet<FieldKey> = BASELINE_FIELDS,
+): readonly FieldKey[] {
   if (storable === STORABLE) return [];
   const known = new Set(storable.split(" "));
-  return OWN.filter((key) => !known.has(key));
+  return OWN.filter((key) => !known.has(key) && !baseline.has(key));
+}
+
+/** Whether a manager that reports `storable` can store all fields of the baseline. */
+export function storesBaseline(
+  storable: string,
+  baseline: ReadonlySet<FieldKey> = BASELINE_FIELDS,
+): boolean {
+  const known = new Set(storable.split(" "));
+  return [...baseline].every((key) => known.has(key));
 }
 
 export interface FoundField {

@@ -4,13 +4,12 @@ import { abortable, linked, onAbort } from "../lib/abort.ts";
 import type { BaseModules } from "../lib/base-modules.ts";
 import { PRIVATE_MOUNTS_EFFECT, PRIVATE_MOUNTS_REMEDY } from "../contract/engine-mounts.ts";
 import { unavailable } from "../lib/errors.ts";
-import { ruleOf } from "../contract/node-conditions.ts";
 import { Scope } from "../lib/scope.ts";
 import type { Tracer } from "../lib/tracer.ts";
 import { VERSION_LABEL } from "../contract/api/extensions.ts";
 import { isAboutRuntime } from "../model/conditions.ts";
 import { seemsToHaveBuildKit } from "../lib/buildkit.ts";
-import { NODE_FEATURES, type BuilderFeature } from "../model/node-features.ts";
+import { ownCapabilities } from "../model/capability.ts";
 import type { Caller } from "../proto/call.ts";
 import { make } from "../proto/codec.ts";
 import { Departure } from "../proto/generated.ts";
@@ -442,9 +441,7 @@ export class Worker {
     const csiInfo = await this.#csiInfo.describe(signal);
     const binds = (await this.#binds?.report(signal)) ?? null;
     const conditions = this.conditions.list;
-    const builder: BuilderFeature = seemsToHaveBuildKit(found.engineVersion)
-      ? "buildkit"
-      : "legacy-builder";
+    const builder = seemsToHaveBuildKit(found.engineVersion) ? "buildkit" : "legacy-builder";
     return make("NodeDescription", {
       hostname,
       platform: { architecture: found.architecture, os: found.os },
@@ -462,10 +459,8 @@ export class Worker {
       csiInfo,
       runtimes: found.runtimes,
       conditions,
-      diskTrouble:
-        conditions.find(({ reason }) => ruleOf(reason)?.effect === "no-tasks")?.detail ?? "",
       networking: networking && { ...networking, address, portTroubles, lostAddresses },
-      features: found.engineVersion ? [...NODE_FEATURES, builder] : NODE_FEATURES,
+      ...ownCapabilities(found.engineVersion ? builder : undefined),
       ownPorts: this.#options.ownPorts ?? [],
       hostPorts,
       binds,

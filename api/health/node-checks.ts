@@ -4,6 +4,7 @@ import { dataNodeOf, localDirectories, localVolumes } from "../../client/views/v
 import { humanDuration } from "../../lib/ago.ts";
 import type { KnownFinding, Host } from "../../contract/api/skep-types.ts";
 import type { Node } from "../../contract/api/types.ts";
+import { BASELINE_RELEASE, isUnsupportedStatus } from "../../contract/baseline.ts";
 import { shellWord } from "../../lib/words.ts";
 import { recoveryAdvice, type LostData } from "../../contract/lost-data.ts";
 import { CUT_OFF_MESSAGE } from "../../contract/node-conditions.ts";
@@ -104,6 +105,15 @@ export const nodesUp: Check = (facts) => {
     const since = Date.parse(timesOf.get(ID)?.StateSince ?? "");
     const span = since > 0 ? humanDuration(nowMs - since).toLowerCase() : "a long time";
     const Subject = { Kind: "node", ID, Name: nodeName(node) } as const;
+    if (isUnsupportedStatus(Status.Message ?? ""))
+      return {
+        Code: "node-unsupported",
+        Level: "broken",
+        Subject,
+        Cause: `node ${Subject.Name} is refused: its containers keep running, but the swarm neither manages nor replaces them`,
+        Evidence: `"${Status.Message}"`,
+        Next: `install Skep ${BASELINE_RELEASE} there, and then this release`,
+      };
     if (leader && Status.Message === CUT_OFF_MESSAGE)
       return {
         Code: "node-cut-off",

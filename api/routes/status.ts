@@ -1,6 +1,5 @@
 import type * as Skep from "../../contract/api/skep-types.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
-import { versionAfterFirst } from "../../lib/version.ts";
 import { X509Certificate } from "node:crypto";
 import { agreementAmong } from "../../model/state-comparison.ts";
 import { make } from "../../proto/codec.ts";
@@ -72,7 +71,7 @@ export function answerJson(
     Learner: some(isLearner),
     Error: some(failure),
     Report: report && {
-      Version: versionAfterFirst(report.version),
+      Version: report.version,
       ClockAhead: Math.round(clockAheadMs * NS_PER_MS),
       ClockError: Math.round(clockErrorMs * NS_PER_MS),
       Term: report.term,

@@ -1,7 +1,5 @@
-import { VERSION_LABEL } from "../../contract/api/extensions.ts";
 import { ruleOf } from "../../contract/node-conditions.ts";
 import { currentConditions } from "../../model/conditions.ts";
-import { FIRST_RELEASE, versionAfterFirst } from "../../lib/version.ts";
 import { make } from "../../proto/codec.ts";
 import {
   AddressUse,
@@ -14,7 +12,6 @@ import {
   type ManagerStatus,
   type Node,
   type CsiNodeInfo,
-  type EngineDescription,
   type NodeCondition,
   type NodeDescription,
   type NodeSpec,
@@ -58,20 +55,8 @@ export const REACHABILITIES = new Names<Reachability>("Reachability", {
   reachable: Reachability.REACHABLE,
 });
 
-/**
- * The node's engine with the real version of Skep. Releases 0.1.0 and 0.2.0 have no label for it, and without a Docker
- * Engine both report 0.1.0 as the engine's version. Only 0.2.0 describes its networking.
- */
-function versionedEngine({ engine, networking }: NodeDescription): EngineDescription | null {
-  if (!engine || VERSION_LABEL in engine.labels) return engine;
-  const version = networking ? versionAfterFirst(FIRST_RELEASE) : FIRST_RELEASE;
-  const engineVersion = engine.engineVersion === FIRST_RELEASE ? version : engine.engineVersion;
-  return { ...engine, engineVersion, labels: { ...engine.labels, [VERSION_LABEL]: version } };
-}
-
 function descriptionJson(description: NodeDescription | null): Docker.Node["Description"] {
-  const { tlsInfo = null, platform = null } = description ?? {};
-  const engine = description && versionedEngine(description);
+  const { tlsInfo = null, platform = null, engine = null } = description ?? {};
   return {
     Hostname: some(description?.hostname ?? ""),
     Platform: { Architecture: some(platform?.architecture ?? ""), OS: some(platform?.os ?? "") },

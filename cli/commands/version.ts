@@ -1,5 +1,5 @@
 import type { ServerVersion } from "../../contract/api/types.ts";
-import { buildVersion, versionAfterFirst } from "../../lib/version.ts";
+import { buildVersion } from "../../lib/version.ts";
 import { connectionFlags, apiOf, type SwarmCommand } from "../command.ts";
 import { contextName } from "../connection.ts";
 import type { Context } from "../context.ts";
@@ -29,15 +29,6 @@ export function addVersion(command: SwarmCommand, context: Context): void {
       print(null);
       throw error;
     }
-    print(withRealVersion(server));
+    print(server);
   });
-}
-
-/** Corrects the answer of release 0.2.0. Release 0.1.0 has no component "Skep". */
-function withRealVersion(server: ServerVersion): ServerVersion {
-  const skep = server.Components?.find(({ Name }) => Name === "Skep");
-  if (!skep) return server;
-  const Version = versionAfterFirst(skep.Version);
-  const Components = server.Components?.map((one) => (one === skep ? { ...one, Version } : one));
-  return { ...server, Platform: { Name: `Skep ${Version}` }, Components };
 }

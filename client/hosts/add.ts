@@ -32,6 +32,7 @@ import {
   type RemoteHostFacts,
   type Obstacle,
 } from "./prerequisites.ts";
+import { refuseUnsupportedNodes, releaseObstacles } from "./releases.ts";
 import { about, type HostWork } from "./until.ts";
 
 export interface AddOptions {
@@ -82,6 +83,7 @@ async function obstaclesOf(
   const general = [
     ...hostObstacles(Subject, facts, packageFor(options.packages, facts) !== undefined),
     ...mountObstacles(Subject, facts),
+    ...releaseObstacles(Subject, facts),
   ];
   if (facts.dockerSwarm !== "" && facts.dockerSwarm !== "inactive")
     return [
@@ -152,6 +154,7 @@ async function examine(
     }
   }
   refuseObstacles(obstacles, changed);
+  if (manager) refuseUnsupportedNodes(await listNodes(manager));
   refuseObstacles(await firewallObstacles(work, examined, manager, options), changed);
   return examined;
 }

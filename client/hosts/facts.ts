@@ -28,6 +28,7 @@ const SCRIPT = `
   elif [ -x /usr/lib/skep/bin/swarm ]; then echo installation=deb
   elif [ -x /usr/local/lib/skep/bin/swarm ]; then echo installation=tar
   elif has swarm; then echo installation=npm; fi
+  echo "version=$(swarm --version 2>/dev/null)"
   [ ! -e /var/lib/skep/node.json ] || echo member=yes
   [ ! -e /etc/systemd/system/skep-docker.socket ] || echo socket=yes
   echo "tcp=$(ports -t)"
@@ -73,6 +74,7 @@ export async function readFacts(
     buildxPackage: fact("bare") ? "docker-buildx" : (BUILDX_PACKAGES[fact("buildxless")] ?? ""),
     hasPrivateMounts: fact("mounts") !== "",
     installation: (fact("installation") || "none") as Installation,
+    version: fact("version"),
     isMember: fact("member") !== "",
     hasDockerSocket: fact("socket") !== "",
     tcpPorts: words("tcp").map(Number),

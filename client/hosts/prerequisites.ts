@@ -35,6 +35,8 @@ export interface RemoteHostFacts {
   /** Whether the engine's mounts are hidden from the rest of the host. */
   readonly hasPrivateMounts: boolean;
   readonly installation: Installation;
+  /** The version of the installed Skep; empty without one. */
+  readonly version: string;
   /** The packages that its distribution uses; `tar` if neither of the others. */
   readonly packageKind: PackageKind;
   /** Such as `apt` or `dnf`; empty if it is not known. */

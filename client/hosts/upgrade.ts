@@ -13,6 +13,7 @@ import { confirmUnlockKey, examineNode, unlockNode, type NodeAccess } from "./no
 import { missingPackage, packageFor, type Package } from "./package-choice.ts";
 import { installPackage } from "./package.ts";
 import { refuseObstacles, type Installation, type Obstacle } from "./prerequisites.ts";
+import { refuseUnsupportedNodes } from "./releases.ts";
 import { about, until, type HostWork } from "./until.ts";
 
 export interface UpgradeOptions extends NodeAccess {
@@ -88,6 +89,7 @@ export async function upgradeNodes(
   const nodes = (await listNodes(manager)).toSorted(
     (a, b) => rank(a) - rank(b) || nodeName(a).localeCompare(nodeName(b)),
   );
+  refuseUnsupportedNodes(nodes);
   const destinations = destinationsOf(nodes, options.logins);
   const turns: Turn[] = [];
   const { key, obstacles: ofKey } = await confirmUnlockKey(manager, options);

@@ -7,6 +7,8 @@ import type { Certificates } from "./certificates.ts";
 import type { Endpoint } from "./endpoint.ts";
 import { refused, unreachable } from "./errors.ts";
 import { ERROR_HEADER, LEADERLESS_HEADER, TEAM_HEADER } from "../../contract/api/extensions.ts";
+import type { ServerVersion } from "../../contract/api/types.ts";
+import { ReleaseCheck } from "./release-check.ts";
 import type { Call, ApiStreams } from "../api.ts";
 
 const ERROR_BYTES_MAX = 64 * 1024;
@@ -81,6 +83,7 @@ async function exchange(
   target: Target,
   call: Call,
   signal: AbortSignal,
+  onReply: (headers: http.IncomingHttpHeaders) => void,
   isUpgrade = false,
 ): Promise<Exchange> {
   signal.throwIfAborted();
@@ -90,7 +93,7 @@ async function exchange(
     method: call.method,
     path: pathOf(call),
     headers: {
-      // Managers tell clients before 0.6.0 by its absence.
+      // Without it, managers would refuse this client (api/unsupported-clients.ts).
       "User-Agent": "swarm",
       ...(body === "" ? {} : { "Content-Type": "application/json" }),
       ...(call.method === "GET" ? {} : { "Content-Length": String(Buffer.byteLength(body)) }),
@@ -106,6 +109,7 @@ async function exchange(
     request.once("close", release);
     request.on("error", (error) => fail(unreachable(endpoint, error)));
     request.once("response", (response) => {
+      onReply(response.headers);
       const status = response.statusCode ?? 0;
       const isSuccess = status >= 200 && status < 300;
       if (isSuccess && LEADERLESS_HEADER.toLowerCase() in response.headers) target.onLeaderless?.();
@@ -129,15 +133,37 @@ function unexpected({ method, path }: Call): SwarmError {
 
 /** Sends calls to `target`. `signal` aborts them, and their streams too. */
 export function streamsOf(target: Target, signal: AbortSignal): ApiStreams {
+  const release = new ReleaseCheck(
+    target.endpoint.url,
+    async () =>
+      JSON.parse(await textOf(await stream({ method: "GET", path: "/version" }))) as ServerVersion,
+  );
+  const checked = async (call: Call, isUpgrade = false): Promise<Exchange> => {
+    await release.check(call.path);
+    try {
+      return await exchange(
+        target,
+        call,
+        signal,
+        (headers) => release.noteReply(headers),
+        isUpgrade,
+      );
+    } catch (error) {
+      // The server's age may be why it has refused the request.
+      await release.check(call.path);
+      throw error;
+    }
+  };
+  const stream = async (call: Call): Promise<Readable> => {
+    const answer = await checked(call);
+    if (answer.kind === "response") return answer.body;
+    answer.socket.destroy();
+    throw unexpected(call);
+  };
   return {
-    stream: async (call) => {
-      const answer = await exchange(target, call, signal);
-      if (answer.kind === "response") return answer.body;
-      answer.socket.destroy();
-      throw unexpected(call);
-    },
+    stream,
     upgrade: async (call) => {
-      const answer = await exchange(target, call, signal, true);
+      const answer = await checked(call, true);
       if (answer.kind === "upgrade") return answer.socket;
       answer.body.destroy();
       throw unexpected(call);

@@ -13,11 +13,14 @@ export const TROUBLED_FILTER = "skep.troubled";
 /** Slots that this filter passes for each service and cause. */
 export const SLOTS_SHOWN_MAX = 100;
 
-/** The engine label in which a node reports its version. Releases before 0.3.0 do not set it. */
+/** The engine label in which a node reports its version. */
 export const VERSION_LABEL = "skep.version";
 
 /** A header of every reply of a manager that knows no leader. Its copy of the state may be outdated. */
 export const LEADERLESS_HEADER = "Skep-Leaderless";
+
+/** A header of swarmd's replies: the oldest release whose nodes and clients it accepts. */
+export const BASELINE_HEADER = "Skep-Baseline";
 
 /** A header of refusals, whose bodies are Docker's: their `code`, `reason`, `kind`, `name` and `field`, encoded like a query. */
 export const ERROR_HEADER = "Skep-Error";

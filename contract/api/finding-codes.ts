@@ -32,6 +32,7 @@ export type FindingCode =
   | "certificate-expires"
   | "node-away"
   | "node-cut-off"
+  | "node-unsupported"
   | "many-nodes-silent"
   | "many-engines-failed"
   | "node-unreachable"

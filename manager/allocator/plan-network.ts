@@ -47,8 +47,8 @@ export interface NetworkState {
 }
 
 /**
- * The VXLAN ids in the options of a network driver. Invalid ones are ignored, because earlier versions stored any
- * text.
+ * The VXLAN ids in the options of a network driver. Invalid ones are ignored, because a stored network may have
+ * any text there.
  */
 export function vxlanIdsOf(driver: Driver | null | undefined): readonly number[] {
   const ids = (driver?.options[VXLAN_IDS] ?? "").split(",").map(Number);

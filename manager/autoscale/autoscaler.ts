@@ -220,7 +220,7 @@ export class Autoscaler implements Controller {
       nowMs: clock.monotonic(),
     };
     const wanted = planReplicas(situation, this.#plans.get(id)?.course);
-    // Releases before 0.6.0 gave each replica a copy, so such a service may never have been asked about.
+    // A stored service may share its data without a user's consent to that.
     const addsServer =
       wanted.replicas > Math.max(replicas, 1) &&
       servesDatabase(service) &&

@@ -33,9 +33,6 @@ import { labelApi } from "./set-label.ts";
 import { hasKnownOwner, isOwnedBy } from "../../model/data/volume-access.ts";
 import { hasBuilt } from "../../model/team-images.ts";
 
-/** `OffsiteStatus.image_ids`; see `Store.heldBack`. */
-const IMAGE_IDS_FIELD = "OffsiteStatus.1120";
-
 /**
  * The control API on this manager's own store. Reads are answered from the local state, after a read barrier if
  * they must be linearizable. Writes succeed only on the leader and throw `not-leader` elsewhere; {@link
@@ -87,8 +84,7 @@ export function openControl({
     },
     getOffsite: async ({ consistency }, call) => {
       const [offsite] = (await readView(modules, consistency, call)).offsite.all();
-      const areImagesUnknown = modules.store.heldBack.has(IMAGE_IDS_FIELD);
-      return { offsite: offsite ? redactOffsite(offsite) : null, areImagesUnknown };
+      return { offsite: offsite ? redactOffsite(offsite) : null };
     },
     listDataOperations: async ({ consistency }, call) => {
       const view = await readView(modules, consistency, call);

@@ -200,7 +200,7 @@ const planService: Rpc<"planService"> = async (modules, request, call) => {
     quota,
     preempted: forecast.victims?.length ?? 0,
     replacement: replacementNotes(
-      store,
+      store.view,
       planned,
       present.filter((task) => !isUpToDate(task)),
     ),

@@ -12,12 +12,10 @@ import {
   hostOf,
   subnetConfigs,
 } from "../../model/fixed-addresses.ts";
-import { hasFeature } from "../../model/node-features.ts";
 import { isOverlay } from "../../model/overlay.ts";
 import { nameOf } from "../../model/owner.ts";
 import { isJob } from "../../model/workload.ts";
 import {
-  NodeState,
   TaskState,
   type Network,
   type NetworkAttachment,
@@ -89,21 +87,6 @@ function checkShape(spec: ServiceSpec): void {
     );
 }
 
-/** An older node leads only one address to a service. Clients there may have looked up the one that it has now. */
-function checkNodes(view: StoreView, selfId: string): void {
-  if (view.service.get(selfId)?.spec?.fixedAddresses.length !== 0) return;
-  const older = [...view.node.all()].find(
-    (node) =>
-      node.description?.networking &&
-      node.status?.state !== NodeState.DOWN &&
-      !hasFeature(node, "fixed-addresses"),
-  );
-  if (older)
-    throw failedPrecondition(
-      `node ${older.description?.hostname} runs a release before 0.6.0, where the service's present address would stop answering: upgrade it, and deploy again`,
-    );
-}
-
 /**
  * Refuses addresses that the service can never get, and those that a new service cannot get now. A service that exists
  * keeps running without them: see {@link addressWarnings}. The networks of `spec` must be ids.
@@ -111,7 +94,6 @@ function checkNodes(view: StoreView, selfId: string): void {
 export function checkFixedAddresses(view: StoreView, spec: ServiceSpec, selfId: string): void {
   if (spec.fixedAddresses.length === 0) return;
   checkShape(spec);
-  checkNodes(view, selfId);
   const networks = networksOf(view, spec);
   const places = new Set<string>();
   for (const address of spec.fixedAddresses) {

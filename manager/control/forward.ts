@@ -10,7 +10,10 @@ import {
   NodeRole,
   ReadConsistency,
   type ControlApi,
+  type NodeDescription,
 } from "../../proto/generated.ts";
+import { unsupportedRelease } from "../../contract/baseline.ts";
+import { isSupported } from "../../model/capability.ts";
 import { mustBeStorable, type Unstorable } from "../store/unstorable.ts";
 import { DOCKER_TEXTS } from "../../model/docker-texts.ts";
 import { deadline } from "../../lib/deadline.ts";
@@ -43,6 +46,8 @@ export interface LeaderRoute {
   readonly local: boolean;
   /** The fields of a request that a leader of an older version would drop. @default none */
   readonly unstorable?: Unstorable;
+  /** The stored description of the leader's node. @default the leader's release is not checked */
+  readonly description?: NodeDescription | null | undefined;
 }
 
 export interface ForwardModules extends Pick<BaseModules, "clock" | "random"> {
@@ -129,6 +134,8 @@ function forwardWrite(modules: ForwardModules, wait: LeaderWait, name: Name): Un
       const route = modules.leader();
       if (!route) throw noLeader();
       const { request: message } = ControlService.methods[name]!;
+      if (route.description?.hostname && !isSupported(route.description))
+        throw unsupportedRelease(`swarmd on the leader ${route.description.hostname}`);
       if (route.unstorable) mustBeStorable(message, request as object, route.unstorable);
       const response = await (route.api[name] as Unary)(request, call);
       return { response, local: route.local };

@@ -17,9 +17,7 @@ import { isJob } from "../../model/workload.ts";
 import { TaskState, type Service, type Task } from "../../proto/generated.ts";
 import { ruleContextOf } from "../store/rule-context.ts";
 import { slotKey } from "../store/schema.ts";
-import type { Store } from "../store/store.ts";
 import type { StoreView } from "../store/tables.ts";
-import { STOPS_FIRST_FIELD } from "../store/unstorable.ts";
 
 /** What the rule makes a task or its successor wait for, phrased to follow "It waits for"; empty if nothing. */
 export function replacementText(view: StoreView, task: Task): string {
@@ -41,7 +39,7 @@ export function replacementText(view: StoreView, task: Task): string {
 
 /** How an update to `service` would replace its `outdated` tasks, and what would hold it up now. */
 export function replacementNotes(
-  { view, heldBack }: Pick<Store, "view" | "heldBack">,
+  view: StoreView,
   service: Service,
   outdated: readonly Task[],
 ): readonly string[] {
@@ -57,11 +55,6 @@ export function replacementNotes(
       : "";
     return [`Each old task stops when its successor is ready.${both}`, ...watches];
   }
-  if (heldBack.has(STOPS_FIRST_FIELD))
-    return [
-      "Each old task stops before its successor is prepared, because a manager is older than 0.5.0.",
-      ...watches,
-    ];
   const down = new Map<unknown, string>();
   for (const { id, nodeId } of outdated)
     if (nodeId !== "" && isSilent(ctx.node(nodeId)))

@@ -182,7 +182,7 @@ export function checkReferences(
   checkNativeNetworks(view, resolved);
   checkFixedAddresses(view, resolved, selfId);
   checkPorts(view, resolved, selfId);
-  checkRestrictedPorts(view, resolved, selfId);
+  checkRestrictedPorts(resolved);
   if (usesIngress(resolved.endpoint) && !ingressOf(view.network.all()))
     throw failedPrecondition("service needs ingress network, but no ingress network is present");
   checkSecretsAndConfigs(view, resolved);

@@ -31,7 +31,8 @@ export type Cause =
   | "new-leader"
   | "admission"
   | "restart"
-  | "shutdown";
+  | "shutdown"
+  | "refused";
 
 const DOWN_MESSAGES: Readonly<Record<Cause, string>> = {
   connection: "connection lost",
@@ -40,6 +41,7 @@ const DOWN_MESSAGES: Readonly<Record<Cause, string>> = {
   admission: "the node was admitted, but has never connected",
   restart: "swarmd was stopped and has not come back",
   shutdown: "the machine was shut down",
+  refused: "the node was refused, and no longer tries to connect",
 };
 
 export type StatusVerdict = Pick<NodeStatus, "state" | "message" | "absence">;
@@ -262,6 +264,8 @@ export class Absences {
       admission: firstRegistrationMs,
       restart: restartMs,
       shutdown: brokenStreamGraceMs,
+      // It tries again every few seconds, until swarmd is restarted for its upgrade.
+      refused: HEARD_MS + restartMs,
     }[cause];
   }
 

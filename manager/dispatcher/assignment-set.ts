@@ -11,10 +11,8 @@ import {
 import { versionOf } from "../store/table.ts";
 import type { StoreView } from "../store/tables.ts";
 import { volumeLookupOf } from "../store/volume-lookup.ts";
-import { taskForOlderNode, stoppedIfUnsupported } from "./older-nodes.ts";
 import { VolumeAssignments } from "./volume-assignments.ts";
 import { nativeNetworksOf } from "../../model/native-network.ts";
-import { hasFeature } from "../../model/node-features.ts";
 import { configIds, secretIds } from "../../model/workload.ts";
 import { stateOf } from "../../model/task-state.ts";
 import { hasKnownOwner } from "../../model/data/volume-access.ts";
@@ -70,9 +68,7 @@ function withGenerations(task: Task, view: StoreView): Task {
 }
 
 function asSent(stored: Task, view: StoreView): Task {
-  const node = view.node.get(stored.nodeId);
-  const known = hasFeature(node, "port-addresses") ? stored : taskForOlderNode(stored);
-  const task = withGenerations(withOwners(stoppedIfUnsupported(known, node), view), view);
+  const task = withGenerations(withOwners(stored, view), view);
   const nativeNetworks = nativeNetworksOf(task.spec, (id) => view.network.get(id));
   return nativeNetworks.length === 0 ? task : { ...task, nativeNetworks };
 }

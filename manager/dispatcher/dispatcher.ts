@@ -1,8 +1,10 @@
 import { isDeepStrictEqual } from "node:util";
 import { askedPaths, bindSourcesOf } from "../../model/data/bind-sources.ts";
 import { trustedRoots } from "../../ca/rotation.ts";
+import { unsupportedRelease } from "../../contract/baseline.ts";
 import { onAbort } from "../../lib/abort.ts";
 import { invalid, isSwarmError, SwarmError } from "../../lib/errors.ts";
+import { isSupported } from "../../model/capability.ts";
 import { cloneError } from "../../model/clones.ts";
 import { gracesOf } from "../../model/graces.ts";
 import { isEncrypted } from "../../model/overlay.ts";
@@ -17,6 +19,7 @@ import type {
   HeartbeatRequest,
   HeartbeatResponse,
   Node,
+  NodeDescription,
   SessionMessage,
   SessionRequest,
   Task,
@@ -160,7 +163,6 @@ export class Dispatcher implements DispatcherApi {
     const { nodeId } = call.caller;
     const next = this.#sessions.beat(nodeId, request.sessionId, periodMs, expiryMs);
     this.#modules.onVolumes?.(nodeId, request.volumesDigest, request.generationsDigest);
-    this.#statuses.complete();
     const asked = this.#modules.meter?.exchange(nodeId, request) ?? {};
     const time = this.#clocks.exchange(nodeId, request.clockOffset);
     const spread = { standbySpreadMs: connectAllMs(this.#modules.store.view.node.size) };
@@ -246,6 +248,7 @@ export class Dispatcher implements DispatcherApi {
       throw this.#refusal(call);
     }
     const description = request.description ?? make("NodeDescription");
+    if (!isSupported(description)) throw await this.#refuseUnsupported(description, call);
     if (request.sessionId !== "") {
       this.#sessions.require(nodeId, request.sessionId);
       await this.health.ready(nodeId, description, addr);
@@ -260,6 +263,16 @@ export class Dispatcher implements DispatcherApi {
     }
     log.info({ nodeId, addr }, "node registered");
     return session;
+  }
+
+  async #refuseUnsupported({ hostname }: NodeDescription, call: Call): Promise<SwarmError> {
+    const { nodeId, addr } = call.caller;
+    const error = unsupportedRelease(`swarmd on node ${hostname || addr}`);
+    // If the node has a session, the caller is a clone, which must not affect the original.
+    if (this.#sessions.has(nodeId)) return error;
+    this.health.refused(nodeId, error.message);
+    await this.#modules.onUnsupported?.(nodeId);
+    return error;
   }
 
   /** Whether the node has a session that the agent of this request does not know as its own. */

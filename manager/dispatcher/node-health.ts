@@ -193,6 +193,27 @@ export class NodeHealth implements Controller {
     this.#begin(nodeId, "connection");
   }
 
+  /**
+   * The node was refused a session, for the reason in `message`. It evidently runs, and so do its tasks, which it cannot be told
+   * to stop. So each attempt restarts its absence, and its tasks are not replaced unless a user evicts it.
+   */
+  refused(nodeId: string, message: string): void {
+    const node = this.#modules.store.view.node.get(nodeId);
+    if (!node || shows(node.status, EVICTED)) return;
+    const verdict = { state: NodeState.DISCONNECTED, message, absence: null };
+    this.#countTime();
+    this.#absences.begin(nodeId, {
+      cause: "refused",
+      status: make("NodeStatus", verdict),
+      isSilent: false,
+      connectMs: connectAllMs(this.#modules.store.view.node.size),
+      mayBeBooting: false,
+    });
+    this.#verdicts.set(nodeId, verdict);
+    this.#wake();
+    this.#keepTicking();
+  }
+
   /** The node missed its heartbeats. */
   expired(nodeId: string): void {
     this.#begin(nodeId, "heartbeat");

@@ -1,7 +1,6 @@
 import { SwarmError } from "../../lib/errors.ts";
 import { TaskState, type Task, type TaskStatus } from "../../proto/generated.ts";
 import type { Transaction } from "../store/transaction.ts";
-import { believedStatus } from "./older-nodes.ts";
 import type { DispatcherModules } from "./options.ts";
 import { isOnlySidecarNews } from "../../model/sidecar-news.ts";
 import { isUnready, stateSince } from "../../model/task-state.ts";
@@ -13,9 +12,6 @@ const QUEUE_MAX = 100_000;
 const SLICE_REPORTS_MAX = 1_000;
 /** Maximum total text length of the reports in one transaction, well below the store's limit. */
 const SLICE_CHARACTERS_MAX = 500_000;
-
-/** `ContainerStatus.image_volumes`; see `Store.heldBack`. */
-const IMAGE_VOLUMES_FIELD = "ContainerStatus.507";
 
 interface Report {
   readonly status: TaskStatus;
@@ -49,8 +45,6 @@ export class StatusWriter {
   readonly #modules: DispatcherModules;
   readonly #managerId: string;
   #queue = new Map<string, Report>();
-  /** The statuses that were written without their image volumes, at most one for each stored task. */
-  readonly #incomplete = new Map<string, TaskStatus>();
   #writing = false;
 
   constructor(managerId: string, modules: DispatcherModules) {
@@ -75,19 +69,6 @@ export class StatusWriter {
     });
   }
 
-  /** Writes statuses again once all managers can store their image volumes. Agents repeat a status only for a new session. */
-  complete(): void {
-    const { store } = this.#modules;
-    for (const taskId of this.#incomplete.keys())
-      if (!store.view.task.get(taskId)) this.#incomplete.delete(taskId);
-    if (this.#incomplete.size === 0 || this.#writing || store.heldBack.has(IMAGE_VOLUMES_FIELD))
-      return;
-    // Nobody waits for these. If they fail, they stay for the next call.
-    for (const [taskId, status] of this.#incomplete)
-      this.#queue.set(taskId, { status, waiters: new Set() });
-    void this.#drain();
-  }
-
   #enqueue(taskId: string, status: TaskStatus, batch: Batch): void {
     const waiting = this.#queue.get(taskId);
     const waiters = waiting?.waiters ?? new Set<Batch>();
@@ -101,7 +82,6 @@ export class StatusWriter {
     this.#writing = true;
     while (this.#queue.size > 0) {
       const slice = this.#takeSlice();
-      const isHeldBack = this.#modules.store.heldBack.has(IMAGE_VOLUMES_FIELD);
       let failure: { readonly error: unknown } | undefined;
       try {
         await this.#modules.store.update((tx) => {
@@ -110,16 +90,9 @@ export class StatusWriter {
       } catch (error) {
         failure = { error };
       }
-      if (!failure)
-        for (const [taskId, { status }] of slice) this.#noteWritten(taskId, status, isHeldBack);
       for (const [, report] of slice) for (const batch of report.waiters) settle(batch, failure);
     }
     this.#writing = false;
-  }
-
-  #noteWritten(taskId: string, status: TaskStatus, isHeldBack: boolean): void {
-    if (isHeldBack && status.container?.imageVolumes.length) this.#incomplete.set(taskId, status);
-    else this.#incomplete.delete(taskId);
   }
 
   /** Takes the oldest reports that fit into one transaction out of the queue. */
@@ -135,11 +108,9 @@ export class StatusWriter {
     return slice;
   }
 
-  #write(tx: Transaction, taskId: string, reported: TaskStatus): void {
+  #write(tx: Transaction, taskId: string, status: TaskStatus): void {
     const task: Task | undefined = tx.view.task.get(taskId);
-    if (!task) return;
-    const status = believedStatus(task, reported, tx.view.node.get(task.nodeId));
-    if (!isNews(task.status, status)) return;
+    if (!task || !isNews(task.status, status)) return;
     // Deadlines count from when the task turned unready. Each restart of a sidecar would otherwise extend them.
     const staysUnready = isUnready(task) && isUnready({ status });
     const keepsTime = staysUnready || isOnlySidecarNews(task.status, status);

@@ -1,7 +1,7 @@
 /** Builds an image on a node, for a client without an engine or with another CPU. */
 import { BUILDER_LABEL } from "../../contract/api/labels.ts";
 import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
-import { hasFeature } from "../../model/node-features.ts";
+import { builderOf } from "../../model/capability.ts";
 import { architectureOf } from "../../lib/architecture.ts";
 import { isSchedulable } from "../../model/task-state.ts";
 import {
@@ -18,7 +18,8 @@ import { hostnameOf, type WithNodes } from "../node-work/node-calls.ts";
 
 /** A node before 0.6.0 does not say which builder it has. */
 function builderRank(node: Node): number {
-  return Number(hasFeature(node, "buildkit")) - Number(hasFeature(node, "legacy-builder"));
+  const builder = builderOf(node);
+  return Number(builder === "buildkit") - Number(builder === "legacy-builder");
 }
 
 /**

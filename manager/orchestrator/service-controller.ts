@@ -7,7 +7,6 @@ import { passageOf } from "../store/handover-lookup.ts";
 import type { Isolation } from "../store/isolation.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
-import { STOPS_FIRST_FIELD } from "../store/unstorable.ts";
 import { volumeLookupOf } from "../store/volume-lookup.ts";
 import { applyDraft } from "./apply-draft.ts";
 import { inSlices } from "../../lib/in-slices.ts";
@@ -192,8 +191,7 @@ export class ServiceController implements Controller {
       planRemoval(tasks, draft, (task) => Boolean(passageOf(view, task)));
       if (service && tasks.size === 0) draft.removeService(service);
     } else {
-      const canPrepare = !this.#modules.store.heldBack.has(STOPS_FIRST_FIELD);
-      const ctx = contextOf(service, view, time.nowMs, this.#timeline, canPrepare);
+      const ctx = contextOf(service, view, time.nowMs, this.#timeline);
       const plan: ServicePlan = service.spec?.stopped ? planStopped : this.#mode.plan;
       if (service.starts > 0 && finishStop(ctx, this.#table(id, tasks), draft)) draft.wake(ctx.now);
       else if (plan !== planStopped && awaitsPlacementFacts(ctx, view))

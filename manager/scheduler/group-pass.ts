@@ -30,8 +30,6 @@ export interface PlaceOptions {
   /** On the monotonic clock. */
   readonly nowMs: number;
   readonly random: Random;
-  /** Whether all managers can store `Task.lacks_room`. @default true */
-  readonly canStoreLackOfRoom?: boolean;
 }
 
 /** Adds `task`, which has no node yet, to `info` and returns the placement. */

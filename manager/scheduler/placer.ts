@@ -225,7 +225,7 @@ export class Placer {
         continue;
       }
       let isBlocked = needsRoomOfPredecessor(task, pipeline, this.nodes);
-      const phase = replacementPhase(task, options.canStoreLackOfRoom);
+      const phase = replacementPhase(task);
       // A trial need not wait for its dependencies, because it takes no room.
       if (claimsLeft > 0 && !isBlocked && (phase === "trial" || !isHeld(task))) {
         const claim = yield* this.#preemptor.claim(task, pass);

@@ -5,7 +5,6 @@ import { ChangeKind, TaskState, type Task } from "../../proto/generated.ts";
 import { runController, type Controller, type WithStore } from "../store/controller.ts";
 import { Isolation } from "../store/isolation.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
-import { LACKS_ROOM_FIELD } from "../store/unstorable.ts";
 import { awaitedOn, factsOf } from "./cluster-facts.ts";
 import { DecisionBatch, writeDecisions, type Decision } from "./decision.ts";
 import type { PlacementQueue } from "./external/placement-queue.ts";
@@ -149,7 +148,6 @@ class Scheduler implements Controller {
       defaultStrategy: defaultStrategyOf(store.view),
       nowMs: clock.monotonic(),
       random,
-      canStoreLackOfRoom: !store.heldBack.has(LACKS_ROOM_FIELD),
     };
   }
 

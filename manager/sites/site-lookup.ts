@@ -69,8 +69,8 @@ export function proxyOf(view: StoreView): EnabledProxy | undefined {
 }
 
 /**
- * What a digest covers besides a route's target. It is empty without options, because a manager compares the leader's digests
- * with its own, and either may be of 0.5.0.
+ * What a digest covers besides a route's target. It is empty without options. Digests are stored and compared between
+ * managers, so that of an unchanged route must never change.
  */
 function optionsOf({ path, service, guard, except, maintenance }: Route): readonly unknown[] {
   const { protocol, affinity, leavesTls, compresses, logs } = service.spec?.https ?? {};

@@ -4,6 +4,7 @@ import { assert } from "../../lib/assert.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { isSwarmError, SwarmError, unavailable } from "../../lib/errors.ts";
 import { Fanout, type Watch } from "../../lib/watch.ts";
+import { BASELINE_FIELDS, type FieldKey } from "../../proto/baseline-fields.ts";
 import { NodeRole, type StateDigest } from "../../proto/generated.ts";
 import type { CommittedEntry, RaftNode, RaftStatus, StateMachine } from "../../raft/index.ts";
 import { askerOf, signalOf, teamOf, type Occasion } from "./asker.ts";
@@ -46,6 +47,8 @@ export interface Recorder {
 export interface StoreModules extends Pick<BaseModules, "clock" | "random"> {
   /** @default nothing is recorded */
   readonly recorder?: Recorder;
+  /** The fields that every manager can store. @default BASELINE_FIELDS */
+  readonly baseline?: ReadonlySet<FieldKey>;
 }
 
 export type Proposer = Pick<RaftNode, "propose" | "status">;
@@ -61,6 +64,8 @@ interface Pending {
  * when they are applied, with the same result on every manager, so any number of them may be in flight.
  */
 export class Store implements StateMachine {
+  /** See `StoreModules.baseline`. */
+  readonly baseline: ReadonlySet<FieldKey>;
   readonly #clock: Clock;
   readonly #origin: number;
   readonly #recorder: Recorder | undefined;
@@ -79,7 +84,8 @@ export class Store implements StateMachine {
   #windDownEnd = -Infinity;
   #digests: { readonly version: number; readonly all: readonly StateDigest[] } | undefined;
 
-  constructor({ clock, random, recorder }: StoreModules) {
+  constructor({ clock, random, recorder, baseline = BASELINE_FIELDS }: StoreModules) {
+    this.baseline = baseline;
     this.#clock = clock;
     this.#recorder = recorder;
     this.#origin = random.int(Number.MAX_SAFE_INTEGER);
@@ -247,7 +253,7 @@ export class Store implements StateMachine {
 
   #heldBackNow(status: RaftStatus): Unstorable {
     if (status.members !== this.#members) {
-      this.#heldBack = heldBack(status, this.view);
+      this.#heldBack = heldBack(status, this.view, this.baseline);
       this.#members = status.members;
     }
     return this.#heldBack;

@@ -72,7 +72,7 @@ export function reportOn(node: Node | undefined, path: string): BindSource | und
   return byPath.get(path);
 }
 
-/** Whether the node is going to report on one of the paths. One that is too old never does. */
+/** Whether the node is going to report on one of the paths. One without a report of binds never does. */
 export function owesReport(node: Node, paths: readonly string[]): boolean {
   return Boolean(node.description?.binds) && paths.some((path) => !reportOn(node, path));
 }
@@ -126,7 +126,7 @@ export interface MissingSource {
 
 /**
  * The bind sources that `node` lacks for a task, although another node has them. A path that no node has is left to the
- * runtime, which creates it or rejects the task as Docker does. So is a node that is too old to report.
+ * runtime, which creates it or rejects the task as Docker does. So is a node without a report of binds.
  * @param paths its `nodesWith` gives only candidates for the task
  */
 export function missingSources(

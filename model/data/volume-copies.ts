@@ -31,7 +31,7 @@ export interface VolumeLookup {
   readonly directory: (path: string) => Directory | undefined;
   /** The paths of the recorded directories within this one that are on a node's own disk. */
   readonly directoriesIn: (path: string) => readonly string[];
-  /** Whether every node has said that it lacks the path. One that is down, or too old to say, may have it. */
+  /** Whether every node has said that it lacks the path. One that is down, or has not reported on it, may have it. */
   readonly isMissingEverywhere: (path: string) => boolean;
   readonly nodesWith: (path: string) => Iterable<Node>;
   readonly service: (name: string) => Service | undefined;

@@ -18,7 +18,7 @@ import { Outbox, type Keeper, type OutboxModules } from "./outbox.ts";
 import { storeKeeper } from "./store-keeper.ts";
 
 export interface NotifyingManager {
-  readonly store: Pick<Store, "view" | "update" | "heldBack">;
+  readonly store: Pick<Store, "view" | "update">;
   readonly raft: { status(): Pick<RaftStatus, "id" | "members" | "leaderId" | "leading"> };
 }
 

@@ -27,7 +27,7 @@ export interface Keeper {
   readonly ledger: Ledger;
   save(ledger: Ledger, result: Result, signal: AbortSignal, lost?: number): Promise<void>;
   /** Whether `save` records `lost`, the number of notices given up. If not, none is given up. */
-  readonly recordsLoss?: () => boolean;
+  readonly recordsLoss?: boolean;
 }
 
 export interface OutboxModules extends Pick<BaseModules, "clock" | "log" | "faults"> {
@@ -113,7 +113,7 @@ export class Outbox {
       this.#failures = 0;
       return;
     }
-    if (++this.#refusals < REFUSALS_MAX || !this.#keeper.recordsLoss?.()) return;
+    if (++this.#refusals < REFUSALS_MAX || !this.#keeper.recordsLoss) return;
     this.#modules.log.error({ receiverId: this.receiver.id }, "notification given up");
     this.#lost++;
     this.#unheard = [...this.#unheard, ...sent].slice(-OPEN_MAX);

@@ -12,11 +12,8 @@ import type { Keeper } from "./outbox.ts";
 /** How long a notification waits for its ledger to be saved. */
 const WRITE_LIMIT_MS = 3_000;
 
-/** `Delivery.lost`. */
-const LOST_FIELD = "Delivery.690";
-
 interface KeeperModules {
-  readonly store: Pick<Store, "update" | "heldBack">;
+  readonly store: Pick<Store, "update">;
   readonly clock: Clock;
   /** Whether this manager still leads in the term in which the ledger was read. */
   readonly isLeading: () => boolean;
@@ -62,7 +59,7 @@ export function storeKeeper(
   let written: Ledger | undefined = { open: read(open), queue: read(queue) };
   return {
     ledger: written,
-    recordsLoss: () => !store.heldBack.has(LOST_FIELD),
+    recordsLoss: true,
     async save(ledger, result, signal, lost = 0) {
       const lists = ledger !== written && {
         open: ledger.open.map((notice) => toStored(notice, team)),

@@ -1,6 +1,6 @@
 import { abortable, cancelled, onAbort } from "../../lib/abort.ts";
 import type { Clock } from "../../lib/clock.ts";
-import { isSwarmError, SwarmError, unavailable } from "../../lib/errors.ts";
+import { SwarmError, unavailable } from "../../lib/errors.ts";
 import type { Call, Caller } from "../call.ts";
 import { NodeStreamService } from "../generated.ts";
 import type { Handler, Method, RpcService } from "../method.ts";
@@ -16,29 +16,28 @@ type Transport = Pick<RpcConnection, "api" | "close" | "isConnected">;
 
 export interface NodeConnectionModules {
   readonly clock: Clock;
-  /** Opens the gRPC connection. `isPinged` turns on gRPC's own keepalive. */
-  readonly dial: (isPinged: boolean) => Transport;
+  readonly dial: () => Transport;
   /** The last `StreamMessage.silence_ms` of any manager. A busy one may need long for its first message. */
   readonly swarm: { silenceMs: number };
 }
 
-/** A node's connection to a manager. Its frequent calls share one stream, unless the manager is older than 0.4.0. */
+/** A node's connection to a manager. Its frequent calls share one stream. */
 export class NodeConnection {
   readonly #modules: NodeConnectionModules;
   readonly #outbox = new Outbox();
   readonly #calls = new Map<number, CarriedCall>();
   readonly #life = new AbortController();
   readonly #watchdog: Watchdog;
-  #transport: Transport;
+  readonly #transport: Transport;
   /** Resolves when the manager has answered, or the connection has failed. */
   #opening: Promise<void> | undefined;
-  #state: "opening" | "open" | "older" = "opening";
+  #state: "opening" | "open" = "opening";
   #lastId = 0;
   #sessions = 0;
 
   constructor(modules: NodeConnectionModules) {
     this.#modules = modules;
-    this.#transport = modules.dial(false);
+    this.#transport = modules.dial();
     this.#watchdog = new Watchdog(
       {
         times: () => {
@@ -68,7 +67,7 @@ export class NodeConnection {
       const direct: Handler = (request, call) =>
         (this.#transport.api(service) as Record<string, Handler>)[name]!(request, call);
       const carried: Handler = (request, call) => {
-        const responses = this.#responses(method, direct, request, call);
+        const responses = this.#responses(method, request, call);
         return method.responseStream ? responses : only(responses);
       };
       api[name] = CARRIED_PATHS.has(method.path) ? carried : direct;
@@ -110,36 +109,19 @@ export class NodeConnection {
       }
       throw unavailable("the manager ended the stream");
     } catch (error) {
-      if (this.#state === "opening" && !signal.aborted && isSwarmError(error, "unimplemented"))
-        this.#useOldCalls();
-      else this.#fail(error);
+      this.#fail(error);
       onAnswer();
     }
   }
 
-  #useOldCalls(): void {
-    this.#state = "older";
-    this.#watchdog.stop();
-    this.#outbox.end(CANCELLED);
-    this.#transport.close();
-    this.#transport = this.#modules.dial(true);
-  }
-
-  async *#responses(
-    method: Method,
-    direct: Handler,
-    request: unknown,
-    call: Call,
-  ): AsyncIterable<unknown> {
+  async *#responses(method: Method, request: unknown, call: Call): AsyncIterable<unknown> {
     const isSession = method.path === SESSION_PATH;
     if (isSession && this.#sessions++ === 0) this.#watchdog.restart();
     try {
       this.#opening ??= new Promise((resolve) => void this.#read(call.caller, resolve));
       if (this.#state === "opening") await abortable(this.#opening, call.signal);
       this.#life.signal.throwIfAborted();
-      if (this.#state === "open") yield* this.#carry(method, request, call.signal);
-      else if (method.responseStream) yield* direct(request, call) as AsyncIterable<unknown>;
-      else yield await direct(request, call);
+      yield* this.#carry(method, request, call.signal);
     } finally {
       if (isSession) this.#sessions--;
     }
@@ -186,8 +168,8 @@ export function nodeConnector(
   const swarm = { silenceMs: silenceMsOf(0) };
   const now = (): number => clock.now();
   return (addr) => {
-    const dial = (isPinged: boolean): Transport =>
-      new RpcConnection({ addr, credentials, now, ...(!isPinged && { keepaliveMs: 0 }) });
+    // The stream's watchdog takes the place of gRPC's keepalive.
+    const dial = (): Transport => new RpcConnection({ addr, credentials, now, keepaliveMs: 0 });
     return new NodeConnection({ clock, dial, swarm });
   };
 }

@@ -128,14 +128,10 @@ describe("every container of a service", () => {
     await one(cpus(1));
   });
 
-  it("counts for placement, which avoids older nodes", async () => {
+  it("counts for placement", async () => {
     const service = await create(spec(sidecar({}, cpus(2)), {}, cpus(1)));
-    const old = sizedNode("old", 7, 1);
-    const nodes = [
-      sizedNode("new", 7, 1),
-      { ...old, description: { ...old.description!, features: [] } },
-    ];
-    assert.deepEqual(counts(nodes, placeAll(nodes, tasksOf(service, 5))), [2, 0]);
+    const nodes = [sizedNode("new", 7, 1)];
+    assert.deepEqual(counts(nodes, placeAll(nodes, tasksOf(service, 5))), [2]);
   });
 
   it("keeps its secrets and its image", async () => {

@@ -155,7 +155,6 @@ export class PocketCluster {
     const description = plain && {
       ...plain,
       networking: make("NodeNetworking"),
-      features: ["project-files", "own-exits", "fixed-addresses"],
     };
     await this.store.update((tx) => createObjects(tx, objects));
     await this.store.update((tx) => {

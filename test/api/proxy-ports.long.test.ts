@@ -3,7 +3,6 @@ import type { Facts } from "../../api/health/facts.ts";
 import { proxyPorts } from "../../api/health/proxy-checks.ts";
 import { send } from "../../client/api.ts";
 import { readService } from "../../client/calls/services.ts";
-import { NODE_FEATURES } from "../../model/node-features.ts";
 import { make } from "../../proto/codec.ts";
 import { NodeAvailability, NodeState } from "../../proto/generated.ts";
 import { runSwarm } from "../cli/harness.ts";
@@ -25,16 +24,13 @@ describe("the proxy's ports", function () {
     return err;
   }
   /** The node `old`, on which a web server has port 80. */
-  const join = (
-    features: readonly string[] = NODE_FEATURES,
-    availability: NodeAvailability = NodeAvailability.ACTIVE,
-  ) =>
+  const join = (availability: NodeAvailability = NodeAvailability.ACTIVE) =>
     swarm.cluster.store.update((tx) => {
       const node = make("Node", {
         id: "old".padEnd(25, "0"),
         spec: make("NodeSpec", { availability }),
         status: make("NodeStatus", { state: NodeState.READY }),
-        description: make("NodeDescription", { hostname: "old", hostPorts: ["80/tcp"], features }),
+        description: make("NodeDescription", { hostname: "old", hostPorts: ["80/tcp"] }),
       });
       tx.create("node", node);
     });
@@ -61,14 +57,9 @@ describe("the proxy's ports", function () {
   });
 
   it("are not claimed on a drained node", async () => {
-    await join(NODE_FEATURES, NodeAvailability.DRAIN);
+    await join(NodeAvailability.DRAIN);
     await enabled();
     assert.deepEqual(await findings(), []);
-  });
-
-  it("are refused if an older node would close them without running a proxy", async () => {
-    await join(NODE_FEATURES.filter((name) => name !== "local-ports"));
-    assert.match((await enable("--constraint node.hostname!=old")).err, /upgrade Skep on old/);
   });
 
   it("are a finding if a node that uses one joins later", async () => {

@@ -4,7 +4,6 @@ import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { accessOfRun, withVolumesOf } from "../../manager/one-off/run-volumes.ts";
 import { noteBuilt } from "../../manager/images/team-images.ts";
 import { factsOf } from "../../manager/scheduler/cluster-facts.ts";
-import { featureFilter } from "../../manager/scheduler/filters/features.ts";
 import { forbiddenCopyFilter } from "../../manager/scheduler/filters/volume-copies.ts";
 import { NodeInfo } from "../../manager/scheduler/node-info.ts";
 import { teamTag } from "../../model/team-images.ts";
@@ -148,8 +147,7 @@ describe("the volumes and images of teams", () => {
     const task = replicaOf(service, 1);
     const once = withVolumesOf(task.spec!, service, 1, view());
     for (const one of [task, { ...task, spec: once, volumeAccess: accessOfRun(service, once) }])
-      for (const filter of [forbiddenCopyFilter, featureFilter])
-        assert.equal(filter.prepare(one)?.(info), false);
+      assert.equal(forbiddenCopyFilter.prepare(one)?.(info), false);
   });
 
   it("gives a volume to a team with the last of its services", async () => {

@@ -16,6 +16,7 @@ describe("HTTP transport", () => {
     assert.equal(reply.text, "OK");
     assert.equal(reply.headers["api-version"], "1.55");
     assert.equal(reply.headers["ostype"], "linux");
+    assert.equal(reply.headers["skep-baseline"], "0.6.0");
     assert.equal(reply.headers["docker-experimental"], "false");
     assert.equal(reply.headers["server"], "Docker/29.6.0 (linux)");
     assert.equal(reply.headers["swarm"], "inactive");

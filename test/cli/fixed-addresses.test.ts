@@ -59,23 +59,6 @@ describe("ipv4_address with swarm up", function () {
     assert.match(await rig.up(file("10.78.0"), "", 1), /is not an IPv4 address/);
   });
 
-  it("gives a deployed service its address only once no node is too old for two", async () => {
-    const { store } = rig.cluster;
-    const { id, description } = store.view.node.get("w".repeat(25))!;
-    const report = (features: readonly string[]) =>
-      store.update((tx) =>
-        tx.update("node", { ...tx.view.node.get(id)!, description: { ...description!, features } }),
-      );
-    await rig.up(service("dns") + OWN);
-    await report([]);
-    const file = service("dns", "10.77.0.200") + service("db", "10.77.0.201") + OWN;
-    assert.match(await rig.up(file), /shop_dns goes on without .* a release before 0\.6\.0/);
-    assert.equal(await rig.labels("skep.network.addresses"), "shop_db=10.77.0.201");
-    await report(description!.features);
-    await rig.up(file);
-    assert.deepEqual(stored("shop_dns").spec?.fixedAddresses, ["10.77.0.200"]);
-  });
-
   it("keeps the addresses of services that are deployed later, and says what a program cannot do", async () => {
     const dns = service("dns", "10.77.0.2", "command: serve --listen 10.77.0.2:53");
     assert.match(await rig.up(service("web") + dns + OWN, "web"), /cannot listen on it/);

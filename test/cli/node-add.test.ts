@@ -73,6 +73,15 @@ async function add(flags: string, hosts: Readonly<Record<string, FakeHost>>, ans
   return { text, installs, hasPassed: text.includes(PASSED) };
 }
 
+describe("swarm node add, on a host with Skep", () => {
+  it("changes nothing if that is older than the baseline", async () => {
+    const { text, installs, hasPassed } = await add("", { a: { before: `version=0.5.0\n${FIT}` } });
+    assert.deepEqual([installs, hasPassed], [{}, false]);
+    assert.match(text, /0\.6\.0 first/);
+    assert.ok((await add("", { a: { before: `version=0.6.0\n${FIT}` } })).hasPassed);
+  });
+});
+
 describe("swarm node add, on hosts that lack packages", () => {
   it("shows what each needs, and installs that after a yes", async () => {
     const hosts = { a: { before: BARE }, b: { before: FIT }, c: { before: `missing=ip\n${FIT}` } };
@@ -189,7 +198,7 @@ describe("swarm node add, behind firewalls", () => {
   const Addr = "10.0.0.0:2377";
   const answers = {
     "/info": { Swarm: { ControlAvailable: true, Cluster: { DataPathPort: 7000 } } },
-    "/nodes": [{ ManagerStatus: { Leader: true, Addr } }],
+    "/nodes": [{ Description: {}, ManagerStatus: { Leader: true, Addr } }],
     "/skep/v1/managers": [{ Addr, RaftAddr: "10.0.0.0:2380" }],
   };
 

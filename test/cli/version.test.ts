@@ -9,15 +9,14 @@ describe("swarm version", () => {
   let api: FakeDockerApi;
   beforeEach(async () => {
     api = await FakeDockerApi.open();
-    // The answer of release 0.2.0.
     const json = {
-      Platform: { Name: "Skep 0.1.0" },
+      Platform: { Name: "Skep 0.6.0" },
       Version: "28.2.2",
       ApiVersion: "1.47",
       MinAPIVersion: "1.24",
       Os: "linux",
       Arch: "amd64",
-      Components: [{ Name: "Skep", Version: "0.1.0", Details: {} }],
+      Components: [{ Name: "Skep", Version: "0.6.0", Details: {} }],
     };
     api.script(({ path }) => (path === "/version" ? { json } : undefined));
   });
@@ -31,11 +30,11 @@ describe("swarm version", () => {
     assert.equal(
       server,
       [
-        "Server: Skep 0.2.0",
+        "Server: Skep 0.6.0",
         " API version:      1.47 (minimum version 1.24)",
         " OS/Arch:          linux/amd64",
         " Skep:",
-        "  Version:         0.2.0",
+        "  Version:         0.6.0",
         "",
       ].join("\n"),
     );

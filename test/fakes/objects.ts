@@ -1,4 +1,5 @@
 import { make, type Fields } from "../../proto/codec.ts";
+import { ownCapabilities } from "../../model/capability.ts";
 import { STORABLE } from "../../proto/storable.ts";
 import type { Config, Node, Secret, Service, ServiceSpec, Task } from "../../proto/generated.ts";
 import { NodeAvailability, NodeMembership, NodeState, TaskState } from "../../proto/generated.ts";
@@ -59,6 +60,7 @@ export function aNode(id: string, fields: Fields<Node> = {}): Node {
       engine: make("EngineDescription"),
       runtimes: ["docker", "process"],
       storable: STORABLE,
+      ...ownCapabilities(),
     }),
     status: make("NodeStatus", { state: NodeState.READY, addr: "127.0.0.1" }),
     ...fields,

@@ -4,6 +4,7 @@ import { isSwarmError } from "../../lib/errors.ts";
 import { SeededRandom } from "../../lib/random.ts";
 import { Membership } from "../../manager/membership.ts";
 import { Store } from "../../manager/store/store.ts";
+import { BASELINE_FIELDS } from "../../proto/baseline-fields.ts";
 import { make } from "../../proto/codec.ts";
 import { NodeRole } from "../../proto/generated.ts";
 import { STORABLE } from "../../proto/storable.ts";
@@ -39,8 +40,8 @@ class Group implements Pick<RaftNode, "addMember" | "removeMember" | "status"> {
   }
 }
 
-async function open(role: NodeRole, desiredRole: NodeRole) {
-  const store = new Store({ clock: systemClock, random: new SeededRandom("store") });
+async function open(role: NodeRole, desiredRole: NodeRole, baseline = BASELINE_FIELDS) {
+  const store = new Store({ clock: systemClock, random: new SeededRandom("store"), baseline });
   const raft = new LocalRaft(store);
   store.attach(raft);
   await store.update((tx) =>
@@ -96,21 +97,33 @@ describe("membership", () => {
     group.meanwhile = async () => {
       known = store.view.node.get("m2")?.description?.storable;
     };
-    await join("Task.22");
-    assert.equal(known, "Task.22");
+    await join(`${STORABLE} Task.9999`);
+    assert.equal(known, `${STORABLE} Task.9999`);
   });
 
-  it("refuses an older version that cannot store fields in use", async () => {
+  it("refuses a manager from before the baseline, and records nothing of it", async () => {
     const { store, group, join } = await open(MANAGER, MANAGER);
+    group.meanwhile = () => assert.fail("it was added to the group");
+    const { version } = store;
+    for (const storable of ["", STORABLE.replace("StoreObject.900", "")])
+      await assert.rejects(join(storable), { details: { reason: "unsupported-release" } });
+    assert.equal(store.version, version);
+  });
+
+  it("refuses a manager that cannot store a newer field that is in use", async () => {
+    const baseline = new Set([...BASELINE_FIELDS].filter((key) => key !== "ServiceSpec.12"));
+    const older = [...baseline].join(" ");
+    const { store, group, join } = await open(MANAGER, MANAGER, baseline);
     const use = () =>
       store.update((tx) =>
         tx.create("service", aService("s1", { spec: { networksBesideTask: true } })),
       );
+    const wouldLose = { details: { reason: "not-storable-yet", field: "ServiceSpec.12" } };
     group.meanwhile = use;
-    await assert.rejects(join(""), refusal);
+    await assert.rejects(join(older), wouldLose);
     assert.deepEqual(group.removed, [7], "it came into use while the joiner was admitted");
     group.meanwhile = () => Promise.resolve();
-    await assert.rejects(join(""), /would lose part of service s1 \(ServiceSpec.12\)/);
+    await assert.rejects(join(older), wouldLose);
     await join();
   });
 });

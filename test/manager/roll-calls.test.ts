@@ -47,7 +47,6 @@ class Swarm {
   );
   readonly #abort = new AbortController();
   #running: Promise<unknown> = Promise.resolve();
-  isFollowerOlder = false;
   commits = 0;
 
   async start(): Promise<void> {
@@ -67,10 +66,7 @@ class Swarm {
     };
     const ask = async (addr: string, ids: readonly string[], inner: AbortSignal) => {
       if (addr === "m3") await abortable(new Promise(() => {}), inner);
-      return make(
-        "ReportResponse",
-        this.isFollowerOlder ? {} : await this.streams.rollCall(ids, inner),
-      );
+      return make("ReportResponse", await this.streams.rollCall(ids, inner));
     };
     const connect = (addr: string) => {
       const link = { addr, isOpen: true };
@@ -151,13 +147,6 @@ describe("nodes that reach only some managers", () => {
 
   it("are down after three seconds if only their stream to the follower is left", async () => {
     swarm.silent.add("w1");
-    swarm.health.disconnected("w1");
-    await pass(3_200);
-    assert.deepEqual(swarm.status("w1"), [DOWN, "connection lost"]);
-  });
-
-  it("are down after three seconds if the follower is too old to tell", async () => {
-    swarm.isFollowerOlder = true;
     swarm.health.disconnected("w1");
     await pass(3_200);
     assert.deepEqual(swarm.status("w1"), [DOWN, "connection lost"]);

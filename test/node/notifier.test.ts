@@ -90,7 +90,6 @@ describe("the notifier", () => {
   let isFull: boolean;
   let failure: string;
   let requests: number;
-  let heldBack: Store["heldBack"];
   /** Overrides the result of a request. */
   let answer: (body: string) => Outcome | undefined;
   let accepted: string[][];
@@ -99,9 +98,6 @@ describe("the notifier", () => {
     store: {
       get view() {
         return store.view;
-      },
-      get heldBack() {
-        return heldBack;
       },
       update: (...args) => (isFull ? Promise.reject(new Error("full")) : store.update(...args)),
     },
@@ -138,7 +134,6 @@ describe("the notifier", () => {
     await store.update((tx) => tx.create("receiver", make("Receiver", { id: "r" })));
     role = { leading: 1, leaderId: 1 };
     [isFull, failure, requests, accepted] = [false, "", 0, []];
-    heldBack = new Map();
     answer = () => undefined;
     restart();
   });
@@ -303,13 +298,6 @@ describe("the notifier", () => {
     assert.equal(stored().delivery?.lost, 1);
   });
 
-  it("gives nothing up while an older manager could not store the loss", async () => {
-    heldBack = new Map([["Delivery.690", ["m2"]]]);
-    answer = () => REFUSED;
-    await during(600, DOWN);
-    assert.deepEqual([stored().queue.length, stored().delivery?.failures], [1, 3]);
-  });
-
   it("waits as long as a busy receiver asks, up to ten minutes", async () => {
     answer = () => ({ error: "status 429", retryAfterMs: 1e12 });
     await during(40, DOWN);
@@ -318,7 +306,7 @@ describe("the notifier", () => {
     assert.deepEqual(await during(10, DOWN), [["new node-away"]]);
   });
 
-  it("tells a team neither of nodes and the quorum, nor what a leader of 0.4.0 has queued", async () => {
+  it("tells a team neither of nodes and the quorum, nor what was queued for no team", async () => {
     await during(40, DOWN);
     const annotations = { name: "", labels: { "skep.team": "web" } };
     const spec = make("ReceiverSpec", { annotations });

@@ -31,7 +31,7 @@ const BEAT = make("HeartbeatRequest");
 const METHODS = Object.entries({ ...ControlService.methods, ...DispatcherService.methods });
 const iterate = <T>(items: AsyncIterable<T>) => items[Symbol.asyncIterator]();
 
-function connect({ isOlder = false, assignmentBytes = 1 } = {}) {
+function connect({ assignmentBytes = 1 } = {}) {
   const clock = new SimClock();
   const state = {
     isCut: false,
@@ -40,7 +40,6 @@ function connect({ isOlder = false, assignmentBytes = 1 } = {}) {
     sessions: 0,
     sent: 0,
     bytes: 0,
-    dials: [] as boolean[],
   };
   const handlers: Record<string, (request: never, call: Call) => unknown> = {
     heartbeat: async () => make("HeartbeatResponse", { periodNs: 5 }),
@@ -83,13 +82,10 @@ function connect({ isOlder = false, assignmentBytes = 1 } = {}) {
     }
   }
   const open = (messages: AsyncIterable<StreamMessage>) => {
-    if (isOlder) throw new SwarmError("unimplemented", "unknown method");
     return wire(served.serve(wire(messages), new AbortController().signal));
   };
-  const dial = (isPinged: boolean) => {
-    state.dials.push(isPinged);
-    const api = (service: unknown) =>
-      (service === NodeStreamService ? { open } : isOlder && handlers) as never;
+  const dial = () => {
+    const api = (service: unknown) => (service === NodeStreamService && { open }) as never;
     return { api, close: () => {}, isConnected: true };
   };
   const api = new NodeConnection({ clock, dial, swarm: { silenceMs: silenceMsOf(0) } }).api(
@@ -217,12 +213,5 @@ describe("a node's stream", () => {
     assert.throws(() => new CarriedCall(2, new Outbox()).take(part(MESSAGE_BYTES_MAX)), {
       code: "exhausted",
     });
-  });
-
-  it("is replaced by single calls and gRPC's pings for an older manager", async () => {
-    const { api, state, register } = connect({ isOlder: true });
-    await register();
-    assert.equal((await api.heartbeat(BEAT, call)).periodNs, 5);
-    assert.deepEqual([state.sessions, state.dials], [1, [false, true]]);
   });
 });

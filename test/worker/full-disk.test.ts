@@ -83,10 +83,12 @@ describe("a worker whose disk is full", () => {
   afterEach(() => fixture.remove());
 
   it("reports the full disk, and when it can store tasks again", async () => {
+    const conditions = () =>
+      (leader.descriptions.at(-1)?.conditions ?? []).map(({ detail }) => detail);
     leader.assign(task("new"));
-    await eventually(() => leader.descriptions.at(-1)?.diskTrouble === FULL);
+    await eventually(() => conditions().includes(FULL));
     disk.isFull = false;
-    await afterAttempts(() => leader.descriptions.at(-1)?.diskTrouble === "");
+    await afterAttempts(() => !conditions().includes(FULL));
   });
 
   it("keeps its session, and reports how its tasks end", async () => {

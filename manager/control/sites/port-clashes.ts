@@ -1,7 +1,6 @@
 /** Finds the nodes on which the proxy would take the clients of another program. */
 import { failedPrecondition } from "../../../lib/errors.ts";
 import { nodeFits } from "../../../model/constraint.ts";
-import { hasFeature } from "../../../model/node-features.ts";
 import { portName } from "../../../model/port-name.ts";
 import { isLost } from "../../../model/task-state.ts";
 import {
@@ -33,19 +32,11 @@ function runsProxy(node: Node, { task }: ServiceSpec): boolean {
 function clashOn(node: Node, spec: ServiceSpec): PortClash | undefined {
   const { hostname = node.id, hostPorts = [] } = node.description ?? {};
   const used = portNames(spec).filter((name) => hostPorts.includes(name));
-  if (used.length === 0) return undefined;
-  const use = `another program uses port ${used.join(" and ")} on node ${hostname}`;
-  if (runsProxy(node, spec))
-    return {
-      nodeId: node.id,
-      text: use,
-      next: `stop that program (ss -tlnp names it, and the node reports that within half a minute), keep the proxy off the node (swarm proxy enable --constraint 'node.hostname!=${hostname}', with your other constraints), or publish other ports (${OTHER_PORTS})`,
-    };
-  if (hasFeature(node, "local-ports")) return undefined;
+  if (used.length === 0 || !runsProxy(node, spec)) return undefined;
   return {
     nodeId: node.id,
-    text: `${use}, whose older swarmd closes the proxy's ports even where no proxy runs`,
-    next: `upgrade Skep on ${hostname}, stop that program, or publish other ports (${OTHER_PORTS})`,
+    text: `another program uses port ${used.join(" and ")} on node ${hostname}`,
+    next: `stop that program (ss -tlnp names it, and the node reports that within half a minute), keep the proxy off the node (swarm proxy enable --constraint 'node.hostname!=${hostname}', with your other constraints), or publish other ports (${OTHER_PORTS})`,
   };
 }
 

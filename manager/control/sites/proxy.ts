@@ -20,7 +20,6 @@ import { PROXY_NAME, proxyService } from "./proxy-service.ts";
 import { siteStates } from "./site-states.ts";
 import { withCheckedTrust } from "./trusted-proxies.ts";
 import { proxyOf } from "../../sites/site-lookup.ts";
-import { VISITS_FIELD } from "../../sites/visits/visit-record.ts";
 import type { Transaction } from "../../store/transaction.ts";
 import { readView, type ControlModules } from "../context.ts";
 import { redactProxy } from "../redact.ts";
@@ -42,7 +41,7 @@ function checkedSpec(spec: ProxySpec): ProxySpec {
   return { ...spec, acmeRoots: acmeRoots && normalizePem(acmeRoots) };
 }
 
-/** A port that the request leaves out stays as it is, so that an older client does not move the proxy. */
+/** A port that the request leaves out stays as it is. */
 function withPorts(asked: ProxySpec, before: ProxySpec | null): ProxySpec {
   const httpPort = asked.httpPort || (before?.httpPort ?? 0);
   const httpsPort = asked.httpsPort || (before?.httpsPort ?? 0);
@@ -52,7 +51,7 @@ function withPorts(asked: ProxySpec, before: ProxySpec | null): ProxySpec {
   return spec;
 }
 
-/** A client of 0.5.0 sends neither trusted proxies nor the PROXY protocol, so those end only if the request says so. */
+/** Trusted proxies and the PROXY protocol stay unless the request explicitly ends them. */
 function withTrust(asked: ProxySpec, before: ProxySpec | null, ends: SetProxyRequest): ProxySpec {
   if (!before) return asked;
   const keepsRanges = asked.trustedProxies.length === 0 && !ends.clearsTrustedProxies;
@@ -171,8 +170,7 @@ export function proxyApi(
     getProxy: async ({ consistency }, call) => {
       const view = await readView(modules, consistency, call);
       const [proxy] = view.proxy.all();
-      const hasVisits = !store.heldBack.has(VISITS_FIELD);
-      const sites = siteStates(view, call.caller.team ?? "", clock.now(), hasVisits);
+      const sites = siteStates(view, call.caller.team ?? "", clock.now());
       const clashes = call.caller.team ? [] : portClashes(view);
       return { proxy: proxy ? redactProxy(proxy) : null, sites, portClashes: clashes };
     },

@@ -131,12 +131,7 @@ function rangeProblem(
 }
 
 /** The sites of a team, or with an empty name all. */
-export function siteStates(
-  view: StoreView,
-  team: string,
-  nowMs: number,
-  hasVisits: boolean,
-): readonly SiteState[] {
+export function siteStates(view: StoreView, team: string, nowMs: number): readonly SiteState[] {
   const proxy = proxyOf(view);
   if (!proxy) return [];
   const hasProxy = servingTasks(view, proxy.serviceId).length > 0;
@@ -154,7 +149,7 @@ export function siteStates(
       const hasTask = giver
         ? servingTasks(view, giver.handover.id).length > 0
         : isAnswered(view, service);
-      const isVisited = hasVisits && hasProxy && hasTask && needsVisits(route);
+      const isVisited = hasProxy && hasTask && needsVisits(route);
       const visit = isVisited ? lastVisit(view, route) : undefined;
       const isAnswering = !isVisited || (visit !== undefined && !visit.isBroken);
       // Silent addresses are the lesser problem, and the doctor may fold them into a node's finding.

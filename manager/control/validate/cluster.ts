@@ -43,7 +43,7 @@ const FIXED_RAFT = [
   ["electionTick", 10, "an election begins after ten ticks without a leader"],
 ] as const;
 
-/** Refuses settings that would have no effect. Values stored by an earlier version may stay. */
+/** Refuses settings that would have no effect. Values that are stored already may stay. */
 function checkRaft(raft: RaftConfig | null, before: RaftConfig | null): void {
   for (const [name, fixed, why] of FIXED_RAFT) {
     const value = raft?.[name] ?? 0;

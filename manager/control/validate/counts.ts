@@ -69,7 +69,7 @@ function countsOf(spec: ServiceSpec | null): readonly Count[] {
   ];
 }
 
-/** Refuses a spec beyond a limit, unless the stored spec `before` is as large: earlier versions had no limits. */
+/** Refuses a spec beyond a limit, unless the stored spec `before` is as large. */
 export function checkCounts(spec: ServiceSpec, before: ServiceSpec | null): void {
   for (const [at, [what, count, max]] of countsOf(spec).entries())
     if (count > max && count > (countsOf(before)[at]?.[1] ?? 0))

@@ -250,8 +250,8 @@ function checkPauseLimit(limitNs: number): void {
 }
 
 /**
- * Checks a service spec by itself, in the order in which Docker reports errors. Values in `before`, which an
- * earlier version has stored, may stay.
+ * Checks a service spec by itself, in the order in which Docker reports errors. Values that the stored spec
+ * `before` has may stay.
  * @throws SwarmError `invalid`, `unimplemented`
  */
 export function checkService(

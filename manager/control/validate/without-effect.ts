@@ -44,7 +44,7 @@ function refusalsOf(task: TaskSpec | null): readonly string[] {
   ].filter((refusal) => typeof refusal === "string");
 }
 
-/** Refuses settings that the task's runtime would ignore. Those in `before`, which an earlier version stored, may stay. */
+/** Refuses settings that the task's runtime would ignore. Those that the stored spec `before` has may stay. */
 export function checkEffects(task: TaskSpec, before: TaskSpec | null): void {
   const stored = new Set(refusalsOf(before));
   const refusal = refusalsOf(task).find((text) => !stored.has(text));

@@ -11,8 +11,6 @@ export interface FollowerOptions {
   /** Looks up the maps that the node follows. */
   readonly findBooks: () => readonly OverlayBook[];
   readonly clock: Clock;
-  /** Changes each message for this node. @default they are sent as they are */
-  readonly adapt?: ((message: NetworkMapMessage) => NetworkMapMessage) | undefined;
   /** Called when the node gets no more messages. */
   readonly onEnd: () => void;
 }
@@ -119,7 +117,7 @@ export class Follower implements AsyncIterator<NetworkMapMessage, undefined> {
     }
     if (!value) return undefined;
     this.#isLarge = sizeOf(value) > LARGE_CHANGES;
-    return { done: false, value: this.#options.adapt?.(value) ?? value };
+    return { done: false, value };
   }
 }
 

@@ -18,8 +18,6 @@ import type {
 import type { WithStore } from "../../store/controller.ts";
 import { attach, detach } from "../attachments.ts";
 import type { Sessions } from "../sessions.ts";
-import { mapsForOlderNode } from "../older-nodes.ts";
-import { hasFeature } from "../../../model/node-features.ts";
 import { Follower } from "./follower.ts";
 import { Frontier } from "./frontier.ts";
 import { MapReader } from "./map-reader.ts";
@@ -132,7 +130,7 @@ export class NetworkMaps implements NetworkMapsApi {
     requests: AsyncIterator<FollowNetworksRequest>,
     { caller: { nodeId }, signal }: Call,
   ): Promise<Follower> {
-    const { sessions, clock, store } = this.#modules;
+    const { sessions, clock } = this.#modules;
     const first = await abortable(requests.next(), signal);
     const session = sessions.require(nodeId, first.value?.sessionId ?? "");
     const reader = new MapReader(nodeId, this.#require().nextNumber);
@@ -141,10 +139,7 @@ export class NetworkMaps implements NetworkMapsApi {
       release();
       if (this.#followers.get(nodeId) === follower) this.#followers.delete(nodeId);
     };
-    // The node's description is stored before it learns its session's id.
-    const isOlder = !hasFeature(store.view.node.get(nodeId), "port-addresses");
-    const adapt = isOlder ? mapsForOlderNode : undefined;
-    const follower: Follower = new Follower({ reader, findBooks, clock, adapt, onEnd });
+    const follower: Follower = new Follower({ reader, findBooks, clock, onEnd });
     this.#followers.get(nodeId)?.end();
     this.#followers.set(nodeId, follower);
     const release = onAbort(signal, () => follower.end());

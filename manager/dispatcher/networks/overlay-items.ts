@@ -132,7 +132,7 @@ function nodeOn(network: OverlayNetwork, node: Node): OverlayNode | null {
   };
 }
 
-/** Whether tasks on the node have IPv6 addresses on the network: an older version of swarmd gives them none. */
+/** Whether tasks on the node have IPv6 addresses on the network, which they have if the node's attachment has one. */
 function carriesIpv6(network: OverlayNetwork, node: Node | undefined): boolean {
   const attachment = node?.attachments.find(({ networkId }) => networkId === network.id);
   return (attachment?.addresses.length ?? 0) > 1;

@@ -20,7 +20,7 @@ import { mayRestart, originAfterMove } from "./restart-policy.ts";
 import { isLeaving, placeTask, type ServiceContext } from "./service-context.ts";
 import { type Slot } from "./slot.ts";
 import type { SortedSlots } from "./steady.ts";
-import { beginStopFirst, stop } from "./stops.ts";
+import { markStopsFirst, stop } from "./stops.ts";
 
 /** How long a drained task waits for a successor that has no node yet. */
 export const DRAIN_PLACE_WAIT_MS = 60_000;
@@ -52,34 +52,25 @@ export function planDrain(
   const rank = ({ wanted }: Slot): number => Number(wanted.some(isAvailable));
   for (const slot of leaving.sort((a, b) => rank(a) - rank(b))) {
     if (draft.full) return;
-    const minimumOf = (task: Task): number => minimumFor(ctx, task, sorted.all, slot, draft);
-    beginMove(ctx, slot, minimumOf, draft);
+    beginMove(ctx, slot, draft);
     const task = slot.wanted.find((other) => isLeaving(ctx, other));
     if (!task) continue;
     const successor = slot.wanted.find((other) => other !== task && !isLeaving(ctx, other));
     const isOutOfTime = successor !== undefined && hasHadItsTime(ctx, task, successor, draft);
-    const minimum = minimumOf(task);
+    const minimum = minimumFor(ctx, task, sorted.all, slot, draft);
     stop(ctx, slot, { cause: "drain", task, successor, isOutOfTime, minimum }, draft);
   }
 }
 
 /** Creates the successor of the slot's task, unless it has one or the restart policy allows none. */
-function beginMove(
-  ctx: ServiceContext,
-  slot: Slot,
-  minimumOf: (task: Task) => number,
-  draft: Draft,
-): void {
+function beginMove(ctx: ServiceContext, slot: Slot, draft: Draft): void {
   const [task] = slot.wanted;
   if (!task || !slot.wanted.every((one) => isLeaving(ctx, one))) return;
   const isLater = (other: Task): boolean => orderOf(other) > orderOf(task);
   const tried = newestOf(slot.past, (other) => endedByItself(other) && isLater(other));
   if (!mayRestart(tried ?? task, ctx.service)) return;
-  for (const one of slot.wanted) {
-    if (startsFirst(ctx.service, "drain", one)) continue;
-    const request = { cause: "drain", task: one, minimum: minimumOf(one) } as const;
-    if (!beginStopFirst(ctx, slot, request, draft)) return;
-  }
+  for (const one of slot.wanted)
+    if (!startsFirst(ctx.service, "drain", one)) markStopsFirst(slot, one, draft);
   placeTask(ctx, slot, draft, originAfterMove(task, ctx.service, reasonOf(ctx, task)));
 }
 

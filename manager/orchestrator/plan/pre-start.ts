@@ -61,7 +61,7 @@ export function planPreStart(ctx: ServiceContext, view: StoreView, draft: Draft)
     status,
     job,
     task,
-    jobContext: job ? contextOf(job, view, ctx.now, ctx.timeline, ctx.canPrepareFirst) : ctx,
+    jobContext: job ? contextOf(job, view, ctx.now, ctx.timeline) : ctx,
   };
   // A step that was given up, because it was overdue or its node was down, may still succeed.
   const isOpen = status.jobId !== "" && (status.error === "" || hasSucceeded(task));

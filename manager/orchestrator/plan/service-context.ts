@@ -52,8 +52,6 @@ export interface ServiceContext extends TaskSource, BindingContext, StoredRuleCo
   readonly isDirty: IsDirty;
   /** See {@link engineHolds}. */
   readonly engineHolds: () => ReadonlyMap<string, number>;
-  /** Whether all managers know `Task.stops_first` and `Task.lacks_room`. */
-  readonly canPrepareFirst: boolean;
   /** The dependencies that `held` is about. */
   readonly unmet: readonly Unmet[];
   /** Why the store would refuse the given state of the service, or which site it would leave open; empty if neither. */
@@ -67,7 +65,6 @@ export function contextOf(
   view: StoreView,
   now: number,
   timeline: Timeline,
-  canPrepareFirst: boolean,
 ): ServiceContext {
   // Both contexts count the available slots together.
   const { available, hasUnconfirmed, noteDown } = ruleContextOf(service, view, now);
@@ -89,7 +86,6 @@ export function contextOf(
       isDirty: dirtyTest(one, rule.node),
       isDelayed: (task) => mayStartAt(task, { service: one, now, timeline }) > now,
       engineHolds: () => (holds ??= engineHolds(view.node.all())),
-      canPrepareFirst,
       unmet,
       held: heldText(unmet),
       refusal: (wanted) =>
@@ -194,7 +190,7 @@ export function originalIn(ctx: ServiceContext, slot: Slot): Task | undefined {
   const [task, other] = slot.wanted.filter((one) => !isStandIn(one));
   if (!task || other || slot.slot === 0 || stateOf(task) !== TaskState.RUNNING) return undefined;
   const host = ctx.node(task.nodeId);
-  // Without an absence record, the node was evicted, or an older manager could not store a stand-in either.
+  // Without an absence record, the node was evicted.
   return host?.status?.absence && !isVacated(host) && isAbandoned(ctx, task) ? task : undefined;
 }
 
@@ -240,8 +236,7 @@ export function placeTask(
 /** A new task for `slot`, with the desired state that starts it if the rule allows that already. */
 export function startedIfAllowed(ctx: ServiceContext, slot: Slot, task: Task): Task {
   const others = [...slot.past, ...slot.wanted];
-  const { canPrepareFirst } = ctx;
-  const { isAllowed } = decide(ctx, { kind: "start", task, others, canPrepareFirst });
+  const { isAllowed } = decide(ctx, { kind: "start", task, others });
   return isAllowed ? { ...task, desiredState: goalOf(ctx) } : task;
 }
 

@@ -34,17 +34,14 @@ export function planStarts(ctx: ServiceContext, slots: Iterable<Slot>, draft: Dr
   }
 }
 
-/**
- * A task that was released to preempt keeps its reason, but not `held`. An older manager may be unable to store `held`,
- * so that the task would be marked over and over. With `canPrepareFirst`, all managers are new enough.
- */
+/** A task that was released to preempt keeps its reason, but not `held`. */
 function isMarkedHeld(ctx: ServiceContext, task: Task): boolean {
-  return task.origin?.reason.includes(ctx.held) === true && (isHeld(task) || !ctx.canPrepareFirst);
+  return task.origin?.reason.includes(ctx.held) === true && isHeld(task);
 }
 
 /** Whether the scheduler would displace other tasks to give this one a node. */
 function mayPreempt(ctx: ServiceContext, task: Task): boolean {
-  const phase = replacementPhase(task, ctx.canPrepareFirst);
+  const phase = replacementPhase(task);
   return phase === "preparing" && task.nodeId === "" && Boolean(ctx.service.spec?.priority);
 }
 
@@ -61,8 +58,7 @@ function planStart(ctx: ServiceContext, slot: Slot, waiting: Task, draft: Draft)
   const others = [...slot.past, ...slot.wanted].filter((other) => other !== task);
   const outOfTimeAt = ctx.timeline.at(createdAt(task, ctx.now)) + OLD_TASK_WAIT_MS;
   const isOutOfTime = ctx.now >= outOfTimeAt;
-  const { canPrepareFirst } = ctx;
-  const verdict = decide(ctx, { kind: "start", task, others, isOutOfTime, canPrepareFirst });
+  const verdict = decide(ctx, { kind: "start", task, others, isOutOfTime });
   if (verdict.isAllowed) return start(ctx, slot, task, draft);
   if (ctx.isDelayed(task)) draft.wake(mayStartAt(task, ctx));
   if (ctx.formerWriters(task).length > 0) draft.wake(ctx.now + FORMER_WRITERS_CHECK_MS);
@@ -80,7 +76,7 @@ function planStart(ctx: ServiceContext, slot: Slot, waiting: Task, draft: Draft)
 function start(ctx: ServiceContext, slot: Slot, task: Task, draft: Draft): void {
   const origin = task.origin?.waitsFor ? { ...task.origin, waitsFor: "" } : task.origin;
   const isTrying = replacementPhase(task) === "trying";
-  const awaitsNode = task.nodeId === "" && needsNodeToStart(task, ctx.canPrepareFirst);
+  const awaitsNode = task.nodeId === "" && needsNodeToStart(task);
   if (awaitsNode || (isTrying && stateOf(task) !== TaskState.READY)) {
     if (origin !== task.origin) draft.replace(slot, task, { ...task, origin });
     return draft.awaitRunning();

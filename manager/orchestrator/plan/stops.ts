@@ -70,21 +70,6 @@ export function noteWait(slot: Slot, task: Task, verdict: Verdict, draft: Draft)
   draft.replace(slot, task, { ...task, origin: make("TaskOrigin", { ...task.origin, waitsFor }) });
 }
 
-/**
- * Begins a stop-first replacement, and returns whether its successor may be created. A leader of 0.4.0 would start a
- * prepared successor beside the task. So while one could take over, the task is stopped before there is a successor.
- */
-export function beginStopFirst(
-  ctx: ServiceContext,
-  slot: Slot,
-  request: Pick<Stop, "cause" | "task" | "minimum">,
-  draft: Draft,
-): boolean {
-  if (!ctx.canPrepareFirst) return stop(ctx, slot, request, draft);
-  markStopsFirst(slot, request.task, draft);
-  return true;
-}
-
 /** Lets `task` run on while its successor is prepared, which then waits until it has stopped. */
 export function markStopsFirst(slot: Slot, task: Task, draft: Draft): void {
   if (!isStoppingFirst(task)) draft.replace(slot, task, asStoppingFirst(task));

@@ -31,7 +31,7 @@ import { STEP_MS_MAX } from "./pre-start.ts";
 import { nextTurn, overdueText, releaseDeadline } from "./release.ts";
 import type { Slot } from "./slot.ts";
 import type { SortedSlots } from "./steady.ts";
-import { beginStopFirst, markStopsFirst, predecessorIn, stop } from "./stops.ts";
+import { markStopsFirst, predecessorIn, stop } from "./stops.ts";
 import {
   isHalted,
   isRollback,
@@ -300,7 +300,7 @@ function isAnyPrepared(ctx: ServiceContext, { others }: SortedSlots): boolean {
 function stopPredecessors(ctx: ServiceContext, progress: UpdateProgress, draft: Draft): void {
   const down = new Map(progress.down);
   for (const slot of [...progress.preparing.keys()].sort((a, b) => a.slot - b.slot)) {
-    const old = draft.full || !ctx.canPrepareFirst ? undefined : predecessorIn(slot);
+    const old = draft.full ? undefined : predecessorIn(slot);
     // The order may have changed since the slot began. Unmarked, the task would stop for a successor without a node.
     if (old && !startsFirst(ctx.service, "update", old)) markStopsFirst(slot, old, draft);
     const task = predecessorIn(slot);
@@ -329,7 +329,7 @@ function beginSlots(
   // The next successors are prepared while the present ones stop and start. Otherwise each pull would lengthen the update.
   const isPreparing = (slot: Slot): boolean => slot.wanted.some(isStoppingFirst);
   const preparing = [...progress.preparing].filter(([slot, isBusy]) => isBusy && isPreparing(slot));
-  const looksAhead = ctx.canPrepareFirst && !isWatching && !startFirst && delayMs === 0;
+  const looksAhead = !isWatching && !startFirst && delayMs === 0;
   let ahead = looksAhead ? parallelism - preparing.length : 0;
   // In most steps no slot can begin. Sorting thousands of slots is worthwhile only if one can.
   const mayLookAhead = (): boolean => ahead > 0 && free > -parallelism;
@@ -351,7 +351,7 @@ function beginSlot(ctx: ServiceContext, slot: Slot, draft: Draft): void {
     if (task !== kept) stop(ctx, slot, { cause: "update", task, minimum: 0 }, draft);
   // On a node that was given up, the task stays as the original of a stand-in.
   if (kept && !startsFirst(ctx.service, "update", kept) && kept !== originalIn(ctx, slot))
-    if (!beginStopFirst(ctx, slot, { cause: "update", task: kept }, draft)) return;
+    markStopsFirst(slot, kept, draft);
   placeTask(ctx, slot, draft, updateOrigin(runningUpdate(ctx.service)));
   // If the task never changes, no event triggers another plan.
   draft.wake(ctx.now + updateOptions(ctx.service).deadlineMs);

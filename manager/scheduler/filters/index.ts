@@ -2,7 +2,6 @@ import { bindSourceFilter, linkedServiceFilter } from "./bind-sources.ts";
 import { conditionFilters } from "./conditions.ts";
 import { constraintFilter } from "./constraints.ts";
 import { deviceFilter } from "./devices.ts";
-import { featureFilter } from "./features.ts";
 import type { Filter } from "./filter.ts";
 import { hostPortFilter } from "./host-port.ts";
 import { maxReplicasFilter } from "./max-replicas.ts";
@@ -34,7 +33,6 @@ export const FILTERS: readonly Filter[] = [
   platformFilter,
   deviceFilter,
   overlayFilter,
-  featureFilter,
   hostPortFilter,
   maxReplicasFilter,
   volumeFilter,

@@ -5,9 +5,6 @@ import type { StoreView } from "../../store/tables.ts";
 import { isAnswered } from "../serving.ts";
 import { digestOf, type Route } from "../site-lookup.ts";
 
-/** `SiteCertificate.visits`; see `Store.heldBack`. While it is held back, no site is visited, and none waits for that. */
-export const VISITS_FIELD = "SiteCertificate.1220";
-
 /** A site that is being handed over, or is in maintenance, is visited afterwards. */
 export function needsVisits({ giver, maintenance }: Route): boolean {
   return !giver && !maintenance;

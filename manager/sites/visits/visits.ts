@@ -25,7 +25,6 @@ import {
   releaseOf,
   routeDigest,
   stateOfName,
-  VISITS_FIELD,
 } from "./visit-record.ts";
 import { Visit, type Entrance, type VisitPlan } from "./visit.ts";
 
@@ -136,7 +135,7 @@ class Visits implements Controller {
     const proxy = proxyOf(view);
     if (!proxy) return Infinity;
     const running = servingTasks(view, proxy.serviceId);
-    if (running.length === 0 || store.heldBack.has(VISITS_FIELD)) return REVISIT_MS;
+    if (running.length === 0) return REVISIT_MS;
     // When a proxy comes or goes, or an admin changes a setting, any site may answer differently.
     const proxies = `${proxy.setAtMs} ${running.length}`;
     let waitMs = VISIT_MS;

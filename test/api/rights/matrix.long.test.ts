@@ -20,7 +20,6 @@ import {
   type Target,
   type Trial,
 } from "./trials.ts";
-import { NODE_FEATURES } from "../../../model/node-features.ts";
 import { serverCertificate } from "../../fakes/certificates.ts";
 
 const OWNERS = ["red", "blue", "nobody"] as const;
@@ -185,13 +184,6 @@ describe("every role", () => {
         name,
         body: { Add: ["*.test"] },
       });
-    await swarm.cluster.store.update((tx) => {
-      for (const node of tx.view.node.all())
-        tx.update("node", {
-          ...node,
-          description: { ...node.description!, features: [...NODE_FEATURES] },
-        });
-    });
     // A team's members get a token. The others need none over a connection within the process.
     for (const person of PEOPLE) {
       const { name, role, label, team } = person;

@@ -27,33 +27,12 @@ describe("/nodes", () => {
         Hostname: "m1",
         Platform: { Architecture: "x86_64", OS: "linux" },
         Resources: { NanoCPUs: 2_000_000_000, MemoryBytes: 4_294_967_296 },
-        Engine: { EngineVersion: "0.1.0", Labels: { "skep.version": "0.1.0" } },
+        Engine: { EngineVersion: "0.1.0" },
         TLSInfo: {},
       },
       Status: { State: "ready", Addr: "10.0.0.7" },
       ManagerStatus: { Leader: true, Reachability: "reachable", Addr: "10.0.0.7:2377" },
     });
-  });
-
-  it("distinguishes release 0.2.0, which reports 0.1.0, from earlier and later releases", async () => {
-    const networking = make("NodeNetworking");
-    const built = "0.3.0+1a2b3c4d";
-    for (const [reported, labels, hasNetworking, EngineVersion, version] of [
-      ["28.5.1", {}, false, "28.5.1", "0.1.0"],
-      ["28.5.1", {}, true, "28.5.1", "0.2.0"],
-      ["0.1.0", {}, true, "0.2.0", "0.2.0"],
-      ["28.5.1", { "skep.version": built }, true, "28.5.1", built],
-    ] as const) {
-      const description = make("NodeDescription", {
-        engine: make("EngineDescription", { engineVersion: reported, labels }),
-        networking: hasNetworking ? networking : null,
-      });
-      const { id } = rig.control.putNode({ hostname: "n1", description });
-      const { Description } = (await rig.get(`/nodes/${id}`)).json() as {
-        readonly Description: { readonly Engine: unknown };
-      };
-      assert.deepEqual(Description.Engine, { EngineVersion, Labels: { "skep.version": version } });
-    }
   });
 
   it("lists a node's CSI plugins as Docker does, with its id and topology for each", async () => {

@@ -288,14 +288,6 @@ describe("/swarm", () => {
     assert.equal(active.Swarm["Managers"], 2);
     assert.equal((active.Swarm["Warnings"] as string[]).length, 1);
     assert.equal((active.Swarm["Cluster"] as { ID: string }).ID, "c".repeat(25));
-    const older = make("NodeDescription", { hostname: "m3" });
-    const spec = make("NodeSpec", { desiredRole: NodeRole.MANAGER });
-    rig.control.putNode({ hostname: "m3", description: older, spec });
-    const mixed = (await rig.get("/info")).json() as { Swarm: { Warnings: string[] } };
-    assert.match(
-      mixed.Swarm.Warnings.join(),
-      /older version of swarmd runs on m3: new features wait/,
-    );
     assert.ok(!("JoinTokens" in (active.Swarm["Cluster"] as object)));
     assert.deepEqual(active.Swarm["RemoteManagers"], [
       { NodeID: "m".repeat(25), Addr: "10.0.0.7:2377" },

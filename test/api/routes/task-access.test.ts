@@ -80,6 +80,7 @@ describe("task access over HTTP", () => {
           Connection: "Upgrade",
           Upgrade: "tcp",
           "Content-Length": Buffer.byteLength(text),
+          "User-Agent": "swarm",
           "X-Skep-Client": "me@here",
         },
       });

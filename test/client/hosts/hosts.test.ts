@@ -16,6 +16,7 @@ import { SwarmError } from "../../../lib/errors.ts";
 
 const FIT: RemoteHostFacts = {
   clockOffMs: 0,
+  version: "",
   machine: "x86_64",
   packageKind: "deb",
   packageManager: "apt",

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { ownCapabilities } from "../../../model/capability.ts";
 import { onAbort } from "../../../lib/abort.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import { SeededRandom } from "../../../lib/random.ts";
@@ -81,6 +82,16 @@ describe("control: forwarding", () => {
       "failed-precondition",
       /^ServiceSpec.networksBesideTask cannot be stored yet: m1 would lose it/,
     );
+    await api.createService(request, leader.call);
+  });
+
+  it("refuses to pass a change to a leader from before the baseline", async () => {
+    const description = make("NodeDescription", { hostname: "m1" });
+    route = { api: leader.api, local: false, description };
+    await assert.rejects(api.createService(request, leader.call), {
+      details: { reason: "unsupported-release" },
+    });
+    route = { ...route, description: { ...description, ...ownCapabilities() } };
     await api.createService(request, leader.call);
   });
 

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { traceparentOf } from "../../../lib/tracer.ts";
 import { REPLICAS_MAX, SERVICES_MAX, TASKS_MAX } from "../../../manager/control/size-limits.ts";
-import { NODE_FEATURES } from "../../../model/node-features.ts";
 import type { Call } from "../../../proto/call.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import {
@@ -72,17 +71,6 @@ describe("control: services", () => {
 
   describe("with a port bound to specific addresses", () => {
     const on = (...hostAddresses: string[]) => publishing(port(8080, { ...HOST, hostAddresses }));
-
-    it("are refused while a node would bind all addresses, but keep an existing binding", async () => {
-      const description = make("NodeDescription", { hostname: "new", features: NODE_FEATURES });
-      await harness.put("node", aNode("new", { description }));
-      const service = await create("web", on("lo"));
-      await harness.put("node", aNode("old"));
-      const reason = /on eth1 only: an older version of swarmd, .* runs on old\. Upgrade all nodes/;
-      await refused(create("other", on("eth1")), "failed-precondition", reason);
-      await refused(update(service, on("eth1")), "failed-precondition", reason);
-      await update(service, { ...on("lo"), ...container({ image: "other" }) });
-    });
 
     it("are refused for an invalid address, and on the host network", async () => {
       for (const address of ["", "10.0.0.256", "10.0.0.0/33", "a/b", "fe80::1%eth0"])

@@ -4,7 +4,6 @@ import { systemClock } from "../../../lib/clock.ts";
 import { SeededRandom } from "../../../lib/random.ts";
 import { AssignmentSet } from "../../../manager/dispatcher/assignment-set.ts";
 import { Store } from "../../../manager/store/store.ts";
-import { NODE_FEATURES } from "../../../model/node-features.ts";
 import { resumeDigest } from "../../../proto/assignment-digest.ts";
 import { make } from "../../../proto/codec.ts";
 import {
@@ -94,24 +93,7 @@ describe("assignment set", () => {
       );
   });
 
-  it("hides address-restricted ports from older nodes", async () => {
-    const store = await openStore();
-    const ports = [make("PortConfig", { targetPort: 80, hostAddresses: ["lo"] })];
-    const description = make("NodeDescription", { features: NODE_FEATURES });
-    await store.update((tx) => {
-      tx.create("node", aNode("n1", { description }));
-      tx.create("node", aNode("n2"));
-      for (const id of ["t1", "elsewhere"])
-        tx.update("task", { ...tx.view.task.get(id)!, endpoint: make("Endpoint", { ports }) });
-    });
-    const told = ["n1", "n2"].map((id) => {
-      const { assignment } = new AssignmentSet(id).complete(store.view).changes.at(-1) ?? {};
-      return assignment?.item === "task" && assignment.task.endpoint?.ports;
-    });
-    assert.deepEqual(told, [ports, []]);
-  });
-
-  it("sends the secrets of a sidecar, and stops its task on a downgraded node", async () => {
+  it("sends the secrets of a sidecar", async () => {
     const store = await openStore();
     const secrets = [make("SecretReference", { secretId: "sec" })];
     const sidecars = [make("ExtraContainer", { container: make("ContainerSpec", { secrets }) })];
@@ -121,20 +103,10 @@ describe("assignment set", () => {
       sidecars,
     });
     await store.update((tx) => {
-      tx.create(
-        "node",
-        aNode("n1", { description: make("NodeDescription", { features: NODE_FEATURES }) }),
-      );
-      tx.create("node", aNode("n2"));
       for (const id of ["t1", "elsewhere"]) tx.update("task", { ...tx.view.task.get(id)!, spec });
     });
-    const messages = ["n1", "n2"].map((id) => new AssignmentSet(id).complete(store.view));
-    assert.deepEqual(summary(messages[0]), ["+secret/sec", "+task/t1"]);
-    const states = messages.map(({ changes }) => {
-      const { assignment } = changes.at(-1)!;
-      return assignment?.item === "task" && assignment.task.desiredState;
-    });
-    assert.deepEqual(states, [TaskState.RUNNING, TaskState.SHUTDOWN]);
+    const message = new AssignmentSet("n1").complete(store.view);
+    assert.deepEqual(summary(message), ["+secret/sec", "+task/t1"]);
   });
 
   it("does not echo an agent's status reports", async () => {

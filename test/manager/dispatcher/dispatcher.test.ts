@@ -1,8 +1,11 @@
 import assert from "node:assert/strict";
+import { ownCapabilities } from "../../../model/capability.ts";
 import { setImmediate } from "node:timers/promises";
 import { rootCaOf } from "../../../ca/bootstrap.ts";
 import { createRoot } from "../../../ca/root.ts";
 import { beginRotation } from "../../../ca/rotation.ts";
+import { isUnsupportedStatus } from "../../../contract/baseline.ts";
+import { DEFAULTS } from "../../../contract/defaults.ts";
 import { systemClock, type Clock } from "../../../lib/clock.ts";
 import { isSwarmError } from "../../../lib/errors.ts";
 import { silentLog } from "../../../lib/log.ts";
@@ -28,7 +31,7 @@ import { aNode, aService, aTask } from "../../fakes/objects.ts";
 import { SimClock } from "../../fakes/sim-clock.ts";
 
 const UNKNOWN = make("NodeStatus", { state: NodeState.UNKNOWN });
-const description = make("NodeDescription", { hostname: "one" });
+const description = make("NodeDescription", { hostname: "one", ...ownCapabilities() });
 const assigned = make("TaskStatus", { state: TaskState.ASSIGNED });
 
 async function open(times: Partial<DispatcherTimes> = {}, clock: Clock = systemClock) {
@@ -83,6 +86,66 @@ const report = (sessionId: string, taskId: string, state: TaskState, err = "") =
     sessionId,
     updates: [{ taskId, status: make("TaskStatus", { state, err }) }],
   });
+
+describe("a node from before the baseline", () => {
+  const older = make("NodeDescription", { hostname: "db1", features: ["data", "sites"] });
+  let clock: SimClock;
+  let swarm: Awaited<ReturnType<typeof open>>;
+  const status = () => swarm.store.view.node.get("n2")!.status!;
+
+  async function register(sent = older): Promise<unknown> {
+    const stream = swarm.dispatcher.session(
+      make("SessionRequest", { description: sent }),
+      callFrom("n2"),
+    );
+    const outcome = stream[Symbol.asyncIterator]()
+      .next()
+      .then(
+        () => "registered",
+        (error: unknown) => isSwarmError(error) && error.details.reason,
+      );
+    await clock.advance(2_000);
+    return outcome;
+  }
+  beforeEach(async () => {
+    clock = new SimClock();
+    swarm = await open({}, clock);
+  });
+  afterEach(() => swarm.stop());
+
+  it("is refused, says why, and is not given up while it keeps trying", async () => {
+    assert.equal(await register(), "unsupported-release");
+    const { version } = swarm.store.view.node.get("n2")!.meta!;
+    for (let attempt = 0; attempt < 300; attempt++) await register();
+    assert.equal(status().state, NodeState.DISCONNECTED);
+    assert.ok(isUnsupportedStatus(status().message) && status().message.includes("db1"));
+    assert.deepEqual(swarm.store.view.node.get("n2")!.meta!.version, version);
+    // A node of 0.6.0 sends the names without the number.
+    assert.equal(await register({ ...description, capabilityVersion: 0 }), "registered");
+    assert.equal(status().state, NodeState.READY);
+  });
+
+  it("is down some time after its last attempt", async () => {
+    await register();
+    await clock.advance(DEFAULTS.restartGraceMs);
+    assert.equal(status().state, NodeState.DISCONNECTED);
+    await clock.advance(30_000);
+    assert.equal(status().state, NodeState.DOWN);
+  });
+
+  it("stays evicted", async () => {
+    await register();
+    await swarm.dispatcher.evict(["n2"], callFrom("m1"));
+    await register();
+    assert.deepEqual([status().state, status().absence], [NodeState.DOWN, null]);
+  });
+
+  it("does not affect the connected node whose identity it has", async () => {
+    await register(description);
+    assert.equal(await register(), "unsupported-release");
+    assert.equal(status().state, NodeState.READY);
+  });
+});
 
 describe("dispatcher", () => {
   it("keeps its sessions, and takes new ones, after a write was refused", async () => {

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { ownCapabilities } from "../../../model/capability.ts";
 import { systemClock } from "../../../lib/clock.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { SeededRandom } from "../../../lib/random.ts";
@@ -58,7 +59,9 @@ describe("the volumes of a node", () => {
 
   /** An open session and the assignments that it receives. */
   async function follow(nodeId: string) {
-    const request = make("SessionRequest", { description: make("NodeDescription") });
+    const request = make("SessionRequest", {
+      description: make("NodeDescription", ownCapabilities()),
+    });
     const session = dispatcher.session(request, callFrom(nodeId))[Symbol.asyncIterator]();
     const { sessionId } = (await session.next()).value;
     const messages = dispatcher.assignments({ resumeDigest: "", sessionId }, callFrom(nodeId));

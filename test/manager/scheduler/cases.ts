@@ -1,7 +1,6 @@
 import { SeededRandom } from "../../../lib/random.ts";
 import type { Placement as Placed } from "../../../manager/scheduler/node-set.ts";
 import { Placer } from "../../../manager/scheduler/placer.ts";
-import { NODE_FEATURES } from "../../../model/node-features.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import {
   PlacementStrategy,
@@ -23,7 +22,6 @@ export function sizedNode(id: string, cpus: number, gib: number, fields: Fields<
     engine: make("EngineDescription"),
     platform: { architecture: "x86_64", os: "linux" },
     runtimes: ["docker"],
-    features: NODE_FEATURES,
   });
   return aNode(id, { description, ...fields });
 }

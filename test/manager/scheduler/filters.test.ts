@@ -77,7 +77,15 @@ describe("the filter of sticky volumes", () => {
 
 describe("the disk filter", () => {
   it("keeps tasks off nodes whose disk is not writable, and says why", () => {
-    const full = described("n", { diskTrouble: "No space left on device" });
+    const full = described("n", {
+      conditions: [
+        make("NodeCondition", {
+          type: "Disk",
+          reason: "disk-failing",
+          detail: "No space left on device",
+        }),
+      ],
+    });
     const task = aContainerTask("t", {});
     assert.equal(refusal(full, task), "no suitable node (disk not writable on 1 node)");
     assert.equal(refusal(described("n", {}), task), "");
@@ -154,83 +162,6 @@ function on(target: string, nodeNetwork = ""): Task {
   const networks = [make("NetworkAttachmentConfig", { target, nodeNetwork })];
   return { ...task, spec: task.spec && { ...task.spec, networks } };
 }
-
-describe("the version filter", () => {
-  const refused = "no suitable node (swarmd too old on 1 node)";
-  const old = described("n", { features: [] });
-
-  it("keeps tasks of native networks off nodes that would put them on the default bridge", () => {
-    assert.equal(refusal(described("n", {}), on("net3"), facts), "");
-    assert.equal(refusal(old, on("net3"), facts), refused);
-    assert.equal(refusal(old, on("net3", "bridge"), facts), "");
-  });
-
-  it("keeps tasks with host namespaces, device rules or an owned tmpfs off nodes without support", () => {
-    const tmpfs = make("MountTmpfsOptions", { options: [{ words: ["uid", "7"] }] });
-    const mounts = [make("Mount", { type: MountType.TMPFS, target: "/t", tmpfs })];
-    for (const fields of [
-      { hostNamespaces: ["pid"] },
-      { deviceCgroupRules: ["c 1:3 r"] },
-      { mounts },
-    ]) {
-      const container = make("ContainerSpec", { image: "x", ...fields });
-      const task = aContainerTask(
-        "t",
-        {},
-        { spec: make("TaskSpec", { runtime: "container", container }) },
-      );
-      assert.equal(refusal(described("n", {}), task, facts), "");
-      assert.equal(refusal(old, task, facts), refused);
-    }
-  });
-
-  it("keeps tasks with probes off nodes that would not run them", () => {
-    const plain = aContainerTask("t", {});
-    for (const kind of ["readiness", "liveness"]) {
-      const task = {
-        ...plain,
-        spec: { ...plain.spec!, [kind]: make("Probe", { target: "tcp:80" }) },
-      };
-      assert.equal(refusal(described("n", {}), task, facts), "");
-      assert.equal(refusal(old, task, facts), refused);
-    }
-  });
-
-  it("keeps tasks whose probes have headers off nodes that would not send them", () => {
-    const plain = aContainerTask("t", {});
-    const previous = described("n", { features: ["probes"] });
-    for (const kind of ["readiness", "liveness"]) {
-      const task = (...headers: string[]) => ({
-        ...plain,
-        spec: { ...plain.spec!, [kind]: make("Probe", { target: "http:80", headers }) },
-      });
-      assert.equal(refusal(described("n", {}), task("Host: a"), facts), "");
-      assert.equal(refusal(previous, task("Host: a"), facts), refused);
-      assert.equal(refusal(previous, task(), facts), "");
-    }
-  });
-
-  it("keeps tasks off nodes that would ignore the options of their sidecars", () => {
-    const plain = aContainerTask("t", {});
-    const previous = described("n", { features: ["extra-containers"] });
-    const task = (fields: object) => {
-      const sidecars = [make("ExtraContainer", { container: make("ContainerSpec", fields) })];
-      return { ...plain, spec: { ...plain.spec!, sidecars } };
-    };
-    for (const fields of [{ sidecarStop: 2 }, { sidecarEssential: { value: false } }]) {
-      assert.equal(refusal(described("n", {}), task(fields), facts), "");
-      assert.equal(refusal(previous, task(fields), facts), refused);
-    }
-    assert.equal(refusal(previous, task({}), facts), "");
-  });
-
-  it("keeps tasks with ports bound to specific addresses off nodes that would bind all addresses", () => {
-    const ports = [make("PortConfig", { targetPort: 80, hostAddresses: ["lo"] })];
-    const task = aContainerTask("t", {}, { endpoint: make("Endpoint", { ports }) });
-    assert.equal(refusal(described("n", {}), task, facts), "");
-    assert.equal(refusal(old, task, facts), refused);
-  });
-});
 
 describe("the overlay filter", () => {
   const refused = "no suitable node (overlay networks not possible on 1 node)";

@@ -144,7 +144,7 @@ describe("the authority's advice on renewals", () => {
     assert.equal(dayOf(advised(last, PAST, clock.now())), 7);
   });
 
-  it("gives no more if older managers cannot store when they were issued", () => {
+  it("gives no more if the record does not say when they were issued", () => {
     assert.ok(dayOf(advised({ ...record(), issuedAtMs: [] }, PAST, clock.now())) > 2);
   });
 });

@@ -47,8 +47,8 @@ describe("the leader's visits of sites", () => {
       return token ? { ...OK, text: `${token}.${thumbprintOf(accountKey)}` } : page(request);
     },
   };
-  const site = (hasVisits = true) =>
-    siteStates(store.view, "", clock.now(), hasVisits)
+  const site = () =>
+    siteStates(store.view, "", clock.now())
       .map(siteJson)
       .find(({ ServiceID }) => ServiceID === "web")!;
   const shown = () => [site().State, site().WaitsFor, site().Problem?.Code].filter(Boolean).join();
@@ -110,7 +110,6 @@ describe("the leader's visits of sites", () => {
 
   it("come before a site is ready, and write nothing while all stays well, also under a new leader", async () => {
     assert.equal(shown(), "pending,a test request");
-    assert.equal(site(false).State, "ready", "while an older manager could not store them");
     await lead();
     assert.equal(shown(), "ready");
     const { version } = store;
@@ -405,7 +404,7 @@ describe("the leader's visits of sites", () => {
     assert.equal(shown(), "warning,site-unanswered");
   });
 
-  it("know a site without options by the digest that 0.5.0 gives it", () => {
+  it("know a site without options by a digest that never changes", () => {
     const [host] = hostsOf(store.view, proxyOf(store.view)!);
     assert.equal(host!.digest, "59abaed14af35c84");
   });

@@ -133,11 +133,6 @@ describe("dependencies of a release", () => {
       await deploy("worker", { task: imageTask(`worker${version}`), dependsOn });
     }
     beforeEach(async () => {
-      for (const node of ["node1", "node2", "node3"])
-        await cluster.harness.changeNode(node, (one) => ({
-          ...one,
-          description: one.description && { ...one.description, features: ["extra-containers"] },
-        }));
       cluster.fates["step1"] = succeeds(1_000);
       await release(1);
       await cluster.pass(10);

@@ -3,8 +3,7 @@ import { systemClock } from "../../../lib/clock.ts";
 import { isSwarmError } from "../../../lib/errors.ts";
 import { SeededRandom } from "../../../lib/random.ts";
 import { Store } from "../../../manager/store/store.ts";
-import { toTransaction, Transaction } from "../../../manager/store/transaction.ts";
-import { storablePart } from "../../../manager/store/unstorable.ts";
+import { BASELINE_FIELDS } from "../../../proto/baseline-fields.ts";
 import { make } from "../../../proto/codec.ts";
 import { NodeRole, type TaskOrigin } from "../../../proto/generated.ts";
 import { STORABLE } from "../../../proto/storable.ts";
@@ -20,9 +19,12 @@ const member = (id: number, nodeId: string) => ({
   reachable: true,
 });
 
-/** The leader m1, and m2, which can store what `storable` says. */
-async function openGroup(storable: string) {
-  const leader = new Store({ clock: systemClock, random: new SeededRandom("leader") });
+/**
+ * The leader m1, and m2, which can store what `storable` says. With the empty `baseline`, released fields stand in for those that
+ * a later release adds.
+ */
+async function openGroup(storable: string, baseline: ReadonlySet<string> = new Set()) {
+  const leader = new Store({ clock: systemClock, random: new SeededRandom("leader"), baseline });
   const follower = new Store({ clock: systemClock, random: new SeededRandom("follower") });
   const raft = new LocalRaft(leader, follower);
   leader.attach(raft);
@@ -52,6 +54,16 @@ describe("fields that an older manager cannot store", () => {
   it("do not exist while all managers have the same version", async () => {
     const { leader } = await openGroup(STORABLE);
     assert.equal(leader.heldBack.size, 0);
+    await leader.update((tx) => tx.create("service", withOwnSocket), undefined, true);
+    assert.deepEqual(leader.view.service.get("s1")?.spec, withOwnSocket.spec);
+  });
+
+  it("never include a field of the baseline, whatever a stored description says", async () => {
+    const { leader } = await openGroup("", BASELINE_FIELDS);
+    assert.deepEqual(
+      [...BASELINE_FIELDS].filter((key) => leader.heldBack.has(key)),
+      [],
+    );
     await leader.update((tx) => tx.create("service", withOwnSocket), undefined, true);
     assert.deepEqual(leader.view.service.get("s1")?.spec, withOwnSocket.spec);
   });
@@ -87,7 +99,11 @@ describe("fields that an older manager cannot store", () => {
       leader.update((tx) => tx.create("service", withOwnSocket), undefined, true);
     await assert.rejects(create(), (error) => {
       assert.ok(isSwarmError(error, "failed-precondition"));
-      assert.match(error.message, /^ContainerSpec.ownEngineSocket cannot be stored yet: m2 would/);
+      assert.deepEqual(error.details, {
+        reason: "not-storable-yet",
+        field: "ContainerSpec.ownEngineSocket",
+        managers: "m2",
+      });
       return true;
     });
     assert.equal(leader.view.service.size, 0);
@@ -104,12 +120,12 @@ describe("fields that an older manager cannot store", () => {
     assert.deepEqual(leader.heldBack.get("Task.23"), ["m2"]);
   });
 
-  it("are all written inside a field that is in use, with the progress that it needs", async () => {
+  it("are all written inside a field that is in use", async () => {
     const { leader, says } = await openGroup(STORABLE);
     const task = make("TaskSpec", { preStart: [make("ExtraContainer", { name: "a" })] });
     await leader.update((tx) => tx.create("service", aService("s1", { spec: { task } })));
     await says("");
-    const keys = ["ExtraContainer.1", "Service.560", "PreStartStatus.1", "Task.23"];
+    const keys = ["ExtraContainer.1", "Task.23"];
     assert.deepEqual(
       keys.filter((key) => leader.heldBack.has(key)),
       ["Task.23"],
@@ -126,20 +142,6 @@ describe("fields that an older manager cannot store", () => {
     assert.equal(leader.view.volumeCopy.get("b")?.name, "data");
   });
 
-  it("are omitted from a user's request if they are the managers' own bookkeeping", async () => {
-    const { leader } = await openGroup(STORABLE);
-    const tx = new Transaction(leader.view);
-    const revisions = [make("ServiceRevision", { number: 1 })];
-    tx.create("service", { ...aService("s1"), revisions, traceparent: "00-1-2-01" });
-    const proposal = { changes: tx.changes, leaderTerm: 1, timeMs: 1, askedBy: null, team: "" };
-    const whole = toTransaction(proposal, leader.view);
-    const missing = new Map(["Service.20", "Service.22"].map((key) => [key, ["m2"]] as const));
-    const [change] = storablePart(whole, missing, leader.view, true).changes;
-    assert(change?.object?.object === "service");
-    assert.equal(change.object.service.revisions, undefined);
-    assert.equal(change.object.service.traceparent, undefined);
-  });
-
   it("may be a whole kind of object", async () => {
     const { leader } = await openGroup("");
     const write = (isAsked: boolean) =>
@@ -151,7 +153,9 @@ describe("fields that an older manager cannot store", () => {
         undefined,
         isAsked,
       );
-    await assert.rejects(write(true), /^SwarmError: a join token cannot be stored yet: m2 would/);
+    await assert.rejects(write(true), {
+      details: { reason: "not-storable-yet", field: "StoreObject.joinToken", managers: "m2" },
+    });
     assert.equal(leader.view.config.size, 0);
     await write(false);
     assert.deepEqual([leader.view.joinToken.size, leader.view.config.size], [0, 1]);

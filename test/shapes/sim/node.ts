@@ -2,7 +2,6 @@
 import { abortable, linked } from "../../../lib/abort.ts";
 import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import type { SeededRandom } from "../../../lib/random.ts";
-import { NODE_FEATURES } from "../../../model/node-features.ts";
 import { isLocalMount } from "../../../model/data/task-storage.ts";
 import { replicaKey, replicaOfTask } from "../../../model/data/volume-copies.ts";
 import { taskMounts } from "../../../model/workload.ts";
@@ -78,7 +77,6 @@ export class SimNode implements ClusterNode {
       managers: [MANAGER],
       description: {
         hostname,
-        features: NODE_FEATURES,
         storable: STORABLE,
       },
     };

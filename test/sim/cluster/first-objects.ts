@@ -44,8 +44,6 @@ export interface FirstNodes {
   readonly workers: readonly string[];
   /** Nodes that run no tasks and may be promoted to managers. */
   readonly recruits: readonly string[];
-  /** The manager with an older version; undefined = there is none. */
-  readonly older: string | undefined;
 }
 
 /** The address pools from which a cluster takes its subnets. */
@@ -56,7 +54,7 @@ export const ANY_POOL: Pool = { defaultAddressPool: [], subnetSize: 0 };
 
 /** The initial state of a run. */
 export function firstObjects(
-  { managers, workers, recruits, older }: FirstNodes,
+  { managers, workers, recruits }: FirstNodes,
   pool: Pool,
   volumePolicy: VolumePolicy,
   random: SeededRandom,
@@ -81,12 +79,12 @@ export function firstObjects(
   const nodes = [
     ...others.map((id) => ({
       ...nodeObject(id, NodeRole.MANAGER),
-      description: make("NodeDescription", { storable: id === older ? "" : STORABLE }),
+      description: make("NodeDescription", { storable: STORABLE }),
     })),
     ...recruits.map((id) => nodeObject(id, NodeRole.WORKER)),
     ...workers.map((id, i) => nodeObject(id, NodeRole.WORKER, { zone: i % 2 === 0 ? "a" : "b" })),
   ];
-  // Managers run no agent here. Without a description, the first one would count as older whenever another leads.
+  // Managers run no agent here.
   const description = make("NodeDescription", { storable: STORABLE });
   const described = objects.map((one) =>
     one.kind === "node" ? { ...one, object: { ...one.object, description } } : one,

@@ -1,4 +1,5 @@
 import { isSwarmError } from "../../../lib/errors.ts";
+import { ownCapabilities } from "../../../model/capability.ts";
 import type { SeededRandom } from "../../../lib/random.ts";
 import { Scope } from "../../../lib/scope.ts";
 import { make } from "../../../proto/codec.ts";
@@ -259,7 +260,7 @@ class AgentLife implements Process {
         resources: this.#worker.programs.resources,
         engine: make("EngineDescription", { engineVersion: "1" }),
         runtimes: ["docker"],
-        features: ["extra-containers", "own-exits"],
+        ...ownCapabilities(),
         networking: this.#worker.networking,
         departure: this.announcement.departure,
         ...this.#worker.description,

@@ -36,7 +36,7 @@ const FIRST_SEEDS: Readonly<Record<string, number>> = {
 };
 
 /** With one manager, a run takes a fraction of the time, and no election interrupts the controllers. */
-const ALONE = { managers: 1, recruits: 0, older: false } as const;
+const ALONE = { managers: 1, recruits: 0 } as const;
 const CALM = { ...ALONE, gapMs: 20_000 } as const;
 
 /** Additions to the plans of the manager's mutants that one usual run in a hundred detects. */

@@ -60,12 +60,12 @@ export const MANAGER_MUTANTS: readonly Mutant[] = [
     ],
     [
       "orchestrator/service-controller.ts",
-      "      const ctx = contextOf(service, view, time.nowMs, this.#timeline, canPrepare);\n",
+      "      const ctx = contextOf(service, view, time.nowMs, this.#timeline);\n",
       "      const known = this.#begun.has(id) || !service.updateStatus;\n" +
         "      this.#begun.add(id);\n" +
         "      const startedAtMs = known ? service.updateStatus?.startedAtMs ?? 0 : 0;\n" +
         "      const updateStatus = service.updateStatus && { ...service.updateStatus, startedAtMs };\n" +
-        "      const ctx = contextOf({ ...service, updateStatus }, view, time.nowMs, this.#timeline, canPrepare);\n",
+        "      const ctx = contextOf({ ...service, updateStatus }, view, time.nowMs, this.#timeline);\n",
     ],
   ),
   managerMutant(

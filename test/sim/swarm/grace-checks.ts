@@ -71,7 +71,7 @@ export class GraceChecks {
     const node = view.node.get(task.nodeId);
     const service = view.service.get(task.serviceId);
     const since = this.#awaySince.get(task.nodeId);
-    // Without an absence, an older manager could not store what the leader has counted.
+    // Without an absence, the node was evicted or has left.
     if (!service || !node?.status?.absence || since === undefined) return;
     if (this.#nowMs() - (service.meta?.updatedAtMs ?? 0) < DECISION_AGE_MS) return;
     const graceMs = graceOf(task, service, node);

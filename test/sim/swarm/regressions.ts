@@ -112,6 +112,6 @@ export const SWARM_REGRESSIONS: readonly SwarmRegression[] = [
   {
     seed: "release-19",
     about: "a paused start-first rollback kept a prepared successor that could never start",
-    plan: { managers: 1, recruits: 0, older: false, gapMs: 20_000 },
+    plan: { managers: 1, recruits: 0, gapMs: 20_000 },
   },
 ];

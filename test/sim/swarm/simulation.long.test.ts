@@ -41,7 +41,6 @@ describe("a simulated swarm", () => {
           faultMs: 200_000,
           thinkMs: 4_000,
           loss: false,
-          older: false,
           removals: false,
         };
         const result = await simulateSwarm({ seed, plan, faults: script(seconds) });

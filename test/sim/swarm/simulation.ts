@@ -1,8 +1,6 @@
-import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { SeededRandom } from "../../../lib/random.ts";
 import { make } from "../../../proto/codec.ts";
-import { NodeRole, VolumePolicy, type NodeNetworking } from "../../../proto/generated.ts";
-import { STORABLE } from "../../../proto/storable.ts";
+import { VolumePolicy, type NodeNetworking } from "../../../proto/generated.ts";
 import { isRollback, updateOptions } from "../../../model/update-options.ts";
 import { configOf } from "../../../raft/core/config.ts";
 import { failureLog } from "../failure-log.ts";
@@ -157,7 +155,7 @@ class SwarmSimulation {
       wire: this.#wire,
       log,
       bootstrap: firstObjects(
-        { managers, workers, recruits, older: this.#plan.older ? managers.at(-1) : undefined },
+        { managers, workers, recruits },
         this.#plan.networks ? SMALL_POOL : ANY_POOL,
         // The checks expect every replica to run again, also if its node stays away. The shapes cover waiting for data.
         VolumePolicy.START_EMPTY,
@@ -299,32 +297,7 @@ class SwarmSimulation {
     if (this.#plan.releases) this.#run.guard(this.#releaser.run());
     if (this.#plan.outside) this.#run.guard(this.#outside.run());
     if (this.#plan.removals) this.#run.guard(this.#remover.run());
-    if (this.#plan.older)
-      scheduler.after(this.#plan.faultMs * 500, ["fault", "upgrade"], () =>
-        this.#run.guard(this.#upgrade()),
-      );
     scheduler.after(this.#plan.faultMs * 1000, ["fault", "heal"], () => this.#heal());
-  }
-
-  /** Upgrades the older manager as soon as there is a leader that can record it. */
-  async #upgrade(): Promise<void> {
-    const leader = this.#managers().find(({ isLeading }) => isLeading);
-    try {
-      if (!leader) throw new SwarmError("no-leader", "nobody leads");
-      await leader.store.update((tx) => {
-        for (const node of tx.view.node.all())
-          if (node.description?.storable === "" && node.role === NodeRole.MANAGER)
-            tx.update("node", {
-              ...node,
-              description: { ...node.description, storable: STORABLE },
-            });
-      });
-    } catch (error) {
-      if (!isSwarmError(error)) throw error;
-      this.#run.scheduler.after(LOOK_US, ["fault", "upgrade"], () =>
-        this.#run.guard(this.#upgrade()),
-      );
-    }
   }
 
   #heal(): void {

@@ -9,9 +9,7 @@ import {
 import { CHANGES_PER_UPDATE_MAX } from "../../../../manager/dispatcher/networks/overlay-book.ts";
 import { Sessions, type Session } from "../../../../manager/dispatcher/sessions.ts";
 import { Store } from "../../../../manager/store/store.ts";
-import { NODE_FEATURES } from "../../../../model/node-features.ts";
 import type { Call } from "../../../../proto/call.ts";
-import { make } from "../../../../proto/codec.ts";
 import {
   NodeState,
   type FollowNetworksRequest,
@@ -21,7 +19,6 @@ import {
 import { MapParts } from "../../../../worker/network/follow-maps.ts";
 import { Overlays } from "../../../../worker/network/overlays.ts";
 import { LocalRaft } from "../../../fakes/local-raft.ts";
-import { aService } from "../../../fakes/objects.ts";
 import { anOverlay, anOverlayNode, anOverlayTask, on } from "../../../fakes/overlays.ts";
 import { settle, SimClock } from "../../../fakes/sim-clock.ts";
 
@@ -145,28 +142,6 @@ describe("network maps of a leader", () => {
     n2.catchUp();
     await stage.clock.advance(10);
     assert.deepEqual(asked.answer, { behind: [] });
-    await stage.close();
-  });
-
-  it("hide address-restricted ports from older nodes", async () => {
-    const stage = await Stage.open([], 0);
-    const ports = [
-      make("PortConfig", { targetPort: 80, publishedPort: 80 }),
-      make("PortConfig", { targetPort: 81, publishedPort: 81, hostAddresses: ["lo"] }),
-    ];
-    const description = make("NodeDescription", { features: NODE_FEATURES });
-    await stage.store.update((tx) => {
-      tx.create("network", anOverlay("ingress", 2, { ingress: true }));
-      tx.create("node", anOverlayNode("new", [on("ingress", "10.2.0.2")], { description }));
-      tx.create("node", anOverlayNode("old", [on("ingress", "10.2.0.3")]));
-      tx.create("service", { ...aService("web"), endpoint: make("Endpoint", { ports }) });
-    });
-    const agents = [stage.connect("new"), stage.connect("old")];
-    await stage.clock.advance(100);
-    const told = agents.map(
-      ({ overlays }) => overlays.maps.get("ingress")?.services.get("web")?.ports,
-    );
-    assert.deepEqual(told, [ports, ports.slice(0, 1)]);
     await stage.close();
   });
 

@@ -30,5 +30,4 @@ export const noVolumes = (service: Service) => ({
   formerWriters: () => [],
   handoverHold: () => undefined,
   hasUnconfirmed: () => false,
-  canPrepareFirst: true,
 });
