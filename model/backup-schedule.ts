@@ -23,7 +23,7 @@ export function swarmScheduleSetAtMs(spec: ClusterSpec, stored: Cluster, nowMs: 
   return isKept ? stored.backupScheduleSetAtMs : nowMs;
 }
 
-/** 0 if the last backup is all that is known. Versions before 0.6.0 stored no time, so their last update stands in. */
+/** Without a stored time, the schedule counts from the last backup, which 0 stands for, or else from the last update. */
 export function scheduleSetAtMs({ backupScheduleSetAtMs, backupStatus, meta }: Service): number {
   return backupScheduleSetAtMs || (backupStatus ? 0 : (meta?.updatedAtMs ?? 0));
 }

@@ -268,7 +268,7 @@ function skewMs({ Report: one }: Manager, { Report: other }: Manager): number {
 
 /**
  * Checks that the managers' clocks agree. It names only managers that cannot report clock skew as a condition (which
- * compares all nodes): when there is no leader, or the version of either is too old.
+ * compares all nodes): when there is no leader.
  */
 export const clocks: Check = (facts) => {
   const { managers = [], nodes = [] } = facts;

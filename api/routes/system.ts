@@ -43,9 +43,7 @@ function upgradeWarnings(nodes: readonly Node[], ownId: string): readonly string
     ({ id, description }) =>
       id !== ownId && description && unstorable(description.storable).length > 0,
   );
-  // An older leader does not know the versions of the other managers.
-  const leader = older.find(({ managerStatus }) => managerStatus?.leader);
-  const named = (leader ? [leader] : older).map((node) => node.description?.hostname || node.id);
+  const named = older.map((node) => node.description?.hostname || node.id);
   if (named.length === 0) return [];
   return [
     `WARNING: an older version of swarmd runs on ${named.toSorted().join(", ")}: new features wait until all managers are upgraded.`,

@@ -16,7 +16,6 @@ import { engineNodes } from "./list-images.ts";
 import type { Client } from "../node-work/client.ts";
 import { hostnameOf, type WithNodes } from "../node-work/node-calls.ts";
 
-/** A node before 0.6.0 does not say which builder it has. */
 function builderRank(node: Node): number {
   const builder = builderOf(node);
   return Number(builder === "buildkit") - Number(builder === "legacy-builder");

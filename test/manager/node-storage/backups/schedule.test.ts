@@ -105,7 +105,7 @@ describe("the backup schedule of a service", () => {
     assert.deepEqual([isDueAt(5, 12), isDueAt(6, 3)], [false, true]);
   });
 
-  it("counts from the last update if 0.5.0 has set it, or from the last backup", async () => {
+  it("counts from the last update if it has no stored time, or from the last backup", async () => {
     goTo(5, 12);
     await store({ backupScheduleSetAtMs: 0 });
     assert.deepEqual([isDueAt(5, 12), isDueAt(6, 3)], [false, true]);
