@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import fs from "node:fs";
 import { until } from "../system/cluster.ts";
 import { LAST_RELEASE, REFUSED_RELEASE, useRelease } from "../system/releases.ts";
-import { THIS_BUILD, type Run } from "../system/swarm-process.ts";
+import { THIS_BUILD, type Run, type SwarmProcess } from "../system/swarm-process.ts";
 import { buildIn, useMixedSwarm } from "./upgrade/mixed-swarm.ts";
 import { useProjects } from "./upgrade/projects.ts";
 import { useServices } from "./upgrade/services.ts";
@@ -169,5 +169,70 @@ describe(`a swarm of ${REFUSED_RELEASE} whose manager skips ${LAST_RELEASE}`, fu
     await mixed.replace("w1", buildIn(last));
     await cluster.running("web", 1);
     assert.deepEqual(await cluster.processCount(1), programs);
+  });
+});
+
+describe(`managers of ${REFUSED_RELEASE} beside one that skips ${LAST_RELEASE}`, function () {
+  this.timeout(TEST_LIMIT_MS);
+  const last = useRelease();
+  const mixed = useMixedSwarm(MANAGERS, useRelease(REFUSED_RELEASE));
+  const { cluster } = mixed;
+  let upgraded: SwarmProcess;
+  let older: readonly SwarmProcess[];
+
+  interface Listed {
+    readonly Status: { readonly State: string };
+    readonly ManagerStatus?: { readonly Leader?: boolean; readonly Reachability: string };
+  }
+  const nodes = (): Promise<readonly Listed[]> => upgraded.get<readonly Listed[]>("/nodes");
+
+  it("get no changes from it while one of them leads", async () => {
+    const leader = await cluster.leader();
+    upgraded = cluster.nodes.find((node) => node !== leader)!;
+    older = [leader, ...cluster.nodes.filter((node) => node !== leader && node !== upgraded)];
+    await mixed.upgrade(upgraded.name);
+    const { code, err } = await mixed.attempt("new", upgraded.name, "network create early");
+    assert.deepEqual([code, err.includes(`${LAST_RELEASE} first`)], [1, true], err);
+  });
+
+  it("leave the Raft group when it leads", async () => {
+    const [leader, follower] = older as [SwarmProcess, SwarmProcess];
+    // The follower's log falls behind, so only the upgraded manager can be elected.
+    await follower.stop("SIGTERM");
+    await mixed.index(leader);
+    await leader.stop("SIGKILL");
+    follower.start();
+    await until("it leads", async () => {
+      const own = await upgraded.get<Listed>(`/nodes/${upgraded.name}`);
+      return own.ManagerStatus?.Leader || undefined;
+    });
+    leader.start();
+    await until("it is the only member, and the doctor names the others", async () => {
+      assert.equal((await nodes()).filter(({ ManagerStatus }) => ManagerStatus).length, 1);
+      const { Findings } = await upgraded.get<{ Findings: { Code: string }[] }>("/skep/v1/health");
+      assert.equal(Findings.filter(({ Code }) => Code === "node-unsupported").length, 2);
+      return true;
+    });
+  });
+
+  it(`join again with ${LAST_RELEASE}, and have what was written meanwhile`, async () => {
+    await upgraded.post("/configs/create", { Name: "meanwhile", Data: "aGk=" });
+    for (const node of older) {
+      await node.stop("SIGTERM");
+      node.build = buildIn(last);
+      node.start();
+    }
+    await until("all are managers", async () => {
+      const states = (await nodes()).map((one) => [
+        one.Status.State,
+        one.ManagerStatus?.Reachability,
+      ]);
+      assert.deepEqual(
+        states,
+        MANAGERS.map(() => ["ready", "reachable"]),
+      );
+      for (const node of older) await node.get("/configs/meanwhile");
+      return true;
+    });
   });
 });
