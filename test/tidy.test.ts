@@ -78,6 +78,7 @@ const MESSAGE_READERS = [
   "cli/stack/data-directories.ts isDenied",
   "client/hosts/package.ts dpkgLockHolder",
   "client/transport/errors.ts detailsInText",
+  "contract/baseline.ts isUnsupportedStatus",
   "contract/registry-login.ts loginAdvice",
   "programs/restic.ts Restic",
   "proto/rpc-error.ts bindErrno",

@@ -45,10 +45,8 @@ describe("a planner that stops a running task", () => {
     const ended = { ...task!, desiredState: TaskState.SHUTDOWN };
     assert.throws(() => new Draft().replace(slot(), task!, ended), /only `end` stops a task/);
     // A restored state ends tasks that did not run in it, or whose machine it replaces.
-    // A node too old for a task is sent that state, but the store keeps its own.
     assert.deepEqual(filesWith(/desiredState: TaskState\.(?:SHUTDOWN|REMOVE)/), [
       "backup/restored-state.ts",
-      "dispatcher/older-nodes.ts",
     ]);
   });
 
