@@ -132,7 +132,10 @@ function unexpected({ method, path }: Call): SwarmError {
 }
 
 /** Sends calls to `target`. `signal` aborts them, and their streams too. */
-export function streamsOf(target: Target, signal: AbortSignal): ApiStreams {
+export function streamsOf(
+  target: Target,
+  signal: AbortSignal,
+): ApiStreams & { readonly release: ReleaseCheck } {
   const release = new ReleaseCheck(
     target.endpoint.url,
     async () =>
@@ -161,6 +164,7 @@ export function streamsOf(target: Target, signal: AbortSignal): ApiStreams {
     throw unexpected(call);
   };
   return {
+    release,
     stream,
     upgrade: async (call) => {
       const answer = await checked(call, true);

@@ -72,13 +72,18 @@ function failingOver(endpoint: Endpoint, find: () => Promise<Api>): Api {
 /** A client that sends its requests to `target`. `signal` aborts them. */
 export function apiOver(target: Target, signal: AbortSignal): Api {
   const { endpoint } = target;
-  const { stream, upgrade } = streamsOf(target, signal);
+  const { stream, upgrade, release } = streamsOf(target, signal);
   return {
     endpoint,
     ping: async () => {
       await read(await stream({ method: "GET", path: "/_ping" }));
     },
-    request: async <T>(call: Call) => toJson(await read(await stream(call)), call) as T,
+    request: async <T>(call: Call) => {
+      const text = await read(await stream(call));
+      // A change has taken effect by now, so it must not be reported as refused.
+      if (call.method === "GET") await release.check(call.path);
+      return toJson(text, call) as T;
+    },
     stream,
     upgrade,
   };

@@ -87,9 +87,9 @@ describe("a client, on a swarmd from before the baseline", () => {
     return openApi(parseEndpoint(`tcp://127.0.0.1:${port}`), new AbortController().signal);
   }
 
-  it("sends nothing after the first reply, except to ask what runs there", async () => {
+  it("uses no answer and sends nothing more, except to ask what runs there", async () => {
     const api = await connect("0.5.0");
-    await send(api, "GET /nodes");
+    await assert.rejects(send(api, "GET /nodes"), REFUSED);
     await assert.rejects(send(api, "DELETE /services/:id", { id: "web" }), REFUSED);
     await api.ping();
     assert.deepEqual(paths, ["/nodes", "/version", "/_ping"]);

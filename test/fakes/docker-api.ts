@@ -239,6 +239,7 @@ function send(response: ServerResponse, request: Received, reply: Reply): void {
     "Content-Type": reply.raw ? "text/plain" : "application/json",
     "Api-Version": FAKE_VERSION,
     Ostype: "linux",
+    "Skep-Baseline": "0.6.0",
     "Content-Length": Buffer.byteLength(body),
   });
   response.end(request.method === "HEAD" ? undefined : body);
