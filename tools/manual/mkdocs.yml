@@ -90,7 +90,6 @@ nav:
       - docs/dashboard-reference.md
       - docs/failures.md
       - docs/conditions.md
-      - docs/mixed-versions.md
       - docs/sizing.md
       - docs/security.md
       - docs/benchmarks.md
