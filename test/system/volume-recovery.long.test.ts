@@ -8,7 +8,7 @@ import { skipWhere } from "../skip-where.ts";
 import { until, useCluster } from "./cluster.ts";
 
 const SCHEDULE = ["--label", "skep.backup.schedule=* * * * *"];
-const STICKY = ["--label", "skep.volume=sticky"];
+const START_EMPTY = ["--label", "skep.volume=start-empty"];
 
 describe("the volumes of a lost node", function () {
   this.timeout(240_000);
@@ -37,12 +37,12 @@ describe("the volumes of a lost node", function () {
     fs.mkdirSync(mountPoint());
     cluster.withRealTimeouts();
     await cluster.form(1, 1);
-    await create("bare", "bare", ...STICKY);
-    await create("sidecar", "db", ...STICKY);
+    await create("bare", "bare");
+    await create("sidecar", "db");
     const command = ["--label", `skep.backup.command=touch ${mountPoint()}/dump`];
-    await create("db", "db", ...STICKY, ...SCHEDULE, ...command);
+    await create("db", "db", ...SCHEDULE, ...command);
     await create("patient", "patient", "--replace-after", "1h", ...SCHEDULE);
-    await create("hasty", "hasty", "--replace-after", "3s", ...SCHEDULE);
+    await create("hasty", "hasty", "--replace-after", "3s", ...START_EMPTY, ...SCHEDULE);
     await create("stopped", "stopped", ...SCHEDULE);
     await done("service scale --detach stopped=0");
     await cluster.join(await cluster.add("w2"), "Worker");
