@@ -8,10 +8,9 @@ import {
 } from "../../client/views/swarm.ts";
 import {
   dataNodeOf,
-  hasWaitPolicy,
   localDirectories,
   localVolumes,
-  STICKY,
+  staysWithData,
 } from "../../client/views/volumes.ts";
 import type { FindingCode } from "../../contract/api/finding-codes.ts";
 import type { Service } from "../../contract/api/service-types.ts";
@@ -86,9 +85,7 @@ export function causesAmong(
   /** Whether the node's advice is not enough for the service's data: it may start without it, or cannot go elsewhere with it. */
   function needsOwnAdvice({ Spec }: Service): boolean {
     if (localVolumes(Spec).length + localDirectories(Spec).length === 0) return false;
-    const waits =
-      Spec.Labels?.[STICKY.key] === STICKY.value ||
-      hasWaitPolicy(Spec, facts.swarm.Cluster?.Spec.Labels);
+    const waits = staysWithData(Spec, facts.swarm.Cluster?.Spec.Labels);
     return !waits || Boolean(Spec.TaskTemplate.Placement?.Constraints?.length);
   }
 

@@ -19,7 +19,12 @@ import { SLOTS_SHOWN_MAX } from "../../contract/api/extensions.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import type { Task } from "../../contract/api/types.ts";
-import { dataNodeOf, localDirectories, localVolumes } from "../../client/views/volumes.ts";
+import {
+  dataNodeOf,
+  localDirectories,
+  localVolumes,
+  staysWithData,
+} from "../../client/views/volumes.ts";
 import { DETACHED_LABEL, FILES_OF_LABEL, WAITS_FOR_LABEL } from "../../contract/api/labels.ts";
 import { emptyStartAdvice, recoveryAdvice, type LostData } from "../../contract/lost-data.ts";
 import { shellWord } from "../../lib/words.ts";
@@ -56,6 +61,8 @@ interface Examined {
   readonly names: ReadonlySet<string>;
   /** The names of those that another one depends on. */
   readonly needed: ReadonlySet<string>;
+  /** Whether its replicas wait for a node that is down, if it has their data. */
+  readonly waitsForData: boolean;
   readonly now: number;
 }
 
@@ -235,10 +242,10 @@ function stranded(examined: Examined): Found | undefined {
     const Evidence = "it is replaced when its grace period is over";
     return { ...found, Evidence, Next: `to replace it now: swarm node evict ${shellWord(node)}` };
   }
-  const Evidence =
-    data.volumes.length > 0
-      ? "its volumes are there. Unless it is set to wait for them, it starts elsewhere with empty ones when its grace period is over"
-      : "its directories are there. Unless it is set to wait for them, it starts elsewhere without their data when its grace period is over";
+  const names = [...data.volumes, ...data.directories].join(", ");
+  const Evidence = examined.waitsForData
+    ? `it waits for that node, which has its data in ${names}`
+    : `when its grace period is over, it starts elsewhere without its data in ${names}`;
   return { ...found, Evidence, Next: afterDown(examined, data) };
 }
 
@@ -406,6 +413,7 @@ export const services: Check = (facts) => {
       names,
       needed,
       stopped,
+      waitsForData: staysWithData(service.Spec, facts.swarm.Cluster?.Spec.Labels),
       now,
     });
   });

@@ -105,7 +105,7 @@ function adviceFor({ managers, objects }: BackupSummary, addr: string, graceNs: 
     ? "The swarm's nodes find it at the address of an earlier manager, and their tasks keep running.\n"
     : `The swarm's nodes look for their managers at ${managers.join(", ")}. Run this on each of ` +
       `its workers, whose tasks keep running:\n\n    swarm rejoin ${addr}\n\n`;
-  const grace = `What runs on nodes that have not come back after ${formatDuration(graceNs)} is started elsewhere.\n`;
+  const grace = `What runs on nodes that have not come back after ${formatDuration(graceNs)} is started elsewhere, unless it waits for its data.\n`;
   if (managers.length <= 1) return known + grace;
   return `${known}${grace}The other earlier managers are no longer members: each has to leave the swarm and join it again.\n`;
 }

@@ -43,6 +43,11 @@ export function hasWaitPolicy(spec: ServiceSpec, swarmLabels: Labels): boolean {
   return waitsForVolumes(swarmLabels) && spec.Labels?.[STICKY.key] !== START_EMPTY;
 }
 
+/** Whether the service's replicas wait for a node that is down, if it has their data. */
+export function staysWithData(spec: ServiceSpec, swarmLabels: Labels): boolean {
+  return spec.Labels?.[STICKY.key] === STICKY.value || hasWaitPolicy(spec, swarmLabels);
+}
+
 /** Whether the replicas of the service may each have their own copy of a volume with one name. */
 export function hasSeveralCopies(spec: ServiceSpec): boolean {
   const { Mode, Labels } = spec;

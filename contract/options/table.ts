@@ -574,7 +574,7 @@ export const SWARM_OPTIONS: OptionTable = {
     field: "graces.reboot",
     type: values.GRACE,
     flag: "reboot-grace",
-    help: 'How long tasks with data on a machine wait for it after its shutdown, or "never" (default 5m)',
+    help: 'How long tasks with data on a machine wait for it after its shutdown if they may start without that data, or "never" (default 5m)',
   },
   "skep.volume-policy": {
     field: "volumePolicy",

@@ -299,7 +299,7 @@ describe("the checks of services", () => {
     const services = [service("web", { Spec: { ...Spec, TaskTemplate } })];
     const found = told({ services, nodes: [node("n1", "down")], tasks: [task("running", MINUTE)] });
     const [, evidence, next] = found.find(([cause]) => cause?.startsWith("web.1 is on")) ?? [];
-    assert.match(evidence ?? "", /^its volumes are there\. Unless it is set to wait/);
+    assert.match(evidence ?? "", /^it waits .* data$/);
     assert.match(next ?? "", /swarm backup recover n1$/);
   });
 
