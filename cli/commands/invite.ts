@@ -113,7 +113,7 @@ function deployCommand({ facts, request: { project, isProgram }, plan }: Invite)
     (one) => stackOf(one) === project && one.Spec.Labels?.[COMPOSE_LABEL] === "true",
   );
   if (!isCompose) return `swarm apply${isProgram ? " --yes" : ""} -f FILE ${name}`;
-  return `swarm up${isProgram ? " --build --yes" : ""} -p ${name}`;
+  return `swarm up${isProgram ? " --build --wait --yes" : ""} -p ${name}`;
 }
 
 async function grant(invite: Invite, { out, err, clock }: Context): Promise<void> {

@@ -9,11 +9,12 @@ import { Verdicts } from "../../client/stack/verdicts.ts";
 import { readSnapshots } from "../../client/stack/watch.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Task } from "../../contract/api/types.ts";
-import { failedPrecondition } from "../../lib/errors.ts";
+import { failedPrecondition, isSwarmError } from "../../lib/errors.ts";
 import { Scope } from "../../lib/scope.ts";
 import type { Context } from "../context.ts";
 import { QuietExit } from "../exit.ts";
 import { boolFlag, listFlag, textFlag } from "../flags/option.ts";
+import { printable } from "../render/printable.ts";
 import { workOf } from "../work.ts";
 import { tasksOfAll } from "./containers.ts";
 import { printProjectLogs, type ProjectLogOptions } from "./logs.ts";
@@ -50,7 +51,9 @@ export function attachFlags(): readonly Option[] {
     boolFlag("timestamps", "Show timestamps in the logs"),
   ];
   return [
-    ...exclusive.map((option) => option.conflicts(["detach", "wait", "plan", "dryRun"])),
+    ...exclusive.map((option) =>
+      option.conflicts(["detach", "wait", "skipsWait", "plan", "dryRun"]),
+    ),
     boolFlag("no-color", "Do not colour the logs"),
     boolFlag("no-log-prefix", "Do not print the containers' names in the logs"),
   ];
@@ -58,12 +61,6 @@ export function attachFlags(): readonly Option[] {
 
 export function isAborting(flags: AttachFlags): boolean {
   return Boolean(flags.abortOnContainerExit || flags.abortOnContainerFailure || flags.exitCodeFrom);
-}
-
-/** Whether a flag asks for logs. */
-export function wantsLogs(flags: AttachFlags): boolean {
-  const { attach, attachDependencies, unattached, timestamps } = flags;
-  return isAborting(flags) || Boolean(attach ?? attachDependencies ?? unattached ?? timestamps);
 }
 
 /** Begins before the deployment, so that it knows what had ended earlier. */
@@ -124,7 +121,12 @@ export class Attachment {
       this.#shown,
       { ...this.#logs, follow, earlier: this.#earlier },
       this.#context,
-    );
+    ).catch((error: unknown) => {
+      // The status is that of the deployment, which has succeeded. A quiet exit has said which lines are missing.
+      if (error instanceof QuietExit) return;
+      if (signal.aborted || !isSwarmError(error)) throw error;
+      err.write(`Warning: the logs cannot be shown: ${printable(error.message)}\n`);
+    });
     if (signal.aborted) err.write('\nThe services keep running. "swarm stop" stops them.\n');
   }
 

@@ -57,7 +57,7 @@ export async function deployProject(
   await applyStack(
     api,
     stack,
-    { sparesInactive: true, ...deployment, isInProject, startedAtMs, compose: true },
+    { ...deployment, sparesInactive: true, isInProject, startedAtMs, compose: true },
     context,
   );
   return stack;

@@ -254,7 +254,7 @@ secrets: { tls: { file: ./tls.pem } }`;
     for (const secret of ["file_tls", "file_tls.2"]) {
       const { chain, key } = await serverCertificate("file.example.net");
       const files = { "/srv/file/compose.yaml": compose, "/srv/file/tls.pem": chain + key };
-      await cli("up -d --resolve-image never -f /srv/file/compose.yaml", files);
+      await cli("up --no-wait --resolve-image never -f /srv/file/compose.yaml", files);
       const { Labels, TaskTemplate } = (await readService(swarm.admin, "file_web")).Spec;
       assert.deepEqual(
         [Labels!["skep.https.certificate"], TaskTemplate.ContainerSpec!.Secrets![0]!.SecretName],
@@ -274,7 +274,7 @@ secrets: { tls: { file: ./tls.pem } }`;
   it("are remembered by a stack that got them with --https", async () => {
     const files = { "/srv/app/compose.yaml": 'services: { web: { image: "web:1" } }' };
     const up = (flags = "") =>
-      cli(`up -d --resolve-image never -f /srv/app/compose.yaml${flags}`, files);
+      cli(`up --no-wait --resolve-image never -f /srv/app/compose.yaml${flags}`, files);
     const own = async () => (await urls(swarm.admin)).filter((url) => url.includes("app."));
     await up(" --https web=app.example.net:80 --https web=app.example.org:80");
     assert.match(await up(" --plan"), /Nothing would change/);

@@ -123,7 +123,7 @@ describe("the images of a project", function () {
     const connect: Context["connect"] = async (...given) =>
       withImages(await plain.connect(...given));
     const [first = "", ...rest] = splitWords(line);
-    const words = first === "up" ? ["up", "-d", "-f", file] : ["compose", "-f", file, first];
+    const words = first === "up" ? ["up", "--no-wait", "-f", file] : ["compose", "-f", file, first];
     assert.equal(
       (await runProgram([...words, ...rest], { ...plain, connect })).status,
       expected,

@@ -12,10 +12,10 @@ export async function openComposeRig() {
     compose,
     /** Writes the project's file, whose text goes on from its key `services`. */
     project: (services: string) => rig.write(rig.file, `services:\n${services}\n`),
-    /** Like `swarm up -d`, which does not wait, and asks no registry. */
+    /** Like `swarm up --no-wait`, which does not wait, and asks no registry. */
     deploy: (words = "", expected: Ending = 0, world: World = {}): Promise<string> =>
       rig.swarm(
-        `up -d --resolve-image never -f ${join(rig.root, rig.file)} ${words}`,
+        `up --no-wait --resolve-image never -f ${join(rig.root, rig.file)} ${words}`,
         expected,
         world,
       ),

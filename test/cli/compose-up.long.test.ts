@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { unavailable } from "../../lib/errors.ts";
 import { onAbort } from "../../lib/abort.ts";
 import { systemClock, type Clock } from "../../lib/clock.ts";
 import { make } from "../../proto/codec.ts";
@@ -144,7 +145,38 @@ describe("the flags of swarm compose up", function () {
     await up("-d tool");
     for (const flags of ["--no-recreate tool", "web", ""])
       assert.doesNotMatch(await up(`-d --remove-orphans ${flags}`), /not in the files/);
+    await rig.deploy("--remove-orphans");
+    await rig.deploy("--prune");
     assert.equal(await rig.names(), "db tool web");
+  });
+
+  it("waits and shows logs in its short form as it does in the long one", async () => {
+    const short = (flags: string, expected = 0): Promise<string> =>
+      rig.swarm(`up --pull never -f ${rig.root}/${rig.file} ${flags}`, expected, { clock: HASTY });
+    assert.match(await short(""), /web is here/);
+    rig.cluster.fate = () => ({ stuckAt: TaskState.ASSIGNED });
+    await short("--no-wait --scale web=2");
+    for (const flag of ["-d", "--wait=false"])
+      await short(`${flag} --wait-timeout 2 --scale web=2`, 1);
+  });
+
+  it("keeps the status of the deployment if the logs cannot be read", async () => {
+    rig.cluster.logs = {
+      subscribeLogs() {
+        throw unavailable("no logs today");
+      },
+    };
+    assert.match(await up(""), /no logs today/);
+  });
+
+  it("shows with --no-recreate --dry-run what it would scale and start", async () => {
+    await up("-d");
+    assert.match(await up("--no-recreate --scale web=1 --dry-run"), /Nothing would change/);
+    await rig.compose("stop db");
+    const plan = await up("--no-recreate --scale web=5 --dry-run");
+    assert.match(plan, /shop_web would be scaled to 5.*\n.*shop_db would be started/);
+    assert.doesNotMatch(plan, /Nothing would change/);
+    assert.equal(running(), "web");
   });
 
   it("says that a deployed service of another profile is in the files", async () => {

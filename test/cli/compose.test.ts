@@ -57,7 +57,7 @@ describe("swarm compose", function () {
   it("finds the file in a folder above", async () => {
     const files = { "a/compose.yaml": `services:\n${service("web")}` };
     const env = { SWARM_HOST: rig.cluster.server.addresses[0]! };
-    const line = ["up", "-d", "--resolve-image=never", "-p", "shop"];
+    const line = ["up", "--no-wait", "--resolve-image=never", "-p", "shop"];
     const run = await runSwarm([...line, "--project-directory", "a/b"], undefined, { env, files });
     assert.equal(run.status, 0, run.err);
     assert.equal(await rig.names(), "web");

@@ -127,7 +127,7 @@ describe("swarm invite", () => {
 
   it("makes a token for CI, and can be repeated", async () => {
     const first = await invite("ci --ci --project shop --ttl 48h --yes");
-    assertMentions(first, "in 2 days", "swarm up --build --yes -p shop");
+    assertMentions(first, "in 2 days", "swarm up --build --wait --yes -p shop");
     const second = await invite("ci --ci --project shop --yes");
     assert.match(second, /shop:\n +1\. create the token ci[^]*Earlier.*swarm token rm \w+/);
     for (const text of [first, second]) await rig.deploy("", 0, withToken(secretIn(text)));

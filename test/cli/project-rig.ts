@@ -45,7 +45,7 @@ export async function openProjectRig() {
     up(services: string, flags = "", expected: Ending = 0, world: World = {}): Promise<string> {
       write(rig.file, `services:\n${services}\n`);
       return swarm(
-        `up -d --resolve-image never -f ${join(root, rig.file)} ${flags}`,
+        `up --no-wait --resolve-image never -f ${join(root, rig.file)} ${flags}`,
         expected,
         world,
       );

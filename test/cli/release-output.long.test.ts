@@ -80,11 +80,11 @@ describe("the output of a release", function () {
   it("has a note only when that becomes true, or in a plan", async () => {
     const notes = (said: string) => said.match(/\S+ is (sent along|the volume)/g) ?? [];
     const first = ["./site.conf is sent along", "./data is the volume"];
-    assert.deepEqual(notes(await up(shop(1), "-d")), first);
-    assert.deepEqual(notes(await up(shop(2), "-d")), []);
+    assert.deepEqual(notes(await up(shop(1), "--no-wait")), first);
+    assert.deepEqual(notes(await up(shop(2), "--no-wait")), []);
     assert.deepEqual(notes(await up(shop(2), "--plan")), first);
-    await up(shop(2, ""), "-d");
-    assert.deepEqual(notes(await up(shop(2), "-d")), ["./site.conf is sent along"]);
+    await up(shop(2, ""), "--no-wait");
+    assert.deepEqual(notes(await up(shop(2), "--no-wait")), ["./site.conf is sent along"]);
   });
 });
 

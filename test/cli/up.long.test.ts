@@ -44,7 +44,7 @@ describe("swarm up", function () {
     assert.equal(status, 0, out + err);
     return out + err;
   }
-  const UP = "up -d --resolve-image never";
+  const UP = "up --no-wait --resolve-image never";
   const serviceOf = (id: string) => send(swarm.admin, "GET /services/:id", { id });
   const containerOf = async (id: string) => (await serviceOf(id)).Spec.TaskTemplate.ContainerSpec!;
 

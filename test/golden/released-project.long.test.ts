@@ -114,7 +114,7 @@ for (const release of ["0.5.0", "0.6.0"] as const)
       const spec = (): Promise<string> =>
         swarm("service inspect --format '{{json .Spec}}' wiki_db");
       const before = await spec();
-      await swarm(`up --detach --resolve-image never -f ${compose}`);
+      await swarm(`up --no-wait --resolve-image never -f ${compose}`);
       assert.equal(await spec(), before);
       await swarm("stack rollback wiki");
       assert.match(await spec(), /EDITION=first/);

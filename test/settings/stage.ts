@@ -29,6 +29,11 @@ const PAUSE_MS_MAX = 2_000;
 const CALLS_MAX = 80;
 const LAST_WORDS = /^Forwarding /;
 
+/** In the folder of the project, `web` would have two meanings. */
+const FILES_OUTSIDE = Object.fromEntries(
+  Object.entries(FILES).filter(([name]) => name !== "compose.yaml"),
+);
+
 function hastyClock(): Clock {
   let passedMs = 0;
   return {
@@ -96,8 +101,9 @@ class Stage {
       this.lines.push(`${stream}: ${text}`);
       if (LAST_WORDS.test(text)) setImmediate(() => this.#abort.abort());
     };
+    const isInProject = /^(up|compose|apply|stack) /.test(this.#line);
     const world = {
-      files: { ...FILES, ...files },
+      files: { ...(isInProject ? FILES : FILES_OUTSIDE), ...files },
       clock: this.#clock,
       signal: this.#abort.signal,
       answer: "sesame",

@@ -16,13 +16,7 @@ import {
   withScales,
   type Scale,
 } from "../../compose/adjustments.ts";
-import {
-  attachFlags,
-  Attachment,
-  isAborting,
-  wantsLogs,
-  type AttachFlags,
-} from "../../compose/attach.ts";
+import { attachFlags, Attachment, isAborting, type AttachFlags } from "../../compose/attach.ts";
 import { tasksOfAll } from "../../compose/containers.ts";
 import { deployProject } from "../../compose/deploy.ts";
 import {
@@ -54,6 +48,7 @@ interface Flags extends ApplyFlags, AttachFlags {
   readonly recreate: boolean;
   readonly removeOrphans?: boolean;
   readonly scale?: readonly Scale[];
+  readonly skipsWait?: boolean;
   readonly start?: boolean;
   readonly wait?: boolean;
 }
@@ -127,7 +122,8 @@ async function complete(
   const isDeployed = ([key]: Scale): boolean =>
     services.some((one) => one.key === key && one.deployed);
   const scale = flags.scale?.filter((one) => !isDeployed(one)) ?? [];
-  if (missing.length + scale.length > 0 || flags.prune || flags.plan) {
+  const deploys = missing.length + scale.length > 0 || flags.prune;
+  if (deploys) {
     const only = { ...scope, services: missing, idle: missing };
     await deploy(
       command,
@@ -136,12 +132,24 @@ async function complete(
       context,
     );
   }
-  if (flags.plan) return;
+  const rescaled = (flags.scale?.filter(isDeployed) ?? []).flatMap(([key, count]) =>
+    servicesNamed(project, [key]).map((one) => ({ ...one, count })),
+  );
+  if (flags.plan) {
+    const changes = [
+      ...rescaled
+        .filter(({ deployed, count }) => count !== deployed?.Spec.Mode?.Replicated?.Replicas)
+        .map(({ name, count }) => `Service ${name} would be scaled to ${count}.\n`),
+      ...deployedOf(flags.start === false ? [] : services)
+        .filter(({ Spec }) => isStopped(Spec))
+        .map(({ Spec }) => `Service ${Spec.Name} would be started.\n`),
+    ];
+    return context.out.write(changes.join("") || (deploys ? "" : "Nothing would change.\n"));
+  }
   if (flags.build && missing.length < services.length)
     context.err.write("Note: with --no-recreate, no image is built for the deployed services.\n");
-  for (const [key, count] of flags.scale?.filter(isDeployed) ?? [])
-    for (const { name } of servicesNamed(project, [key]))
-      await editService(project.api, name, (spec) => scaled(spec, count), context);
+  for (const { name, count } of rescaled)
+    await editService(project.api, name, (spec) => scaled(spec, count), context);
   if (flags.start === false) return;
   const now = await openProject(
     command,
@@ -167,18 +175,14 @@ async function bringUp(
   given: Flags,
   context: Context,
 ): Promise<void> {
-  const isLong = command.parent?.name() === "compose";
   const plan = given.plan || given.dryRun;
-  // `swarm up` has never shown logs, and its --detach has never waited.
-  const isForeground = !given.detach && !given.wait && !plan && given.start !== false;
-  const isAttached = isForeground && (isLong || wantsLogs(given));
-  const detach = isAborting(given) || (given.detach && !given.wait && !isLong);
+  const isAttached =
+    !given.detach && !given.wait && !given.skipsWait && !plan && given.start !== false;
+  // Compose's --detach only leaves out the logs. That of a deployment skips the wait.
+  const detach = isAborting(given) || given.skipsWait;
   const resolveImage = given.pull ? PULLS[given.pull] : given.resolveImage;
-  // A bare `swarm up --prune` has always removed the services of other profiles too.
-  const sparesInactive = isLong || keys.length > 0 || !given.recreate;
   const flags = {
     ...given,
-    sparesInactive,
     plan,
     detach,
     resolveImage,
@@ -239,6 +243,13 @@ function commonFlags(): readonly Option[] {
   ];
 }
 
+function noWaitFlag(): Option {
+  const flag = boolFlag("no-wait", "Exit immediately instead of waiting for the services to run");
+  // Commander would take it for the negation of --wait, so that --wait=false would skip the wait.
+  Object.assign(flag, { negate: false, attributeName: () => "skipsWait" });
+  return flag.conflicts(["wait", "waitTimeout"]);
+}
+
 export function addComposeUp(command: SwarmCommand, context: Context): void {
   command.argument("[SERVICE...]").addOptions(
     ...commonFlags(),
@@ -252,7 +263,8 @@ export function addComposeUp(command: SwarmCommand, context: Context): void {
     ),
     boolFlag("no-deps", "Do not deploy the services that the named ones depend on"),
     boolFlag("no-start", "Create the services, but do not start them"),
-    boolFlag("wait", "Wait for the services to run, even with --detach, and show no logs"),
+    noWaitFlag(),
+    boolFlag("wait", "The same as --detach"),
     uintFlag("wait-timeout", "Fail if the services do not run after this many seconds"),
     ...refusedFlags({
       "-w, --watch": "a swarm runs images. Deploy a change with swarm up --build",
@@ -263,8 +275,9 @@ export function addComposeUp(command: SwarmCommand, context: Context): void {
       "-V, --renew-anon-volumes": "only down --volumes deletes data",
     }),
   );
-  addApplyFlags(command).action((keys: readonly string[], flags: Flags) =>
-    withDetailedExit(flags, context, () => bringUp(command, keys, flags, context)),
+  addApplyFlags(command, "Wait for the services to run, but show no logs").action(
+    (keys: readonly string[], flags: Flags) =>
+      withDetailedExit(flags, context, () => bringUp(command, keys, flags, context)),
   );
 }
 

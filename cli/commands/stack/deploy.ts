@@ -34,10 +34,13 @@ export function dataFlag(): Option {
   );
 }
 
-export function addApplyFlags(command: SwarmCommand): SwarmCommand {
+export function addApplyFlags(
+  command: SwarmCommand,
+  detachHelp = "Exit immediately instead of waiting for the services to run",
+): SwarmCommand {
   return command.addOptions(
     dataFlag(),
-    boolFlag("d,detach", "Exit immediately instead of waiting for the services to run"),
+    boolFlag("d,detach", detachHelp),
     boolFlag("plan", "Show what would change, and change nothing"),
     textFlag(
       "planned",

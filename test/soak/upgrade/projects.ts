@@ -59,7 +59,8 @@ export function useProjects(mixed: MixedSwarm): Projects {
 
   /** These nodes have no engine and no overlays, so the tasks of the proxy and of `front`, which has the site, stay pending. */
   async function up(client: Client, stack: string, ...flags: readonly string[]): Promise<void> {
-    await swarm(client, `up --detach --file ${fileOf(stack)}`, ...flags);
+    const detach = client === "old" ? "--detach" : "--no-wait";
+    await swarm(client, `up ${detach} --file ${fileOf(stack)}`, ...flags);
     await settled(stack);
   }
 
