@@ -1,9 +1,8 @@
 /** What `node drain` does about the data on a node. */
-import { send, ifFound, type Api } from "../../client/api.ts";
-import { listVolumes, replicasUsing } from "../../client/calls/inventory.ts";
+import { send, type Api } from "../../client/api.ts";
 import { planDrain } from "../../client/calls/move-plans.ts";
 import type { LeftData, MovesPlan } from "../../contract/api/data-types.ts";
-import { failedPrecondition, isSwarmError, SwarmError, unavailable } from "../../lib/errors.ts";
+import { failedPrecondition, isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { shellWord } from "../../lib/words.ts";
 import type { Context } from "../context.ts";
 import { leftLines, runMove } from "./move.ts";
@@ -30,24 +29,8 @@ export async function leftDataText(api: Api, node: string, context: Context): Pr
   return `Data stays on ${node}:\n${leftLines(plan.Left)}${forVolumes}${forDirectories}To undo the drain: swarm node activate ${shellWord(node)}\n`;
 }
 
-/** The behaviour of 0.3.0, for managers that cannot report the node's other data. */
-async function moveUsers(
-  api: Api,
-  node: string,
-  flags: DataFlags,
-  context: Context,
-): Promise<void> {
-  const { Volumes, SkippedNodes } = await listVolumes(api, { node, size: false });
-  if (SkippedNodes[0]) throw unavailable(SkippedNodes[0].Reason);
-  context.err.write(
-    "Warning: an older manager answers. Only the plain local volumes of running replicas are moved.\n",
-  );
-  for (const replica of await replicasUsing(api, Volumes))
-    await runMove(api, replica, flags, context);
-}
-
-/** What is on the node according to `plan`. Until all managers keep records, the old copies of `moved` look unused. */
-function remaining({ Moves, Left }: MovesPlan, moved: ReadonlySet<string>): readonly LeftData[] {
+/** What is on the node according to `plan`. */
+function remaining({ Moves, Left }: MovesPlan): readonly LeftData[] {
   const unmoved = Moves.flatMap(({ Replicas, Volumes, LeavesData }) => {
     const Reason = LeavesData
       ? "other data would stay behind"
@@ -55,7 +38,7 @@ function remaining({ Moves, Left }: MovesPlan, moved: ReadonlySet<string>): read
     const { Service = "", Slot = 0 } = Replicas[0] ?? {};
     return Volumes.map((Name) => ({ Kind: "blocked", Name, Service, Slot, Reason }));
   });
-  return [...Left.filter(({ Kind, Name }) => Kind !== "unused" || !moved.has(Name)), ...unmoved];
+  return [...Left, ...unmoved];
 }
 
 /**
@@ -68,25 +51,22 @@ export async function moveAllData(
   flags: DataFlags,
   context: Context,
 ): Promise<void> {
-  // Managers before 0.3.0 cannot tell.
-  const caller = await ifFound(send(api, "GET /skep/v1/whoami"));
-  if (caller && !caller.Allowed.includes("POST /nodes/:id/update" satisfies OwnRouteKey))
+  const caller = await send(api, "GET /skep/v1/whoami");
+  if (!caller.Allowed.includes("POST /nodes/:id/update" satisfies OwnRouteKey))
     throw new SwarmError(
       "denied",
       "a drain requires the role admin, so nothing was moved. To move one replica: swarm service move",
     );
   const plan = await planDrain(api, node, true);
-  if (!plan) return moveUsers(api, node, flags, context);
-  const moved = new Set<string>();
+  let hasMoved = false;
   for (const { Replicas, LeavesData } of plan.Moves) {
     const [first] = Replicas;
     if (!first || (LeavesData && !flags.leaveData)) continue;
     const replica = { service: first.Service, slot: first.Slot };
-    for (const name of await runMove(api, replica, flags, context)) moved.add(name);
+    await runMove(api, replica, flags, context);
+    hasMoved = true;
   }
-  const after = moved.size > 0 ? await planDrain(api, node, true) : plan;
-  if (!after) throw unavailable("the leader of the swarm has changed: try again");
-  const left = remaining(after, moved);
+  const left = remaining(hasMoved ? await planDrain(api, node, true) : plan);
   if (left.length === 0) return;
   context.err.write(`Data stays on ${node}:\n${leftLines(left)}`);
   if (flags.leaveData) return;

@@ -34,16 +34,13 @@ export function interruptionText(steps: readonly WorkProgress[]): string {
   return `The move was in its last step: ${names} will run on ${source} or ${target}, with all data. To see which: swarm volume ls`;
 }
 
-/**
- * Moves a replica and shows the steps. After Ctrl-C it says where the replica will run.
- * @returns the names of the volumes that were copied
- */
+/** Moves a replica and shows the steps. After Ctrl-C it says where the replica will run. */
 export async function runMove(
   api: Api,
   replica: Replica,
   options: MoveOptions,
   context: Context,
-): Promise<readonly string[]> {
+): Promise<void> {
   using work = dataWorkOf(api, context, options);
   const steps: WorkProgress[] = [];
   const onProgress = (progress: WorkProgress): void => {
@@ -60,5 +57,4 @@ export async function runMove(
     if (context.signal.aborted && text !== "") work.onWarning(text);
     throw error;
   }
-  return steps.flatMap(({ Step, Subject }) => (Step === "kept" ? [Subject] : []));
 }

@@ -130,7 +130,7 @@ async function startUnit(run: Run, isChanged: boolean, modules: MachineModules):
 
 /** Restarts the unit if it is active. One that the operator has stopped or disabled stays so. */
 async function restartUnit(run: Run, modules: MachineModules): Promise<void> {
-  // Earlier versions had no units for the driver.
+  // Enabling the unit also enables the driver's socket, which the installation may have just added.
   if ((await isUnit("enabled", modules)) && !(await isUnit("enabled", modules, FABRIC_SOCKET)))
     await run(["systemctl", "enable", UNIT]);
   if (await isUnit("active", modules)) await run(["systemctl", "restart", UNIT]);

@@ -6,7 +6,7 @@ import type {
   ProxyRequest,
   ProxySettings,
 } from "../../contract/sites/site-types.ts";
-import { failedPrecondition, hasReason, invalid, isSwarmError } from "../../lib/errors.ts";
+import { failedPrecondition, invalid } from "../../lib/errors.ts";
 import { textOf } from "../../lib/text-file.ts";
 import type { Context } from "../context.ts";
 import { printable } from "../render/printable.ts";
@@ -34,22 +34,15 @@ export async function bindingOf(
 /** Fails if the authority refuses the account, which would otherwise show only at the first site. */
 export async function checkAccount(
   { api, onWarning }: Work,
-  { ACMEDirectory, Email, ACMEBinding }: ProxyRequest,
+  { ACMEDirectory, Email }: ProxyRequest,
 ): Promise<void> {
   // Let's Encrypt has nothing to refuse then, and need not hear of a swarm without sites.
   if (!ACMEDirectory || (ACMEDirectory === LETS_ENCRYPT && !Email)) return;
-  const check = await send(api, "POST /skep/v1/proxy/account").catch((cause: unknown) => {
-    if (!hasReason(cause, "unknown-request") && !isSwarmError(cause, "unimplemented")) throw cause;
-    if (!ACMEBinding?.ID) return undefined;
-    throw failedPrecondition(
-      "the proxy is enabled, but without the binding, as an older version of swarmd runs there. Upgrade all managers, then try again",
-      { cause },
-    );
-  });
+  const check = await send(api, "POST /skep/v1/proxy/account");
   const { host } = new URL(ACMEDirectory);
-  if (check?.State === "unknown")
+  if (check.State === "unknown")
     onWarning(`The account at ${host} could not be checked: ${check.Error}`);
-  if (check?.State === "refused")
+  if (check.State === "refused")
     throw failedPrecondition(
       `the proxy is enabled, but ${host} will issue no certificate: ${printable(check.Error ?? "")}\n` +
         "Next: swarm proxy enable, with another --email, --acme-directory, or --acme-eab-id and --acme-eab-key-file",

@@ -124,10 +124,6 @@ async function watchProxy(api: Api, id: string, image: string, context: Context)
 async function enable(command: SwarmCommand, flags: EnableFlags, context: Context): Promise<void> {
   const api = await apiOf(command, context);
   const before = await send(api, "GET /skep/v1/proxy");
-  if ((flags.httpPort || flags.httpsPort) && !before.HTTPPort)
-    throw failedPrecondition("this manager is too old for other ports than 80 and 443: upgrade it");
-  if ((flags.trustedProxy || flags.proxyProtocol) && !before.TrustedProxies)
-    throw failedPrecondition("this manager is too old for trusted proxies: upgrade it");
   const live = before.ServiceID ? await readService(api, before.ServiceID) : undefined;
   const settings = await settingsOf(
     flags,

@@ -8,7 +8,7 @@ import type { Service } from "../../contract/api/service-types.ts";
 import { CADDY_IMAGE } from "../../contract/sites/caddy-image.ts";
 import { onCode } from "../../lib/errors.ts";
 
-/** The default of 0.5.0, which swarms without a registry have loaded onto their nodes. */
+/** What swarms without a registry may have loaded onto their nodes instead of the tested image. */
 const ANY_CADDY = "caddy:2";
 
 export function isDefaultImage(image: string): boolean {

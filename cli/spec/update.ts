@@ -57,7 +57,7 @@ export function updateServiceSpec(
   return editFiles(withSecrets, "Configs", lookups.configsAdd, configsRm);
 }
 
-/** Older clients set `Spec.Networks`. Editing the networks moves them to `TaskTemplate.Networks`. */
+/** Older Docker clients set `Spec.Networks`. Editing the networks moves them to `TaskTemplate.Networks`. */
 function withNetworksInTask(spec: ServiceSpec, flags: UpdateFlags): ServiceSpec {
   const { Networks, ...rest } = spec;
   if (!Networks || !(flags.networkAdd ?? flags.networkRm)) return spec;

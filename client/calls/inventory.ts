@@ -2,7 +2,6 @@
 import type { SwarmImages, SwarmVolumes } from "../../contract/api/data-types.ts";
 import { onCode } from "../../lib/errors.ts";
 import { send, type Requests } from "../api.ts";
-import { readService } from "./services.ts";
 import type { VolumesQuery, VolumeQuery, RemovalTerms } from "../../contract/api/request-types.ts";
 
 /** A local volume. The node and the runtime are needed only if there are several of that name. */
@@ -31,18 +30,6 @@ export function removeVolume(
   terms: RemovalTerms = {},
 ): Promise<void> {
   return send(api, "DELETE /skep/v1/volumes/:name", { name, query: { node, runtime, ...terms } });
-}
-
-/** The replicas of replicated services that use the local ones of `volumes`. */
-export async function replicasUsing(
-  api: Requests,
-  volumes: SwarmVolumes["Volumes"],
-): Promise<readonly Replica[]> {
-  const replicas = new Map<string, Replica>();
-  for (const { Service, Slot } of volumes.flatMap(({ IsLocal, Users }) => (IsLocal ? Users : [])))
-    if ((await readService(api, Service)).Spec.Mode?.Replicated)
-      replicas.set(`${Service}.${Slot}`, { service: Service, slot: Slot });
-  return [...replicas.values()];
 }
 
 /**

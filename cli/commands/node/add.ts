@@ -75,7 +75,7 @@ export function addNodeAdd(command: SwarmCommand, context: Context): void {
       const swarmd = manager ?? hosts[0]?.swarmd;
       if (swarmd)
         await rememberNodes(swarmd, ({ ID }) => hosts[nodeIds.indexOf(ID)]?.destination, context);
-      // Scripts written for 0.4.0 have no --yes, and their later commands must keep their swarm.
+      // A script without --yes has not agreed that its later commands reach another swarm.
       const maySwitch = flags.yes === true || context.terminal.isInputTTY;
       if (flags.init && hosts[0]) await adoptSwarm(hosts[0], maySwitch, context);
     });
