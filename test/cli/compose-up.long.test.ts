@@ -182,7 +182,10 @@ describe("the flags of swarm compose up", function () {
   it("says that a deployed service of another profile is in the files", async () => {
     rig.project(SHOP + service("tool", "profiles: [tools]"));
     await up("-d tool");
-    const said = await rig.deploy();
+    assert.doesNotMatch(await rig.deploy(), /shop_tool/);
+    const said = await rig.swarm(
+      `stack deploy -d --resolve-image never -c ${rig.root}/${rig.file} shop`,
+    );
     assert.match(said, /service shop_tool stays as it is, because its profile is off/);
     assert.doesNotMatch(said, /not in the files/);
     assert.deepEqual(await rig.findings(), []);
@@ -239,6 +242,7 @@ describe("the flags of swarm compose up", function () {
       assert.match(await logsOf("--attach db --timestamps"), /^db-1 +\| \d{4}-\S+ db is here$/);
       assert.equal(running(), "db web");
       await up("-d --attach db", 125);
+      assert.deepEqual([await logsOf("-d"), await logsOf("--wait")], ["", ""]);
     });
 
     it("follows them on a terminal, where Ctrl-C stops no service", async () => {

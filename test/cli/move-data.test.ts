@@ -12,7 +12,10 @@ describe("commands that may leave data on a node", () => {
   const bind: LeftData = { Kind: "bind", Name: "/srv", Service: "wiki", Slot: 1, Reason: "" };
 
   function answer(Left: readonly LeftData[], Moves: readonly object[] = []): void {
-    api.script(({ path }) => (path.endsWith("-plan") ? { json: { Moves, Left } } : undefined));
+    api.script(({ path }) => {
+      if (path.endsWith("/whoami")) return { json: { Allowed: ["POST /nodes/:id/update"] } };
+      return path.endsWith("-plan") ? { json: { Moves, Left } } : undefined;
+    });
   }
 
   beforeEach(async () => {

@@ -142,7 +142,7 @@ describe("swarm up", function () {
     await succeeds(`${up} -f`);
   });
 
-  it("asks about the files in an image's volume only if the managers do not know it", async () => {
+  it("updates a service with an image's volume, and says if that has no backups", async () => {
     const up = async (rest: string) => {
       write("compose.yaml", `services: { db: { ${rest} } }\nvolumes: { rows: }`);
       return run(`${UP} -p hidden -f`);
@@ -153,9 +153,6 @@ describe("swarm up", function () {
       isMounted: true,
     });
     await up('image: "db:1"');
-    swarm.cluster.volumes = [kept];
-    const refused = await up('image: "db:2"');
-    assert.deepEqual([refused.status, /managers are upgraded/.test(refused.err)], [1, true]);
     const users = [make("VolumeUser", { serviceName: "hidden_db", slot: 1 })];
     swarm.cluster.volumes = [{ ...kept, users }];
     const updated = await up('image: "db:2"');

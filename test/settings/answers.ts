@@ -148,6 +148,8 @@ const ANSWERS: Readonly<Record<string, unknown>> = {
   "POST /v1/renewals": { Names: ["a.test"], Skipped: [] },
   "GET /v1/renewals": [{ Name: "a.test", State: "done", ExpiresAt: TIME }],
   "GET /v1/sites": [{ URL: "https://a.test", ServiceName: "web", State: "ready" }],
+  "GET /v1/stacks/shop": { CanStore: true },
+  "POST /commit": { IDs: [id("web"), id("web")], IsRecorded: true, Warnings: [] },
   "GET /v1/offsite": { Repository: "/r" },
   "POST /v1/oidc": { Issuer: "https://id.test" },
   "GET /v1/changes": { Changes: [CHANGE] },

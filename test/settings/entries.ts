@@ -356,7 +356,7 @@ swarm up
   cli/site-options.long: --https-option
   cli/compose-up.long: --abort-on-container-exit --abort-on-container-failure --always-recreate-deps --attach --attach-dependencies --detailed-exit
     --dry-run --exit-code-from --force-recreate --no-attach --no-build --no-color --no-log-prefix --no-recreate --no-start --pull --quiet-pull
-    --scale --timestamps --wait-timeout
+    --detach=-d --scale --timestamps --wait --wait-timeout
   cli/project-edits.long: --data
   cli/up.long: --planned
 swarm stack rollback

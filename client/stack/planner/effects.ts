@@ -335,12 +335,9 @@ function* leftOverEffects({ staying, renames, isInactive }: Change): Iterable<Pl
       sites && `, and ${heir ? `hands its site to ${heir}` : "ends its site"} (${sites})`;
     // Only what is left behind becomes a finding of the doctor.
     const [action, state] = isInactive?.(spec)
-      ? ([
-          "keep",
-          `stays as it is, because its profile is off; "swarm service rm ${name}" removes it`,
-        ] as const)
-      : (["leave-behind", `is not in the files; --prune removes it${site}`] as const);
-    const text = `service ${name} ${state}`;
+      ? (["keep", "stays as it is, because its profile is off"] as const)
+      : (["leave-behind", "is not in the files"] as const);
+    const text = `service ${name} ${state}; --prune removes it${site}`;
     yield effect("service", action, "notable")(name, name, text);
   }
 }
