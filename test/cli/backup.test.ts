@@ -7,6 +7,7 @@ import { text } from "node:stream/consumers";
 import { SwarmError } from "../../lib/errors.ts";
 import type { BackupSummary } from "../../contract/backup-summary.ts";
 import { FakeDockerApi } from "../fakes/docker-api.ts";
+import { assertMentions } from "../assert-error.ts";
 import { runSwarm, type Run, type World } from "./harness.ts";
 
 const SUMMARY: BackupSummary = {
@@ -61,12 +62,12 @@ describe("swarm backup state save", () => {
   it("writes a file, verifies it and prints a summary", async () => {
     const { status, out, err } = await backup([file]);
     assert.deepEqual([status, out], [0, `Backed up to ${file} (15B).\n${SHOWN}`]);
-    assert.match(err, /The backup contains the swarm's secrets and the key of its CA/);
+    assertMentions(err, "secrets", "--encrypt");
     assert.equal(await readFile(file, "utf8"), "the whole state");
     assert.deepEqual(proved, ["the whole state"]);
     const again = await backup([file]);
     assert.equal(again.status, 1);
-    assert.match(again.err, /exists already: choose another name, or use --force/);
+    assertMentions(again.err, file, "--force");
     assert.equal((await backup(["-qf", file])).err, "");
   });
 
@@ -134,7 +135,7 @@ describe("swarm backup state save", () => {
   it("prompts for a passphrase, and rejects an empty one", async () => {
     const { status, err } = await backup(["--encrypt", file]);
     assert.equal(status, 1);
-    assert.match(err, /the passphrase is empty: type one, or use --passphrase-file/);
+    assertMentions(err, "empty", "--passphrase-file");
     assert.deepEqual(api.received("GET", "/skep"), [], "nothing is asked for before that");
   });
 

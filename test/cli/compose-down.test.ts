@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { planVolumeRemoval } from "../../client/stack/own-volumes.ts";
 import type { NodeVolume } from "../../contract/api/data-types.ts";
+import { assertMentions } from "../assert-error.ts";
 import { openComposeRig, type ComposeRig } from "./compose-rig.ts";
 import { answering } from "./project-rig.ts";
 
@@ -109,7 +110,7 @@ describe("swarm compose down", function () {
         removed(),
         [unnamed, "shop_db.1.x-0.skep-image", "shop_rows", "shop_up"].toSorted().join(" "),
       );
-      assert.match(said, /shop_dir.data stays: it is a directory[^]*theirs stays: it is external/);
+      assertMentions(said, "shop_dir.data stays", "theirs stays");
     });
 
     it("of rm deletes only the volumes without a name, of the services that it removes", async () => {

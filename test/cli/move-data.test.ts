@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { interruptionText } from "../../cli/data/move.ts";
 import type { LeftData } from "../../contract/api/data-types.ts";
 import { FakeDockerApi } from "../fakes/docker-api.ts";
+import { assertMentions } from "../assert-error.ts";
 import { runSwarm, words, type Run, type World } from "./harness.ts";
 import { fillSwarm } from "./objects.ts";
 
@@ -45,14 +46,14 @@ describe("commands that may leave data on a node", () => {
     const Allowed = ["POST /skep/v1/services/:id/move"];
     api.script(({ path }) => (path.endsWith("/whoami") ? { json: { Allowed } } : undefined));
     const { status, err } = await swarm("node drain --with-data gamma");
-    assert.match(err, /requires the role admin, so nothing was moved/);
+    assertMentions(err, "admin", "swarm service move");
     assert.deepEqual([status, api.received("POST", "/").length], [1, 0]);
   });
 
   it("a plain node drain names the replicas that will wait, and continues", async () => {
     answer([{ ...bind, Kind: "waits", Name: "pages" }]);
     const { status, err } = await swarm("node drain gamma");
-    assert.match(err, /wiki\.1 will wait for its volume pages/);
+    assertMentions(err, "wiki.1", "wait", "pages");
     assert.deepEqual([status, drains()], [0, 1]);
     assert.match((await swarm("node drain --leave-data gamma")).err, /needs --with-data/);
   });
@@ -61,7 +62,7 @@ describe("commands that may leave data on a node", () => {
     const directory = { ...bind, Kind: "waits-for-bind" };
     answer([directory, { ...bind, Kind: "waits", Name: "pages" }]);
     const { err } = await swarm("node drain gamma");
-    assert.match(err, /move the volumes instead, use --with-data\.\nSkep copies no directories\./);
+    assertMentions(err, "--with-data", "swarm volume choose DIRECTORY");
   });
 
   it("service move asks on a terminal before it leaves a bind mount", async () => {

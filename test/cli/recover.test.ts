@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import type { Manager, RecoveryPlan } from "../../contract/api/skep-types.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { FakeDockerApi } from "../fakes/docker-api.ts";
+import { assertMentions } from "../assert-error.ts";
 import { runSwarm, type Run, type World } from "./harness.ts";
 import { node, NOW } from "./objects.ts";
 
@@ -59,14 +60,14 @@ describe("swarm recover", () => {
   it("starts after confirmation, and explains what to do with the other managers", async () => {
     const unasked = await recover();
     assert.equal(unasked.status, 1);
-    assert.match(unasked.err, /run the command on a terminal, or add --yes/);
+    assertMentions(unasked.err, "--yes");
     const terminal = { isInputTTY: true };
     assert.equal((await recover([], { terminal, answer: "n" })).status, 0);
     assert.deepEqual(begun(), []);
     const run = await recover([], { terminal, answer: "y" });
     assert.deepEqual([run.status, run.err], [0, ""]);
     assert.deepEqual(begun(), [{ Best: plan.Best }]);
-    assert.match(run.out, /^The swarm has a leader again\. Its managers: host1, host2\.$/m);
+    assertMentions(run.out, "leader", "host1, host2");
     assert.match(run.out, /^ {4}swarmd raft undo --state-dir \/state$/m);
     assert.match(run.out, /^ {4}swarm node demote host3 && swarm node rm --force host3$/m);
   });

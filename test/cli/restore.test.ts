@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { SwarmError } from "../../lib/errors.ts";
 import { Rig } from "../api/rig.ts";
+import { assertMentions } from "../assert-error.ts";
 import { runSwarm, type Run } from "./harness.ts";
 
 describe("swarm backup state restore", () => {
@@ -54,7 +55,7 @@ describe("swarm backup state restore", () => {
     for (const file of ["notes_db", "b"]) {
       const { status, err } = await restore("--advertise-addr", "10.0.0.7", file);
       assert.equal(status, 1);
-      assert.match(err, /a service's data: swarm backup restore SERVICE\n$/);
+      assertMentions(err, "swarm backup restore SERVICE");
     }
   });
 

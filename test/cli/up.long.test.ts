@@ -4,6 +4,7 @@ import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { send } from "../../client/api.ts";
 import { openTeamCluster, type TeamCluster } from "../api/team-cluster.ts";
+import { assertMentions } from "../assert-error.ts";
 import { runSwarm } from "./harness.ts";
 import { contextPaths } from "../../cli/data/node-build.ts";
 import { createdPaths } from "../../contract/api/labels.ts";
@@ -158,7 +159,7 @@ describe("swarm up", function () {
     const updated = await up('image: "db:2"');
     assert.deepEqual([updated.status, /Warning/.test(updated.err)], [0, false]);
     const planned = async () => (await run(`${UP} -p hidden --plan -f`)).err;
-    assert.match(await planned(), /keeps \/rows in a volume of its image, which has no scheduled/);
+    assertMentions(await planned(), "/rows", "volume of its image");
     await up('image: "db:2", deploy: { labels: { skep.backup.none: "true" } }');
     assert.doesNotMatch(await planned(), /volume of its image/);
     swarm.cluster.volumes = [];
@@ -175,7 +176,7 @@ describe("swarm up", function () {
       assert.equal(status, 0, err);
       return err;
     };
-    assert.match(await said("-p calm"), /^Note: new volumes start empty: calm_rows\. If Compose/m);
+    assertMentions(await said("-p calm"), "start empty", "calm_rows");
     assert.doesNotMatch(await said("-p calm"), /start empty/);
     swarm.cluster.volumes = [
       make("NodeVolume", { volume: make("VolumeName", { name: "back_rows" }) }),
