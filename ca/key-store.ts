@@ -2,7 +2,13 @@ import { createPrivateKey, X509Certificate } from "node:crypto";
 import { mkdir, readFile, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { Clock } from "../lib/clock.ts";
-import { failedPrecondition, isSwarmError, messageOf, type SwarmError } from "../lib/errors.ts";
+import {
+  failedPrecondition,
+  isSwarmError,
+  messageOf,
+  type SwarmError,
+  type ErrorReason,
+} from "../lib/errors.ts";
 import { SerialQueue } from "../lib/serial-queue.ts";
 import type { TlsMaterial } from "../proto/node-tls.ts";
 import { verifyChain } from "./chain.ts";
@@ -30,9 +36,12 @@ const CALLS_MAX = 64;
 const TROUBLE = "certificate";
 
 /** The error for a node whose certificate cannot be used: `what` describes the problem, and `next` the next step. */
-export function unusableCertificate(what: string, cause?: unknown, next = REJOIN): SwarmError {
-  const details = { [TROUBLE]: what };
-  return failedPrecondition(`${what}. ${next}`, { cause, details });
+export function unusableCertificate(
+  what: string,
+  reason: ErrorReason,
+  { cause, next = REJOIN }: { readonly cause?: unknown; readonly next?: string } = {},
+): SwarmError {
+  return failedPrecondition(`${what}. ${next}`, { cause, details: { reason, [TROUBLE]: what } });
 }
 
 /** The problem with the node's certificate if `error` says that the node needs a new one; otherwise undefined. */
@@ -46,7 +55,10 @@ async function readIfAny(path: string): Promise<string | null> {
   } catch (error) {
     if ((error as NodeJS.ErrnoException).code === "ENOENT") return null;
     const next = `Give the user of this swarmd access to it, and start swarmd again. Or else: ${REJOIN}`;
-    throw unusableCertificate(`cannot read ${path}: ${messageOf(error)}`, error, next);
+    throw unusableCertificate(`cannot read ${path}: ${messageOf(error)}`, "file-unreadable", {
+      cause: error,
+      next,
+    });
   }
 }
 
@@ -109,9 +121,9 @@ export class KeyStore {
     if (!certificate) {
       // The key is renamed after the certificate is stored: if both are missing, the first save was not completed.
       if (!key) return null;
-      throw unusableCertificate(`${this.#path(CERTIFICATE_FILE)} is missing`);
+      throw unusableCertificate(`${this.#path(CERTIFICATE_FILE)} is missing`, "file-missing");
     }
-    if (!roots) throw unusableCertificate(`${this.#path(ROOT_FILE)} is missing`);
+    if (!roots) throw unusableCertificate(`${this.#path(ROOT_FILE)} is missing`, "file-missing");
     const leaf = this.#parseLeaf(certificate);
     // save() writes the next key, then the certificate, and then renames the key. So after a crash at any point, one of
     // the two files has the key of the stored certificate. The certificate decides which.
@@ -124,11 +136,12 @@ export class KeyStore {
       if (key && open === null)
         throw unusableCertificate(
           `${path} is sealed by another unlock key, or needs one`,
-          undefined,
-          `On another manager, swarm unlock-key shows the key. Without it: ${REJOIN}`,
+          "key-sealed",
+          { next: `On another manager, swarm unlock-key shows the key. Without it: ${REJOIN}` },
         );
       throw unusableCertificate(
         key ? `${path} is not the key of ${CERTIFICATE_FILE}` : `${path} is missing`,
+        key ? "key-mismatch" : "file-missing",
       );
     }
     this.#checkLeaf(leaf, certificate, roots, expired);
@@ -194,7 +207,9 @@ export class KeyStore {
     try {
       return new X509Certificate(certificate);
     } catch (error) {
-      throw unusableCertificate(`${this.#path(CERTIFICATE_FILE)} is damaged`, error);
+      throw unusableCertificate(`${this.#path(CERTIFICATE_FILE)} is damaged`, "file-unreadable", {
+        cause: error,
+      });
     }
   }
 
@@ -220,7 +235,8 @@ export class KeyStore {
     } catch (error) {
       throw unusableCertificate(
         `${path} cannot be used with ${ROOT_FILE}: ${messageOf(error)}`,
-        error,
+        "certificate-untrusted",
+        { cause: error },
       );
     }
     const now = this.#clock.now();
@@ -231,11 +247,15 @@ export class KeyStore {
       const next = "Set the clock and start again.";
       // A manager that certified itself while its clock was ahead needs a new certificate. Workers get certificates
       // from managers, which never issue one that is valid only later; so a worker's own clock must be wrong.
-      if (expired === "refuse") throw unusableCertificate(what, undefined, next);
+      if (expired === "refuse")
+        throw unusableCertificate(what, "certificate-not-yet-valid", { next });
       throw failedPrecondition(`${what}. ${next}`);
     }
     if (expired === "refuse" && now > Date.parse(leaf.validTo)) {
-      throw unusableCertificate(`${path} expired at ${leaf.validTo} while the node was off`);
+      throw unusableCertificate(
+        `${path} expired at ${leaf.validTo} while the node was off`,
+        "certificate-expired",
+      );
     }
   }
 

@@ -79,6 +79,10 @@ export type ErrorReason =
   | "bad-unlock-key"
   /** Another operation on the object has not ended yet. */
   | "busy"
+  | "certificate-expired"
+  | "certificate-not-yet-valid"
+  /** The certificate does not lead to a trusted root, or names no node. */
+  | "certificate-untrusted"
   /** With `kind` and `name`: a volume has changed, or a replica has started on it, during the operation. */
   | "changed-meanwhile"
   /** Two options, fields or flags exclude each other. */
@@ -91,6 +95,11 @@ export type ErrorReason =
   | "drill-failed"
   /** The Docker Engine does not answer, and the request has changed nothing. */
   | "engine-silent"
+  /** The node's Docker Engine lacks what the task asks for. */
+  | "engine-too-old"
+  | "file-missing"
+  /** A file cannot be read, or is damaged. */
+  | "file-unreadable"
   /** With `name`: a restore has replaced only some volumes of that replica. */
   | "half-restored"
   /** The field cannot be changed once the object exists. */
@@ -102,6 +111,10 @@ export type ErrorReason =
   | "invalid-value"
   /** With `name`, a sidecar, which cannot be handled apart from its service. */
   | "is-sidecar"
+  /** The private key is not that of the certificate. */
+  | "key-mismatch"
+  /** The node's key needs an unlock key, or another one. */
+  | "key-sealed"
   /** A fixed limit on a count, a size or a depth, which no smaller request avoids. */
   | "limit-exceeded"
   | "locked"
@@ -117,6 +130,8 @@ export type ErrorReason =
   /** The off-site repository was read, and has no copy that suits. */
   | "no-offsite-copy"
   | "no-previous-spec"
+  /** A manager cannot certify itself: its Raft state is missing, or does not have this node. */
+  | "no-raft-state"
   | "no-running-task"
   /** With `name`: all backups of that volume that were asked for are damaged. */
   | "no-sound-backup"
@@ -150,6 +165,8 @@ export type ErrorReason =
   | "outvoted"
   /** Volumes were not read within the time for which their tasks may be paused. */
   | "pause-too-long"
+  /** Without the manager `name`, too few reachable managers would remain. */
+  | "quorum-needed"
   | "quota-exceeded"
   /** The history of changes that a manager keeps fails its verification. */
   | "record-altered"

@@ -28,7 +28,10 @@ export async function certificateOf(
   try {
     const material = await keys.load(isManager ? "refuse" : "accept");
     if (material) return material;
-    throw unusableCertificate(`${state.join("certificates")} has no certificate of node ${nodeId}`);
+    throw unusableCertificate(
+      `${state.join("certificates")} has no certificate of node ${nodeId}`,
+      "file-missing",
+    );
   } catch (error) {
     const reason = certificateTrouble(error);
     if (!isManager || reason === undefined) throw error;
@@ -52,6 +55,8 @@ async function reissueCertificate(
     return await certifyByState(own, unlockKey, modules);
   } catch (error) {
     if (!isSwarmError(error, "not-found")) throw error;
-    throw unusableCertificate(`${reason}, and ${messageOf(error)}`, error);
+    throw unusableCertificate(`${reason}, and ${messageOf(error)}`, "no-raft-state", {
+      cause: error,
+    });
   }
 }

@@ -6,12 +6,13 @@ import type { CertifiedRole } from "../../ca/leaf.ts";
 import { PERMISSIONS } from "../../ca/permissions.ts";
 import { isRemovedNodeError } from "../../ca/removed-node.ts";
 import { systemClock } from "../../lib/clock.ts";
-import { isSwarmError, messageOf } from "../../lib/errors.ts";
+import { isSwarmError } from "../../lib/errors.ts";
 import type { Caller } from "../../proto/call.ts";
 import * as generated from "../../proto/generated.ts";
 import { FORWARDED, FORWARDED_WORDS } from "../../proto/rpc-client.ts";
 import type { Incoming } from "../../proto/rpc-server.ts";
 import { createTestCa, type TestCa, type TestLeafOptions } from "../fakes/certificates.ts";
+import { assertError } from "../assert-error.ts";
 
 const ANYONE = "/skep.v1.NodeCa/GetRootCaCertificate";
 const NODE = "/skep.v1.Dispatcher/Session";
@@ -133,7 +134,7 @@ describe("authorisation", () => {
     };
     const gone = await refusal({ nodeId: "gone" });
     assert.ok(isRemovedNodeError(gone));
-    assert.match(messageOf(gone), /node gone was removed from the swarm: leave it/);
+    assertError(gone, { removed: "gone", mentions: ["swarm leave --force"] });
     assert.ok(!isRemovedNodeError(await refusal({ clusterId: "cluster2" })));
     assert.ok(!isRemovedNodeError(await refusal({ nodeId: "gone", clusterId: "cluster2" })));
     assert.ok(!isRemovedNodeError(await refusal({})));

@@ -14,6 +14,7 @@ import { IssuanceState, NodeAvailability, NodeRole } from "../../proto/generated
 import { NodeTls } from "../../proto/node-tls.ts";
 import { openCaCluster, type CaCluster } from "../fakes/ca-cluster.ts";
 import { createTestCa } from "../fakes/certificates.ts";
+import { errorWith } from "../assert-error.ts";
 
 /** Waits end at the next turn of the event loop. */
 const HURRIED: Clock = {
@@ -107,7 +108,7 @@ describe("joining a cluster", () => {
   it("is refused with an outdated token of the same cluster", async () => {
     const root = cluster.store.cluster()?.rootCa?.caCert ?? "";
     const old = newJoinToken(root, systemRandom);
-    await refused(join(old), "invalid", /A valid join token is necessary to join this cluster/);
+    await assert.rejects(join(old), errorWith({ code: "invalid", reason: "bad-join-token" }));
     assert.equal(cluster.store.nodes.size, 1);
   });
 
@@ -179,7 +180,7 @@ describe("joining a cluster", () => {
       using connection = connectCa(cluster.addr, by, { clock: systemClock });
       const order = make("IssueNodeCertificateRequest", { csr });
       const asked = connection.api.issueNodeCertificate(order, anonymousCall(signal));
-      await refused(asked, "invalid", /A valid join token is necessary/);
+      await assert.rejects(asked, errorWith({ code: "invalid", reason: "bad-join-token" }));
     }
   });
 });

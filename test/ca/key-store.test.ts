@@ -5,10 +5,11 @@ import { join } from "node:path";
 import { parseIdentity } from "../../ca/identity.ts";
 import { KeyStore } from "../../ca/key-store.ts";
 import { systemClock } from "../../lib/clock.ts";
-import { isSwarmError } from "../../lib/errors.ts";
+import { isSwarmError, type ErrorReason } from "../../lib/errors.ts";
 import { parseUnlockKey } from "../../contract/unlock-key.ts";
 import type { TlsMaterial } from "../../proto/node-tls.ts";
 import { createTestCa, type TestCa } from "../fakes/certificates.ts";
+import { assertError, errorWith } from "../assert-error.ts";
 
 describe("key store", () => {
   let ca: TestCa;
@@ -19,10 +20,10 @@ describe("key store", () => {
   let now: number;
   const path = (name: string): string => join(stateDirectory, "certificates", name);
 
-  async function refused(text: RegExp): Promise<void> {
+  async function refused(reason: ErrorReason, ...mentions: readonly string[]): Promise<void> {
     await assert.rejects(store.load(), (error) => {
       assert.ok(isSwarmError(error, "failed-precondition"), String(error));
-      assert.match(error.message, text);
+      assertError(error, { reason, mentions });
       assert.doesNotMatch(error.message, /PRIVATE/);
       return true;
     });
@@ -75,7 +76,10 @@ describe("key store", () => {
       assert.deepEqual(await store.load(), first);
       assert.equal(await store.lock(other), false);
       for (const wrong of [one, undefined])
-        await assert.rejects(opened(wrong), /swarm-node\.key is sealed by another unlock key/);
+        await assert.rejects(
+          opened(wrong),
+          errorWith({ reason: "key-sealed", mentions: ["swarm-node.key", "swarm unlock-key"] }),
+        );
       assert.deepEqual(await opened(other), first);
       assert.equal(await store.lock(null), false);
       assert.deepEqual(await opened(), first);
@@ -159,38 +163,38 @@ describe("key store", () => {
     for (const name of ["swarm-node.crt", "swarm-node.key", "swarm-root-ca.crt"]) {
       await store.save(first);
       await rm(path(name));
-      await refused(new RegExp(`${name} is missing.*swarm leave --force`));
+      await refused("file-missing", name, "swarm leave --force");
     }
   });
 
   it("rejects a mismatched key, certificate and roots", async () => {
     await store.save(first);
     await writeFile(path("swarm-node.key"), second.key);
-    await refused(/swarm-node.key is not the key of swarm-node.crt/);
+    await refused("key-mismatch", "swarm-node.key");
     await writeFile(path("swarm-node.key"), "nonsense");
-    await refused(/swarm-node.key is not the key/);
+    await refused("key-mismatch", "swarm-node.key");
     await store.save(first);
     await writeFile(path("swarm-node.crt"), "nonsense");
-    await refused(/swarm-node.crt is damaged/);
+    await refused("file-unreadable", "swarm-node.crt");
     await store.save({ ...first, roots: (await createTestCa()).root.certificate });
-    await refused(/does not lead to a root/);
+    await refused("certificate-untrusted", "swarm-root-ca.crt");
   });
 
   it("rejects an expired certificate, unless configured to accept it", async () => {
     await store.save(first);
     now += 25 * 3_600_000;
-    await refused(/expired at .* while the node was off.*swarm leave --force/);
+    await refused("certificate-expired", "swarm leave --force");
     assert.deepEqual(await store.load("accept"), first);
   });
 
   it("reports a wrong clock when the certificate is not yet valid", async () => {
     await store.save(first);
     now -= 2 * 3_600_000;
-    await refused(/this machine's clock says .* Set the clock/);
+    await refused("certificate-not-yet-valid", new Date(now).toUTCString());
   });
 
   it("reports why a file cannot be read", async () => {
     await writeFile(join(stateDirectory, "certificates"), "");
-    await refused(/cannot read .*swarm/);
+    await refused("file-unreadable", "ENOTDIR");
   });
 });

@@ -8,6 +8,7 @@ import { systemClock } from "../../lib/clock.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { writeProved } from "../../lib/proved-file.ts";
 import { SeededRandom } from "../../lib/random.ts";
+import { errorWith } from "../assert-error.ts";
 
 describe("a verified file", () => {
   let dir: string;
@@ -43,7 +44,10 @@ describe("a verified file", () => {
 
   it("does not replace an existing file unless allowed to", async () => {
     await written("first");
-    await assert.rejects(written("second"), /exists already: choose another name, or use --force/);
+    await assert.rejects(
+      written("second"),
+      errorWith({ code: "exists", mentions: [path, "--force"] }),
+    );
     assert.equal(await readFile(path, "utf8"), "first");
     await written("second", { replace: true });
     assert.equal(await readFile(path, "utf8"), "second");
@@ -87,7 +91,7 @@ describe("a verified file", () => {
     for (const replace of [false, true])
       await assert.rejects(
         written("x", { replace }),
-        /is a directory, link or special file: .* or - for standard output/,
+        errorWith({ code: "invalid", mentions: [path] }),
       );
     assert.deepEqual(await readdir(dir), ["file"]);
   });

@@ -7,6 +7,7 @@ import type { Swarmd } from "../../node/swarmd.ts";
 import { eventually } from "../fakes/eventually.ts";
 import { openLocalSwarmd } from "../fakes/local-swarmd.ts";
 import { AT_OWN_ADDRESS, OWN_ADDRESS, serveTcp } from "../fakes/loopback.ts";
+import { errorWith } from "../assert-error.ts";
 
 const CALL_LIMIT_MS = 100_000;
 const OTHER_ADDRESS = OWN_ADDRESS.replace(/^127\.(\d+)/, (_, part) => `127.${Number(part) - 64}`);
@@ -42,7 +43,10 @@ describe("a manager whose address changes", () => {
   });
 
   it("keeps its old address if it cannot listen on the new one", async () => {
-    await assert.rejects(move({ AdvertiseAddr: ABSENT }), /not an address of this machine/);
+    await assert.rejects(
+      move({ AdvertiseAddr: ABSENT }),
+      errorWith({ mentions: [ABSENT, "--listen-addr", "0.0.0.0"] }),
+    );
     await using _ = await serveTcp(OTHER_ADDRESS, () => {}, swarmd.node.member?.saved.listen.port);
     await assert.rejects(move({ AdvertiseAddr: OTHER_ADDRESS }), /keeps its former addresses/);
     await leadsAt(OWN_ADDRESS);

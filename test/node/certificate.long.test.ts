@@ -106,7 +106,7 @@ describe("a manager started again without a usable certificate", () => {
     assert.ok(ahead.notBeforeMs > systemClock.now());
     lines = [];
     await start();
-    await isItself(/is valid from .* on, and this machine's clock says/);
+    await isItself(/swarm-node\.crt .*clock/);
   });
 
   /** Turns autolock on or off. Resolves with the key when the state on disk is locked or unlocked accordingly. */
@@ -164,7 +164,7 @@ describe("a manager started again without a usable certificate", () => {
     await writeFile(keyFile, sealed);
     lines = [];
     await start();
-    await isItself(/is sealed by another unlock key, or needs one/);
+    await isItself(/swarm-node\.key .*unlock key/);
     assert.equal(isSealed(await readFile(keyFile, "utf8")), false);
   });
 

@@ -17,7 +17,11 @@ describe("a state directory of a release before 0.6.0", () => {
 
   async function opened<T>(use: (state: StateDir) => Promise<T>): Promise<T> {
     const state = await StateDir.open(dir);
-    return use(state).finally(() => state.close());
+    try {
+      return await use(state);
+    } finally {
+      await state.close();
+    }
   }
 
   /** Gives the golden worker's membership other fields, and returns the text of its file. */

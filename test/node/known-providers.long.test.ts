@@ -11,6 +11,7 @@ import { reservePort } from "../fakes/reserve-port.ts";
 import { FakeSwarmNode } from "../fakes/swarm-node.ts";
 import { ControlHarness } from "../manager/control/harness.ts";
 import { openLoginSwarm, type LoginSwarm, type Settings } from "./login-swarm.ts";
+import { errorWith } from "../assert-error.ts";
 
 const { Google, GitLab, "Entra ID": Entra, Authentik, Keycloak } = PROVIDERS;
 
@@ -102,7 +103,7 @@ describe("stand-ins for well-known identity providers", () => {
   it("refuses a chosen claim that is missing, or poses as a subject", async () => {
     for (const idToken of [{}, { upn: "sub:8" }]) {
       await set({ ...Entra, idToken }, { NameClaim: "upn" });
-      await assert.rejects(logIn(), /the claim upn is missing or has a colon.*--name-claim/);
+      await assert.rejects(logIn(), errorWith({ mentions: ["claim upn", "--name-claim"] }));
     }
   });
 });

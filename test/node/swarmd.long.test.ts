@@ -266,10 +266,9 @@ describe("swarmd, before it has resumed its membership", () => {
     const { swarmd, docker } = await started();
     try {
       const CAConfig = { ExternalCAs: [{ Protocol: "cfssl", URL: "https://ca.example" }] };
-      await assert.rejects(
-        docker.swarmInit({ ...AT_OWN_ADDRESS, Spec: { CAConfig } }),
-        /external certificate authorities are not supported/,
-      );
+      await assert.rejects(docker.swarmInit({ ...AT_OWN_ADDRESS, Spec: { CAConfig } }), {
+        statusCode: 501,
+      });
       const first = { Labels: { a: "1" }, Dispatcher: { HeartbeatPeriod: 7e9 } };
       await docker.swarmInit({ ...AT_OWN_ADDRESS, Spec: first });
       const force = async (more: object) => {

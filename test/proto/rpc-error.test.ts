@@ -7,7 +7,7 @@ describe("the error of a forwarded request", () => {
   it("says that the result is unknown if the connection broke", () => {
     const error = fromLeaderStatus({ code: status.UNAVAILABLE, details: "Connection dropped" });
     assert.equal(error.code, "unavailable");
-    assert.match(error.message, /leader was lost .* may or may not have taken effect/);
+    assert.equal(error.details.reason, "outcome-unknown");
   });
 
   it("is unchanged if the leader has sent it, or was never reached", () => {

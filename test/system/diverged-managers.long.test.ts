@@ -1,7 +1,18 @@
 import assert from "node:assert/strict";
 import path from "node:path";
 import { until, useCluster, type SystemCluster } from "./cluster.ts";
-import { allHave, configs, create, doctorSays, done, kill, snapshotOf } from "./snapshots.ts";
+import {
+  allHave,
+  configs,
+  create,
+  doctorFinds,
+  doctorSays,
+  done,
+  kill,
+  snapshotOf,
+} from "./snapshots.ts";
+
+const DIFFERS = "manager-state-differs";
 
 /** m2 forgets an election and a change that m3 has missed, and both go on without m1, which is left stopped. */
 async function diverge(cluster: SystemCluster, elections: 1 | 2): Promise<void> {
@@ -36,14 +47,13 @@ for (const [elections, term] of [
       const [m1, m3] = [cluster.node("m1"), cluster.node("m3")];
       await diverge(cluster, elections);
       m1.start();
-      const finding = /manager m1 differs from that of the majority.*swarm node demote m1/s;
-      await doctorSays(m3, finding);
+      await doctorFinds(m3, DIFFERS, "swarm node demote m1");
       await until("m1 knows", async () => (await m1.swarm("config", "ls")).code !== 0 || undefined);
-      await doctorSays(m1, /differs from that of the majority.*swarm node demote/);
+      await doctorFinds(m1, DIFFERS, "swarm node demote");
       const backup = `backup state save ${path.join(cluster.root, "backup")}`;
       for (const line of ["config ls", "service logs x", "events --since 1h --until 0s", backup]) {
         const { code, err } = await m1.swarm(...line.split(" "));
-        assert.match(err, /differs from that of the others/, line);
+        assert.match(err, /state differs.*swarm doctor/, line);
         assert.notEqual(code, 0, line);
       }
       assert.match(await done(m1, "history"), /acked/);
@@ -77,6 +87,6 @@ describe("two managers with different states", function () {
     await until("m1 leads", async () => (await cluster.leader()) === m1 || undefined);
     m3.start();
     await until("m1 hands over", async () => (await cluster.leader()) !== m1 || undefined, 120_000);
-    await doctorSays(m3, /manager m1 differs from that of the majority/);
+    await doctorFinds(m3, DIFFERS, "swarm node demote m1");
   });
 });

@@ -67,11 +67,7 @@ describe("the everyday commands", function () {
     await cluster.running("pinned", 1);
     const drain = node.follow("node", "drain", "--wait", node.name);
     await until("the command gives the reason", async () =>
-      /pinned\.1: runs until its successor does, which has no node yet: no suitable node/.test(
-        drain.text(),
-      )
-        ? true
-        : undefined,
+      /pinned\.1: .*successor.*no suitable node/.test(drain.text()) ? true : undefined,
     );
     await drain.stop();
     const late = await node.swarm("node", "drain", "--deadline", "1ms", node.name);

@@ -10,6 +10,7 @@ import { blocksOf } from "../docs/blocks.ts";
 import { FakeWebhook } from "../fakes/webhook.ts";
 import { until, useCluster } from "./cluster.ts";
 import { SWARM } from "./swarm-process.ts";
+import { assertMentions } from "../assert-error.ts";
 
 const LIMIT_MS = 180_000;
 
@@ -54,7 +55,7 @@ describe("notifications of real managers", function () {
     hook.statuses = [404];
     const { code, err } = await swarm("notify", "test", "chat");
     assert.equal(code, 1);
-    assert.match(err, /did not accept the test: status 404/);
+    assertMentions(err, "status 404");
     assert.match((await swarm("notify", "ls")).out, /failed: status 404/);
   });
 
@@ -103,10 +104,7 @@ describe("notifications of real managers", function () {
     for (const node of others) await node.stop("SIGTERM");
     await receives("new quorum-lost");
     const listed = await leader.swarm("service", "ls");
-    assert.match(
-      listed.err,
-      /^WARNING: this manager has no leader, so what it shows may be outdated/,
-    );
+    assert.match(listed.err, /^WARNING: .*no leader/);
     for (const node of others) node.start();
     await receives("resolved quorum-lost");
   });

@@ -5,6 +5,8 @@ import path from "node:path";
 import { sandboxRefusal } from "../../worker/runtime/process/sandbox.ts";
 import { skipWhere } from "../skip-where.ts";
 import { until, useCluster } from "./cluster.ts";
+import type { Health } from "../../contract/api/skep-types.ts";
+import { assertMentions } from "../assert-error.ts";
 
 const PASSWORD = "sesame-of-the-repository";
 
@@ -90,7 +92,11 @@ describe("off-site copies with real restic", function () {
   it("are a finding while they fail", async () => {
     fs.renameSync(at("repository"), at("away"));
     assert.equal((await swarm("backup offsite copy")).code, 1);
-    assert.match((await swarm("doctor")).out, /copying the backups off-site has failed/);
+    const { Findings } = JSON.parse((await swarm("doctor --format json")).out) as Health;
+    assert.ok(
+      Findings.some(({ Code }) => Code === "offsite-copy-failed"),
+      JSON.stringify(Findings),
+    );
     fs.renameSync(at("away"), at("repository"));
     await done("backup offsite copy");
     const lines = (await swarm("doctor")).out.split("\n").filter((one) => /off-site/.test(one));
@@ -102,7 +108,9 @@ describe("off-site copies with real restic", function () {
   });
 
   it("are not restored over a swarm", async () => {
-    assert.match((await restore()).err, /this node is in a swarm already/);
+    const { code, err } = await restore();
+    assert.equal(code, 1);
+    assertMentions(err, "new machine", "swarm backup recover");
   });
 
   it("bring back the swarm on a new machine, and start nothing without its data", async () => {

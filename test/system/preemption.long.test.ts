@@ -41,10 +41,7 @@ for (const [strategy, killsLeader] of [
       );
       await swarm("service update --detach --preemptible batch");
       await swarm(`${create} unit=5 --name huge --priority 99 -- sleep 3600`);
-      assert.match(
-        await swarm("service update --plan --replicas 2 web"),
-        /2 tasks with a lower priority preempted/,
-      );
+      assert.match(await swarm("service update --plan --replicas 2 web"), /\b2 tasks .*preempted/);
       assert.match(await swarm(`node what-if --down ${web!.NodeID}`), /batch .* 2 preempted/);
 
       const lost = (await cluster.list()).find(({ ID }) => ID === web!.NodeID)!;

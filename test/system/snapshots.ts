@@ -2,9 +2,11 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
+import type { Health } from "../../contract/api/skep-types.ts";
 import type { SavedMarks } from "../../raft/shell/driver/witness.ts";
 import { until, type SystemCluster } from "./cluster.ts";
 import type { SwarmProcess } from "./swarm-process.ts";
+import { assertMentions } from "../assert-error.ts";
 
 export async function done(node: SwarmProcess, line: string, ...more: string[]): Promise<string> {
   const { code, out, err } = await node.swarm(...line.split(" "), ...more);
@@ -56,6 +58,16 @@ export async function witnessedChange(cluster: SystemCluster, node: SwarmProcess
 export function doctorSays(node: SwarmProcess, text: RegExp): Promise<boolean> {
   return until(`the doctor says ${text}`, async () => {
     assert.match((await node.swarm("doctor")).out, text);
+    return true;
+  });
+}
+
+/** Waits until the doctor of `node` has a finding with this code that advises `next`. */
+export function doctorFinds(node: SwarmProcess, code: string, next: string): Promise<boolean> {
+  return until(`the doctor finds ${code}`, async () => {
+    const { Findings } = JSON.parse((await node.swarm("doctor", "--format", "json")).out) as Health;
+    const advice = Findings.filter(({ Code }) => Code === code).map(({ Next }) => Next);
+    assertMentions(advice.join("\n"), next);
     return true;
   });
 }

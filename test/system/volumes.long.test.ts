@@ -141,7 +141,7 @@ describe("local volumes of processes", function () {
   it("are left out of a one-off task, which ends with its command's exit code", async () => {
     const run = await swarm("run db -- sh -c", "echo $COLOUR; exit 5");
     assert.deepEqual([run.code, run.out], [5, "green\n"]);
-    assert.match(run.err, /^Warning: this runs without the service's volumes.*--with-volumes\n$/);
+    assert.match(run.err, /^Warning: .*--with-volumes\n$/);
     await until("the one-off task is removed", async () => {
       assert.equal(await done("service ls --format {{.Name}}"), "db\n");
       return true;

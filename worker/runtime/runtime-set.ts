@@ -122,6 +122,7 @@ export class RuntimeSet implements Runtime {
     throw failedPrecondition(
       "this node has only the process runtime and cannot run containers: " +
         "start its swarmd with a Docker Engine, or keep the service off this node",
+      { details: { reason: "not-supported", kind: "container" } },
     );
   }
 }

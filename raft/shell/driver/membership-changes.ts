@@ -159,7 +159,9 @@ export class MembershipChanges {
     if (type !== "remove") return;
     const problem = removalProblem(membership, id, (voter) => this.#modules.group.isAlive(voter));
     if (problem)
-      throw failedPrecondition(`manager ${member.nodeId} cannot be taken out: ${problem}`);
+      throw failedPrecondition(`manager ${member.nodeId} cannot be taken out: ${problem}`, {
+        details: { reason: "quorum-needed", name: member.nodeId },
+      });
   }
 
   /**

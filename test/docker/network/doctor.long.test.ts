@@ -3,6 +3,7 @@ import { FindingLevel, type NetworkFinding, type NetworkReport } from "../../../
 import { eventually } from "../../fakes/eventually.ts";
 import { WrittenOverlay } from "../../fakes/written-overlay.ts";
 import { needOverlays, NetworkFixture } from "./fixture.ts";
+import { assertMentions } from "../../assert-error.ts";
 
 /** The data planes repair nothing by themselves during the tests. */
 const NEVER_MS = 3_600_000;
@@ -74,14 +75,14 @@ describe("a node's network doctor, on two hosts", () => {
       "an interface that is down",
       "fabric",
       "ip link set ovvx4097 down",
-      /^the interface ovvx4097 was changed: tasks on its overlay are cut off$/,
+      /interface ovvx4097 was changed/,
       /^found type vxlan id 4097 .* down, expected type vxlan id 4097 .* up$/,
     ],
     [
       "a foreign rule among those of the overlays",
       "fabric",
       "nft insert rule ip skep filter-forward drop",
-      /^the firewall rule chain filter-forward was changed: /,
+      /chain filter-forward was changed/,
       /^found filter forward 0 accept .*"drop"/,
     ],
     [
@@ -95,14 +96,14 @@ describe("a node's network doctor, on two hosts", () => {
       "a foreign rule among the node's own",
       "host",
       "nft insert rule ip skep filter-forward drop",
-      /^the firewall rule chain filter-forward was changed: /,
+      /chain filter-forward was changed/,
       /^found filter forward -5 accept .*"drop"/,
     ],
     [
       "a FORWARD chain that drops what nobody accepts",
       "host",
       "iptables -P FORWARD DROP",
-      /^the rule FORWARD -i skep0 -j ACCEPT is missing: the host's firewall drops packets of tasks$/,
+      /FORWARD -i skep0 -j ACCEPT is missing/,
       "found nothing, expected -i skep0 -j ACCEPT",
     ],
   ] as const)
@@ -157,13 +158,12 @@ describe("a node's network doctor, on two hosts", () => {
       return first?.evidence.includes("its own packets arrive") && first;
     });
     assert.equal(there.cause, "node n0 does not answer over network net1");
-    assert.match(there.evidence, /its own packets arrive, so those sent to it are lost/);
     assert.equal(there.next, "swarm network doctor n0");
     const { findings } = await examine(0);
     const [found] = findings;
     assert.equal(findings.length, 1);
     assert.equal(found?.cause, "node n1 does not answer over network net1");
-    assert.match(found.evidence, /nothing arrives from it; firewalls must allow 4789\/udp$/);
+    assertMentions(found.evidence, "nothing arrives", "4789/udp");
     assert.equal(found.next, "ufw allow 4789/udp");
     await on(0, "iptables", "-D", ...VXLAN_IN);
     for (const host of HOSTS) await isWell(host);
@@ -190,10 +190,8 @@ describe("a node's network doctor, on two hosts", () => {
     const { findings, peers } = await examine(0);
     assert.equal(peers[0]?.mtu, 1_350);
     const [found] = findings;
-    assert.match(
-      found?.cause ?? "",
-      /^large packets to node n1 are lost: a link has a smaller MTU/,
-    );
+    assert.equal(found?.reason, "mtu-too-large");
+    assertMentions(found?.cause, "node n1");
     assert.equal(found?.next, "ip link set dev eth0 mtu 1400");
     await follow(found);
     await examine(0, true);

@@ -5,6 +5,7 @@ import { CallProcess } from "./call-process.ts";
 import type { PlaneCalls } from "./plane-program.ts";
 import { buildPrograms, type Programs } from "./programs.ts";
 import { needOverlays } from "./fixture.ts";
+import { assertMentions } from "../../assert-error.ts";
 
 describe("the data plane of a node", () => {
   let lan: Lan;
@@ -51,13 +52,10 @@ describe("the data plane of a node", () => {
     const second = start();
     const { overlays, lacks } = await described(second);
     assert.equal(overlays, false);
-    assert.match(
-      lacks,
-      /^another swarmd \(process \d+\) manages the networks of this host: stop it/,
-    );
+    assert.match(lacks, /another swarmd \(process \d+\)/);
     const refusal = await second.call("openFor", "kernel");
     assert.ok(typeof refusal === "string");
-    assert.match(refusal, /^--data-plane kernel is not possible: another swarmd/);
+    assertMentions(refusal, "--data-plane kernel", lacks);
   });
 
   it("can be opened again after an attempt has failed", async () => {

@@ -8,6 +8,7 @@ import { openThread } from "../../../raft/shell/open-raft.ts";
 import { eventually } from "../../fakes/eventually.ts";
 import { RaftGroup, type OpenRaft, type TestMember } from "../../fakes/raft-group.ts";
 import { skipWhere } from "../../skip-where.ts";
+import { assertError } from "../../assert-error.ts";
 
 const run = promisify(execFile);
 
@@ -83,7 +84,7 @@ describe("a Raft member on a disk that is full", function () {
     let over = false;
     void ended.then(() => (over = true));
     for (let i = 0; !over; i++) await propose(`${i} ${"x".repeat(64 * 1024)}`);
-    assert.match((await ended).message, /the disk is full: free some space/);
+    assertError(await ended, { code: "exhausted", mentions: ["docker system df"] });
     await propose("without it");
     await group.agree(lines, others());
 

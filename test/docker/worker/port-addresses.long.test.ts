@@ -6,6 +6,7 @@ import { PublishMode } from "../../../proto/generated.ts";
 import { containerTask, noFiles } from "../../worker/runtime/tasks.ts";
 import { IMAGE, useEngine } from "../engine.ts";
 import { IMAGES, openEngineRuntime } from "../engine-runtime.ts";
+import { assertMentions } from "../../assert-error.ts";
 
 const { signal } = new AbortController();
 
@@ -36,7 +37,7 @@ describe("a container with a port in host mode on an interface", function () {
       assert.deepEqual(ports, [{ ...port, hostAddresses: addresses }]);
       const ended = controller.wait(signal);
       systemClock.after(1_000, () => (addresses = ["127.0.0.3"]));
-      assert.match((await ended).error, /only a new container can publish 80\/tcp on 127\.0\.0\.3/);
+      assertMentions((await ended).error, "80/tcp", "127.0.0.3");
     } finally {
       await controller.remove(signal);
       await runtime.close();

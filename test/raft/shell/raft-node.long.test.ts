@@ -4,6 +4,7 @@ import { join } from "node:path";
 import { isSwarmError, messageOf } from "../../../lib/errors.ts";
 import { eventually } from "../../fakes/eventually.ts";
 import { RaftGroup } from "../../fakes/raft-group.ts";
+import { errorWith } from "../../assert-error.ts";
 
 function numbered(count: number, word = "line"): string[] {
   return Array.from({ length: count }, (_, i) => `${word} ${i}`);
@@ -159,10 +160,14 @@ describe("a Raft group", () => {
     await eventually("it is seen to be down", () =>
       leader.node.status().members.some(({ id, reachable }) => id === down.node.id && !reachable),
     );
-    await assert.rejects(leader.node.removeMember(up.node.id, group.signal), {
-      code: "failed-precondition",
-      message: /of the 2 voting managers that would remain only 1 can be reached and 2 are needed/,
-    });
+    await assert.rejects(
+      leader.node.removeMember(up.node.id, group.signal),
+      errorWith({
+        code: "failed-precondition",
+        reason: "quorum-needed",
+        mentions: ["2 voting", "only 1", "2 are needed"],
+      }),
+    );
     await leader.node.removeMember(down.node.id, group.signal);
     await assert.rejects(leader.node.removeMember(99, group.signal), { code: "not-found" });
   });

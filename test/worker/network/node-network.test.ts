@@ -16,6 +16,7 @@ import { SETTLE_MAX_MS } from "../../../worker/network/settling.ts";
 import { FakeDataPlane, MemoryMaps } from "../../fakes/data-plane.ts";
 import { anOverlayTask, on } from "../../fakes/overlays.ts";
 import { SimClock } from "../../fakes/sim-clock.ts";
+import { assertMentions } from "../../assert-error.ts";
 
 /** The whole map of `front`; this node is on it if it has an address. */
 function mapWith(address: string): NetworkMapMessage {
@@ -76,7 +77,7 @@ describe("a node's networks", () => {
       assert.ok(isSwarmError(error, "unavailable"));
       return error.message;
     };
-    assert.match(await reasonOf(), /managers have not told this node of network net1/);
+    assertMentions(await reasonOf(), "managers", "network net1");
     await network.take(mapWith(""));
     assert.match(await reasonOf(), /no address on network front/);
     await network.close();

@@ -10,6 +10,7 @@ import { containerSpec } from "../../../worker/runtime/docker/container-config.t
 import { toHostConfig } from "../../../worker/runtime/docker/host-config.ts";
 import { planProcess } from "../../../worker/runtime/process/process-plan.ts";
 import { containerTask, processTask } from "./tasks.ts";
+import { errorWith } from "../../assert-error.ts";
 
 const named = (kind: string, value: string): GenericResource => ({
   resource: "named",
@@ -78,7 +79,10 @@ describe("the devices of a task", () => {
     ]);
     assert.throws(() => plan("/dev/no-such-device"), /there is no device/);
     assert.throws(() => plan("/dev/shm"), /is not a device/);
-    assert.throws(() => plan("nobody.example/none=0"), /is not described on this node/);
+    assert.throws(
+      () => plan("nobody.example/none=0"),
+      errorWith({ code: "not-found", mentions: ["nobody.example/none=0", "--cdi-spec-dir"] }),
+    );
   });
 
   it("are exposed in environment variables with swarm mode's names", () => {
@@ -167,10 +171,15 @@ devices:
 
     it("skip createContainer hooks unless the process has its own root file system", () => {
       assert.equal(plan(hook("createContainer")).devices.length, 1);
-      assert.throws(() => plan(hook("createContainer"), "/srv/root"), {
-        code: "failed-precondition",
-        message: /vendor-hook .*createContainer.*without a root file system of its own$/,
-      });
+      assert.throws(
+        () => plan(hook("createContainer"), "/srv/root"),
+        errorWith({
+          code: "failed-precondition",
+          reason: "not-supported",
+          field: "createContainer",
+          mentions: ["vendor-hook", "root file system"],
+        }),
+      );
     });
 
     it("reject a process that needs another hook to run", () => {

@@ -13,6 +13,7 @@ import type { RuntimeDescription } from "../../../worker/runtime/runtime.ts";
 import { FakeRuntime } from "../../fakes/runtime.ts";
 import { withEnv } from "../../with-env.ts";
 import { containerTask, noFiles, processTask, taskOf } from "./tasks.ts";
+import { errorWith } from "../../assert-error.ts";
 
 const { signal } = new AbortController();
 
@@ -175,9 +176,7 @@ describe("the runtimes of a node", () => {
     );
     assert.throws(
       () => set.controller(containerTask("t1", { image: "nginx" }), noFiles),
-      (error) =>
-        isSwarmError(error, "failed-precondition") &&
-        /only the process runtime and cannot run containers/.test(error.message),
+      errorWith({ code: "failed-precondition", reason: "not-supported", kind: "container" }),
     );
     assert.throws(
       () => set.controller(taskOf("t1"), noFiles),

@@ -84,6 +84,7 @@ export function containerNetworks(
   if (named && apiMinor < API_MINOR_WITH_NAMES)
     throw failedPrecondition(
       `naming the interface on network ${named[0]} needs Docker Engine 28.0 or later. Upgrade this node's engine, or remove interface_name (${NAME_OPTION})`,
+      { details: { reason: "engine-too-old", name: named[0] } },
     );
   const all = own === undefined ? others : [[own, {}] as const, ...others];
   const count = apiMinor >= API_MINOR_WITH_SEVERAL ? all.length : 1;

@@ -34,6 +34,7 @@ function refuseHooks(hooks: readonly CdiHook[], hasRoot: boolean): void {
   throw failedPrecondition(
     `a device of the task needs ${path} to be run (CDI hook ${hookName}), which is done for containers ` +
       `only: run the service ${way}`,
+    { details: { reason: "not-supported", field: hookName } },
   );
 }
 

@@ -39,6 +39,7 @@ export function sysctlFiles(
     if (!isNamespacedSysctl(name))
       throw invalid(
         `sysctl "${name}" is not in a separate kernel namespace: it would change the whole node`,
+        { details: { reason: "not-supported", field: name } },
       );
     if (name.startsWith("net.") && !ownNetwork)
       throw invalid(

@@ -136,6 +136,7 @@ function asksForNetwork({ spec, nativeNetworks: [native] }: Task): boolean {
   if (bridge)
     throw invalid(
       `a process cannot be on the network ${bridge.nodeNetwork}, which is a container engine's`,
+      { details: { reason: "not-supported", kind: "network", name: bridge.nodeNetwork } },
     );
   return asked.some(({ nodeNetwork }) => nodeNetwork === "");
 }

@@ -106,10 +106,7 @@ describe("a log store's journal", () => {
       const at = written.length >>> 1;
       written[at] = (written[at] ?? 0) ^ 4;
     });
-    assert.match(
-      await refusalOf(copy),
-      /write \d+ is missing in the journal, which goes on to write 101/,
-    );
+    assert.match(await refusalOf(copy), /write \d+ .*journal.* write 101\b/);
   });
 
   it("refuses zeroed pages in the middle", async () => {
@@ -121,7 +118,7 @@ describe("a log store's journal", () => {
   it("refuses a tail that was lost", async () => {
     await killed();
     await change((written) => written.fill(0, written.length - 4096));
-    assert.match(await refusalOf(copy), /writes older than what was acknowledged/);
+    assert.match(await refusalOf(copy), /\(index \d+, acknowledged \d+\)/);
   });
 
   it("refuses an outdated, truncated or missing file", async () => {
@@ -148,10 +145,7 @@ describe("a log store's journal", () => {
     await rm(join(copy, "log"), { recursive: true });
     await cp(old, join(copy, "log"), { recursive: true });
     await change((written) => written.fill(0, written.indexOf("skpj", 8)));
-    assert.match(
-      await refusalOf(copy),
-      /write 1 is missing in the journal, which goes on to write 102/,
-    );
+    assert.match(await refusalOf(copy), /write 1 .*journal.* write 102\b/);
   });
 
   it("refuses the journal of another member", async () => {

@@ -6,6 +6,7 @@ import {
   decodeRecord,
   encodeRecord,
 } from "../../../../raft/shell/log/log-record.ts";
+import { errorWith } from "../../../assert-error.ts";
 
 describe("a record of the log", () => {
   const entry = { type: "normal", index: 1, term: 1, data: Uint8Array.of(1, 2, 3) } as const;
@@ -17,9 +18,9 @@ describe("a record of the log", () => {
     const end = value.length - CHAIN_BYTES;
     const hash = createHash("sha256").update(value.subarray(0, end)).digest();
     value.set(hash.subarray(0, CHAIN_BYTES), end);
-    assert.throws(() => decodeRecord(value, null), {
-      code: "failed-precondition",
-      message: /format 2 and was written by a newer version.* up to format 1/,
-    });
+    assert.throws(
+      () => decodeRecord(value, null),
+      errorWith({ code: "failed-precondition", format: "2", newest: "1" }),
+    );
   });
 });

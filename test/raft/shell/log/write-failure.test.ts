@@ -6,6 +6,7 @@ import { join } from "node:path";
 import { promisify } from "node:util";
 import { LevelLogStore } from "../../../../raft/shell/log/level-log-store.ts";
 import { storageError } from "../../../../raft/shell/log/storage-error.ts";
+import { assertError } from "../../../assert-error.ts";
 
 /** Maximum file size, in the shell's blocks of 512 bytes: enough for the journal, but not for twice its size. */
 const LIMIT_BLOCKS = 3000;
@@ -34,7 +35,6 @@ describe("a log store whose disk writes fail", () => {
   it("says what to do about a full disk", () => {
     const cause = new Error("IO error: 000005.log: No space left on device");
     const error = storageError("writing the Raft log in", "/var/lib/x", cause);
-    assert.equal(error.code, "exhausted");
-    assert.match(error.message, /\/var\/lib\/x failed because the disk is full: free some space/);
+    assertError(error, { code: "exhausted", mentions: ["/var/lib/x", "docker system df"] });
   });
 });

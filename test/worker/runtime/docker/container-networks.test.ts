@@ -7,6 +7,7 @@ import {
 import { engineNetwork, isFitting } from "../../../../worker/runtime/docker/engine-network.ts";
 import type { TaskInterface } from "../../../../worker/runtime/runtime.ts";
 import { containerTask } from "../tasks.ts";
+import { errorWith } from "../../../assert-error.ts";
 
 const on = (name: string, isInternal = false): TaskInterface => ({
   networkId: name,
@@ -52,10 +53,15 @@ describe("a container's networks", () => {
     const driverOpts = { "com.docker.network.endpoint.ifname": "data" };
     const networks = [make("NetworkAttachment", { networkId: "front", driverOpts })];
     const task = containerTask("t1", { image: "i" }, { networks });
-    assert.throws(() => containerNetworks(task, joined, 47), {
-      code: "failed-precondition",
-      message: /on network front needs Docker Engine 28/,
-    });
+    assert.throws(
+      () => containerNetworks(task, joined, 47),
+      errorWith({
+        code: "failed-precondition",
+        reason: "engine-too-old",
+        name: "front",
+        mentions: ["28.0"],
+      }),
+    );
     assert.deepEqual(containerNetworks(task, joined, 48).created["front"]?.DriverOpts, driverOpts);
   });
 

@@ -3,6 +3,7 @@ import fc from "fast-check";
 import { encodeFrame } from "../../../../lib/frames.ts";
 import { engineLines } from "../../../../worker/runtime/docker/engine-log.ts";
 import type { LogLine } from "../../../../worker/runtime/runtime.ts";
+import { errorWith } from "../../../assert-error.ts";
 
 const THEN = "2026-01-02T03:04:05.678901234Z";
 const LATER = "2026-01-02T03:04:06Z";
@@ -56,7 +57,10 @@ describe("an engine's log", () => {
       frame(STDOUT, `${THEN}  one\n`),
       frame(SYSTEM_ERROR, "Error grabbing logs: invalid character\n"),
     ]);
-    await assert.rejects(linesOf(whole), /could not read the log: Error grabbing logs: invalid/);
+    await assert.rejects(
+      linesOf(whole),
+      errorWith({ code: "unavailable", mentions: ["Error grabbing logs: invalid character"] }),
+    );
   });
 
   it("reassembles lines that the driver has split, per stream", async () => {

@@ -16,6 +16,7 @@ import type { TaskInterface } from "../../../../worker/runtime/runtime.ts";
 import { FABRIC_FILE, openFabric } from "../../../fakes/fabric.ts";
 import { describeInOwnNetwork } from "../../../own-network.ts";
 import { eventually } from "../wait.ts";
+import { errorWith } from "../../../assert-error.ts";
 
 const TASK = "$(task) 1";
 const run = promisify(execFile);
@@ -162,10 +163,10 @@ describeInOwnNetwork(
     });
 
     it("gets a retryable error while the fabric is missing", async () => {
-      await assert.rejects(namespaces.open(TASK, [face(1, { fabric: "/run/netns/gone" })]), {
-        code: "unavailable",
-        message: /overlays are not set up at the moment: .*gone.*swarm network doctor"$/,
-      });
+      await assert.rejects(
+        namespaces.open(TASK, [face(1, { fabric: "/run/netns/gone" })]),
+        errorWith({ code: "unavailable", mentions: ["/run/netns/gone", "swarm network doctor"] }),
+      );
       await namespaces.open(TASK, [face(1)]);
       assert.equal((await own()).length, 1);
     });

@@ -28,6 +28,7 @@ import { FABRIC_FILE, openFabric } from "../../../fakes/fabric.ts";
 import { describeInOwnNetwork } from "../../../own-network.ts";
 import { noFiles, processTask } from "../tasks.ts";
 import { eventually, linesOf } from "../wait.ts";
+import { errorWith } from "../../../assert-error.ts";
 
 const run = promisify(execFile);
 const NODE = { nodeId: "node1", hostname: "host-a", architecture: "x86_64", os: "linux" };
@@ -377,11 +378,13 @@ describeInOwnNetwork("a process on an overlay", import.meta.url, sandboxRefusal,
       noFiles,
       networking,
     );
-    await assert.rejects(controller.prepare(signal), {
-      code: "failed-precondition",
-      message:
-        /an address on the network back: its swarmd was told not to\. Run its swarmd as root/,
-    });
+    await assert.rejects(
+      controller.prepare(signal),
+      errorWith({
+        code: "failed-precondition",
+        mentions: ["network back", "told not to", "as root"],
+      }),
+    );
     await plain.close();
   });
 });

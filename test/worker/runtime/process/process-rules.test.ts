@@ -20,6 +20,7 @@ import {
 import { HOST_ACCOUNTS } from "../../../../worker/runtime/identity.ts";
 import type { TaskInterface } from "../../../../worker/runtime/runtime.ts";
 import { processTask } from "../tasks.ts";
+import { errorWith } from "../../../assert-error.ts";
 
 describe("capabilities of a process", () => {
   const names = (set: string): readonly string[] => set.split(",").slice(1);
@@ -71,7 +72,10 @@ describe("the user of a process", () => {
 
   for (const user of ["toor", "halt", "7", "ada"])
     it(`cannot be ${user}, whose account has the id or the group of root`, () => {
-      assert.throws(() => idsOf({ user }), /has the id or the group of root/);
+      assert.throws(
+        () => idsOf({ user }),
+        errorWith({ code: "denied", mentions: [`--user ${user}:`] }),
+      );
     });
 
   it("has root's ids if the spec says so, which only an admin may", () => {
@@ -116,7 +120,10 @@ describe("sysctls of a process", () => {
 
   for (const name of ["kernel.panic", "vm.swappiness", "net../../kernel.panic", "fs.mqueue.a b"])
     it(`are rejected if they are host-wide: ${name}`, () => {
-      assert.throws(() => sysctlFiles({ [name]: "1" }, true), /not in a separate kernel namespace/);
+      assert.throws(
+        () => sysctlFiles({ [name]: "1" }, true),
+        errorWith({ code: "invalid", reason: "not-supported", field: name }),
+      );
     });
 
   it("for networking require the task's own network namespace", () => {
@@ -187,7 +194,10 @@ describe("the network of a process", () => {
   });
 
   it("is never a container engine's", () => {
-    assert.throws(() => planned("bridge"), /a process cannot be on the network bridge/);
+    assert.throws(
+      () => planned("bridge"),
+      errorWith({ code: "invalid", reason: "not-supported", kind: "network", name: "bridge" }),
+    );
   });
 });
 
@@ -221,7 +231,10 @@ describe("a node without namespaces", () => {
     const interfaces = [{ networkName: "back" } as TaskInterface];
     assert.throws(
       () => refuseWithoutSandbox(task, "swarmd does not run as root", interfaces),
-      /cannot give a process an address on the network back: swarmd does not run as root/,
+      errorWith({
+        code: "failed-precondition",
+        mentions: ["network back", "swarmd does not run as root"],
+      }),
     );
   });
 

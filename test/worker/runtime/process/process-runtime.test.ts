@@ -375,11 +375,7 @@ for (const sandbox of [true, false])
         ["t1", check("exit 3"), /^unhealthy process: its health check exited with 3$/],
         ["t3", check("echo no >&2; echo database >&2; false"), /^unhealthy process: no database$/],
         ["t4", check("yes | head -c 9999999; false"), /^unhealthy process: (y ){99}y ?$/],
-        [
-          "t5",
-          check("sleep 1000", { timeoutNs: 20e6 }),
-          /: its health check took longer than 20 ms$/,
-        ],
+        ["t5", check("sleep 1000", { timeoutNs: 20e6 }), /^unhealthy process: .* 20 ms$/],
         ["t2", ended, /non-zero exit \(3\)/],
       ] as const) {
         const controller = runtime.controller(processTask(id, spec), noFiles);
