@@ -249,7 +249,7 @@ describe("replicas that share data", () => {
         });
       };
       await assert.rejects(rename(), {
-        code: "failed-precondition",
+        code: "invalid",
         message: /\bweb\b.*separate copies.*\bapp\b/,
       });
       await choose(project, first);
