@@ -1,5 +1,5 @@
 /** The search entries: screens, objects and their actions. */
-import { isStackFiles, swarmImages } from "../client/views/inventory.ts";
+import { swarmImages } from "../client/views/inventory.ts";
 import { stackOf } from "../client/views/stacks.ts";
 import { nodeName, serviceName, type Swarm } from "../client/views/swarm.ts";
 import type { NodeImage, NodeVolume } from "../contract/api/data-types.ts";
@@ -84,11 +84,9 @@ function objectsOf(swarm: Swarm, others: Others, ownLabel: string): readonly Fou
       found("node", nodeName(one), nodeLink(one.ID), () => nodeActions(one, swarm)),
     ),
     ...(["secret", "config"] as const).flatMap((kind) =>
-      others[`${kind}s`]
-        .filter((one) => !isStackFiles(one))
-        .map((one) =>
-          found(kind, one.Spec.Name, `#/${kind}s`, () => objectActions(kind, one, swarm, ownLabel)),
-        ),
+      others[`${kind}s`].map((one) =>
+        found(kind, one.Spec.Name, `#/${kind}s`, () => objectActions(kind, one, swarm, ownLabel)),
+      ),
     ),
     ...others.networks.map(({ Name }) => found("network", Name, "#/networks")),
     ...others.volumes.map((one) =>

@@ -1919,16 +1919,18 @@ export const descriptor = JSON.parse(`{
          "type": "Stack",
          "id": 1
         },
-        "canStore": {
-         "type": "bool",
-         "id": 2
-        },
         "handovers": {
          "rule": "repeated",
          "type": "string",
          "id": 3
         }
-       }
+       },
+       "reserved": [
+        [
+         2,
+         2
+        ]
+       ]
       },
       "StackWrite": {
        "oneofs": {

@@ -1279,8 +1279,6 @@ export interface ListStacksRequest {
 
 export interface ListStacksResponse {
   readonly stacks: readonly Stack[];
-  /** Whether all managers can store such records. */
-  readonly canStore: boolean;
   /** For the stack that was named: a sentence for each site and port that its former service still serves. */
   readonly handovers: readonly string[];
 }

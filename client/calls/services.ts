@@ -26,10 +26,6 @@ export function isJobSpec({ Mode }: ServiceSpec): boolean {
 export interface WriteOptions {
   /** `previous` swaps the spec with the previous one; a number restores that revision. */
   readonly rollback?: "previous" | number | undefined;
-  /** A job that gets a revision does not run, and counts as complete. */
-  readonly skipRun?: true | undefined;
-  /** Also resumes a paused update, and runs a failed init step again. */
-  readonly retry?: true | undefined;
   /** The spec stops the service, and the same write starts it again. */
   readonly startAgain?: true | undefined;
   /** Source of the registry credentials when no header carries them. */
@@ -71,15 +67,13 @@ export async function writeService(
   api: Requests,
   service: Service,
   spec: ServiceSpec,
-  { rollback, skipRun, retry, startAgain, registryAuthFrom, headers }: WriteOptions = {},
+  { rollback, startAgain, registryAuthFrom, headers }: WriteOptions = {},
 ): Promise<readonly string[]> {
   const reply = await send(api, "POST /services/:id/update", {
     id: service.ID,
     query: {
       version: service.Version.Index,
       rollback,
-      skipRun,
-      retry,
       startAgain,
       registryAuthFrom,
     },

@@ -90,7 +90,7 @@ export function claimsOf(spec: ServiceSpec): readonly string[] {
 }
 
 /** The other services of the stack that have a port or a site of `spec` now. */
-export function holdersOf(spec: ServiceSpec, { services }: StackObjects): readonly Service[] {
+function holdersOf(spec: ServiceSpec, { services }: StackObjects): readonly Service[] {
   const claims = new Set(claimsOf(spec));
   if (claims.size === 0) return [];
   return services.filter(
@@ -174,7 +174,6 @@ export function judgeable(plain: ServiceSpec, { present, versions }: Prepared): 
   const known = new Set([...NODE_NETWORKS, ...present.networkNames.values()]);
   const networks = Networks.filter(({ Target = "" }) => known.has(Target));
   const isEarly = networks.length < Networks.length || takesAddress(plain, present);
-  // The label itself stays, so that a manager which does not know it refuses before anything is written.
   const withoutAddresses = isEarly &&
     spec.Labels?.[FIXED_ADDRESSES_LABEL] && {
       Labels: { ...spec.Labels, [FIXED_ADDRESSES_LABEL]: "" },

@@ -2,7 +2,6 @@
 import { byName } from "../../lib/by-name.ts";
 import type { NodeImage, NodeVolume } from "../../contract/api/data-types.ts";
 import { isCopyTag, pinnedId, withDefaultTag } from "../../contract/api/image.ts";
-import { STACK_FILES_LABEL } from "../../contract/api/labels.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { SecretOrConfig } from "../../contract/api/types.ts";
 import { containerSpecs } from "./containers.ts";
@@ -82,9 +81,4 @@ export function userNote({ HasLeft, TaskID }: NodeVolume["Users"][number]): stri
 export function userText(user: NodeVolume["Users"][number]): string {
   const note = userNote(user);
   return note === "" ? userName(user) : `${userName(user)} (${note})`;
-}
-
-/** Whether a config holds the Compose files of a stack. */
-export function isStackFiles({ Spec }: SecretOrConfig): boolean {
-  return Spec.Labels?.[STACK_FILES_LABEL] !== undefined;
 }

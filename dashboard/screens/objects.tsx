@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import { isStackFiles, usesObject } from "../../client/views/inventory.ts";
+import { usesObject } from "../../client/views/inventory.ts";
 import { capitalize } from "../../lib/ago.ts";
 import type { SecretOrConfig } from "../../contract/api/types.ts";
 import { createObject, objectActions, type ObjectKind } from "../actions/objects.ts";
@@ -31,7 +31,7 @@ export function ObjectsScreen({
   const { caller, done } = usePage();
   const key = `${changes} ${done}`;
   const { value, error } = useAnswer(`GET /${kind}s`, {}, key);
-  const rows = value?.filter((one) => !isStackFiles(one)) ?? [];
+  const rows = value ?? [];
   const columns: readonly Column<SecretOrConfig>[] = [
     {
       title: "Name",

@@ -471,7 +471,6 @@ export class FakeControl implements Partial<ControlApi> {
   listDataOperations: ControlApi["listDataOperations"] = async () => ({ operations: [] });
   listStacks: ControlApi["listStacks"] = async () => ({
     stacks: [],
-    canStore: true,
     handovers: [],
   });
 

@@ -1,5 +1,4 @@
 /** Only a service's name tells which of its replicas has which copy, so under another name they would all get the same one. */
-import { separateCopiesText } from "../../../contract/separate-copies.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
 import { nameOf } from "../../../model/owner.ts";
 import { intendedDataOf, separateCopiesOf } from "../../../model/data/shared-data.ts";
@@ -30,8 +29,10 @@ export function checkSeparateCopies(
       const copies = source ? separateCopiesOf(former, lookup) : [];
       if (!source || copies.length === 0) continue;
       const nodes = new Set(copies.map(({ nodeId }) => hostnameOf(nodeId, lookup.node)));
-      const takeover = { former: nameOf(former), heir: nameOf(heir), source };
-      throw failedPrecondition(separateCopiesText(takeover, nodes));
+      throw failedPrecondition(
+        `the replicas of ${nameOf(former)} have separate copies of ${source} on ${[...nodes].join(", ")}, and ${nameOf(heir)} would get only one of them, ` +
+          `so nothing was deployed: deploy it as ${nameOf(former)}, and join the copies as "swarm doctor" then advises`,
+      );
     }
   }
 }

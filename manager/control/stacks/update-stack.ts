@@ -65,7 +65,6 @@ export const listStacks: Rpc<"listStacks"> = async (
       .filter((stack) => isWithin(label, stack))
       .map((stack) => withoutOutdated(view, stack, nowMs)),
     handovers: handoverTexts(view, name, (receiver) => isWithin(label, receiver)),
-    canStore: true,
   };
 };
 
