@@ -8,8 +8,8 @@ export class QuietExit extends Error {
   override readonly name: string = "QuietExit";
   readonly exit: number;
 
-  constructor(exit: number) {
-    super(`exit status ${exit}`);
+  constructor(exit: number, options?: ErrorOptions) {
+    super(`exit status ${exit}`, options);
     this.exit = exit;
   }
 }

@@ -235,7 +235,8 @@ export async function runProgram(argv: readonly string[], context: Context): Pro
   } catch (error) {
     const status = await reportError(error, context);
     if (!context.signal.aborted) await suggestServices(missing, context);
-    return status === 0 ? { status } : { status, error };
+    if (status === 0) return { status };
+    return { status, error: error instanceof QuietExit ? (error.cause ?? error) : error };
   }
 }
 

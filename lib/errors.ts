@@ -153,8 +153,12 @@ export type ErrorReason =
   | "not-supported"
   /** With `path`, a file with bytes that are invalid in its encoding. */
   | "not-text"
+  /** A deployment or rollback may cost data, and only the user can say what is meant. */
+  | "open-questions"
   /** The object belongs to another team, or lacks the label to which the caller is limited. */
   | "other-owner"
+  /** With `name`, a stack that has this project's data under another name. */
+  | "other-stack"
   /** The request was sent, and may or may not have taken effect. */
   | "outcome-unknown"
   /** With `name`: the copy of that volume has been superseded. */
@@ -172,6 +176,8 @@ export type ErrorReason =
   | "record-altered"
   /** The last attempt has failed, and the next one is scheduled. */
   | "retry-pending"
+  /** With `name`, a volume or path to which two servers or tasks would write at once. */
+  | "second-writer"
   /** With `name`, the service whose site would lose the protection that it inherits. */
   | "site-protects"
   /** Another service has the site, or the swarm has no proxy. */

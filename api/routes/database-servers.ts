@@ -60,5 +60,6 @@ export function mustAddNoDatabaseReplica(
     throw failedPrecondition(
       `the replicas of ${next.Name} would each run a database server on ${source}, which damages it. ` +
         "If all may write at once, deploy that with swarm up --data share",
+      { details: { reason: "second-writer", name: source } },
     );
 }

@@ -13,12 +13,12 @@ export async function forEachName<T>(
   context: Context,
   work: (name: T) => Promise<void>,
 ): Promise<void> {
-  let exit = 0;
+  let first: QuietExit | undefined;
   for (const name of names) {
-    const status = await statusOf(work(name), context);
-    exit ||= status;
+    const failure = await failureOf(work(name), context);
+    first ??= failure;
   }
-  if (exit !== 0) throw new QuietExit(exit);
+  if (first) throw first;
 }
 
 /** Makes `command` take one or more names, and run `work` for each as {@link forEachName} does. */
@@ -40,20 +40,20 @@ export async function forAllNames(
   context: Context,
   work: (name: string) => Promise<void>,
 ): Promise<void> {
-  const exits = await Promise.all(names.map((name) => statusOf(work(name), context)));
-  const failed = exits.filter((status) => status !== 0);
-  if (failed.length > 0) throw new QuietExit(Math.min(...failed));
+  const failures = await Promise.all(names.map((name) => failureOf(work(name), context)));
+  const [lowest] = failures.flatMap((one) => one ?? []).toSorted((a, b) => a.exit - b.exit);
+  if (lowest) throw lowest;
 }
 
-/** The exit status of `work`, whose failure is printed. */
-async function statusOf(work: Promise<void>, context: Context): Promise<number> {
+/** Prints the error of `work`, if it fails, and returns the exit with that cause. */
+async function failureOf(work: Promise<void>, context: Context): Promise<QuietExit | undefined> {
   try {
     await work;
-    return 0;
+    return undefined;
   } catch (error) {
     if (context.signal.aborted) throw error;
-    if (error instanceof QuietExit) return error.exit;
+    if (error instanceof QuietExit) return error;
     context.err.write(`swarm: ${errorText(error, context.env)}\n`);
-    return exitStatus(error);
+    return new QuietExit(exitStatus(error), { cause: error });
   }
 }

@@ -135,6 +135,7 @@ export async function mustHaveNoFormerName(
     throw failedPrecondition(
       `project ${stack.name} is not deployed, but ${evidence}. Nothing was done, and that stack still has its ${live.length > 0 ? "services" : "data"}. ` +
         `To reach it, write "name: ${other.Name}" into the Compose file, or add -p ${shellWord(other.Name)}`,
+      { details: { reason: "other-stack", name: other.Name } },
     );
   }
 }
@@ -155,6 +156,7 @@ export async function mustBeNewProject(
       `${evidence}. The new stack ${stack.name} would start without that stack's data, so nothing was deployed. ` +
         `To go on with the data, write "name: ${other.Name}" into the Compose file, or add -p ${shellWord(other.Name)}. ` +
         `For a second stack, add -p ${shellWord(stack.name)}`,
+      { details: { reason: "other-stack", name: other.Name } },
     );
   }
 }

@@ -38,6 +38,7 @@ export async function mustStartNoSecondServer(
         throw failedPrecondition(
           `${spec.Name} and ${other.Name} would run two database servers on ${source}, so nothing was started. ` +
             "Take one out of the files, and run swarm up --remove-orphans. If both may write at once, run swarm up --data share",
+          { details: { reason: "second-writer", name: source } },
         );
     }
 }

@@ -125,14 +125,15 @@ export async function runSwarm(
   return { ...outcome, out, err };
 }
 
-/** An exit status, or the error with which a command exits with status 1. */
-export type Ending = number | ExpectedError;
+/** An exit status, or the error with which a command exits with status 1, or an assertion on that error. */
+export type Ending = number | ExpectedError | ((error: unknown) => true);
 
 /** Asserts how the command `line` has ended, and returns all that it printed. */
 export function assertEnding(run: Run, expected: Ending, line = ""): string {
   const printed = run.out + run.err;
   assert.equal(run.status, typeof expected === "number" ? expected : 1, `${line}\n${printed}`);
-  if (typeof expected !== "number") assertError(run.error, expected);
+  if (typeof expected === "function") expected(run.error);
+  else if (typeof expected === "object") assertError(run.error, expected);
   return printed;
 }
 

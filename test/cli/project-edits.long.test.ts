@@ -4,6 +4,8 @@ import { join } from "node:path";
 import { CREATE_PATHS_LABEL, FORMER_NAME_LABEL } from "../../contract/api/labels.ts";
 import { eventually } from "../fakes/eventually.ts";
 import { until } from "../system/until.ts";
+import { assertMentions } from "../assert-error.ts";
+import { asking } from "./questions.ts";
 import { answering, openProjectRig, type ProjectRig } from "./project-rig.ts";
 
 const SCHEDULE = "skep.backup.schedule";
@@ -35,7 +37,17 @@ describe("an edit of a project", function () {
     it("never gives its data a second writer, and hands over its backups", async () => {
       await rig.up(db());
       await backUp();
-      assert.match(await rig.up(db("postgres"), "", 1), /shop_db is not in the files.*add --prune/);
+      await rig.up(
+        db("postgres"),
+        "",
+        asking({
+          kind: "writer",
+          service: "shop_postgres",
+          other: "shop_db",
+          source: "shop_dir.data",
+          mentions: ["--prune"],
+        }),
+      );
       await rig.up(db("postgres"), "", 130, answering("n"));
       assert.equal(await rig.mounts(), "shop_db:shop_dir.data");
       const said = await rig.up(db("postgres"), "", 0, answering("y"));
@@ -63,7 +75,7 @@ describe("an edit of a project", function () {
       await rig.up(db() + tool, "--profile tools");
       await backUp();
       const parked = db("db", "./data", "profiles: [old]") + db("db2") + tool;
-      assert.match(await rig.up(parked, "", 1), /To remove shop_db first/);
+      await rig.up(parked, "", asking({ kind: "writer", other: "shop_db" }));
       await rig.up(parked.replace("db2: {", "db2: { command: --fast,"), "", 1);
       await rig.up(parked, "--yes");
       assert.equal(await names(), "shop_db2 shop_tool");
@@ -73,10 +85,15 @@ describe("an edit of a project", function () {
     it("asks if the files keep the old name beside the new one, and only once", async () => {
       await rig.up(db());
       const both = db() + db("db2");
-      const said = await rig.up(both, "--yes --prune --data keep", 1);
-      assert.match(
-        said,
-        /shop_db2 and shop_db would run the same program.*--data shop_dir.data=share/,
+      await rig.up(
+        both,
+        "--yes --prune --data keep",
+        asking({
+          kind: "twin",
+          service: "shop_db2",
+          other: "shop_db",
+          mentions: ["--data shop_dir.data=share"],
+        }),
       );
       await rig.up(both, "", 130, answering("n"));
       assert.equal(await names(), "shop_db");
@@ -99,7 +116,7 @@ describe("an edit of a project", function () {
         pg("new", "postgres", "network_mode: service:web") + web(),
         pg("new", "postgis/postgis", "command: sh -c 'exec postgres -N 9'"),
       ])
-        assert.match(await rig.up(first + second, "--yes", 1), /would run the same program/);
+        await rig.up(first + second, "--yes", asking({ kind: "twin", source: "shop_dir.data" }));
       await rig.up(first + pg("dump", "postgres", "command: pg_dump -h postgres"));
       const twice = first + pg("new", "postgres", "command: postgres -N 9");
       await rig.up(twice, "--prune", 1);
@@ -110,16 +127,17 @@ describe("an edit of a project", function () {
       assert.deepEqual(await rig.findings(), []);
       await rig.up(twice, "", 1);
       for (const verb of ["start", "restart"])
-        assert.match(await rig.swarm(`${verb} -p shop`, 1), /two database servers/);
+        await rig.swarm(`${verb} -p shop`, { reason: "second-writer", name: "shop_dir.data" });
       await rig.up(twice, "db");
       const newer = (name: string) =>
         pg(name, "postgres:18").replace(
           "./data:/var/lib/postgresql/data",
           "./new:/var/lib/postgresql/18/docker",
         );
-      assert.match(
-        await rig.up(newer("a") + newer("b"), "--prune --data leave", 1),
-        /the same program/,
+      await rig.up(
+        newer("a") + newer("b"),
+        "--prune --data leave",
+        asking({ kind: "twin", source: "shop_dir.new" }),
       );
     });
 
@@ -129,7 +147,11 @@ describe("an edit of a project", function () {
       await rig.up(pg("db"));
       await rig.swarm("stop -p shop db");
       await rig.up(pg("db") + pg("copy"), "copy");
-      assert.match(await rig.up(pg("db"), "--yes", 1), /To remove shop_copy first, add --prune/);
+      await rig.up(
+        pg("db"),
+        "--yes",
+        asking({ kind: "writer", other: "shop_copy", mentions: ["--prune"] }),
+      );
       await rig.up(pg("db"), "--prune");
       assert.equal(await names(), "shop_db");
     });
@@ -152,18 +174,19 @@ describe("an edit of a project", function () {
     it("gives a database no second replica, by any command", async () => {
       const pg = (more = "", source = "rows:") =>
         `  db: { image: postgres, volumes: ["${source}/var/lib/postgresql/data"], ${more} }\nvolumes: { rows: {} }`;
-      const refusal = /replicas of shop_db would each run a database server/;
-      assert.match(await rig.up(pg("scale: 2"), "--yes", 1), refusal);
+      const question = asking({ kind: "twin", service: "shop_db", other: "shop_db" });
+      const refusal = { reason: "second-writer", name: "shop_rows" } as const;
+      await rig.up(pg("scale: 2"), "--yes", question);
       const scaled = labelled('skep.autoscale: "min=1,max=3,cpu=70%"');
-      assert.match(await rig.up(pg(scaled), "--yes", 1), refusal);
+      await rig.up(pg(scaled), "--yes", question);
       await rig.up(pg(scaled), "--data share");
-      assert.match(await rig.swarm("service scale -d shop_db=2", 1), refusal);
+      await rig.swarm("service scale -d shop_db=2", refusal);
       await rig.up(pg());
-      assert.match(await rig.up(pg(), "--scale db=2", 1), refusal);
-      assert.match(await rig.swarm("service scale -d shop_db=2", 1), refusal);
+      await rig.up(pg(), "--scale db=2", question);
+      await rig.swarm("service scale -d shop_db=2", refusal);
       await rig.up(pg("deploy: { replicas: 2, placement: { max_replicas_per_node: 1 } }"));
       await rig.up(pg("scale: 2"), "--data share");
-      assert.match(await rig.swarm("service scale -d shop_db=3", 1), refusal);
+      await rig.swarm("service scale -d shop_db=3", refusal);
       await rig.up(pg("scale: 3"), "--data share");
       await rig.up(pg("scale: 3", ""), "--data leave");
     });
@@ -175,7 +198,7 @@ describe("an edit of a project", function () {
       await rig.up(pg("db", "postgres:18"));
       for (const first of ["postgres:18", "postgres", "timescale/timescaledb:2.23.0-pg18"]) {
         const both = pg("db", first) + pg("new", "postgres:18", `${spelled}, command: -N 9`);
-        assert.match(await rig.up(both, "--yes", 1), /would run the same program/);
+        await rig.up(both, "--yes", asking({ kind: "twin", source: "shop_dir.data" }));
       }
       for (const same of [
         pg("db", "postgres"),
@@ -185,10 +208,18 @@ describe("an edit of a project", function () {
       ])
         await rig.up(same);
       for (const other of ["postgres:17", "postgres:19"])
-        assert.match(await rig.up(pg("db", other), "--yes", 1), /instead of its data/);
+        await rig.up(
+          pg("db", other),
+          "--yes",
+          asking({ kind: "data", service: "shop_db", source: "shop_dir.data" }),
+        );
       await rig.up(pg("db", "postgres:17"), "--data leave");
       for (const newer of ["postgres:18", "postgres"])
-        assert.match(await rig.up(pg("db", newer), "--yes", 1), /instead of its data/);
+        await rig.up(
+          pg("db", newer),
+          "--yes",
+          asking({ kind: "data", service: "shop_db", source: "shop_dir.data" }),
+        );
     });
 
     it("sees a database that a profile leaves running, and one that is led to another's directory", async () => {
@@ -196,11 +227,11 @@ describe("an edit of a project", function () {
         `  ${name}: { image: ${image}, volumes: ["./data:/var/lib/mysql"], ${more} }\n`;
       await rig.up(my("db", "mysql"));
       const parked = my("db", "mysql", "profiles: [old]") + my("maria", "mariadb");
-      assert.match(await rig.up(parked, "--yes", 1), /would run the same program/);
+      await rig.up(parked, "--yes", asking({ kind: "twin", source: "shop_dir.data" }));
       const beside = my("db", "mysql") + my("two", "mysql", "command: --datadir=/var/lib/mysql/2");
       await rig.up(beside);
       const same = my("db", "mysql") + my("two", "mysql");
-      assert.match(await rig.up(same, "--data keep", 1), /would run the same program/);
+      await rig.up(same, "--data keep", asking({ kind: "twin", source: "shop_dir.data" }));
     });
 
     it("accepts services that share a volume, but not their data", async () => {
@@ -234,16 +265,13 @@ describe("an edit of a project", function () {
       const worker = (queue: string) =>
         web(queue, `volumes: ["./up:/up"], environment: [Q=${queue}]`);
       await rig.up(worker("mail"));
-      assert.match(await rig.up(worker("mail") + worker("pdf")), /run the same program/);
+      await rig.announces(worker("mail") + worker("pdf"), "", "data keep shop_pdf shop_dir.up");
     });
 
     it("removes no service with --yes that may be another one", async () => {
       const two = (a: string, b: string) => db(a) + db(b);
       await rig.up(two("a", "b"));
-      assert.match(
-        await rig.up(two("c", "d"), "--yes", 1),
-        /shop_a is not in the files\. It writes/,
-      );
+      await rig.up(two("c", "d"), "--yes", asking({ kind: "writer", other: "shop_a" }));
       await rig.up(two("c", "d"), "--remove-orphans");
       assert.equal(await names(), "shop_c shop_d");
     });
@@ -253,8 +281,16 @@ describe("an edit of a project", function () {
         `  ${name}: { image: ${image}, volumes: [/data] }\n`;
       await rig.up(unnamed("db"));
       const volume = (await rig.mounts()).replace("shop_db:", "");
-      assert.match(await rig.up(unnamed("pg"), "--prune", 1), /=keep/);
-      assert.match(await rig.up(unnamed("pg"), "--data keep", 1), /add --prune/);
+      await rig.up(
+        unnamed("pg"),
+        "--prune",
+        asking({ kind: "data", canKeep: true, mentions: ["=keep"] }),
+      );
+      await rig.up(
+        unnamed("pg"),
+        "--data keep",
+        asking({ kind: "writer", other: "shop_db", mentions: ["--prune"] }),
+      );
       await rig.up(unnamed("pg"), "--data keep --prune");
       await rig.up(unnamed("pg") + unnamed("db", "redis"));
       assert.equal(
@@ -279,16 +315,11 @@ describe("an edit of a project", function () {
 
     it("hands over its site when the former service goes, also if that is later", async () => {
       await rig.up(web(), "--https web=shop.test:80");
-      assert.match(
-        await rig.up(web("front")),
-        /shop_web is not in the files.*hands its site to shop_front/,
-      );
+      const said = await rig.announces(web("front"), "", "service leave-behind shop_web shop_web");
+      assert.match(said, /shop_web.*shop_front.*shop\.test/);
       assert.equal(await rig.labels(SITE), "shop_web=shop.test:80");
       assert.deepEqual(await rig.findings(), ["note service-not-in-files"]);
-      assert.match(
-        await rig.up(web("front"), "--prune"),
-        /shop_front takes over the site shop.test/,
-      );
+      await rig.announces(web("front"), "--prune", "site hand-over shop_front shop.test");
       assert.equal(await rig.labels(SITE), "shop_front=shop.test:80");
       await rig.up(web("www"), "--prune");
       assert.equal(await rig.labels(SITE), "shop_www=shop.test:80");
@@ -305,9 +336,8 @@ describe("an edit of a project", function () {
       await rig.up(web("web", mount) + files("files"));
       const [webId, filesId] = [await idOf("shop_web"), await idOf("shop_files")];
       const passed = web() + files("files", mount);
-      const told = /shop_files takes over the volume shop_dir.data once shop_web has stopped/;
-      assert.match(await rig.up(passed, "--plan"), told);
-      assert.match(await rig.up(passed), told);
+      for (const flags of ["--plan", ""])
+        await rig.announces(passed, flags, "data hand-over shop_files shop_dir.data");
       assert.notEqual(await idOf("shop_web"), webId);
       assert.equal(await idOf("shop_files"), filesId);
       assert.match(
@@ -357,8 +387,11 @@ describe("an edit of a project", function () {
       await rig.up(db("a") + web("b", "depends_on: [a]"), "--https b=shop.test:80");
       await backUp("shop_a");
       const id = await idOf("shop_a");
-      const said = await rig.up(db("b") + web("a", "depends_on: [b]"));
-      assert.match(said, /shop_b takes over the backups of shop_a/);
+      await rig.announces(
+        db("b") + web("a", "depends_on: [b]"),
+        "",
+        "backups hand-over shop_b 0 3 * * *",
+      );
       assert.notEqual(await idOf("shop_a"), id);
       assert.equal(await rig.labels(SCHEDULE), "shop_b=0 3 * * *");
       assert.equal(await rig.labels(SITE), "shop_a=shop.test:80");
@@ -370,7 +403,7 @@ describe("an edit of a project", function () {
     await rig.up(db() + web(), "--https web=shop.test:80");
     await rig.up(db("pg") + web(), "--prune");
     await rig.up(db("pg") + web("db"), "--prune");
-    assert.match(await rig.up(db("pg"), "--prune"), /The site shop.test of shop_db ends/);
+    await rig.announces(db("pg"), "--prune", "site end shop_db shop.test");
     assert.equal(await rig.labels(SITE), "");
     await rig.up(db("pg") + web("db"));
     assert.equal(await rig.labels(SITE), "shop_db=shop.test:80");
@@ -391,7 +424,7 @@ describe("an edit of a project", function () {
     await rig.up(web("a", after("b")) + web("b"));
     await rig.up(web("a") + web("b", after("a")));
     assert.equal(await rig.labels("skep.depends-on"), "shop_b=shop_a:healthy");
-    assert.match(await rig.up(web("a", after("b")) + web("b", after("a")), "", 1), /each other/);
+    await rig.up(web("a", after("b")) + web("b", after("a")), "", { reason: "dependency-cycle" });
   });
 
   describe("that gives a mount another volume", () => {
@@ -401,8 +434,15 @@ describe("an edit of a project", function () {
     });
 
     it("is refused in a script, whatever --yes says, and remembers the answer", async () => {
-      const refusal = await rig.up(db("db", "./pgdata"), "--yes", 1);
-      assert.match(refusal, /--data shop_dir.data=keep.*--data shop_dir.data=leave/);
+      await rig.up(
+        db("db", "./pgdata"),
+        "--yes",
+        asking({
+          kind: "data",
+          source: "shop_dir.data",
+          mentions: ["--data shop_dir.data=keep", "--data shop_dir.data=leave"],
+        }),
+      );
       assert.match(
         await rig.up(db("db", "./pgdata"), "--data shop_dir.data=keep"),
         /pgdata is the volume shop_dir.data/,
@@ -433,9 +473,10 @@ describe("an edit of a project", function () {
 
     it("is noticed after stack rm too, and together with a new name", async () => {
       await rig.swarm("stack rm shop");
-      assert.match(
-        await rig.up(db("postgres", "./pgdata"), "", 1),
-        /instead of its data in the volume shop_dir.data/,
+      await rig.up(
+        db("postgres", "./pgdata"),
+        "",
+        asking({ kind: "data", source: "shop_dir.data" }),
       );
       await rig.up(db("postgres", "./pgdata"), "--data keep");
       assert.equal(await rig.mounts(), "shop_postgres:shop_dir.data");
@@ -445,7 +486,10 @@ describe("an edit of a project", function () {
       it(`takes the answer from ${command} too`, async () => {
         rig.write(rig.file, `services:\n${db("db", "./pgdata")}`);
         const line = `${command} ${join(rig.root, rig.file)} -d --resolve-image never`;
-        assert.match(await rig.swarm(line, 1), /instead of its data/);
+        await rig.swarm(
+          line,
+          asking({ kind: "data", service: "shop_db", source: "shop_dir.data" }),
+        );
         assert.match(await rig.swarm(`${line} --data keep`), /goes on with its data/);
       });
 
@@ -467,10 +511,11 @@ describe("an edit of a project", function () {
 
     it("is no edit if the Compose file has moved away from the same directory", async () => {
       rig.file = "shop/deploy/compose.yaml";
-      assert.match(
-        await rig.up(db("db", "../data"), "", 1),
-        /stack shop has the data of \.\.\/data.*-p shop/,
-      );
+      await rig.up(db("db", "../data"), "", {
+        reason: "other-stack",
+        name: "shop",
+        mentions: ["../data", "-p shop"],
+      });
       await rig.up(db("db", "../data"), "-p shop");
       assert.equal(await rig.mounts(), "shop_db:shop_dir.data");
     });
@@ -480,7 +525,11 @@ describe("an edit of a project", function () {
       rig.file = "shop/tests/compose.yaml";
       await rig.up(edited, "--plan");
       fs.rmSync(join(rig.root, "shop/compose.yaml"));
-      assert.match(await rig.up(edited, "", 1), /no Compose file now.*-p shop/);
+      await rig.up(edited, "", {
+        reason: "other-stack",
+        name: "shop",
+        mentions: ["no Compose file", "-p shop"],
+      });
     });
 
     it("takes a project inside another for undeployed, although it has the same services", async () => {
@@ -492,7 +541,7 @@ describe("an edit of a project", function () {
       // The outer project may be deployed from a file of any name.
       fs.renameSync(join(rig.root, "shop/compose.yaml"), join(rig.root, "shop/live.yaml"));
       const said = await down();
-      assert.match(said, /no Compose file now.*does not apply to that stack/);
+      assertMentions(said, "stack shop", "no Compose file");
       assert.doesNotMatch(said, /-p shop|name: shop/);
       assert.equal(await rig.mounts(), "shop_db:shop_dir.data");
     });
@@ -509,10 +558,18 @@ describe("an edit of a project", function () {
     it("starts no second stack from a renamed folder, but deploys a fresh clone and staging", async () => {
       fs.renameSync(join(rig.root, "shop"), join(rig.root, "store"));
       rig.file = "store/compose.yaml";
-      assert.match(await rig.up(db(), "--yes", 1), /was deployed as stack shop.*name: shop/);
+      await rig.up(db(), "--yes", {
+        reason: "other-stack",
+        name: "shop",
+        mentions: ["name: shop"],
+      });
       const compose = `compose -f ${join(rig.root, rig.file)}`;
       for (const line of ["stop", "down", "down -v --yes", "rm -fs", "ps"])
-        assert.match(await rig.swarm(`${compose} ${line}`, 1), /still has its services.*-p shop/);
+        await rig.swarm(`${compose} ${line}`, {
+          reason: "other-stack",
+          name: "shop",
+          mentions: ["-p shop"],
+        });
       await rig.swarm(`${compose} -p store down`);
       await rig.up(db(), "-p staging");
       rig.file = "clone/shop/compose.yaml";
@@ -527,7 +584,7 @@ describe("an edit of a project", function () {
       };
       await deploy("one");
       await rig.fill("plain_one");
-      assert.match(await deploy("two"), /stays behind in the volume plain_one/);
+      assertMentions(await deploy("two"), "plain_one");
       assert.deepEqual(await rig.findings(), ["warning stack-left-data"]);
     });
   });
@@ -543,13 +600,22 @@ describe("an edit of a project", function () {
     it("asks when the source and the target of its mount change together", async () => {
       await rig.up(pg("db", 'volumes: ["./data:/pg/data", "./dumps:/dumps"]'));
       const moved = pg("db", 'volumes: ["./pg:/pg", "./dumps:/dumps"]');
-      assert.match(await rig.up(moved, "", 1), /instead of its data in the volume shop_dir.data/);
+      await rig.up(moved, "", asking({ kind: "data", source: "shop_dir.data" }));
     });
 
     it("asks when only the target changes, unless a variable now names it", async () => {
       await rig.up(pg("db", 'volumes: ["./data:/pg/data"]'));
       const around = pg("db", 'volumes: ["./data:/pg"], environment: [A=1]');
-      assert.match(await rig.up(around, "--yes", 1), /at \/pg, and no longer at \/pg\/data/);
+      await rig.up(
+        around,
+        "--yes",
+        asking({
+          kind: "data",
+          source: "shop_dir.data",
+          to: "shop_dir.data::/pg",
+          mentions: ["/pg/data"],
+        }),
+      );
       await rig.up(around, "", 130, answering("n"));
       await rig.up(around, "--data keep");
       for (const more of ["environment: [A=1]", "environment: [A=2]", "command: -c /rowsx"])
@@ -574,16 +640,18 @@ describe("an edit of a project", function () {
         one("cache", "valkey/valkey", "/data"),
         one("search", "b", "/index", search),
       ];
-      const said = await rig.up(news.join(""), "--prune --yes", 1);
-      const asked = [...said.matchAll(/If shop_(\w+) is the new name of shop_(\w+)/g)];
-      assert.deepEqual(asked.map(([, next, old]) => `${old} ${next}`).toSorted(), [
-        "db sql",
-        "find search",
-        "kv cache",
-      ]);
+      await rig.up(
+        news.join(""),
+        "--prune --yes",
+        asking(
+          { kind: "data", service: "shop_sql", other: "shop_db" },
+          { kind: "data", service: "shop_search", other: "shop_find" },
+          { kind: "data", service: "shop_cache", other: "shop_kv" },
+        ),
+      );
       const others =
         one("files", "minio", "/data") + one("wiki", "c", "/index", "environment: [TZ=UTC]");
-      assert.match(await rig.up(others, "--prune"), /stays behind/);
+      await rig.announces(others, "--prune", "data leave-behind shop_db shop_dir.db");
     });
 
     describe("if it is a known one", () => {
@@ -606,25 +674,35 @@ describe("an edit of a project", function () {
           real('"./data:/pg"', "environment: [PGDATA=/pg/data]"),
           real('"./data:/backup"', "environment: [BACKUP_DIR=/backup]"),
         ])
-          assert.match(await rig.up(edit, "--prune --yes", 1), /its data|the data of shop_db/);
+          await rig.up(edit, "--prune --yes", asking({ kind: "data", source: "shop_dir.data" }));
       });
 
       it("offers no keep for a new version that looks in another directory, and names data that is there", async () => {
         const newer = real('"./data18:/var/lib/postgresql"').replace("postgres,", "postgres:18,");
         await rig.fill("shop_dir.data", "shop_db");
-        assert.match(await rig.up(newer, "--data keep", 1), /cannot be kept in this place/);
-        await rig.fill("shop_dir.data18", "shop_db");
-        assert.match(
-          await rig.up(newer, "--data leave"),
-          /shop_db gets the volume shop_dir.data18, with the data that is in it/,
+        await rig.up(
+          newer,
+          "--data keep",
+          asking({ kind: "data", source: "shop_dir.data", canKeep: false }),
         );
+        await rig.fill("shop_dir.data18", "shop_db");
+        await rig.announces(newer, "--data leave", "data keep shop_db shop_dir.data18");
       });
 
       it("asks nothing while the directory stays the same, and believes that it was moved", async () => {
         await rig.up(real(`"./data:${DATA}"`, `environment: [PGDATA=${DATA}]`));
         await rig.up(real('"./data:/pg"', "environment: [PGDATA=/pg]"));
         const inner = real('"./data:/pg"', "environment: [PGDATA=/pg/main]");
-        assert.match(await rig.up(inner, "", 1), /main in the volume.*If you have moved/);
+        await rig.up(
+          inner,
+          "",
+          asking({
+            kind: "data",
+            source: "shop_dir.data",
+            to: "shop_dir.data:main:/pg",
+            canKeep: true,
+          }),
+        );
         await rig.up(inner.replace("./data:/pg", "./other:/pg"), "--data keep", 1);
         await rig.up(inner, "--data keep");
       });
@@ -651,10 +729,7 @@ describe("an edit of a project", function () {
       await rig.fill("shop_dir.data", "shop_db");
       await rig.swarm("service rm shop_db");
       const next = db("web", "./other") + web("front");
-      assert.match(
-        await rig.up(next, "--yes", 1),
-        /data (of shop_db )?in the volume shop_dir.data/,
-      );
+      await rig.up(next, "--yes", asking({ kind: "data", source: "shop_dir.data" }));
     });
 
     it("is not rolled back while the service that has taken its data would still write", async () => {
@@ -668,20 +743,32 @@ describe("an edit of a project", function () {
 
     it("asks when its mount is removed", async () => {
       await rig.up(db());
-      assert.match(await rig.up(pg("db"), "--yes", 1), /an empty directory at \/data/);
-      assert.match(await rig.up(pg("db"), "--data leave"), /stays behind/);
+      await rig.up(
+        pg("db"),
+        "--yes",
+        asking({ kind: "data", source: "shop_dir.data", to: "::/data" }),
+      );
+      await rig.announces(pg("db"), "--data leave", "data leave-behind shop_db shop_dir.data");
     });
 
     it("asks when it is one of two that are renamed with their directories", async () => {
       await rig.up(db("a", "./a") + db("b", "./b"));
       const renamed = db("c", "./c") + db("d", "./d");
-      assert.match(await rig.up(renamed, "--prune --data keep", 1), /If shop_c is the new name/);
+      await rig.up(
+        renamed,
+        "--prune --data keep",
+        asking({ kind: "data", service: "shop_c", other: "shop_a" }),
+      );
       await rig.up(renamed, "--prune --data leave");
     });
 
     it("asks when a node's directory has another path, and then creates none for moved data", async () => {
       await rig.up(db("db", "/srv/data"));
-      assert.match(await rig.up(db("db", "/srv/pg"), "", 1), /If you have moved the data there/);
+      await rig.up(
+        db("db", "/srv/pg"),
+        "",
+        asking({ kind: "data", source: "/srv/data", to: "/srv/pg::/data", canKeep: true }),
+      );
       assert.doesNotMatch(await rig.up(db("db", "/srv/pg"), "--data keep"), /stays behind/);
       assert.equal(await rig.labels(CREATE_PATHS_LABEL), "");
       await rig.up(db("db", "/srv/fresh"), "--data leave");
@@ -691,9 +778,14 @@ describe("an edit of a project", function () {
     it("cannot keep a local volume under the name of one on NFS", async () => {
       await rig.up(`${db("db", "rows")}volumes: { rows: }`);
       const nfs = `${db("db", "far")}volumes: { far: { driver_opts: { type: nfs, device: ":/x" } } }`;
-      assert.match(
-        await rig.up(nfs, "--data keep", 1),
-        /cannot be kept.*swarm backup volume restore shop_far/,
+      await rig.up(
+        nfs,
+        "--data keep",
+        asking({
+          kind: "data",
+          canKeep: false,
+          mentions: ["swarm backup volume restore shop_far"],
+        }),
       );
     });
 
@@ -733,7 +825,11 @@ describe("an edit of a project", function () {
       await rig.up(db());
       await backUp();
       await rig.swarm("service scale -d shop_db=0");
-      assert.match(await rig.up(db("postgres"), "", 1), /add --prune/);
+      await rig.up(
+        db("postgres"),
+        "",
+        asking({ kind: "writer", other: "shop_db", mentions: ["--prune"] }),
+      );
       await rig.up(db("postgres"), "--yes");
       assert.equal(await rig.labels(SCHEDULE), "shop_postgres=0 3 * * *");
     });
@@ -749,18 +845,19 @@ describe("an edit of a project", function () {
     it("asks before a mount hides the volume of its image", async () => {
       await withImageVolume();
       const named = `${pg("db", 'volumes: ["rows:/rows/"]')}volumes: { rows: }`;
-      assert.match(await rig.up(named, "--yes", 1), /instead of its data in the volume shop_db.1/);
-      assert.match(await rig.up(named, "--data leave"), /files of shop_db at \/rows stay behind/);
+      await rig.up(named, "--yes", asking({ kind: "data", source: IMAGE_VOLUME }));
+      await rig.announces(named, "--data leave", `data leave-behind shop_db ${IMAGE_VOLUME}`);
     });
 
     it("asks when it is renamed and changed at once, and names the volume of its image", async () => {
       await withImageVolume();
       const changed = pg("postgres", "command: -c x");
-      assert.match(
-        await rig.up(changed, "--prune", 1),
-        /If shop_postgres is the new name of shop_db/,
+      await rig.up(
+        changed,
+        "--prune",
+        asking({ kind: "data", service: "shop_postgres", other: "shop_db" }),
       );
-      assert.match(await rig.up(web(), "--prune"), /stay behind in the volume shop_db.1/);
+      await rig.announces(web(), "--prune", `data leave-behind shop_db ${IMAGE_VOLUME}`);
       assert.deepEqual(await rig.findings(), ["warning stack-left-data"]);
       await rig.up(web() + pg("db"));
       assert.deepEqual(await rig.findings(), []);
@@ -769,13 +866,17 @@ describe("an edit of a project", function () {
     it("asks when its name goes to another image, and its image to another name", async () => {
       await withImageVolume();
       const pooled = `${pg("postgres")}  db: { image: pgbouncer }`;
-      assert.match(await rig.up(pooled, "", 1), /If shop_postgres is the new name of shop_db/);
+      await rig.up(
+        pooled,
+        "",
+        asking({ kind: "data", service: "shop_postgres", other: "shop_db" }),
+      );
     });
 
     it("follows its program, if another image gets the name of its directory", async () => {
       await rig.up(db());
       const two = `${db("postgres", "./pgdata")}  files: { image: minio, volumes: ["./data:/data"] }`;
-      assert.match(await rig.up(two, "--prune", 1), /shop_postgres would get the volume/);
+      await rig.up(two, "--prune", asking({ kind: "data", service: "shop_postgres" }));
       await rig.up(two, "--prune --data keep");
       assert.equal(await rig.mounts(), "shop_files:shop_dir.data-2 shop_postgres:shop_dir.data");
     });
@@ -792,7 +893,7 @@ describe("an edit of a project", function () {
       await rig.up(pg("db", 'volumes: ["./data:/data", "./dumps:/dumps"]') + web());
       await backUp();
       const passed = db() + web("web", 'volumes: ["./dumps:/dumps"]');
-      assert.match(await rig.up(passed), /The backups of the volume shop_dir.dumps .* end/);
+      await rig.announces(passed, "", "backups end shop_web 0 3 * * *");
       assert.deepEqual(await rig.findings(), ["warning stack-ended-backups"]);
     });
 
@@ -816,13 +917,13 @@ describe("an edit of a project", function () {
       try {
         const worker = (more = "") => web("worker", `volumes: ["./data:/data"]${more}`);
         await rig.up(db() + worker());
-        assert.match(await rig.up(worker(), "--prune"), /swarm's schedule \(@daily\) takes over/);
+        await rig.announces(worker(), "--prune", "backups hand-over shop_worker @daily");
         // A volume is covered once a task has been placed with it.
         await until("the worker is covered", async () =>
           (await rig.swarm("service inspect shop_worker")).includes('"Schedule": "@daily"'),
         );
         const none = worker(`, ${labelled('skep.backup.none: "true"')}`);
-        assert.match(await rig.up(none, "--plan"), /The backups of shop_worker \(@daily\) end/);
+        await rig.announces(none, "--plan", "backups end shop_worker @daily");
         const optOut = "service update --detach --label-add skep.backup.none=true shop_worker";
         assert.match(await rig.swarm(optOut), /no longer backs up shop_dir\.data/);
       } finally {
@@ -855,14 +956,18 @@ describe("an edit of a project", function () {
       const worker = web("worker", 'volumes: ["./data:/data"]');
       await rig.up(db() + worker);
       await backUp();
-      assert.match(await rig.up(worker, "--prune"), /end, although shop_worker still uses/);
+      await rig.announces(worker, "--prune", "backups end shop_worker 0 3 * * *");
       await backUp("shop_worker");
       assert.deepEqual(await rig.findings(), []);
     });
 
     it("keeps the volume of its image for a client that does not know of its rename", async () => {
       await withImageVolume();
-      assert.match(await rig.up(pg("postgres"), "--prune"), /takes over the volume shop_db.1/);
+      await rig.announces(
+        pg("postgres"),
+        "--prune",
+        `data hand-over shop_postgres ${IMAGE_VOLUME}`,
+      );
       await rig.swarm(`service update -d --label-rm ${FORMER_NAME_LABEL} shop_postgres`);
       assert.equal(await rig.labels(FORMER_NAME_LABEL), "shop_postgres=shop_db");
       await rig.fill(IMAGE_VOLUME.replace("rows", "more"), "shop_postgres");
@@ -876,7 +981,7 @@ describe("an edit of a project", function () {
       await withImageVolume();
       fs.renameSync(join(rig.root, "shop"), join(rig.root, "store"));
       rig.file = "store/compose.yaml";
-      assert.match(await rig.up(pg("db"), "", 1), /was deployed as stack shop/);
+      await rig.up(pg("db"), "", { reason: "other-stack", name: "shop" });
     });
   });
 
@@ -887,7 +992,7 @@ describe("an edit of a project", function () {
     await rig.up(web("stays", "entrypoint: x"), "--prune --yes");
     const later = web("stays", "entrypoint: x") + web("admin") + db("analytics", "./analytics");
     // The database may just as well be back under other names.
-    assert.match(await rig.up(later, "", 1), /instead of its data in the volume shop_dir.data/);
+    await rig.up(later, "", asking({ kind: "data", source: "shop_dir.data" }));
     await rig.up(later, "--data leave");
     assert.deepEqual([await rig.labels(SITE), await rig.labels(SCHEDULE)], ["", ""]);
   });
@@ -898,14 +1003,11 @@ describe("an edit of a project", function () {
       await backUp();
       const settings = async () => [await rig.labels(SCHEDULE), await rig.labels(SITE)];
       const both = ["shop_db=0 3 * * *", "shop_web=shop.test:80"];
-      assert.match(await rig.up(db() + web()), /shop_db keeps its backups/);
+      await rig.announces(db() + web(), "", "backups keep shop_db 0 3 * * *");
       assert.deepEqual(await settings(), both);
-      assert.match(
-        await rig.swarm("stack rm shop"),
-        /no backups are made of shop_db[^]*nothing is served at shop.test/,
-      );
+      assert.match(await rig.swarm("stack rm shop"), /backups.*shop_db[^]*shop\.test/);
       assert.match(await rig.swarm("stack inspect shop"), /"Removed"[^]*shop.test:80/);
-      assert.match(await rig.up(db() + web()), /shop_web gets its site shop.test back/);
+      await rig.announces(db() + web(), "", "site keep shop_web shop.test");
       assert.deepEqual(await settings(), both);
       await rig.swarm("service rm shop_db");
       await rig.up(db() + web());
@@ -913,10 +1015,7 @@ describe("an edit of a project", function () {
       await rig.swarm(
         `service update -d --label-rm ${SCHEDULE} --label-rm skep.backup.stop shop_db`,
       );
-      assert.match(
-        await rig.up(db() + web(), "--https web="),
-        /The site shop.test of shop_web ends/,
-      );
+      await rig.announces(db() + web(), "--https web=", "site end shop_web shop.test");
       assert.deepEqual(await settings(), ["", ""]);
     });
 
@@ -931,7 +1030,7 @@ describe("an edit of a project", function () {
       );
       await rig.up(db() + web(), "", 130, answering("n"));
       assert.equal(await rig.labels(SCHEDULE), "shop_db=0 3 * * *");
-      assert.match(await rig.up(db() + web()), /The backups of shop_db \(0 3 \* \* \*\) end/);
+      await rig.announces(db() + web(), "", "backups end shop_db 0 3 * * *");
       await rig.up(db() + web());
       assert.deepEqual(await rig.findings(), [
         "warning stack-ended-backups",
@@ -951,9 +1050,10 @@ describe("an edit of a project", function () {
       await rig.up(db());
       await backUp();
       await rig.swarm("service update -d --label-add skep.backup.command=id shop_db");
-      assert.match(
-        await rig.up(db("db", "./data", "privileged: true")),
-        /The backups of shop_db .* end/,
+      await rig.announces(
+        db("db", "./data", "privileged: true"),
+        "",
+        "backups end shop_db 0 3 * * *",
       );
       assert.equal(await rig.labels("skep.backup.command"), "");
     });
@@ -1009,7 +1109,7 @@ describe("an edit of a project", function () {
     const env = { PATH: join(rig.root, "bin") };
     const file = `${db("db", "rows")}volumes: { rows: }`;
     const said = await rig.up(file, "", 130, { ...answering("n"), env });
-    assert.match(said, /The volume shop_rows of this machine is copied into the swarm/);
+    assertMentions(said, "shop_rows", "--data shop_rows=leave");
     assert.equal(await names(), "");
     assert.doesNotMatch(await rig.up(file, "--data shop_rows=leave", 0, { env }), /copied/);
   });
@@ -1018,7 +1118,10 @@ describe("an edit of a project", function () {
     await rig.up(web() + web("own", "deploy: { update_config: { order: start-first } }"));
     const mount = (name: string) =>
       rig.swarm(`service update -d --mount-add source=rows,target=/r ${name}`);
-    assert.match(await mount("shop_web"), /its old task stops before the new one starts/);
+    assertMentions(
+      await mount("shop_web"),
+      "swarm service update --update-order start-first shop_web",
+    );
     await mount("shop_own");
     const orders = (await rig.specs()).map(
       ({ Name, UpdateConfig }) => `${Name} ${UpdateConfig?.Order}`,

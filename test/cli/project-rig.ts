@@ -1,13 +1,40 @@
+import assert from "node:assert/strict";
 import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
-import { send } from "../../client/api.ts";
+import { answersIn } from "../../cli/stack/answers.ts";
+import { readStack } from "../../cli/stack/read-stack.ts";
+import { stackWorkOf } from "../../cli/stack/stack-work.ts";
+import { send, type Api } from "../../client/api.ts";
 import { listServices } from "../../client/calls/services.ts";
 import { mountsIn } from "../../client/compose/keys/edit.ts";
+import { planStack } from "../../client/stack/plan.ts";
+import type { PlanEffect } from "../../contract/api/stack-types.ts";
 import { splitWords } from "../../lib/words.ts";
 import { make } from "../../proto/codec.ts";
 import { openTeamCluster } from "../api/team-cluster.ts";
-import { assertEnding, runSwarm, type Ending, type World } from "./harness.ts";
+import { assertEnding, runSwarm, type Ending, type World, contextOf } from "./harness.ts";
+
+/** The effects that `swarm up` with `flags` would have. */
+async function plannedEffects(
+  api: Api,
+  file: string,
+  flags: string,
+  files: World["files"],
+): Promise<readonly PlanEffect[]> {
+  const words = splitWords(flags);
+  const valuesOf = (flag: string): readonly string[] =>
+    words.filter((_, at) => words[at - 1] === flag);
+  const context = contextOf(undefined, { files });
+  const stack = await readStack("", { composeFile: [file], compose: true }, context);
+  const { Effects = [] } = await planStack(stackWorkOf(api, context), stack, {
+    ...answersIn({ data: valuesOf("--data") }),
+    prune: words.includes("--prune"),
+    https: valuesOf("--https"),
+    resolveImage: "never",
+  });
+  return Effects;
+}
 
 /** A cluster in this process, with the proxy, and a folder `shop` from which `swarm up` deploys to it. */
 export async function openProjectRig() {
@@ -49,6 +76,25 @@ export async function openProjectRig() {
         expected,
         world,
       );
+    },
+    /**
+     * Like `up`, and asserts that the plan has these effects, and that the command has printed them. Each is given as
+     * `Kind Action Service Subject`. Of the flags, the plan follows `--prune`, `--data` and `--https`.
+     */
+    async announces(
+      services: string,
+      flags: string,
+      ...expected: readonly string[]
+    ): Promise<string> {
+      write(rig.file, `services:\n${services}\n`);
+      const effects = await plannedEffects(admin, join(root, rig.file), flags, files);
+      const said = await rig.up(services, flags);
+      const announced = effects
+        .filter(({ Text }) => said.includes(Text))
+        .map(({ Kind, Action, Service, Subject }) => `${Kind} ${Action} ${Service} ${Subject}`);
+      for (const one of expected)
+        assert(announced.includes(one), `expected "${one}" in ${JSON.stringify(announced)}`);
+      return said;
     },
     /** `service:source` for each mount, sorted. */
     async mounts(): Promise<string> {

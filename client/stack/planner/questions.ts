@@ -263,7 +263,9 @@ export class OpenQuestions extends SwarmError {
 
   constructor(stack: string, questions: readonly Question[]) {
     const lines = new Set(questions.map((one) => `${questionText(one)} ${adviceFor(one)}`));
-    super("failed-precondition", [`stack ${stack} was not deployed:`, ...lines].join("\n  "));
+    super("failed-precondition", [`stack ${stack} was not deployed:`, ...lines].join("\n  "), {
+      details: { reason: "open-questions" },
+    });
     this.questions = questions;
   }
 }
