@@ -79,6 +79,8 @@ export type ErrorReason =
   | "bad-unlock-key"
   /** Another operation on the object has not ended yet. */
   | "busy"
+  /** With `service`, which a rollback could not bring back. */
+  | "cannot-return"
   | "certificate-expired"
   | "certificate-not-yet-valid"
   /** The certificate does not lead to a trusted root, or names no node. */
@@ -89,6 +91,8 @@ export type ErrorReason =
   | "conflicting-options"
   /** A backup is damaged, and a reader has already tried to record that. */
   | "damage-seen"
+  /** With `name`, the volume in which the stack keeps the data that a mount is meant to have. */
+  | "data-elsewhere"
   /** With `name`, the services or replicas that may need the data. */
   | "data-needed"
   | "dependency-cycle"
@@ -122,9 +126,12 @@ export type ErrorReason =
   | "missing-field"
   /** With `kind`. */
   | "name-taken"
+  /** Only an admin may give a service these settings, or change a service that has them. */
+  | "needs-admin"
   | "no-advertise-address"
   /** With `name`, the volume. */
   | "no-backup"
+  | "no-earlier-deployment"
   /** A setting would have no effect. */
   | "no-effect"
   /** The off-site repository was read, and has no copy that suits. */
@@ -132,6 +139,8 @@ export type ErrorReason =
   | "no-previous-spec"
   /** A manager cannot certify itself: its Raft state is missing, or does not have this node. */
   | "no-raft-state"
+  /** The caller is known, but has no role. */
+  | "no-role"
   | "no-running-task"
   /** With `name`: all backups of that volume that were asked for are damaged. */
   | "no-sound-backup"
@@ -198,10 +207,16 @@ export type ErrorReason =
   | "unknown-field"
   /** The server, or its leader, does not know the route or the kind of request. */
   | "unknown-request"
+  /** A rollback would return to a release that had failed or had not run. */
+  | "unproven-release"
   /** With `name`: that replica cannot run on the node. */
   | "unsuitable-node"
   /** A node, a manager or a client is older than the oldest release that a running swarm may contain. */
   | "unsupported-release"
+  /** A rollback would rely on a record that somebody else has written. */
+  | "untrusted-record"
+  /** Whether a service needs the data cannot be determined, so it is kept. */
+  | "use-unknown"
   /** The request has timed out, and the node keeps working on it, as on a join. */
   | "work-continues"
   /** The file is not of the expected kind, or is incomplete. */

@@ -24,6 +24,7 @@ import { hasRightsOf, hasRole, LOCAL, type NodeLogin, type Person } from "./pers
 import { checkScope } from "./scope.ts";
 import { digestOf, findHolder, TOKEN_PREFIX } from "./tokens.ts";
 import { exceedsLabel, rightFor } from "./rights.ts";
+import { type ErrorReason } from "../../lib/errors.ts";
 
 const ADMINS_NAMED = 3;
 
@@ -112,7 +113,9 @@ export class Authorizer {
       if (!token) throw new RequestError(401, "the session has ended: log in again");
       const person = login.isLocal ? LOCAL : await this.#knownAs(login);
       if (!person)
-        throw forbidden(`${token.spec?.user} has no role here: ${await this.#askAdmin()}`);
+        throw forbidden(`${token.spec?.user} has no role here: ${await this.#askAdmin()}`, {
+          reason: "no-role",
+        });
       return { ...(await this.#fixed(person)(team)), accessToken: token };
     }, "");
   }
@@ -199,7 +202,7 @@ export class Authorizer {
         "authenticate with a certificate (swarm --tlscert and --tlskey) or a token (swarm --token-file)",
       );
     const who = token === undefined ? `the certificate "${certificate?.cn}"` : "this token";
-    throw forbidden(`${who} has no role here: ${await this.#askAdmin()}`);
+    throw forbidden(`${who} has no role here: ${await this.#askAdmin()}`, { reason: "no-role" });
   }
 
   async #stored(digest: string, team: string, step?: Step): Promise<Person> {
@@ -265,7 +268,9 @@ export class Authorizer {
     const { person } = request;
     if (person.role === "admin") return;
     const ask = await this.#askAdmin();
-    await checkScope(request, rightFor(person, right), (why) => refusal(person, why, ask));
+    await checkScope(request, rightFor(person, right), (why, reason) =>
+      refusal(person, why, ask, reason),
+    );
   }
 
   async #refusal(person: Person, why: string): Promise<Error> {
@@ -280,8 +285,14 @@ export class Authorizer {
   }
 }
 
-function refusal({ name, role, team }: Person, why: string, ask: string): Error {
+function refusal(
+  { name, role, team }: Person,
+  why: string,
+  ask: string,
+  reason?: ErrorReason,
+): Error {
   return forbidden(
     `${name} is ${role === "viewer" ? "a" : "an"} ${role} ${team ? `in team ${team}` : "here"} and ${why}: ${ask}`,
+    reason && { reason },
   );
 }

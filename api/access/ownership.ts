@@ -43,7 +43,7 @@ async function joinStack(request: ApiRequest, stack: string): Promise<string> {
   const { label, team = "" } = request.person;
   const objects = await objectsOfStack(request, stack);
   const refusal = label && stackRefusal(stack, team, (kind) => objects[kind]);
-  if (refusal) throw forbidden(refusal);
+  if (refusal) throw forbidden(refusal, { reason: "other-owner", kind: "stack", name: stack });
   const owners = [
     ...new Set(Object.values(objects).flatMap((all) => all.map(({ spec }) => ownerOf(spec)))),
   ];

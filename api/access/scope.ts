@@ -1,5 +1,5 @@
 import { assert } from "../../lib/assert.ts";
-import { invalid, isSwarmError } from "../../lib/errors.ts";
+import { invalid, isSwarmError, type ErrorReason } from "../../lib/errors.ts";
 import { shellWord } from "../../lib/words.ts";
 import type { Labels } from "../../contract/api/base-types.ts";
 import type { Right } from "../../contract/routes/route.ts";
@@ -40,7 +40,7 @@ import { replicaOf } from "../../model/data/volume-mounts.ts";
 import { hasSite, siteSecretNames, sitesOf } from "../../model/sites.ts";
 
 /** Creates a refusal; `why` completes a sentence whose subject is the person. */
-export type Refuse = (why: string) => Error;
+export type Refuse = (why: string, reason?: ErrorReason) => Error;
 
 /**
  * Adds the label of `person` to the filters of a list. All labels must match, so the list can only get shorter.
@@ -124,7 +124,8 @@ class ScopeCheck {
     const service = await findService(this.#request, ref);
     const stack = this.#person.team && labelOf(service.spec, STACK_LABEL);
     const refuse: Refuse = stack
-      ? (why) => this.#refuse(`${why} (see "swarm invite NAME --project ${shellWord(stack)}")`)
+      ? (why, reason) =>
+          this.#refuse(`${why} (see "swarm invite NAME --project ${shellWord(stack)}")`, reason)
       : this.#refuse;
     this.#ownLabels(service.spec?.annotations?.labels ?? {}, "the service", refuse);
     this.#subject = replicaOf(service, 1);
@@ -193,10 +194,11 @@ class ScopeCheck {
   #ownLabels(labels: Labels, what: string, refuse = this.#refuse): void {
     const { label, team } = this.#person;
     if (team && !matchesLabels(labels, [label]))
-      throw refuse(`may not use ${what}, which does not belong to the team`);
+      throw refuse(`may not use ${what}, which does not belong to the team`, "other-owner");
     if (label !== "" && !matchesLabels(labels, [label]))
       throw this.#refuse(
         `may only use objects with the label ${label}, and ${what} does not have it`,
+        "other-owner",
       );
   }
 
@@ -265,6 +267,7 @@ class ScopeCheck {
       : "";
     return this.#refuse(
       `may not have ${privileges.join(", ")}, because that gives control over the node${advice}`,
+      "needs-admin",
     );
   }
 
@@ -352,7 +355,7 @@ class ScopeCheck {
     // Outside the tasks, what an admin has set may stay. Only additions are refused.
     const known = servicePrivileges(before);
     const added = servicePrivileges(spec).find((one) => !known.includes(one));
-    if (added) throw this.#refuse(`may not name ${added}`);
+    if (added) throw this.#refuse(`may not name ${added}`, "needs-admin");
     const wanted = spec && withoutNewEmptySections(spec, before);
     // If the tasks stay as they are and get no new command, no other code runs with their privileges.
     if (runsTheSame(wanted, before)) return;
@@ -366,7 +369,10 @@ class ScopeCheck {
     // Nor may an operator take privileges away: only an admin could give them back.
     const lost = isSameTask ? [] : await this.#privilegesOf(had);
     if (lost.length > 0)
-      throw this.#refuse(`may not change the tasks of a service that has ${lost.join(", ")}`);
+      throw this.#refuse(
+        `may not change the tasks of a service that has ${lost.join(", ")}`,
+        "needs-admin",
+      );
   }
 }
 
@@ -380,7 +386,7 @@ export async function checkScope(request: ApiRequest, right: Right, refuse: Refu
 }
 
 function refuserOf({ person }: ApiRequest): Refuse {
-  return (why) => forbidden(`${person.name} ${why}: ask an admin`);
+  return (why, reason) => forbidden(`${person.name} ${why}: ask an admin`, reason && { reason });
 }
 
 /** Throws 403 unless the person may send `part`, which is one of several that a request consists of. */

@@ -23,6 +23,7 @@ export async function neededHere(
       503,
       `nothing was removed: the swarm's leader cannot tell whether a service needs ${name === "" ? "the named volumes" : `volume ${name}`} (${error.message}). ` +
         `Try again later, or delete the data anyway with "docker volume rm --force ${name || "VOLUME"}"`,
+      { reason: "use-unknown" },
     );
   }
 }

@@ -22,6 +22,7 @@ export async function rollBackAsPlanned(
   if (planned !== "" && planned !== ID)
     throw failedPrecondition(
       `stack ${stack} has changed since the rollback was planned: plan it again`,
+      { details: { reason: "changed-meanwhile" } },
     );
   if (planned !== "") await rollBackStack(work, rollback, true);
   return { ...plan, ID, Deployments: previous.Skipped + 1, Missing };

@@ -89,7 +89,12 @@ export function withOptions<K extends SpecName>(name: K, spec: Messages[K]): Mes
       for (const [key, part] of parts)
         result = withField(messageType(name), result, field.split(".").concat(key ?? []), part);
     } catch (error) {
-      throw isSwarmError(error) ? badRequest(`invalid ${label}: ${error.message}`) : error;
+      throw isSwarmError(error)
+        ? badRequest(`invalid ${label}: ${error.message}`, {
+            reason: "invalid-value",
+            field: label,
+          })
+        : error;
     }
   }
   return result as Messages[K];

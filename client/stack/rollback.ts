@@ -5,7 +5,12 @@ import type { ServicePlan } from "../../contract/api/skep-types.ts";
 import type { Deployed, ServiceChange, StackPlan } from "../../contract/api/stack-types.ts";
 import type { RecordedService } from "../../contract/api/stack-record-types.ts";
 import { SCHEDULE_LABEL } from "../../contract/api/labels.ts";
-import { failedPrecondition, isSwarmError, SwarmError } from "../../lib/errors.ts";
+import {
+  failedPrecondition,
+  isSwarmError,
+  SwarmError,
+  type ErrorReason,
+} from "../../lib/errors.ts";
 import type { Api } from "../api.ts";
 import { listVolumesIfAllowed } from "../calls/inventory.ts";
 import { differs, isSameRelease } from "../calls/rollback-target.ts";
@@ -22,7 +27,7 @@ import { inOrder, neededBy } from "./order.ts";
 import { readPlaces } from "./plan.ts";
 import { isInComposeMode } from "./planner/mode.ts";
 import { formerNamesOf, noticesAfter } from "./planner/next-record.ts";
-import { planRollback, specsAfter, type RollbackPlan } from "./planner/rollback.ts";
+import { planRollback, specsAfter, type RollbackPlan, type Obstacle } from "./planner/rollback.ts";
 import { keepingProtection, sharesSite } from "./planner/settings.ts";
 import { nameOf, sourcesOf } from "./planner/storage.ts";
 import { withoutHeldClaims } from "./prepared.ts";
@@ -62,11 +67,18 @@ export interface Rollback extends Omit<RollbackPlan, "obstacles"> {
   readonly missing: ReadonlyMap<string, string>;
 }
 
-function refusal(stack: string, reasons: readonly string[], isForceable = false): SwarmError {
+function obstacle(reason: ErrorReason, text: string, service?: string): Obstacle {
+  return { text, details: { reason, ...(service && { service }) } };
+}
+
+/** Its details are those of the first obstacle. */
+function refusal(stack: string, obstacles: readonly Obstacle[], isForceable = false): SwarmError {
+  const causes = obstacles.map(({ text }) => text).join("; ");
   const force = isForceable ? "to roll it back all the same, add --force; or " : "";
   return failedPrecondition(
-    `stack ${stack} was not rolled back, because ${reasons.join("; ")}: ${force}deploy the earlier files again, ` +
+    `stack ${stack} was not rolled back, because ${causes}: ${force}deploy the earlier files again, ` +
       'or roll back single services with "swarm service history" and "swarm service rollback --to"',
+    { details: obstacles[0]?.details },
   );
 }
 
@@ -77,20 +89,27 @@ function targetOf(earlier: Earlier, live: Live | undefined): ServiceSpec | undef
 }
 
 /** What makes the rollback of a service doubtful, so that only the user can decide. */
-function doubtAbout(earlier: Earlier | undefined, live: Live | undefined): string | undefined {
-  if (!earlier) return "was created after the last recorded deployment";
+function doubtAbout(
+  name: string,
+  earlier: Earlier | undefined,
+  live: Live | undefined,
+): Obstacle | undefined {
+  const doubt = (reason: ErrorReason, text: string): Obstacle =>
+    obstacle(reason, `${name} ${text}`, name);
+  if (!earlier) return doubt("changed-meanwhile", "was created after the last recorded deployment");
   const target = targetOf(earlier, live);
   if (live && target && isSameRelease(target, live.spec)) return undefined;
-  if (earlier.IsUnproven) return "would return to a release that had failed or had not run";
+  if (earlier.IsUnproven)
+    return doubt("unproven-release", "would return to a release that had failed or had not run");
   if (!live) return undefined;
   const deployed = specAt(earlier, live, earlier.Deployed);
   if (!deployed || !isSameRelease(deployed, live.spec))
-    return "was changed after the last recorded deployment";
+    return doubt("changed-meanwhile", "was changed after the last recorded deployment");
   const runsStep =
     earlier.ID === undefined && live.service.PreStart && !live.service.PreStart.Error;
   const runsJob = live.tasks.some((task) => task.JobIteration && task.Status.State === "running");
   return isTouched(earlier) && (runsJob || runsStep)
-    ? "has a job that is running, and would be stopped"
+    ? doubt("busy", "has a job that is running, and would be stopped")
     : undefined;
 }
 
@@ -156,10 +175,18 @@ export async function prepareRollback(
   const { present, recorded } = await readDeployed(api, stack);
   mustExist(stack, present);
   const { previousWriter: writer } = recorded;
-  if (recorded.previous === "") throw refusal(stack, ["no earlier deployment of it is recorded"]);
+  if (recorded.previous === "")
+    throw refusal(stack, [
+      obstacle("no-earlier-deployment", "no earlier deployment of it is recorded"),
+    ]);
   const previous = parsePrevious(recorded.previous);
   if (!previous)
-    throw refusal(stack, ["its earlier deployment is damaged, or was written by a newer version"]);
+    throw refusal(stack, [
+      obstacle(
+        "wrong-format",
+        "its earlier deployment is damaged, or was written by a newer version",
+      ),
+    ]);
   const live = await readLive(api, present.services);
   const entries = new Map(previous.Services.map((one) => [one.Name, one]));
   const distrust =
@@ -170,24 +197,29 @@ export async function prepareRollback(
       : `somebody else has recorded its spec. Review it under Previous in "swarm stack inspect ${stack}", and add --force`;
   const returns: Return[] = [];
   const missing = new Map<string, string>();
-  const obstacles: string[] = [];
+  const obstacles: Obstacle[] = [];
   for (const earlier of previous.Services.filter((one) => isTouched(one) && one.ID !== undefined)) {
     const result = await planReturn(api, earlier, live.get(earlier.Name), present, distrust);
     if (typeof result === "object") returns.push(result);
     else if (result && live.has(earlier.Name))
-      obstacles.push(`${earlier.Name} cannot go back (${result})`);
+      obstacles.push(
+        obstacle("cannot-return", `${earlier.Name} cannot go back (${result})`, earlier.Name),
+      );
     else if (result) missing.set(earlier.Name, result);
   }
   for (const { name, spec } of returns)
     for (const needed of neededBy(spec).filter((one) => missing.has(one)))
       obstacles.push(
-        `${name} would wait for ${needed}, which cannot come back (${missing.get(needed)})`,
+        obstacle(
+          "cannot-return",
+          `${name} would wait for ${needed}, which cannot come back (${missing.get(needed)})`,
+          needed,
+        ),
       );
   if (obstacles.length > 0) throw refusal(stack, obstacles);
-  const doubts = [...new Set([...entries.keys(), ...live.keys()])].flatMap((name) => {
-    const doubt = doubtAbout(entries.get(name), live.get(name));
-    return doubt ? `${name} ${doubt}` : [];
-  });
+  const doubts = [...new Set([...entries.keys(), ...live.keys()])].flatMap(
+    (name) => doubtAbout(name, entries.get(name), live.get(name)) ?? [],
+  );
   const removed = previous.Services.flatMap(
     ({ Name, ID }) => (ID === undefined && live.get(Name)?.service) || [],
   );
@@ -198,7 +230,11 @@ export async function prepareRollback(
   if (older.length > 0 && !isForced && !(await isTrusted(api, writer, previous)))
     for (const { Spec } of older)
       doubts.push(
-        `${Spec.Name} would be removed, but is older than the record that somebody else has made`,
+        obstacle(
+          "untrusted-record",
+          `${Spec.Name} would be removed, but is older than the record that somebody else has made`,
+          Spec.Name,
+        ),
       );
   const gone = new Set(removed.map(({ ID }) => ID));
   const specs = {
@@ -317,6 +353,7 @@ export async function rollBackStack(
       [`stack ${stack} was not rolled back:`, ...questions, "If that is intended, add --yes."].join(
         "\n  ",
       ),
+      { details: { reason: "open-questions" } },
     );
   const Files = Buffer.from(previous.Files?.Data ?? "", "base64").toString();
   const { Notices = [], Folders, Told } = recorded.record ?? {};

@@ -119,7 +119,9 @@ export async function validate(work: Work, prepared: Prepared, limit: Limit): Pr
     if (result.status === "fulfilled" || isSwarmError(result.reason, "not-found")) continue;
     const error: unknown = result.reason;
     if (isSwarmError(error, "denied"))
-      throw new SwarmError("denied", `service ${services[at]?.name}: ${error.message}`);
+      throw new SwarmError("denied", `service ${services[at]?.name}: ${error.message}`, {
+        details: error.details,
+      });
     const changed = services[at];
     if (isSwarmError(error, "unimplemented") && changed?.service)
       if (modeOf(changed.spec) !== modeOf(changed.service.Spec))

@@ -79,7 +79,11 @@ const createReceiver: Rpc<"createReceiver"> = async (
     const allowed = tx.view.team.get(teamIdOf(tx.view, team))?.spec?.notifyAddresses;
     if (allowed && !isAllowed(url, allowed)) {
       const why = `this URL is not at an address of team ${team} (${allowed.join(", ") || "it has none"})`;
-      throw new SwarmError("denied", `${why}: ask an admin for swarm notify allow ${team} ADDRESS`);
+      throw new SwarmError(
+        "denied",
+        `${why}: ask an admin for swarm notify allow ${team} ADDRESS`,
+        { details: { reason: "not-granted" } },
+      );
     }
     const all = [...tx.view.receiver.all()].filter((other) => ownerOf(other.spec) === team);
     const same = all.find((other) => targetOf(other).url === url);

@@ -14,7 +14,12 @@ export function checkStackClaim({ changes, team }: Proposal, view: StoreView): R
     const { id, spec } = change.object;
     const stack = joinedStack(spec, view[change.kind].get(id)?.spec);
     const message = stack && stackRefusal(stack, team, (kind) => view[kind].all());
-    if (message) return { code: "denied", message };
+    if (message)
+      return {
+        code: "denied",
+        message,
+        details: { reason: "other-owner", kind: "stack", name: stack },
+      };
   }
   return undefined;
 }

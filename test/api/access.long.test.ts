@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { createHash } from "node:crypto";
 import { once } from "node:events";
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
-import type { IncomingMessage } from "node:http";
+import type { IncomingHttpHeaders, IncomingMessage } from "node:http";
 import https from "node:https";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -23,6 +23,7 @@ import { createTestCa, type TestCa } from "../fakes/certificates.ts";
 import { FakeControl } from "../fakes/control.ts";
 import { FakeSwarmNode } from "../fakes/swarm-node.ts";
 import { blockWith } from "../docs/blocks.ts";
+import { assertRefusal } from "../assert-error.ts";
 
 const sha256 = (text: string): string => createHash("sha256").update(text).digest("hex");
 
@@ -116,6 +117,8 @@ describe("users over TCP", () => {
 
   interface Asked {
     readonly status: number;
+    readonly headers: IncomingHttpHeaders;
+    message(): string;
     readonly text: string;
   }
 
@@ -153,7 +156,9 @@ describe("users over TCP", () => {
   async function ask(...args: Parameters<typeof open>): Promise<Asked> {
     const response = await open(...args);
     const parts = await response.setEncoding("utf8").toArray();
-    return { status: response.statusCode ?? 0, text: parts.join("") };
+    const text = parts.join("");
+    const message = (): string => (JSON.parse(text) as { message: string }).message;
+    return { status: response.statusCode ?? 0, headers: response.headers, text, message };
   }
   const status = async (...args: Parameters<typeof ask>): Promise<number> =>
     (await ask(...args)).status;
@@ -236,8 +241,10 @@ describe("users over TCP", () => {
     assert.equal(await status("token:t0ken", "GET /secrets"), 403);
     assert.equal(await status("token:other", "GET /services"), 403);
     assert.equal(await status("", "GET /services"), 401);
-    const { text } = await ask("mallory", "GET /_ping");
-    assert.match(text, /the certificate \\"mallory\\" has no role here: ask an admin \(ada\)/);
+    assertRefusal(await ask("mallory", "GET /_ping"), 403, {
+      reason: "no-role",
+      mentions: ['"mallory"', "(ada)"],
+    });
   });
 
   it("are recorded as the author of their requests", async () => {
@@ -258,10 +265,7 @@ describe("users over TCP", () => {
     assert.equal(await status("wendy", "GET /services/db"), 403);
     assert.equal(await status("wendy", "DELETE /services/db"), 403);
     const away = await ask("wendy", "POST /services/site/update?version=1", service("site", {}));
-    assert.match(
-      away.text,
-      /may only use objects with the label team=web, and the object in your request does not have it/,
-    );
+    assertRefusal(away, 403, { reason: "other-owner", mentions: ["team=web", "your request"] });
     const db = [...control.services.rows.values()].find(
       ({ spec }) => spec?.annotations?.name === "db",
     )!;
@@ -315,10 +319,7 @@ describe("users over TCP", () => {
     assert.equal(await status("otto", `POST /services/proxy/update?version=${index}`, other), 403);
     const update = (body: object) =>
       ask("otto", `POST /services/proxy/update?version=${index}`, body);
-    assert.match(
-      (await update(service("proxy", {}))).text,
-      /may not change the tasks of a service that has/,
-    );
+    assertRefusal(await update(service("proxy", {})), 403, { reason: "needs-admin" });
     const TaskTemplate = { ...spec.TaskTemplate, Resources: { Limits: {}, Reservations: {} } };
     assert.equal((await update({ ...spec, TaskTemplate })).status, 200);
   });
@@ -362,15 +363,16 @@ describe("users over TCP", () => {
         AllowPrivileged,
       });
     const refusals = {
-      "privileged: true, pid: host":
-        /may not have a privileged container, the node's pid namespace/,
-      "security_opt: [seccomp=unconfined], network_mode: host":
-        /may not have the node's own network, a container with reduced protection/,
+      "privileged: true, pid: host": ["privileged", "pid namespace"],
+      "security_opt: [seccomp=unconfined], network_mode: host": [
+        "own network",
+        "reduced protection",
+      ],
     };
-    for (const [fields, message] of Object.entries(refusals)) {
+    for (const [fields, mentions] of Object.entries(refusals)) {
       const refused = await deploy(fields, true);
-      assert.match(refused.text, message);
-      assert.deepEqual([refused.status, control.services.rows.size], [403, 0]);
+      assertRefusal(refused, 403, { reason: "needs-admin", mentions });
+      assert.equal(control.services.rows.size, 0);
     }
     assert.match(
       (await deploy("privileged: true", false)).text,
@@ -386,11 +388,10 @@ describe("users over TCP", () => {
     const web = service("web", { "skep.update.gate.command": "true", "skep.update.steps": "10%" });
     assert.equal(await status("otto", "POST /services/create", web), 201);
     const metric = service("other", { "skep.update.gate.metric": "http://monitoring.example < 1" });
-    const { text } = await ask("otto", "POST /services/create", metric);
-    assert.match(
-      text,
-      /may not name a metric at \S+: the managers would read it from their own network/,
-    );
+    assertRefusal(await ask("otto", "POST /services/create", metric), 403, {
+      reason: "needs-admin",
+      mentions: ["http://monitoring.example"],
+    });
     const scaled = service("scaled", {
       "skep.autoscale": "max=2,metric=http://monitoring.example / 1",
     });

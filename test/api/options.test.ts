@@ -204,7 +204,7 @@ describe("the table of skep. options", () => {
     for (const text of ["A: b\r\nC: d", "A: b,\nC: d", "A: b\r"])
       assert.throws(() => service({ "skep.ready": "http:80", "skep.ready.headers": text }), {
         status: 400,
-        message: /^invalid skep.ready.headers: headers cannot have line breaks/,
+        details: { reason: "invalid-value", field: "skep.ready.headers" },
       });
   });
 });

@@ -14,6 +14,7 @@ import { systemClock } from "../../lib/clock.ts";
 import { hasReason, SwarmError } from "../../lib/errors.ts";
 import { make } from "../../proto/codec.ts";
 import { eventually } from "../fakes/eventually.ts";
+import { errorWith } from "../assert-error.ts";
 import { openTeamCluster, type TeamCluster } from "./team-cluster.ts";
 
 const isTooLarge = (error: unknown): boolean => hasReason(error, "too-large");
@@ -143,7 +144,7 @@ describe("a deployment that is stored as a whole", function () {
     );
     await assert.rejects(
       deploy(service("b", 1), swarm.admin, { prune: true }),
-      /an operation on its data holds it/,
+      errorWith({ reason: "busy", name: "app_a" }),
     );
   });
 

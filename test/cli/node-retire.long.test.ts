@@ -17,6 +17,7 @@ import { openLocalSwarmd } from "../fakes/local-swarmd.ts";
 import { AT_OWN_ADDRESS, OWN_ADDRESS_FLAGS } from "../fakes/loopback.ts";
 import { skipWhere } from "../skip-where.ts";
 import { until } from "../system/until.ts";
+import { assertMentions } from "../assert-error.ts";
 import { runSwarm, words, type World } from "./harness.ts";
 
 describe("swarm node retire, with real swarmds", () => {
@@ -160,7 +161,7 @@ describe("swarm node retire, with real swarmds", () => {
   it("does not begin if it could not finish through another manager", async () => {
     await join("m2", "Manager");
     const text = await swarm("node retire --yes --force --leave-data --ssh m2=m9 m1", 1);
-    assert.match(text, /cannot reach ssh:\/\/m9\n +Next: run it on another manager \(m2\)/);
+    assertMentions(text, "ssh://m9", "(m2)", " -H");
     assert.match(await swarm("node retire --plan --ssh-user bob m1", 1), /reach ssh:\/\/bob@127\./);
     assert.equal(await homeOf("db"), "m1");
   });
@@ -183,7 +184,7 @@ describe("swarm node retire, with real swarmds", () => {
         if (isCut(call)) throw new SwarmError("failed-precondition", "cut off");
       });
       const text = await swarm(`--context prod ${RETIRE} --yes`, 1, world);
-      assert.match(text, /To continue, run the command again\.[^]*cut off/);
+      assertMentions(text, "swarm node activate", "cut off");
     };
     const writes = (value: string) => (call: Call) =>
       JSON.stringify(call.body ?? "").includes(value);

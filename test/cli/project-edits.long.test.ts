@@ -450,7 +450,7 @@ describe("an edit of a project", function () {
       await rig.up(db("db", "./pgdata"));
       // That is what an older swarm command would send.
       const switched = "service update -d --mount-add source=shop_dir.pgdata,target=/data shop_db";
-      assert.match(await rig.swarm(switched, 1), /keeps that data in the volume shop_dir.data/);
+      await rig.swarm(switched, { reason: "data-elsewhere", name: "shop_dir.data" });
       await rig.swarm("stack rm shop");
       await rig.up(db("db", "./pgdata") + "  cache: { image: redis, volumes: ['./data:/cache'] }");
       assert.equal(await rig.mounts(), "shop_cache:shop_dir.data-2 shop_db:shop_dir.data");
@@ -735,10 +735,12 @@ describe("an edit of a project", function () {
     it("is not rolled back while the service that has taken its data would still write", async () => {
       await rig.up(db() + web());
       await rig.up(web("web", 'volumes: ["./data:/index"]'), "--prune --yes");
-      assert.match(
-        await rig.swarm("stack rollback --yes --force shop", 1),
-        /shop_db would begin to write to the volume shop_dir.data before shop_web has stopped/,
-      );
+      await rig.swarm("stack rollback --yes --force shop", {
+        reason: "second-writer",
+        name: "shop_dir.data",
+        service: "shop_db",
+        other: "shop_web",
+      });
     });
 
     it("asks when its mount is removed", async () => {

@@ -10,6 +10,7 @@ import { systemClock } from "../../lib/clock.ts";
 import { make, type Fields } from "../../proto/codec.ts";
 import type { EngineDescription } from "../../proto/generated.ts";
 import { eventually } from "../fakes/eventually.ts";
+import { asking } from "./questions.ts";
 import { openProjectRig, type ProjectRig } from "./project-rig.ts";
 
 const FORMAT_3 = new URL("../golden/stack-files-3/shop.json", import.meta.url);
@@ -150,7 +151,7 @@ describe("the files of a project", function () {
     rig.write("shop/other.sqlite3", "one");
     const renamed = db("", "./other.sqlite3");
     for (const changed of [renamed, db().replace(":/db", ":/db:ro")])
-      assert.match(await rig.up(changed, "", 1), /instead of its data in file in the volume/);
+      await rig.up(changed, "", asking({ kind: "data", service: "shop_db", source: volume }));
     await rig.up(renamed, "--data keep");
     assert.equal(await rig.mounts(), `shop_db:${volume}:file`);
   });
@@ -227,13 +228,13 @@ describe("the files of a project", function () {
   });
 
   it("cannot be named in a label that would have no effect", async () => {
-    const create = (label: string) =>
-      rig.swarm(`service create -d --no-resolve-image --label '${label}' a`, 1);
-    assert.match(await create('skep.writable-secrets=["/a"]'), /not the target of a secret/);
-    const directory = '[{"Name":"/a","UID":"0","GID":"0","Mode":493}]';
-    assert.match(
-      await create(`skep.read-only-directories=${directory}`),
-      /neither the target of a tmpfs/,
-    );
+    const create = (field: string, value: string) =>
+      rig.swarm(`service create -d --no-resolve-image --label '${field}=${value}' a`, {
+        reason: "no-effect",
+        field,
+        mentions: ["/a"],
+      });
+    await create("skep.writable-secrets", '["/a"]');
+    await create("skep.read-only-directories", '[{"Name":"/a","UID":"0","GID":"0","Mode":493}]');
   });
 });

@@ -36,6 +36,13 @@ async function plannedEffects(
   return Effects;
 }
 
+/** Those of `effects` that a command has printed, as `Kind Action Service Subject`. */
+export function printedEffects(effects: readonly PlanEffect[], printed: string): readonly string[] {
+  return effects
+    .filter(({ Text }) => printed.includes(Text))
+    .map(({ Kind, Action, Service, Subject }) => `${Kind} ${Action} ${Service} ${Subject}`);
+}
+
 /** A cluster in this process, with the proxy, and a folder `shop` from which `swarm up` deploys to it. */
 export async function openProjectRig() {
   const teams = await openTeamCluster();
@@ -89,9 +96,7 @@ export async function openProjectRig() {
       write(rig.file, `services:\n${services}\n`);
       const effects = await plannedEffects(admin, join(root, rig.file), flags, files);
       const said = await rig.up(services, flags);
-      const announced = effects
-        .filter(({ Text }) => said.includes(Text))
-        .map(({ Kind, Action, Service, Subject }) => `${Kind} ${Action} ${Service} ${Subject}`);
+      const announced = printedEffects(effects, said);
       for (const one of expected)
         assert(announced.includes(one), `expected "${one}" in ${JSON.stringify(announced)}`);
       return said;

@@ -3,7 +3,9 @@ import { planRollback } from "../../client/stack/planner/rollback.ts";
 import type { NodeVolume } from "../../contract/api/data-types.ts";
 import { COMPOSE_LABEL } from "../../contract/api/labels.ts";
 import { IMAGE_PATH_LABEL, imageVolumeName } from "../../contract/image-volume.ts";
-import { answering, openProjectRig, type ProjectRig } from "./project-rig.ts";
+import { prepareRollback } from "../../client/stack/rollback.ts";
+import { type Ending } from "./harness.ts";
+import { answering, openProjectRig, type ProjectRig, printedEffects } from "./project-rig.ts";
 
 const DATA = "/var/lib/postgresql/data";
 const pg = (name = "db", more = "", mount = `"./data:${DATA}"`) =>
@@ -17,13 +19,24 @@ describe("the rollback of a project", function () {
   afterEach(() => rig.close());
 
   /** Most releases cannot run here, so it is forced. */
-  const rollBack = (flags: string, status: number, terminal?: ReturnType<typeof answering>) =>
-    rig.swarm(`stack rollback -d --force ${flags} shop`, status, terminal);
+  const rollBack = (flags: string, expected: Ending, terminal?: ReturnType<typeof answering>) =>
+    rig.swarm(`stack rollback -d --force ${flags} shop`, expected, terminal);
+
+  /** Rolls back, and returns the effects of the plan that were printed, as `Kind Action Service Subject`. */
+  async function announced(): Promise<readonly string[]> {
+    const { effects } = await prepareRollback(rig.admin, "shop", true);
+    return printedEffects(effects, await rollBack("", 0));
+  }
 
   it("brings back no second server of a database", async () => {
     await rig.up(pg() + pg("db2"), "--data share");
     await rig.up(pg(), "--prune --yes");
-    assert.match(await rollBack("--yes", 1), /shop_db2 and shop_db would run the same program/);
+    await rollBack("--yes", {
+      reason: "second-writer",
+      name: "shop_dir.data",
+      service: "shop_db2",
+      other: "shop_db",
+    });
     assert.equal(await rig.mounts(), "shop_db:shop_dir.data");
   });
 
@@ -31,9 +44,19 @@ describe("the rollback of a project", function () {
     const rows = (more: string) => `${pg("db", more, `"rows:${DATA}"`)}volumes: { rows: {} }`;
     await rig.up(rows("scale: 2"), "--data share");
     await rig.up(rows(""));
-    assert.match(await rollBack("--yes", 1), /the replicas of shop_db would run the same program/);
+    await rollBack("--yes", {
+      reason: "second-writer",
+      name: "shop_rows",
+      service: "shop_db",
+      other: "shop_db",
+    });
     await rig.swarm("stop -p shop");
-    assert.match(await rollBack("--yes", 1), /the replicas of shop_db would run the same program/);
+    await rollBack("--yes", {
+      reason: "second-writer",
+      name: "shop_rows",
+      service: "shop_db",
+      other: "shop_db",
+    });
   });
 
   const worker = (name: string, more = "") =>
@@ -61,14 +84,17 @@ describe("the rollback of a project", function () {
   it("needs a yes for the exact copy of a writer", async () => {
     await rig.up(worker("w1") + worker("w2"));
     await rig.up(worker("w1"), "--prune --yes");
-    assert.match(await rollBack("", 1), /would run the same program.*\n.*add --yes/);
+    await rollBack("", {
+      reason: "open-questions",
+      mentions: ["shop_w1", "shop_w2", "shop_dir.data", "--yes"],
+    });
     await rollBack("--yes", 0);
   });
 
   it("names a second writer that is only alike", async () => {
     await rig.up(worker("w1") + worker("w2", "environment: [QUEUE=2]"));
     await rig.up(worker("w1"), "--prune --yes");
-    assert.match(await rollBack("", 0), /shop_w2 and shop_w1 run the same program/);
+    assert.deepEqual(await announced(), ["data keep shop_w2 shop_dir.data"]);
   });
 
   it("goes on beside a second server that a user has stopped", async () => {
@@ -82,8 +108,10 @@ describe("the rollback of a project", function () {
     await rig.up(pg());
     await rig.fill("shop_dir.data", "shop_db");
     await rig.up(pg("db", `environment: [PGDATA=${DATA}/pg]`), "--data keep");
-    const said = await rollBack("", 1);
-    assert.match(said, /instead of its data in pg in the volume shop_dir.data\.\n.*add --yes/);
+    const said = await rollBack("", {
+      reason: "open-questions",
+      mentions: ["shop_db", "pg in the volume shop_dir.data", "--yes"],
+    });
     assert.doesNotMatch(said, /keeps the volume/);
     await rollBack("", 130, answering("n"));
     await rollBack("", 0, answering("y"));
@@ -92,7 +120,7 @@ describe("the rollback of a project", function () {
   it("needs a yes before it returns to a path from which the data was moved", async () => {
     await rig.up(pg("db", "", `"/srv/old:${DATA}"`));
     await rig.up(pg("db", "", `"/srv/new:${DATA}"`), "--data keep");
-    assert.match(await rollBack("", 1), /would get \/srv\/old.*instead of its data in \/srv\/new/);
+    await rollBack("", { reason: "open-questions", mentions: ["/srv/old", "/srv/new"] });
     await rollBack("--yes", 0);
     assert.equal(await rig.mounts(), "shop_db:/srv/old");
   });
@@ -102,13 +130,19 @@ describe("the rollback of a project", function () {
     await rig.fill("shop_dir.data", "shop_db");
     await rig.up(pg("db", "", ""), "--data leave");
     await rig.fill(imageVolumeName("shop_db.1", "data"), "shop_db", { [IMAGE_PATH_LABEL]: DATA });
-    assert.match(await rollBack("", 1), /instead of its data in the volume shop_db/);
+    await rollBack("", {
+      reason: "open-questions",
+      mentions: [imageVolumeName("shop_db.1", "data")],
+    });
   });
 
   it("needs a yes to bring back a database whose volume has been deleted", async () => {
     await rig.up(pg() + WEB);
     await rig.up(WEB, "--prune --yes");
-    assert.match(await rollBack("", 1), /shop_db would start empty/);
+    await rollBack("", {
+      reason: "open-questions",
+      mentions: ["shop_db", "empty", "shop_dir.data"],
+    });
     await rig.fill("shop_dir.data", "shop_db");
     await rollBack("", 0);
   });
@@ -117,17 +151,18 @@ describe("the rollback of a project", function () {
     await rig.up(WEB);
     await rig.up(pg() + WEB);
     await rig.fill("shop_dir.data", "shop_db");
-    assert.match(await rollBack("", 0), /The data of shop_db stays behind/);
+    assert.deepEqual(await announced(), ["data leave-behind shop_db shop_dir.data"]);
   });
 
   it("removes no renamed database that cannot get its earlier name back", async () => {
     const step = "pre_start: [{ command: x, per_replica: false, volumes: [] }]";
     await rig.up(pg("db", step) + WEB);
     await rig.up(pg("pg", step) + WEB, "--yes");
-    assert.match(
-      await rollBack("--yes", 1),
-      /shop_pg would be removed, but cannot come back as shop_db \(its init steps/,
-    );
+    await rollBack("--yes", {
+      reason: "cannot-return",
+      service: "shop_db",
+      mentions: ["shop_pg", "init steps"],
+    });
     assert.match(await rig.mounts(), /shop_pg:shop_dir.data/);
   });
 });
@@ -151,9 +186,12 @@ describe("the plan of a rollback", () => {
   it("counts a task as a writer that its update has not replaced yet", () => {
     const change = { ...facts, live: [spec("a"), spec("b")], returning: [spec("b", "rows")] };
     assert.deepEqual(planRollback(change).obstacles, []);
-    assert.deepEqual(planRollback({ ...change, lagging: [spec("a", "rows")] }).obstacles, [
-      "b would begin to write to the volume rows before a has stopped",
-    ]);
+    assert.deepEqual(
+      planRollback({ ...change, lagging: [spec("a", "rows")] }).obstacles.map(
+        ({ details }) => details,
+      ),
+      [{ reason: "second-writer", name: "rows", service: "b", other: "a" }],
+    );
   });
 
   it("asks about a volume that a task has had, although no node has reported it", () => {
@@ -194,8 +232,9 @@ describe("the plan of a rollback", () => {
 
   it("has no service under two names after several deployments", () => {
     const change = { ...facts, live: [spec("new", "rows")], returning: [spec("old", "rows")] };
-    assert.deepEqual(planRollback({ ...change, isMixed: true }).obstacles, [
-      "old and new would run the same program on the volume rows at once",
-    ]);
+    assert.deepEqual(
+      planRollback({ ...change, isMixed: true }).obstacles.map(({ details }) => details),
+      [{ reason: "second-writer", name: "rows", service: "old", other: "new" }],
+    );
   });
 });

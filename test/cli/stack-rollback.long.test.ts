@@ -8,6 +8,7 @@ import { CONVERSIONS } from "../../manager/conversions/conversions.ts";
 import { Converter } from "../../manager/conversions/converter.ts";
 import { TaskState } from "../../proto/generated.ts";
 import { eventually } from "../fakes/eventually.ts";
+import { assertMentions, errorWith } from "../assert-error.ts";
 import { openReleaseRig, QUICK, type ReleaseRig } from "./release-rig.ts";
 
 const PREVIOUS_LABELS = { "com.docker.stack.namespace": "app", "skep.stack-files": "previous" };
@@ -47,7 +48,7 @@ describe("swarm stack rollback", function () {
     const secrets = "secrets: { s: { file: s.txt } }\n";
     rig.write("s.txt", "one");
     await rig.deploy(file(1, 1) + secrets);
-    assert.match(await rig.swarm("stack rollback app", 1), /no earlier deployment/);
+    await rig.swarm("stack rollback app", { reason: "no-earlier-deployment" });
     await rig.deploy(file(1, 2) + secrets);
     rig.write("s.txt", "two");
     await rig.deploy(file(2, 2) + service("cache", 1) + secrets);
@@ -69,7 +70,7 @@ describe("swarm stack rollback", function () {
     await rig.deploy(service("web", 2));
     const stale = await rollBack();
     await rig.deploy(service("web", 3) + service("cache", 1));
-    await assert.rejects(rollBack(stale.ID), /has changed since the rollback was planned/);
+    await assert.rejects(rollBack(stale.ID), errorWith({ reason: "changed-meanwhile" }));
     const plan = await rollBack();
     assert.deepEqual([plan.Removed, plan.Deployments, plan.Missing], [["app_cache"], 1, []]);
     assert.equal(await images(), "cache:1 web:3");
@@ -98,7 +99,11 @@ describe("swarm stack rollback", function () {
     rig.failing.set("web:1", TaskState.REJECTED);
     await rig.deploy(service("web", 1), 0, "-d");
     await rig.deploy(service("web", 2));
-    assert.match(await rig.swarm("stack rollback app", 1), /had failed or had not run.*--force/);
+    await rig.swarm("stack rollback app", {
+      reason: "unproven-release",
+      service: "app_web",
+      mentions: ["--force"],
+    });
     assert.equal(await images(), "web:2");
   });
 
@@ -106,7 +111,7 @@ describe("swarm stack rollback", function () {
     await rig.deploy(service("web", 1) + service("db", 1));
     await rig.deploy(service("web", 2) + service("db", 1));
     await rig.swarm("service update -d --no-resolve-image --image db:2 app_db");
-    assert.match(await rig.swarm("stack rollback app", 1), /app_db was changed after/);
+    await rig.swarm("stack rollback app", { reason: "changed-meanwhile", service: "app_db" });
     await rig.swarm("stack rollback --force -d app");
     assert.equal(await images(), "db:2 web:1");
   });
@@ -150,7 +155,7 @@ describe("swarm stack rollback", function () {
     await rig.deploy(job("migrate", 2), 0, "-d");
     const runs: string[] = [];
     await eventually("the job runs", async () => runs.push(...rig.runs()) === 2);
-    assert.match(await rig.swarm("stack rollback app", 1), /has a job that is running/);
+    await rig.swarm("stack rollback app", { reason: "busy", service: "app_migrate" });
   });
 
   it("brings a team's pruned services back, and fails for those that cannot come back", async () => {
@@ -178,7 +183,7 @@ describe("swarm stack rollback", function () {
       body: { Files, ComposeFiles: ["c"], Prune: true, ResolveImage: "never" },
     });
     rig.runs();
-    assert.match(await rig.swarm("stack rollback app", 1), /somebody else has recorded its spec/);
+    assertMentions(await rig.swarm("stack rollback app", 1), "swarm stack inspect app", "--force");
     assert.equal(await images(), "web:1");
     await rig.swarm("stack rollback --force app");
     assert.deepEqual([await images(), rig.runs()], ["seed:1 web:1", []]);
@@ -196,16 +201,16 @@ describe("swarm stack rollback", function () {
       name: "app",
       body: { Version: Record!.Version, Record: { Previous: atob(Data) } },
     });
-    assert.match(await rig.swarm("stack rollback app", 1), /app_db would be removed, but is older/);
+    await rig.swarm("stack rollback app", { reason: "untrusted-record", service: "app_db" });
     // Nor do the leader and an admin vouch for a config by converting it and deploying afterwards.
     await send(other, "POST /configs/create", {
       body: { Name: "app.previous.9", Labels: PREVIOUS_LABELS, Data: btoa(`${atob(Data)} `) },
     });
     await convert();
-    assert.match(await rig.swarm("stack rollback app", 1), /app_db would be removed, but is older/);
+    await rig.swarm("stack rollback app", { reason: "untrusted-record", service: "app_db" });
     await rig.deploy(service("db", 1));
     assert.equal(await rig.swarm("config ls -q"), "");
-    assert.match(await rig.swarm("stack rollback app", 1), /app_db would be removed, but is older/);
+    await rig.swarm("stack rollback app", { reason: "untrusted-record", service: "app_db" });
     assert.equal(await images(), "db:1");
   });
 
@@ -267,6 +272,6 @@ describe("swarm stack rollback", function () {
     };
     await send(rig.admin, "POST /configs/create", { body });
     await convert();
-    assert.match(await rig.swarm("stack rollback app", 1), /written by a newer version/);
+    await rig.swarm("stack rollback app", { reason: "wrong-format" });
   });
 });

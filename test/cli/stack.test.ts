@@ -9,6 +9,7 @@ import { PocketCluster } from "../api/pocket-cluster.ts";
 import { OWN_ADDRESS } from "../fakes/loopback.ts";
 import { reservePort } from "../fakes/reserve-port.ts";
 import { SWARM } from "../system/swarm-process.ts";
+import { assertError, assertMentions } from "../assert-error.ts";
 import { runSwarm, type Run } from "./harness.ts";
 
 const APP = `services:
@@ -303,7 +304,7 @@ networks: { host: { external: true } }
     await succeeds("stack", "deploy", "--resolve-image", "never", "-d", "app");
     files["compose.yaml"] = "services: { db: { image: 'pg:1' } }";
     const kept = await succeeds("stack", "deploy", "--plan", "app");
-    assert.match(kept, /service app_web is not in the files; --prune removes it/);
+    assert.match(kept, /service app_web .*--prune/);
     const pruned = await succeeds(
       "stack",
       "deploy",
@@ -332,7 +333,7 @@ networks: { host: { external: true } }
     };
     const { out, err } = await removed('"v:/v"');
     assert.match(out, /^(?:Removing .*\n)+$/);
-    assert.match(err, /^The volumes of stack app stay\. "swarm volume ls"/);
+    assertMentions(err, "stack app", "swarm volume ls");
     assert.equal((await removed("")).err, "");
   });
 
@@ -340,10 +341,11 @@ networks: { host: { external: true } }
     files["compose.yaml"] = "services:\n  web:\n    imge: nginx\n";
     const run = await swarm("stack", "deploy", "app");
     assert.equal(run.status, 1);
-    assert.match(
-      run.err,
-      /compose\.yaml:3:5: services\.web\.imge: unknown field; did you mean image\?/,
-    );
+    assertError(run.error, {
+      reason: "unknown-field",
+      field: "services.web.imge",
+      mentions: ["compose.yaml:3:5: ", "image?"],
+    });
     assert.equal(await succeeds("service", "ls", "-q"), "");
     const none = await swarm("stack", "deploy", "-c", "none.yml", "app");
     assert.match(none.err, /cannot read none\.yml/);

@@ -80,7 +80,7 @@ describe("swarm status", () => {
     const failure = { status: 500, json: { message: "boom" } };
     const { status, out } = await run("status", answersOf(), { "/skep/v1/sites": failure });
     assert.equal(status, 1);
-    assert.match(out, /^shop +unknown +#31[^]*swarmd does not report the sites: boom/m);
+    assert.match(out, /^shop +unknown +#31[^]*sites: boom/m);
   });
 
   it("shows the last known state without a quorum", async () => {

@@ -194,10 +194,7 @@ describe("swarm top without a terminal", () => {
       text,
       /^3 nodes, 1 in trouble · 3 services, 2 in trouble · 1 waiting task\n\nNODE /,
     );
-    assert.match(
-      text,
-      /\nweb\.3 .* no suitable node\. It would fit if you: reserve 100 bytes less\n$/,
-    );
+    assert.match(text, /\nweb\.3 .* no suitable node.*reserve 100 bytes less\n$/);
   });
 
   it("warns when the manager has no leader", async () => {
@@ -248,7 +245,7 @@ describe("swarm top without a terminal", () => {
       assert.deepEqual([run.status, run.err], [0, ""]);
       assert.match(run.out, /\nalpha +ready +1 +0\.5 +0\/2 +1MiB +0B\/7\.4GiB\n/);
       assert.match(run.out, /\nweb +1\/2 +0 +no suitable node\n/);
-      assert.match(run.out, /\nweb\.2 .* It would fit if you: add a node\n$/);
+      assert.match(run.out, /\nweb\.2 .*add a node\n$/);
     } finally {
       await engine.close();
     }

@@ -12,6 +12,7 @@ import { findRenames } from "./renames.ts";
 import { findPassings } from "./replacements.ts";
 import { byName, contentOf, nameOf, sourcesOf, storageText, writesOf } from "./storage.ts";
 import { findTwins, type Twins } from "./twins.ts";
+import { type ErrorDetails } from "../../../lib/errors.ts";
 
 export interface RollbackFacts {
   readonly stack: string;
@@ -33,9 +34,15 @@ export interface RollbackFacts {
   readonly volumes: readonly NodeVolume[] | undefined;
 }
 
+/** A cause for which a rollback is refused. */
+export interface Obstacle {
+  readonly text: string;
+  readonly details: ErrorDetails;
+}
+
 export interface RollbackPlan {
   /** Why it must not be carried out. */
-  readonly obstacles: readonly string[];
+  readonly obstacles: readonly Obstacle[];
   /** What even a script has to agree to, as sentences: mounts that turn empty or get older data, and exact copies of a writer. */
   readonly questions: readonly string[];
   /** The former spec of each service that gets its earlier name back. */
@@ -81,9 +88,12 @@ function isRefused(
   return (serves(service) && serves(other)) || (isMixed && returns(service) !== returns(other));
 }
 
-function twinText({ service, other, source }: Twins): string {
+function twinObstacle({ service, other, source }: Twins): Obstacle {
   const who = service === other ? `the replicas of ${service}` : `${service} and ${other}`;
-  return `${who} would run the same program on ${storageText(source)} at once`;
+  return {
+    text: `${who} would run the same program on ${storageText(source)} at once`,
+    details: { reason: "second-writer", name: source, service, other },
+  };
 }
 
 function switchedMounts(
@@ -147,17 +157,22 @@ export function planRollback(facts: RollbackFacts): RollbackPlan {
     removed.filter((spec) => !continued.has(spec)),
   );
   const twins = returningTwins(facts, wanted, predecessors);
-  const obstacles = [
+  const obstacles: readonly Obstacle[] = [
     // A service that gives up storage is only updated, so its old task would go on writing.
     ...findPassings(live, lagging, wanted).map(
-      ({ from, effect: { Service: heir, Subject } }) =>
-        `${heir} would begin to write to ${storageText(Subject)} before ${from} has stopped`,
+      ({ from, effect: { Service: heir, Subject } }): Obstacle => ({
+        text: `${heir} would begin to write to ${storageText(Subject)} before ${from} has stopped`,
+        details: { reason: "second-writer", name: Subject, service: heir, other: from },
+      }),
     ),
-    ...twins.filter((one) => isRefused(facts, byName(wanted), one)).map(twinText),
-    ...[...missing].flatMap(([former, why]) => {
+    ...twins.filter((one) => isRefused(facts, byName(wanted), one)).map(twinObstacle),
+    ...[...missing].flatMap(([former, why]): Obstacle | [] => {
       const spec = ended.get(nameOf(former));
       if (!spec) return [];
-      return `${nameOf(spec)} would be removed, but cannot come back as ${nameOf(former)} (${why})`;
+      return {
+        text: `${nameOf(spec)} would be removed, but cannot come back as ${nameOf(former)} (${why})`,
+        details: { reason: "cannot-return", service: nameOf(former) },
+      };
     }),
   ];
   const switched = switchedMounts(facts, wanted, predecessors);

@@ -22,5 +22,6 @@ export function checkKeptVolumes(view: StoreView, { service, stored, isRollback 
     throw failedPrecondition(
       `service ${nameOf(service)} would get an empty volume ${kept.name}, because stack ${stack.id} keeps that data in the volume ` +
         `${kept.volume}: deploy it with the swarm command, or mount that volume`,
+      { details: { reason: "data-elsewhere", name: kept.volume } },
     );
 }

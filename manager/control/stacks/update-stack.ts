@@ -97,6 +97,7 @@ function stepOf(modules: ControlModules, view: StoreView, write: StackWrite): St
   if (stored.holds.some(({ isReleased }) => !isReleased))
     throw failedPrecondition(
       `service ${nameOf(stored)} cannot be removed while an operation on its data holds it, so nothing was deployed. Next: swarm backup operations`,
+      { details: { reason: "busy", name: nameOf(stored) } },
     );
   return { gone: stored };
 }

@@ -12,6 +12,7 @@ export function checkProjectFiles(task: TaskSpec): void {
     if (unknown !== undefined)
       throw invalid(
         `${WRITABLE_SECRETS_LABEL} names ${unknown}, which is not the target of a secret: remove it from the label`,
+        { details: { reason: "no-effect", field: WRITABLE_SECRETS_LABEL } },
       );
     const names = new Set(readOnlyDirectories.map(({ name }) => name));
     const roots = mounts
@@ -21,6 +22,7 @@ export function checkProjectFiles(task: TaskSpec): void {
     if (stray !== undefined)
       throw invalid(
         `${DIRECTORIES_LABEL} names ${stray}, which is neither the target of a tmpfs nor in a listed one: remove it from the label`,
+        { details: { reason: "no-effect", field: DIRECTORIES_LABEL } },
       );
   }
 }

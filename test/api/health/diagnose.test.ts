@@ -6,6 +6,7 @@ import type { Facts } from "../../../api/health/facts.ts";
 import { dataTools } from "../../../api/health/host-checks.ts";
 import { CUT_OFF_MESSAGE } from "../../../contract/node-conditions.ts";
 import { leaderSurvey } from "../../../api/health/notices/survey.ts";
+import { assertMentions } from "../../assert-error.ts";
 
 const NOW = Date.parse("2026-12-24T18:00:00Z");
 const DAY_MS = 24 * 3600 * 1000;
@@ -77,10 +78,17 @@ const WELL: Facts = {
 function found(facts: Partial<Facts>): {
   readonly steps: readonly string[];
   readonly text: string;
+  /** `code subject` of each finding. */
+  readonly codes: readonly string[];
 } {
   const { Findings: findings } = diagnose({ ...WELL, ...facts });
   const steps = findings.map(({ Level, Next }) => `${Level}: ${Next}`);
-  return { steps, text: findings.map(({ Cause, Evidence }) => `${Cause}: ${Evidence}`).join("\n") };
+  const codes = findings.map(({ Code, Subject }) => `${Code} ${Subject.Name}`);
+  return {
+    steps,
+    codes,
+    text: findings.map(({ Cause, Evidence }) => `${Cause}: ${Evidence}`).join("\n"),
+  };
 }
 
 describe("the checks of nodes and managers", () => {
@@ -110,9 +118,10 @@ describe("the checks of nodes and managers", () => {
   it("do not call a node switched off that answers a follower", () => {
     const leader = { ...node("m1"), ManagerStatus: { Leader: true } };
     const cut = { ...node("w1"), Status: { State: "down", Message: CUT_OFF_MESSAGE } };
-    const { steps, text } = found({ nodes: [leader, cut] });
+    const { steps, text, codes } = found({ nodes: [leader, cut] });
     assert.deepEqual(steps, ["warning: on host-w1: nc -vz m1 2377"]);
-    assert.match(text, /^node host-w1 runs, but cannot reach the leader host-m1 at m1:2377/);
+    assert.deepEqual(codes, ["node-cut-off host-w1"]);
+    assertMentions(text, "host-m1", "m1:2377");
   });
 
   it("name a manager whose state differs, or that has lost changes", () => {
@@ -242,10 +251,9 @@ describe("the checks of nodes and managers", () => {
         services: [{ ...meta, ID: "p", Spec, ServiceStatus }],
         tasks: [{ ...meta, ...task, Spec: {}, Status: { State: "running" } }],
       } as unknown as Partial<Facts>;
-      assert.match(
-        found({ ...withSilent("10.0.0.3"), ...proxy }).text,
-        /^node host-m3 is down, and one more manager failure loses quorum: .*; 2 of 3 managers are up, 2 needed; its tasks of skep-proxy are missing; DNS still leads visitors of shop.test, blog.test to 10.0.0.3\. [^\n]*$/,
-      );
+      const { codes, text } = found({ ...withSilent("10.0.0.3"), ...proxy });
+      assert.deepEqual(codes, ["node-away host-m3"]);
+      assertMentions(text, "quorum", "2 of 3", "skep-proxy", "shop.test, blog.test", "10.0.0.3");
       assert.deepEqual(codesOf(withSilent("203.0.113.3")), ["node-away"], "its public address");
     });
 
@@ -301,7 +309,8 @@ describe("the checks of nodes and managers", () => {
 
   it("report a manager and a worker that the leader cannot reach", () => {
     const managers = [manager("m1", { LeaderID: undefined }), manager("m2"), manager("m3")];
-    assert.match(found({ managers }).text, /^the other managers have a leader, but it does not/);
+    assert.deepEqual(found({ managers }).codes, ["no-leader "]);
+    assertMentions(found({ managers }).text, "other managers");
     const worker = (Disconnected: number) =>
       diagnose({
         ...WELL,
@@ -314,11 +323,11 @@ describe("the checks of nodes and managers", () => {
   it("report a manager that lags, has another version, or is reachable on one port only", () => {
     const shut = { ...manager("m3"), RaftReachable: false };
     const behind = manager("m2", { LastIndex: 100, Version: "1.1.0" });
-    const { steps, text } = found({ managers: [manager("m1"), behind, shut, manager("m4")] });
-    assert.match(
-      text,
-      /^manager host-m2 lags behind: its log ends at 100, another one's at 5000$/m,
-    );
+    const { steps, text, codes } = found({
+      managers: [manager("m1"), behind, shut, manager("m4")],
+    });
+    assert(codes.includes("manager-lags host-m2"), codes.join());
+    assertMentions(text, " 100", " 5000");
     assert.match(text, /^manager host-m2 runs another version: it runs 1.1.0, this node 1.2.3$/m);
     assert.ok(steps.includes("warning: nc -vz m3 2378"), steps.join());
   });
@@ -457,12 +466,13 @@ describe("the checks of nodes and managers", () => {
 
   it("report certificates that are not being renewed, except on unreachable nodes", () => {
     const late = [times("m1", 60), times("m2", 3), times("m3", -1)];
-    const { steps, text } = found({ times: late });
+    const { steps, text, codes } = found({ times: late });
     assert.deepEqual(steps, [
       "broken: on host-m3: systemctl restart swarmd",
       "warning: on host-m2: systemctl restart swarmd",
     ]);
-    assert.match(text, /has expired: 24 hours ago\n.*is not renewed: it expires in 3 days/);
+    assert.deepEqual(codes, ["certificate-expires host-m3", "certificate-expires host-m2"]);
+    assertMentions(text, "24 hours ago", "in 3 days");
     const away = found({ times: late.slice(1), nodes: [node("m2", "down")] });
     assert.deepEqual(away.steps, [
       "warning: start the machine and its swarmd. If it is gone for good: swarm node demote host-m2 && swarm node rm host-m2",

@@ -104,8 +104,9 @@ describe("the objects of teams", () => {
     await assert.rejects(
       deploy(blue, "shop"),
       errorWith({
-        code: "denied",
-        mentions: ["stack shop", "team red", "swarm invite NAME --project shop"],
+        reason: "other-owner",
+        name: "shop",
+        mentions: ["team red", "swarm invite NAME --project shop"],
       }),
     );
     await assert.rejects(create(blue, "extra", IN_SHOP), /belongs to team red/);
@@ -136,7 +137,8 @@ describe("the objects of teams", () => {
     await assert.rejects(
       deploy(blue, "left"),
       errorWith({
-        code: "denied",
+        reason: "other-owner",
+        name: "left",
         mentions: [
           "team red",
           "network left_default, secret left_a, config left_a",

@@ -12,6 +12,7 @@ import { make } from "../../../proto/codec.ts";
 import { UpdateStatusState } from "../../../proto/generated.ts";
 import { FakeWebhook } from "../../fakes/webhook.ts";
 import { openTeamCluster, type TeamCluster } from "../team-cluster.ts";
+import { errorWith } from "../../assert-error.ts";
 import { serviceOf } from "./trials.ts";
 
 describe("the receivers of teams", () => {
@@ -52,7 +53,11 @@ describe("the receivers of teams", () => {
       "https://chat.test:8443/",
       "http://chat.test/",
     ])
-      await assert.rejects(add(red, "x", url), /not at an address of team red/, url);
+      await assert.rejects(
+        add(red, "x", url),
+        errorWith({ reason: "not-granted", mentions: ["swarm notify allow red"] }),
+        url,
+      );
     await add(red, "x", "HTTPS://ada@CHAT.test/a%2Fb?c");
     await allow("red", "https://chat.test/", true);
     assert.deepEqual(await names(red), ["red"]);

@@ -5,6 +5,7 @@ import { systemClock } from "../../../lib/clock.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { FakeContainerEngine } from "../../fakes/container-engine.ts";
 import { Rig } from "../rig.ts";
+import { assertRefusal } from "../../assert-error.ts";
 
 const local = (Name: string, more: object = {}) => ({
   Name,
@@ -81,8 +82,10 @@ describe("volumes that services need, for Docker's clients", () => {
     rig.node.activate();
     rig.node.needed = new SwarmError("no-leader", "no manager knows of a leader");
     for (const reply of [await rig.request("DELETE", "/volumes/cache"), await prune("/v1.41")]) {
-      assert.equal(reply.status, 503);
-      assert.match(reply.message(), /nothing was removed.*no manager knows of a leader/);
+      assertRefusal(reply, 503, {
+        reason: "use-unknown",
+        mentions: ["no manager knows of a leader"],
+      });
     }
     assert.deepEqual(removals(), []);
     await prune("/v1.51");
