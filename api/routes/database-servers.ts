@@ -41,6 +41,7 @@ export async function mustStartBesideNoRun(
     throw failedPrecondition(
       `${next.Name} was not started, because ${run.Name} runs a database server on ${source}, and two would destroy it. ` +
         `Wait until that run has ended, or end it: swarm service rm ${run.Name}`,
+      { details: { reason: "second-writer", name: source } },
     );
   }
 }

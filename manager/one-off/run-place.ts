@@ -102,6 +102,7 @@ export function nodeForRun(service: Service, view: StoreView): string | undefine
   if (other)
     throw failedPrecondition(
       `it is not clear which node has the data of ${nameOf(service)}. Next: swarm volume ls`,
+      { details: { reason: "unclear-copy" } },
     );
   if (nodeId ?? home) return nodeId ?? home;
   const shared = sharedDirectoryOf(service, view);

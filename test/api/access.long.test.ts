@@ -371,7 +371,7 @@ describe("users over TCP", () => {
     };
     for (const [fields, mentions] of Object.entries(refusals)) {
       const refused = await deploy(fields, true);
-      assertRefusal(refused, 403, { reason: "needs-admin", mentions });
+      assertRefusal(refused, 403, { code: "denied", mentions });
       assert.equal(control.services.rows.size, 0);
     }
     assert.match(

@@ -19,6 +19,7 @@ import { make } from "../../proto/codec.ts";
 import { TaskState, type ExecAsk, type Task } from "../../proto/generated.ts";
 import type { RaftStatus } from "../../raft/index.ts";
 import { eventually } from "../fakes/eventually.ts";
+import { assertMentions } from "../assert-error.ts";
 import { openComposeRig, type ComposeRig } from "./compose-rig.ts";
 
 const SHOP = `  db: { image: db }
@@ -131,7 +132,10 @@ describe("swarm compose run", function () {
     await rig.cluster.store.update((tx) => {
       for (const id of [first, second]) tx.create("volumeCopy", copyOn(id));
     });
-    assert.match(await rig.compose("run --no-deps web", 1), /not clear which node has the data/);
+    await rig.compose("run --no-deps web", {
+      reason: "unclear-copy",
+      mentions: ["swarm volume ls"],
+    });
     await rig.cluster.store.update((tx) =>
       tx.remove("volumeCopy", tx.view.volumeCopy.get(copyOn(first).id)!),
     );
@@ -258,7 +262,7 @@ describe("swarm compose run", function () {
     };
     const errors = new PassThrough();
     await rig.compose("run app setup", 0, { terminal: { errors } });
-    assert.match(String(errors.read()), /app.json was changed only on node/);
+    assertMentions(String(errors.read()), "Warning: ", "app.json");
     await rig.deploy();
     await eventually("app runs", () => runningOf("shop_app") !== undefined);
     await rig.compose("run app setup");
@@ -381,7 +385,7 @@ volumes: { rows: {} }`);
       await rig.swarm("service scale shop_db=0");
       const name = await detach("db");
       for (const line of ["scale -d shop_db=1", "rollback -d shop_db"])
-        assert.match(await rig.swarm(`service ${line}`, 1), /runs a database server on shop_rows/);
+        await rig.swarm(`service ${line}`, { reason: "second-writer", name: "shop_rows" });
       await end(name, TaskState.FAILED);
       await end(await detach("db"), TaskState.FAILED);
       await rig.swarm("service scale -d shop_db=1");

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { send } from "../../client/api.ts";
 import { KEPT_ADDRESSES_LABEL } from "../../contract/fixed-address.ts";
 import { until } from "../system/until.ts";
+import { assertMentions } from "../assert-error.ts";
 import { openProjectRig, type ProjectRig } from "./project-rig.ts";
 
 const OWN = "networks: { net: { ipam: { config: [{ subnet: 10.77.0.0/24 }] } } }";
@@ -85,10 +86,7 @@ describe("ipv4_address with swarm up", function () {
     const before = stored("shop_dns").spec?.task;
     const taken = await given("shop_web");
     const said = await rig.up(service("web") + service("dns", taken) + OWN);
-    assert.match(
-      said,
-      /shop_dns does not answer at its fixed address .* while service shop_web has it\. Next: /,
-    );
+    assertMentions(said, "shop_dns", "fixed address", "service shop_web", "Next: ");
     assert.equal(await missing(), 1);
     assert.doesNotMatch(
       await rig.up(service("web") + service("dns", "10.77.0.200") + OWN),

@@ -9,7 +9,8 @@ import { PocketCluster } from "../api/pocket-cluster.ts";
 import { OWN_ADDRESS } from "../fakes/loopback.ts";
 import { reservePort } from "../fakes/reserve-port.ts";
 import { SWARM } from "../system/swarm-process.ts";
-import { assertError, assertMentions } from "../assert-error.ts";
+import { assertMentions } from "../assert-error.ts";
+import { problemsWith } from "../client/compose/load-text.ts";
 import { runSwarm, type Run } from "./harness.ts";
 
 const APP = `services:
@@ -341,11 +342,14 @@ networks: { host: { external: true } }
     files["compose.yaml"] = "services:\n  web:\n    imge: nginx\n";
     const run = await swarm("stack", "deploy", "app");
     assert.equal(run.status, 1);
-    assertError(run.error, {
-      reason: "unknown-field",
-      field: "services.web.imge",
-      mentions: ["compose.yaml:3:5: ", "image?"],
-    });
+    problemsWith(
+      { field: "services.web.image" },
+      {
+        reason: "unknown-field",
+        field: "services.web.imge",
+        mentions: ["compose.yaml:3:5: ", "image?"],
+      },
+    )(run.error);
     assert.equal(await succeeds("service", "ls", "-q"), "");
     const none = await swarm("stack", "deploy", "-c", "none.yml", "app");
     assert.match(none.err, /cannot read none\.yml/);

@@ -549,6 +549,7 @@ describe("the doctor's view of Skep's own faults", () => {
 
   it("shows and notifies what keeps failing on another manager", () => {
     assert.deepEqual(found({ managers }), {
+      codes: ["loop-failing host-m2"],
       steps: ["broken: on host-m2: journalctl --unit swarmd --lines 50"],
       text: "on node host-m2, a part of swarmd keeps failing (scheduler) for task t1: 33 times in 5 minutes: TypeError: x is undefined",
     });

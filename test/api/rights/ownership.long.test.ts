@@ -104,12 +104,14 @@ describe("the objects of teams", () => {
     await assert.rejects(
       deploy(blue, "shop"),
       errorWith({
-        reason: "other-owner",
-        name: "shop",
-        mentions: ["team red", "swarm invite NAME --project shop"],
+        code: "denied",
+        mentions: ["stack shop", "team red", "swarm invite NAME --project shop"],
       }),
     );
-    await assert.rejects(create(blue, "extra", IN_SHOP), /belongs to team red/);
+    await assert.rejects(
+      create(blue, "extra", IN_SHOP),
+      errorWith({ reason: "other-owner", kind: "stack", name: "shop", mentions: ["team red"] }),
+    );
     await assert.rejects(network(blue, "extra", { Labels: IN_SHOP }), /belongs to team red/);
     await assert.rejects(update(blue, "blog_web", { Labels: IN_SHOP }), /belongs to team red/);
     await assert.rejects(
@@ -137,8 +139,7 @@ describe("the objects of teams", () => {
     await assert.rejects(
       deploy(blue, "left"),
       errorWith({
-        reason: "other-owner",
-        name: "left",
+        code: "denied",
         mentions: [
           "team red",
           "network left_default, secret left_a, config left_a",

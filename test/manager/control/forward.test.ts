@@ -80,7 +80,7 @@ describe("control: forwarding", () => {
     await refused(
       api.createService(make("CreateServiceRequest", { spec }), leader.call),
       "failed-precondition",
-      /^ServiceSpec.networksBesideTask cannot be stored yet: m1 would lose it/,
+      { reason: "not-storable-yet", field: "ServiceSpec.networksBesideTask", managers: "m1" },
     );
     await api.createService(request, leader.call);
   });
