@@ -178,6 +178,7 @@ export type ErrorReason =
   | "outvoted"
   /** Volumes were not read within the time for which their tasks may be paused. */
   | "pause-too-long"
+  | "pull-failed"
   /** Without the manager `name`, too few reachable managers would remain. */
   | "quorum-needed"
   | "quota-exceeded"
@@ -204,6 +205,8 @@ export type ErrorReason =
   | "unclear-copy"
   /** A file refers to a service, file or variable that does not exist. */
   | "undefined-reference"
+  /** The chosen builder would not build the image correctly. */
+  | "unfit-builder"
   | "unknown-field"
   /** The server, or its leader, does not know the route or the kind of request. */
   | "unknown-request"

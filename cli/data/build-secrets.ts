@@ -33,7 +33,9 @@ export function checkSecrets({ image, secrets = [] }: Build): void {
   const { id, file, variable } = secrets.find(isMissing) ?? {};
   if (id === undefined) return;
   const next = file === undefined ? `set the variable ${variable}` : `create the file ${file}`;
-  throw failedPrecondition(`the build of ${image} needs the secret ${id}: ${next}`);
+  throw failedPrecondition(`the build of ${image} needs the secret ${id}: ${next}`, {
+    details: { reason: "undefined-reference", kind: "secret", name: id },
+  });
 }
 
 /** The build with its secrets as options and variables. */

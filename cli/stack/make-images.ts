@@ -13,7 +13,13 @@ import { nameIn } from "../../contract/api/image.ts";
 import { buildResult } from "../../lib/build-result.ts";
 import { builderOf, BUILDX_ADVICE } from "../../lib/buildkit.ts";
 import { tryOr } from "../../lib/errno.ts";
-import { failedPrecondition, isSwarmError, onCode, type SwarmError } from "../../lib/errors.ts";
+import {
+  failedPrecondition,
+  isSwarmError,
+  onCode,
+  type SwarmError,
+  type ErrorReason,
+} from "../../lib/errors.ts";
 import type { Context } from "../context.ts";
 import { checkSecrets, withSecrets } from "../data/build-secrets.ts";
 import { dataWorkOf } from "../data/data-work.ts";
@@ -59,8 +65,10 @@ interface Order {
   readonly platform: string | undefined;
 }
 
-function refusal({ image }: Build, why: string): SwarmError {
-  return failedPrecondition(`${image} was not built, so nothing was deployed: ${why}`);
+function refusal({ image }: Build, why: string, reason?: ErrorReason): SwarmError {
+  return failedPrecondition(`${image} was not built, so nothing was deployed: ${why}`, {
+    details: reason ? { reason } : {},
+  });
 }
 
 function readDockerfile(build: Build): string | undefined {
@@ -121,12 +129,14 @@ async function makeHere(order: Order, local: Local, context: Context): Promise<P
       throw refusal(
         build,
         `it needs BuildKit for ${needsBuildKit}, and your docker uses the legacy builder. Next: ${isOff ? "unset DOCKER_BUILDKIT" : BUILDX_ADVICE}`,
+        "unfit-builder",
       );
     const name = optionValues(build, "builder").at(-1) ?? env["BUILDX_BUILDER"];
     if (builder === "buildx" && name && bases[0] && (await isSeparateBuilder(name, context)))
       throw refusal(
         build,
         `the builder ${name} would take ${bases[0]} from a registry, and not from this build. Omit --builder, and unset BUILDX_BUILDER`,
+        "unfit-builder",
       );
   }
   const own =

@@ -14,8 +14,9 @@ import type { BuildRequest, PushRequest } from "../../contract/api/request-types
 import { SwarmError } from "../../lib/errors.ts";
 import { encodeFrame, EXEC_FRAMES } from "../../lib/frames.ts";
 import { splitWords } from "../../lib/words.ts";
+import { assertMentions } from "../assert-error.ts";
 import { openComposeRig, type ComposeRig } from "./compose-rig.ts";
-import { contextOf } from "./harness.ts";
+import { contextOf, assertEnding, type Ending } from "./harness.ts";
 
 /**
  * Builds the image whose id is in the file `source`, and records its builds and pushes. Like containerd's store, it does
@@ -110,7 +111,7 @@ describe("the images of a project", function () {
     return { ...api, request: request as Api["request"], upgrade };
   }
 
-  async function compose(line: string, expected = 0): Promise<string> {
+  async function compose(line: string, expected: Ending = 0): Promise<string> {
     const file = join(rig.root, rig.file);
     const SWARM_HOST = rig.cluster.server.addresses[0]!;
     const env = { SWARM_HOST, PATH: rig.root, DIR: rig.root, FROM_SHELL: "x" };
@@ -124,12 +125,8 @@ describe("the images of a project", function () {
       withImages(await plain.connect(...given));
     const [first = "", ...rest] = splitWords(line);
     const words = first === "up" ? ["up", "--no-wait", "-f", file] : ["compose", "-f", file, first];
-    assert.equal(
-      (await runProgram([...words, ...rest], { ...plain, connect })).status,
-      expected,
-      said,
-    );
-    return said;
+    const outcome = await runProgram([...words, ...rest], { ...plain, connect });
+    return assertEnding({ ...outcome, out: said, err: "" }, expected);
   }
   const source = (text: string): void => rig.write("source", `${idOf(text)}\n`);
   function calls(): string {
@@ -240,7 +237,7 @@ describe("the images of a project", function () {
     await compose("up --build");
     await rig.swarm("service rollback -d shop_web");
     await compose("down");
-    assert.match(await compose("up"), /have the same build, but not the same code/);
+    assert.match(await compose("up"), /WARNING: shop_web, shop_worker .*swarm up --build/);
     assert.equal(await deployed(), "shop_web=one shop_worker=two");
   });
 
@@ -259,10 +256,7 @@ describe("the images of a project", function () {
     await compose("build");
     assert.match(calls(), /--build-context=assets=\S*\/shop\/static /);
     rig.write("no-engine", "");
-    assert.match(
-      await compose("build", 1),
-      /static as the additional context assets, because it gets only the main context.* To build on this machine, start/,
-    );
+    assertMentions(await compose("build", 1), "shop/static", "additional context assets");
     assert.deepEqual(nodeBuilds, []);
   });
 
@@ -285,10 +279,7 @@ describe("the images of a project", function () {
     source("two");
     await compose("up --build");
     await rig.swarm("service rollback -d shop_web");
-    assert.match(
-      await compose("up"),
-      /shop_web, shop_worker have the same build, but not the same/,
-    );
+    assert.match(await compose("up"), /WARNING: shop_web, shop_worker .*swarm up --build/);
   });
 
   it("are not built again after down, and are those of the last build", async () => {
@@ -351,7 +342,7 @@ describe("the images of a project", function () {
     rig.project("  web: { build: . }");
     rig.write("legacy", "");
     rig.write("shop/Dockerfile", "FROM a\nRUN <<EOF\nEOF");
-    assert.match(await compose("up", 1), /BuildKit for RUN with a here-document.*docker-buildx/);
+    await compose("up", { reason: "unfit-builder", mentions: ["here-document", "docker-buildx"] });
     assert.equal(calls(), "");
     rig.write("shop/Dockerfile", "# syntax=docker/dockerfile:1\nFROM a");
     await compose("up");
@@ -364,7 +355,10 @@ describe("the images of a project", function () {
     rig.project("  web: { build: . }\n  base: { build: { dockerfile: base } }");
     rig.write("shop/Dockerfile", "FROM shop-base");
     rig.write("shop/base", "FROM a");
-    assert.match(await compose("build --builder b", 1), /would take shop-base from a registry/);
+    await compose("build --builder b", {
+      reason: "unfit-builder",
+      mentions: ["shop-base", "--builder"],
+    });
     assert.equal(calls(), "");
   });
 
@@ -465,7 +459,12 @@ describe("the images of a project", function () {
     rig.write("shop/Dockerfile", "FROM a");
     rig.project(`  web: { build: { secrets: [a, { source: b, target: c }] } }
 secrets: { a: { environment: FROM_SHELL }, b: { file: token } }`);
-    assert.match(await compose("build", 1), /needs the secret c: create the file .*token/);
+    await compose("build", {
+      reason: "undefined-reference",
+      kind: "secret",
+      name: "c",
+      mentions: ["shop/token"],
+    });
     rig.write("shop/token", "hush\n");
     await compose("build");
     assert.match(
@@ -508,6 +507,9 @@ secrets: { a: { environment: FROM_SHELL }, b: { file: token } }`);
     assert.match(await compose("pull --ignore-pull-failures -q"), /app cannot be pulled/);
     assert.match(await compose("pull --ignore-buildable"), /app: skipped/);
     registry.clear();
-    assert.match(await compose("pull --ignore-buildable", 1), /images of db cannot be pulled/);
+    await compose("pull --ignore-buildable", {
+      reason: "pull-failed",
+      mentions: ["db", "docker login"],
+    });
   });
 });

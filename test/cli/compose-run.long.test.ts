@@ -405,8 +405,10 @@ volumes: { rows: {} }`);
       );
       await rig.compose("stop pg");
       await detach("pg");
-      const back = await rig.swarm("stack rollback -d --force --yes shop", 1);
-      assert.match(back, /shop was not rolled back: shop_db was not started/);
+      const back = await rig.swarm("stack rollback -d --force --yes shop", {
+        reason: "second-writer",
+        mentions: ["not rolled back", "shop_db"],
+      });
       assert.doesNotMatch(back + (await rig.deploy("", 1)), /(Removing|Creating|Updating) service/);
     });
 

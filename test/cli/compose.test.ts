@@ -127,10 +127,11 @@ describe("swarm compose", function () {
       await rig.deploy();
       rig.project(project("data", service("tool", 'volumes: ["data:/in"]')));
       for (const flags of ["tool", "--data keep tool", "--no-recreate"])
-        assert.match(
-          await rig.deploy(flags, 1),
-          /instead of its data in the volume shop_rows.*deploy shop_db first/,
-        );
+        await rig.deploy(flags, {
+          reason: "open-questions",
+          service: "shop_db",
+          name: "shop_rows",
+        });
       await rig.deploy("--data keep db");
       await rig.deploy("tool");
       assert.equal(await rig.mounts(), "shop_db:shop_rows shop_tool:shop_rows");

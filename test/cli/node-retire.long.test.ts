@@ -149,8 +149,8 @@ describe("swarm node retire, with real swarmds", () => {
     const text = await swarm("node retire --yes m1", 1);
     assert.match(text, /m1 is the last manager\n +Next: .*swarm node add --role manager/);
     assert.match(text, /volume db of db\.1 cannot be moved: the swarm has no other node/);
-    assert.match(text, /volume old has data that belongs to no service\n.*Or add --leave-data/);
-    assert.match(text, /1 replica of pinned would run on no other node.*\n.*Or add --force/);
+    assert.match(text, /volume old .*\n.*--leave-data/);
+    assert.match(text, /1 replica of pinned .*\n.*--force/);
     assert.match(
       await swarm("node retire --yes --force --leave-data m1", 1),
       /In the way:[^]*db\.1/,

@@ -258,9 +258,8 @@ describe("the options of a project's sites", function () {
   it("do not end without a word if the file drops their labels", async () => {
     const open = web("web", 'deploy: { labels: { skep.https: "shop.test:80" } }');
     await rig.up(open.replace('80"', `80", ${PASSWORD}: staff`));
-    const ends = /The site shop.test is served without the skep.https.password that shop_web had/;
-    assert.match(await rig.up(open), ends);
-    assert.doesNotMatch(await rig.up(open), ends);
+    assertMentions(await rig.announces(open, "", "site keep shop_web shop.test"), PASSWORD);
+    assert(!(await rig.up(open)).includes(PASSWORD));
   });
 
   it("stay with their site by the refusal's advice, if the file has dropped that", async () => {

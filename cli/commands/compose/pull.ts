@@ -82,6 +82,7 @@ async function pull(
   if (failed.length > 0 && !flags.ignorePullFailures)
     throw failedPrecondition(
       `the images of ${failed.map(({ service }) => service.key).join(", ")} cannot be pulled. Check their names, and docker login`,
+      { details: { reason: "pull-failed" } },
     );
 }
 

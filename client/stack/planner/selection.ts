@@ -72,5 +72,6 @@ export function checkNewVolumes(facts: Facts, selected: Stack, { data = {} }: Wi
   if (hidden)
     throw failedPrecondition(
       `stack ${stack.name} was not deployed: ${questionText(hidden)} Another service would begin to use that now, so deploy ${hidden.service} first`,
+      { details: { reason: "open-questions", service: hidden.service, name: hidden.from.source } },
     );
 }
