@@ -65,10 +65,10 @@ function lasting(begin: (history: History, choices: Choices) => () => void): Act
 }
 
 export const BACKUP_OPERATIONS = {
-  "service backup": (history, choices) =>
+  "backup create": (history, choices) =>
     history.interrupted(choices, () => backUp(history, serviceAt(history, choices.pick))),
 
-  "service restore": (history, choices) =>
+  "backup restore": (history, choices) =>
     history.interrupted(choices, () => restore(history, serviceAt(history, choices.pick))),
 
   "scheduled backup": async (history, choices) => {
@@ -96,7 +96,7 @@ export const BACKUP_OPERATIONS = {
     return isDone && hasFailed;
   },
 
-  "volume recover": async (history, choices) => {
+  "backup recover": async (history, choices) => {
     let recovery = Promise.resolve(false);
     const lose = outage(["off"], ({ id, worker }) => {
       const work = { kind: "recover", recover: make("RecoverWork", { node: id }) } as const;

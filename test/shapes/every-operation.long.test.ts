@@ -75,11 +75,11 @@ describe("shapes and operations", () => {
 
   it("follow a move that was made after the versions have gone back", async () => {
     const names = [
-      "swarm restore",
+      "swarm backup state restore",
       "move",
       "the manager is put back to a snapshot",
       "move",
-      "swarm restore",
+      "swarm backup state restore",
     ] as const;
     const steps = names.map(calmStep);
     const setup = { shape: "database with two volumes", policy: "wait", seed: 1 } as const;

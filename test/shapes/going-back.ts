@@ -80,8 +80,8 @@ const goBack =
   };
 
 export const GOING_BACK = {
-  "swarm restore": goBack("restore"),
-  "swarm restore on a new machine": goBack("new machine"),
+  "swarm backup state restore": goBack("restore"),
+  "swarm backup state restore on a new machine": goBack("new machine"),
   "the manager is put back to a snapshot": goBack("snapshot"),
 
   "a worker is put back to a snapshot": (history, choices) =>

@@ -58,7 +58,7 @@ export async function interruptAt(
   if (tally.rarerThan([["interruption", 1]]).length > 0) return false;
   // A full disk may fail a command, but a new leader has to bring it to its end.
   if (!(name in FAULTS)) return true;
-  if (operation === "service restore") checkRestore(history, moment);
+  if (operation === "backup restore") checkRestore(history, moment);
   else assert.doesNotMatch(String(tally), /operation (?:failed|waiting)/, `moment ${moment}`);
   return true;
 }

@@ -54,7 +54,7 @@ describe("shapes and operations, with faults", function () {
     assert.deepEqual(tally.rarerThan([["history", HISTORIES], ...edits]), []);
   });
 
-  for (const operation of ["service backup", "service restore", "volume recover"] as const)
+  for (const operation of ["backup create", "backup restore", "backup recover"] as const)
     for (const name of INTERRUPTIONS)
       it(`keep their promises if ${name} at any moment of a ${operation}`, async () => {
         let moment = Math.abs(SEED) % MOMENT_STRIDE;

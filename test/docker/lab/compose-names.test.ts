@@ -139,7 +139,7 @@ describe("Compose's names and fixed addresses on two machines", function () {
       `services: { app: { image: "${IMAGE}", command: sleep 999 } }`,
     );
     const upAs = (name: string) =>
-      host().run(`cd /root/shop && swarm up -d --resolve-image never -p ${name} 2>&1`);
+      host().run(`cd /root/shop && swarm up --no-wait --resolve-image never -p ${name} 2>&1`);
     assert.doesNotMatch(await upAs("next"), /under Compose/);
     await host().run(`docker run -d --label com.docker.compose.project=last ${IMAGE} sleep 999`);
     assert.match(await upAs("last"), /still runs under Compose/);
