@@ -23,11 +23,6 @@ export function swarmScheduleSetAtMs(spec: ClusterSpec, stored: Cluster, nowMs: 
   return isKept ? stored.backupScheduleSetAtMs : nowMs;
 }
 
-/** Without a stored time, the schedule counts from the last backup, which 0 stands for, or else from the last update. */
-export function scheduleSetAtMs({ backupScheduleSetAtMs, backupStatus, meta }: Service): number {
-  return backupScheduleSetAtMs || (backupStatus ? 0 : (meta?.updatedAtMs ?? 0));
-}
-
 /** `service` as the successor of `stored`. Whoever writes a spec calls this, so a rollback is a change like any other. */
 export function withScheduleNoted(
   written: Service,
@@ -45,5 +40,5 @@ export function withScheduleNoted(
   // One that was created stopped has had nothing to back up.
   const isFirstStart = stored?.spec?.stopped && !service.spec?.stopped && !stored.backupStatus;
   const isKept = stored && hasSameTimes(rule, old) && !isFirstStart;
-  return { ...service, backupScheduleSetAtMs: isKept ? scheduleSetAtMs(stored) : nowMs };
+  return { ...service, backupScheduleSetAtMs: isKept ? stored.backupScheduleSetAtMs : nowMs };
 }

@@ -4429,7 +4429,7 @@ export interface StoredBackup {
   /** `SERVICE.SLOT/VOLUME/TIME.tar`, with `.enc` if it is encrypted. */
   readonly id: string;
   readonly sizeBytes: number;
-  /** The copy that was backed up. The lineage is empty if the cluster kept no records then. */
+  /** The copy that was backed up. The lineage is empty if the copy had no record then. */
   readonly runtime: string;
   readonly dataId: string;
   readonly sourceNodeId: string;

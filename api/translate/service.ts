@@ -1,6 +1,5 @@
 import { stepName } from "../../contract/api/extra-containers.ts";
 import { countsText } from "../../contract/kept-backups.ts";
-import { scheduleSetAtMs } from "../../model/backup-schedule.ts";
 import { importedCompletions } from "../../model/imported.ts";
 import { stepJobName } from "../../model/pre-start.ts";
 import { isWaiting, releaseOf } from "../../model/release.ts";
@@ -176,7 +175,7 @@ export function serviceJson(
 ): Docker.Service {
   const spec = scaledSpec(service);
   const makesSets = spec?.volumeBackup || coverage?.savers.includes(spec?.annotations?.name ?? "");
-  const setAtMs = makesSets ? (coverage?.setAtMs ?? scheduleSetAtMs(service)) : 0;
+  const setAtMs = makesSets ? (coverage?.setAtMs ?? service.backupScheduleSetAtMs) : 0;
   return {
     ID: service.id,
     ...metaJson(service.meta),

@@ -19,7 +19,7 @@ const AFTER_END_BYTES_MAX = 1 << 20;
 
 export interface Origin {
   readonly volume: string;
-  /** The lineage of the data; empty if the cluster kept no records. */
+  /** The lineage of the data; empty if it is not known. */
   readonly dataId: string;
 }
 

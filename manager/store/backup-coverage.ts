@@ -2,7 +2,7 @@
 import { isImageVolume } from "../../contract/image-volume.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { loweredCountsOf } from "../../model/backup-retention.ts";
-import { backupRuleOf, scheduleSetAtMs } from "../../model/backup-schedule.ts";
+import { backupRuleOf } from "../../model/backup-schedule.ts";
 import { hasFiles } from "../../model/data/copy-state.ts";
 import { isSharedCopy } from "../../model/data/task-storage.ts";
 import { claimantsOf, copyId, volumeKey } from "../../model/data/volume-copies.ts";
@@ -145,7 +145,7 @@ export class Coverage {
 
   /** Since when the service's schedule counts. For the swarm's, that is not before the service had a volume. */
   setAtMs(service: Service): number {
-    if (service.spec?.volumeBackup) return scheduleSetAtMs(service);
+    if (service.spec?.volumeBackup) return service.backupScheduleSetAtMs;
     const [cluster] = this.#view.cluster.all();
     const copies = service.backupStatus ? [] : this.#copiesOf(service);
     const firstMs = Math.min(...copies.map(({ meta }) => meta?.createdAtMs ?? 0));

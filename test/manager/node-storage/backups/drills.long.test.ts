@@ -90,7 +90,11 @@ describe("restore drills", () => {
   function setRule(rule: Fields<VolumeBackup>): Promise<void> {
     const volumeBackup = make("VolumeBackup", { cron: "0 3 1 1 *", ...rule });
     return world.store.update((tx) =>
-      tx.update("service", { ...db(), spec: make("ServiceSpec", { ...db().spec, volumeBackup }) }),
+      tx.update("service", {
+        ...db(),
+        spec: make("ServiceSpec", { ...db().spec, volumeBackup }),
+        backupScheduleSetAtMs: world.clock.now(),
+      }),
     );
   }
 

@@ -17,6 +17,10 @@ import {
 import { SimClock } from "../../../fakes/sim-clock.ts";
 import { aServiceSpec, ControlHarness } from "../../control/harness.ts";
 import { Isolation } from "../../../../manager/store/isolation.ts";
+import { backupScheduleTimes } from "../../../../manager/conversions/backup-schedule-times.ts";
+import { CONVERSIONS } from "../../../../manager/conversions/conversions.ts";
+import { Converter } from "../../../../manager/conversions/converter.ts";
+import { silentLog } from "../../../../lib/log.ts";
 
 const AT_THREE = { cron: "0 3 * * *" };
 const AT_FOUR = { cron: "0 4 * * *" };
@@ -47,6 +51,12 @@ describe("the backup schedule of a service", () => {
     );
   const update = (...args: Parameters<typeof specOf>): Promise<unknown> =>
     ask({ spec: specOf(...args) });
+
+  async function convert(): Promise<void> {
+    const modules = { store: h.store, clock, log: silentLog };
+    await new Converter(CONVERSIONS, modules).convertAll(new AbortController().signal);
+    assert.deepEqual(backupScheduleTimes.pending(h.store.view), []);
+  }
 
   function isDueAt(day: number, hour: number): boolean {
     goTo(day, hour);
@@ -108,12 +118,16 @@ describe("the backup schedule of a service", () => {
   it("counts from the last update if it has no stored time, or from the last backup", async () => {
     goTo(5, 12);
     await store({ backupScheduleSetAtMs: 0 });
-    assert.deepEqual([isDueAt(5, 12), isDueAt(6, 3)], [false, true]);
+    goTo(5, 18);
+    await convert();
+    assert.equal(db().backupScheduleSetAtMs, Date.UTC(2026, 4, 5, 12));
+    assert.deepEqual([isDueAt(5, 18), isDueAt(6, 3)], [false, true]);
     await update({ ...AT_THREE, keep: 1 });
     assert.ok(isDueAt(6, 3));
     await noteBackup();
     goTo(7, 12);
     await store({ backupScheduleSetAtMs: 0 });
+    assert.deepEqual(backupScheduleTimes.pending(h.store.view), []);
     await update({ ...AT_THREE, keep: 2 });
     assert.ok(isDueAt(7, 12));
   });
