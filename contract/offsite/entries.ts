@@ -2,13 +2,13 @@
 import { Readable } from "node:stream";
 import { failedPrecondition, isSwarmError } from "../../lib/errors.ts";
 import type { Repository, Saved, SnapshotLabel } from "./repository.ts";
+import type { Entry } from "./entry.ts";
 import {
   chooseState,
   entriesOf,
   FORMAT_TAGS,
   markerLabel,
   statesAmong,
-  type Entry,
   type StateSnapshot,
   type Writer,
 } from "./snapshots.ts";

@@ -3,7 +3,7 @@
  * they are listed, because a repository may be append-only. It has no markers: a snapshot got a tag when it was complete,
  * and only states have a serial.
  */
-import type { Entry } from "./snapshots.ts";
+import type { About, Entry } from "./entry.ts";
 
 export const FORMAT_1_TAG = "skep-1";
 const WHOLE_TAG = "whole";
@@ -31,7 +31,7 @@ export function successionOf(states: readonly Entry[]): { readonly follows: read
  */
 export function inWrittenOrder<State extends Entry>(
   states: readonly State[],
-  markerOf: (state: State) => Entry["about"] | undefined,
+  markerOf: (state: State) => About | undefined,
 ): readonly State[] {
   const latest = states.find(({ isOrdered }) => isOrdered);
   const follows = latest && markerOf(latest)?.["follows"];

@@ -1,7 +1,8 @@
 /** The snapshots of images that no registry has. Each has one image, whole, as `docker load` reads it. */
 import { isDigest } from "../api/image-config.ts";
 import type { SnapshotLabel } from "./repository.ts";
-import { labelOf, type Entry, type Writer } from "./snapshots.ts";
+import type { Entry } from "./entry.ts";
+import { labelOf, type Writer } from "./snapshots.ts";
 
 /** A state's label is one argument of restic, which the kernel limits to 128 KiB. */
 const LISTED_MAX = 2_000;

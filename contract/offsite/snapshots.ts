@@ -8,6 +8,7 @@ import { groupBy } from "../../lib/group-by.ts";
 import { DAY_MS, protectedSince } from "../../lib/keep-by-age.ts";
 import type { Snapshot, SnapshotLabel } from "./repository.ts";
 import { convertedEntry, FORMAT_1_TAG, inWrittenOrder, successionOf } from "./format-1.ts";
+import type { About, Entry } from "./entry.ts";
 
 const FORMAT_TAG = "skep-2";
 /** Each snapshot of Skep has one of them. */
@@ -29,22 +30,6 @@ export interface Writer {
   readonly clusterId: string;
   /** When its state was restored; 0 = never. */
   readonly sinceMs: number;
-}
-
-type About = Readonly<Record<string, unknown>>;
-
-/** A snapshot, with what the rest of the repository says about it. */
-export interface Entry extends Snapshot {
-  /** What markers call it. It changes with the writer, the description and the content. */
-  readonly name: string;
-  /** `debris` may be cut off, and is never read. A marker that names nothing any more is debris too, except a writer's latest. */
-  readonly kind: "whole" | "marker" | "debris";
-  /** What {@link labelOf} was given. It is empty for debris. */
-  readonly about: About;
-  /** That of its marker, which is above all that the repository had before. Clocks may be wrong, so this gives the order. */
-  readonly serial: number;
-  /** Whether `serial` places it among all other snapshots. If not, only its name tells it from later ones. */
-  readonly isOrdered: boolean;
 }
 
 export interface StateSnapshot extends Entry, Writer {

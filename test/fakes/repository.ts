@@ -12,7 +12,8 @@ import {
   type Snapshot,
   type SnapshotLabel,
 } from "../../contract/offsite/repository.ts";
-import { entriesOf, type Entry } from "../../contract/offsite/snapshots.ts";
+import type { Entry } from "../../contract/offsite/entry.ts";
+import { entriesOf } from "../../contract/offsite/snapshots.ts";
 
 const unexpected = () => assert.fail("this swarm makes no off-site copies");
 

@@ -14,6 +14,7 @@ import {
   imagesAmong,
 } from "../../../contract/offsite/image-snapshots.ts";
 import { APPEND_ONLY, type Saved } from "../../../contract/offsite/repository.ts";
+import type { Entry } from "../../../contract/offsite/entry.ts";
 import {
   entriesOf,
   expiredStates,
@@ -21,7 +22,6 @@ import {
   labelOf,
   stateLabel,
   statesAmong,
-  type Entry,
 } from "../../../contract/offsite/snapshots.ts";
 import { completeAmong, volumeOf } from "../../../model/backup-sets.ts";
 import { nameOf } from "../../../model/owner.ts";

@@ -1,6 +1,6 @@
 /** Lets the manager that keeps an incremental set copy it off-site by itself. */
 import type { Saved } from "../../../contract/offsite/repository.ts";
-import type { Entry } from "../../../contract/offsite/snapshots.ts";
+import type { Entry } from "../../../contract/offsite/entry.ts";
 import { failedPrecondition, isSwarmError } from "../../../lib/errors.ts";
 import { volumeOf } from "../../../model/backup-sets.ts";
 import { make } from "../../../proto/codec.ts";

@@ -1,10 +1,6 @@
 /** Which snapshots of its ancestors a restored swarm may read. An ancestor may still run, and write more. Changes nothing. */
-import {
-  hostOf,
-  statesAmong,
-  type Entry,
-  type Writer,
-} from "../../../contract/offsite/snapshots.ts";
+import type { Entry } from "../../../contract/offsite/entry.ts";
+import { hostOf, statesAmong, type Writer } from "../../../contract/offsite/snapshots.ts";
 import type { OffsiteInheritance } from "../../../proto/generated.ts";
 
 /**

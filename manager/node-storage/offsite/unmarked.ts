@@ -3,7 +3,8 @@
  * its marker, and then it can be the only copy of its content. Changes nothing.
  */
 import { expiredImages, imagesAmong } from "../../../contract/offsite/image-snapshots.ts";
-import { claimOf, statesAmong, type Entry } from "../../../contract/offsite/snapshots.ts";
+import type { Entry } from "../../../contract/offsite/entry.ts";
+import { claimOf, statesAmong } from "../../../contract/offsite/snapshots.ts";
 import { groupBy } from "../../../lib/group-by.ts";
 import { setOf } from "../../../model/backup-sets.ts";
 import type { StoreView } from "../../store/tables.ts";

@@ -1,7 +1,8 @@
 /** Checks the repository by reading it, and repairs damage as far as that is possible from here. */
 import { saveNote } from "../../../contract/offsite/entries.ts";
 import type { Damage, Part } from "../../../contract/offsite/repository.ts";
-import { claimOf, hostOf, statesAmong, type Entry } from "../../../contract/offsite/snapshots.ts";
+import type { Entry } from "../../../contract/offsite/entry.ts";
+import { claimOf, hostOf, statesAmong } from "../../../contract/offsite/snapshots.ts";
 import { isSwarmError } from "../../../lib/errors.ts";
 import { groupBy } from "../../../lib/group-by.ts";
 import { make } from "../../../proto/codec.ts";

@@ -1,0 +1,17 @@
+import type { Snapshot } from "./repository.ts";
+
+export type About = Readonly<Record<string, unknown>>;
+
+/** A snapshot, with what the rest of the repository says about it. */
+export interface Entry extends Snapshot {
+  /** What markers call it. It changes with the writer, the description and the content. */
+  readonly name: string;
+  /** `debris` may be cut off, and is never read. A marker that names nothing any more is debris too, except a writer's latest. */
+  readonly kind: "whole" | "marker" | "debris";
+  /** What `labelOf` was given. It is empty for debris. */
+  readonly about: About;
+  /** That of its marker, which is above all that the repository had before. Clocks may be wrong, so this gives the order. */
+  readonly serial: number;
+  /** Whether `serial` places it among all other snapshots. If not, only its name tells it from later ones. */
+  readonly isOrdered: boolean;
+}
