@@ -67,6 +67,7 @@ describe("operations on volumes", () => {
       tx.update("service", {
         ...service,
         spec: make("ServiceSpec", { ...service.spec, volumeBackup }),
+        backupScheduleSetAtMs: service.backupScheduleSetAtMs || world.clock.now(),
       });
     });
   }

@@ -85,8 +85,12 @@ describe("the swarm's backup schedule", () => {
         : { runtime: "process", process: make("ProcessSpec", { command: ["sleep"], mounts }) }),
       placement: make("Placement", { constraints }),
     });
+    const backupScheduleSetAtMs = more.volumeBackup ? world.clock.now() : 0;
     await world.store.update((tx) =>
-      tx.create("service", aService(name, { spec: { task, ...more } })),
+      tx.create("service", {
+        ...aService(name, { spec: { task, ...more } }),
+        backupScheduleSetAtMs,
+      }),
     );
   }
 
@@ -243,7 +247,11 @@ describe("the swarm's backup schedule", () => {
     await world.store.update((tx) => {
       const app = tx.view.service.resolve("app");
       const volumeBackup = make("VolumeBackup", { cron: "@yearly", keep: 2 });
-      tx.update("service", { ...app, spec: { ...app.spec!, volumeBackup } });
+      tx.update("service", {
+        ...app,
+        spec: { ...app.spec!, volumeBackup },
+        backupScheduleSetAtMs: world.clock.now(),
+      });
     });
     await world.clock.advance(5_000);
     for (const name of ["files", "spool"]) write("w1", name, "row 2");
