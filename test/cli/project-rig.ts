@@ -27,7 +27,7 @@ async function plannedEffects(
     words.filter((_, at) => words[at - 1] === flag);
   const context = contextOf(undefined, { files });
   const stack = await readStack("", { composeFile: [file], compose: true }, context);
-  const { Effects = [] } = await planStack(stackWorkOf(api, context), stack, {
+  const { Effects } = await planStack(stackWorkOf(api, context), stack, {
     ...answersIn({ data: valuesOf("--data") }),
     prune: words.includes("--prune"),
     https: valuesOf("--https"),
