@@ -24,6 +24,7 @@ import { FakeControl } from "../fakes/control.ts";
 import { FakeSwarmNode } from "../fakes/swarm-node.ts";
 import { blockWith } from "../docs/blocks.ts";
 import { assertRefusal } from "../assert-error.ts";
+import { type ControlApi } from "../../proto/generated.ts";
 
 const sha256 = (text: string): string => createHash("sha256").update(text).digest("hex");
 
@@ -349,7 +350,16 @@ describe("users over TCP", () => {
         await status("ada", "POST /networks/create", { ...network, Driver: "overlay" }),
         201,
       );
-    Object.assign(control, { planService: () => Promise.resolve(make("PlanServiceResponse")) });
+    const updateStack: ControlApi["updateStack"] = async ({ writes }, call) => {
+      const serviceIds: string[] = [];
+      for (const one of writes) {
+        assert(one.write === "create");
+        serviceIds.push((await control.createService(one.create, call)).service!.id);
+      }
+      return { serviceIds, warnings: [], isRecorded: true };
+    };
+    const planService = () => Promise.resolve(make("PlanServiceResponse"));
+    Object.assign(control, { planService, updateStack });
     const deploy = (fields: string, AllowPrivileged: boolean): Promise<Asked> =>
       ask("otto", "POST /skep/v1/stacks/app", {
         Files: [
