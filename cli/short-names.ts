@@ -87,9 +87,13 @@ function inputsOf(command: SwarmCommand): readonly Input[] {
     words: [value].flat().filter((word) => typeof word === "string"),
     replace: (words) => set(Array.isArray(value) ? words : words[0]),
   });
-  const operands = command.registeredArguments.map((argument, at) =>
-    input(argument.name(), command.processedArgs[at], (to) => (command.processedArgs[at] = to)),
-  );
+  const placeholders = command.registeredArguments.map((argument) => argument.name());
+  const operands = placeholders.map((placeholder, at) => {
+    // In `KIND NAME`, the user's word for the kind says what the name is.
+    const noun =
+      placeholders[at - 1] === "KIND" ? String(command.processedArgs[at - 1]) : placeholder;
+    return input(noun, command.processedArgs[at], (to) => (command.processedArgs[at] = to));
+  });
   const flags = command.options.map((option) => {
     const key = option.attributeName();
     const set = (to: unknown): unknown => command.setOptionValueWithSource(key, to, "cli");
@@ -157,8 +161,9 @@ async function resolved(word: string, { nouns }: Input, resolution: Resolution):
     const ways = `Write ${full} for the project's service, or the ID ${other.id} for the other`;
     const text = `${key} has two meanings here: ${full} of the project in this folder, and ${other.text}`;
     if (!command.isReadOnly) throw ambiguous(`${text}. Nothing was changed. ${ways}`, key, other);
-    context.err.write(`WARNING: ${text}. This shows ${own ? full : other.text}. ${ways}\n`);
-    if (!own) return word;
+    // A script may pass what it reads to a command that changes something, so a folder never redirects an exact name.
+    context.err.write(`WARNING: ${text}. This shows ${other.text}. ${ways}\n`);
+    return word;
   }
   if (key !== owner) {
     if (!takesContainer)

@@ -111,7 +111,7 @@ describe("short names in the folder of a project", function () {
     for (const [line, command] of await linesWith("cache"))
       if (command.isReadOnly) {
         reading.push(fullName(command).slice("swarm ".length));
-        assert.match(await resolve(line), /"shop_cache/, line);
+        assert.match(await resolve(line), /"cache/, line);
       } else await assert.rejects(resolve(line), { details }, line);
     assert.deepEqual(reading.toSorted(), [
       "logs",
@@ -119,6 +119,14 @@ describe("short names in the folder of a project", function () {
       ...["autoscale", "history", "inspect", "logs", "ps", "wait"].map((verb) => `service ${verb}`),
       ...["inspect", "logs", "stats", "top", "why", "why-not"].map((verb) => `task ${verb}`),
     ]);
+  });
+
+  it("are resolved after the kind service, and after no other kind", async () => {
+    const details = { reason: "ambiguous-name", name: "cache", id: await idOf("cache") };
+    for (const line of ["team assign service cache red", "team unassign service cache"])
+      await assert.rejects(resolve(line), { details }, line);
+    assert.match(await resolve("team assign service web red"), /"shop_web"/);
+    assert.match(await resolve("team assign network cache red"), /"network","cache"/);
   });
 
   it("can be avoided with the two names that the refusal gives", async () => {
