@@ -172,12 +172,12 @@ describe("tables", () => {
       const Description = { Hostname, Engine: { Labels: { "skep.version": version } } };
       api.objects.nodes.push(node(Hostname, Hostname, { Description }));
     };
-    for (const name of ["w1", "w2", "w3", "w4", "w5"]) add(name, "0.3.0+1a2b3c4d");
-    assert.match(await print("node ls -o wide"), / w1 .* 0\.3\.0\+1a2b3c4d +unknown$/m);
-    add("w6", "0.3.0+99887766");
+    for (const name of ["w1", "w2", "w3", "w4", "w5"]) add(name, "0.7.0+1a2b3c4d");
+    assert.match(await print("node ls -o wide"), / w1 .* 0\.7\.0\+1a2b3c4d +ok$/m);
+    add("w6", "0.7.0+99887766");
     assert.equal(
       (await runSwarm(words("node ls"), api)).err,
-      "Nodes run different versions of Skep: 0.3.0+1a2b3c4d (w1, w2, w3 and 2 more), 0.3.0+99887766 (w6)\n",
+      "Nodes run different versions of Skep: 0.7.0+1a2b3c4d (w1, w2, w3 and 2 more), 0.7.0+99887766 (w6)\n",
     );
   });
 

@@ -220,6 +220,7 @@ function commonFlags(): readonly Option[] {
     ).conflicts([
       "forceRecreate",
       "alwaysRecreateDeps",
+      "skipsWait",
       "https",
       "httpsOption",
       "planned",
