@@ -3,8 +3,11 @@ import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Docker from "dockerode";
+import { STACK_FILES_LABEL } from "../../contract/api/labels.ts";
+import type { FoundStack } from "../../contract/api/stack-record-types.ts";
 import type { KeptStack, StackPlan } from "../../contract/api/stack-types.ts";
 import type { Swarmd } from "../../node/swarmd.ts";
+import type { Config } from "../../proto/generated.ts";
 import { call } from "../../tools/demo/api.ts";
 import { runSwarm, type Run } from "../cli/harness.ts";
 import { eventually } from "../fakes/eventually.ts";
@@ -13,9 +16,27 @@ import { OWN_ADDRESS_FLAGS } from "../fakes/loopback.ts";
 import { factsOf, goldenBackups, goldenFile, RELEASES, unpackGolden } from "./open-golden.ts";
 import { clockAfter, move, objectsOf, type Objects } from "./resume.ts";
 
-/** Asserts that the API lists the services, configs and secrets of `objects`, and no others. */
-async function assertServed(docker: Docker, { service, config, secret }: Objects): Promise<void> {
-  const stored = [...service, ...config, ...secret];
+/** Asserts that the record of its stack has the whole content of `config`, which is named `STACK.compose.N` or `STACK.previous.N`. */
+async function assertConverted(socket: string, { spec }: Config): Promise<void> {
+  const [stack, part] = spec!.annotations!.name.split(".");
+  const { Record } = await call<FoundStack>(socket, "GET", `/skep/v1/stacks/${stack}`);
+  // The facts have bytes as base64.
+  const text = Buffer.from(String(spec!.data), "base64").toString();
+  assert.notEqual(text, "");
+  if (part === "compose") return assert.equal(Record?.Files, text);
+  // A later conversion adds this field.
+  const { Origins: _, ...previous } = JSON.parse(Record?.Previous ?? "{}");
+  assert.deepEqual(previous, JSON.parse(text));
+}
+
+/** Asserts that the API lists the services, configs and secrets of `objects`, and no others. A stack's own configs are in its record. */
+async function assertServed(socket: string, { service, config, secret }: Objects): Promise<void> {
+  const docker = new Docker({ socketPath: socket });
+  const converted = config.filter(({ spec }) => spec?.annotations?.labels[STACK_FILES_LABEL]);
+  const stored = [...service, ...config.filter((one) => !converted.includes(one)), ...secret];
+  await eventually("the leader has converted the stacks", async () =>
+    (await docker.listConfigs()).every(({ ID }) => !converted.some(({ id }) => id === ID)),
+  );
   const served = [
     ...(await docker.listServices()),
     ...(await docker.listConfigs()),
@@ -25,6 +46,7 @@ async function assertServed(docker: Docker, { service, config, secret }: Objects
     new Map(served.map(({ ID, Spec }) => [ID, Spec?.Name])),
     new Map(stored.map(({ id, spec }) => [id, spec?.annotations?.name])),
   );
+  for (const one of converted) await assertConverted(socket, one);
 }
 
 for (const release of RELEASES)
@@ -79,7 +101,7 @@ for (const release of RELEASES)
       // The last write was acknowledged, but the release may have been killed before it recorded the commit.
       const last = (await docker.getConfig("last").inspect()).ID;
       await docker.getConfig(last).remove();
-      await assertServed(docker, {
+      await assertServed(join(directory, "swarm.sock"), {
         ...objects,
         config: objects.config.filter(({ id }) => id !== last),
       });
@@ -157,7 +179,7 @@ for (const release of RELEASES)
           { files, socket: join(directory, "swarm.sock") },
         );
         assert.equal(status, 0, err);
-        await assertServed(docker, objects);
+        await assertServed(join(directory, "swarm.sock"), objects);
         await eventually("the task of the backup runs again", async () => {
           const states = await probes();
           return objects.task.some(({ id }) => states.get(id) === "running");
