@@ -92,6 +92,11 @@ export function isStranded(task: Task): boolean {
   return (task.origin?.movedTaskId ?? "") !== "" && stateOf(task) < TaskState.ASSIGNED;
 }
 
+/** Whether the node has registered at some time. A manager has a description before that, with only `storable`. */
+export function hasRegistered(node: Node | undefined): boolean {
+  return Boolean(node?.description?.hostname);
+}
+
 /** Whether the node is down or removed. Its tasks may still wait for it (`graces.ts`). */
 export function isLost(node: Node | undefined): boolean {
   return node === undefined || node.status?.state === NodeState.DOWN;

@@ -938,6 +938,10 @@ export const descriptor = JSON.parse(`{
         "binds": {
          "type": "BindReport",
          "id": 650
+        },
+        "waitsByDefault": {
+         "type": "bool",
+         "id": 1200
         }
        }
       },
@@ -8426,14 +8430,17 @@ export const descriptor = JSON.parse(`{
         "volumeBackup": {
          "type": "VolumeBackup",
          "id": 1100
+        },
+        "startsEmpty": {
+         "type": "bool",
+         "id": 1200
         }
        }
       },
       "VolumePolicy": {
        "values": {
         "VOLUME_POLICY_UNSET": 0,
-        "VOLUME_POLICY_WAIT": 1,
-        "VOLUME_POLICY_START_EMPTY": 2
+        "VOLUME_POLICY_WAIT": 1
        }
       },
       "SecretSpec": {

@@ -326,7 +326,6 @@ export type HttpsAffinity = (typeof HttpsAffinity)[keyof typeof HttpsAffinity];
 export const VolumePolicy = {
   UNSET: 0,
   WAIT: 1,
-  START_EMPTY: 2,
 } as const;
 export type VolumePolicy = (typeof VolumePolicy)[keyof typeof VolumePolicy];
 
@@ -879,6 +878,8 @@ export interface NodeDescription {
   readonly conditions: readonly NodeCondition[];
   /** Null if the node does not check bind sources. */
   readonly binds: BindReport | null;
+  /** While this node leads, replicas wait for their data if the cluster has no volume policy. */
+  readonly waitsByDefault: boolean;
 }
 
 /** What the leader has concluded about an unreachable node. */
@@ -3814,6 +3815,8 @@ export interface ClusterSpec {
   readonly offsiteMinAgeNs: OptionalInt64 | null;
   /** For the services that have no setting of their own. Only its times, its retention and its pause limit are set. */
   readonly volumeBackup: VolumeBackup | null;
+  /** The volume policy `start-empty`: a replica starts on another node, without its data, unless its volumes are sticky. It is no value of `volume_policy`, because only new fields are held back until all managers can store them. */
+  readonly startsEmpty: boolean;
 }
 
 export interface SecretSpec {

@@ -464,6 +464,7 @@ export class Worker {
       ownPorts: this.#options.ownPorts ?? [],
       hostPorts,
       binds,
+      waitsByDefault: true,
       storable: this.#modules.storable?.() ?? "",
     });
   }

@@ -85,7 +85,7 @@ export function causesAmong(
   /** Whether the node's advice is not enough for the service's data: it may start without it, or cannot go elsewhere with it. */
   function needsOwnAdvice({ Spec }: Service): boolean {
     if (localVolumes(Spec).length + localDirectories(Spec).length === 0) return false;
-    const waits = staysWithData(Spec, facts.swarm.Cluster?.Spec.Labels);
+    const waits = staysWithData(Spec, facts.swarm);
     return !waits || Boolean(Spec.TaskTemplate.Placement?.Constraints?.length);
   }
 

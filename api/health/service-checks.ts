@@ -413,7 +413,7 @@ export const services: Check = (facts) => {
       names,
       needed,
       stopped,
-      waitsForData: staysWithData(service.Spec, facts.swarm.Cluster?.Spec.Labels),
+      waitsForData: staysWithData(service.Spec, facts.swarm),
       now,
     });
   });

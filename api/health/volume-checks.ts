@@ -124,7 +124,7 @@ export const volumes: Check = (facts) => {
     ? copyFindings(facts.volumes, facts)
     : services.flatMap((service) => leftVolumes(service, byService.get(service.ID) ?? []) ?? []);
   const named = new Set(found.map(({ Subject }) => Subject.ID));
-  const mayLeave = !waitsForVolumes(swarm.Cluster?.Spec.Labels);
+  const mayLeave = !waitsForVolumes(swarm);
   // A one-off run never starts elsewhere.
   const notes = (nodes.length > 1 ? services : [])
     .filter(({ ID, Spec }) => !named.has(ID) && Spec.Labels?.[FILES_OF_LABEL] === undefined)

@@ -1,4 +1,5 @@
 import { IN_DOCKER_SWARM } from "../../contract/advice.ts";
+import { policyInForce } from "../../model/data/volume-policy.ts";
 import { NodeRole, ReadConsistency, type Node } from "../../proto/generated.ts";
 import { unstorable } from "../../proto/storable.ts";
 import { isOfHost } from "../addresses.ts";
@@ -127,6 +128,7 @@ async function managerInfo(request: ApiRequest): Promise<Partial<Docker.SwarmInf
       Nodes: nodes.length,
       Managers: managers,
       Cluster: cluster ? clusterInfoJson(cluster) : undefined,
+      VolumePolicy: cluster ? policyInForce(cluster, nodes) : undefined,
       Warnings: [...(managers === 2 ? [TWO_MANAGERS_WARNING] : []), ...warnings],
     };
   } catch (error) {

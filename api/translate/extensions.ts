@@ -22,7 +22,7 @@ import {
   unknownLabel,
 } from "../../contract/options/labels.ts";
 import { SERVICE_OPTIONS, SWARM_OPTIONS, type OptionTable } from "../../contract/options/table.ts";
-import { isSet, optionValue } from "../../contract/options/option-value.ts";
+import { isSet, optionValue, pathOf } from "../../contract/options/option-value.ts";
 import { refuse } from "../../contract/options/values.ts";
 import { leftDirectoriesOf, leftVolumesOf } from "../../model/data/task-notes.ts";
 import { make, messageType } from "../../proto/codec.ts";
@@ -84,10 +84,10 @@ export function withOptions<K extends SpecName>(name: K, spec: Messages[K]): Mes
       const value = type.parse(labels[label]);
       if (needs && !labels[needs] && value !== false)
         refuse(`it needs ${needs}. Set that, or ${removalOf(TABLES[name], labels, label)}`);
-      if (!field || !isSet(value)) continue;
+      if (field === undefined || !isSet(value)) continue;
       const parts = type.isPartial ? Object.entries(value as Tree) : [[undefined, value] as const];
       for (const [key, part] of parts)
-        result = withField(messageType(name), result, field.split(".").concat(key ?? []), part);
+        result = withField(messageType(name), result, pathOf(field).concat(key ?? []), part);
     } catch (error) {
       throw isSwarmError(error)
         ? badRequest(`invalid ${label}: ${error.message}`, {

@@ -50,6 +50,7 @@ function clusterLines(swarm: SwarmInfo, cluster: Cluster): readonly string[] {
     " Orchestration:",
     `  Task History Retention Limit: ${spec.Orchestration?.TaskHistoryRetentionLimit ?? 0}`,
     ...placementLines(spec.Labels ?? {}),
+    `  Volume Policy: ${waitsForVolumes(swarm) ? "wait" : "start-empty"}`,
     " Raft:",
     `  Snapshot Interval: ${spec.Raft?.SnapshotInterval ?? 0}`,
     `  Number of Old Snapshots to Retain: ${spec.Raft?.KeepOldSnapshots ?? 0}`,
@@ -72,7 +73,7 @@ const GRACE_TITLES: Labels = {
   "skep.reboot-grace": "Reboot Grace",
 };
 
-/** Settings for placement, rebalancing, absent nodes and volumes that differ from the defaults. */
+/** Settings for placement, rebalancing and absent nodes that differ from the defaults. */
 function placementLines(labels: Labels): readonly string[] {
   const strategy = labels["skep.strategy"];
   const moves = labels["skep.rebalance.max-moves"];
@@ -86,6 +87,5 @@ function placementLines(labels: Labels): readonly string[] {
     ...Object.entries(GRACE_TITLES).flatMap(([label, title]) =>
       labels[label] ? `  ${title}: ${labels[label]}` : [],
     ),
-    `  Volume Policy: ${waitsForVolumes(labels) ? "wait" : "start-empty"}`,
   ];
 }

@@ -216,7 +216,7 @@ async function noteUnpinned(api: Api, { services }: Stack, { err }: Context): Pr
   const unpinned = services.filter((spec) => unpinnedVolumes(spec).length > 0);
   if (unpinned.length === 0) return;
   const { Swarm } = await send(api, "GET /info");
-  if ((Swarm.Nodes ?? 1) < 2 || waitsForVolumes(Swarm.Cluster?.Spec.Labels)) return;
+  if ((Swarm.Nodes ?? 1) < 2 || waitsForVolumes(Swarm)) return;
   for (const spec of unpinned)
     err.write(
       `Note: if its node is lost, ${spec.Name} starts elsewhere without the data in ${unpinnedVolumes(spec).join(", ")}. ` +

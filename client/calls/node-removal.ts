@@ -63,8 +63,7 @@ export async function readRemovalEffects(
   const { Swarm } = await send(api, "GET /info");
   // No replica waits for a volume that only its image declares.
   const waits = ({ spec, volumes, directories }: Affected): boolean =>
-    (directories.length > 0 || !volumes.every(isImageVolume)) &&
-    hasWaitPolicy(spec, Swarm.Cluster?.Spec.Labels);
+    (directories.length > 0 || !volumes.every(isImageVolume)) && hasWaitPolicy(spec, Swarm);
   const outcomeOf = (one: Affected): string => {
     const data = [...one.volumes, ...one.directories].join(", ");
     return waits(one)

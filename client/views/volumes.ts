@@ -1,6 +1,6 @@
 /** Services whose data is on one node: those that may leave it, and those that have. */
 import type { Mount, ServiceSpec } from "../../contract/api/service-types.ts";
-import type { Task } from "../../contract/api/types.ts";
+import type { SwarmInfo, Task } from "../../contract/api/types.ts";
 import { writesData } from "../../contract/bind-mount.ts";
 import {
   AWAITED_NODE_LABEL,
@@ -23,11 +23,14 @@ const START_EMPTY = "start-empty";
 /** A constraint that names a node. A label of nodes counts too: it is the usual way to do that. */
 const NAMES_NODE = /^\s*node\.(?:id|hostname|labels\.[^=!\s]+)\s*==/i;
 
-type Labels = Readonly<Record<string, string>> | null | undefined;
+/** Whether an admin has set the policy `wait`, which no service can opt out of. */
+function isSetToWait({ Cluster }: SwarmInfo): boolean {
+  return Cluster?.Spec.Labels?.[VOLUME_POLICY_LABEL] === "wait";
+}
 
-/** Whether the swarm whose spec has these labels makes replicas wait for the node with their local volumes. */
-export function waitsForVolumes(labels: Labels): boolean {
-  return labels?.[VOLUME_POLICY_LABEL] !== START_EMPTY;
+/** Whether the swarm makes replicas wait for the node with their local volumes. Only the managers know their default. */
+export function waitsForVolumes(swarm: SwarmInfo): boolean {
+  return swarm.VolumePolicy === "wait" || isSetToWait(swarm);
 }
 
 /** Whether Compose mode gives the service the policy `wait`. */
@@ -38,14 +41,14 @@ function waitsInComposeMode({ Labels, Mode }: ServiceSpec): boolean {
 }
 
 /** Whether the policy `wait` applies to the service, as the managers decide it in model/data/volume-policy.ts. */
-export function hasWaitPolicy(spec: ServiceSpec, swarmLabels: Labels): boolean {
-  if (swarmLabels?.[VOLUME_POLICY_LABEL] === "wait" || waitsInComposeMode(spec)) return true;
-  return waitsForVolumes(swarmLabels) && spec.Labels?.[STICKY.key] !== START_EMPTY;
+export function hasWaitPolicy(spec: ServiceSpec, swarm: SwarmInfo): boolean {
+  if (isSetToWait(swarm) || waitsInComposeMode(spec)) return true;
+  return waitsForVolumes(swarm) && spec.Labels?.[STICKY.key] !== START_EMPTY;
 }
 
 /** Whether the service's replicas wait for a node that is down, if it has their data. */
-export function staysWithData(spec: ServiceSpec, swarmLabels: Labels): boolean {
-  return spec.Labels?.[STICKY.key] === STICKY.value || hasWaitPolicy(spec, swarmLabels);
+export function staysWithData(spec: ServiceSpec, swarm: SwarmInfo): boolean {
+  return spec.Labels?.[STICKY.key] === STICKY.value || hasWaitPolicy(spec, swarm);
 }
 
 /** Whether the replicas of the service may each have their own copy of a volume with one name. */

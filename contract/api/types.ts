@@ -113,6 +113,8 @@ export interface SwarmInfo {
   readonly ControlAvailable: boolean;
   /** Skep only: this manager is still applying its log after a start. */
   readonly CatchingUp?: boolean;
+  /** Skep only: the volume policy that the leader applies to services without a setting of their own. */
+  readonly VolumePolicy?: "wait" | "start-empty";
   readonly Error?: string;
   readonly RemoteManagers?: readonly { readonly NodeID: string; readonly Addr: string }[] | null;
   readonly Nodes?: number;

@@ -5,11 +5,15 @@ import type { SkepOption } from "./table.ts";
 export const isSet = (value: unknown): boolean =>
   Array.isArray(value) ? value.length > 0 : Boolean(value);
 
+/** The names in an option's `field`. */
+export const pathOf = (field: string): readonly string[] => (field === "" ? [] : field.split("."));
+
 /** The value of an option in `spec`; undefined if it has the default. */
 export function optionValue(spec: object | null, { field }: SkepOption): unknown {
+  if (field === undefined) return undefined;
   let parent: unknown;
-  let value: unknown = field && spec;
-  for (const key of field?.split(".") ?? []) {
+  let value: unknown = spec;
+  for (const key of pathOf(field)) {
     // A oneof holds the name of the member that is set.
     parent = typeof value === "string" ? (parent as Tree)[value] : value;
     value = (parent as Tree | null)?.[key];

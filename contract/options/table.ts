@@ -12,8 +12,8 @@ import { PROBE_HEADERS, PROBE_TARGET } from "./probe.ts";
 /** One row. Flags, API translation, role checks, `migrate export` and the manual derive from it. */
 export interface SkepOption {
   /**
-   * Path in `ServiceSpec` or `ClusterSpec`. The name of a oneof stands for the member that is set. Absent if the label
-   * changes how Docker's own fields are read (api/translate/service-spec.ts), or is stored as a label.
+   * Path in `ServiceSpec` or `ClusterSpec`; "" is the spec itself. The name of a oneof stands for the member that is set.
+   * Absent if the label changes how Docker's own fields are read (api/translate/service-spec.ts), or is stored as a label.
    */
   readonly field?: string;
   readonly type: values.ValueType;
@@ -577,8 +577,8 @@ export const SWARM_OPTIONS: OptionTable = {
     help: 'How long tasks with data on a machine wait for it after its shutdown if they may start without that data, or "never" (default 5m)',
   },
   "skep.volume-policy": {
-    field: "volumePolicy",
-    type: values.choice("default", "wait", "start-empty"),
+    field: "",
+    type: values.VOLUME_POLICY,
     flag: "volume-policy",
     help: "What a replica does if it cannot run on the node with its local volumes. By default it waits, unless its service has the label skep.volume=start-empty",
   },

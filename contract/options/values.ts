@@ -113,6 +113,22 @@ export function keywords(
   };
 }
 
+const POLICY_WORDS = ["default", "wait", "start-empty"];
+
+/** The swarm's volume policy, which takes two fields of its spec. Null for the default. */
+export const VOLUME_POLICY: ValueType<{ volumePolicy: number; startsEmpty: boolean } | null> = {
+  kind: POLICY_WORDS,
+  isPartial: true,
+  parse(text) {
+    if (choice(...POLICY_WORDS).parse(text) === 0) return null;
+    return { volumePolicy: text === "wait" ? 1 : 0, startsEmpty: text === "start-empty" };
+  },
+  format({ volumePolicy, startsEmpty }) {
+    if (volumePolicy === 1) return "wait";
+    return startsEmpty ? "start-empty" : "";
+  },
+};
+
 /** An integer from `min` to `max`. */
 export function count(min: number, max: number): ValueType<number> {
   const parse = (text: string): number =>

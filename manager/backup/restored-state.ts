@@ -116,7 +116,8 @@ function addNewNode(backup: Backup, certificate: Certificate): readonly Change[]
     vxlanUdpPort: originNode(backup).vxlanUdpPort,
   });
   const waiting = [...backup.tables.view.cluster.all()].map((cluster): Change => {
-    const spec = make("ClusterSpec", { ...cluster.spec, volumePolicy: VolumePolicy.WAIT });
+    const policy = { volumePolicy: VolumePolicy.WAIT, startsEmpty: false };
+    const spec = make("ClusterSpec", { ...cluster.spec, ...policy });
     return { kind: "cluster", action: "update", object: { ...cluster, spec }, expected: 0 };
   });
   return [{ kind: "node", action: "create", object }, ...waiting, ...doubtNodes(backup)];

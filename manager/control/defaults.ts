@@ -106,6 +106,7 @@ export function withClusterDefaults(spec: ClusterSpec | null): ClusterSpec {
     rebalance: spec.rebalance,
     graces: spec.graces,
     volumePolicy: spec.volumePolicy,
+    startsEmpty: spec.startsEmpty,
     volumeBackup: spec.volumeBackup,
     processAccounts: spec.processAccounts,
     offsiteMinAgeNs: spec.offsiteMinAgeNs,

@@ -6,7 +6,7 @@ import { isAboutRuntime } from "../../model/conditions.ts";
 import { claimantsOf } from "../../model/data/volume-copies.ts";
 import { graceMs, gracesOf, isBootAwaited, type Graces } from "../../model/graces.ts";
 import { storageOf } from "../../model/data/task-storage.ts";
-import { isLost, isOnNode } from "../../model/task-state.ts";
+import { hasRegistered, isLost, isOnNode } from "../../model/task-state.ts";
 import type { Call } from "../../proto/call.ts";
 import { codec, make } from "../../proto/codec.ts";
 import {
@@ -102,13 +102,8 @@ function isSameDescription(stored: NodeDescription | null, reported: NodeDescrip
   return stored !== null && kind.encode(stored).equals(kind.encode(reported));
 }
 
-/** Whether the node has registered at some time. */
-function hasBeenUp({ description }: Node): boolean {
-  return Boolean(description?.hostname);
-}
-
 function isUp(node: Node | undefined): boolean {
-  return node !== undefined && hasBeenUp(node) && !isLost(node);
+  return hasRegistered(node) && !isLost(node);
 }
 
 /** Whether tasks with data may still wait for the node. Only such nodes are marked as booting, which spares writes. */
@@ -314,7 +309,7 @@ export class NodeHealth implements Controller {
     let cause = found;
     if (departure === Departure.RESTART && !isLost(node)) cause = "restart";
     if (departure === Departure.SHUTDOWN && !isLost(node)) cause = "shutdown";
-    const isSilent = departure === Departure.NONE && hasBeenUp(node);
+    const isSilent = departure === Departure.NONE && hasRegistered(node);
     this.#countTime();
     const connectMs = connectAllMs(view.node.size);
     const isLate =

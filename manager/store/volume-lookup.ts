@@ -1,3 +1,4 @@
+import { hasRegistered } from "../../model/task-state.ts";
 import { reportOn } from "../../model/data/bind-sources.ts";
 import { Locator, type ReplicaData } from "../../model/data/locator.ts";
 import { replicaKey, volumeKey, type VolumeLookup } from "../../model/data/volume-copies.ts";
@@ -66,7 +67,7 @@ export function volumeLookupAt(store: { readonly view: Tables }): VolumeLookup {
         .map(({ id }) => id),
     isMissingEverywhere: (path) =>
       [...store.view.node.all()].every(
-        (node) => !node.description || reportOn(node, path)?.state === BindSourceState.MISSING,
+        (node) => !hasRegistered(node) || reportOn(node, path)?.state === BindSourceState.MISSING,
       ),
     nodesWith: (path) => store.view.node.by("bindSource", path),
     service: (name) => {

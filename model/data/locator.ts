@@ -18,7 +18,7 @@ import {
 } from "./copy-state.ts";
 import { imageOwnerOf, unrecordedImageVolumes } from "./image-volumes.ts";
 import { sharedDataOf } from "./shared-data.ts";
-import { isLost, isStandIn } from "../task-state.ts";
+import { hasRegistered, isLost, isStandIn } from "../task-state.ts";
 import { lastWithDirectories, recordedNodeOfSlot, writtenNodesOf } from "./slot-directories.ts";
 import { lastWithData } from "./slot-history.ts";
 import { leftVolumesOf } from "./task-notes.ts";
@@ -112,8 +112,7 @@ export function goesByRecords({ spec }: Service, tasks: readonly Task[]): boolea
 
 /** Whether the leader will get a list of the node's volumes soon, if it asks. */
 export function canListVolumes(node: Node | undefined): boolean {
-  const hasRegistered = Boolean(node?.description?.hostname);
-  return hasRegistered && !isLost(node) && !hasEngineFailed(node);
+  return hasRegistered(node) && !isLost(node) && !hasEngineFailed(node);
 }
 
 /** The `copies` that pass the test, or all of them if none does. */

@@ -11,7 +11,7 @@ import {
 import { nodeFits } from "../constraint.ts";
 import { labelOf } from "../owner.ts";
 import { storageOf } from "./task-storage.ts";
-import { isDrained, type NodeLookup } from "../task-state.ts";
+import { hasRegistered, isDrained, type NodeLookup } from "../task-state.ts";
 
 /** The inputs that determine where a service's tasks find their data. */
 export interface DataContext {
@@ -42,9 +42,20 @@ export function waitsBySwarmPolicy(
   spec: ServiceSpec | null | undefined,
   cluster: Cluster | undefined,
 ): boolean {
-  const policy = cluster?.spec?.volumePolicy ?? VolumePolicy.UNSET;
-  if (policy === VolumePolicy.UNSET) return !spec?.task?.placement?.startsEmpty;
-  return policy === VolumePolicy.WAIT;
+  if (cluster?.spec?.volumePolicy === VolumePolicy.WAIT) return true;
+  return !cluster?.spec?.startsEmpty && !spec?.task?.placement?.startsEmpty;
+}
+
+/**
+ * The policy for services without a setting of their own. The leader applies it, so the default is the one in the leader's
+ * description. Without a leader, any manager may become the next.
+ */
+export function policyInForce({ spec }: Cluster, nodes: readonly Node[]): "wait" | "start-empty" {
+  if (spec?.volumePolicy === VolumePolicy.WAIT) return "wait";
+  const managers = nodes.filter((node) => node.managerStatus && hasRegistered(node));
+  const leader = managers.find(({ managerStatus }) => managerStatus?.leader);
+  const waits = (leader ? [leader] : managers).every((one) => one.description?.waitsByDefault);
+  return waits && !spec?.startsEmpty ? "wait" : "start-empty";
 }
 
 /** Whether the policy `wait` applies to a service: as that of the cluster, or of Compose mode. */

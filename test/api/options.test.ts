@@ -7,8 +7,15 @@ import { readServiceSpec, serviceSpecJson } from "../../api/translate/service-sp
 import { readSwarmSpec, swarmSpecJson } from "../../api/translate/swarm-spec.ts";
 import { hostAccessChange } from "../../client/stack/host-access.ts";
 import { SERVICE_OPTIONS, SWARM_OPTIONS, type SkepOption } from "../../contract/options/table.ts";
+import { mustBeStorable } from "../../manager/store/unstorable.ts";
+import { BASELINE_FIELDS } from "../../proto/baseline-fields.ts";
 import { codec, messageType } from "../../proto/codec.ts";
-import { MetricGateComparison, ServiceDependencyCondition } from "../../proto/generated.ts";
+import {
+  MetricGateComparison,
+  ServiceDependencyCondition,
+  VolumePolicy,
+} from "../../proto/generated.ts";
+import { unstorable } from "../../proto/storable.ts";
 
 const SAMPLES: Readonly<Record<string, readonly string[]>> = {
   string: ["text"],
@@ -58,6 +65,8 @@ function samplesOf(label: string, { type, needs, field }: SkepOption): Record<st
 }
 
 const json = (value: object): JsonObject => JsonObject.parse(JSON.stringify(value));
+const withPolicy = (word: string) =>
+  readSwarmSpec(json({ Labels: { "skep.volume-policy": word } }));
 const ContainerSpec = { Image: "process", Args: ["true"], User: "nobody" };
 const service = (Labels: object) =>
   readServiceSpec(json({ Labels, TaskTemplate: { ContainerSpec } }), "");
@@ -122,6 +131,16 @@ describe("the table of skep. options", () => {
           assert.match(constant, new RegExp(`(^|_)${word.replaceAll("-", "_")}$`, "i"));
         }
       }
+    assert.deepEqual(
+      ["default", "wait", "start-empty"]
+        .map(withPolicy)
+        .map((one) => [one.volumePolicy, one.startsEmpty]),
+      [
+        [VolumePolicy.UNSET, false],
+        [VolumePolicy.WAIT, false],
+        [VolumePolicy.UNSET, true],
+      ],
+    );
     const { STARTED, HEALTHY, COMPLETED } = ServiceDependencyCondition;
     const { dependsOn } = service({ "skep.depends-on": "a,b:healthy,c:completed" });
     assert.deepEqual(
@@ -132,6 +151,15 @@ describe("the table of skep. options", () => {
     const comparison = (sign: string) =>
       service({ "skep.update.gate.metric": `u ${sign} 1` }).release?.gateMetric?.comparison;
     assert.deepEqual(["<", "<=", ">", ">="].map(comparison), [LESS, AT_MOST, GREATER, AT_LEAST]);
+  });
+
+  it("holds back only the volume policy start-empty while a manager has the baseline's fields", () => {
+    const missing = new Map(unstorable([...BASELINE_FIELDS].join(" ")).map((key) => [key, ["m2"]]));
+    const check = (word: string) => mustBeStorable("ClusterSpec", withPolicy(word), missing);
+    for (const word of ["", "default", "wait"]) check(word);
+    assert.throws(() => check("start-empty"), {
+      details: { reason: "not-storable-yet", field: "ClusterSpec.startsEmpty", managers: "m2" },
+    });
   });
 
   it("shows in a plan the same protections of Docker's API that an operator may not lift", () => {

@@ -108,6 +108,7 @@ export function fillSwarm(api: FakeDockerApi): void {
       NodeAddr: "10.0.0.1",
       LocalNodeState: "active",
       ControlAvailable: true,
+      VolumePolicy: "wait",
       RemoteManagers: [{ NodeID: "aa".padEnd(25, "0"), Addr: "10.0.0.1:2377" }],
       Nodes: 3,
       Managers: 2,

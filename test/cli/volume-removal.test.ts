@@ -125,7 +125,7 @@ describe("commands that remove data", () => {
     const serve = (Labels: object): void =>
       api.script(({ path }) => {
         const Spec = { Name: "db", Labels, Mode: { Replicated: {} }, TaskTemplate: {} };
-        if (path === "/info") return { json: { Swarm: { Cluster: { Spec: {} } } } };
+        if (path === "/info") return { json: { Swarm: { VolumePolicy: "wait" } } };
         return path === "/services" ? { json: [{ ID: "1", Spec }] } : undefined;
       });
     serve({ "skep.volume": "start-empty" });

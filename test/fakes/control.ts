@@ -189,6 +189,7 @@ export class FakeControl implements Partial<ControlApi> {
         resources: make("Resources", { nanoCpus: 2e9, memoryBytes: 4 * 2 ** 30 }),
         engine: make("EngineDescription", { engineVersion: "0.1.0" }),
         storable: STORABLE,
+        waitsByDefault: true,
       }),
       status: make("NodeStatus", { state: NodeState.READY, addr: "10.0.0.7" }),
       managerStatus: manager

@@ -60,6 +60,12 @@ export const swarm = (more: Partial<Swarm>): Swarm => ({
 
 /** What a manager finds in these lists at {@link NOW}, each finding by itself. */
 export function findingsIn(lists: Swarm): readonly Finding[] {
-  const self = { NodeID: "n1", NodeAddr: "", LocalNodeState: "active", ControlAvailable: true };
+  const self = {
+    NodeID: "n1",
+    NodeAddr: "",
+    LocalNodeState: "active",
+    ControlAvailable: true,
+    VolumePolicy: "wait",
+  } as const;
   return diagnoseInFull({ ...lists, nowMs: NOW, swarm: self, failures: {} }).Findings;
 }

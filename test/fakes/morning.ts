@@ -72,7 +72,13 @@ const DB = { volumes: ["shop_data"], ...savedAgo(6 * HOUR) };
 
 export const MORNING = {
   nowMs: NOW,
-  swarm: { NodeID: "m1", NodeAddr: "", LocalNodeState: "active", ControlAvailable: true },
+  swarm: {
+    NodeID: "m1",
+    NodeAddr: "",
+    LocalNodeState: "active",
+    ControlAvailable: true,
+    VolumePolicy: "wait",
+  },
   failures: {},
   nodes: ["m1", "m2", "m3"].map(manager),
   services: [member("blog_web"), member("shop_db", [1, 1], DB), member("shop_web", [2, 2])],

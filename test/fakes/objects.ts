@@ -60,6 +60,7 @@ export function aNode(id: string, fields: Fields<Node> = {}): Node {
       engine: make("EngineDescription"),
       runtimes: ["docker", "process"],
       storable: STORABLE,
+      waitsByDefault: true,
       ...ownCapabilities(),
     }),
     status: make("NodeStatus", { state: NodeState.READY, addr: "127.0.0.1" }),

@@ -58,7 +58,13 @@ function aNode(ID: string, State: string): Node {
 
 const WELL: Facts = {
   nowMs: 0,
-  swarm: { NodeID: "m1", NodeAddr: "m1", LocalNodeState: "active", ControlAvailable: true },
+  swarm: {
+    NodeID: "m1",
+    NodeAddr: "m1",
+    LocalNodeState: "active",
+    ControlAvailable: true,
+    VolumePolicy: "wait",
+  },
   host: { StateDir: "/state", ReplacedStates: [], Disk: DISK },
   managers: [aManager("m1"), aManager("m2"), aManager("m3")],
   failures: {},

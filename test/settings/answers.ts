@@ -175,7 +175,13 @@ function info(host: string): Json {
   const NodeID = id(["203.0.113.72", "far"].includes(host) ? "bb" : "aa");
   return {
     Name: "alpha",
-    Swarm: { NodeID, LocalNodeState: state, ControlAvailable: true, Cluster: CLUSTER },
+    Swarm: {
+      NodeID,
+      LocalNodeState: state,
+      ControlAvailable: true,
+      VolumePolicy: "wait",
+      Cluster: CLUSTER,
+    },
   };
 }
 

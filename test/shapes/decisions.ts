@@ -19,7 +19,7 @@ const ENVELOPE_BYTES = 16;
 const PRIVATE_KEY = /-----BEGIN PRIVATE KEY-----[^-]*/g;
 
 /** Stored fields that were added after the record was made. Each changes every history, because nodes announce it. */
-const NEWER_FIELDS: ReadonlySet<string> = new Set(["Service.1030"]);
+const NEWER_FIELDS: ReadonlySet<string> = new Set(["Service.1030", "ClusterSpec.1200"]);
 const RECORDED_STORABLE = STORABLE.split(" ")
   .filter((key) => !NEWER_FIELDS.has(key))
   .join(" ");

@@ -1,6 +1,7 @@
 /** Finds the copy of a volume that a backup or restore refers to. */
 import { invalid, SwarmError, unavailable } from "../../../lib/errors.ts";
 import { shellWord } from "../../../lib/words.ts";
+import { hasRegistered } from "../../../model/task-state.ts";
 import { isCurrent, roleOf, type Role } from "../../../model/data/copy-state.ts";
 import { activeClaims, replicaKey, volumeKey } from "../../../model/data/volume-copies.ts";
 import type { NodeVolume, UserVolumeWork, VolumeCopy } from "../../../proto/generated.ts";
@@ -85,7 +86,8 @@ export async function findCopy(
     !modules.team,
   );
   // A node that has never connected has run no task, so the search need not wait for it.
-  const matters = (id: string): boolean => id === nodeId || view.node.get(id)?.description !== null;
+  const matters = (id: string): boolean =>
+    id === nodeId || !view.node.get(id) || hasRegistered(view.node.get(id));
   const silent = unasked.find((one) =>
     recorded ? one.nodeId === recorded.nodeId : matters(one.nodeId),
   );

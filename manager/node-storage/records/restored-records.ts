@@ -11,8 +11,8 @@ import {
   usedBy,
 } from "../../../model/data/copy-state.ts";
 import { canListVolumes } from "../../../model/data/locator.ts";
-import { hasWaitPolicy, waitsInComposeMode } from "../../../model/data/volume-policy.ts";
-import { isLost, keepsRunning } from "../../../model/task-state.ts";
+import { hasWaitPolicy } from "../../../model/data/volume-policy.ts";
+import { hasRegistered, isLost, keepsRunning } from "../../../model/task-state.ts";
 import {
   activeClaims,
   copyId,
@@ -95,15 +95,17 @@ export class RestoredRecords {
     if (!this.#listed.has(nodeId) || this.#confirmed.has(nodeId)) return false;
     // After a restore, any node may have newer data. Under the policy `wait`, being down does not excuse it.
     const [cluster] = view.cluster.all();
-    const waits = (copy: VolumeCopy): boolean =>
-      hasWaitPolicy(null, cluster) ||
-      mayBeNeededBy(view, copy).some(({ spec }) => waitsInComposeMode(spec));
+    const waits = (copy: VolumeCopy): boolean => {
+      const services = mayBeNeededBy(view, copy);
+      if (services.length === 0) return hasWaitPolicy(null, cluster);
+      return services.some(({ spec }) => hasWaitPolicy(spec, cluster));
+    };
     const needsAll = [...view.volumeCopy.by("node", nodeId)].some(
       (copy) => trustOf(copy) === "restored" && holdsData(copy) && waits(copy),
     );
     const isAwaited = (node: Node | undefined): boolean => {
       if (!node || this.#listed.has(node.id)) return false;
-      if (needsAll) return Boolean(node.description);
+      if (needsAll) return hasRegistered(node);
       return canListVolumes(node) && (this.#failedLists.get(node.id) ?? 0) < FAILED_LISTS_MAX;
     };
     if (isAwaited(view.node.get(this.#awaitedId))) return false;

@@ -2,6 +2,7 @@ import { deadline } from "../../../lib/deadline.ts";
 import { isSwarmError, messageOf, onCode } from "../../../lib/errors.ts";
 import { newId } from "../../../lib/ids.ts";
 import { inSlices } from "../../../lib/in-slices.ts";
+import { hasRegistered } from "../../../model/task-state.ts";
 import {
   awaitsComparison,
   confirmedAmong,
@@ -100,9 +101,10 @@ export class VolumeRecords implements Controller {
     const { store, log } = this.#modules;
     const { version } = store;
     if (store.view.node.size < 2) return;
-    // Only a node that has joined, and is still in the swarm, can confirm its records.
+    // Only a node that has registered, and is still in the swarm, can confirm its records.
     const trusted = confirmedAmong(store.view.volumeCopy.all()).filter(
-      (copy) => store.view.node.get(copy.nodeId)?.description && !isNodeOwn(copy) && !copy.isRemote,
+      (copy) =>
+        hasRegistered(store.view.node.get(copy.nodeId)) && !isNodeOwn(copy) && !copy.isRemote,
     );
     try {
       for (let at = 0; at < trusted.length; at += RECORD_CHANGES_MAX)

@@ -125,7 +125,13 @@ function findingsDuring(
   operations: readonly DataOperation[],
   ...services: readonly Service[]
 ): readonly Finding[] {
-  const self = { NodeID: "n1", NodeAddr: "", LocalNodeState: "active", ControlAvailable: true };
+  const self = {
+    NodeID: "n1",
+    NodeAddr: "",
+    LocalNodeState: "active",
+    ControlAvailable: true,
+    VolumePolicy: "wait",
+  } as const;
   return diagnose({ ...swarm({ services }), operations, nowMs: NOW, swarm: self, failures: {} })
     .Findings;
 }

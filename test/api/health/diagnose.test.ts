@@ -65,7 +65,13 @@ function times(ID: string, leftDays: number): NonNullable<Facts["times"]>[number
 
 const WELL: Facts = {
   nowMs: NOW,
-  swarm: { NodeID: "m1", NodeAddr: "m1", LocalNodeState: "active", ControlAvailable: true },
+  swarm: {
+    NodeID: "m1",
+    NodeAddr: "m1",
+    LocalNodeState: "active",
+    ControlAvailable: true,
+    VolumePolicy: "wait",
+  },
   host: { StateDir: "/var/lib/skep", ReplacedStates: [], Disk: DISK },
   managers: ["m1", "m2", "m3"].map((name) => manager(name)),
   nodes: ["m1", "m2", "m3"].map((name) => node(name)),

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { isDeepStrictEqual } from "node:util";
 import { tlsInfoOf } from "../../../ca/identity.ts";
 import { trustedRoots } from "../../../ca/rotation.ts";
+import type { Cluster, Info } from "../../../contract/api/types.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import { make } from "../../../proto/codec.ts";
 import { NodeAvailability, NodeRole, PlacementStrategy } from "../../../proto/generated.ts";
@@ -204,6 +205,36 @@ describe("/swarm", () => {
     const locked = await rig.post("/swarm/leave");
     assert.match(locked.message(), /^Swarm is encrypted and locked\. .*`--force`/);
     assert.deepEqual(rig.node.leaves, [true, false]);
+  });
+
+  it("reports the leader's default volume policy in /info, and keeps it out of the spec", async () => {
+    await rig.post("/swarm/init", { ListenAddr: "0.0.0.0", Spec: CLI_INIT_SPEC });
+    adoptSpec();
+    const policyWith = async (...managers: (readonly [leader: boolean, waits: boolean])[]) => {
+      rig.control.nodes.rows.clear();
+      for (const [leader, waitsByDefault] of managers)
+        rig.control.putNode({
+          hostname: "m",
+          description: make("NodeDescription", { hostname: "m", waitsByDefault }),
+          managerStatus: make("ManagerStatus", { leader }),
+        });
+      return ((await rig.get("/info")).json() as Info).Swarm.VolumePolicy;
+    };
+    assert.equal(await policyWith([false, true], [true, false]), "start-empty");
+    assert.equal(await policyWith([false, true], [false, false]), "start-empty");
+    assert.equal(await policyWith([false, true], [false, true]), "wait");
+    assert.equal(await policyWith([false, false], [true, true]), "wait");
+    const { Spec } = (await rig.get("/swarm")).json() as Cluster;
+    assert.deepEqual(Spec, DEFAULT_SPEC);
+    const set = async (version: number, word: string) => {
+      const Labels = { "skep.volume-policy": word };
+      const reply = await rig.post(`/swarm/update?version=${version}`, { ...Spec, Labels });
+      assert.equal(reply.status, 200, reply.text);
+    };
+    await set(11, "start-empty");
+    assert.equal(await policyWith([true, true]), "start-empty");
+    await set(rig.control.cluster.meta?.version?.index ?? 0, "wait");
+    assert.equal(await policyWith([true, false]), "wait");
   });
 
   it("updates the spec by version and rotates tokens on request", async () => {

@@ -68,6 +68,8 @@ export function normal(value: unknown, learned: Learned): unknown {
     if (LEFT_OUT.has(name) || isAddressUse(name, item)) return [];
     // Skep adds why a task waits.
     if (name === "Waiting" && "DesiredState" in value) return [];
+    // Skep's managers add the volume policy in force to `/info`.
+    if (name === "VolumePolicy" && "LocalNodeState" in value) return [];
     if (name === "Options" && isEmpty(normal(item, learned))) return [];
     if (name === "Labels" && isOurs(item)) return [];
     if (name === "Labels" && item === null) return [[name, {}]];

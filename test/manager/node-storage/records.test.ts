@@ -735,6 +735,20 @@ describe("the records of local volumes", () => {
       assert.deepEqual([isOpen(), cluster.copies(), cluster.lists], [false, before, lists]);
     });
 
+    it("are not doubted on a manager that has never registered, since it cannot confirm them", async () => {
+      const { store } = cluster.harness;
+      const description = make("NodeDescription", { storable: "Task.22" });
+      await store.update((tx) =>
+        tx.update("node", { ...tx.view.node.resolve("node3"), description }),
+      );
+      await cluster.modules.records.doubt(new AbortController().signal);
+      const doubted = [...store.view.volumeCopy.all()].filter(awaitsComparison);
+      assert.deepEqual(
+        doubted.map(({ nodeId }) => nodeId),
+        ["node2"],
+      );
+    });
+
     it("take an empty volume along, because it belongs with the replica's others", async () => {
       const generations = { "db.1": 20 };
       cluster.details.set("node2/data", { instanceId: "node2", generations, isEmpty: true });

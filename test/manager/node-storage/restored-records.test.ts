@@ -133,6 +133,37 @@ describe("the records of volumes after a restore of version 100", () => {
     assert.equal(copies()[0], "db,dump");
   });
 
+  for (const [dumpOptsOut, expected] of [
+    [true, "db,dump"],
+    [false, "unconfirmed"],
+  ] as const)
+    it(`${dumpOptsOut ? "do not " : ""}wait for a node that is down if ${dumpOptsOut ? "all" : "only some"} services of the volume start empty`, async () => {
+      const mounts = [make("Mount", { type: MountType.VOLUME, source: "data", target: "/data" })];
+      await store.update((tx) => {
+        const status = make("NodeStatus", { state: NodeState.DOWN });
+        tx.update("node", { ...tx.view.node.resolve("b"), status });
+        for (const [name, startsEmpty] of Object.entries({ db: true, dump: dumpOptsOut })) {
+          const service = tx.view.service.resolve(name);
+          const task = make("TaskSpec", {
+            runtime: "container",
+            container: make("ContainerSpec", { mounts }),
+            placement: make("Placement", { startsEmpty }),
+          });
+          tx.update("service", { ...service, spec: { ...service.spec!, task } });
+        }
+      });
+      await list("a", { "db.1": 90 });
+      assert.equal(copies()[0], expected);
+    });
+
+  it("do not wait for a manager that has never registered", async () => {
+    const description = make("NodeDescription", { storable: "Task.22" });
+    await store.update((tx) => tx.create("node", aNode("m", { description })));
+    await list("b", { "db.1": 50 });
+    await list("a", { "db.1": 90 });
+    assert.deepEqual(copies(), ["db,dump", State.SUPERSEDED]);
+  });
+
   for (const isEmpty of [false, true])
     it(`${isEmpty ? "do not " : ""}follow to an empty volume beside one that is ${isEmpty ? "empty too" : "filled"}`, async () => {
       const generations = { "db.1": 150 };

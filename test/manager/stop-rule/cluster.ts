@@ -88,7 +88,7 @@ export class RuleCluster {
     });
     const spec = make("ClusterSpec", {
       annotations: make("Annotations", { name: "default" }),
-      volumePolicy: policy === "wait" ? VolumePolicy.WAIT : VolumePolicy.START_EMPTY,
+      ...(policy === "wait" ? { volumePolicy: VolumePolicy.WAIT } : { startsEmpty: true }),
     });
     await harness.store.update((tx) => tx.create("cluster", make("Cluster", { id: "c1", spec })));
     return new RuleCluster(harness, fates);

@@ -8,7 +8,7 @@ import { SeededRandom } from "../../../lib/random.ts";
 import type { BootstrapObject } from "../../../manager/control/bootstrap.ts";
 import type { StoreView } from "../../../manager/store/tables.ts";
 import { make } from "../../../proto/codec.ts";
-import { NodeAvailability, VolumePolicy, type Node } from "../../../proto/generated.ts";
+import { NodeAvailability, type Node } from "../../../proto/generated.ts";
 import { Network } from "../../sim/raft/network.ts";
 import { drained, Scheduler } from "../../sim/scheduler.ts";
 import { ANY_POOL, firstObjects } from "../../sim/cluster/first-objects.ts";
@@ -47,8 +47,8 @@ function bootstrapOf(
 ): readonly BootstrapObject[] {
   const names = { managers: [MANAGER], workers: WORKERS, recruits: [], older: undefined };
   // Waiting is the default, so the histories test it without the setting.
-  const volumePolicy = policy === "wait" ? VolumePolicy.UNSET : VolumePolicy.START_EMPTY;
-  return firstObjects(names, ANY_POOL, volumePolicy, random).map((one) => {
+  const startsEmpty = policy !== "wait";
+  return firstObjects(names, ANY_POOL, { startsEmpty }, random).map((one) => {
     if (one.kind !== "node") return one;
     const spec = make("NodeSpec", { ...one.object.spec, availability: NodeAvailability.ACTIVE });
     return { ...one, object: { ...one.object, spec } };

@@ -78,6 +78,7 @@ export class SimNode implements ClusterNode {
       description: {
         hostname,
         storable: STORABLE,
+        waitsByDefault: true,
       },
     };
     const onPrepare = (task: Task): void => {

@@ -13,7 +13,7 @@ import {
   NodeRole,
   NodeState,
   type Node,
-  type VolumePolicy,
+  type ClusterSpec,
 } from "../../../proto/generated.ts";
 import { STORABLE } from "../../../proto/storable.ts";
 import { CLUSTER_ID } from "./world.ts";
@@ -56,14 +56,14 @@ export const ANY_POOL: Pool = { defaultAddressPool: [], subnetSize: 0 };
 export function firstObjects(
   { managers, workers, recruits }: FirstNodes,
   pool: Pool,
-  volumePolicy: VolumePolicy,
+  policy: Pick<ClusterSpec, "startsEmpty">,
   random: SeededRandom,
 ): readonly BootstrapObject[] {
   const [first, ...others] = managers;
   const objects = bootstrapObjects(
     {
       clusterId: CLUSTER_ID,
-      spec: { ...CLUSTER_DEFAULTS, volumePolicy },
+      spec: { ...CLUSTER_DEFAULTS, ...policy },
       rootCa: make("RootCa", { caCert: "root" }),
       ...pool,
       vxlanUdpPort: 0,

@@ -1,6 +1,6 @@
 import { SeededRandom } from "../../../lib/random.ts";
 import { make } from "../../../proto/codec.ts";
-import { VolumePolicy, type NodeNetworking } from "../../../proto/generated.ts";
+import type { NodeNetworking } from "../../../proto/generated.ts";
 import { isRollback, updateOptions } from "../../../model/update-options.ts";
 import { configOf } from "../../../raft/core/config.ts";
 import { failureLog } from "../failure-log.ts";
@@ -158,7 +158,7 @@ class SwarmSimulation {
         { managers, workers, recruits },
         this.#plan.networks ? SMALL_POOL : ANY_POOL,
         // The checks expect every replica to run again, also if its node stays away. The shapes cover waiting for data.
-        VolumePolicy.START_EMPTY,
+        { startsEmpty: true },
         random.split("bootstrap"),
       ),
       watch: this.#watch,
