@@ -30,6 +30,7 @@ import {
 import { copyObjects } from "./steps/objects.ts";
 import { readSecrets, removeReader } from "./steps/secrets.ts";
 import { checkServices, checkUnchanged, startServices, stopServices } from "./steps/services.ts";
+import { labelStackConfigs } from "./steps/stack-configs.ts";
 import { awaitTasks, verify } from "./steps/verify.ts";
 import { chooseVolumes, forgetFormerNodes } from "./steps/volume-records.ts";
 
@@ -69,6 +70,12 @@ const STOP: readonly Action[] = [holdAnonymousVolumes, stopServices, disconnectC
 
 const START: readonly Action[] = [startServices, connectContainers, awaitTasks].map(attempt);
 
+const START_IN_SKEP: readonly Action[] = [
+  ...START,
+  attempt(labelStackConfigs),
+  attempt(chooseVolumes),
+];
+
 const RESTORE_NODES: readonly Action[] = [restoreAvailability, restoreRoles].map(attempt);
 
 const VERIFY: Step = ["Verifying", removeReader, releaseAnonymousVolumes, removeEmptyImage, verify];
@@ -95,7 +102,7 @@ const TO_SKEP: Readonly<Record<Phase, readonly Step[]>> = {
   ],
   finish: [
     ["Ending Docker's swarm", (move) => leave(move, all(move), "docker")],
-    ["Starting the services in Skep", restoreNeededRoles, ...START, attempt(chooseVolumes)],
+    ["Starting the services in Skep", restoreNeededRoles, ...START_IN_SKEP],
     [
       "Restoring the roles of the nodes",
       (move) => moveManager(move, MANAGER_PORT),
@@ -170,7 +177,7 @@ const RESTORE_SKEP: Readonly<Record<Phase, readonly Step[]>> = {
       (move) => join(move, all(move)),
       restoreRoles,
     ],
-    ["Starting the services in Skep", forgetFormerNodes, ...START, attempt(chooseVolumes)],
+    ["Starting the services in Skep", forgetFormerNodes, ...START_IN_SKEP],
     ["Restoring the roles of the nodes", attempt(restoreAvailability), serveDockerSocket],
     VERIFY,
   ],

@@ -108,7 +108,7 @@ export const stackConfigs: Conversion = {
   name: "stacks in configs",
   kind: "stack",
   pending: (view) => [...new Set(allIn(view).map(({ stack }) => stack))],
-  // `swarm migrate` brings such configs along from Docker's swarm mode.
+  // `swarm migrate` brings such configs along from Docker's swarm mode, and labels them once their services exist.
   watches: "config",
   convert(tx, name) {
     const { view } = tx;

@@ -9,6 +9,7 @@ import type { MovedFile, MovedNetwork } from "../core/snapshot.ts";
 import { isSame } from "../core/translate.ts";
 import type { Migration } from "../move.ts";
 import { swarmNetworks } from "../read-swarm.ts";
+import { configsToCopy } from "./stack-configs.ts";
 
 /** How long the name and the subnets of a removed network may stay taken. */
 const RELEASE_MS = 10_000;
@@ -42,6 +43,7 @@ async function copyFiles(
   move: Migration,
   manager: Api,
   kind: "configs" | "secrets",
+  files: readonly MovedFile[],
   dataOf: (file: MovedFile) => Promise<string | undefined>,
 ): Promise<void> {
   const { signal } = move.work;
@@ -54,17 +56,17 @@ async function copyFiles(
     const body = { Name, Labels, Templating, Data };
     await send(manager, `POST /${kind}/create`, { body });
   };
-  await forEach(move.snapshot[kind], signal, (file) =>
-    about(`${kind.slice(0, -1)} ${file.Name}`, copy(file)),
-  );
+  await forEach(files, signal, (file) => about(`${kind.slice(0, -1)} ${file.Name}`, copy(file)));
 }
 
 /** Gives the new swarm the networks, configs and secrets of the snapshot, and no others. */
 export async function copyObjects(move: Migration): Promise<void> {
   const manager = await move.newManager();
   await copyNetworks(move, manager);
-  await copyFiles(move, manager, "configs", async ({ Name }) => {
+  await copyFiles(move, manager, "configs", await configsToCopy(move), async ({ Name }) => {
     return (await send(move.oldManager, "GET /configs/:id", { id: Name })).Spec.Data;
   });
-  await copyFiles(move, manager, "secrets", ({ Name }) => Promise.resolve(move.secrets.get(Name)));
+  await copyFiles(move, manager, "secrets", move.snapshot.secrets, ({ Name }) =>
+    Promise.resolve(move.secrets.get(Name)),
+  );
 }
