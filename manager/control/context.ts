@@ -20,10 +20,7 @@ import { versionOf, type Identified } from "../store/table.ts";
 import type { StoreView } from "../store/tables.ts";
 import { DOCKER_TEXTS } from "../../model/docker-texts.ts";
 
-export type ControlStore = Pick<
-  Store,
-  "view" | "scan" | "version" | "heldBack" | "watch" | "update"
->;
+export type ControlStore = Pick<Store, "view" | "scan" | "version" | "watch" | "update">;
 
 /** `store` for users' requests: it refuses an update that some manager could not store completely. */
 export function storeForUsers(store: Store): ControlStore {
@@ -34,9 +31,6 @@ export function storeForUsers(store: Store): ControlStore {
     scan: (kind) => store.scan(kind),
     get version() {
       return store.version;
-    },
-    get heldBack() {
-      return store.heldBack;
     },
     watch: (signal, after) => store.watch(signal, after),
     update: (build, occasion) => store.update(build, occasion, true),

@@ -126,15 +126,6 @@ export class Store implements StateMachine {
   }
 
   /**
-   * The fields and kinds that are not written yet because some managers cannot store them, with the names of those
-   * managers. Controllers' changes are written without such fields, so each of them has a meaning when it is
-   * missing. Users' requests with them are refused.
-   */
-  get heldBack(): Unstorable {
-    return this.#proposer ? this.#heldBackNow(this.#proposer.status()) : this.#heldBack;
-  }
-
-  /**
    * Builds a transaction with `build`, replicates it and resolves when it is applied here. If another transaction
    * interferes, `build` runs again on the new state. Errors that it throws are final. A transaction without changes
    * is not replicated.
@@ -251,6 +242,11 @@ export class Store implements StateMachine {
     return this.#clock.monotonic() < this.#windDownEnd || changes.every(keepsTrack);
   }
 
+  /**
+   * The fields and kinds that are not written yet because some managers cannot store them, with the names of those
+   * managers. Controllers' changes are written without such fields, so each of them has a meaning when it is
+   * missing. Users' requests with them are refused.
+   */
   #heldBackNow(status: RaftStatus): Unstorable {
     if (status.members !== this.#members) {
       this.#heldBack = heldBack(status, this.view, this.baseline);

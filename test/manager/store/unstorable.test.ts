@@ -3,6 +3,7 @@ import { systemClock } from "../../../lib/clock.ts";
 import { isSwarmError } from "../../../lib/errors.ts";
 import { SeededRandom } from "../../../lib/random.ts";
 import { Store } from "../../../manager/store/store.ts";
+import { heldBack } from "../../../manager/store/unstorable.ts";
 import { BASELINE_FIELDS } from "../../../proto/baseline-fields.ts";
 import { make } from "../../../proto/codec.ts";
 import { NodeRole, type TaskOrigin } from "../../../proto/generated.ts";
@@ -38,7 +39,8 @@ async function openGroup(storable: string, baseline: ReadonlySet<string> = new S
     });
   await says(storable);
   await leader.update((tx) => tx.create("task", aTask("t1", aService("s1"))));
-  return { leader, follower, raft, says };
+  const held = () => heldBack(raft.status(), leader.view, baseline);
+  return { leader, follower, raft, says, held };
 }
 
 const withOwnSocket = aService("s1", {
@@ -52,16 +54,16 @@ const withOwnSocket = aService("s1", {
 
 describe("fields that an older manager cannot store", () => {
   it("do not exist while all managers have the same version", async () => {
-    const { leader } = await openGroup(STORABLE);
-    assert.equal(leader.heldBack.size, 0);
+    const { leader, held } = await openGroup(STORABLE);
+    assert.equal(held().size, 0);
     await leader.update((tx) => tx.create("service", withOwnSocket), undefined, true);
     assert.deepEqual(leader.view.service.get("s1")?.spec, withOwnSocket.spec);
   });
 
   it("never include a field of the baseline, whatever a stored description says", async () => {
-    const { leader } = await openGroup("", BASELINE_FIELDS);
+    const { leader, held } = await openGroup("", BASELINE_FIELDS);
     assert.deepEqual(
-      [...BASELINE_FIELDS].filter((key) => leader.heldBack.has(key)),
+      [...BASELINE_FIELDS].filter((key) => held().has(key)),
       [],
     );
     await leader.update((tx) => tx.create("service", withOwnSocket), undefined, true);
@@ -113,21 +115,21 @@ describe("fields that an older manager cannot store", () => {
   });
 
   it("are still written once in use, so a downgraded manager must be upgraded again", async () => {
-    const { leader, says } = await openGroup(STORABLE);
+    const { leader, says, held } = await openGroup(STORABLE);
     await leader.update((tx) => tx.create("service", withOwnSocket));
     await says("");
-    assert.equal(leader.heldBack.has("ContainerSpec.32"), false);
-    assert.deepEqual(leader.heldBack.get("Task.23"), ["m2"]);
+    assert.equal(held().has("ContainerSpec.32"), false);
+    assert.deepEqual(held().get("Task.23"), ["m2"]);
   });
 
   it("are all written inside a field that is in use", async () => {
-    const { leader, says } = await openGroup(STORABLE);
+    const { leader, says, held } = await openGroup(STORABLE);
     const task = make("TaskSpec", { preStart: [make("ExtraContainer", { name: "a" })] });
     await leader.update((tx) => tx.create("service", aService("s1", { spec: { task } })));
     await says("");
     const keys = ["ExtraContainer.1", "Task.23"];
     assert.deepEqual(
-      keys.filter((key) => leader.heldBack.has(key)),
+      keys.filter((key) => held().has(key)),
       ["Task.23"],
     );
   });
