@@ -70,7 +70,7 @@ export class Settling {
       );
       // The next leader may have been set while this one failed.
       if (this.#ask && this.#ask !== ask) return this.#isAnswered(task, signal);
-      // A refusal is final: waiting for the next leader would only delay the task.
+      // A refusal counts as an answer, because the next leader would refuse the same request. The task goes on without the confirmation.
       return !isRetryable(error);
     }
   }

@@ -14,7 +14,7 @@ export function noteStatus(tx: Transaction, seen: Offsite, change: Partial<Offsi
   if (now?.setAtMs === seen.setAtMs) tx.update("offsite", { ...now, status });
 }
 
-/** The status as one run knows it.  */
+/** The status as one run knows it. */
 export class RunStatus {
   now: OffsiteStatus;
   readonly #offsite: Offsite;
