@@ -2,6 +2,7 @@ import type { Duplex } from "node:stream";
 import { Worker, type MessagePort } from "node:worker_threads";
 import { onAbort } from "../../lib/abort.ts";
 import type { Cancel, Clock } from "../../lib/clock.ts";
+import { SPLIT_ADVICE } from "../../contract/api/stack-record-types.ts";
 import type { StackRequest } from "../../contract/api/stack-types.ts";
 import { Limit } from "../../lib/limit.ts";
 import { portStream } from "../../contract/port-stream.ts";
@@ -16,7 +17,7 @@ const HEAP_MIB_MAX = 512;
 /** Time for reading the files. The limits of `client/compose/` keep it to seconds. */
 const READ_MS_MAX = 120_000;
 
-const ADVICE = "split the stack, or deploy it from the command line";
+const ADVICE = `deploy it from the command line, or ${SPLIT_ADVICE}`;
 
 export interface StackJob {
   readonly action: "plan" | "deploy";

@@ -1,3 +1,4 @@
+import { SPLIT_ADVICE } from "../../contract/api/stack-record-types.ts";
 import { refusalAt, type Place } from "./problems.ts";
 
 /**
@@ -34,7 +35,7 @@ export class Budget {
     throw refusalAt(
       at,
       `the files expand to more than ${limit}, counting each use of an alias, an extended service, ` +
-        "an env_file and a port in a range: repeat less, or split the stack",
+        `an env_file and a port in a range: repeat less, or ${SPLIT_ADVICE}`,
     );
   }
 

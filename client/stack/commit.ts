@@ -2,6 +2,7 @@
 import type { Service, ServiceRequest } from "../../contract/api/service-types.ts";
 import {
   RECORD_TEXT_BYTES_MAX,
+  SPLIT_ADVICE,
   WRITES_MAX,
   type StackCommit,
   type StackRecordSpec,
@@ -21,6 +22,8 @@ const ATTEMPTS_MAX = 8;
 const ENTRIES_MAX = 1_000;
 /** What a manager reads of a request, less a margin. */
 const BODY_BYTES_MAX = 4_000_000;
+
+const REFUSED_ADVICE = `If an upgrade is under way, finish it with "swarm upgrade" and try again. Otherwise ${SPLIT_ADVICE}`;
 
 /** The creation or update of a service. */
 export interface Write {
@@ -112,10 +115,14 @@ function bodyOf(commit: Commit, now: ReadonlyMap<string, Service>): StackCommit 
   return { Version, Record: record, Writes: writesJson(commit, now), IsRelease };
 }
 
-function tooLarge(stack: string, cause: string): SwarmError {
+function tooLarge(
+  stack: string,
+  cause: string,
+  advice = `To deploy it, ${SPLIT_ADVICE}`,
+): SwarmError {
   return new SwarmError(
     "exhausted",
-    `stack ${stack} is too large for one transaction, so no service was changed: ${cause}. Split it into several stacks, which can share an external network`,
+    `stack ${stack} is too large for one transaction, so no service was changed: ${cause}. ${advice}`,
     { details: { reason: "too-large" } },
   );
 }
@@ -167,7 +174,8 @@ export async function commitStack(work: Work, whole: Commit): Promise<Written> {
         );
       return new Map(writes.map(({ spec }, at) => [nameOf(spec), done.IDs[at] ?? ""]));
     } catch (error) {
-      if (hasReason(error, "too-large")) throw tooLarge(name, messageOf(error));
+      // It has passed `checkSize`, so the managers may have a lower limit than this command.
+      if (hasReason(error, "too-large")) throw tooLarge(name, messageOf(error), REFUSED_ADVICE);
       if (!isSwarmError(error, "out-of-sequence", "not-found", "exists")) throw error;
       const services = await listServices(api, stackFilters(name), false);
       now = new Map(services.map((service) => [service.ID, service]));

@@ -4,6 +4,11 @@ import type { ServiceRequest, ServiceSpec } from "./service-types.ts";
 /** The most services that one deployment changes at once. */
 export const WRITES_MAX = 1_000;
 
+/** The last resort for a stack that exceeds a limit. */
+export const SPLIT_ADVICE: string =
+  "split the stack into several, which can share an external network. That changes the names of its volumes, " +
+  'so they would start empty: give each named volume its present name with "name:"';
+
 /** The size of `Files`, and of `Previous`. */
 export const RECORD_TEXT_BYTES_MAX = 1_000 << 10;
 
@@ -103,7 +108,7 @@ export interface FoundStack {
   readonly Record?: StackRecord;
   /** The team that had the Compose project at its last deployment. Absent for a caller who is limited to a team or a label. */
   readonly Team?: string;
-  /** Always true. */
+  /** @deprecated Always true. Without it, the previous release's `swarm` keeps a stack's files in configs instead of the record. */
   readonly CanStore: boolean;
   /** A sentence for each site and port that the service which had it before still serves. */
   readonly Handovers?: readonly string[];

@@ -316,6 +316,24 @@ describe("a deployment that is stored as a whole", function () {
     );
   });
 
+  it("advises finishing an upgrade only if the managers refuse a size that the client accepts", async () => {
+    const refusing = intercepting(({ path }) => {
+      if (path.endsWith("/commit"))
+        throw new SwarmError("invalid", "too many writes", { details: { reason: "too-large" } });
+    });
+    const adviceOf = (failing: Promise<unknown>) =>
+      failing.then(
+        () => assert.fail("it is deployed"),
+        (error: Error) => [
+          isTooLarge(error),
+          ...["swarm upgrade", "volumes"].map((word) => error.message.includes(word)),
+        ],
+      );
+    assert.deepEqual(await adviceOf(deploy(service("a", 1), refusing)), [true, true, true]);
+    const many = Array.from({ length: WRITES_MAX + 1 }, (_, at) => service(`s${at}`, 1)).join("");
+    assert.deepEqual(await adviceOf(deploy(many)), [true, false, true]);
+  });
+
   it("removes a stack that has more services than one deployment can write", async () => {
     const template = make("ServiceSpec", { mode: "replicated", replicated: { replicas: 0 } });
     await swarm.cluster.store.update((tx) => {
