@@ -236,3 +236,30 @@ describe(`managers of ${REFUSED_RELEASE} beside one that skips ${LAST_RELEASE}`,
     });
   });
 });
+
+describe(`the volume policy while managers of ${LAST_RELEASE} are upgraded`, function () {
+  this.timeout(TEST_LIMIT_MS);
+  const mixed = useMixedSwarm(MANAGERS);
+  const optOut = "update --volume-policy start-empty";
+  const shows = (node: string, policy: string) =>
+    until(`${node} shows ${policy}`, async () => {
+      const text = await mixed.swarm("new", node, "info");
+      return text.includes(`Volume Policy: ${policy}\n`) || undefined;
+    });
+
+  it("is shown as the leader applies it, and start-empty is refused until all can store it", async () => {
+    const { name: leader } = await mixed.cluster.leader();
+    const [first = "", second = ""] = MANAGERS.filter((name) => name !== leader);
+    await shows(leader, "start-empty");
+    await mixed.upgrade(first);
+    await shows(first, "start-empty");
+    await mixed.swarm("new", first, "update --task-history-limit 3");
+    assert.match((await mixed.attempt("new", first, optOut)).err, /cannot be stored yet/);
+    await mixed.upgrade(second);
+    await mixed.upgrade(leader);
+    await shows(first, "wait");
+    await mixed.swarm("new", first, optOut);
+    await mixed.swarm("old", second, "update --task-history-limit 4");
+    await shows(second, "start-empty");
+  });
+});
