@@ -13,7 +13,7 @@ const MARKS: Readonly<Record<PlanEffect["Action"], Mark>> = {
 
 /** The effects of a plan as a mark and a sentence. Routine ones are shown only for the services that change. */
 export function effectLines({
-  Effects = [],
+  Effects,
   Services,
 }: StackPlan): readonly (readonly [Mark, string])[] {
   const changed = new Set(Services.map(({ Name }) => Name));

@@ -1,6 +1,6 @@
 /** A stack that is being edited, and the requests for it. */
 import { ifFound, send } from "../../client/api.ts";
-import { invalid, SwarmError } from "../../lib/errors.ts";
+import { invalid } from "../../lib/errors.ts";
 import {
   NO_REVISION,
   type KeptFile,

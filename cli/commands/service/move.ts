@@ -39,7 +39,7 @@ async function askToLeaveData(
   context: Context,
 ): Promise<boolean> {
   if (!context.terminal.isInputTTY) return false;
-  const { Left = [] } = (await planMove(api, replica, to)) ?? {};
+  const { Left } = await planMove(api, replica, to);
   if (Left.length === 0) return false;
   context.err.write(`This move leaves data behind:\n${leftLines(Left)}`);
   if (await confirm("Move without it?", "--leave-data", context)) return true;
