@@ -71,7 +71,7 @@ export async function readDeployed(
   const found = await ifFound(send(api, "GET /skep/v1/stacks/:name", { name }));
   if (!found)
     throw failedPrecondition(
-      'this server keeps no records of stacks, so it is not a manager of Skep. For Docker\'s swarm mode, use "docker stack", or move to Skep: swarm migrate plan',
+      "this server keeps no records of stacks: only Skep's managers do. For Docker's swarm mode, use \"docker stack\", or move to Skep: swarm migrate plan",
     );
   const present = await readStackObjects(api, name);
   const old = present.configs.find(({ Spec }) => stackConfigOf(Spec.Name, Spec.Labels));

@@ -907,7 +907,9 @@ describe("an edit of a project", function () {
 
     it("suggests the swarm's schedule for as long as nothing backs up a volume", async () => {
       const hint = /^Note: nothing backs up shop_dir\.data \(shop_db\)\. .*--backup-schedule/m;
-      for (const flags of ["", "--wait"]) assert.match(await rig.up(db(), flags), hint);
+      assert.match(await rig.up(db()), hint);
+      const waiting = `up --wait --resolve-image never -f ${rig.root}/${rig.file}`;
+      assert.match(await rig.swarm(waiting), hint);
       await backUp();
       assert.doesNotMatch(await rig.up(db()), /nothing backs up/);
     });

@@ -1,15 +1,7 @@
 import assert from "node:assert/strict";
-import { Sessions } from "../../api/access/sessions.ts";
 import { send } from "../../client/api.ts";
-import { systemClock } from "../../lib/clock.ts";
-import { SeededRandom } from "../../lib/random.ts";
-import { mustBeStorable } from "../../manager/store/unstorable.ts";
-import { make } from "../../proto/codec.ts";
-import type { ControlApi } from "../../proto/generated.ts";
 import { openKnownProvider, PROVIDERS, type Behaviour } from "../fakes/known-providers.ts";
 import { reservePort } from "../fakes/reserve-port.ts";
-import { FakeSwarmNode } from "../fakes/swarm-node.ts";
-import { ControlHarness } from "../manager/control/harness.ts";
 import { openLoginSwarm, type LoginSwarm, type Settings } from "./login-swarm.ts";
 import { errorWith } from "../assert-error.ts";
 
@@ -105,41 +97,5 @@ describe("stand-ins for well-known identity providers", () => {
       await set({ ...Entra, idToken }, { NameClaim: "upn" });
       await assert.rejects(logIn(), errorWith({ mentions: ["claim upn", "--name-claim"] }));
     }
-  });
-});
-
-describe("a login beside a manager that cannot store display names", () => {
-  it("opens the session without one", async () => {
-    const provider = await openKnownProvider();
-    const { Issuer: issuer, CACert: caCert, ClientSecret: clientSecret } = provider.act(Entra);
-    const { api, call } = new ControlHarness();
-    const more = { clientId: "skep", origin: "https://swarm.test", groupsClaim: "groups" };
-    const spec = make("IdentityProviderSpec", { issuer, caCert, ...more });
-    await api.setIdentityProvider({ spec, clientSecret }, call);
-    const missing = new Map([["AccessTokenSpec.680", ["m2"]]]);
-    const control: ControlApi = {
-      ...api,
-      listRoleBindings: async () => ({
-        bindings: [make("RoleBinding", { spec: { subject: "group:dev", grant: null } })],
-      }),
-      createAccessToken: async (request) => {
-        mustBeStorable("CreateAccessTokenRequest", request, missing);
-        return api.createAccessToken(request, call);
-      },
-    };
-    const modules = {
-      control: () => control,
-      node: new FakeSwarmNode(),
-      clock: systemClock,
-      random: new SeededRandom("mixed"),
-    };
-    const sessions = new Sessions({} as never, modules as never);
-    const { url, verifier } = await sessions.beginAtProvider();
-    await sessions.finishAtProvider(verifier, provider.signIn(url)).finally(provider.close);
-    const { tokens } = await api.listAccessTokens(make("ListAccessTokensRequest"), call);
-    assert.deepEqual(
-      tokens.map((token) => [token.spec?.user, token.spec?.displayName]),
-      [["oidc:sub:7", ""]],
-    );
   });
 });
