@@ -50,8 +50,8 @@ export class SwarmCommand extends Command {
   sharesFlags = false;
   /** Commands of the tool that this group imitates, each with the reason why it lacks them. */
   refusedCommands: ReadonlyMap<string, string> = new Map();
-  /** What to tell a user who gives this group a word that is none of its commands. */
-  adviceOnUnknown: (word: string) => string | undefined = () => undefined;
+  /** The error for a word that is none of this group's commands. `usual` may suggest a command with a similar spelling. */
+  explainUnknown: (word: string, usual: string) => string = (_, usual) => usual;
   #passesThrough = false;
   #load: Load | undefined;
   #takesConnection = false;
@@ -156,13 +156,16 @@ export class SwarmCommand extends Command {
 
   override error(message: string, options: { readonly code?: string } = {}): never {
     const exit = FLAG_FAILURES.has(options.code ?? "") ? EXIT_BAD_FLAG : EXIT_FAILURE;
-    const advice =
-      options.code === "commander.unknownCommand" && this.adviceOnUnknown(this.args[0] ?? "");
     const text =
       options.code === "commander.missingArgument"
         ? `"${fullName(this)}" requires ${this.#arity()}`
         : inDockerWords(message);
-    throw new UsageError(this, advice ? `${text}\n${advice}` : text, exit);
+    const isUnknown = options.code === "commander.unknownCommand";
+    throw new UsageError(
+      this,
+      isUnknown ? this.explainUnknown(this.args[0] ?? "", text) : text,
+      exit,
+    );
   }
 
   #arity(): string {

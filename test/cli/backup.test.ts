@@ -97,7 +97,7 @@ describe("swarm backup state save", () => {
         ...["backups", "backups rm", "backup", "restore", "recover", "operations"].map(
           (verb) => `volume ${verb} data`,
         ),
-      ].map((wrong) => [wrong, /"swarm backup --help"/] as const),
+      ].map((wrong) => [wrong, /^(?!.*Did you mean).*"swarm backup --help"/s] as const),
     ] as const)
       it(`swarm ${line} sends and writes nothing, and says what to type`, async () => {
         const { status, out, err } = await runSwarm(line.split(" "), api);

@@ -103,15 +103,15 @@ function adviceOn(word: string): string {
   ].join("\n");
 }
 
-/** For the groups in which people look for the commands of `swarm backup`. */
-export function backupAdvice(word: string): string | undefined {
+/** For the groups in which people look for the commands of `swarm backup`. By spelling, `restore` would suggest `remove`. */
+export function backupAdvice(word: string, usual: string): string {
   return word.startsWith("backup") || Object.hasOwn(COMMANDS, word)
-    ? 'Backups have their own commands. See "swarm backup --help"'
-    : undefined;
+    ? `unknown command '${word}'\nBackups have their own commands. See "swarm backup --help"`
+    : usual;
 }
 
 export function addBackup(backup: SwarmCommand, context: Context): void {
-  backup.adviceOnUnknown = adviceOn;
+  backup.explainUnknown = (word, usual) => `${usual}\n${adviceOn(word)}`;
   addCommands(backup, COMMANDS, context);
   backup.laterGroup(
     "offsite",

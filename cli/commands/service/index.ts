@@ -23,7 +23,7 @@ import { addServiceScale } from "./scale.ts";
 
 export function addServiceCommands(service: SwarmCommand, context: Context): void {
   addServiceAutoscale(service, context);
-  service.adviceOnUnknown = backupAdvice;
+  service.explainUnknown = backupAdvice;
   service.later("create", "Create a new service", async (command) => {
     (await import("./create.ts")).addServiceCreate(command, context);
   });

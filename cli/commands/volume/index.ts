@@ -20,7 +20,7 @@ interface LsFlags extends ListOptions {
 }
 
 export function addVolumeCommands(volume: SwarmCommand, context: Context): void {
-  volume.adviceOnUnknown = backupAdvice;
+  volume.explainUnknown = backupAdvice;
   volume.later("choose", "Make one copy of a volume the current one", async (command) => {
     (await import("./choose.ts")).addVolumeChoose(command, context);
   });
