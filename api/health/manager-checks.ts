@@ -1,5 +1,6 @@
 import { reportsConditions } from "../../client/views/conditions.ts";
 import { nodesByVersion, someNames } from "../../client/views/node-versions.ts";
+import { VOLUME_POLICY_LABEL } from "../../contract/api/labels.ts";
 import type { KnownFinding, Manager } from "../../contract/api/skep-types.ts";
 import type { Node } from "../../contract/api/types.ts";
 import { splitHostPort } from "../../lib/host-port.ts";
@@ -300,6 +301,22 @@ export const clocks: Check = (facts) => {
   return { well: skewed.length > 0 ? "" : ofAnswering("clocks", managers), findings };
 };
 
+/** Warns if replicas may start empty although nobody has chosen that, because the managers' defaults differ. */
+function unreliableDefault({ swarm }: Facts): readonly KnownFinding[] {
+  const isSet = swarm.Cluster?.Spec.Labels?.[VOLUME_POLICY_LABEL] !== undefined;
+  if (isSet || swarm.VolumePolicy !== "start-empty") return [];
+  return [
+    {
+      Code: "version-differs",
+      Level: "warning",
+      Subject: CLUSTER,
+      Cause: "replicas may start without their data until all managers are upgraded",
+      Evidence: "no volume policy is set, and a manager whose default is start-empty may lead",
+      Next: "swarm update --volume-policy wait. After the upgrade: swarm update --volume-policy default",
+    },
+  ];
+}
+
 /** Checks that all nodes run the same build as this manager. */
 export const versions: Check = (facts) => {
   const reported = new Map(
@@ -331,5 +348,7 @@ export const versions: Check = (facts) => {
       Evidence: `it is ${version}, this node runs ${own}`,
       Next: "swarm node ls -o wide",
     }));
-  return { well: facts.nodes ? `versions (${own})` : "", findings: [...managers, ...others] };
+  const policy = managers.length > 0 ? unreliableDefault(facts) : [];
+  const findings = [...policy, ...managers, ...others];
+  return { well: facts.nodes ? `versions (${own})` : "", findings };
 };

@@ -113,7 +113,7 @@ export interface SwarmInfo {
   readonly ControlAvailable: boolean;
   /** Skep only: this manager is still applying its log after a start. */
   readonly CatchingUp?: boolean;
-  /** Skep only: the volume policy that the leader applies to services without a setting of their own. */
+  /** Skep only: the volume policy of services without a setting of their own. `wait` only if that holds whichever manager leads. */
   readonly VolumePolicy?: "wait" | "start-empty";
   readonly Error?: string;
   readonly RemoteManagers?: readonly { readonly NodeID: string; readonly Addr: string }[] | null;

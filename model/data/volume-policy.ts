@@ -47,14 +47,13 @@ export function waitsBySwarmPolicy(
 }
 
 /**
- * The policy for services without a setting of their own. The leader applies it, so the default is the one in the leader's
- * description. Without a leader, any manager may become the next.
+ * The policy that services without a setting of their own can rely on. The leader applies its own default, and the outage
+ * of a node can itself elect any other manager, so the default is `wait` only if every manager describes it so.
  */
 export function policyInForce({ spec }: Cluster, nodes: readonly Node[]): "wait" | "start-empty" {
   if (spec?.volumePolicy === VolumePolicy.WAIT) return "wait";
   const managers = nodes.filter((node) => node.managerStatus && hasRegistered(node));
-  const leader = managers.find(({ managerStatus }) => managerStatus?.leader);
-  const waits = (leader ? [leader] : managers).every((one) => one.description?.waitsByDefault);
+  const waits = managers.every((one) => one.description?.waitsByDefault);
   return waits && !spec?.startsEmpty ? "wait" : "start-empty";
 }
 

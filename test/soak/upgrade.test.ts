@@ -247,7 +247,7 @@ describe(`the volume policy while managers of ${LAST_RELEASE} are upgraded`, fun
       return text.includes(`Volume Policy: ${policy}\n`) || undefined;
     });
 
-  it("is shown as the leader applies it, and start-empty is refused until all can store it", async () => {
+  it("is shown as wait only when every manager applies it, and start-empty is refused until all can store it", async () => {
     const { name: leader } = await mixed.cluster.leader();
     const [first = "", second = ""] = MANAGERS.filter((name) => name !== leader);
     await shows(leader, "start-empty");

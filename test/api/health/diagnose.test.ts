@@ -338,6 +338,18 @@ describe("the checks of nodes and managers", () => {
     assert.ok(steps.includes("warning: nc -vz m3 2378"), steps.join());
   });
 
+  it("advise the policy wait while a manager that may lead would start replicas empty", () => {
+    const managers = [manager("m1"), manager("m2", { Version: "0.6.0" }), manager("m3")];
+    const advises = (VolumePolicy: "wait" | "start-empty", Labels = {}): boolean => {
+      const Cluster = { Spec: { Labels } } as NonNullable<Facts["swarm"]["Cluster"]>;
+      const { steps } = found({ managers, swarm: { ...WELL.swarm, VolumePolicy, Cluster } });
+      return steps.some((step) => step.startsWith("warning: swarm update --volume-policy wait"));
+    };
+    assert.equal(advises("start-empty"), true);
+    assert.equal(advises("wait"), false);
+    assert.equal(advises("start-empty", { "skep.volume-policy": "start-empty" }), false);
+  });
+
   it("distinguish builds of one version, on workers too", () => {
     const worker = (name: string, version: string): Node => ({
       ...node(name),

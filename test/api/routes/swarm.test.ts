@@ -223,7 +223,8 @@ describe("/swarm", () => {
     assert.equal(await policyWith([false, true], [true, false]), "start-empty");
     assert.equal(await policyWith([false, true], [false, false]), "start-empty");
     assert.equal(await policyWith([false, true], [false, true]), "wait");
-    assert.equal(await policyWith([false, false], [true, true]), "wait");
+    assert.equal(await policyWith([false, false], [true, true]), "start-empty");
+    assert.equal(await policyWith([false, true], [true, true]), "wait");
     const { Spec } = (await rig.get("/swarm")).json() as Cluster;
     assert.deepEqual(Spec, DEFAULT_SPEC);
     const set = async (version: number, word: string) => {
