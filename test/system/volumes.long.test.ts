@@ -149,20 +149,19 @@ describe("local volumes of processes", function () {
     await cluster.processCount(1);
   });
 
-  it("are backed up on a schedule, and only the newest backups are kept", async () => {
-    const dir = file("scheduled/volumes/db.1/data");
-    const old = ["20010101T000000Z.tar", "20020101T000000Z.tar"];
-    fs.mkdirSync(dir, { recursive: true });
-    for (const name of old) fs.writeFileSync(path.join(dir, name), "");
-    const labels = { "skep.backup.schedule": "* * * * *", "skep.backup.keep": "2" };
+  it("are backed up on a schedule, which keeps the newest backup and those without an index entry", async function () {
+    this.timeout(300_000);
+    const unindexed = "db.1/data/20010101T000000Z.tar";
+    fs.mkdirSync(file("scheduled/volumes/db.1/data"), { recursive: true });
+    fs.writeFileSync(file(`scheduled/volumes/${unindexed}`), "");
+    const labels = { "skep.backup.schedule": "* * * * *", "skep.backup.keep": "1" };
     await cluster.update("db", shape(labels));
-    const isGone = async () => !fs.existsSync(path.join(dir, old[0] ?? "")) || undefined;
-    await until("the oldest backup is removed", isGone, 100_000);
-    const [kept, made = "", ...others] = (await done("backup ls -q data"))
-      .trim()
-      .split("\n")
-      .toSorted();
-    assert.deepEqual([kept, others], [`db.1/data/${old[1]}`, []]);
+    const listed = async () => (await done("backup ls -q data")).trim().split("\n").toSorted();
+    const first = await until("a backup is made", async () => (await listed())[1], 100_000);
+    const isGone = async () => !(await listed()).includes(first) || undefined;
+    await until("the next backup replaces it", isGone, 100_000);
+    const [kept, made = "", ...others] = await listed();
+    assert.deepEqual([kept, others], [unindexed, []]);
     assert.match(await done("backup ls -q db"), /^No volume db has backups.*: data\n$/);
     await done("backup save", made, file("nightly.tar"));
     await done("backup volume restore --node w1 nightly", file("nightly.tar"));
