@@ -126,12 +126,11 @@ describe("swarm compose", function () {
       rig.project(project("rows"));
       await rig.deploy();
       rig.project(project("data", service("tool", 'volumes: ["data:/in"]')));
-      for (const flags of ["tool", "--data keep tool", "--no-recreate"])
-        await rig.deploy(flags, {
-          reason: "open-questions",
-          service: "shop_db",
-          name: "shop_rows",
-        });
+      const refusal = { reason: "open-questions", service: "shop_db", name: "shop_rows" } as const;
+      for (const flags of ["tool", "--data keep tool"]) await rig.deploy(flags, refusal);
+      const up = `up -d --no-recreate --resolve-image never -f ${rig.root}/${rig.file}`;
+      await rig.swarm(up, refusal);
+      await rig.swarm(`${up} --no-wait`, 125);
       await rig.deploy("--data keep db");
       await rig.deploy("tool");
       assert.equal(await rig.mounts(), "shop_db:shop_rows shop_tool:shop_rows");
