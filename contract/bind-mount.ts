@@ -51,3 +51,15 @@ export function cleanPath(path: string): string {
 export function mayBeDirectory(source: string): boolean {
   return !isSystemPath(source) && (!SETTINGS.test(source) || /\.d\/?$/.test(source));
 }
+
+/**
+ * What the Filesystem Hierarchy Standard calls temporary or logs. A mount below /tmp is not among them, because
+ * Kafka and ZooKeeper keep their data there by default.
+ */
+const DISPOSABLE = /^\/(?:(?:var\/)?tmp$|var\/(?:cache|log)(?:\/|$))/;
+
+/** Whether a replica can start without what it wrote to this path, be it the source or the target of a mount. */
+export function holdsNothing(path: string): boolean {
+  const clean = cleanPath(path);
+  return NOT_FILES.test(clean) || DISPOSABLE.test(clean);
+}
