@@ -507,6 +507,11 @@ export const descriptor = JSON.parse(`{
          "type": "string",
          "id": 507
         },
+        "filledImageVolumes": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 811
+        },
         "changedFiles": {
          "rule": "repeated",
          "type": "string",
@@ -5768,6 +5773,10 @@ export const descriptor = JSON.parse(`{
          "type": "uint64",
          "id": 670
         },
+        "imageVolumeUse": {
+         "type": "ImageVolumeUse",
+         "id": 812
+        },
         "volumeUse": {
          "type": "VolumeUse",
          "id": 240
@@ -5833,6 +5842,13 @@ export const descriptor = JSON.parse(`{
         "VOLUME_USE_ASSIGNED": 1,
         "VOLUME_USE_STARTED": 2,
         "VOLUME_USE_ENDED": 3
+       }
+      },
+      "ImageVolumeUse": {
+       "values": {
+        "IMAGE_VOLUME_USE_UNSPECIFIED": 0,
+        "IMAGE_VOLUME_USE_KEPT": 1,
+        "IMAGE_VOLUME_USE_ANONYMOUS": 2
        }
       },
       "VolumeWait": {

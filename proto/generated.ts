@@ -199,6 +199,13 @@ export const VolumeUse = {
 } as const;
 export type VolumeUse = (typeof VolumeUse)[keyof typeof VolumeUse];
 
+export const ImageVolumeUse = {
+  UNSPECIFIED: 0,
+  KEPT: 1,
+  ANONYMOUS: 2,
+} as const;
+export type ImageVolumeUse = (typeof ImageVolumeUse)[keyof typeof ImageVolumeUse];
+
 export const VolumeWait = {
   NONE: 0,
   UNCLEAR: 1,
@@ -698,8 +705,10 @@ export interface ContainerStatus {
   readonly notReady: string;
   /** Its init steps and sidecars that have been started. */
   readonly extras: readonly ExtraContainerStatus[];
-  /** In Compose mode: the names of the volumes that only the images of its containers declare. */
+  /** The names under which the node keeps the anonymous volumes of its containers: those of their images, and of its spec. */
   readonly imageVolumes: readonly string[];
+  /** Those of `image_volumes` that have files. The status of an ended task says what was there after it had stopped. */
+  readonly filledImageVolumes: readonly string[];
   /** The targets of writable secrets whose content on this node differs from the secret's. */
   readonly changedFiles: readonly string[];
   /** The names of the files on this node with what the service had written to a secret, and did not get back. */
@@ -2833,6 +2842,8 @@ export interface Task {
   readonly nativeNetworks: readonly Network[];
   /** By name, the generations that its local volumes must have reached, or the node does not prepare it. Not stored either. */
   readonly volumeGenerations: { readonly [key: string]: number };
+  /** What becomes of its anonymous volumes. Not stored either. */
+  readonly imageVolumeUse: ImageVolumeUse;
   /** How much of the task's life cycle its volume records include. Written only by manager/node-storage, with those records. */
   readonly volumeUse: VolumeUse;
   /** Why no node may take it. Written only by the orchestrator, when it creates the task. */
