@@ -1,4 +1,4 @@
-/** Which bind mounts hold data. Unless a label says so, only the paths can tell before a task has run. */
+/** Which mounts hold data: all that a task can write to, except at the paths that the system reserves for other things. */
 import type { Labels } from "./api/base-types.ts";
 import { entriesOf } from "./api/host-access.ts";
 import { DATA_LABEL } from "./api/labels.ts";
@@ -7,24 +7,14 @@ import type { Mount } from "./api/service-types.ts";
 /** The kernel's and the runtime's own directories. Desktops mount disks below /run/media. */
 const NOT_FILES = /^\/(?:dev|proc|sys|(?:var\/)?run(?!\/media))(?:\/|$)/;
 
-const LOGS = /^\/var\/log(?:\/|$)|\/logs?\/?$|\.log$/;
-
-const SOCKETS = /\.sock(?:et)?$/;
-
-/** Settings that people often mount without `:ro`. */
-const SETTINGS =
-  /^\/etc\/(?:localtime|timezone|hosts|machine-id)$|(?:\.(?:conf|cnf|cfg|ini|toml|ya?ml|pem|crt|key|d)|\/Caddyfile)\/?$/;
-
-/** Whether the path is a socket, a device or part of the system, and cannot have data whatever a user declares. */
-export function isSystemPath(source: string): boolean {
-  return NOT_FILES.test(source) || SOCKETS.test(source);
+/** Whether a task that may write to this bind mount needs the content later. Only the node can tell a socket or a device by its type. */
+export function mayHoldData(source: string, target: string): boolean {
+  return !holdsNothing(source) && !holdsNothing(target);
 }
 
-/** Whether a task that may write to this bind mount is expected to need the content later. */
-export function mayHoldData(source: string, target: string): boolean {
-  if (isSystemPath(source) || SETTINGS.test(source)) return false;
-  // The target says what the program writes there, wherever the node keeps it.
-  return !LOGS.test(target) && !/^\/var\/log(?:\/|$)/.test(source);
+/** Whether the path is in one of the kernel's or the runtime's own directories. */
+export function isSystemPath(path: string): boolean {
+  return NOT_FILES.test(path);
 }
 
 /** Whether `target` is among the `declared` targets of {@link DATA_LABEL}. */
@@ -45,11 +35,6 @@ export function cleanPath(path: string): string {
   if (!path.startsWith("/") || path.includes("{{")) return path;
   const names = path.split("/").filter((name) => name !== "" && name !== ".");
   return `/${names.join("/")}`;
-}
-
-/** Whether a missing path can be meant as a directory. One in place of a socket or of a file of settings would only hide the mistake. */
-export function mayBeDirectory(source: string): boolean {
-  return !isSystemPath(source) && (!SETTINGS.test(source) || /\.d\/?$/.test(source));
 }
 
 /**

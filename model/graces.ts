@@ -68,7 +68,7 @@ export function isGivenUp(node: Node | undefined, task: GraceSubject, graces: Gr
   // Without an absence there is no time to count: the node was removed, has left, or was evicted.
   if (!absence) return true;
   // A machine that reboots comes back with its data, so a task with data there waits at least for the boot.
-  if ((storageOf(task.spec).kind === "node" || task.hasImageData) && isBootAwaited(node))
+  if ((storageOf(task.spec).holdsReplica || task.hasImageData) && isBootAwaited(node))
     return absence.countedMs >= Math.max(graceOf(task, graces), graces.rebootMs);
   // Nothing runs on a machine that was shut down, so only its data is worth waiting for.
   return isShuttingDown(node) || absence.countedMs >= graceOf(task, graces);

@@ -10,9 +10,8 @@ import {
   type TaskSpec,
 } from "../proto/generated.ts";
 import { containersOf, type MaybeSpec, stepContainer } from "./containers.ts";
-import { waitsInComposeMode } from "./data/volume-policy.ts";
 import { plainEndpoint } from "./endpoint.ts";
-import { ownerOf } from "./owner.ts";
+import { labelOf, ownerOf } from "./owner.ts";
 import { registryAuthFor } from "./registry-logins.ts";
 import { replicasOf } from "./scale.ts";
 import { specDigest } from "./spec-digest.ts";
@@ -85,8 +84,9 @@ export function stepJob(service: Service, step: ExtraContainer, nowMs: number): 
       name: stepJobName(service, step.name, id),
       labels: {
         ...(team && { [TEAM_LABEL]: team }),
-        // The step waits for the data if its service does.
-        ...(waitsInComposeMode(service.spec) && { [COMPOSE_LABEL]: "true" }),
+        // A leader of release 0.6.0 lets a job wait for its data only in Compose mode.
+        ...(placement?.stickyVolumes &&
+          labelOf(service.spec, COMPOSE_LABEL) === "true" && { [COMPOSE_LABEL]: "true" }),
       },
     },
     task: make("TaskSpec", {

@@ -12,7 +12,7 @@ import {
 } from "../proto/generated.ts";
 import { storageAt } from "./data/bind-sources.ts";
 import { nodeFits } from "./constraint.ts";
-import { waitsBySwarmPolicy, type DataContext } from "./data/volume-policy.ts";
+import { hasWaitPolicy, type DataContext } from "./data/volume-policy.ts";
 import { hasPassed } from "./pre-start.ts";
 import { isBlocked, isStoppingFirst, mayHaveStarted, takesNoRoom } from "./replacement-phase.ts";
 import { replicasOf } from "./scale.ts";
@@ -204,7 +204,7 @@ export function waitsForEviction(
   task: Task,
 ): boolean {
   const isCareful =
-    waitsBySwarmPolicy(ctx.service.spec, ctx.cluster) || ctx.service.spec?.replaceAfter?.forever;
+    hasWaitPolicy(ctx.service.spec, ctx.cluster) || ctx.service.spec?.replaceAfter?.forever;
   return Boolean(isCareful) && exclusiveShares(ctx, task).length > 0;
 }
 

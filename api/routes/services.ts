@@ -31,7 +31,7 @@ import {
   dataWarnings,
   readRetentionWarnings,
   scheduleWarnings,
-  withComposeWait,
+  withWaitForOldLeader,
 } from "./service-data.ts";
 import { withOwner } from "../access/ownership.ts";
 import { withFreeNames, type WarnedSpec } from "../access/reach.ts";
@@ -168,7 +168,7 @@ export async function admit(
   if (stored) checkRemovals(request, given.spec, stored);
   const owned = await withOwner(request, await withSwarmNetworks(request, given.spec), stored);
   const { spec: named, warnings } = await withFreeNames(request, owned, stored);
-  const spec = withComposeWait(request, named, stored);
+  const spec = await withWaitForOldLeader(request, named, stored);
   const ofData = [
     ...(await dataWarnings(request, spec, stored)),
     ...scheduleWarnings(spec, stored),

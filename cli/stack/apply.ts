@@ -8,7 +8,12 @@ import type { DeployOptions, ResolveImage } from "../../client/stack/prepare.ts"
 import { prepareRollback } from "../../client/stack/rollback.ts";
 import { folderOf } from "../../client/stack/same-folder.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
-import { STICKY, unpinnedVolumes, waitsForVolumes } from "../../client/views/volumes.ts";
+import {
+  mayLackDefaultPolicy,
+  STICKY,
+  unpinnedVolumes,
+  waitsForVolumes,
+} from "../../client/views/volumes.ts";
 import type { Stack } from "../../client/compose/load.ts";
 import type { Deployed, StackPlan } from "../../contract/api/stack-types.ts";
 import { onCode } from "../../lib/errors.ts";
@@ -212,11 +217,17 @@ async function unchanged(api: Api, { name, services }: Stack): Promise<readonly 
 }
 
 /** Points out the services that would leave their data behind. That takes several nodes, and the policy `start-empty`. */
-async function noteUnpinned(api: Api, { services }: Stack, { err }: Context): Promise<void> {
+async function noteUnpinned(
+  api: Api,
+  { services, compose }: Stack,
+  { err }: Context,
+): Promise<void> {
   const unpinned = services.filter((spec) => unpinnedVolumes(spec).length > 0);
   if (unpinned.length === 0) return;
   const { Swarm } = await send(api, "GET /info");
   if ((Swarm.Nodes ?? 1) < 2 || waitsForVolumes(Swarm)) return;
+  // The deployment has made these sticky.
+  if (compose && mayLackDefaultPolicy(Swarm)) return;
   for (const spec of unpinned)
     err.write(
       `Note: if its node is lost, ${spec.Name} starts elsewhere without the data in ${unpinnedVolumes(spec).join(", ")}. ` +

@@ -5,7 +5,6 @@ import { DEFAULTS } from "../../contract/defaults.ts";
 import { NODE_NETWORKS } from "../../contract/api/host-access.ts";
 import { COMPOSE_LABEL, STACK_LABEL } from "../../contract/api/labels.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
-import { isLocalVolumeMount } from "../../contract/local-volume.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
 import { isProcess, mountsIn } from "./keys/edit.ts";
 import type { Section } from "./section.ts";
@@ -98,16 +97,12 @@ export function withComposeDefaults(
 ): readonly ServiceSpec[] {
   const together = all.some(needsOneMachine) && { "skep.affinity": `${STACK_LABEL}=${stack}` };
   return specs.map((spec) => {
-    const hasData = mountsIn(spec).some(
-      (mount) =>
-        isLocalVolumeMount(mount) || (mount.Type === "bind" && writesData(mount, spec.Labels)),
-    );
     // A drain or a lost node would otherwise take the others away from the service that has to stay.
     const follows =
       together &&
       spec.Labels?.["skep.affinity"] === undefined &&
       (spec.Mode?.Replicated?.Replicas ?? 1) === 1;
-    const stays = spec.Mode?.Replicated && (hasData || follows || needsOneMachine(spec));
+    const stays = spec.Mode?.Replicated && (follows || needsOneMachine(spec));
     const own = {
       ...together,
       ...(stays && { "skep.volume": "sticky" }),

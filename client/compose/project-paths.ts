@@ -252,7 +252,9 @@ class Relocation {
     const isData =
       isDeclaredData(target, declared) ||
       DATA_FILE.test(source) ||
-      (project.filesIn(source, [])[0]?.Size !== undefined && mayHoldData(source, target));
+      (project.filesIn(source, [])[0]?.Size !== undefined &&
+        !/\.(?:conf|cnf|cfg|ini|toml|ya?ml|pem|crt|key)$/.test(source) &&
+        mayHoldData(source, target));
     if (root && !isLinked()) this.#dataFiles.set(source, root);
     else if (isData) this.#dataFiles.set(source, source);
   }

@@ -1,5 +1,5 @@
 /** The directories that the swarm may create for a service, as Compose does for `./data:/data`. */
-import { mayBeDirectory } from "../../contract/bind-mount.ts";
+import { isSystemPath } from "../../contract/bind-mount.ts";
 import { CREATE_PATHS_LABEL, createdPaths } from "../../contract/api/labels.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { mountsIn } from "../compose/keys/edit.ts";
@@ -21,7 +21,7 @@ export function withCreatedPaths(
   const deployed = sourcesOf(live);
   const listed = createdPaths(live?.Labels);
   const paths = sourcesOf(spec).filter((path) =>
-    deployed.includes(path) ? listed.includes(path) : mayBeDirectory(path) && isWanted(path),
+    deployed.includes(path) ? listed.includes(path) : !isSystemPath(path) && isWanted(path),
   );
   if (paths.length === 0) return spec;
   return { ...spec, Labels: { ...spec.Labels, [CREATE_PATHS_LABEL]: paths.join(":") } };

@@ -29,6 +29,7 @@ import { withOfferedGpus } from "./keys.ts";
 import { readLagging } from "./lagging.ts";
 import { withFollowers } from "./followers.ts";
 import { tellNew, withEarlier } from "./notes.ts";
+import { withWaitForOldLeader } from "./old-leader.ts";
 import { inOrder } from "./order.ts";
 import { keptAccessWarnings, withDeployedAccess } from "./file-access.ts";
 import { checkRefusedAddresses, withoutRefusedAddresses } from "./refused-addresses.ts";
@@ -319,7 +320,8 @@ export async function prepare(work: Work, given: Stack, options: DeployOptions):
     const wanted = withCreatedPaths(inDeployedMode(spec, live, loaded), live?.Spec, isCreated);
     return prepareService(work, wanted, live, { present, versions, untouched }, options);
   };
-  const ordered = inOrder(await withOfferedGpus(work.api, stack), (spec) => spec);
+  const offered = await withOfferedGpus(work.api, stack);
+  const ordered = inOrder(await withWaitForOldLeader(work.api, offered), (spec) => spec);
   const compared = await Promise.all(
     ordered.map((spec) => limit.run(() => compare(spec), work.signal)),
   );

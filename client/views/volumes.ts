@@ -33,16 +33,16 @@ export function waitsForVolumes(swarm: SwarmInfo): boolean {
   return swarm.VolumePolicy === "wait" || isSetToWait(swarm);
 }
 
-/** Whether Compose mode gives the service the policy `wait`. */
-function waitsInComposeMode({ Labels, Mode }: ServiceSpec): boolean {
-  const setting = Labels?.[STICKY.key] ?? "";
-  if (Labels?.[COMPOSE_LABEL] !== "true" || setting === START_EMPTY) return false;
-  return setting !== "" || !Mode?.Replicated;
+/** Whether a manager of release 0.6.0 can lead, and no admin has set a policy. Such a leader lets only sticky services wait. */
+export function mayLackDefaultPolicy(swarm: SwarmInfo): boolean {
+  return (
+    !waitsForVolumes(swarm) && swarm.Cluster?.Spec.Labels?.[VOLUME_POLICY_LABEL] !== START_EMPTY
+  );
 }
 
 /** Whether the policy `wait` applies to the service, as the managers decide it in model/data/volume-policy.ts. */
 export function hasWaitPolicy(spec: ServiceSpec, swarm: SwarmInfo): boolean {
-  if (isSetToWait(swarm) || waitsInComposeMode(spec)) return true;
+  if (isSetToWait(swarm)) return true;
   return waitsForVolumes(swarm) && spec.Labels?.[STICKY.key] !== START_EMPTY;
 }
 
@@ -74,7 +74,7 @@ export function localVolumes(spec: ServiceSpec): readonly string[] {
 export function unpinnedVolumes(spec: ServiceSpec): readonly string[] {
   const { Labels, Mode, TaskTemplate } = spec;
   if (Mode?.Global || Mode?.GlobalJob || Labels?.[STICKY.key] === STICKY.value) return [];
-  if (waitsInComposeMode(spec) || Labels?.[STICKY.key] === START_EMPTY) return [];
+  if (Labels?.[STICKY.key] === START_EMPTY) return [];
   if (TaskTemplate.Placement?.Constraints?.some((text) => NAMES_NODE.test(text))) return [];
   return localVolumes(spec);
 }

@@ -259,7 +259,7 @@ export const SERVICE_OPTIONS: OptionTable = {
   "skep.data": {
     field: "task.dataTargets",
     type: values.LIST,
-    help: "Targets of writable bind mounts, or of files of a project, that hold data, although their paths suggest logs or settings",
+    help: "Targets of mounts that hold data, although they are in a directory for temporary files or logs, such as /var/log",
   },
   "skep.min-available": {
     field: "minAvailable",

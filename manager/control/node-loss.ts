@@ -45,8 +45,9 @@ function waitsForNode(view: StoreView, task: Task): boolean {
   const service = view.service.get(task.serviceId);
   const [cluster] = view.cluster.all();
   if (!service) return false;
-  const { kind } = storageAt(task, volumeLookupOf(view), service.spec?.task);
-  return isSticky(service) || (mustWait({ service, cluster }) && kind === "node");
+  const volumes = volumeLookupOf(view);
+  const { kind } = storageAt(task, volumes, service.spec?.task);
+  return isSticky(service) || (mustWait({ service, cluster, volumes }) && kind === "node");
 }
 
 /**
@@ -168,7 +169,7 @@ export const whatIf: Rpc<"whatIf"> = async (modules, request, call) => {
     const untouched = new Set(serving.map(slotIdOf)).size;
     const minimum = service?.spec?.minAvailable ?? 0;
     const moved = movedBy(forecast);
-    const hasData = gone.some((task) => storageAt(task, volumeLookupOf(view)).kind === "node");
+    const hasData = gone.some((task) => storageAt(task, volumeLookupOf(view)).holdsReplica);
     return make("ServiceFate", {
       serviceId,
       name: (gone[0]?.serviceAnnotations ?? service?.spec?.annotations)?.name ?? "",

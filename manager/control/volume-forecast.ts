@@ -6,7 +6,7 @@ import { holdsData, isOutdated } from "../../model/data/copy-state.ts";
 import { Locator } from "../../model/data/locator.ts";
 import { isSticky, staysWithData, type DataContext } from "../../model/data/volume-policy.ts";
 import { gracesOf, isGivenUp } from "../../model/graces.ts";
-import { isActive, liveClaims } from "../../model/data/volume-copies.ts";
+import { isActive, isDisposableCopy, liveClaims } from "../../model/data/volume-copies.ts";
 import { isWanted } from "../../model/task-state.ts";
 import { withDataTargets } from "../../model/data/task-storage.ts";
 import { hasStarted } from "../../model/data/volume-use.ts";
@@ -29,6 +29,7 @@ export function dataRulesOf(
     service,
     cluster,
     node: lookup.node,
+    volumes: lookup,
     isGivenUp: (id, spec) => isGivenUp(lookup.node(id), { service, spec }, graces),
   };
   const locator = new Locator(service, lookup);
@@ -63,6 +64,7 @@ export function dataOn(
   for (const copy of [...nodeIds].flatMap((id) => [...view.volumeCopy.by("node", id)])) {
     if (isOutdated(copy) || !holdsData(copy) || (copy.isEmpty && isImageVolume(copy.name)))
       continue;
+    if (isDisposableCopy(copy, lookup)) continue;
     for (const { service } of liveClaims(copy, lookup).filter(isActive)) {
       const id = lookup.service(service)?.id;
       if (id) addTo(found, id, copy.name);

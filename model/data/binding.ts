@@ -3,13 +3,14 @@ import { VolumeWait, type LeftVolumes, type Task, type TaskOrigin } from "../../
 import { importedNode } from "../imported.ts";
 import { slotCount } from "../scale.ts";
 import { isWanted } from "../task-state.ts";
-import { isDeleted, isMissing } from "./copy-state.ts";
+import { isDeleted, isMissing, roleOf } from "./copy-state.ts";
 import { firstNodeOf, type PlacementContext } from "./first-node.ts";
 import { goesByRecords, type Locator, type ReplicaData, type VolumeLocation } from "./locator.ts";
 import { mountsAny, sharedDataOf } from "./shared-data.ts";
 import { withNode } from "./slot-directories.ts";
+import { storageOf } from "./task-storage.ts";
 import { lastUsed } from "./volume-copies.ts";
-import { isSticky, mustWait, waitsFor, type DataContext } from "./volume-policy.ts";
+import { isSticky, mayReturnTo, mustWait, waitsFor, type DataContext } from "./volume-policy.ts";
 import { hasStarted } from "./volume-use.ts";
 
 export interface BindingContext extends PlacementContext {
@@ -95,13 +96,15 @@ function withNotes({ left, ...fields }: Binding, writtenNodes: readonly LeftVolu
 /** The first step that knows a node decides. */
 function bindingOf(
   ctx: BindingContext,
-  { volumes, directories, imageVolumes, lastNode }: ReplicaData,
+  { volumes: all, directories, imageVolumes, lastNode }: ReplicaData,
   tasks: readonly Task[],
   { slot, mayLeave, isRestart }: Successor,
 ): Binding {
   const hasRecords = goesByRecords(ctx.service, tasks);
-  const hasOwnCopy = hasRecords && volumes.some(({ why }) => why === "claim");
   const home = directories.copy;
+  // A disposable volume never takes a replica away from its directories.
+  const volumes = home ? all.filter(({ isDisposable }) => !isDisposable) : all;
+  const hasOwnCopy = hasRecords && volumes.some(({ why }) => why === "claim");
   // 1. A replica that has never run here goes where it was in the swarm that it was imported from.
   const isFirst = !hasOwnCopy && !mayLeave && !tasks.some(hasStarted);
   const imported = isFirst ? byImport(ctx, slot) : undefined;
@@ -152,6 +155,38 @@ export function byImport(ctx: DataContext, slot: number): Binding | undefined {
 
 /** The binding of a replica with these named volumes; undefined if none of them has a copy yet, or their records lag. */
 export function byVolumes(
+  ctx: DataContext,
+  volumes: readonly VolumeLocation[],
+  mayLeave: boolean,
+): Binding | undefined {
+  const needed = volumes.filter(({ isDisposable }) => !isDisposable);
+  const disposable = volumes.filter(({ isDisposable }) => isDisposable);
+  return byNeededVolumes(ctx, needed, mayLeave) ?? byDisposableVolumes(ctx, disposable, mayLeave);
+}
+
+/** A replica prefers the node with such volumes. It waits for that node only if it is sticky, or a service that shares them does. */
+function byDisposableVolumes(
+  ctx: DataContext,
+  volumes: readonly VolumeLocation[],
+  mayLeave: boolean,
+): Binding | undefined {
+  if (volumes.some(({ trust }) => trust === "lagging")) return undefined;
+  // The services that share a volume may have gone on to another copy.
+  const copies = [
+    ...volumes.flatMap(({ found }) => found.filter((copy) => roleOf(copy) === "in-use")),
+    ...volumes.flatMap(({ own, found }) => own ?? found),
+  ];
+  if (copies.length === 0) return undefined;
+  const followsOthers = !storageOf(ctx.service.spec?.task).holdsReplica && mustWait(ctx);
+  const target = copies.find(({ nodeId }) => {
+    const host = ctx.node(nodeId);
+    return host && !mayLeave && (followsOthers || isSticky(ctx.service) || mayReturnTo(ctx, host));
+  });
+  if (target) return boundTo(target.nodeId);
+  return followsOthers ? waiting(VolumeWait.LOST) : undefined;
+}
+
+function byNeededVolumes(
   ctx: DataContext,
   volumes: readonly VolumeLocation[],
   mayLeave: boolean,

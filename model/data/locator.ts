@@ -22,7 +22,7 @@ import { hasRegistered, isLost, isStandIn } from "../task-state.ts";
 import { lastWithDirectories, recordedNodeOfSlot, writtenNodesOf } from "./slot-directories.ts";
 import { lastWithData } from "./slot-history.ts";
 import { leftVolumesOf } from "./task-notes.ts";
-import { hasLocalVolume, isSharedCopy } from "./task-storage.ts";
+import { hasLocalVolume, isSharedCopy, neededVolumes, storageOf } from "./task-storage.ts";
 import {
   activeClaims,
   claimOf,
@@ -86,6 +86,8 @@ export interface VolumeLocation extends Location<VolumeCopy> {
   readonly own: VolumeCopy | undefined;
   /** The copies that it could start on if it has none, or cannot reach its own. */
   readonly found: readonly VolumeCopy[];
+  /** Whether the replica can start without it: see `Storage.disposable`. */
+  readonly isDisposable: boolean;
 }
 
 export interface ReplicaData {
@@ -174,7 +176,9 @@ export class Locator {
     if (!task) return { ...latestOf([], "none"), hasVolumes: false };
     const hostname = this.#lookup.node(nodeId)?.description?.hostname ?? "";
     const left = leftVolumesOf({ ...task, nodeId });
-    const hasVolumes = hasLocalVolume(service.spec?.task) && hasLocalVolume(task.spec);
+    const hasVolumes = [service.spec?.task, task.spec].every(
+      (one) => neededVolumes(one).length > 0,
+    );
     return { ...latestOf([...(left ? [left] : []), { nodeId, hostname }], "task"), hasVolumes };
   }
 
@@ -231,7 +235,16 @@ export class Locator {
     if (isLagging) trust = "lagging";
     else if (this.#isAboutToBeConfirmed(source, task, own)) trust = "awaited";
     else if (!own && found.length > 1) trust = "ambiguous";
-    return { copy, why: copy ? why : "none", trust, left: left ? [left] : [], own, found };
+    const isDisposable = storageOf(task.spec).disposable.includes(source);
+    return {
+      copy,
+      why: copy ? why : "none",
+      trust,
+      left: left ? [left] : [],
+      own,
+      found,
+      isDisposable,
+    };
   }
 
   /** Whether a node is about to confirm the records. One that is down confirms nothing, and is waited for or left like any other. */

@@ -1,6 +1,6 @@
 /** What the orchestrator has noted on a task about its replica's data, when it bound the task (`binding.ts`). */
 import { VolumeWait, type LeftVolumes, type Task } from "../../proto/generated.ts";
-import { hasLocalVolume } from "./task-storage.ts";
+import { neededVolumes } from "./task-storage.ts";
 
 /** Whether the task may run only on the node with its data, or has to wait until that is clear. */
 export function isBound({ volumeNodeId, volumeWait }: Task): boolean {
@@ -11,7 +11,7 @@ export function isBound({ volumeNodeId, volumeWait }: Task): boolean {
 export function leftVolumesOf({ nodeId, volumeNodeId, origin, spec }: Task): LeftVolumes | null {
   if (nodeId === "") return null;
   // The node was removed while the task waited for it.
-  if (volumeNodeId !== "" && volumeNodeId !== nodeId && hasLocalVolume(spec))
+  if (volumeNodeId !== "" && volumeNodeId !== nodeId && neededVolumes(spec).length > 0)
     return { nodeId: volumeNodeId, hostname: "" };
   const left = origin?.leftVolumes;
   return left && left.nodeId !== nodeId ? left : null;

@@ -1,5 +1,5 @@
 /** The one description of what a task stores, and where (docs/volumes.md). */
-import { cleanPath, isDeclaredData, isSystemPath, mayHoldData } from "../../contract/bind-mount.ts";
+import { cleanPath, holdsNothing, isDeclaredData, mayHoldData } from "../../contract/bind-mount.ts";
 import { boundDirectory, isLocalVolume, isOnDisk } from "../../contract/local-volume.ts";
 import {
   BindSourceState,
@@ -17,6 +17,10 @@ export interface Storage {
   readonly kind: "none" | "node" | "shared";
   /** The sources of the named volumes on the node, each once. They may be templates. */
   readonly volumes: readonly string[];
+  /** Those of `volumes` that are mounted only where files are temporary or logs. A replica can start without them. */
+  readonly disposable: readonly string[];
+  /** Whether the node has files that the replica needs: in a directory, or in a volume that is not disposable. */
+  readonly holdsReplica: boolean;
   /** The sources of the writable bind mounts with data on the node. */
   readonly directories: readonly string[];
   /** The sources of the writable mounts that tasks on other nodes would see too. */
@@ -45,6 +49,8 @@ const NO_REPORTS: Site = { bindSource: () => undefined, copy: () => undefined };
 const NO_STORAGE: Storage = {
   kind: "none",
   volumes: [],
+  disposable: [],
+  holdsReplica: false,
   directories: [],
   shared: [],
   written: [],
@@ -90,12 +96,9 @@ function placeOf(mount: Mount, spec: TaskSpec, site: Site): Place {
   if (type === MountType.VOLUME) return placeOfVolume(mount, spec, site);
   if (type !== MountType.BIND || readOnly) return "nowhere";
   const reported = site.bindSource(source);
-  // The labels overrule what the paths suggest.
-  const isDeclared = isDeclaredData(target, spec.dataTargets);
-  const isSpecial = isSystemPath(source) || reported?.state === BindSourceState.SPECIAL;
-  if (isSpecial && !isDeclared) return "nowhere";
+  const holdsData = mayHoldData(source, target) && reported?.state !== BindSourceState.SPECIAL;
+  if (!holdsData && !isDeclaredData(target, spec.dataTargets)) return "nowhere";
   if (spec.placement?.sharedDirectories) return "shared";
-  if (!isDeclared && !mayHoldData(source, target)) return "nowhere";
   return reported?.isNetwork ? "shared" : "directory";
 }
 
@@ -111,6 +114,12 @@ function describe(spec: TaskSpec, site: Site): Storage {
   const writable = mounts.filter(({ readOnly }) => !readOnly);
   const volumes = sourcesIn("volume");
   const directories = sourcesIn("directory");
+  const needed = sourcesIn(
+    "volume",
+    mounts.filter(
+      ({ target }) => !holdsNothing(target) || isDeclaredData(target, spec.dataTargets),
+    ),
+  );
   const written = [
     ...new Set([
       ...sourcesIn("volume", writable),
@@ -122,6 +131,8 @@ function describe(spec: TaskSpec, site: Site): Storage {
   return {
     kind: volumes.length + directories.length > 0 ? "node" : elsewhere,
     volumes,
+    disposable: volumes.filter((source) => !needed.includes(source)),
+    holdsReplica: needed.length + directories.length > 0,
     directories,
     shared: sourcesIn("shared", writable),
     written,
@@ -158,4 +169,10 @@ export function withDataTargets(spec: TaskSpec | null, current: MaybeSpec): Task
 /** Whether the task has a named volume that, by its spec, exists on its node only. */
 export function hasLocalVolume(spec: MaybeSpec): boolean {
   return storageOf(spec).volumes.length > 0;
+}
+
+/** The sources of the spec's named local volumes that are not disposable. Only these are worth a wait, an alarm or a backup that nobody asked for. */
+export function neededVolumes(spec: MaybeSpec): readonly string[] {
+  const { volumes, disposable } = storageOf(spec);
+  return volumes.filter((source) => !disposable.includes(source));
 }

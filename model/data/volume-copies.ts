@@ -10,6 +10,7 @@ import {
 } from "../../proto/generated.ts";
 import { nodeScopeOf, replicaOf, volumeAt, volumeSources } from "./volume-mounts.ts";
 import { isImageVolume, ownerInName } from "../../contract/image-volume.ts";
+import { storageOf } from "./task-storage.ts";
 import { imageOwnerOf } from "./image-volumes.ts";
 
 export type Replica = Pick<VolumeClaim, "service" | "slot">;
@@ -106,6 +107,23 @@ export function namesCopy(
 /** Whether one of the volumes in the task's spec is the copy, when the task runs on the copy's node. */
 export function mountsCopy(task: Task, copy: VolumeCopy, lookup: VolumeLookup): boolean {
   return volumeSources(task.spec).some((source) => namesCopy(source, task, copy, lookup));
+}
+
+/** Whether the task mounts the copy only where files are temporary or logs. */
+export function isDisposableFor(task: Task, copy: VolumeCopy, lookup: VolumeLookup): boolean {
+  return storageOf(task.spec).disposable.some((source) => namesCopy(source, task, copy, lookup));
+}
+
+/** Whether every replica that has claimed the copy can start without it, so that its loss is no cause for an alarm. */
+export function isDisposableCopy(copy: VolumeCopy, lookup: VolumeLookup): boolean {
+  const claims = liveClaims(copy, lookup);
+  return (
+    claims.length > 0 &&
+    claims.every(({ service: name, slot }) => {
+      const service = lookup.service(name);
+      return service && isDisposableFor(replicaOf(service, slot), copy, lookup);
+    })
+  );
 }
 
 /** The claims of services that exist and mount the volume, now or after a rollback. */

@@ -6,7 +6,13 @@ import {
   type VolumeCopy,
 } from "../../proto/generated.ts";
 import { trustOf } from "./copy-state.ts";
-import { claimOf, isUsedBy, replicaOfTask, type VolumeLookup } from "./volume-copies.ts";
+import {
+  claimOf,
+  isDisposableFor,
+  isUsedBy,
+  replicaOfTask,
+  type VolumeLookup,
+} from "./volume-copies.ts";
 import { volumesOf } from "./volume-mounts.ts";
 import { hasWaitPolicy } from "./volume-policy.ts";
 
@@ -64,7 +70,8 @@ export function expectedGenerations(
   const expected: Record<string, number> = {};
   for (const volume of node && task.slot > 0 ? volumesOf(task, node) : []) {
     const copy = lookup.copies(volume).find(({ nodeId }) => nodeId === task.nodeId);
-    if (!copy || !claimOf(copy, replicaOfTask(task))) continue;
+    if (!copy || !claimOf(copy, replicaOfTask(task)) || isDisposableFor(task, copy, lookup))
+      continue;
     const check = checkOf(copy, task, lookup, hasWaitPolicy(service?.spec, cluster));
     // A user may have deleted the volume together with the service, and then created the service again.
     const knownAtMs = Math.max(copy.lastUsedAtMs, copy.meta?.createdAtMs ?? 0);

@@ -1,5 +1,4 @@
 /** Whether a service's replicas wait for the node with their data, or may start without it. */
-import { COMPOSE_LABEL } from "../../contract/api/labels.ts";
 import {
   VolumePolicy,
   type Cluster,
@@ -9,36 +8,30 @@ import {
   type TaskSpec,
 } from "../../proto/generated.ts";
 import { nodeFits } from "../constraint.ts";
-import { labelOf } from "../owner.ts";
+import { linkedServices } from "./linked-services.ts";
 import { storageOf } from "./task-storage.ts";
 import { hasRegistered, isDrained, type NodeLookup } from "../task-state.ts";
+import type { VolumeLookup } from "./volume-copies.ts";
 
 /** The inputs that determine where a service's tasks find their data. */
 export interface DataContext {
   readonly service: Service;
   readonly cluster: Cluster | undefined;
   readonly node: NodeLookup;
+  readonly volumes: VolumeLookup;
   /** Whether a task with this spec no longer waits for the node. */
   readonly isGivenUp: (nodeId: string, spec: TaskSpec | null) => boolean;
 }
 
-type Subject = Pick<DataContext, "service" | "cluster">;
+type Subject = Pick<DataContext, "service" | "cluster" | "volumes">;
 
 /** Whether the service asks for each replica to stay on its node, whatever happens to that node. */
 export function isSticky(service: Service | undefined): boolean {
   return service?.spec?.task?.placement?.stickyVolumes ?? false;
 }
 
-/** Whether Compose mode gives the service the policy `wait`. */
-export function waitsInComposeMode(spec: ServiceSpec | null | undefined): boolean {
-  if (!spec || labelOf(spec, COMPOSE_LABEL) !== "true") return false;
-  const { stickyVolumes, sharedDirectories, startsEmpty } = spec.task?.placement ?? {};
-  // Compose mode makes every replicated service with data sticky. One without the label has had it cleared by its user.
-  return spec.mode === "replicated" ? Boolean(stickyVolumes || sharedDirectories) : !startsEmpty;
-}
-
-/** Whether the swarm gives the service the policy `wait`. A service can opt out of the default, but not of an admin's setting. */
-export function waitsBySwarmPolicy(
+/** Whether the policy `wait` applies to a service. A service can opt out of the default, but not of an admin's setting. */
+export function hasWaitPolicy(
   spec: ServiceSpec | null | undefined,
   cluster: Cluster | undefined,
 ): boolean {
@@ -52,22 +45,24 @@ export function waitsBySwarmPolicy(
  */
 export function policyInForce({ spec }: Cluster, nodes: readonly Node[]): "wait" | "start-empty" {
   if (spec?.volumePolicy === VolumePolicy.WAIT) return "wait";
-  const managers = nodes.filter((node) => node.managerStatus && hasRegistered(node));
-  const waits = managers.every((one) => one.description?.waitsByDefault);
-  return waits && !spec?.startsEmpty ? "wait" : "start-empty";
+  return managersWaitByDefault(nodes) && !spec?.startsEmpty ? "wait" : "start-empty";
 }
 
-/** Whether the policy `wait` applies to a service: as that of the cluster, or of Compose mode. */
-export function hasWaitPolicy(
-  spec: ServiceSpec | null | undefined,
-  cluster: Cluster | undefined,
-): boolean {
-  return waitsBySwarmPolicy(spec, cluster) || waitsInComposeMode(spec);
+/** False while a manager of release 0.6.0 can lead. */
+export function managersWaitByDefault(nodes: readonly Node[]): boolean {
+  const managers = nodes.filter((node) => node.managerStatus && hasRegistered(node));
+  return managers.every((one) => one.description?.waitsByDefault);
 }
 
 /** Whether the policy forbids a replica of the service to start without its data. */
-export function mustWait({ service: { spec }, cluster }: Subject): boolean {
-  return storageOf(spec?.task).kind === "node" && hasWaitPolicy(spec, cluster);
+export function mustWait({ service, cluster, volumes }: Subject): boolean {
+  if (!hasWaitPolicy(service.spec, cluster)) return false;
+  const { holdsReplica, disposable } = storageOf(service.spec?.task);
+  if (holdsReplica || disposable.length === 0) return holdsReplica;
+  // A disposable volume that two services share, as for a socket, works only while both are on one node.
+  return linkedServices(service, volumes).some(
+    ({ spec }) => storageOf(spec?.task).holdsReplica && hasWaitPolicy(spec, cluster),
+  );
 }
 
 /** Whether the replicas of the service stay with their data: by its own setting, or by the policy. */
@@ -77,7 +72,11 @@ export function staysWithData(subject: Subject): boolean {
 
 /** Whether a task of the service should wait for `host`, which has its data. */
 export function waitsFor(ctx: DataContext, host: Node): boolean {
-  if (staysWithData(ctx)) return true;
+  return staysWithData(ctx) || mayReturnTo(ctx, host);
+}
+
+/** Whether `host` can take a task of the service now, or may do so within the task's grace period. */
+export function mayReturnTo(ctx: DataContext, host: Node): boolean {
   const spec = ctx.service.spec?.task ?? null;
   const { constraints = [], scheduler = "" } = spec?.placement ?? {};
   if (scheduler !== "" || isDrained(host) || !nodeFits(host, constraints)) return false;

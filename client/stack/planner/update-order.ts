@@ -43,7 +43,8 @@ function haveOneImage(a: ServiceSpec, b: ServiceSpec, { name, builds = [] }: Sta
 /** The spec once for each of its first two tasks that are meant to run on the node with its volumes. Spread replicas each have a copy of their own. */
 function tasksTogether(spec: ServiceSpec): readonly ServiceSpec[] {
   const { Mode, Labels } = spec;
-  if (!Mode?.Replicated || Labels?.["skep.volume"] !== "sticky" || isSpread(spec)) return [];
+  const mayLeave = (Labels?.["skep.volume"] ?? "sticky") !== "sticky";
+  if (!Mode?.Replicated || mayLeave || isSpread(spec)) return [];
   return [spec, spec].slice(0, Mode.Replicated.Replicas ?? 1);
 }
 

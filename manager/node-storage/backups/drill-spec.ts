@@ -1,5 +1,5 @@
 /** The one-off service in which a drill runs its check. Changes nothing. */
-import { isDeclaredData, isSystemPath, mayHoldData } from "../../../contract/bind-mount.ts";
+import { isDeclaredData, isSystemPath } from "../../../contract/bind-mount.ts";
 import { nameOf } from "../../../model/owner.ts";
 import { taskScope } from "../../../model/task-scope.ts";
 import { isLocalMount } from "../../../model/data/task-storage.ts";
@@ -50,8 +50,9 @@ function mountsFor(mount: Mount, { volumes }: DrillSite, scope: TemplateScope): 
     return [{ ...mount, source: scratch, target, volume: options }];
   }
   if (type === MountType.BIND) {
-    const isSettings = !isSystemPath(source) && (readOnly || !mayHoldData(source, target));
-    return isSettings ? [{ ...mount, source, target, readOnly: true }] : [];
+    // A read-only mount of a socket still accepts connections, and the check's node may not have reported on the path.
+    const isSafe = readOnly && !isSystemPath(source) && !/\.sock(?:et)?$/.test(source);
+    return isSafe ? [{ ...mount, source, target }] : [];
   }
   const isAnonymous = type === MountType.VOLUME && source === "" && !volume?.driver;
   return type === MountType.TMPFS || isAnonymous ? [{ ...mount, target }] : [];

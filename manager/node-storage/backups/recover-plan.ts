@@ -11,6 +11,7 @@ import {
 import { hasEnded, isLost } from "../../../model/task-state.ts";
 import {
   copyId,
+  isDisposableCopy,
   isUsedBy,
   lastUsed,
   namesCopy,
@@ -183,6 +184,11 @@ function whySkipped(view: StoreView, copy: VolumeCopy): string {
     if (isAway && tasks.some((task) => hasGoneOn(view, task, copy)))
       return "only an image declares it, and its replica has its other volumes on another node";
   }
+  const hasOwnSchedule = tasks.some(
+    ({ serviceId }) => view.service.get(serviceId)?.spec?.volumeBackup,
+  );
+  if (!hasOwnSchedule && isDisposableCopy(copy, volumeLookupOf(view)))
+    return "it has only temporary files or logs";
   const needsNone = ({ serviceId }: Task): boolean => {
     const spec = view.service.get(serviceId)?.spec;
     return spec?.needsNoBackup === true && !spec.volumeBackup;

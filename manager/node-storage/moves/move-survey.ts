@@ -6,7 +6,12 @@ import { isOutdated } from "../../../model/data/copy-state.ts";
 import { staysWithData } from "../../../model/data/volume-policy.ts";
 import { nameOf } from "../../../model/owner.ts";
 import { isLive } from "../../../model/task-state.ts";
-import { copyId, leftClaims, volumeKey } from "../../../model/data/volume-copies.ts";
+import {
+  copyId,
+  isDisposableCopy,
+  leftClaims,
+  volumeKey,
+} from "../../../model/data/volume-copies.ts";
 import { make } from "../../../proto/codec.ts";
 import {
   NodeState,
@@ -175,8 +180,11 @@ function drainOf(modules: DataModules, contents: NodeContents): MovesPlan {
 /** The replicas that a drain without data separates from their volumes. The node is not asked: it may be down. */
 function plainDrainOf({ store: { view } }: DataModules, node: Node): MovesPlan {
   const [cluster] = view.cluster.all();
+  const lookup = volumeLookupOf(view);
   const left = residentsOf(view, node).flatMap((one) => {
-    const kind = staysWithData({ service: one.service, cluster }) ? "waits" : "starts-empty";
+    const kind = staysWithData({ service: one.service, cluster, volumes: lookup })
+      ? "waits"
+      : "starts-empty";
     if (kind === "waits" && one.volumes.size === 0 && one.tasks.length > 0 && machineOf(one) !== "")
       return leftOf(one, "waits-for-machine", one.name);
     // Its records also name the volumes that only a rollback would mount.
@@ -185,15 +193,19 @@ function plainDrainOf({ store: { view } }: DataModules, node: Node): MovesPlan {
       isImageVolume(volume.name) && !view.volumeCopy.get(copyId(node.id, volume))?.isEmpty;
     return [...(isOnEachNode(one.service) ? [] : one.volumes.values())]
       .filter((volume) => mounted.includes(volumeKey(volume)) || hasImageData(volume))
-      .filter((volume) => !view.volumeCopy.get(copyId(node.id, volume))?.isRemote)
+      .filter((volume) => {
+        const copy = view.volumeCopy.get(copyId(node.id, volume));
+        return !copy || !(copy.isRemote || (kind !== "waits" && isDisposableCopy(copy, lookup)));
+      })
       .map(({ name }) => leftOf(one, kind, name));
   });
-  const lookup = volumeLookupOf(view);
   for (const task of view.task.by("node", node.id)) {
     const service = view.service.get(task.serviceId);
     if (!service || task.slot === 0) continue;
     if (!(service.spec?.stopped ? isLatest(view, task) : isLive(task))) continue;
-    const kind = staysWithData({ service, cluster }) ? "waits-for-bind" : "leaves-bind";
+    const kind = staysWithData({ service, cluster, volumes: lookup })
+      ? "waits-for-bind"
+      : "leaves-bind";
     const serviceName = task.serviceAnnotations?.name ?? "";
     for (const name of storageAt(task, lookup, service.spec?.task).directories)
       left.push(make("LeftData", { kind, name, serviceName, slot: task.slot }));

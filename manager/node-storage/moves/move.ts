@@ -3,6 +3,7 @@ import { failedPrecondition, isSwarmError, messageOf } from "../../../lib/errors
 import { newId } from "../../../lib/ids.ts";
 import { leftDataText } from "../../../contract/left-data.ts";
 import { mustWait } from "../../../model/data/volume-policy.ts";
+import { volumeLookupOf } from "../../store/volume-lookup.ts";
 import { hasEnded } from "../../../model/task-state.ts";
 import { volumeKey } from "../../../model/data/volume-copies.ts";
 import type { LeftData, MoveWork } from "../../../proto/generated.ts";
@@ -197,7 +198,8 @@ function announce(
     leftDataText({ Kind: kind, Name: name, Service: serviceName, Slot: slot, Reason: reason }),
   );
   const [cluster] = view.cluster.all();
-  const waits = group.members.some(({ service }) => mustWait({ service, cluster }));
+  const volumes = volumeLookupOf(view);
+  const waits = group.members.some(({ service }) => mustWait({ service, cluster, volumes }));
   if (!leaveData && group.left.some(({ kind }) => kind !== "bind" || waits))
     throw failedPrecondition(`${texts.join("; ")}. To move without this data, add --leave-data`);
   texts.forEach(warn);

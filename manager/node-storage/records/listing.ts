@@ -6,6 +6,7 @@ import { hasEnded, isLost } from "../../../model/task-state.ts";
 import {
   claimOf,
   copyId,
+  isDisposableCopy,
   replicaKey,
   replicaOfTask,
   volumeKey,
@@ -20,7 +21,7 @@ import {
   type VolumeUser,
 } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
-import { copiesOf } from "../../store/volume-lookup.ts";
+import { copiesOf, volumeLookupOf } from "../../store/volume-lookup.ts";
 import { isProtected, neededBy } from "./needs.ts";
 import { troublesIn } from "./troubles.ts";
 import { runsWithout } from "./image-volume-use.ts";
@@ -47,6 +48,7 @@ export function troubledCopies(view: StoreView): readonly VolumeCopy[] {
   const isStranded = (copy: VolumeCopy): boolean =>
     isLost(view.node.get(copy.nodeId)) &&
     !copy.isRemote &&
+    !isDisposableCopy(copy, volumeLookupOf(view)) &&
     neededBy(view, copy).some(({ slot }) => slot > 0);
   const troubled = [...view.volumeCopy.all()].filter(
     (copy) => troubleOf(copy) !== VolumeTrouble.NONE || isStranded(copy),

@@ -3,7 +3,12 @@ import { hasLostData, holdsData, isOutdated, roleOf } from "../../../model/data/
 import { nameOf } from "../../../model/owner.ts";
 import { intendedDataOf } from "../../../model/data/shared-data.ts";
 import { slotCount } from "../../../model/scale.ts";
-import { activeClaims, isNodeOwn, volumeKey } from "../../../model/data/volume-copies.ts";
+import {
+  activeClaims,
+  isDisposableCopy,
+  isNodeOwn,
+  volumeKey,
+} from "../../../model/data/volume-copies.ts";
 import {
   VolumeTrouble,
   VolumeWait,
@@ -30,6 +35,7 @@ function unclearAmong(view: StoreView, filled: readonly VolumeCopy[]): readonly 
   const [first] = filled;
   if (!first || filled.length < 2 || filled.some(isNodeOwn)) return [];
   if (isAwaited(view, first)) return filled;
+  if (filled.some((copy) => isDisposableCopy(copy, volumeLookupOf(view)))) return [];
   // A left-behind copy is not forgotten with its service while another service mounts the volume.
   const unclaimed = filled
     .filter((copy) => roleOf(copy) !== "in-use" && neededBy(view, copy).length === 0)
@@ -70,6 +76,7 @@ function troublesAmong(
 }
 
 function ownTrouble(view: StoreView, copy: VolumeCopy): VolumeTrouble {
+  if (isDisposableCopy(copy, volumeLookupOf(view))) return VolumeTrouble.NONE;
   const isRemoved = !view.node.get(copy.nodeId);
   const isOfImage = isImageVolume(copy.name);
   if (isOfImage && copy.isEmpty && !hasLostData(copy) && !wasLeftForOlder(view, copy))

@@ -173,7 +173,7 @@ services:
       UpdateConfig!.Order,
       ...["volume", "data", "writable-secrets"].map((name) => Labels![`skep.${name}`]),
     ]);
-    assert.deepEqual(declared, ["stop-first", "sticky", undefined, undefined]);
+    assert.deepEqual(declared, ["stop-first", undefined, undefined, undefined]);
     assert.deepEqual(web, ["start-first", undefined, undefined, '["/n","/e,f"]']);
   });
 
@@ -214,14 +214,13 @@ services:
   });
 
   it("keeps a volume without a name for each replica, under a name that depends on service and target", () => {
-    const { mounts, services } = load(
+    const { mounts } = load(
       "services: { a: { image: a, volumes: [/x, /y] }, b: { image: a, volumes: [/x] } }",
     );
     assert.deepEqual(mounts, [
       ["volume app_a.57d1f0d2.{{.Task.Slot}} /x", "volume app_a.58d1f265.{{.Task.Slot}} /y"],
       ["volume app_b.57d1f0d2.{{.Task.Slot}} /x"],
     ]);
-    assert.equal(services[0]!.Labels!["skep.volume"], "sticky");
   });
 
   it("runs a step on a data directory in the replica's task", () => {
@@ -276,7 +275,7 @@ services:
       ]),
       [
         ["start-first", "rollback", undefined],
-        ["stop-first", "rollback", "sticky"],
+        ["stop-first", "rollback", undefined],
         ["stop-first", "pause", undefined],
       ],
     );

@@ -42,17 +42,22 @@ describe("the storage of a task", () => {
     assert.equal(kindOf(volume("data"), SHARED), "node", "the label does not cover a plain volume");
   });
 
-  it("is none for sockets, logs, settings and anonymous volumes", () => {
-    const paths = [
-      "/var/run/docker.sock",
-      "/etc/localtime",
-      "/srv/nginx.conf",
-      "/dev/dri",
-      "/var/log",
-    ];
-    const mounts = [...paths.map((one) => bind(one)), bind("/srv/x", { target: "/app/logs" })];
+  it("is none for the system's directories, temporary files, logs and anonymous volumes", () => {
+    const paths = ["/var/run/docker.sock", "/dev/dri", "/var/log", "/var/cache/nginx", "/tmp"];
+    const mounts = paths.flatMap((path) => [bind(path), bind("/srv/x", { target: path })]);
     for (const mount of [...mounts, CONFIG, volume("")])
-      assert.equal(kindOf(mount), "none", mount.source);
+      assert.equal(kindOf(mount), "none", `${mount.source}:${mount.target}`);
+  });
+
+  it("is on the node for any other writable bind mount, whatever its name", () => {
+    const paths = [
+      "/kafka/logs",
+      "/srv/nginx.conf",
+      "/srv/a.log",
+      "/srv/a.sock",
+      "/tmp/kafka-logs",
+    ];
+    for (const path of paths) assert.equal(kindOf(bind(path, { target: path })), "node", path);
   });
 });
 
