@@ -5513,6 +5513,105 @@ export const descriptor = JSON.parse(`{
         "mayFallBack": {
          "type": "bool",
          "id": 1060
+        },
+        "stack": {
+         "type": "string",
+         "id": 1270
+        },
+        "isUndo": {
+         "type": "bool",
+         "id": 1271
+        },
+        "volumes": {
+         "rule": "repeated",
+         "type": "RestoredVolume",
+         "id": 1272
+        },
+        "uncovered": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1273
+        }
+       }
+      },
+      "RestoredVolume": {
+       "fields": {
+        "nodeId": {
+         "type": "string",
+         "id": 1
+        },
+        "hostname": {
+         "type": "string",
+         "id": 2
+        },
+        "runtime": {
+         "type": "string",
+         "id": 3
+        },
+        "name": {
+         "type": "string",
+         "id": 4
+        },
+        "service": {
+         "type": "string",
+         "id": 5
+        },
+        "serviceId": {
+         "type": "string",
+         "id": 6
+        },
+        "slot": {
+         "type": "uint64",
+         "id": 7
+        },
+        "backupId": {
+         "type": "string",
+         "id": 8
+        },
+        "source": {
+         "type": "string",
+         "id": 9
+        },
+        "dataId": {
+         "type": "string",
+         "id": 10
+        },
+        "teamId": {
+         "type": "string",
+         "id": 11
+        },
+        "lostNodeId": {
+         "type": "string",
+         "id": 12
+        },
+        "before": {
+         "type": "VolumeBeforeRestore",
+         "id": 13
+        },
+        "isDone": {
+         "type": "bool",
+         "id": 14
+        },
+        "replaced": {
+         "type": "string",
+         "id": 15
+        }
+       }
+      },
+      "VolumeBeforeRestore": {
+       "fields": {
+        "hasFiles": {
+         "type": "bool",
+         "id": 1
+        },
+        "dataId": {
+         "type": "string",
+         "id": 2
+        },
+        "replacedNames": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 3
         }
        }
       },
@@ -9999,6 +10098,10 @@ export const descriptor = JSON.parse(`{
         "existing": {
          "type": "ExistingFiles",
          "id": 1160
+        },
+        "source": {
+         "type": "string",
+         "id": 1270
         }
        },
        "nested": {
@@ -10017,7 +10120,8 @@ export const descriptor = JSON.parse(`{
           "STEP_FINGERPRINT": 660,
           "STEP_MARK": 1040,
           "STEP_SEND_TREE": 1041,
-          "STEP_MERGE": 1160
+          "STEP_MERGE": 1160,
+          "STEP_PUT_BACK": 1270
          }
         }
        }
@@ -10116,6 +10220,10 @@ export const descriptor = JSON.parse(`{
         "isTreeCopy": {
          "type": "bool",
          "id": 1140
+        },
+        "stack": {
+         "type": "string",
+         "id": 1270
         }
        }
       },
@@ -10600,6 +10708,86 @@ export const descriptor = JSON.parse(`{
         }
        }
       },
+      "RestoreDataWork": {
+       "fields": {
+        "service": {
+         "type": "string",
+         "id": 1
+        },
+        "which": {
+         "type": "RestoreOperation",
+         "id": 2
+        },
+        "force": {
+         "type": "bool",
+         "id": 3
+        },
+        "passphrase": {
+         "type": "string",
+         "id": 4
+        },
+        "planned": {
+         "type": "string",
+         "id": 5
+        },
+        "set": {
+         "type": "string",
+         "id": 6
+        }
+       }
+      },
+      "RestorePlan": {
+       "fields": {
+        "id": {
+         "type": "string",
+         "id": 1
+        },
+        "madeAtMs": {
+         "type": "int64",
+         "id": 2
+        },
+        "volumes": {
+         "rule": "repeated",
+         "type": "RestoredVolume",
+         "id": 3
+        },
+        "stopped": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 4
+        },
+        "uncovered": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 5
+        },
+        "warnings": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 6
+        },
+        "undoneAtMs": {
+         "type": "int64",
+         "id": 7
+        },
+        "isUndoable": {
+         "type": "bool",
+         "id": 8
+        }
+       }
+      },
+      "BackUpStackWork": {
+       "fields": {
+        "stack": {
+         "type": "string",
+         "id": 1
+        },
+        "force": {
+         "type": "bool",
+         "id": 2
+        }
+       }
+      },
       "SetFilesWork": {
        "fields": {
         "service": {
@@ -10670,7 +10858,10 @@ export const descriptor = JSON.parse(`{
           "restoreFiles",
           "fillVolume",
           "buildImage",
-          "restoreImages"
+          "restoreImages",
+          "planRestore",
+          "restoreData",
+          "backUpStack"
          ]
         }
        },
@@ -10766,6 +10957,18 @@ export const descriptor = JSON.parse(`{
         "restoreImages": {
          "type": "RestoreImagesWork",
          "id": 1120
+        },
+        "planRestore": {
+         "type": "RestoreDataWork",
+         "id": 1270
+        },
+        "restoreData": {
+         "type": "RestoreDataWork",
+         "id": 1271
+        },
+        "backUpStack": {
+         "type": "BackUpStackWork",
+         "id": 1272
         }
        }
       },
@@ -10829,6 +11032,10 @@ export const descriptor = JSON.parse(`{
         "treePass": {
          "type": "TreePass",
          "id": 1040
+        },
+        "restorePlan": {
+         "type": "RestorePlan",
+         "id": 1270
         }
        }
       },

@@ -400,6 +400,7 @@ export const VolumeWorkStep = {
   MARK: 1040,
   SEND_TREE: 1041,
   MERGE: 1160,
+  PUT_BACK: 1270,
 } as const;
 export type VolumeWorkStep = (typeof VolumeWorkStep)[keyof typeof VolumeWorkStep];
 
@@ -2727,6 +2728,49 @@ export interface RestoreOperation {
   readonly place: string;
   /** Whether an older set may stand in for a damaged off-site copy: the user has named neither a set nor a time. */
   readonly mayFallBack: boolean;
+  /** The stack whose services are restored; empty if the operation is about one service. */
+  readonly stack: string;
+  /** Whether it puts back what an earlier restore has replaced. */
+  readonly isUndo: boolean;
+  /** Written before the first volume is replaced. Further attempts and an undo go by this list. */
+  readonly volumes: readonly RestoredVolume[];
+  /** The data that it leaves out, each with the reason. */
+  readonly uncovered: readonly string[];
+}
+
+/** A volume whose data a restore or an undo replaces. */
+export interface RestoredVolume {
+  readonly nodeId: string;
+  readonly hostname: string;
+  readonly runtime: string;
+  readonly name: string;
+  /** A replica that uses it. `service_id` is empty if the service was removed. */
+  readonly service: string;
+  readonly serviceId: string;
+  readonly slot: number;
+  /** For a restore: the ID of the backup. */
+  readonly backupId: string;
+  /** For an undo: the volume whose data is put back; empty = the volume becomes empty. */
+  readonly source: string;
+  /** The lineage and the team of the new data. */
+  readonly dataId: string;
+  readonly teamId: string;
+  /** The lost node whose copy this one succeeds; empty = none. */
+  readonly lostNodeId: string;
+  /** Null until its replicas are stopped for the exchange. */
+  readonly before: VolumeBeforeRestore | null;
+  /** Whether it has its new data, and its replicas are released. */
+  readonly isDone: boolean;
+  /** Once it is done: the volume that has its previous data; empty = it had no files. */
+  readonly replaced: string;
+}
+
+/** Lets a further attempt find the previous data, if a node's answer to the exchange was lost. */
+export interface VolumeBeforeRestore {
+  readonly hasFiles: boolean;
+  readonly dataId: string;
+  /** The volumes `NAME.skep-replaced-TIME` that existed then. */
+  readonly replacedNames: readonly string[];
 }
 
 /** As RecoverWork, whose passphrase is never stored. */
@@ -4436,6 +4480,8 @@ export interface VolumeWork {
   readonly mayStage: boolean;
   /** For MERGE. */
   readonly existing: ExistingFiles;
+  /** PUT_BACK: a volume `NAME.skep-replaced-TIME` of this one. */
+  readonly source: string;
 }
 
 /** The file of a scheduled backup on one node. Without its index entry, only the id and size are known. */
@@ -4479,6 +4525,8 @@ export interface StoredBackup {
   readonly keptFor: string;
   /** For an off-site copy: whether its snapshot has the files of a tree, instead of an archive. */
   readonly isTreeCopy: boolean;
+  /** The stack that has or had its service. Added by the leader to listings. */
+  readonly stack: string;
 }
 
 /** One request about the backups that a node keeps. */
@@ -4686,6 +4734,44 @@ export interface RestoreServiceWork {
   readonly passphrase: string;
 }
 
+/** Restores the volumes of a service or a stack, or undoes their last restore. */
+export interface RestoreDataWork {
+  /** Empty if `which` names a stack. */
+  readonly service: string;
+  readonly which: RestoreOperation | null;
+  /** As in MoveWork and RecoverWork. */
+  readonly force: boolean;
+  readonly passphrase: string;
+  /** The ID of the only plan that may be carried out; empty = any. */
+  readonly planned: string;
+  /** For a stack: the ID of one of its sets. The other replicas get the sets that are closest to it in time. */
+  readonly set: string;
+}
+
+/** What a RestoreDataWork would do. */
+export interface RestorePlan {
+  readonly id: string;
+  /** When it was made, by the leader's clock. */
+  readonly madeAtMs: number;
+  readonly volumes: readonly RestoredVolume[];
+  /** The replicas that would stop, as `service.slot`. */
+  readonly stopped: readonly string[];
+  /** As in RestoreOperation. */
+  readonly uncovered: readonly string[];
+  readonly warnings: readonly string[];
+  /** For an undo: when the operation that it undoes was asked for. */
+  readonly undoneAtMs: number;
+  /** False while a manager cannot store what an undo needs. */
+  readonly isUndoable: boolean;
+}
+
+/** Backs up the volumes of all services of a stack, including removed ones. */
+export interface BackUpStackWork {
+  readonly stack: string;
+  /** As in MoveWork. */
+  readonly force: boolean;
+}
+
 /** Lists, sends or restores a file or folder of a set. */
 export interface SetFilesWork {
   readonly service: string;
@@ -4711,7 +4797,7 @@ export interface DrillServiceWork {
 /** A request from a user to the leader. */
 export type SwarmWork = {
 
-} & ({ readonly kind: "listImages"; readonly listImages: ListImagesWork } | { readonly kind: "pushImage"; readonly pushImage: PushImageWork } | { readonly kind: "listVolumes"; readonly listVolumes: ListVolumesWork } | { readonly kind: "move"; readonly move: MoveWork } | { readonly kind: "backup"; readonly backup: UserVolumeWork } | { readonly kind: "restore"; readonly restore: UserVolumeWork } | { readonly kind: "removeVolume"; readonly removeVolume: UserVolumeWork } | { readonly kind: "chooseVolume"; readonly chooseVolume: ChooseVolumeWork } | { readonly kind: "listBackups"; readonly listBackups: ListBackupsWork } | { readonly kind: "readBackup"; readonly readBackup: StoredBackupWork } | { readonly kind: "removeBackup"; readonly removeBackup: StoredBackupWork } | { readonly kind: "recover"; readonly recover: RecoverWork } | { readonly kind: "planMoves"; readonly planMoves: PlanMovesWork } | { readonly kind: "backUpService"; readonly backUpService: BackUpServiceWork } | { readonly kind: "restoreService"; readonly restoreService: RestoreServiceWork } | { readonly kind: "setOffsite"; readonly setOffsite: SetOffsiteWork } | { readonly kind: "copyOffsite"; readonly copyOffsite: CopyOffsiteWork } | { readonly kind: "drillService"; readonly drillService: DrillServiceWork } | { readonly kind: "readFiles"; readonly readFiles: SetFilesWork } | { readonly kind: "restoreFiles"; readonly restoreFiles: SetFilesWork } | { readonly kind: "fillVolume"; readonly fillVolume: UserVolumeWork } | { readonly kind: "buildImage"; readonly buildImage: BuildImageWork } | { readonly kind: "restoreImages"; readonly restoreImages: RestoreImagesWork } | { readonly kind?: undefined });
+} & ({ readonly kind: "listImages"; readonly listImages: ListImagesWork } | { readonly kind: "pushImage"; readonly pushImage: PushImageWork } | { readonly kind: "listVolumes"; readonly listVolumes: ListVolumesWork } | { readonly kind: "move"; readonly move: MoveWork } | { readonly kind: "backup"; readonly backup: UserVolumeWork } | { readonly kind: "restore"; readonly restore: UserVolumeWork } | { readonly kind: "removeVolume"; readonly removeVolume: UserVolumeWork } | { readonly kind: "chooseVolume"; readonly chooseVolume: ChooseVolumeWork } | { readonly kind: "listBackups"; readonly listBackups: ListBackupsWork } | { readonly kind: "readBackup"; readonly readBackup: StoredBackupWork } | { readonly kind: "removeBackup"; readonly removeBackup: StoredBackupWork } | { readonly kind: "recover"; readonly recover: RecoverWork } | { readonly kind: "planMoves"; readonly planMoves: PlanMovesWork } | { readonly kind: "backUpService"; readonly backUpService: BackUpServiceWork } | { readonly kind: "restoreService"; readonly restoreService: RestoreServiceWork } | { readonly kind: "setOffsite"; readonly setOffsite: SetOffsiteWork } | { readonly kind: "copyOffsite"; readonly copyOffsite: CopyOffsiteWork } | { readonly kind: "drillService"; readonly drillService: DrillServiceWork } | { readonly kind: "readFiles"; readonly readFiles: SetFilesWork } | { readonly kind: "restoreFiles"; readonly restoreFiles: SetFilesWork } | { readonly kind: "fillVolume"; readonly fillVolume: UserVolumeWork } | { readonly kind: "buildImage"; readonly buildImage: BuildImageWork } | { readonly kind: "restoreImages"; readonly restoreImages: RestoreImagesWork } | { readonly kind: "planRestore"; readonly planRestore: RestoreDataWork } | { readonly kind: "restoreData"; readonly restoreData: RestoreDataWork } | { readonly kind: "backUpStack"; readonly backUpStack: BackUpStackWork } | { readonly kind?: undefined });
 
 /** A node that has not answered. */
 export interface UnaskedNode {
@@ -4733,6 +4819,7 @@ export interface Inventory {
   /** The answer to PlanMovesWork. */
   readonly plan: MovesPlan | null;
   readonly treePass: TreePass | null;
+  readonly restorePlan: RestorePlan | null;
 }
 
 /** What a long operation is doing. */
@@ -6292,6 +6379,8 @@ export interface Messages {
   DataOperation: DataOperation;
   BackupOperation: BackupOperation;
   RestoreOperation: RestoreOperation;
+  RestoredVolume: RestoredVolume;
+  VolumeBeforeRestore: VolumeBeforeRestore;
   RecoveryOperation: RecoveryOperation;
   Imported: Imported;
   TaskOrigin: TaskOrigin;
@@ -6463,6 +6552,9 @@ export interface Messages {
   RecoverWork: RecoverWork;
   BackUpServiceWork: BackUpServiceWork;
   RestoreServiceWork: RestoreServiceWork;
+  RestoreDataWork: RestoreDataWork;
+  RestorePlan: RestorePlan;
+  BackUpStackWork: BackUpStackWork;
   SetFilesWork: SetFilesWork;
   DrillServiceWork: DrillServiceWork;
   SwarmWork: SwarmWork;

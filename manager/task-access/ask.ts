@@ -54,6 +54,9 @@ const WORK_ACTIONS = {
   recover: "volume-recover",
   backUpService: "service-backup",
   restoreService: "service-restore",
+  planRestore: "list",
+  restoreData: "service-restore",
+  backUpStack: "service-backup",
   readFiles: "files-read",
   restoreFiles: "files-restore",
   setOffsite: "offsite-set",
@@ -168,6 +171,9 @@ function workFields(work: SwarmWork): Pick<AuditEntry, "subject" | "command"> {
   if (work.kind === "recover") return { subject: work.recover.node };
   if (work.kind === "backUpService") return { subject: work.backUpService.service };
   if (work.kind === "restoreService") return { subject: work.restoreService.service };
+  if (work.kind === "restoreData")
+    return { subject: work.restoreData.service || work.restoreData.which?.stack };
+  if (work.kind === "backUpStack") return { subject: work.backUpStack.stack };
   if (work.kind === "drillService") return { subject: work.drillService.service };
   if (work.kind === "readFiles" || work.kind === "restoreFiles") {
     const { service, path } = work.kind === "readFiles" ? work.readFiles : work.restoreFiles;

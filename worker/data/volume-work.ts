@@ -2,11 +2,16 @@ import { existsSync } from "node:fs";
 import { statfs } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { Readable } from "node:stream";
-import { incomingName, replacedName } from "../../contract/local-volume.ts";
+import {
+  incomingName,
+  isReplacedName,
+  originalName,
+  replacedName,
+} from "../../contract/local-volume.ts";
 import { linked, onAbort } from "../../lib/abort.ts";
 import { unreachable } from "../../lib/assert.ts";
 import type { Clock } from "../../lib/clock.ts";
-import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
+import { failedPrecondition, invalid, SwarmError } from "../../lib/errors.ts";
 import { formatBytes } from "../../lib/units.ts";
 import { make } from "../../proto/codec.ts";
 import {
@@ -81,7 +86,9 @@ export class VolumeStep {
       case Step.IMPORT:
         return await unpack(await this.#pathOf(this.#incoming), input, this.#signal);
       case Step.COMMIT:
-        return yield await this.#commit();
+        return yield await this.#commit(await this.#pathOf(this.#incoming));
+      case Step.PUT_BACK:
+        return yield await this.#putBack();
       case Step.MERGE:
         return yield await this.#merge();
       case Step.DISCARD:
@@ -117,10 +124,10 @@ export class VolumeStep {
     throw failedPrecondition(text);
   }
 
-  async #assertUnmounted(): Promise<void> {
-    const [found] = await this.#store.list(this.#name, this.#signal);
+  async #assertUnmounted(name: string = this.#name): Promise<void> {
+    const [found] = await this.#store.list(name, this.#signal);
     if (!found?.isMounted) return;
-    const text = `a container uses volume ${this.#name}: see "docker ps -a --filter volume=${this.#name}" there`;
+    const text = `a container uses volume ${name}: see "docker ps -a --filter volume=${name}" there`;
     throw failedPrecondition(text);
   }
 
@@ -256,9 +263,23 @@ export class VolumeStep {
     return { kind: "progress", progress };
   }
 
-  /** Replaces the volume's data with the new data. Lists the volume that now holds the old data, if any. */
-  async #commit(): Promise<AccessOutput> {
-    const incoming = await this.#pathOf(this.#incoming);
+  /** Commits data that an earlier commit has replaced. The directory is renamed, so nothing is copied. */
+  async #putBack(): Promise<AccessOutput> {
+    const { source } = this.#work;
+    if (!isReplacedName(source) || originalName(source) !== this.#name)
+      throw invalid(`volume ${source} does not hold earlier data of volume ${this.#name}`);
+    const path = await this.#pathOf(source);
+    if (!hasEntries(path)) throw new SwarmError("not-found", `volume ${source} has no data`);
+    await this.#assertUnmounted(source);
+    // A listing settles an interrupted swap only for a volume that has an incoming one.
+    await this.#store.create(this.#incoming, {}, this.#signal);
+    const kept = await this.#commit(path);
+    await this.#store.remove(source, this.#signal);
+    return kept;
+  }
+
+  /** Replaces the volume's data with the directory `incoming`. Lists the volume that now holds the old data, if any. */
+  async #commit(incoming: string): Promise<AccessOutput> {
     // Flush first: after a power failure, the volume must not have a partial copy under its name.
     await this.#sync(incoming);
     // Check again: a container may have mounted or filled the volume during the transfer.
