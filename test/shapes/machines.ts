@@ -1,12 +1,13 @@
 /** What is on the simulated machines: programs that behave as their release says, and the storage that they write to. */
+import { extname } from "node:path/posix";
 import type { SeededRandom } from "../../lib/random.ts";
-import { taskMounts } from "../../model/workload.ts";
-import { BindSourceState, MountType, type Task } from "../../proto/generated.ts";
+import { BindSourceState, type Task } from "../../proto/generated.ts";
 import type { HostPaths } from "../../worker/data/host-paths.ts";
-import { sourceIn, type SimNode } from "./sim/node.ts";
+import { mountsOf, SHARE, type Mounted } from "./sim/mounts.ts";
+import type { SimNode } from "./sim/node.ts";
 import type { Fate } from "../sim/cluster/fate.ts";
 import type { Body } from "../sim/cluster/machine.ts";
-import { SHARE, STACK } from "./shapes.ts";
+import { STACK } from "./shapes.ts";
 
 /** A release is an image tag such as `2-good`. */
 export type Quality = "good" | "missing" | "crashes" | "unmigratable";
@@ -51,11 +52,9 @@ export function fateOf(task: Task, random: SeededRandom, isMigrator: boolean): F
 }
 
 /** A directory or a volume that a program has mounted. */
-export interface Storage {
+export interface Storage extends Mounted {
   /** The same for all programs that see the same files. */
   readonly place: string;
-  readonly source: string;
-  readonly target: string;
   readonly isShared: boolean;
   /** The map that has its rows under `source`. */
   readonly disk: Map<string, readonly number[]>;
@@ -89,9 +88,14 @@ export function serves({ body }: Program): boolean {
   return body.running && body.phase === "serves" && !body.task.jobIteration;
 }
 
-/** The directories of all nodes, and the file server. Named volumes are on the nodes' own disks. */
+/** Whether a backup keeps the program from writing. */
+export function isPaused({ body, node }: Program): boolean {
+  return node.freezes.isPaused(body);
+}
+
+/** The disks of all nodes, and the file server. */
 export class Machines {
-  readonly #disks = new Map<string, Storage["disk"]>();
+  readonly #share: Storage["disk"] = new Map();
   readonly #programs = new WeakMap<Body, Program>();
   readonly #nodes: () => readonly SimNode[];
 
@@ -104,7 +108,9 @@ export class Machines {
     return {
       networkTest: () => isNetwork,
       inspect: async (path) => {
-        const isFilled = this.#disk(isNetwork(path) ? SHARE : nodeId).has(path);
+        const own = this.#nodes().find(({ id }) => id === nodeId)?.disk.paths;
+        // A file was copied to every node with the project.
+        const isFilled = extname(path) !== "" || (isNetwork(path) ? this.#share : own)?.has(path);
         const state = isFilled ? BindSourceState.FILLED : BindSourceState.EMPTY;
         return { state, isNetwork: isNetwork(path) };
       },
@@ -118,10 +124,18 @@ export class Machines {
     );
   }
 
+  /** Each with the id of its node, or the path of the file server. */
+  disks(): readonly (readonly [string, Storage["disk"]])[] {
+    const own = this.#nodes().flatMap(({ id, disk }) => [
+      [id, disk.paths] as const,
+      [id, disk.volumes] as const,
+    ]);
+    return [[SHARE, this.#share], ...own];
+  }
+
   /** The rows in each volume or directory with that name, by its node or file server. */
   copies(source: string): ReadonlyMap<string, ReadonlySet<number>> {
-    const volumes = this.#nodes().map(({ id, disk }) => [id, disk.volumes] as const);
-    const disks = [...this.#disks, ...volumes].filter(([, disk]) => disk.has(source));
+    const disks = this.disks().filter(([, disk]) => disk.has(source));
     return new Map(disks.map(([owner, disk]) => [owner, new Set(disk.get(source))]));
   }
 
@@ -133,23 +147,15 @@ export class Machines {
       .map(([, rows]) => new Set(rows));
   }
 
-  #disk(owner: string): Storage["disk"] {
-    const disk = this.#disks.get(owner) ?? new Map();
-    this.#disks.set(owner, disk);
-    return disk;
-  }
-
   #program(node: SimNode, body: Body): Program {
     const known = this.#programs.get(body);
     if (known) return known;
     const { task } = body;
-    const storages = taskMounts(task.spec).map((mount): Storage => {
-      const source = sourceIn(task, mount);
-      const isShared = source.startsWith(SHARE) || mount.volume?.driver?.options["type"] === "nfs";
-      const owner = isShared ? SHARE : node.id;
-      const isVolume = mount.type === MountType.VOLUME && !isShared;
-      const disk = isVolume ? node.disk.volumes : this.#disk(owner);
-      return { place: `${owner}:${source}`, source, target: mount.target, isShared, disk };
+    const storages = mountsOf(task).map((mount): Storage => {
+      const isShared = mount.kind === "shared";
+      const isVolume = mount.kind === "volume" || mount.kind === "kept";
+      const disk = isShared ? this.#share : node.disk[isVolume ? "volumes" : "paths"];
+      return { ...mount, place: `${isShared ? SHARE : node.id}:${mount.source}`, isShared, disk };
     });
     const service = serviceOf(task);
     const replica = `${service}.${task.slot}`;

@@ -1,6 +1,7 @@
 /** What Skep promises (test/README.md, "Shapes and operations"). The oracle sees machines and disks, and never the store. */
 import { demand } from "../sim/violation.ts";
 import {
+  isPaused,
   qualityOf,
   serves,
   type Machines,
@@ -137,7 +138,7 @@ export class Oracle {
   look(): void {
     const programs = this.#machines.programs();
     for (const [program, life] of this.#running)
-      if (life.servesSinceMs < Infinity) this.#write(program, life);
+      if (life.servesSinceMs < Infinity && !isPaused(program)) this.#write(program, life);
     for (const program of programs) {
       const { running, phase } = program.body;
       const life = this.#running.get(program);

@@ -1,7 +1,7 @@
 /** What Skep promises about a project's data while it is edited. Data is told by the target of its mount, and never by a name that Skep gives it. */
 import type { SimNode } from "./sim/node.ts";
 import { demand } from "../sim/violation.ts";
-import type { Machines, Program } from "./machines.ts";
+import { isPaused, type Machines, type Program } from "./machines.ts";
 import { UPLOADS } from "./project.ts";
 
 function nameOf({ body, service, release, node }: Program): string {
@@ -65,8 +65,8 @@ export class ProjectOracle {
     return Boolean(this.#rows.get(target)?.length);
   }
 
-  #write({ storages }: Program): void {
-    for (const { source, target, disk } of storages) {
+  #write(program: Program): void {
+    for (const { source, target, disk } of isPaused(program) ? [] : program.storages) {
       const row = ++this.#lastRow;
       disk.set(source, [...(disk.get(source) ?? []), row]);
       this.#rows.set(target, [...(this.#rows.get(target) ?? []), row]);

@@ -1,5 +1,6 @@
 /** The reference applications, as people write them. To add one, add an entry to {@link SHAPES}. */
 import type { OperationName } from "./operations.ts";
+import { SHARE } from "./sim/mounts.ts";
 
 /** What the oracle knows about a service. It is written by hand, so that it does not depend on how Skep reads the file. */
 export interface Role {
@@ -28,8 +29,6 @@ export interface Shape {
 export const STACK = "app";
 /** The project's folder, which was copied to every node with an empty `data` in it. */
 export const PROJECT = "/srv/app";
-/** Every node mounts the same file server here. */
-export const SHARE = "/mnt/nfs";
 
 /** Histories begin in the first minute of an hour. No later backup hides that one has failed and was not tried again. */
 export const BACKUP_MINUTES = [2, 4];

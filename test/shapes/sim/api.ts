@@ -1,15 +1,17 @@
 /** The routes of the HTTP API without a socket, whose I/O would leave virtual time. */
 import assert from "node:assert/strict";
+import { Duplex, PassThrough } from "node:stream";
 import { LOCAL } from "../../../api/access/person.ts";
 import { ApiRequest, type Shared } from "../../../api/api-request.ts";
 import { JsonObject } from "../../../api/json-object.ts";
 import type { ApiModules } from "../../../api/modules.ts";
 import { errorHeader, RequestError, toHttpError } from "../../../api/request-error.ts";
-import { JsonText, type Reply } from "../../../api/route.ts";
+import { JsonText, type Reply, type Takeover } from "../../../api/route.ts";
 import { findRoute } from "../../../api/router.ts";
 import type { Api, Call } from "../../../client/api.ts";
 import { refused } from "../../../client/transport/errors.ts";
 import { ERROR_HEADER } from "../../../contract/api/extensions.ts";
+import { linked } from "../../../lib/abort.ts";
 import { isSwarmError } from "../../../lib/errors.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { CLUSTER_ID } from "../../sim/cluster/world.ts";
@@ -31,20 +33,43 @@ function throwAsReceived(error: unknown): never {
   throw refused(status, JSON.stringify({ message }), errorHeader(error)[ERROR_HEADER]);
 }
 
-/** The API as a user of the manager's socket has it, without streams. */
-export function apiOf({ control, clock, leader }: SimManager, signal: AbortSignal): Api {
+/** The two ends of a connection. Closing one closes the other, once that has read what was sent. */
+function socketPair(): readonly [Duplex, Duplex] {
+  const [up, down] = [new PassThrough(), new PassThrough()];
+  const end = (from: PassThrough, to: PassThrough): Duplex => {
+    const socket = new Duplex({
+      read: () => {},
+      write: (chunk, _, done) => (to.write(chunk), done()),
+      destroy: (error, done) => (to.end(), done(error)),
+    });
+    from.on("data", (chunk) => socket.push(chunk)).on("end", () => socket.push(null));
+    return socket;
+  };
+  return [end(down, up), end(up, down)];
+}
+
+/** The API as a user of the manager's socket has it, without streams of events and logs. */
+export function apiOf({ control, clock, leader, lane }: SimManager, signal: AbortSignal): Api {
   const node = new FakeSwarmNode();
   const ids = { nodeId: MANAGER, clusterId: CLUSTER_ID };
   node.state = { ...INACTIVE, ...ids, state: "active", controlAvailable: true };
   const taskAccess = () => leader.serving?.taskAccess;
+  // The simulation has no root certificate that could be shown.
+  const getCluster: typeof control.getCluster = async (request, call) => {
+    const { cluster } = await control.getCluster(request, call);
+    return { cluster: cluster && { ...cluster, rootCa: null } };
+  };
   const modules = {
-    control: () => control,
+    control: () => ({ ...control, getCluster }),
     taskAccess,
     node,
     clock,
     log: silentLog,
   } as unknown as ApiModules;
-  const request = async ({ method, path, query = {}, body = {} }: Call): Promise<unknown> => {
+  const handle = async (
+    { method, path, query = {}, body = {} }: Call,
+    until: AbortSignal,
+  ): Promise<unknown> => {
     signal.throwIfAborted();
     const verb = `${method} ${path}`;
     const route = findRoute(method, path);
@@ -61,9 +86,23 @@ export function apiOf({ control, clock, leader }: SimManager, signal: AbortSigna
       verb,
       person: LOCAL,
     };
-    const asked = new ApiRequest(received, modules, {} as Shared, signal);
-    const reply = await route.handle(asked).catch(throwAsReceived);
-    return bodyOf(reply as Reply);
+    return route
+      .handle(new ApiRequest(received, modules, {} as Shared, until))
+      .catch(throwAsReceived);
   };
-  return { request } as Api;
+  const request = async (call: Call): Promise<unknown> =>
+    bodyOf((await handle(call, signal)) as Reply);
+  const upgrade = async (call: Call): Promise<Duplex> => {
+    const link = linked(signal);
+    const takeover = (await handle(call, link.signal)) as Takeover;
+    const [near, far] = socketPair();
+    far.once("close", () => link.abort());
+    takeover
+      .run(far, link.signal)
+      .catch((error: unknown) => link.signal.aborted || lane.guard(Promise.reject(error)))
+      .finally(() => far.destroy());
+    return near;
+  };
+  const endpoint = { kind: "unix", url: "unix:///simulated.sock" };
+  return { endpoint, request, upgrade } as Api;
 }

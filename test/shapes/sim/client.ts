@@ -6,6 +6,7 @@ import { swarmSpecJson } from "../../../api/translate/swarm-spec.ts";
 import type { Api } from "../../../client/api.ts";
 import { isUnused } from "../../../client/views/inventory.ts";
 import { stepText } from "../../../client/views/work-progress.ts";
+import { Examiner } from "../../../api/health/examiner.ts";
 import type { Facts } from "../../../api/health/facts.ts";
 import { volumes as volumeCheck } from "../../../api/health/volume-checks.ts";
 import type { Clock } from "../../../lib/clock.ts";
@@ -87,6 +88,11 @@ export class SimClient {
     const findings = volumeCheck(facts as unknown as Facts)?.findings ?? [];
     noteDecision(nowMs, JSON.stringify({ volumes, findings }));
     return findings;
+  }
+
+  /** All that the doctor finds. */
+  async health(): Promise<readonly Finding[]> {
+    return (await new Examiner(this.clock).examine(this.api, {}, this.signal)).Findings;
   }
 
   async #volumes(fields: Fields<ListVolumesWork>): Promise<readonly NodeVolume[]> {

@@ -1,5 +1,6 @@
 /** A manager and three workers in one thread and in virtual time. A run depends only on its seed and on what is done to it. */
 import { generateKeyPairSync } from "node:crypto";
+import { setImmediate } from "node:timers/promises";
 import { abortable, linked, onAbort } from "../../../lib/abort.ts";
 import { isSwarmError, messageOf, SwarmError } from "../../../lib/errors.ts";
 import { newId } from "../../../lib/ids.ts";
@@ -31,7 +32,7 @@ const HISTORY_MAX_US = 4 * 3_600e6;
 /** How a test watches the machines, and what it puts on them. */
 export type Machines = Pick<
   NodeWorld,
-  "onChange" | "onRequest" | "fateOf" | "hostPathsOf" | "commandHangs"
+  "onChange" | "onRequest" | "fateOf" | "hostPathsOf" | "commandHangs" | "onRead"
 > &
   Pick<ManagerWorld, "onPropose">;
 
@@ -61,6 +62,9 @@ export class SimCluster {
   readonly #random: SeededRandom;
   readonly #scheduler = new Scheduler();
   readonly #shared: NodeWorld & ManagerWorld;
+  readonly #holds = new Set<() => boolean>();
+  #skippedMs = 0;
+  #joined = 0;
   #manager: SimManager;
   /** Aborts when the manager's process ends. */
   #connection = new AbortController();
@@ -89,7 +93,7 @@ export class SimCluster {
     );
   }
 
-  /** The time on the machines' clocks. */
+  /** The time on the machines' clocks, without what {@link skip} has added. */
   get nowMs(): number {
     return this.#shared.epochMs + this.#scheduler.now / 1000;
   }
@@ -112,6 +116,7 @@ export class SimCluster {
       .finally(() => (isOver = true));
     try {
       for (await drained(); !isOver && !this.#failure; await drained()) {
+        for (const isHeld of this.#holds) while (isHeld()) await setImmediate();
         this.#scheduler.next()?.run();
         demand(this.#scheduler.now < HISTORY_MAX_US, "hangs", () => "the history does not end");
       }
@@ -119,6 +124,24 @@ export class SimCluster {
       Error.stackTraceLimit = stackTraceLimit;
     }
     if (this.#failure) throw this.#failure.error;
+  }
+
+  /** No virtual time passes while `isHeld`, until the returned function is called. */
+  holdTime(isHeld: () => boolean): () => void {
+    let isReleased = false;
+    const hold = (): boolean => !isReleased && isHeld();
+    this.#holds.add(hold);
+    return () => {
+      isReleased = true;
+      this.#holds.delete(hold);
+    };
+  }
+
+  /** Sets the wall clocks of all machines forward, because simulating a day would take minutes. */
+  skip(ms: number): void {
+    this.#skippedMs += ms;
+    this.#manager.machineClock.advanceWall(ms);
+    for (const { worker } of this.nodes) worker.clock.advanceWall(ms);
   }
 
   /** Ends {@link drive} with `error`. */
@@ -218,13 +241,29 @@ export class SimCluster {
     await this.sleep(10);
   }
 
+  /** Adds a machine with the same name and an empty disk. */
   async replace(nodeId: string): Promise<ClusterNode> {
-    const { hostname } = this.node(nodeId);
-    const id = `${hostname}-${this.nodes.length}`;
+    const name = await this.#admit(this.node(nodeId), this.nodes.length);
+    this.nodes.push(this.#newNode(name));
+    return name;
+  }
+
+  /** The machine gives up its membership and its containers, and joins as a new node with the same disk. */
+  async joinAgain(old: SimNode): Promise<SimNode> {
+    const name = await this.#admit(old, `again-${++this.#joined}`);
+    const { worker, disk } = old;
+    worker.crash(true);
+    for (const taskId of worker.programs.bodies.keys()) worker.programs.forget(taskId);
+    const node = this.#newNode(name, disk);
+    this.nodes[this.nodes.indexOf(old)] = node;
+    return node;
+  }
+
+  async #admit({ hostname }: ClusterNode, suffix: number | string): Promise<ClusterNode> {
+    const id = `${hostname}-${suffix}`;
     const like = this.#shared.bootstrap.find(({ object }) => object.id === `${hostname}-0`)
       ?.object as Node;
     await this.#manager.store.update((tx) => tx.create("node", { ...like, id }));
-    this.nodes.push(this.#newNode({ id, hostname }));
     return { id, hostname };
   }
 
@@ -261,11 +300,14 @@ export class SimCluster {
   }
 
   #newManager(): SimManager {
-    return new SimManager(this.#random.split(`manager ${this.#shared.raft.term}`), this.#shared);
+    const manager = new SimManager(this.#random.split(`manager ${this.raft.term}`), this.#shared);
+    manager.machineClock.advanceWall(this.#skippedMs);
+    return manager;
   }
 
-  #newNode(name: ClusterNode): SimNode {
-    const node = new SimNode(name, this.#random.split(name.id), this.#shared);
+  #newNode(name: ClusterNode, disk?: SimNode["disk"]): SimNode {
+    const node = new SimNode(name, this.#random.split(name.id), this.#shared, disk);
+    node.worker.clock.advanceWall(this.#skippedMs);
     node.worker.start();
     return node;
   }

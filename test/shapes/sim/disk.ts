@@ -20,6 +20,9 @@ import { rowsIn, rowText, type Disk } from "../observed.ts";
 
 const RUNTIME = "docker";
 
+/** An archive has this row if its volume has changed while it was read, so that its files are from different moments. */
+export const TORN_ROW = 0;
+
 /** What a request runs in. */
 export interface Work {
   readonly input: AsyncIterable<Uint8Array>;
@@ -28,6 +31,8 @@ export interface Work {
   readonly pause: () => Promise<void>;
   readonly nowMs: () => number;
   readonly isMounted: (name: string) => boolean;
+  readonly onRead: () => void;
+  readonly verifyFreeze: (id: string) => void;
 }
 
 async function collected(input: AsyncIterable<Uint8Array>): Promise<Buffer> {
@@ -46,6 +51,10 @@ function inventory(volumes: readonly NodeVolume[]): AccessOutput {
 export class SimDisk implements Disk {
   readonly volumes = new Map<string, readonly number[]>();
   readonly backups = new Map<string, readonly number[]>();
+  /** The rows outside named volumes: in directories, in files, and in volumes that end with their containers. */
+  readonly paths = new Map<string, readonly number[]>();
+  /** What each volume had whenever it was read for a backup. */
+  readonly exported: (readonly number[])[] = [];
   readonly #files = new Map<string, { readonly backup: StoredBackup; readonly content: Buffer }>();
   /** The generations beside each volume. */
   readonly notes = new Map<string, NodeVolume["generations"]>();
@@ -127,7 +136,8 @@ export class SimDisk implements Disk {
     else if (step === Step.COMMIT) yield await this.#commit(name, request, work);
     else if (step === Step.FINGERPRINT) yield { kind: "stdout", stdout: Buffer.from(old.join()) };
     else if (step === Step.SEND || step === Step.EXPORT) {
-      const rows = this.#rowsOf(name).map(rowText).join("");
+      const read = step === Step.SEND ? this.#rowsOf(name) : this.#export(name, request, work);
+      const rows = read.map(rowText).join("");
       yield { kind: "stdout", stdout: tarOf(rows === "" ? {} : { rows }) };
     } else {
       const rows = rowsIn(await collected(work.input));
@@ -135,6 +145,15 @@ export class SimDisk implements Disk {
       if (step !== Step.COMPARE) this.volumes.set(incoming, rows);
       else if (had.join() !== rows.join()) throw new SwarmError("aborted", "the copy differs");
     }
+  }
+
+  #export(name: string, { freezeId }: VolumeWork, work: Work): readonly number[] {
+    const rows = this.#rowsOf(name);
+    work.onRead();
+    if (freezeId !== "") work.verifyFreeze(freezeId);
+    if (this.#rowsOf(name) !== rows) return [...rows, TORN_ROW];
+    this.exported.push(rows);
+    return rows;
   }
 
   async #commit(

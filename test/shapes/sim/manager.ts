@@ -74,6 +74,7 @@ export class SimManager implements Process, Server {
   readonly name = MANAGER;
   readonly scheduler: Scheduler;
   readonly lane: Lane;
+  readonly machineClock: SimClock;
   readonly clock: Clock;
   readonly store: Store;
   readonly control: ControlApi;
@@ -91,7 +92,8 @@ export class SimManager implements Process, Server {
     this.lane = new Lane(this, "");
     this.#world = world;
     this.#random = random.split("raft");
-    const clock = new SimClock(world.scheduler, 0, world.epochMs).on(this.lane);
+    this.machineClock = new SimClock(world.scheduler, 0, world.epochMs);
+    const clock = this.machineClock.on(this.lane);
     const store = new Store({ clock, random });
     this.clock = clock;
     this.store = store;

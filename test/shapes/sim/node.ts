@@ -2,16 +2,13 @@
 import { abortable, linked } from "../../../lib/abort.ts";
 import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import type { SeededRandom } from "../../../lib/random.ts";
-import { isLocalMount } from "../../../model/data/task-storage.ts";
 import { replicaKey, replicaOfTask } from "../../../model/data/volume-copies.ts";
-import { taskMounts } from "../../../model/workload.ts";
 import type { Call } from "../../../proto/call.ts";
 import { make } from "../../../proto/codec.ts";
 import type {
   AccessNotice,
   AccessOutput,
   AccessRequest,
-  Mount,
   ReachBrokerApi,
   ServeAccessRequest,
   Task,
@@ -21,11 +18,14 @@ import { Feed } from "../../../manager/node-work/node-calls.ts";
 import { mustBeCurrent } from "../../../worker/data/generation.ts";
 import type { Digests } from "../../../worker/data/volume-list.ts";
 import type { HostPaths } from "../../../worker/data/host-paths.ts";
+import type { TaskFacts } from "../../../worker/runtime/runtime.ts";
 import { SimWorker, type WorkerWorld } from "../../sim/cluster/worker.ts";
-import { resourcesOf } from "../../sim/cluster/machine.ts";
+import { resourcesOf, type Body } from "../../sim/cluster/machine.ts";
 import { Violation } from "../../sim/violation.ts";
 import type { ClusterNode } from "../observed.ts";
 import { SimDisk, type Work } from "./disk.ts";
+import { SimFreezes } from "./freezes.ts";
+import { mountsOf, volumesOf } from "./mounts.ts";
 
 /** The longest pause within a request, µs. */
 const PAUSE_MAX_US = 20_000;
@@ -41,30 +41,27 @@ export interface NodeWorld extends WorkerWorld {
   readonly hostPathsOf?: (nodeId: string) => HostPaths;
   /** Whether a backup's command that begins now never ends. @default false */
   readonly commandHangs?: () => boolean;
-}
-
-/** The name or path that a task's mount stands for. */
-export function sourceIn(task: Task, { source }: Mount): string {
-  return source.replace("{{.Task.Slot}}", String(task.slot));
-}
-
-/** The names of the local volumes that a task mounts. */
-export function volumesOf(task: Task): readonly string[] {
-  return taskMounts(task.spec)
-    .filter(isLocalMount)
-    .map((mount) => sourceIn(task, mount));
+  /** Called halfway through reading a volume for a backup. @default nothing is written meanwhile */
+  readonly onRead?: () => void;
 }
 
 export class SimNode implements ClusterNode {
   readonly id: string;
   readonly hostname: string;
-  readonly disk = new SimDisk();
+  readonly disk: SimDisk;
+  readonly freezes = new SimFreezes();
   readonly worker: SimWorker;
   readonly #world: NodeWorld;
   readonly #random: SeededRandom;
   #look: { readonly atUs: number; readonly digests: Digests; readonly lane: unknown } | undefined;
 
-  constructor({ id, hostname }: ClusterNode, random: SeededRandom, world: NodeWorld) {
+  constructor(
+    { id, hostname }: ClusterNode,
+    random: SeededRandom,
+    world: NodeWorld,
+    disk = new SimDisk(),
+  ) {
+    this.disk = disk;
     this.id = id;
     this.hostname = hostname;
     this.#world = world;
@@ -82,16 +79,33 @@ export class SimNode implements ClusterNode {
       },
     };
     const onPrepare = (task: Task): void => {
-      for (const name of volumesOf(task))
+      for (const name of volumesOf(task, ["volume"]))
         mustBeCurrent(task, name, this.disk.notes.get(name) ?? {});
       for (const name of volumesOf(task)) this.disk.create(name);
     };
     const onStart = (task: Task): void => {
       const version = this.worker.disk.versionOf(task.id);
-      for (const name of task.slot === 0 ? [] : volumesOf(task))
+      for (const name of task.slot === 0 ? [] : volumesOf(task, ["volume"]))
         this.disk.note(name, replicaKey(replicaOfTask(task)), version);
     };
-    this.worker = new SimWorker(options, random, { ...world, onPrepare, onStart });
+    const onForget = (task: Task): void => {
+      for (const source of volumesOf(task, ["scratch"])) this.disk.paths.delete(source);
+    };
+    const factsOf = (body: Body): Partial<TaskFacts> => this.#factsOf(body);
+    this.worker = new SimWorker(options, random, {
+      ...world,
+      onPrepare,
+      onStart,
+      onForget,
+      factsOf,
+    });
+  }
+
+  #factsOf({ task }: Body): Partial<TaskFacts> {
+    const changedFiles = mountsOf(task)
+      .filter(({ kind, source }) => kind === "file" && this.disk.paths.has(source))
+      .map(({ target }) => target);
+    return { imageVolumes: volumesOf(task, ["kept"]), changedFiles };
   }
 
   /** What its next heartbeat says about its volumes. An agent looks at them when it starts. */
@@ -125,6 +139,8 @@ export class SimNode implements ClusterNode {
       },
       nowMs: () => this.worker.clock.on(lane).now(),
       isMounted: (name) => this.#isMounted(name),
+      onRead: () => this.#world.onRead?.(),
+      verifyFreeze: (freezeId) => this.freezes.verify(freezeId),
     });
     const { onViolation } = this.#world;
     async function* replies(): AsyncIterable<ServeAccessRequest> {
@@ -159,6 +175,8 @@ export class SimNode implements ClusterNode {
   async *#outputs(ask: AccessRequest, work: Work): AsyncIterable<AccessOutput> {
     // Simulated nodes have no sockets, so data goes through the leader.
     if (ask.kind === "direct") return yield { kind: "notConnected", notConnected: "no network" };
+    if (ask.kind === "nodeWork" && ask.nodeWork.kind === "freeze")
+      return yield* this.freezes.hold(ask.nodeWork.freeze, this.worker, work);
     if (ask.kind === "nodeWork") return yield* this.disk.answer(ask.nodeWork, work);
     await work.pause();
     const task = this.worker.programs.running().find(({ id }) => id === ask.taskIds[0]);

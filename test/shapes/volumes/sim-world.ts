@@ -6,14 +6,18 @@ import type { ClusterNode, Disk, Outcome, Watcher } from "../observed.ts";
 import type { Request, ServiceName, Setup, World, Write } from "./world.ts";
 import type { Search } from "../search.ts";
 import { SimCluster } from "../sim/cluster.ts";
-import { volumesOf, type SimNode } from "../sim/node.ts";
+import { volumesOf } from "../sim/mounts.ts";
+import type { SimNode } from "../sim/node.ts";
 import { runRequest } from "./sim-requests.ts";
 
 /** Enough to replace a task, which may take 9 s to stop; after a node's loss, also for its grace period to end. */
 const SETTLE_MS = { usual: 15_000, afterLoss: 30_000 };
 
-function writeOn({ id, worker, disk }: SimNode, nextRow: () => number): readonly Write[] {
-  return worker.programs.running().map((task) => {
+function writeOn({ id, worker, disk, freezes }: SimNode, nextRow: () => number): readonly Write[] {
+  const writers = [...worker.programs.bodies.values()].filter(
+    (body) => body.running && !freezes.isPaused(body),
+  );
+  return writers.map(({ task }) => {
     const row = nextRow();
     const [volume = ""] = volumesOf(task);
     const seen = [...(disk.volumes.get(volume) ?? []), row];

@@ -46,6 +46,10 @@ export interface MachineWorld {
   readonly onPrepare?: (task: Task) => void;
   /** Called before a task's program starts. */
   readonly onStart?: (task: Task) => void;
+  /** Called when a machine removes the container of a task. */
+  readonly onForget?: (task: Task) => void;
+  /** What a machine reports about the storage of a task that has started. */
+  readonly factsOf?: (body: Body) => Partial<TaskFacts>;
   /** @default that of fate.ts */
   readonly fateOf?: typeof fateOf;
 }
@@ -154,7 +158,13 @@ export class Programs {
 
   /** Removes everything of the task. */
   forget(taskId: string): void {
+    const body = this.bodies.get(taskId);
+    if (body) this.#world.onForget?.(body.task);
     this.bodies.delete(taskId);
+  }
+
+  factsOf(body: Body): Partial<TaskFacts> | undefined {
+    return this.#world.factsOf?.(body);
   }
 }
 
@@ -299,6 +309,7 @@ class SimController implements TaskController {
       exitCode,
       ports: [],
       notReady: body.notReady,
+      ...this.#programs.factsOf(body),
     });
   }
 

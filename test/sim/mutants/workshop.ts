@@ -26,8 +26,8 @@ const COPIED = [
   "test/shapes",
   "test/sim",
 ];
-const CODE = ["lib", "contract", "programs", "proto", "ca", "worker", "api", "node"];
-const SHARED = [...CODE, "node_modules", "package.json", "tsconfig.json"];
+const CODE = ["lib", "contract", "programs", "proto", "ca", "worker", "api", "node", "cli"];
+const SHARED = [...CODE, "test/cli", "node_modules", "package.json", "tsconfig.json"];
 
 /** A copy of the repository with a mutant in it. */
 export interface Workshop {

@@ -77,7 +77,7 @@ export class SimClock {
   #rate = 1;
   #localMs: number;
   #sinceUs = 0;
-  readonly #wallOffsetMs: number;
+  #wallOffsetMs: number;
 
   /** @param wallMs initial time of the wall clock; random when it is 0 */
   constructor(scheduler: Scheduler, offsetMs: number, wallMs = 0) {
@@ -96,6 +96,11 @@ export class SimClock {
     this.#localMs = this.now;
     this.#sinceUs = this.#scheduler.now;
     this.#rate = rate;
+  }
+
+  /** Sets the wall clock forward. Timers are not affected. */
+  advanceWall(ms: number): void {
+    this.#wallOffsetMs += ms;
   }
 
   /** The clock as a thread of the machine uses it. */
