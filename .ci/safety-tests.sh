@@ -5,7 +5,7 @@ SAFETY_TESTS=(
   test/golden/whole-node.long.test.ts
   test/golden/released-project.long.test.ts
   test/shapes/volumes.long.test.ts
-  test/system/volume-story.long.test.ts
+  test/system/{volume-story,kept-sets}.long.test.ts
   test/system/offsite.long.test.ts
   test/manager/node-storage/backups/offsite-trees.long.test.ts
   test/programs/restic.long.test.ts

@@ -234,8 +234,8 @@ export interface SwarmNode {
    * background and shows in {@link localState}.
    */
   join(request: JoinRequest, signal: AbortSignal): Promise<void>;
-  /** Stops the node's tasks, leaves the cluster and wipes the node's state. `force` allows this on a manager. */
-  leave(force: boolean, signal: AbortSignal): Promise<void>;
+  /** Stops the node's tasks, leaves the cluster and wipes the node's state. `force` allows this on a manager. Returns warnings. */
+  leave(force: boolean, signal: AbortSignal): Promise<readonly string[]>;
   /** Unlocks a locked manager with its 32-byte key; `unauthenticated` when the key is wrong. */
   unlock(key: Uint8Array, signal: AbortSignal): Promise<void>;
   /**

@@ -146,6 +146,7 @@ const TABLE: Readonly<Record<string, Permission>> = {
   "/skep.v1.ReachBroker/ObtainImage": "node",
   "/skep.v1.ReachBroker/NeededVolumes": "node",
   "/skep.v1.ReachBroker/UnneededImages": "node",
+  "/skep.v1.ReachBroker/ReleaseBackups": "node",
 
   "/skep.v1.RaftTransport/Exchange": "manager",
   "/skep.v1.RaftTransport/InstallSnapshot": "manager",

@@ -1,5 +1,6 @@
 import { linked, onAbort } from "../lib/abort.ts";
 import { SwarmError } from "../lib/errors.ts";
+import { Limit } from "../lib/limit.ts";
 import type { Call, Caller } from "../proto/call.ts";
 import { make } from "../proto/codec.ts";
 import type {
@@ -24,6 +25,7 @@ import { listBackups, removeBackup, sendBackup } from "./node-storage/backups/ca
 import type { LeaderParts } from "./node-storage/backups/back-up-service.ts";
 import { RECOVERY_MINUTES_MAX, type Operations } from "./node-storage/backups/operations.ts";
 import { type OperationWork, performWork } from "./node-storage/backups/requests.ts";
+import { releaseBackups } from "./node-storage/backups/release.ts";
 import { ImageCopies } from "./images/images.ts";
 import { recordedVolumes, shownVolumes } from "./node-storage/inventory.ts";
 import { ImageKeeper } from "./images/keep-images.ts";
@@ -90,6 +92,7 @@ export class DataWork {
   readonly #images: ImageCopies;
   readonly #restorer: ImageRestorer;
   readonly #sizes: VolumeSizes;
+  readonly #releases = new Limit(1);
   readonly #life: AbortSignal;
 
   /** @param life aborts when the leadership ends */
@@ -143,6 +146,11 @@ export class DataWork {
     { caller, signal }: Call,
   ): Promise<NeededVolumesResponse> {
     return { volumes: await neededVolumes(this.#modules, caller.nodeId, name, signal) };
+  }
+
+  /** See {@link releaseBackups}. */
+  releaseBackups(nodeId: string, signal: AbortSignal): Promise<void> {
+    return this.#releases.run(() => releaseBackups(nodeId, this.#modules, signal), signal);
   }
 
   unneededImages({ images }: UnneededImagesRequest): UnneededImagesResponse {

@@ -99,6 +99,7 @@ interface Serving {
   readonly logs: LogBroker;
   readonly taskAccess: AccessBroker;
   readonly schedulers: ExternalSchedulers;
+  readonly work: DataWork;
 }
 
 /**
@@ -238,7 +239,7 @@ export class Leader implements StandbyApi {
     const work = new DataWork({ ...data, checks: runChecks(modules) }, operations, signal);
     const taskAccess: AccessBroker = new AccessBroker({}, { ...modules, work });
     const schedulers = new ExternalSchedulers(modules);
-    this.#serving = { dispatcher, autoscaler, logs, taskAccess, schedulers };
+    this.#serving = { dispatcher, autoscaler, logs, taskAccess, schedulers, work };
     const isSite = (name: string): boolean => store.view.service.by("site", name).size > 0;
     const callName = nameCaller(modules.web, modules.clock, isSite);
     const loops: Record<string, LeaderLoop> = {

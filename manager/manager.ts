@@ -182,6 +182,8 @@ export class Manager {
         usage: this.#leader.usage,
         openAuthority,
         evict: (nodeIds, call) => this.#leader.serving?.dispatcher.evict(nodeIds, call),
+        releaseBackups: (nodeId, signal) =>
+          this.#leader.serving?.work.releaseBackups(nodeId, signal),
       }),
     );
     this.control = this.#forwarding(local);

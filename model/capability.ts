@@ -49,6 +49,11 @@ export function isSupported(description: Capabilities): boolean {
   return capabilityVersionOf(description) >= BASELINE_CAPABILITY_VERSION;
 }
 
+/** Whether the node records that a backup is encrypted with the swarm's key. */
+export function keepsSealedSets(description: Capabilities): boolean {
+  return capabilityVersionOf(description) >= 2;
+}
+
 /** Undefined for a node without an engine, or one that has not described itself. */
 export function builderOf({ description }: Node): Builder | undefined {
   return BUILDERS.find((builder) => description?.features.includes(builder));

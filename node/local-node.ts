@@ -46,6 +46,7 @@ import { isLocked, Membership } from "./membership.ts";
 import { lostAddresses } from "./own-addresses.ts";
 import { mayStepDown, planRecovery } from "./recovery-plan.ts";
 import type { SavedMembership } from "./state-dir.ts";
+import { leaveBackups } from "./leave-backups.ts";
 import { DOCKER_TEXTS } from "../model/docker-texts.ts";
 
 /**
@@ -312,7 +313,7 @@ export class LocalNode implements SwarmNode {
     }
   }
 
-  async leave(force: boolean, asker: AbortSignal): Promise<void> {
+  async leave(force: boolean, asker: AbortSignal): Promise<readonly string[]> {
     if (this.#asking) {
       this.#asking.abort(new SwarmError("aborted", 'the join was ended by "swarm leave"'));
       await abortable(this.#membership.settled(), asker);
@@ -320,7 +321,11 @@ export class LocalNode implements SwarmNode {
     await abortable(Promise.all([this.#resuming, this.#membership.evicting]), asker);
     const member = this.member;
     return this.#membership.begin(asker, async (signal) => {
-      const { state, log } = this.#modules;
+      const { state, log, options } = this.#modules;
+      const own = { stateDir: state.path, chosenDir: options.backups?.dir };
+      // A forced leave waits for nothing, not even for a backup disk.
+      const warnings =
+        member && !force ? await leaveBackups(member, own, this.#modules, signal) : [];
       try {
         await state.markLeaving();
       } catch (error) {
@@ -331,6 +336,7 @@ export class LocalNode implements SwarmNode {
       this.#membership.dropMember();
       // A membership that was never resumed, for example a locked one, may have left tasks as well.
       await this.#membership.forget(member ? undefined : await state.load(), signal);
+      return warnings;
     });
   }
 

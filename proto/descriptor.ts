@@ -6563,6 +6563,10 @@ export const descriptor = JSON.parse(`{
         "backupRuleChangedAtMs": {
          "type": "int64",
          "id": 1101
+        },
+        "backupKey": {
+         "type": "string",
+         "id": 1290
         }
        }
       },
@@ -10224,6 +10228,10 @@ export const descriptor = JSON.parse(`{
         "stack": {
          "type": "string",
          "id": 1270
+        },
+        "isSealed": {
+         "type": "bool",
+         "id": 1290
         }
        }
       },
@@ -11098,6 +11106,12 @@ export const descriptor = JSON.parse(`{
          "id": 1
         }
        }
+      },
+      "ReleaseBackupsRequest": {
+       "fields": {}
+      },
+      "ReleaseBackupsResponse": {
+       "fields": {}
       },
       "NeededVolumesRequest": {
        "fields": {
@@ -13849,6 +13863,10 @@ export const descriptor = JSON.parse(`{
         "UnneededImages": {
          "requestType": "UnneededImagesRequest",
          "responseType": "UnneededImagesResponse"
+        },
+        "ReleaseBackups": {
+         "requestType": "ReleaseBackupsRequest",
+         "responseType": "ReleaseBackupsResponse"
         }
        }
       }

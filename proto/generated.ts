@@ -3177,6 +3177,8 @@ export interface Cluster {
   readonly backupScheduleSetAtMs: number;
   /** When spec.volume_backup last changed so that sets may expire sooner. Written with the spec. */
   readonly backupRuleChangedAtMs: number;
+  /** The passphrase of sets on nodes that must not read them. Empty until the first such set. */
+  readonly backupKey: string;
 }
 
 export interface Secret {
@@ -4527,6 +4529,8 @@ export interface StoredBackup {
   readonly isTreeCopy: boolean;
   /** The stack that has or had its service. Added by the leader to listings. */
   readonly stack: string;
+  /** Whether this node has the archive encrypted with `Cluster.backup_key`. Other nodes may have the same ID in plain text. */
+  readonly isSealed: boolean;
 }
 
 /** One request about the backups that a node keeps. */
@@ -4852,6 +4856,10 @@ export interface ObtainImageResponse {
   /** The image that the node has now; empty if no node could provide it. */
   readonly id: string;
 }
+
+export interface ReleaseBackupsRequest {}
+
+export interface ReleaseBackupsResponse {}
 
 export interface NeededVolumesRequest {
   /** Empty = all volumes of the caller's engine. */
@@ -6563,6 +6571,8 @@ export interface Messages {
   WorkProgress: WorkProgress;
   ObtainImageRequest: ObtainImageRequest;
   ObtainImageResponse: ObtainImageResponse;
+  ReleaseBackupsRequest: ReleaseBackupsRequest;
+  ReleaseBackupsResponse: ReleaseBackupsResponse;
   NeededVolumesRequest: NeededVolumesRequest;
   NeededVolume: NeededVolume;
   UnneededImagesRequest: UnneededImagesRequest;
@@ -7120,6 +7130,8 @@ export interface ReachBrokerApi {
   neededVolumes(request: NeededVolumesRequest, call: Call): Promise<NeededVolumesResponse>;
   /** Before the caller removes images that are in no registry. */
   unneededImages(request: UnneededImagesRequest, call: Call): Promise<UnneededImagesResponse>;
+  /** Before the caller leaves the swarm: deletes its sets of other nodes' volumes that the swarm has elsewhere. */
+  releaseBackups(request: ReleaseBackupsRequest, call: Call): Promise<ReleaseBackupsResponse>;
 }
 
 export const ReachBrokerService: RpcService<ReachBrokerApi> = {
@@ -7129,6 +7141,7 @@ export const ReachBrokerService: RpcService<ReachBrokerApi> = {
     obtainImage: method("skep.v1.ReachBroker/ObtainImage", "ObtainImageRequest", "ObtainImageResponse", false, true),
     neededVolumes: method("skep.v1.ReachBroker/NeededVolumes", "NeededVolumesRequest", "NeededVolumesResponse", false, false),
     unneededImages: method("skep.v1.ReachBroker/UnneededImages", "UnneededImagesRequest", "UnneededImagesResponse", false, false),
+    releaseBackups: method("skep.v1.ReachBroker/ReleaseBackups", "ReleaseBackupsRequest", "ReleaseBackupsResponse", false, false),
   },
 };
 

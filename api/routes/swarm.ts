@@ -162,8 +162,8 @@ async function leave(request: ApiRequest): Promise<ReplyTo<"POST /swarm/leave">>
   if (state === "inactive") throw new RequestError(503, "This node is not part of a swarm");
   if (!force && state === "locked") throw new RequestError(503, DOCKER_TEXTS.leavingLocked);
   if (!force && controlAvailable) throw new RequestError(503, await leaveWarning(request));
-  await node.leave(force, request.call.signal).catch(throwNodeError);
-  return empty();
+  const Warnings = await node.leave(force, request.call.signal).catch(throwNodeError);
+  return Warnings.length > 0 ? json({ Warnings }) : empty();
 }
 
 async function inspect(request: ApiRequest): Promise<ReplyTo<"GET /swarm">> {

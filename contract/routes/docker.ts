@@ -44,7 +44,11 @@ export const DOCKER_ROUTES = {
   "GET /swarm": route<One<Docker.Cluster>>(ADMIN),
   "POST /swarm/init": route<{ body: object; response: string }>(ADMIN, "untimed"),
   "POST /swarm/join": route<{ body: object }>(ADMIN),
-  "POST /swarm/leave": route<Forced>(ADMIN, "untimed", "ignores-body"),
+  "POST /swarm/leave": route<Forced & { response: Warned | void }>(
+    ADMIN,
+    "untimed",
+    "ignores-body",
+  ),
   "POST /swarm/update": route<Update<Docker.SwarmSpec, Partial<Record<Rotation, Flag>>>>(ADMIN),
   "POST /swarm/unlock": route<{ body: { UnlockKey: string } }>(ADMIN),
   "GET /swarm/unlockkey": route<One<{ UnlockKey: string }>>(ADMIN),

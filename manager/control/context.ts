@@ -68,6 +68,8 @@ export interface ControlModules extends Pick<BaseModules, "clock" | "random"> {
     nodeIds: readonly string[],
     call: Call,
   ) => Promise<readonly string[]> | undefined;
+  /** The leader's `DataWork.releaseBackups`; undefined on other managers. @default this manager is not leader */
+  readonly releaseBackups?: (nodeId: string, signal: AbortSignal) => Promise<void> | undefined;
 }
 
 /** A method of the control API, as a function of the modules. */

@@ -1,4 +1,5 @@
-import { failedPrecondition } from "../../lib/errors.ts";
+import { deadline } from "../../lib/deadline.ts";
+import { failedPrecondition, isSwarmError } from "../../lib/errors.ts";
 import type { Call } from "../../proto/call.ts";
 import { codec, make } from "../../proto/codec.ts";
 import { NodeState, TaskState, type Node, type Task } from "../../proto/generated.ts";
@@ -6,10 +7,12 @@ import { retireNode } from "../store/retire-node.ts";
 import type { Transaction } from "../store/transaction.ts";
 import type { ControlModules } from "./context.ts";
 import { memberOf } from "./manager-status.ts";
-import { stateOf } from "../../model/task-state.ts";
+import { isDrained, stateOf } from "../../model/task-state.ts";
 
 /** Bytes of tasks updated in one transaction; well below the store's limit. */
 const ORPHANS_BYTES_MAX = 2 << 20;
+/** Well below the time that clients wait for the removal. */
+const RELEASE_WAIT_MS = 10_000;
 
 function orphaned(task: Task, nowMs: number): Task {
   const status = make("TaskStatus", {
@@ -55,6 +58,18 @@ function checkRemovable(
 }
 
 /**
+ * A running node that was drained first, as by `swarm node retire`, leaves cleanly, but can ask for nothing once it is removed.
+ * Any other removal may be urgent, and does not wait. If this fails, `swarm leave` on the node names the sets that it still has.
+ */
+async function releaseBackupsOf(node: Node, modules: ControlModules, call: Call): Promise<void> {
+  if (node.status?.state !== NodeState.READY || !isDrained(node)) return;
+  using limit = deadline(modules.clock, RELEASE_WAIT_MS, call.signal);
+  await modules.releaseBackups?.(node.id, limit.signal)?.catch((error: unknown) => {
+    if (call.signal.aborted || !isSwarmError(error)) throw error;
+  });
+}
+
+/**
  * Removes a node: its certificate is refused from then on, and its tasks become ORPHANED. A node with few tasks is
  * removed in one transaction. Otherwise the tasks are updated in several, and the last one removes the node, so
  * that an interrupted removal can simply be repeated.
@@ -66,6 +81,9 @@ export async function removeNode(
   call: Call,
 ): Promise<void> {
   const { store, clock } = modules;
+  const asked = store.view.node.resolve(request.ref);
+  checkRemovable(modules, asked, request);
+  await releaseBackupsOf(asked, modules, call);
   for (let done = false; !done;) {
     done = await store.update((tx) => {
       const node = tx.view.node.resolve(request.ref);

@@ -81,5 +81,6 @@ export function redactCluster(cluster: Cluster): Cluster {
     accessPort: cluster.accessPort && { ...cluster.accessPort, key: "" },
     networkBootstrapKeys: [],
     unlockKey: NO_BYTES,
+    backupKey: "",
   };
 }

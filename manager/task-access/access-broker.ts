@@ -14,6 +14,8 @@ import type {
   AccessRequest,
   NeededVolumesRequest,
   NeededVolumesResponse,
+  ReleaseBackupsRequest,
+  ReleaseBackupsResponse,
   UnneededImagesRequest,
   UnneededImagesResponse,
   ObtainImageRequest,
@@ -55,6 +57,7 @@ export interface LeaderWork {
   obtainImage(request: ObtainImageRequest, call: Call): Promise<string>;
   neededVolumes(request: NeededVolumesRequest, call: Call): Promise<NeededVolumesResponse>;
   unneededImages(request: UnneededImagesRequest): UnneededImagesResponse;
+  releaseBackups(nodeId: string, signal: AbortSignal): Promise<void>;
 }
 
 /**
@@ -147,6 +150,12 @@ export class AccessBroker implements ReachApi, ReachBrokerApi {
   async unneededImages(request: UnneededImagesRequest): Promise<UnneededImagesResponse> {
     if (this.#stopped) throw this.#stopped;
     return this.#modules.work?.unneededImages(request) ?? { ids: [] };
+  }
+
+  async releaseBackups(_: ReleaseBackupsRequest, call: Call): Promise<ReleaseBackupsResponse> {
+    if (this.#stopped) throw this.#stopped;
+    await this.#modules.work?.releaseBackups(call.caller.nodeId, call.signal);
+    return {};
   }
 
   /** Sends a node the requests for its tasks. A new stream of the same node replaces the old one. */

@@ -254,6 +254,10 @@ export class FakeDispatcher implements DispatcherApi, LogBrokerApi, ReachBrokerA
     return { ids: [] };
   }
 
+  async releaseBackups() {
+    return {};
+  }
+
   async neededVolumes() {
     return { volumes: [] };
   }
@@ -303,6 +307,7 @@ function refusing(error: SwarmError): object {
     serveReach: stream,
     obtainImage: stream,
     neededVolumes: reject,
+    releaseBackups: reject,
     unneededImages: reject,
     follow: stream,
     settle: reject,

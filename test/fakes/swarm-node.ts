@@ -152,10 +152,11 @@ export class FakeSwarmNode implements SwarmNode {
     this.state = { ...INACTIVE, state: "active", nodeId: "w".repeat(25), nodeAddr: "10.0.0.8" };
   }
 
-  async leave(force: boolean): Promise<void> {
+  async leave(force: boolean): Promise<readonly string[]> {
     this.#fail();
     this.leaves.push(force);
     this.state = INACTIVE;
+    return [];
   }
 
   async unlock(key: Uint8Array): Promise<void> {

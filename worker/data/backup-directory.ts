@@ -22,6 +22,7 @@ const FACTS = [
   "requestedBy",
   "sha256",
   "fullReason",
+  "isSealed",
 ] as const satisfies readonly (keyof StoredBackup)[];
 
 export type Facts = Readonly<Record<string, unknown>>;

@@ -59,9 +59,9 @@ async function describe(dir: string, id: string): Promise<StoredBackup> {
 
 export class BackupFiles implements BackupStore {
   readonly isChosen: boolean;
-  readonly #stateDir: string;
   /** Where new backups go. */
-  readonly #dir: string;
+  readonly dir: string;
+  readonly #stateDir: string;
   /** Backups from before `--backup-dir` was set remain readable. */
   readonly #dirs: readonly string[];
   readonly #modules: ProvedFileModules;
@@ -71,14 +71,14 @@ export class BackupFiles implements BackupStore {
     const usual = join(stateDir, "backups");
     this.isChosen = chosenDir !== undefined;
     this.#stateDir = stateDir;
-    this.#dir = chosenDir ?? usual;
-    this.#dirs = [...new Set([this.#dir, usual])];
+    this.dir = chosenDir ?? usual;
+    this.#dirs = [...new Set([this.dir, usual])];
     this.#modules = modules;
     const mustHaveRoom = async (bytes: number, count: number): Promise<void> => {
       await this.mustHaveRoom(bytes);
       await this.#mustHaveInodes(count);
     };
-    this.#trees = new TreeStore(stateDir, this.#dir, this.#dirs, { ...modules, mustHaveRoom });
+    this.#trees = new TreeStore(stateDir, this.dir, this.#dirs, { ...modules, mustHaveRoom });
   }
 
   async list(service: string): Promise<readonly StoredBackup[]> {
@@ -95,24 +95,24 @@ export class BackupFiles implements BackupStore {
   }
 
   async mustHaveRoom(bytes: number): Promise<void> {
-    await mkdir(this.#dir, { recursive: true, mode: 0o700 });
-    const { bavail, bsize, blocks } = await statfs(this.#dir);
-    const isShared = (await stat(this.#dir)).dev === (await stat(this.#stateDir)).dev;
+    await mkdir(this.dir, { recursive: true, mode: 0o700 });
+    const { bavail, bsize, blocks } = await statfs(this.dir);
+    const isShared = (await stat(this.dir)).dev === (await stat(this.#stateDir)).dev;
     const reserve = reserveOf(blocks * bsize, isShared);
     if (bavail * bsize >= bytes + reserve) return;
     const kept = `${formatBytes(reserve)} must stay free${isShared ? " for the node's state" : ""}`;
     const needs = bytes > CHUNK_BYTES ? `it needs ${formatBytes(bytes)}, ` : "";
-    const text = `${this.#dir} has no room for the backup: ${needs}${formatBytes(bavail * bsize)} are free, and ${kept}. Free some space, or give swarmd a --backup-dir on another disk`;
+    const text = `${this.dir} has no room for the backup: ${needs}${formatBytes(bavail * bsize)} are free, and ${kept}. Free some space, or give swarmd a --backup-dir on another disk`;
     throw new SwarmError("exhausted", text);
   }
 
   async #mustHaveInodes(count: number): Promise<void> {
-    const { files, ffree } = await statfs(this.#dir);
+    const { files, ffree } = await statfs(this.dir);
     const reserve = inodeReserveOf(files);
     // A file system without a limit reports none.
     if (files === 0 || ffree >= count + reserve) return;
     const needs = count > 0 ? `it needs ${count} inodes, ` : "";
-    const text = `${this.#dir} has no room for the backup: ${needs}${ffree} inodes are free, and ${reserve} must stay free. Remove some files, or give swarmd a --backup-dir on another disk`;
+    const text = `${this.dir} has no room for the backup: ${needs}${ffree} inodes are free, and ${reserve} must stay free. Remove some files, or give swarmd a --backup-dir on another disk`;
     throw new SwarmError("exhausted", text);
   }
 
@@ -122,8 +122,8 @@ export class BackupFiles implements BackupStore {
     signal: AbortSignal,
   ): Promise<void> {
     const id = checked(backup.id);
-    const path = archiveIn(this.#dir, id);
-    const index = indexIn(this.#dir, id);
+    const path = archiveIn(this.dir, id);
+    const index = indexIn(this.dir, id);
     if (existsSync(path)) return this.#mustBeSame(id, content);
     for (const file of [path, index]) await mkdir(dirname(file), { recursive: true, mode: 0o700 });
     const hash = createHash("sha256");
@@ -177,7 +177,7 @@ export class BackupFiles implements BackupStore {
 
   /** Nodes may share a directory, so another node may have just written the same backup. */
   async #mustBeSame(id: string, content: AsyncIterable<Uint8Array>): Promise<void> {
-    if ((await sha256Of(content)) !== (await describe(this.#dir, id)).sha256)
+    if ((await sha256Of(content)) !== (await describe(this.dir, id)).sha256)
       throw new SwarmError("exists", `there is another backup ${id} already`);
   }
 

@@ -142,7 +142,7 @@ function notesOf(
 function afterwards(facts: RetireFacts, hasTokens: boolean): readonly string[] {
   const there =
     "Moves" in facts.data
-      ? `On ${nodeName(facts.node)}, run "swarm leave". Its disk still has the old volumes and backups, and the directories of all bind mounts, which were not copied. Check those and your applications before you erase it.`
+      ? `On ${nodeName(facts.node)}, run "swarm leave". Its disk still has the old volumes, the backups that could not be deleted safely, and the directories of all bind mounts, which were not copied. Check those and your applications before you erase it.`
       : 'If the machine ever starts again, run "swarm leave" on it.';
   const tokens =
     'Tokens and logins know only the managers of their time. Once those are all gone, programs need new tokens, so renew them, and have users run "swarm login --renew".';

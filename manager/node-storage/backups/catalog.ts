@@ -31,6 +31,7 @@ import { madeAtMs } from "./retention.ts";
 import { withReasons } from "./standing.ts";
 import { noteDeletion } from "./deleted-sets.ts";
 import { noteDamage } from "./found-damage.ts";
+import { openedBySwarm } from "./swarm-key.ts";
 
 const ASKED_AT_ONCE = 32;
 const LIST_WAIT_MS = 60_000;
@@ -112,7 +113,10 @@ export async function readCatalog(
       limit.run(() => listNode(modules, node, service, signal), signal),
     ),
   );
-  return joined(all);
+  const catalog = joined(all);
+  // Readers take the first copy, and an encrypted one has to pass through the leader.
+  const backups = catalog.backups.toSorted((a, b) => Number(a.isSealed) - Number(b.isSealed));
+  return { ...catalog, backups };
 }
 
 async function listOffsite(
@@ -175,9 +179,14 @@ export async function* readFile(
 ): AsyncIterable<Uint8Array> {
   if (backup.nodeId === OFFSITE) return yield* readCopy(modules, backup, signal);
   const end = onFiles(backup.nodeId, { step: Step.READ, backup });
-  try {
+  async function* stored(): AsyncGenerator<Uint8Array> {
     for await (const output of modules.nodes.outputs(end, signal))
       if (output.kind === "stdout") yield output.stdout;
+  }
+  try {
+    // The content decides, not `isSealed`, which is lost with the file's index entry.
+    const hasPassphrase = parseBackupId(backup.id)?.isEncrypted;
+    yield* hasPassphrase ? stored() : openedBySwarm(stored(), modules);
   } catch (error) {
     throw isSwarmError(error, "invalid") ? await noteDamage(backup, error, modules, signal) : error;
   }

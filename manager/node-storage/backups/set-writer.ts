@@ -1,13 +1,15 @@
 /** Writes one set to one keeper: as trees, or where that cannot be done, as archives. */
-import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
+import { failedPrecondition, isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { volumeOf } from "../../../model/backup-sets.ts";
+import { keepsSealedSets } from "../../../model/capability.ts";
 import { make } from "../../../proto/codec.ts";
 import { BackupFileWorkStep as Step, type StoredBackup } from "../../../proto/generated.ts";
 import type { Client } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import { onFiles, readFile } from "./catalog.ts";
 import type { FoundVolume } from "./find-copy.ts";
-import { copyFile, storeArchive, type Source } from "./transfer.ts";
+import { storedKey } from "./swarm-key.ts";
+import { copyFile, copySealed, storeArchive, type Source } from "./transfer.ts";
 import { TreeTransfer } from "./tree-transfer.ts";
 
 const REASON_CHARS_MAX = 300;
@@ -102,6 +104,24 @@ export class SetWriter implements AsyncDisposable {
     }
   }
 
+  /** Like {@link copy}, for a keeper that must not read the set. It gets archives that the swarm's key encrypts. */
+  async copyEncrypted(files: readonly StoredBackup[]): Promise<void> {
+    const modules = this.#modules;
+    const description = modules.store.view.node.get(this.#nodeId)?.description;
+    if (!description || !keepsSealedSets(description))
+      throw failedPrecondition(
+        `node ${modules.nodes.nameOf(this.#nodeId)} may not run the service, and cannot store an encrypted copy until it is upgraded`,
+      );
+    const key = await storedKey(modules, this.#client.signal);
+    this.#fullReason = "its node may not run the service, so it is encrypted";
+    await this.#mustHaveRoom(files);
+    for (const file of files) {
+      const copy = { ...this.#own(file), isSealed: true };
+      await copySealed(file, copy, key, modules, this.#client);
+      this.written.push(copy);
+    }
+  }
+
   async [Symbol.asyncDispose](): Promise<void> {
     for (const tree of this.#trees.values()) await tree[Symbol.asyncDispose]();
     this.#trees.clear();
@@ -118,7 +138,6 @@ export class SetWriter implements AsyncDisposable {
     reason: string,
     fill: (tree: TreeTransfer, file: StoredBackup) => Promise<void>,
   ): Promise<void> {
-    const { nodes } = this.#modules;
     this.#fullReason = reason;
     try {
       for (const file of this.#fullReason === "" ? set : []) {
@@ -133,7 +152,11 @@ export class SetWriter implements AsyncDisposable {
       this.#fullReason = error.message.slice(0, REASON_CHARS_MAX);
     }
     // Of a tree, the keeper learns in each pass how much it needs.
-    if (this.#fullReason === "") return;
+    if (this.#fullReason !== "") await this.#mustHaveRoom(set);
+  }
+
+  async #mustHaveRoom(set: readonly StoredBackup[]): Promise<void> {
+    const { nodes } = this.#modules;
     const sizeBytes = set.reduce((sum, file) => sum + file.sizeBytes, 0);
     const backup = make("StoredBackup", { sizeBytes });
     await nodes.call(onFiles(this.#nodeId, { step: Step.CHECK_ROOM, backup }), this.#client.signal);

@@ -5,14 +5,15 @@ import { invalid, isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { shellWord } from "../../../lib/words.ts";
 import { copyId } from "../../../model/data/volume-copies.ts";
 import { make } from "../../../proto/codec.ts";
-import type { BackupKeepers, StoredBackup, VolumeBackup } from "../../../proto/generated.ts";
+import type { BackupKeepers, Node, StoredBackup, VolumeBackup } from "../../../proto/generated.ts";
 import { mustNotBeHalfRestored } from "../holds.ts";
 import { type Client, warn } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import { Backup, type Scheduled } from "./back-up.ts";
 import { removeFile, type Catalog, type BackupNode } from "./catalog.ts";
 import { existingCopy, type FoundVolume } from "./find-copy.ts";
-import { isTrusted, rankKeepers } from "./keepers.ts";
+import { isTrusted, mayRead, rankKeepers } from "./keepers.ts";
+import { withdrawSets } from "./release.ts";
 import type { ReplicaVolumes } from "../../store/backup-coverage.ts";
 import { expired, retentionOf } from "./retention.ts";
 import { ownNamesOf } from "./standing.ts";
@@ -95,17 +96,26 @@ export class ScheduledSet {
     const isAway = ({ node }: BackupNode): boolean => node.id !== own.nodeId;
     // Another machine is preferred, because the set should outlive this one.
     const awayFirst = [...ranked.filter(isAway), ...ranked.filter((keeper) => !isAway(keeper))];
-    const { first, files } = await this.#writeFirst(volumes, awayFirst);
+    const passphrase = await modules.backupPassphrase?.();
+    const getsAsIs = ({ node }: BackupNode): boolean =>
+      passphrase !== undefined || this.#mayRead(node);
+    const { first, files } = await this.#writeFirst(
+      volumes,
+      awayFirst.filter(getsAsIs),
+      passphrase,
+    );
     this.#stored.push(files);
     // A second copy is needed in case the replica moves to the node with the first, or both nodes are lost.
+    // A worker that must not read the set gets that copy only if it has a --backup-dir, or no other machine has the first.
     // The volumes' own node comes last, unless it has the only --backup-dir: users make their own copies from there.
     const lacksDir = !first.hasBackupDir && ranked.some(({ hasBackupDir }) => hasBackupDir);
+    const needsEncrypted = (keeper: BackupNode): boolean => !isAway(first) && !getsAsIs(keeper);
     const seconds = (lacksDir ? ranked : awayFirst).filter(
-      (keeper) => keeper !== first && isTrusted(keeper),
+      (keeper) => keeper !== first && (isTrusted(keeper) || needsEncrypted(keeper)),
     );
-    await this.#firstTo(seconds, async (nodeId) => {
-      await using writer = new SetWriter(nodeId, modules, client);
-      await writer.copy(files);
+    await this.#firstTo(seconds, async (keeper) => {
+      await using writer = new SetWriter(keeper.node.id, modules, client);
+      await (getsAsIs(keeper) ? writer.copy(files) : writer.copyEncrypted(files));
       this.#damaged.push(...writer.damaged);
       this.#stored.push(writer.written);
     }).catch(async (error: unknown) => {
@@ -115,7 +125,7 @@ export class ScheduledSet {
       throw error;
     });
     this.#warnOfDamage();
-    return this.#stored.flat().some(({ nodeId }) => nodeId !== own.nodeId) ? "" : this.#whyNot();
+    return this.#isOnOtherNode ? "" : this.#whyNot();
   }
 
   /** Removes the sets that this one replaces. The caller has recorded that it exists. */
@@ -134,17 +144,43 @@ export class ScheduledSet {
     const retention = retentionOf(store.view, service, rule, this.files, clock.now());
     const surplus = expired([...older, ...this.#stored.flat()], retention);
     for (const file of surplus) await discard(file, "an old backup", this.#modules, this.#client);
+    const gone = new Set(surplus);
+    await this.#withdraw(older.filter((file) => !gone.has(file)));
+  }
+
+  get #isOnOtherNode(): boolean {
+    return this.#stored.flat().some(({ nodeId }) => nodeId !== this.#due.own.nodeId);
+  }
+
+  #mayRead(node: Node): boolean {
+    const { own, scheduled } = this.#due;
+    return mayRead(this.#modules.store.view, node, scheduled.replica.serviceId, own);
+  }
+
+  /** Moves the replica's `older` sets off the nodes that must not read them, unless only those would outlive its machine. */
+  async #withdraw(older: readonly StoredBackup[]): Promise<void> {
+    const { own, catalog } = this.#due;
+    const barred = catalog.keepers.flatMap(({ node }) => (this.#mayRead(node) ? [] : node.id));
+    const exposed = older.filter(({ id, nodeId, isSealed }) => {
+      const name = parseBackupId(id);
+      return name?.slot === own.place && !name.isEncrypted && !isSealed && barred.includes(nodeId);
+    });
+    if (exposed.length === 0 || !this.#isOnOtherNode) return;
+    // A set with a passphrase may itself be on such a node.
+    const toNodeId = this.keepers.nodeIds.find((id) => !barred.includes(id)) ?? own.nodeId;
+    const withdrawal = { exposed, catalog: { ...catalog, backups: older }, toNodeId };
+    await withdrawSets(withdrawal, this.#modules, this.#client);
   }
 
   /** Makes the set on the first of `keepers` that has room for it. */
   async #writeFirst(
     volumes: readonly FoundVolume[],
     keepers: readonly BackupNode[],
+    passphrase: string | undefined,
   ): Promise<{ readonly first: BackupNode; readonly files: readonly StoredBackup[] }> {
     const { rule, scheduled } = this.#due;
     const modules = this.#modules;
     const client = this.#client;
-    const passphrase = await modules.backupPassphrase?.();
     const how = {
       passphrase,
       isEncrypted: passphrase !== undefined,
@@ -157,8 +193,8 @@ export class ScheduledSet {
     // Room is found, and most files are copied, before any replica stops.
     const prepare = async (): Promise<void> => {
       const planned = this.#describe(volumes, how.isEncrypted);
-      const copyAhead = async (nodeId: string): Promise<void> => {
-        writer = new SetWriter(nodeId, modules, client);
+      const copyAhead = async ({ node }: BackupNode): Promise<void> => {
+        writer = new SetWriter(node.id, modules, client);
         await writer.prepare(planned, volumes, how);
       };
       // Another keeper would need the whole volume, while the next attempt on this one needs only the changes.
@@ -250,12 +286,12 @@ export class ScheduledSet {
   /** The first of `keepers` for which `work` succeeds. */
   async #firstTo(
     keepers: readonly BackupNode[],
-    work: (nodeId: string) => Promise<void>,
+    work: (keeper: BackupNode) => Promise<void>,
     mayTryNext: () => boolean = () => true,
   ): Promise<BackupNode | undefined> {
     for (const keeper of keepers)
       try {
-        await work(keeper.node.id);
+        await work(keeper);
         return keeper;
       } catch (error) {
         // A file that is already damaged does not count as a backup.

@@ -166,6 +166,21 @@ export async function copyFile(
   await upload(modules, receiver, content, client.signal);
 }
 
+/** Like {@link copyFile}, for a node that must not read the file. The leader encrypts it, so no node gets a key. */
+export async function copySealed(
+  file: StoredBackup,
+  copy: StoredBackup,
+  key: string,
+  modules: DataModules,
+  client: Client,
+): Promise<void> {
+  const node = modules.nodes.nameOf(copy.nodeId);
+  const progress = { step: "copy", subject: volumeOf(file), node };
+  const content = (signal: AbortSignal): AsyncIterable<Uint8Array> =>
+    sealed(withProgress(readFile(modules, file, signal), progress, client), key, modules.random);
+  await upload(modules, writing(copy), content, client.signal);
+}
+
 /** The archive in a stored backup, decrypted. */
 export async function* openFile(
   file: StoredBackup,
@@ -195,7 +210,7 @@ async function fillDirectly(
   client: Client,
 ): Promise<boolean> {
   // The key of an encrypted file depends on the salt inside it, so the leader reads and decrypts such a file itself.
-  if (parseBackupId(file.id)?.isEncrypted) return false;
+  if (file.isSealed || parseBackupId(file.id)?.isEncrypted) return false;
   if (file.nodeId === OFFSITE || needsConversion(file)) return false;
   const { nodes } = modules;
   const neededBytes = file.sizeBytes;

@@ -1,0 +1,44 @@
+import { namesText } from "../lib/counted.ts";
+import { deadline } from "../lib/deadline.ts";
+import { isSwarmError } from "../lib/errors.ts";
+import type { ProvedFileModules } from "../lib/proved-file.ts";
+import { setOf } from "../model/backup-sets.ts";
+import { ReachBrokerService } from "../proto/generated.ts";
+import { BackupFiles, type BackupFilesOptions } from "../worker/data/backup-files.ts";
+import type { Member } from "./member.ts";
+
+/** Deleting sets of many files takes a while, but a node must be able to leave a swarm that does not answer. */
+const RELEASE_WAIT_MS = 120_000;
+
+/** Has the leader delete this node's sets of other nodes' volumes that the swarm has elsewhere, and returns a warning if any stay. */
+export async function leaveBackups(
+  member: Member,
+  options: BackupFilesOptions,
+  modules: ProvedFileModules,
+  signal: AbortSignal,
+): Promise<readonly string[]> {
+  const files = new BackupFiles(options, modules);
+  const othersSets = async (): Promise<readonly string[]> => {
+    const all = (await files.list("")).filter((one) => one.sourceNodeId !== member.saved.nodeId);
+    return [...new Set(all.map(setOf))].toSorted().toReversed();
+  };
+  using limit = deadline(modules.clock, RELEASE_WAIT_MS, signal);
+  let why = "the swarm may have no other copy of them";
+  if ((await othersSets()).length > 0)
+    try {
+      const asked = limit.signal;
+      await member.askLeader(
+        ReachBrokerService,
+        (api, call) => api.releaseBackups({}, call),
+        asked,
+      );
+    } catch (error) {
+      if (signal.aborted || !isSwarmError(error)) throw error;
+      why = `the leader did not say whether the swarm has them elsewhere (${error.message})`;
+    }
+  const left = await othersSets();
+  if (left.length === 0) return [];
+  return [
+    `Backups of other nodes' volumes stay in ${files.dir}, because ${why}: ${namesText(left)}. Delete them there once you no longer need them.`,
+  ];
+}
