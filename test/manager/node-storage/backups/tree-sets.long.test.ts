@@ -5,7 +5,8 @@ import { Readable } from "node:stream";
 import { systemClock } from "../../../../lib/clock.ts";
 import { systemRandom } from "../../../../lib/random.ts";
 import { removeBackup } from "../../../../manager/node-storage/backups/catalog.ts";
-import { type StoredBackup } from "../../../../proto/generated.ts";
+import { make } from "../../../../proto/codec.ts";
+import { NodeRole, type StoredBackup } from "../../../../proto/generated.ts";
 import { BackupFiles } from "../../../../worker/data/backup-files.ts";
 import { copyConfined } from "../../../../worker/data/trees/named-files.ts";
 import { scan } from "../../../../worker/data/trees/scan.ts";
@@ -31,6 +32,29 @@ describe("incremental sets", function () {
   const open = async (...keepers: readonly string[]) =>
     (world = await new TreeWorld().open(...keepers));
   afterEach(() => world.close());
+
+  it("move whole from a demoted manager to one that has newer sets", async () => {
+    await open("m2");
+    const before = pictureOf(world.volume);
+    await world.backUp("db", "w1", "data", { keep: 100, stop: true });
+    await world.addNodes("m1");
+    world.withRsync.add("m1");
+    await world.store.update((tx) => {
+      tx.update("node", { ...tx.view.node.resolve("m2"), role: NodeRole.WORKER });
+      const service = tx.view.service.resolve("db");
+      const placement = make("Placement", { constraints: ["node.id==w1"] });
+      const task = { ...service.spec!.task!, placement };
+      tx.update("service", { ...service, spec: { ...service.spec!, task } });
+    });
+    world.sh("echo row 2 >rows; echo x >new");
+    await world.save();
+    world.sh("echo row 3 >rows");
+    const latest = await world.save();
+    const [oldest, ...later] = await world.sets();
+    assert.deepEqual([await world.sets("m2"), later.length], [[], 2]);
+    await world.mustRestore(oldest!, before);
+    await world.mustRestore(latest, pictureOf(world.volume));
+  });
 
   it("keep every kind of file and name on two nodes, share what is unchanged, and outlive each other", async () => {
     await open("m1", "m2");
