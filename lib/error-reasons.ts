@@ -79,6 +79,8 @@ export type ErrorReason =
   /** With `kind` and `name`. */
   | "no-such-object"
   | "node-is-manager"
+  /** A task on the node may still write to shared storage, and its successor would start. */
+  | "node-may-write"
   | "node-not-down"
   /** The node is starting, or joining a swarm. */
   | "node-starting"

@@ -15,7 +15,7 @@ import { nodeFits } from "./constraint.ts";
 import { hasWaitPolicy, type DataContext } from "./data/volume-policy.ts";
 import { hasPassed } from "./pre-start.ts";
 import { isBlocked, isStoppingFirst, mayHaveStarted, takesNoRoom } from "./replacement-phase.ts";
-import { replicasOf } from "./scale.ts";
+import { slotCount } from "./scale.ts";
 import {
   hostnameOf,
   isAvailable,
@@ -191,11 +191,15 @@ export function exclusiveShares(
   { service, volumes }: Pick<RuleContext, "service" | "volumes">,
   task: Task,
 ): readonly string[] {
-  if (service.spec?.mode !== "replicated") return [];
+  if (service.spec?.mode !== "replicated" && service.spec?.mode !== "replicatedJob") return [];
   // The label skep.volume=shared does not replace tasks, so it is read from the service.
   const spec = task.spec && { ...task.spec, placement: service.spec.task?.placement ?? null };
   const { shared } = storageAt(task, volumes, spec);
-  return replicasOf(service) <= 1 ? shared : shared.filter(isPerSlot);
+  const atOnce =
+    service.spec.mode === "replicatedJob"
+      ? Math.min(slotCount(service), service.spec.replicatedJob.maxConcurrent)
+      : slotCount(service);
+  return atOnce <= 1 ? shared : shared.filter(isPerSlot);
 }
 
 /** Whether the task's successor waits until a user says that the task's machine is off. */

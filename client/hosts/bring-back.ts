@@ -63,6 +63,9 @@ export async function replaceLostNodes(
       const node = await readNode(api, id);
       if (node.Spec.Role === "manager")
         await writeNode(api, node, { ...node.Spec, Role: "worker" });
+      // The user has said that these machines are lost, so their writers to shared storage are not waited for.
+      if (node.Status.State !== "ready")
+        await send(api, "POST /skep/v1/nodes/evict", { body: { Nodes: [id] } });
       await send(api, "DELETE /nodes/:id", { id, query: { force: 1 } });
       return true;
     });

@@ -6,6 +6,7 @@ import { NodeState, TaskState, type Node, type Task } from "../../proto/generate
 import { retireNode } from "../store/retire-node.ts";
 import type { Transaction } from "../store/transaction.ts";
 import type { ControlModules } from "./context.ts";
+import { mustHaveNoWriter } from "./possible-writers.ts";
 import { memberOf } from "./manager-status.ts";
 import { isDrained, stateOf } from "../../model/task-state.ts";
 
@@ -40,7 +41,7 @@ function orphanSlice(tx: Transaction, nodeId: string): { tasks: Task[]; all: boo
 
 /** Errors refer to the node by the name or id that the caller used. */
 function checkRemovable(
-  { raft }: ControlModules,
+  { raft, store }: ControlModules,
   node: Node,
   { ref, force }: { readonly ref: string; readonly force: boolean },
 ): void {
@@ -55,6 +56,7 @@ function checkRemovable(
     throw failedPrecondition(`node ${ref} is not down and can't be removed`, {
       details: { reason: "node-not-down" },
     });
+  mustHaveNoWriter(store.view, node, ref);
 }
 
 /**

@@ -17,7 +17,10 @@ import {
   MountType,
   TaskState,
   type ChooseVolumeWork,
+  type Mount,
   type Service,
+  type ServiceSpec,
+  type TaskSpec,
 } from "../../../proto/generated.ts";
 import { generationsDigest, volumesDigest } from "../../../proto/volumes-digest.ts";
 import { aService } from "../../fakes/objects.ts";
@@ -32,6 +35,11 @@ export interface Wanted {
   readonly mode?: "global" | "job";
   readonly constraints?: readonly string[];
   readonly sticky?: boolean;
+  /** In place of `volumes`. */
+  readonly mounts?: readonly Mount[];
+  /** Further fields of the task's spec, and of the service's. */
+  readonly task?: Fields<TaskSpec>;
+  readonly spec?: Fields<ServiceSpec>;
 }
 
 /** A leader with the real orchestrators, scheduler and records, and nodes whose disks are sets of names. */
@@ -139,21 +147,34 @@ export class RecordCluster {
   /** Creates a service, with a new id each time. */
   async add(
     name: string,
-    { volumes = ["data"], replicas = 1, mode, constraints = [], sticky = false }: Wanted = {},
+    {
+      volumes = ["data"],
+      replicas = 1,
+      mode,
+      constraints = [],
+      sticky = false,
+      ...more
+    }: Wanted = {},
   ): Promise<void> {
-    const mounts = volumes.map((source, at) =>
-      make("Mount", { type: MountType.VOLUME, source, target: `/${at}` }),
-    );
+    const mounts =
+      more.mounts ??
+      volumes.map((source, at) =>
+        make("Mount", { type: MountType.VOLUME, source, target: `/${at}` }),
+      );
     const task = make("TaskSpec", {
       runtime: "container",
       container: make("ContainerSpec", { image: "busybox", mounts }),
       placement: make("Placement", { constraints, stickyVolumes: sticky }),
+      ...more.task,
     });
     const modes = {
       global: { mode: "global", global: {} },
       job: { mode: "replicatedJob", replicatedJob: { maxConcurrent: 1, totalCompletions: 1 } },
     } as const;
-    const service = aService(name, { replicas, spec: { task, ...(mode && modes[mode]) } });
+    const service = aService(name, {
+      replicas,
+      spec: { task, ...(mode && modes[mode]), ...more.spec },
+    });
     const jobStatus =
       mode === "job" ? { jobIteration: { index: 0 }, lastExecutionMs: 1, isSkipped: false } : null;
     await this.harness.add({ ...service, id: `${name}-${++this.#services}`, jobStatus });
