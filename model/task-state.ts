@@ -144,6 +144,11 @@ export function isShuttingDown(node: Node | undefined): boolean {
   return node?.description?.departure === Departure.SHUTDOWN;
 }
 
+/** Whether the node has said that it leaves the swarm. It has stopped its writers, and never returns under this id. */
+export function hasLeftSwarm(node: Node | undefined): boolean {
+  return isLost(node) && node?.description?.departure === Departure.LEAVE;
+}
+
 /** Whether all tasks have to leave the node. */
 export function isVacated(node: Node | undefined): boolean {
   return isDrained(node) || isShuttingDown(node);

@@ -75,7 +75,7 @@ function left(
   if (now && copies.every(({ DataID }) => !DataID))
     return {
       Code: "volumes-left-behind",
-      Cause: `${userName(user)} has several copies of local volume ${old.Name} since a machine or the swarm's state went back in time`,
+      Cause: `${userName(user)} has several copies of local volume ${old.Name}, and it is not known how their data differs`,
       Evidence:
         `it uses the one on ${describe(now, facts.nowMs)}; there is also data on ${describeAll(copies, facts.nowMs)}. ` +
         `If its present data is right, this gives the rest up: ${choose(now)}`,

@@ -5,6 +5,7 @@ import type { DataModules } from "./modules.ts";
 import { askAll, LIST_WAIT_MS } from "../node-work/ask-all.ts";
 import { listVolumesWork } from "../node-work/node-calls.ts";
 import { described, hasExisted, troubledCopies, unlisted } from "./records/listing.ts";
+import { isRetired } from "./records/needs.ts";
 import { visibleVolumes } from "./team-scope.ts";
 
 /** How long a node may take for a list with the sizes of its volumes. */
@@ -58,7 +59,10 @@ export function recordedVolumes(
   const { view } = modules.store;
   const nodeId = node === "" ? "" : view.node.resolve(node).id;
   const copies = (troubled ? troubledCopies(view) : [...view.volumeCopy.all()]).filter(
-    (copy) => (name === "" || copy.name === name) && (nodeId === "" || copy.nodeId === nodeId),
+    (copy) =>
+      (name === "" || copy.name === name) &&
+      (nodeId === "" || copy.nodeId === nodeId) &&
+      !isRetired(view, copy),
   );
   return visibleVolumes(modules, described(view, copies.map(unlisted)));
 }

@@ -42,8 +42,8 @@ import type { StoreView } from "../../store/tables.ts";
 import { volumeLookupOf } from "../../store/volume-lookup.ts";
 import { hostnameOf } from "../../node-work/node-calls.ts";
 import type { PlacedVolume } from "../records/copy-draft.ts";
-import { inUseBy, neededBy } from "../records/needs.ts";
-import { sameVolumesAs } from "../records/node-report.ts";
+import { inUseBy, isRetired, neededBy } from "../records/needs.ts";
+import { laterSelf } from "../records/node-report.ts";
 import { obstacleIn } from "../replicas.ts";
 import { IMAGE_PATH_LABEL, isImageVolume } from "../../../contract/image-volume.ts";
 import { STACK_LABEL, TEAM_LABEL } from "../../../contract/api/labels.ts";
@@ -98,9 +98,8 @@ export function mustLackAll(view: StoreView, nodeId: string, replica: Replica): 
 
 /** Throws if the lost node's disk is in the swarm again, under another node. */
 export function mustNotHaveRejoined(view: StoreView, nodeId: string): void {
-  if (!isLost(view.node.get(nodeId))) return;
   for (const copy of view.volumeCopy.by("node", nodeId)) {
-    const same = sameVolumesAs(copy, view).find((other) => !isLost(view.node.get(other.nodeId)));
+    const same = laterSelf(copy, view);
     if (same)
       throw failedPrecondition(
         `that machine has joined again as node ${same.hostname}, with volume ${copy.name}. Its replicas return there once you remove the old entry: swarm node rm --force ${nodeId}`,
@@ -123,7 +122,7 @@ export function mustBeLost(view: StoreView, nodeId: string): void {
  */
 export function lostNodeId(view: StoreView, ref: string): string {
   const named = [...view.volumeCopy.all()].filter(
-    ({ nodeId, hostname }) => nodeId === ref || hostname === ref,
+    (copy) => (copy.nodeId === ref || copy.hostname === ref) && !isRetired(view, copy),
   );
   const isGone = ({ nodeId }: VolumeCopy): boolean =>
     (view.node.get(nodeId)?.status?.state ?? NodeState.DOWN) === NodeState.DOWN;

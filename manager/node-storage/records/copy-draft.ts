@@ -21,6 +21,8 @@ export interface Moment {
 /** The records as they will be after a transaction, whose own view still shows the old state. */
 export class CopyDraft {
   readonly view: StoreView;
+  /** The machines that the draft has recognised by their volumes: the id of each one's node, by that of its earlier node. */
+  readonly rejoinedNodes = new Map<string, string>();
   /** Null = removed. */
   readonly #changed = new Map<string, VolumeCopy | null>();
 

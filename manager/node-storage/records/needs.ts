@@ -1,5 +1,5 @@
 /** Which services need the data in a copy of a volume. */
-import { holdsData, isOutdated } from "../../../model/data/copy-state.ts";
+import { awaitsComparison, holdsData, isOutdated, roleOf } from "../../../model/data/copy-state.ts";
 import { Locator, type VolumeLocation } from "../../../model/data/locator.ts";
 import { nameOf } from "../../../model/owner.ts";
 import { isLost, isWanted } from "../../../model/task-state.ts";
@@ -12,7 +12,10 @@ import {
   type VolumeCopy,
 } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
-import { volumeLookupOf } from "../../store/volume-lookup.ts";
+import { copiesOf, volumeLookupOf } from "../../store/volume-lookup.ts";
+
+/** For each volume, the records of superseded copies on this many removed nodes are kept. */
+const RETIRED_COPIES_MAX = 4;
 
 /**
  * The replicas that wait for the copy, but have never used it, as those of a renamed service. They wait because its node
@@ -65,4 +68,22 @@ export function tasksWaitingFor(view: StoreView, copy: VolumeCopy): readonly Tas
 export function isProtected(view: StoreView, copy: VolumeCopy): boolean {
   if (isOutdated(copy) || !holdsData(copy)) return false;
   return neededBy(view, copy).length > 0 || mayBeNeededBy(view, copy).length > 0;
+}
+
+/** Whether the copy is outdated, and on a node that was removed. Users are not shown such a record. */
+export function isRetired(view: StoreView, copy: VolumeCopy): boolean {
+  return isOutdated(copy) && !view.node.get(copy.nodeId);
+}
+
+/**
+ * Whether a retired copy's record is kept. If its machine joins again, only the record shows that the data was moved away,
+ * and not left behind.
+ */
+export function identifiesMachine(view: StoreView, copy: VolumeCopy): boolean {
+  // No disk could confirm the record of a restored state.
+  if (roleOf(copy) !== "superseded" || copy.instanceId === "" || awaitsComparison(copy))
+    return false;
+  const all = copiesOf(view, copy);
+  const later = all.filter((one) => isRetired(view, one) && one.lastUsedAtMs > copy.lastUsedAtMs);
+  return later.length < RETIRED_COPIES_MAX && all.some((one) => !isOutdated(one));
 }

@@ -25,6 +25,7 @@ import {
 } from "../../../model/data/volume-copies.ts";
 import { highestOf } from "../../../model/data/volume-generations.ts";
 import { nodeScopeOf } from "../../../model/data/volume-mounts.ts";
+import { hasLeftSwarm, isLost } from "../../../model/task-state.ts";
 import {
   NodeState,
   VolumeCopyState as State,
@@ -133,7 +134,7 @@ function withGeneration(
 }
 
 /** The other records of the very same volume, as after its machine has left the swarm and joined again. */
-export function sameVolumesAs(copy: VolumeCopy, view: StoreView): readonly VolumeCopy[] {
+function sameVolumesAs(copy: VolumeCopy, view: StoreView): readonly VolumeCopy[] {
   return copiesOf(view, copy).filter(
     ({ instanceId, nodeId }) =>
       instanceId !== "" && instanceId === copy.instanceId && nodeId !== copy.nodeId,
@@ -148,9 +149,22 @@ export function earlierSelf(copy: VolumeCopy, view: StoreView): VolumeCopy | und
   );
 }
 
+/** The record of the same volume on a node that is not lost, if the copy's own node is. */
+export function laterSelf(copy: VolumeCopy, view: StoreView): VolumeCopy | undefined {
+  if (!isLost(view.node.get(copy.nodeId))) return undefined;
+  return sameVolumesAs(copy, view).find(({ nodeId }) => !isLost(view.node.get(nodeId)));
+}
+
+/** Whether the node of `earlier` was removed, or had left the swarm before that of `copy` joined. */
+function isSucceededBy(earlier: VolumeCopy, copy: VolumeCopy, { node }: StoreView): boolean {
+  const old = node.get(earlier.nodeId);
+  const joinedAtMs = node.get(copy.nodeId)?.meta?.createdAtMs ?? 0;
+  return !old || (hasLeftSwarm(old) && (old.status?.sinceMs ?? 0) <= joinedAtMs);
+}
+
 /**
- * Takes over the volume's earlier record once that node is removed. Until then the machine may be a clone with older data,
- * so it only learns that its copy is outdated.
+ * Takes over the volume's earlier record once that node is known to be gone. A node that is only silent may still write,
+ * and the machine may be its clone with older data, so it then only learns that its copy is outdated.
  */
 export function rejoined(copy: VolumeCopy, draft: CopyDraft): VolumeCopy {
   const earlier = earlierSelf(copy, draft.view);
@@ -159,8 +173,10 @@ export function rejoined(copy: VolumeCopy, draft: CopyDraft): VolumeCopy {
   const known = isUntouched(copy)
     ? { ...copy, state, restoredVersion, generation, hasGoneBack }
     : copy;
-  if (draft.view.node.get(earlier.nodeId)) return isOutdated(earlier) ? { ...known, dataId } : copy;
+  if (!isSucceededBy(earlier, copy, draft.view))
+    return isOutdated(earlier) ? { ...known, dataId } : copy;
   draft.remove(earlier);
+  draft.rejoinedNodes.set(earlier.nodeId, copy.nodeId);
   const lastUsedAtMs = Math.max(earlier.lastUsedAtMs, copy.lastUsedAtMs);
   const claims = [...earlier.claims.filter((claim) => !claimOf(copy, claim)), ...copy.claims];
   return withClaims({ ...known, owner, teamId, dataId, lastUsedAtMs }, claims);

@@ -23,8 +23,9 @@ import type { Leases } from "../../node-work/leases.ts";
 import { listVolumesWork, type NodeCalls } from "../../node-work/node-calls.ts";
 import { noteLocked } from "./handover.ts";
 import { CopyDraft, type Moment, type PlacedVolume } from "./copy-draft.ts";
-import { neededBy } from "./needs.ts";
+import { identifiesMachine, neededBy } from "./needs.ts";
 import { noteReport, RECORD_CHANGES_MAX, rejoined, type NodeReport } from "./node-report.ts";
+import { noteRejoinedDirectories } from "./rejoined-directories.ts";
 import { RestoredRecords } from "./restored-records.ts";
 import { hasNewUse, noteUse } from "./task-use.ts";
 import { mayHaveBackups } from "../../store/backup-coverage.ts";
@@ -193,6 +194,7 @@ export class VolumeRecords implements Controller {
           const draft = new CopyDraft(tx.view);
           const hasAll = noteReport(report, draft, this.#moment());
           draft.write(tx);
+          noteRejoinedDirectories(tx, draft.rejoinedNodes);
           return hasAll;
         }, signal)) ?? false;
     if (name !== "" || isOvertaken) return;
@@ -261,7 +263,7 @@ export class VolumeRecords implements Controller {
   /**
    * Drops the records of deleted copies that no service needs, and those on removed nodes. Records claimed by a replica
    * that could run elsewhere or has backups are kept, for a recreated service and for recovery from backups, or pass to their machine if
-   * it has joined again.
+   * it has joined again. So do those of superseded copies: see {@link identifiesMachine}.
    */
   #dropUnneeded(tx: Transaction): boolean {
     const draft = new CopyDraft(tx.view);
@@ -275,12 +277,16 @@ export class VolumeRecords implements Controller {
     for (const copy of all) {
       const isUnneeded = isDeleted(copy)
         ? neededBy(tx.view, copy).length === 0
-        : !tx.view.node.get(copy.nodeId) && copy.claims.every(endsWithNode);
+        : !tx.view.node.get(copy.nodeId) &&
+          copy.claims.every(endsWithNode) &&
+          !identifiesMachine(tx.view, copy);
       if (isUnneeded) draft.remove(copy);
-      else if (removed.has(copy.instanceId)) draft.put(rejoined(copy, draft));
+      else if (removed.has(copy.instanceId) && tx.view.node.get(copy.nodeId))
+        draft.put(rejoined(copy, draft));
       if (draft.size >= RECORD_CHANGES_MAX) break;
     }
     draft.write(tx);
+    noteRejoinedDirectories(tx, draft.rejoinedNodes);
     return draft.size < RECORD_CHANGES_MAX;
   }
 

@@ -9,6 +9,7 @@ import {
   stateOf,
   type NodeLookup,
 } from "../../../model/task-state.ts";
+import { directoriesBefore } from "../../../model/data/task-notes.ts";
 import { storageOf } from "../../../model/data/task-storage.ts";
 import { ChangeKind, TaskState, type Node, type Task } from "../../../proto/generated.ts";
 import type { StoreEvent } from "../../store/tables.ts";
@@ -28,6 +29,7 @@ export function isTaskChange(
   if (old.move?.requestedAtMs !== task.move?.requestedAtMs) return true;
   if (isBlocked(task) && !isBlocked(old)) return true;
   if (task.preemption && !old.preemption) return true;
+  if (directoriesBefore(old)?.nodeId !== directoriesBefore(task)?.nodeId) return true;
   if (hasEnded(task)) return !hasEnded(old);
   if (isUnready(old) !== isUnready(task)) return true;
   if (old.status?.container?.paused && !task.status?.container?.paused) return true;

@@ -6,7 +6,7 @@ import { dataOn, dataRulesOf } from "../../../manager/control/volume-forecast.ts
 import { mustNotHaveRejoined } from "../../../manager/node-storage/backups/recover-plan.ts";
 import { handOver } from "../../../manager/node-storage/records/handover.ts";
 import { withVolumesOf } from "../../../manager/one-off/run-volumes.ts";
-import { leftVolumesOf } from "../../../model/data/task-notes.ts";
+import { leftDirectoriesOf, leftVolumesOf } from "../../../model/data/task-notes.ts";
 import { awaitsComparison } from "../../../model/data/copy-state.ts";
 import { expectedGenerations } from "../../../model/data/volume-generations.ts";
 import { replicaOf } from "../../../model/data/volume-mounts.ts";
@@ -15,6 +15,9 @@ import { workloadOf } from "../../../model/workload.ts";
 import { hasEnded, isWanted } from "../../../model/task-state.ts";
 import { make } from "../../../proto/codec.ts";
 import {
+  BindSourceState,
+  Departure,
+  MountType,
   VolumeWait,
   NodeAvailability,
   NodeState,
@@ -653,6 +656,96 @@ describe("the records of local volumes", () => {
     await cluster.settle();
     assert.deepEqual(cluster.copies(), ["data node4 current db.1"]);
     assert.equal(store.view.volumeCopy.resolve("node4/docker/data").dataId, dataId);
+  });
+
+  describe("of a machine that has left the swarm", () => {
+    const leave = async (departure: Departure = Departure.LEAVE) => {
+      const status = make("NodeStatus", {
+        state: NodeState.DOWN,
+        sinceMs: cluster.harness.clock.now(),
+      });
+      await cluster.harness.changeNode("node3", (node) => ({
+        ...node,
+        status,
+        description: node.description && { ...node.description, departure },
+      }));
+      await cluster.settle();
+    };
+    /** Returns a function that lets the machine of node3 join as node4. */
+    const machine = () => {
+      const { store } = cluster.harness;
+      const node = store.view.node.resolve("node3");
+      cluster.details.set("node3/data", { instanceId: "first", generations: { "db.1": 5 } });
+      return async (state: BindSourceState = BindSourceState.FILLED) => {
+        cluster.disk("node4").add("data");
+        cluster.details.set("node4/data", cluster.details.get("node3/data")!);
+        const binds = { sources: [{ path: "/srv/files", state, isNetwork: false }] };
+        const description = node.description && { ...node.description, binds };
+        await store.update((tx) =>
+          tx.create("node", { ...node, description, id: "node4", meta: null }),
+        );
+        await cluster.settle();
+        await cluster.settle();
+      };
+    };
+    beforeEach(waitPolicy);
+
+    it("send its replica back to it as soon as it joins again", async () => {
+      const join = machine();
+      await createOn("node3", "db");
+      await leave();
+      await join();
+      assert.deepEqual(
+        [cluster.places("db"), cluster.copies()],
+        [["node4"], ["data node4 current db.1"]],
+      );
+      await removeNode("node3");
+      const tasks = cluster.harness.running(cluster.service("db").id);
+      assert.deepEqual([tasks.map(leftVolumesOf), findings()], [[null], []]);
+    });
+
+    it("do not follow a clone that was there before", async () => {
+      const join = machine();
+      await createOn("node3", "db");
+      await join();
+      await leave();
+      // The removal of any service makes the leader look at all records again.
+      await cluster.create("other", { volumes: [] });
+      await cluster.remove("other");
+      assert.deepEqual(cluster.harness.running(cluster.service("db").id), []);
+    });
+
+    for (const state of [BindSourceState.FILLED, BindSourceState.EMPTY])
+      it(`${state === BindSourceState.FILLED ? "send a replica back to its directory there" : "keep a replica off its directory if that is empty now"}`, async () => {
+        const join = machine();
+        await createOn("node3", "db");
+        const mounts = [
+          make("Mount", { type: MountType.BIND, source: "/srv/files", target: "/files" }),
+        ];
+        await createOn("node3", "files", { mounts });
+        await leave();
+        await join(state);
+        const tasks = cluster.harness.running(cluster.service("files").id);
+        assert.deepEqual(
+          tasks.map((task) => [task.nodeId, leftDirectoriesOf(task)]),
+          state === BindSourceState.FILLED ? [["node4", []]] : [],
+        );
+      });
+
+    it("know that its data was moved away before it was retired", async () => {
+      const join = machine();
+      await createOn("node3", "db");
+      await cluster.scale("db", 0);
+      cluster.disk("node2").add("data");
+      const at = (nodeId: string) => ({ nodeId, volume: { runtime: "docker", name: "data" } });
+      await cluster.harness.store.update((tx) => handOver(tx, at("node3"), at("node2"), 1));
+      await cluster.scale("db", 1);
+      await removeNode("node3");
+      assert.deepEqual(cluster.copies(), ["data node2 current db.1"]);
+      await join();
+      assert.deepEqual(cluster.copies(), ["data node2 current db.1", "data node4 superseded"]);
+      assert.deepEqual([cluster.places("db"), findings()], [["node2"], []]);
+    });
   });
 
   it("keep a replica off an earlier copy that joins again while its own node is removed", async () => {
