@@ -9959,6 +9959,10 @@ export const descriptor = JSON.parse(`{
          "type": "PruneClass",
          "id": 270
         },
+        "rejoinedNodeId": {
+         "type": "string",
+         "id": 1310
+        },
         "hasStoppedContainer": {
          "type": "bool",
          "id": 271

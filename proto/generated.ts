@@ -4414,6 +4414,8 @@ export interface NodeVolume {
   readonly isUnlisted: boolean;
   readonly trouble: VolumeTrouble;
   readonly pruneClass: PruneClass;
+  /** For a copy on a node that is down: the node as which its machine has joined again, with this volume. */
+  readonly rejoinedNodeId: string;
   /** From the node: whether a stopped container outside the swarm mounts it. */
   readonly hasStoppedContainer: boolean;
   /** For an anonymous volume: the task whose container mounts it, and where. Empty if it belongs to no task. */

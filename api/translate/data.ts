@@ -103,6 +103,7 @@ export function nodeVolumeJson({ volume, users, record, ...found }: NodeVolume):
     IsProtected: found.isProtected,
     IsReachable: !found.isUnlisted,
     Trouble: TROUBLES[found.trouble],
+    RejoinedAs: found.rejoinedNodeId || undefined,
     Prune: (PRUNE_CLASSES.word(found.pruneClass) || undefined) as Json.PruneClass | undefined,
     ...(record && recordJson(record)),
   };

@@ -41,7 +41,7 @@ export async function readNodeData(api: Requests, node: string): Promise<NodeDat
     const isLatest = ({ State, IsLocal, DeletedAt }: NodeVolume): boolean =>
       IsLocal && !DeletedAt && State !== "superseded" && State !== "incoming";
     const copies = Volumes.filter(
-      (one) => one.IsProtected || isLatest(one) || isSetAside(one),
+      (one) => !one.RejoinedAs && (one.IsProtected || isLatest(one) || isSetAside(one)),
     ).toSorted((a, b) => Number(b.IsProtected ?? false) - Number(a.IsProtected ?? false));
     return { copies, failure: SkippedNodes[0]?.Reason ?? "" };
   } catch (error) {

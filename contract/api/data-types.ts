@@ -77,6 +77,8 @@ export interface NodeVolume {
   /** Whether its node has just listed it. Otherwise this entry comes from its record. */
   readonly IsReachable?: boolean | undefined;
   readonly Trouble?: VolumeTrouble | undefined;
+  /** For a copy on a node that is down: the ID of the node as which its machine has joined again. Removing the old node passes the copy on. */
+  readonly RejoinedAs?: string | undefined;
   /** Missing if pruning keeps it. */
   readonly Prune?: PruneClass | undefined;
   /** This and the following come from the record, which an anonymous volume does not have. */

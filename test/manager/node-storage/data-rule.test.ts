@@ -211,6 +211,14 @@ describe("the rule for data, with default settings", () => {
       );
     });
 
+  it("refuses to remove the silent node of a writer whose service was created again", async () => {
+    await createAtHome("db", { mounts: [NFS] });
+    await cut();
+    await cluster.remove("db");
+    await cluster.create("db", { mounts: [NFS] });
+    await assert.rejects(removeNode(true), errorWith({ reason: "node-may-write" }));
+  });
+
   it("lets replicas that share storage on purpose heal, and their node be removed", async () => {
     await createAtHome("web", { mounts: [NFS], replicas: 2 });
     await cut();

@@ -650,6 +650,10 @@ describe("the records of local volumes", () => {
     await store.update((tx) => tx.create("node", { ...node, id: "node4", meta: null }));
     await cluster.settle();
     assert.deepEqual(findings(), []);
+    assert.deepEqual(
+      cluster.listed(true).map(({ RejoinedAs }) => RejoinedAs),
+      ["node4", undefined],
+    );
     assert.throws(() => mustNotHaveRejoined(store.view, "node3"), /node rm --force node3/);
     const { dataId } = store.view.volumeCopy.resolve("node3/docker/data");
     await removeNode("node3");
