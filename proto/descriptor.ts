@@ -11196,6 +11196,10 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "string",
          "id": 1100
+        },
+        "mayCopy": {
+         "type": "bool",
+         "id": 1400
         }
        }
       },
@@ -13584,6 +13588,10 @@ export const descriptor = JSON.parse(`{
         "container": {
          "type": "string",
          "id": 500
+        },
+        "reportsActivity": {
+         "type": "bool",
+         "id": 1400
         }
        }
       },
@@ -13725,7 +13733,8 @@ export const descriptor = JSON.parse(`{
           "knownLayers",
           "listeningPort",
           "notConnected",
-          "sentBytes"
+          "sentBytes",
+          "active"
          ]
         }
        },
@@ -13785,6 +13794,10 @@ export const descriptor = JSON.parse(`{
         "sentBytes": {
          "type": "int64",
          "id": 602
+        },
+        "active": {
+         "type": "bool",
+         "id": 1400
         }
        }
       },

@@ -4902,6 +4902,8 @@ export interface FreezeWork {
   readonly keepsTraffic: boolean;
   /** Further services whose tasks are paused like those of `service_id`. It needs the node feature `shared-pause`. */
   readonly otherServiceIds: readonly string[];
+  /** Without reflinks, the node may copy the volumes aside, and pause the tasks only while it copies their last changes. It then first answers with the progress `prepared`, and pauses when it gets any data. A node of 0.6.0 ignores this. */
+  readonly mayCopy: boolean;
 }
 
 export interface SessionRequest {
@@ -5797,6 +5799,8 @@ export type AccessRequest = {
   readonly client: string;
   /** For exec, archive and top: a sidecar or init step; empty = the main container. */
   readonly container: string;
+  /** For node_work and direct: the node sends `active` every few seconds while the work advances. A node of 0.6.0 does not. */
+  readonly reportsActivity: boolean;
 } & ({ readonly kind: "exec"; readonly exec: ExecAsk } | { readonly kind: "top"; readonly top: TopAsk } | { readonly kind: "stats"; readonly stats: StatsAsk } | { readonly kind: "dial"; readonly dial: DialAsk } | { readonly kind: "networks"; readonly networks: NetworksAsk } | { readonly kind: "archive"; readonly archive: ArchiveAsk } | { readonly kind: "work"; readonly work: SwarmWork } | { readonly kind: "run"; readonly run: RunAsk } | { readonly kind: "runSpec"; readonly runSpec: RunSpecAsk } | { readonly kind: "nodeWork"; readonly nodeWork: NodeWork } | { readonly kind: "attach"; readonly attach: ExecAsk } | { readonly kind: "direct"; readonly direct: DirectWork } | { readonly kind: "signal"; readonly signal: SignalAsk } | { readonly kind?: undefined });
 
 /** Messages to the node. The first one is the request (`ask`). */
@@ -5840,7 +5844,7 @@ export interface TaskSamples {
 /** Messages from the node. */
 export type AccessOutput = {
 
-} & ({ readonly kind: "started"; readonly started: boolean } | { readonly kind: "stdout"; readonly stdout: Uint8Array } | { readonly kind: "stderr"; readonly stderr: Uint8Array } | { readonly kind: "end"; readonly end: boolean } | { readonly kind: "exit"; readonly exit: number } | { readonly kind: "processes"; readonly processes: TaskProcesses } | { readonly kind: "samples"; readonly samples: TaskSamples } | { readonly kind: "networks"; readonly networks: NetworkReport } | { readonly kind: "inventory"; readonly inventory: Inventory } | { readonly kind: "progress"; readonly progress: WorkProgress } | { readonly kind: "knownLayers"; readonly knownLayers: number } | { readonly kind: "listeningPort"; readonly listeningPort: number } | { readonly kind: "notConnected"; readonly notConnected: string } | { readonly kind: "sentBytes"; readonly sentBytes: number } | { readonly kind?: undefined });
+} & ({ readonly kind: "started"; readonly started: boolean } | { readonly kind: "stdout"; readonly stdout: Uint8Array } | { readonly kind: "stderr"; readonly stderr: Uint8Array } | { readonly kind: "end"; readonly end: boolean } | { readonly kind: "exit"; readonly exit: number } | { readonly kind: "processes"; readonly processes: TaskProcesses } | { readonly kind: "samples"; readonly samples: TaskSamples } | { readonly kind: "networks"; readonly networks: NetworkReport } | { readonly kind: "inventory"; readonly inventory: Inventory } | { readonly kind: "progress"; readonly progress: WorkProgress } | { readonly kind: "knownLayers"; readonly knownLayers: number } | { readonly kind: "listeningPort"; readonly listeningPort: number } | { readonly kind: "notConnected"; readonly notConnected: string } | { readonly kind: "sentBytes"; readonly sentBytes: number } | { readonly kind: "active"; readonly active: boolean } | { readonly kind?: undefined });
 
 export interface ListenAccessRequest {
   readonly sessionId: string;

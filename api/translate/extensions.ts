@@ -78,12 +78,15 @@ export function withOptions<K extends SpecName>(name: K, spec: Messages[K]): Mes
     ),
   );
   let result: unknown = { ...spec, annotations: { ...spec.annotations, labels: own } };
-  for (const [label, { field, type, needs }] of Object.entries(TABLES[name])) {
+  for (const [label, { field, type, needs, falseNeeds }] of Object.entries(TABLES[name])) {
     if (!labels[label]) continue;
     try {
       const value = type.parse(labels[label]);
       if (needs && !labels[needs] && value !== false)
         refuse(`it needs ${needs}. Set that, or ${removalOf(TABLES[name], labels, label)}`);
+      const isOn = (other: string): boolean => !["", "false"].includes(labels[other] ?? "");
+      if (value === false && falseNeeds && !falseNeeds.some(isOn))
+        refuse(`false needs ${falseNeeds.join(" or ")}. Set one of those, or remove this label`);
       if (field === undefined || !isSet(value)) continue;
       const parts = type.isPartial ? Object.entries(value as Tree) : [[undefined, value] as const];
       for (const [key, part] of parts)

@@ -24,6 +24,8 @@ export interface SkepOption {
   readonly help: string;
   /** A label that must be set too. Clearing that one with its flag also clears this one. */
   readonly needs?: string;
+  /** The value `false` is refused unless one of these labels is set. */
+  readonly falseNeeds?: readonly string[];
   /** Set if api/access/operator-rules.ts refuses it. Names the access to the node that one value gives, for plans. */
   readonly adminOnly?: (value: string) => string;
   /** Set if Docker would run the service wrongly without the option. Completes "Docker cannot …". */
@@ -498,7 +500,7 @@ export const SERVICE_OPTIONS: OptionTable = {
   "skep.backup.stop": {
     field: "volumeBackup.stop",
     type: values.BOOLEAN,
-    help: "Stop the task for the backup",
+    help: "Stop the writers for the backup, instead of pausing them",
     needs: "skep.backup.schedule",
   },
   "skep.backup.timeout": {
@@ -510,14 +512,15 @@ export const SERVICE_OPTIONS: OptionTable = {
   "skep.backup.pause": {
     field: "volumeBackup.pause",
     type: values.BOOLEAN,
-    help: "Freeze the task for the backup, without restarting it",
+    help: "Pause the writers even if there is a command; false needs a command or a stop",
+    falseNeeds: ["skep.backup.command", "skep.backup.stop", "skep.backup.none"],
     needs: "skep.backup.schedule",
   },
   "skep.backup.pause-limit": {
     field: "volumeBackup.pauseLimitNs",
     type: { ...values.DURATION, format: briefDuration },
-    help: "How long the task may stay frozen, 1m by default",
-    needs: "skep.backup.pause",
+    help: "How long the writers may stay paused, 1m by default",
+    needs: "skep.backup.schedule",
   },
   "skep.backup.check": {
     field: "volumeBackup.check",
@@ -633,7 +636,7 @@ export const SWARM_OPTIONS: OptionTable = {
     field: "volumeBackup.pauseLimitNs",
     type: { ...values.DURATION, format: briefDuration },
     flag: "backup-pause-limit",
-    help: "How long a backup may keep containers paused, 1m by default",
+    help: "How long a backup may keep tasks paused, 1m by default",
     needs: "skep.backup.schedule",
   },
   "skep.process-accounts": {

@@ -9,8 +9,7 @@ import type { StoredVolume, VolumeStore } from "../runtime/node-data.ts";
 /** Throws `failed-precondition` for a runtime that cannot pause its tasks. */
 export function freezesOf(store: VolumeStore | undefined): Freezes {
   if (store?.freezes) return store.freezes;
-  const text = "only containers can be paused: use skep.backup.stop instead of skep.backup.pause";
-  throw failedPrecondition(text);
+  throw failedPrecondition("it has no runtime that can pause these tasks");
 }
 
 /** The node's side of a freeze; see `FreezeWork`. */

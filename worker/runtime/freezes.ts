@@ -15,6 +15,9 @@ import type { FreezeWork } from "../../proto/generated.ts";
 /** The `cp` of a swarmd that was killed may still be filling a clone. */
 const REMOVAL = { recursive: true, force: true, maxRetries: 10, retryDelay: 500 } as const;
 
+/** A pause is reported when it has lasted this long. A shorter one, as for `docker commit`, only delays the task's clients. */
+export const PAUSE_WAIT_MS = 5_000;
+
 interface Volume {
   readonly name: string;
   /** The directory with its data; empty if it is a file system, or belongs to a plugin. */

@@ -2,6 +2,7 @@ import { closeSync, openSync, readdirSync, readFileSync, readlinkSync, readSync 
 import { setImmediate } from "node:timers/promises";
 import { sleep, systemClock } from "../../lib/clock.ts";
 import { tryOr } from "../../lib/errno.ts";
+import { groupBy } from "../../lib/group-by.ts";
 
 /** The fields of `/proc/<pid>/stat` that identify a process and its relation to others. */
 export interface ProcessStat {
@@ -126,6 +127,50 @@ export async function findMarked(worker: string): Promise<readonly MarkedProcess
     found.push({ ...stat, taskId, isCommand: env.has(COMMAND_MARK) });
   }
   return found;
+}
+
+/**
+ * Every process of the tasks, parents first: their `leaders`, whatever is in their pid namespaces or has their marks, and all
+ * descendants of those.
+ */
+export async function processesOf(
+  leaders: readonly number[],
+  worker: string,
+  taskIds: readonly string[],
+): Promise<readonly ProcessStat[]> {
+  const inner = leaders.flatMap((pid) => programOf(pid)?.init || []);
+  const namespaces = inner.map((pid) => namespaceOf(pid, "pid")).filter(Boolean);
+  const marked = (await findMarked(worker)).filter(({ taskId }) => taskIds.includes(taskId));
+  const pids = new Set([...leaders, ...marked.map(({ pid }) => pid)]);
+  const all: ProcessStat[] = [];
+  for (const stat of await allProcesses()) {
+    if (namespaces.includes(namespaceOf(stat.pid, "pid"))) pids.add(stat.pid);
+    all.push(stat);
+  }
+  const children = groupBy(all, ({ parent }) => parent);
+  // Each of the two loops also visits what it adds.
+  for (const pid of pids) for (const child of children.get(pid) ?? []) pids.add(child.pid);
+  const found = all.filter(({ pid, parent }) => pids.has(pid) && !pids.has(parent));
+  for (const { pid } of found) found.push(...(children.get(pid) ?? []));
+  return found;
+}
+
+/** Examines the processes of the machine in slices that leave the event loop free. */
+export async function allProcesses(): Promise<readonly ProcessStat[]> {
+  const all: ProcessStat[] = [];
+  const names = readdirSync("/proc").filter((name) => /^\d+$/.test(name));
+  for (const [index, name] of names.entries()) {
+    if (index % SCAN_SLICE === SCAN_SLICE - 1) await setImmediate();
+    const stat = readStat(Number(name));
+    if (stat) all.push(stat);
+  }
+  return all;
+}
+
+/** Whether no thread of the process can run: each is stopped or has exited. A thread stops only after its system call. */
+export function isStopped(pid: number): boolean {
+  const threads = unlessGone(() => readdirSync(`/proc/${pid}/task`), []);
+  return threads.every((thread) => "TtZX".includes(readStat(Number(thread))?.state ?? "X"));
 }
 
 /** Waits for a process in the middle of `execve`, which would otherwise look like an unrelated process. */

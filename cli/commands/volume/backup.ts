@@ -32,12 +32,9 @@ export function addVolumeBackup(command: SwarmCommand, context: Context): void {
         "Shell command or JSON array to run first, in the task that uses it",
         "command",
       ),
-      boolFlag(
-        "f,force",
-        "Replace the file if it exists; with --stop, also disregard skep.min-available",
-      ),
+      boolFlag("f,force", "Replace the file if it exists, and disregard skep.min-available"),
       boolFlag("q,quiet", "Suppress progress output"),
-      boolFlag("stop", "Stop the tasks that use the volume while it is read"),
+      boolFlag("stop", "Stop the tasks that write to the volume, instead of pausing them"),
     );
   addPassphraseFlag(addPlaceFlags(command, CURRENT_COPY)).action(
     async (name: string, file: string, flags: BackupFlags) => {
@@ -63,8 +60,11 @@ async function backUp(
   const random = await context.random();
   using work = dataWorkOf(api, context, flags);
   const query = { node: flags.node, runtime: flags.runtime };
-  const Force = flags.stop && flags.force;
-  const input = { name, query, body: { Stop: flags.stop, Command: flags.exec, Force } };
+  const input = {
+    name,
+    query,
+    body: { Stop: flags.stop, Command: flags.exec, Force: flags.force },
+  };
   const archive = operation(work, callTo("POST /skep/v1/volumes/:name/backup", input));
   const content = passphrase === undefined ? archive : sealed(archive, passphrase, random);
   if (path !== "-") {

@@ -204,7 +204,7 @@ function checkMode(spec: ServiceSpec): void {
 
 const PAUSE_LIMIT_NS = { min: 1e9, max: 3_600e9 };
 
-/** The swarm's schedule has no task to run a command in, and chooses its means for each replica. */
+/** The swarm's schedule has no task to run a command in, and always pauses. */
 export function checkSwarmBackup(backup: VolumeBackup | null): void {
   if (!backup) return;
   const schedule = make("Schedule", { cron: backup.cron, timeZone: backup.timeZone });
@@ -228,19 +228,17 @@ function checkVolumeBackup({ volumeBackup: backup, task, mode, annotations }: Se
     throw invalid(
       "scheduled backups are for replicated services, and without stop for global ones",
     );
-  checkBackupPause(backup, task);
+  checkBackupPause(backup);
 }
 
-function checkBackupPause(backup: VolumeBackup, task: TaskSpec | null): void {
+function checkBackupPause(backup: VolumeBackup): void {
   const { pause, pauseLimitNs: limitNs, stop } = backup;
   if (pause && stop)
     throw invalid("skep.backup.pause and skep.backup.stop exclude each other: remove one");
-  if (pause && task?.runtime !== "container")
+  if (limitNs !== 0 && !pause && (stop || backup.command !== ""))
     throw invalid(
-      "only containers can be paused: use skep.backup.stop instead of skep.backup.pause",
+      "skep.backup.pause-limit is of no use with a stop or a dump, unless skep.backup.pause=true",
     );
-  if (limitNs === 0) return;
-  if (!pause) throw invalid("skep.backup.pause-limit needs skep.backup.pause=true");
   checkPauseLimit(limitNs);
 }
 

@@ -1,6 +1,6 @@
 import type { Linked } from "../../../lib/abort.ts";
 import type { Clock } from "../../../lib/clock.ts";
-import { SwarmError } from "../../../lib/errors.ts";
+import { isSwarmError, messageOf, SwarmError } from "../../../lib/errors.ts";
 import type { Fields } from "../../../proto/codec.ts";
 import type {
   AccessInput,
@@ -37,6 +37,14 @@ const LASTING_STEPS: ReadonlySet<string> = new Set([
 
 /** The lasting steps in which a node sends data. */
 const TRANSFERS: ReadonlySet<string> = new Set(["backup", "copy", "restore"]);
+
+/** A failure after which the operation is not tried again. */
+export class FinalFailure extends SwarmError {
+  constructor(cause: unknown) {
+    const { code, details } = isSwarmError(cause) ? cause : new SwarmError("internal", "");
+    super(code, messageOf(cause), { cause, details });
+  }
+}
 
 export function withWarning(known: string, message: string): string {
   if (known.includes(message)) return known;

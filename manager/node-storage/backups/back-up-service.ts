@@ -20,7 +20,7 @@ import { Busy } from "../../node-work/leases.ts";
 import { warn } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import { untilConfirmed } from "../records/until-confirmed.ts";
-import { TEXT_CHARS_MAX, withWarning, type Attempt } from "./attempt.ts";
+import { FinalFailure, TEXT_CHARS_MAX, withWarning, type Attempt } from "./attempt.ts";
 import { StillStarting, type Scheduled } from "./back-up.ts";
 import { readCatalog } from "./catalog.ts";
 import { failingSince } from "./doubted-sets.ts";
@@ -105,7 +105,7 @@ export async function backUpService(
   if (replicas.length === 0)
     failures.push(failedPrecondition("none of its replicas has a volume yet"));
   for (const own of replicas.filter(({ place }) => !doneBefore.includes(place))) {
-    const scheduled = {
+    const scheduled: Scheduled = {
       replica: { serviceId: service.id, slot: own.slot },
       exec: execFor(service, modules),
       isOfSwarm: !service.spec?.volumeBackup,
@@ -142,7 +142,9 @@ export async function backUpService(
       attempt.signal.throwIfAborted();
       const isStuck =
         error instanceof StillStarting && triedAtMs - operation.dueAtMs > STARTING_WAIT_MS;
-      failures.push(isStuck ? failedPrecondition(error.message) : error);
+      // Another attempt would pause the replica again.
+      if (scheduled.isUnasked && set.hasPaused) failures.unshift(new FinalFailure(error));
+      else failures.push(isStuck ? failedPrecondition(error.message) : error);
     }
   }
   const failure = failures.find((error) => !(error instanceof Busy)) ?? failures[0];

@@ -3,6 +3,8 @@ import { deadline } from "../../../lib/deadline.ts";
 import { DEFAULTS } from "../../../contract/defaults.ts";
 import { failedPrecondition, SwarmError } from "../../../lib/errors.ts";
 import { briefDuration, NS_PER_MS } from "../../../lib/units.ts";
+import { capabilityVersionOf } from "../../../model/capability.ts";
+import { ownerOf } from "../../../model/owner.ts";
 import { stateOf } from "../../../model/task-state.ts";
 import {
   TaskState,
@@ -18,8 +20,8 @@ import { Busy, LeaseSet } from "../../node-work/leases.ts";
 import { type Client, warn } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import { volumeWork } from "../../node-work/node-calls.ts";
-import { replicaName } from "../replicas.ts";
-import { mustOwnAlone } from "../team-scope.ts";
+import { canBeHeld, replicaName } from "../replicas.ts";
+import { mustOwnAlone, mustOwnServices } from "../team-scope.ts";
 import { withConfinement } from "../../store/confined-commands.ts";
 import {
   containerForCommand,
@@ -31,18 +33,25 @@ import {
 import { existingCopy, type FoundVolume } from "./find-copy.ts";
 import { PausedReplicas } from "./paused-replicas.ts";
 import { StoppedReplicas, tasksOn } from "./stopped-replicas.ts";
-import { archiveOf, tarOf, type Source } from "./transfer.ts";
+import { archiveOf, changedMeanwhile, tarOf, type Source } from "./transfer.ts";
 import { storageOf } from "../../../model/data/task-storage.ts";
 import { LateWriters } from "./late-writers.ts";
-import { meansFor, writersOf } from "./writers.ts";
+import { writersOf } from "./writers.ts";
 
-/** The schedule that requests a backup. That of a service has rights only over its own service. */
+/** The node resumes the tasks at this limit, so that they run again within 10 s. */
+const UNASKED_PAUSE_NS_MAX = 9_500 * NS_PER_MS;
+/** From this capability version on, a node can pause processes. */
+const PAUSES_PROCESSES = 2;
+
+/** The schedule that requests a backup. */
 export interface Scheduled {
   readonly replica: ServiceSlot;
   /** Runs the command, and records it in the audit log. */
   readonly exec: (ask: AccessRequest, signal: AbortSignal) => AsyncIterable<AccessOutput>;
-  /** The swarm's schedule holds all writers, by the means that suits them, and never keeps a copy of changing files. */
+  /** The swarm's schedule has rights over all services. That of a team's service has them only over the team's. */
   readonly isOfSwarm?: boolean;
+  /** No user has set the schedule. Its backup never stops a task, and pauses it once, for at most 10 s. */
+  readonly isUnasked?: boolean;
 }
 
 export interface BackupOptions
@@ -56,10 +65,15 @@ export interface BackupOptions
 /** A replica is not ready, which unlike other causes of {@link Busy} may never end. */
 export class StillStarting extends Busy {}
 
-/** The backup of volumes on one node, with one command and one stop or pause for all of them. */
+/**
+ * The backup of volumes on one node, with one command and one stop or pause for all of them. Unless a command has made a dump,
+ * no task writes to the volumes while they are read, and the backup fails if anything else does.
+ */
 export class Backup {
   /** Whether all volumes have been read, and checked for changes where that is needed. */
   isRead = false;
+  /** Whether a node was asked to pause a task. */
+  hasPaused = false;
   readonly #volumes: readonly FoundVolume[];
   readonly #options: BackupOptions;
   readonly #modules: DataModules;
@@ -72,9 +86,7 @@ export class Backup {
     client: Client,
   ) {
     this.#volumes = volumes;
-    this.#options = options.scheduled?.isOfSwarm
-      ? { ...options, ...meansFor(modules, volumes) }
-      : options;
+    this.#options = options;
     this.#modules = modules;
     this.#client = client;
   }
@@ -87,80 +99,123 @@ export class Backup {
     read: (source: Source) => Promise<void>,
     prepare: () => Promise<void> = () => Promise.resolve(),
   ): Promise<void> {
-    const { command, stop, pause = false, pauseLimitNs = 0, scheduled } = this.#options;
+    const { command } = this.#options;
     const modules = this.#modules;
-    // 1. Check first, so that no replica is disturbed for a backup that cannot be made.
+    const holdsWriters = holdsWritersFor(this.#options);
+    // Check first, so that no replica is disturbed for a backup that cannot be made.
     using leases = new LeaseSet();
     for (const found of this.#volumes) leases.add(leaseVolume(modules, found));
-    using stopped = new StoppedReplicas(modules, this.#client);
-    using paused = new PausedReplicas(modules, this.#client);
-    for (const found of stop ? this.#volumes : []) mustOwnAlone(modules, found);
-    if (scheduled && (stop || pause)) this.#mustHaveStarted();
-    for (const found of stop || pause || command !== "" ? this.#volumes : [])
-      await this.#mustBeReadable(found);
+    if (holdsWriters) this.#mustBeAbleToHold();
+    for (const found of this.#volumes) await this.#mustBeReadable(found);
     await prepare();
     // That may have taken hours.
-    if (scheduled && (stop || pause)) this.#mustHaveStarted();
+    if (holdsWriters) this.#mustBeAbleToHold();
     const hasDump = command !== "" && (await this.#runCommand());
-    // Another service may have started on them meanwhile.
-    for (const found of stop ? this.#volumes : []) mustOwnAlone(modules, found);
-    const own = this.#held();
+    if (holdsWriters || !hasDump) return await this.#readAtOneMoment(read);
+    for (const found of this.#volumes) await read({ ...found, requireUnmounted: false, hasDump });
+    this.isRead = true;
+  }
+
+  /** Stops or pauses once for all volumes. If a step throws, the disposal of `paused` and `stopped` lets the replicas run again. */
+  async #readAtOneMoment(read: (source: Source) => Promise<void>): Promise<void> {
+    const { pauseLimitNs = 0, scheduled } = this.#options;
+    const modules = this.#modules;
+    // Another service may have started on the volumes during the command.
+    this.#mustHaveRights();
+    using stopped = new StoppedReplicas(modules, this.#client);
+    using paused = new PausedReplicas(modules, this.#client);
+    const writers = writersOf(modules, this.#volumes);
+    const toStop = writers.filter((task) => this.#stops(task));
+    const toPause = writers.filter(
+      (task) => !toStop.includes(task) && stateOf(task) >= TaskState.STARTING,
+    );
     const sources = this.#volumes.map((found) => {
-      const isOther = ({ id }: Task): boolean => !own.some((task) => task.id === id);
-      const others = stop || pause ? tasksOn(modules, found).filter(isOther) : [];
-      if (others.length > 0 && !scheduled?.isOfSwarm)
-        this.#warn(
-          [found],
-          `it was in use by ${others.map(replicaName).join(", ")}: a schedule ${stop ? "stops" : "pauses"} only its own service`,
-        );
-      return { ...found, requireUnmounted: stop && others.length === 0 };
+      const stopsAll = tasksOn(modules, found).every(({ id }) =>
+        toStop.some((one) => one.id === id),
+      );
+      return { ...found, requireUnmounted: stopsAll && toStop.length > 0 };
     });
-    // 2. Stop or pause once for all volumes, so that they are from one moment. If a later step throws, the disposal of
-    // `paused` and `stopped` lets the replicas run again.
-    const started = own.filter((task) => stateOf(task) >= TaskState.STARTING);
-    using late = scheduled?.isOfSwarm
-      ? new LateWriters(modules, this.#volumes, stop ? own : started)
-      : undefined;
-    await stopped.stop(stop ? own : []);
-    const freezeId = await paused.pause(pause ? started : [], this.#volumes, pauseLimitNs);
-    // A command is how users get a dump, which is consistent whatever the other files do.
-    const isStopped = stop && (!scheduled?.isOfSwarm || own.length > 0);
-    const isLive = !isStopped && freezeId === undefined && (pause || !hasDump);
-    // 3. Read. Where nothing keeps the files consistent, changes during the read lead to a warning.
-    const before = isLive ? await this.#fingerprints() : [];
+    using late = new LateWriters(modules, this.#volumes, [...toStop, ...toPause]);
+    this.#mustBePausable(toPause);
+    await stopped.stop(toStop);
+    const limitNs = scheduled?.isUnasked ? UNASKED_PAUSE_NS_MAX : pauseLimitNs;
+    this.hasPaused = toPause.length > 0;
+    const freezeId = await paused.pause(toPause, this.#volumes, limitNs);
+    // Where no task had to be held, the writer may be a standalone container or a program of the node.
+    const unheld = freezeId ? [] : sources.filter((one) => !one.requireUnmounted);
+    const before = await this.#fingerprints(unheld);
     // Nothing writes to a clone once it is made.
     const isCloned = freezeId !== undefined && !paused.isPaused;
-    if (isCloned) late?.mustBeNone();
+    if (isCloned) late.mustBeNone();
     for (const source of sources) await read({ ...source, freezeId });
-    if (isLive) await this.#warnOfChanges(before);
-    else if (!isCloned) late?.mustBeNone();
+    if (!isCloned) late.mustBeNone();
+    const after = await this.#fingerprints(unheld);
+    const changed = unheld.find((_, at) => before[at] !== after[at]);
+    if (changed) throw changedMeanwhile(changed);
     this.isRead = true;
     await paused.resume();
     await stopped.start();
   }
 
-  /** The tasks that a stop or a pause applies to. */
-  #held(): readonly Task[] {
-    const { scheduled } = this.#options;
-    if (scheduled?.isOfSwarm) return writersOf(this.#modules, this.#volumes);
-    return this.#users().filter(
-      ({ serviceId }) => !scheduled || serviceId === scheduled.replica.serviceId,
+  /** A job or a one-off run cannot begin again, so it is paused instead. */
+  #stops(task: Task): boolean {
+    const { stop, scheduled } = this.#options;
+    if (scheduled?.isUnasked || !canBeHeld(this.#modules.store, task)) return false;
+    // Whoever has set the swarm's schedule for a node of 0.6.0 was told that it stops processes.
+    return stop || (Boolean(scheduled?.isOfSwarm) && !this.#canBePaused(task));
+  }
+
+  #canBePaused({ spec, nodeId }: Task): boolean {
+    const description = this.#modules.store.view.node.get(nodeId)?.description;
+    if (spec?.runtime !== "process" || !description) return true;
+    return capabilityVersionOf(description) >= PAUSES_PROCESSES;
+  }
+
+  #mustBePausable(tasks: readonly Task[]): void {
+    const task = tasks.find((one) => !this.#canBePaused(one));
+    if (!task) return;
+    const node = this.#modules.nodes.nameOf(task.nodeId);
+    const remedy = this.#options.scheduled ? "skep.backup.stop=true" : "--stop";
+    throw failedPrecondition(
+      `${replicaName(task)} is a process, which the swarmd of node ${node} is too old to pause. Upgrade that node, or use ${remedy}`,
+      { details: { reason: "not-supported", kind: "node", name: node } },
     );
+  }
+
+  #mustBeAbleToHold(): void {
+    this.#mustHaveRights();
+    if (this.#options.scheduled) this.#mustHaveStarted();
+  }
+
+  /** A team must not be able to interrupt another's service by mounting its volume. */
+  #mustHaveRights(): void {
+    const { stop, scheduled } = this.#options;
+    const modules = this.#modules;
+    const { service } = modules.store.view;
+    for (const found of stop ? this.#volumes : []) mustOwnAlone(modules, found);
+    if (scheduled?.isOfSwarm) return;
+    const services = writersOf(modules, this.#volumes).map((task) => service.get(task.serviceId));
+    if (!scheduled) return mustOwnServices(modules, services);
+    const team = ownerOf(service.get(scheduled.replica.serviceId)?.spec);
+    if (team === "" || services.every((one) => ownerOf(one?.spec) === team)) return;
+    const text = `a service outside team ${team} writes to volume ${namesOf(this.#volumes).join(", ")}, and this schedule may not pause it. Make a dump with skep.backup.command, or remove skep.backup.schedule and rely on the swarm's schedule`;
+    throw new SwarmError("denied", text);
   }
 
   /** A database that is interrupted while it sets itself up may stay broken for good. */
   #mustHaveStarted(): void {
-    const starting = this.#held().find((task) => stateOf(task) === TaskState.STARTING);
+    const writers = writersOf(this.#modules, this.#volumes);
+    const starting = writers.find((task) => stateOf(task) === TaskState.STARTING);
     if (!starting) return;
     const text = `${replicaName(starting)} is still starting: try again when it is ready`;
     throw new StillStarting("failed-precondition", text);
   }
 
-  /** One for each volume. */
-  async #fingerprints(): Promise<readonly string[]> {
+  /** One for each volume. tar and rsync notice only a file that changes while that one file is read. */
+  async #fingerprints(volumes: readonly FoundVolume[]): Promise<readonly string[]> {
     const { nodes } = this.#modules;
     const all: string[] = [];
-    for (const { nodeId, volume } of this.#volumes) {
+    for (const { nodeId, volume } of volumes) {
       const work = volumeWork({ step: VolumeWorkStep.FINGERPRINT, volume });
       let text = "";
       for await (const output of nodes.outputs({ nodeId, work }, this.#client.signal))
@@ -168,29 +223,6 @@ export class Backup {
       all.push(text);
     }
     return all;
-  }
-
-  /** tar notices only a file that changes while that one file is read. */
-  async #warnOfChanges(before: readonly string[]): Promise<void> {
-    const after = await this.#fingerprints();
-    const changed = this.#volumes.filter((_, at) => before[at] !== after[at]);
-    if (changed.length === 0) return;
-    if (this.#options.scheduled?.isOfSwarm)
-      throw failedPrecondition(
-        `files of volume ${namesOf(changed).join(", ")} have changed while they were read, so the backup was not kept. A task has started meanwhile, or is a job that can be neither paused nor stopped. Choose a time at which it does not run`,
-        {
-          details: {
-            reason: "changed-meanwhile",
-            kind: "volume",
-            name: namesOf(changed).join(", "),
-          },
-        },
-      );
-    const remedy = this.#options.scheduled ? "skep.backup.pause or skep.backup.stop" : "--stop";
-    this.#warn(
-      changed,
-      `files have changed during the backup, so a database may not start from it, or have wrong data. Use ${remedy}`,
-    );
   }
 
   #users(): readonly Task[] {
@@ -203,8 +235,8 @@ export class Backup {
 
   /** Starts reading the volume, so that any error of its node is known before a replica is stopped. */
   async #mustBeReadable(found: FoundVolume): Promise<void> {
-    for await (const _ of tarOf({ ...found, requireUnmounted: false }, this.#modules, this.#client))
-      return;
+    const source = { ...found, requireUnmounted: false };
+    for await (const _ of tarOf(source, this.#modules, this.#client)) return;
     const text = `tar on node ${this.#modules.nodes.nameOf(found.nodeId)} writes nothing: install GNU tar there`;
     throw failedPrecondition(text);
   }
@@ -256,6 +288,11 @@ export class Backup {
   }
 }
 
+/** Whether the writers are stopped or paused even if the command can be run. */
+export function holdsWritersFor({ command, stop, pause }: BackupOptions): boolean {
+  return command === "" || stop || Boolean(pause);
+}
+
 function namesOf(volumes: readonly FoundVolume[]): readonly string[] {
   return volumes.map(({ volume }) => volume.name);
 }
@@ -266,15 +303,17 @@ export async function backUpVolume(
   client: Client,
 ): Promise<void> {
   const found = await existingCopy(request, modules, client.signal);
-  const stopper = tasksOn(modules, found).find(
-    ({ serviceId }) => modules.store.view.service.get(serviceId)?.spec?.volumeBackup?.stop,
-  );
-  if (stopper && !request.stop) {
-    const message = `${replicaName(stopper)} keeps running, because skep.backup.stop applies only to the service's own backups. The backup of a database may be unusable. Use --stop`;
-    warn(client, message);
-  }
-  await new Backup([found], request, modules, client).make(async (source) => {
-    for await (const stdout of archiveOf(source, modules, client))
-      await client.send({ kind: "stdout", stdout });
-  });
+  const backup = new Backup([found], request, modules, client);
+  // The manifest is sent last of all, so the archive of a failed backup never passes for complete.
+  let last: Uint8Array | undefined;
+  await backup
+    .make(async (source) => {
+      for await (const chunk of archiveOf(source, modules, client)) {
+        if (last) await client.send({ kind: "stdout", stdout: last });
+        last = chunk;
+      }
+    })
+    .finally(async () => {
+      if (last && backup.isRead) await client.send({ kind: "stdout", stdout: last });
+    });
 }

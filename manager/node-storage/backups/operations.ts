@@ -20,7 +20,7 @@ import { runController } from "../../store/controller.ts";
 import { Busy } from "../../node-work/leases.ts";
 import type { Client } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
-import { Attempt, TEXT_CHARS_MAX } from "./attempt.ts";
+import { Attempt, FinalFailure, TEXT_CHARS_MAX } from "./attempt.ts";
 import { hasEnded, isAlike, OperationTable } from "./operation-table.ts";
 
 const MINUTE_MS = 60_000;
@@ -349,6 +349,7 @@ function afterAttempt(
   if (
     !mayRetry ||
     isDone ||
+    failure.error instanceof FinalFailure ||
     isStream(operation) ||
     attempts >= (operation.recovery ? RECOVERY_ATTEMPTS_MAX : ATTEMPTS_MAX) ||
     (hasReason(failure.error, "pause-too-long") && attempts >= LONG_PAUSE_ATTEMPTS_MAX) ||

@@ -4,6 +4,7 @@ import { messageOf, SwarmError } from "../../../lib/errors.ts";
 import { newId } from "../../../lib/ids.ts";
 import { NS_PER_MS } from "../../../lib/units.ts";
 import { serves } from "../../../model/task-state.ts";
+import { make } from "../../../proto/codec.ts";
 import type { AccessOutput, Task } from "../../../proto/generated.ts";
 import { type Client, warn } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
@@ -52,7 +53,7 @@ export class PausedReplicas implements Disposable {
       [...store.view.task.by("service", serviceId)]
         .filter((other) => !tasks.some(({ id }) => id === other.id))
         .some((other) => serves(other, (id) => store.view.node.get(id)));
-    const freeze = {
+    const freeze = make("FreezeWork", {
       id: newId(random),
       serviceId: first.serviceId,
       otherServiceIds: serviceIds.slice(1),
@@ -61,7 +62,7 @@ export class PausedReplicas implements Disposable {
       limitNs: limitNs || DEFAULTS.backupPauseMs * NS_PER_MS,
       // If no other replica can answer, waiting is better for clients than being refused.
       keepsTraffic: !serviceIds.every(isServedElsewhere),
-    };
+    });
     this.#tasks = tasks;
     this.#report("pause");
     const { signal } = this.#session;

@@ -125,7 +125,7 @@ export async function performWork(
       const stream = work.kind === "backup" ? backUpVolume : restoreVolume;
       // Reading changes nothing, and is most needed when the managers can store nothing.
       if (work.kind === "backup" && !request.stop && request.command === "")
-        return stream(request, modules, client);
+        return stream(request, { ...modules, isForced: request.force }, client);
       const fields = { subject: request.volume?.name ?? "", teamId, isForced: request.force };
       return operations.perform(
         { ...fields, kind: work.kind === "backup" ? "download" : "upload" },

@@ -9,7 +9,7 @@ import type { BackupKeepers, Node, StoredBackup, VolumeBackup } from "../../../p
 import { mustNotBeHalfRestored } from "../holds.ts";
 import { type Client, warn } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
-import { Backup, type Scheduled } from "./back-up.ts";
+import { Backup, holdsWritersFor, type Scheduled } from "./back-up.ts";
 import { removeFile, type Catalog, type BackupNode } from "./catalog.ts";
 import { existingCopy, type FoundVolume } from "./find-copy.ts";
 import { isTrusted, mayRead, rankKeepers } from "./keepers.ts";
@@ -66,11 +66,17 @@ export class ScheduledSet {
   /** Earlier backups that their keepers know to be damaged. */
   readonly #damaged: StoredBackup[] = [];
   readonly #refusals: string[] = [];
+  #backup: Backup | undefined;
 
   constructor(due: DueSet, modules: DataModules, client: Client) {
     this.#due = due;
     this.#modules = modules;
     this.#client = client;
+  }
+
+  /** Whether a task was paused for the set, also in vain. */
+  get hasPaused(): boolean {
+    return this.#backup?.hasPaused ?? false;
   }
 
   /** A file for each volume, once the set is made. */
@@ -184,7 +190,7 @@ export class ScheduledSet {
     const how = {
       passphrase,
       isEncrypted: passphrase !== undefined,
-      isBrief: rule.stop || rule.pause || Boolean(scheduled.isOfSwarm),
+      isBrief: holdsWritersFor(rule),
     };
     let first: BackupNode | undefined;
     let writer: SetWriter | undefined;
@@ -207,7 +213,7 @@ export class ScheduledSet {
     };
     const read = async (source: Source): Promise<void> => {
       // The volumes are leased by now, so no restore is changing them.
-      const sharers = scheduled.isOfSwarm ? replicasOn(modules.store.view, volumes) : [];
+      const sharers = replicasOn(modules.store.view, volumes);
       mustNotBeHalfRestored(modules.store.view, [scheduled.replica, ...sharers]);
       // A set is dated by the moment that it holds.
       set ??= this.#describe(volumes, how.isEncrypted);
@@ -216,6 +222,7 @@ export class ScheduledSet {
     };
     try {
       const backup = new Backup(volumes, { ...rule, scheduled }, modules, client);
+      this.#backup = backup;
       await backup.make(read, prepare).catch((error: unknown) => {
         if (client.signal.aborted || !backup.isRead || !isSwarmError(error)) throw error;
         // With all volumes read, only a later step has failed, such as the start of the replica. The set counts.

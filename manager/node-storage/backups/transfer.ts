@@ -14,11 +14,11 @@ import {
   type WorkProgress,
 } from "../../../proto/generated.ts";
 import { transferDirectly, type Transfer } from "../../node-work/direct-transfer.ts";
-import { type Client, type Reporter, warn, withProgress } from "../../node-work/client.ts";
+import { type Client, type Reporter, withProgress } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import { volumeWork, type End } from "../../node-work/node-calls.ts";
 import type { PlacedVolume } from "../records/copy-draft.ts";
-import { onFiles, readFile } from "./catalog.ts";
+import { onFiles, readFile, removeFile } from "./catalog.ts";
 import type { FoundVolume } from "./find-copy.ts";
 import { fillIncoming } from "./restore.ts";
 import { volumeOf } from "../../../model/backup-sets.ts";
@@ -30,6 +30,8 @@ import { convertedArchive, needsConversion } from "./old-backups.ts";
 export interface Source extends FoundVolume {
   /** Whether all its tasks are stopped, so that its node must refuse if a container still mounts it. */
   readonly requireUnmounted: boolean;
+  /** Whether a command has written a dump, on which users rely instead of the other files. */
+  readonly hasDump?: boolean;
   /** Set if its node has frozen it. */
   readonly freezeId?: string;
 }
@@ -42,9 +44,16 @@ function dataIdOf({ nodeId, volume }: Source, { store }: DataModules): string {
   return store.view.volumeCopy.get(copyId(nodeId, volume))?.dataId ?? "";
 }
 
-function warnOfChanges({ volume }: Source, tarMessage: string, client: Reporter): void {
-  const message = `volume ${volume.name}: files have changed while they were read, so a database may not start from this backup. Stop or pause it for backups: ${tarMessage}`;
-  warn(client, message);
+export function changedMeanwhile({ volume: { name } }: FoundVolume): SwarmError {
+  return failedPrecondition(
+    `files of volume ${name} have changed while they were read, so the backup was not kept. A program that is not a task writes to them, or a task has started meanwhile: try again when it does not run`,
+    { details: { reason: "changed-meanwhile", kind: "volume", name } },
+  );
+}
+
+/** The node has seen a file change while it was read. Only a dump makes up for that. */
+export function onChangedFiles(source: Source): void {
+  if (!source.hasDump) throw changedMeanwhile(source);
 }
 
 function backupProgress(source: Source, { nodes }: DataModules): Fields<WorkProgress> {
@@ -68,7 +77,7 @@ export async function* tarOf(
   const end = { nodeId: source.nodeId, work: volumeWork(exportOf(source)) };
   for await (const output of nodes.outputs(end, client.signal))
     if (output.kind === "stdout") yield output.stdout;
-    else if (output.kind === "progress") warnOfChanges(source, output.progress.message, client);
+    else if (output.kind === "progress") onChangedFiles(source);
 }
 
 export async function* archiveOf(
@@ -115,6 +124,7 @@ async function storeDirectly(
   modules: DataModules,
   client: Client,
 ): Promise<boolean> {
+  let hasChanged = false;
   // The passphrase also opens the swarm's state and other nodes' backups, so the node gets only this file's key.
   const key = passphrase === undefined ? {} : await newStreamKey(passphrase, modules.random);
   const packArchive = make("PackArchiveWork", {
@@ -126,13 +136,18 @@ async function storeDirectly(
     senderId: source.nodeId,
     send: (): NodeWork => ({ kind: "packArchive", packArchive }),
     receiver: writing(file),
-    onProgress: ({ message }: WorkProgress): void => warnOfChanges(source, message, client),
+    onProgress: (): void => void (hasChanged = true),
   };
   try {
-    return await sendDirectly(transfer, backupProgress(source, modules), modules, client);
+    if (!(await sendDirectly(transfer, backupProgress(source, modules), modules, client)))
+      return false;
   } catch (cause) {
     throw packingError(cause, source, modules);
   }
+  if (!hasChanged || source.hasDump) return true;
+  // The node reports changes after the archive, when the keeper may have stored it.
+  await removeFile(modules, file, client.signal);
+  throw changedMeanwhile(source);
 }
 
 /** Stores the archive of `source` as `file`, on that file's node. It is encrypted if there is a `passphrase`. */

@@ -15,13 +15,13 @@ import {
   type TreePass,
   type WorkProgress,
 } from "../../../proto/generated.ts";
-import { type Client, warn } from "../../node-work/client.ts";
+import { type Client } from "../../node-work/client.ts";
 import { transferDirectly } from "../../node-work/direct-transfer.ts";
 import { volumeWork, type End } from "../../node-work/node-calls.ts";
 import type { DataModules } from "../modules.ts";
 import { onFiles } from "./catalog.ts";
 import type { FoundVolume } from "./find-copy.ts";
-import { type Source } from "./transfer.ts";
+import { onChangedFiles, type Source } from "./transfer.ts";
 
 /** Passes while the replica runs. Another follows one that was large, and had at most half of the one before. */
 const EARLY_PASSES_MAX = 3;
@@ -98,14 +98,7 @@ export class TreeTransfer implements AsyncDisposable {
       const { changed, vanished } = await this.#pass(sender, true, progress, signal, {
         onReleased: released.resolve,
       });
-      if (changed + vanished === 0) return;
-      const text = `volume ${volume.name}: files have changed while they were read`;
-      if (requireUnmounted && vanished > 0)
-        throw new SwarmError("aborted", `${text}, although its replica was stopped: try again`);
-      warn(
-        this.#client,
-        `${text}, so a database may not start from this backup. Stop or pause it for backups`,
-      );
+      if (changed + vanished > 0) onChangedFiles(source);
     });
     await Promise.race([released.promise, this.#scope.join()]);
     this.#client.signal.throwIfAborted();

@@ -4,6 +4,7 @@ import { failedPrecondition, isSwarmError } from "../../../lib/errors.ts";
 import { hasRestrictedPort } from "../../../model/restricted-ports.ts";
 import type { Task } from "../../../proto/generated.ts";
 import { ADDRESSES_PERIOD_MS } from "../../network/port-addresses.ts";
+import { PAUSE_WAIT_MS } from "../freezes.ts";
 import type { BeforeStop, LogLine, LogRead, OnFacts, TaskExit, TaskFacts } from "../runtime.ts";
 import type { TaskAccess } from "../task-access.ts";
 import { containerName, containerSpec, graceSeconds, keyOf } from "./container-config.ts";
@@ -20,9 +21,6 @@ import { boundPorts, outdatedBinding } from "./host-config.ts";
 import { fatalSignals, watchOutsideStop } from "./outside-stops.ts";
 import type { WrittenFiles } from "./writable-files.ts";
 import { restartsUnlessComplete } from "../../../model/completion.ts";
-
-/** A shorter pause, as for `docker commit`, only delays the task's clients. */
-const PAUSE_WAIT_MS = 5_000;
 
 /** One container of a task, from its start to its removal. Its `task` has it as the only container. */
 export class TaskContainer {

@@ -121,7 +121,12 @@ export async function watchHealth(
   health: Health,
   wanted: readonly Health["status"][],
   check: HealthCheck,
-  modules: { readonly clock: Clock; readonly command: () => Promise<CommandLine> },
+  modules: {
+    readonly clock: Clock;
+    readonly command: () => Promise<CommandLine>;
+    /** A check does not count if the task was paused meanwhile. */
+    readonly wasFrozenSince?: (sinceMs: number) => boolean;
+  },
   signal: AbortSignal,
 ): Promise<HealthOutcome> {
   const { clock, command } = modules;
@@ -131,8 +136,10 @@ export async function watchHealth(
     const elapsed = clock.monotonic() - startedAt;
     const early = current.status === "starting" && elapsed < check.startPeriodMs;
     await sleep(clock, early ? check.startIntervalMs : check.intervalMs, signal);
+    const sinceMs = clock.monotonic();
     const { ok, detail } = await probe(await command(), check.timeoutMs, clock, signal);
     signal.throwIfAborted();
+    if (modules.wasFrozenSince?.(sinceMs)) continue;
     current = afterProbe(current, ok, clock.monotonic() - startedAt, check);
     if (wanted.includes(current.status)) return { status: current.status, detail };
   }

@@ -6,6 +6,7 @@ import type { Limit } from "../../../lib/limit.ts";
 import { Interruption, PublishMode, type Task } from "../../../proto/generated.ts";
 import type { NetworkDialer } from "../network-dialer.ts";
 import { COMMAND_MARK, hasStartedCommand, programOf, TASK_MARK, WORKER_MARK } from "../proc.ts";
+import { PAUSE_WAIT_MS } from "../freezes.ts";
 import { NO_NETWORK } from "../runtime.ts";
 import type {
   BeforeStop,
@@ -25,6 +26,7 @@ import type { CoverWatch } from "./cover-watch.ts";
 import { toHealthCheck, watchHealth, type Health, type HealthOutcome } from "./health.ts";
 import type { Isolation, IsolationRequest } from "./isolation.ts";
 import { taskFor } from "./process-exec.ts";
+import type { ProcessPauses } from "./process-pauses.ts";
 import { planStop, processSpec } from "./process-plan.ts";
 import type { ProcessEnd } from "./process-record.ts";
 import type { ProcessTable } from "./process-table.ts";
@@ -60,6 +62,7 @@ export interface ProcessModules {
   readonly ports: TaskPorts;
   readonly covers: CoverWatch;
   readonly volumes: Volumes;
+  readonly pauses: ProcessPauses;
 }
 
 export interface ControlledTask {
@@ -79,6 +82,7 @@ export class ProcessController implements TaskController {
   readonly #modules: ProcessModules;
   /** The process ended while swarmd was down, perhaps on the signal of a shutdown. */
   readonly #hasEndedUnwatched: boolean;
+  #isReportedPaused = false;
 
   constructor({ task, scope, files, networking }: ControlledTask, modules: ProcessModules) {
     this.#task = task;
@@ -87,6 +91,8 @@ export class ProcessController implements TaskController {
     this.#networking = networking;
     this.#modules = modules;
     this.#hasEndedUnwatched = modules.table.has(task.id) && modules.table.pid(task.id) === null;
+    const volumes = (): readonly string[] => this.#volumes().map(({ name }) => name);
+    modules.pauses.register(task.id, { serviceId: task.serviceId, volumes });
   }
 
   async prepare(signal: AbortSignal): Promise<void> {
@@ -120,7 +126,35 @@ export class ProcessController implements TaskController {
     }
   }
 
-  async wait(signal: AbortSignal, beforeStop?: BeforeStop): Promise<TaskExit> {
+  async wait(signal: AbortSignal, beforeStop?: BeforeStop, onFacts?: OnFacts): Promise<TaskExit> {
+    using link = linked(signal);
+    const reports = this.#reportPauses(onFacts, link.signal).catch((error) => link.abort(error));
+    try {
+      return await this.#untilEnded(link.signal, beforeStop);
+    } finally {
+      link.abort();
+      await reports;
+    }
+  }
+
+  wasFrozenSince(sinceMs: number): boolean {
+    return this.#modules.pauses.wasFrozenSince(this.#task.id, sinceMs);
+  }
+
+  /** Reports each lasting pause and its end, until `signal` aborts. */
+  async #reportPauses(onFacts: OnFacts | undefined, signal: AbortSignal): Promise<void> {
+    const { pauses, clock } = this.#modules;
+    const { id } = this.#task;
+    for (;;) {
+      while (pauses.isWithdrawn(id) === this.#isReportedPaused) await pauses.changed.wait(signal);
+      if (!this.#isReportedPaused) await sleep(clock, PAUSE_WAIT_MS, signal);
+      this.#isReportedPaused = pauses.isWithdrawn(id);
+      const facts = await this.facts();
+      if (facts?.pid) await onFacts?.(facts);
+    }
+  }
+
+  async #untilEnded(signal: AbortSignal, beforeStop?: BeforeStop): Promise<TaskExit> {
     const { table, ports, covers } = this.#modules;
     covers.add(this.#task.id);
     ports.maintain(this.#task.id, () => table.pid(this.#task.id));
@@ -148,6 +182,7 @@ export class ProcessController implements TaskController {
     await isolation.remove(this.#task.id);
     ports.remove(this.#task.id);
     table.forget(this.#task.id);
+    this.#modules.pauses.forget(this.#task.id);
     logs.remove(this.#task.id);
   }
 
@@ -161,6 +196,7 @@ export class ProcessController implements TaskController {
       pid: leader === 0 ? 0 : programOf(leader)?.pid || leader,
       exitCode: table.end(id)?.code ?? 0,
       ports: leader === 0 ? [] : ports.of(id),
+      ...(this.#isReportedPaused && leader !== 0 && { isPaused: true }),
       outdatedVolumes: this.#modules.volumes.outdated(this.#volumes()),
     };
   }
@@ -181,9 +217,10 @@ export class ProcessController implements TaskController {
       ended: () => table.ended(id),
       ports: () => this.#modules.ports.of(id),
       enterNetwork: (pid: number) => isolation.enterNetwork?.(id, pid),
-      enter: async (request: ExecRequest, init: number) => {
+      enter: async (request: ExecRequest, init: number, signal: AbortSignal) => {
         const task = taskFor(request, this.#running());
         const line = await isolation.enter(task, this.#scope, init, request.command);
+        await this.#modules.pauses.untilResumed(id, signal);
         // The marks let a later swarmd find what a command left behind.
         const marks = { ...this.#marks(), [COMMAND_MARK]: "1" };
         return { ...line, env: { ...line.env, ...marks } };
@@ -226,6 +263,7 @@ export class ProcessController implements TaskController {
     const { table } = this.#modules;
     const { id } = this.#task;
     if (table.pid(id) === null) return;
+    using _ = this.#modules.pauses.exclude(id);
     const stop = planStop(processSpec(this.#task));
     if (graceNs !== 0) {
       await this.#commandStarted(signal);
@@ -250,12 +288,13 @@ export class ProcessController implements TaskController {
     const check = toHealthCheck(processSpec(this.#task).healthcheck);
     if (!check) return { status: "healthy", detail: "" };
     const { clock, table } = this.#modules;
-    const command = (): Promise<CommandLine> => this.#probe(check.command);
     using link = linked(parent);
+    const command = (): Promise<CommandLine> => this.#probe(check.command, link.signal);
+    const modules = { clock, command, wasFrozenSince: this.wasFrozenSince.bind(this) };
     const ended = table.ended(this.#task.id).then(() => link.abort());
     try {
       const before: Health = { status: from, streak: 0 };
-      return await watchHealth(before, wanted, check, { clock, command }, link.signal);
+      return await watchHealth(before, wanted, check, modules, link.signal);
     } catch (error) {
       parent.throwIfAborted();
       if (!link.signal.aborted) throw error;
@@ -265,12 +304,13 @@ export class ProcessController implements TaskController {
   }
 
   /** The command line that checks the task's health with `command`. It has no task mark, as it serves swarmd only. */
-  async #probe(command: readonly string[]): Promise<CommandLine> {
+  async #probe(command: readonly string[], signal: AbortSignal): Promise<CommandLine> {
     const { table, isolation, worker } = this.#modules;
     const leader = table.pid(this.#task.id);
     const init =
       leader === null ? 0 : (programOf(leader)?.init ?? (isolation.mayEscape ? leader : 0));
     const line = await isolation.enter(this.#running(), this.#scope, init, command);
+    await this.#modules.pauses.untilResumed(this.#task.id, signal);
     return { ...line, env: { ...line.env, [WORKER_MARK]: worker } };
   }
 

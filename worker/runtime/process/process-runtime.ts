@@ -4,9 +4,11 @@ import { join } from "node:path";
 import type { BaseModules } from "../../../lib/base-modules.ts";
 import { unavailable } from "../../../lib/errors.ts";
 import { Limit } from "../../../lib/limit.ts";
+import { Scope } from "../../../lib/scope.ts";
 import type { Task } from "../../../proto/generated.ts";
 import { localSockets, type Sockets } from "../../sockets.ts";
 import { CDI_DIRS } from "../cdi.ts";
+import { Freezes, systemReflinks } from "../freezes.ts";
 import { hostArchitecture, hostResources } from "../describe-host.ts";
 import { NetworkDialer } from "../network-dialer.ts";
 import { innerProcess } from "../proc.ts";
@@ -26,6 +28,7 @@ import { LaunchProcess } from "./launch-process.ts";
 import { directLauncher, type Launcher } from "./launch.ts";
 import { NetworkNamespaces } from "./network-namespaces.ts";
 import { ProcessController, type ProcessModules } from "./process-controller.ts";
+import { ProcessPauses } from "./process-pauses.ts";
 import { processSpec } from "./process-plan.ts";
 import { ProcessTable } from "./process-table.ts";
 import { RootImages } from "./root-images.ts";
@@ -100,6 +103,7 @@ class ProcessRuntime implements Runtime {
   }
 
   async close(): Promise<void> {
+    this.#modules.pauses.close();
     this.#modules.table.close();
     this.#modules.logs.close();
     this.#modules.dialer.close();
@@ -156,7 +160,13 @@ export async function openProcessRuntime(
     const pid = innerProcess(leader);
     return dialer.socketsOf(pid, isolation.enterNetwork?.(taskId, pid));
   };
+  const pauses = new ProcessPauses(join(dir, "pauses"), { clock, log, table, worker: dir });
+  const freezeParts = { clock, log, reflinks: systemReflinks, pause: pauses.pause.bind(pauses) };
+  // The scope only removes clones that an earlier swarmd has left. If this one exits first, the next goes on with that.
+  const cleanup = new Scope(new AbortController().signal);
+  const freezes = new Freezes(join(dir, "clones"), freezeParts, cleanup);
   const modules: ProcessModules = {
+    pauses,
     clock,
     table,
     logs,
@@ -166,7 +176,7 @@ export async function openProcessRuntime(
     dialer,
     ports: new TaskPorts(join(dir, PORTS_DIR), { clock, log, reach }),
     covers: new CoverWatch({ clock, log, table, isolation }),
-    volumes: new Volumes(join(dir, "volumes")),
+    volumes: new Volumes(join(dir, "volumes"), freezes),
   };
   // Deleting a large volume must not delay the adoption of tasks.
   modules.volumes.finishRemovals().catch((error: unknown) => {

@@ -87,6 +87,7 @@ export class ProcessTable {
   readonly #adopted = new Set<Entry>();
   #stopPolling: Cancel | null = null;
   #polls = 0;
+  #hasAdopted = false;
 
   constructor(options: ProcessTableOptions, modules: ProcessTableModules) {
     this.#options = options;
@@ -123,6 +124,7 @@ export class ProcessTable {
       if (isWrapper && !this.#entries.has(taskId) && known.has(taskId))
         this.#take(this.#write(taskId, pid, startTime));
     }
+    this.#hasAdopted = true;
     if (marked.length === 0) return others;
     // Processes that a running task has detached are left alone.
     await this.#leftovers.endAll(
@@ -135,6 +137,12 @@ export class ProcessTable {
   pid(taskId: string): number | null {
     const entry = this.#entries.get(taskId);
     return entry?.end === null ? entry.record.pid : null;
+  }
+
+  /** The tasks that run; undefined until those of an earlier swarmd are adopted. */
+  running(): readonly string[] | undefined {
+    if (!this.#hasAdopted) return undefined;
+    return [...this.#entries].filter(([, { end }]) => end === null).map(([taskId]) => taskId);
   }
 
   /** Whether {@link pid} is the task's process at this moment, and not one that has reused its number. */

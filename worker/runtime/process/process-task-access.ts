@@ -31,7 +31,7 @@ export interface TaskProcess {
    * The command line that runs the request in the task whose first process is `init`. Throws if that is not
    * possible.
    */
-  readonly enter: (request: ExecRequest, init: number) => Promise<CommandLine>;
+  readonly enter: (request: ExecRequest, init: number, signal: AbortSignal) => Promise<CommandLine>;
   /** Command prefix for running in the network of the task's process `pid`. @default `nsenter` alone */
   readonly enterNetwork?: (pid: number) => readonly string[] | undefined;
   readonly ports?: () => NetworkLocation["ports"];
@@ -56,7 +56,7 @@ export class ProcessTaskAccess implements TaskAccess {
     const { terminal, stdin } = request;
     if (terminal && !existsSync(SCRIPT))
       throw new SwarmError("unimplemented", `a terminal needs ${SCRIPT}, which this node lacks`);
-    const line = await this.#task.enter(request, innerProcess(this.#pid()));
+    const line = await this.#task.enter(request, innerProcess(this.#pid()), signal);
     const { argv, env } = terminal ? withTerminal(line, terminal) : line;
     const [file = "", ...args] = argv;
     const child = spawn(file, args, {

@@ -54,10 +54,12 @@ export interface Volume extends VolumeRecord {
  */
 export class Volumes implements VolumeStore {
   readonly runtime = "process";
+  readonly freezes: VolumeStore["freezes"];
   readonly #dir: string;
   readonly #making = new Map<string, Promise<void>>();
 
-  constructor(dir: string) {
+  constructor(dir: string, freezes?: VolumeStore["freezes"]) {
+    this.freezes = freezes;
     this.#dir = dir;
   }
 

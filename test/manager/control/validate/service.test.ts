@@ -81,12 +81,8 @@ const REFUSED: [string, Fields<ServiceSpec>][] = [
     backedUp({ stop: true }),
   ],
   [
-    "only containers can be paused: use skep.backup.stop instead of skep.backup.pause",
-    backedUp({}, process),
-  ],
-  [
-    "skep.backup.pause-limit needs skep.backup.pause=true",
-    backedUp({ pause: false, pauseLimitNs: 1e9 }),
+    "skep.backup.pause-limit is of no use with a stop or a dump, unless skep.backup.pause=true",
+    backedUp({ pause: false, stop: true, pauseLimitNs: 1e9 }),
   ],
   ["skep.backup.pause-limit must be between 1s and 1h", backedUp({ pauseLimitNs: 1e8 })],
   ["skep.backup.pause-limit must be between 1s and 1h", backedUp({ pauseLimitNs: 3_601e9 })],

@@ -9,6 +9,7 @@ import { linked } from "../../../../lib/abort.ts";
 import { SwarmError } from "../../../../lib/errors.ts";
 import { silentLog } from "../../../../lib/log.ts";
 import { SeededRandom } from "../../../../lib/random.ts";
+import { Scope } from "../../../../lib/scope.ts";
 import { readCatalog } from "../../../../manager/node-storage/backups/catalog.ts";
 import { Operations } from "../../../../manager/node-storage/backups/operations.ts";
 import {
@@ -40,6 +41,7 @@ import {
   VolumeWorkStep,
   type AccessInput,
   type AccessOutput,
+  type FreezeWork,
   type NodeWork,
   type RecoverWork,
   type VolumeBackup,
@@ -50,6 +52,7 @@ import { BackupFiles } from "../../../../worker/data/backup-files.ts";
 import { dataAnswer } from "../../../../worker/data/data-answer.ts";
 import { directOutputs } from "../../../../worker/data/direct/direct-work.ts";
 import { TransferPort } from "../../../../worker/data/direct/transfer-port.ts";
+import { Freezes, type Pause } from "../../../../worker/runtime/freezes.ts";
 import type { ImageStore } from "../../../../worker/runtime/node-data.ts";
 import { Volumes } from "../../../../worker/runtime/process/volumes.ts";
 import { createTestCa } from "../../../fakes/certificates.ts";
@@ -94,6 +97,9 @@ export class BackupWorld {
   readonly withRsync = new Set<string>();
   /** The engines of the nodes that have one. */
   readonly engines = new Map<string, ImageStore>();
+  /** Every pause so far. Its signal aborts when the tasks run again. */
+  readonly pauses: { readonly work: FreezeWork; readonly signal: AbortSignal }[] = [];
+  readonly #freezes = new Map<string, Freezes>();
   #ca: ReturnType<typeof createTestCa> | undefined;
   #leadership: { operations: Operations; end: () => Promise<unknown> } | undefined;
   readonly #root = fs.mkdtempSync(path.join(os.tmpdir(), "backup-world-"));
@@ -207,6 +213,15 @@ export class BackupWorld {
         new TransferPort({ host: "127.0.0.1", port: 0 }, { clock: this.clock, tls }),
       );
     }
+  }
+
+  /** Makes the node describe itself as one of 0.6.0. */
+  async downgrade(id: string): Promise<void> {
+    await this.store.update((tx) => {
+      const node = tx.view.node.resolve(id);
+      const description = make("NodeDescription", { ...node.description, capabilityVersion: 0 });
+      tx.update("node", { ...node, description });
+    });
   }
 
   async lose(id: string): Promise<void> {
@@ -339,6 +354,28 @@ export class BackupWorld {
     fs.rmSync(this.#root, { recursive: true });
   }
 
+  /** The tasks have no processes, so a pause is only recorded. */
+  #freezesOf(nodeId: string): Freezes {
+    const pause = async (work: FreezeWork, until: AbortSignal): Promise<Pause> => {
+      const link = linked(until);
+      this.pauses.push({ work, signal: link.signal });
+      const verify = async (): Promise<void> => link.signal.throwIfAborted();
+      return { signal: link.signal, verify, end: async () => link.abort() };
+    };
+    const refuse = () => Promise.reject(new Error("no reflinks"));
+    const parts = {
+      clock: this.clock,
+      log: silentLog,
+      pause,
+      reflinks: { prepare: refuse, clone: refuse },
+    };
+    const freezes =
+      this.#freezes.get(nodeId) ??
+      new Freezes(this.path(nodeId, "clones"), parts, new Scope(this.#signal));
+    this.#freezes.set(nodeId, freezes);
+    return freezes;
+  }
+
   async *#open(...[nodeId, ask, inputs, signal]: Parameters<OpenSession>): ReturnType<OpenSession> {
     assert.ok(ask.kind === "nodeWork" || ask.kind === "direct");
     if (ask.kind === "direct" && ![nodeId, ask.direct.peerId].every((id) => this.ports.has(id)))
@@ -353,9 +390,12 @@ export class BackupWorld {
       this.#backupFiles.get(nodeId) ??
       new BackupFiles({ stateDir: this.path(nodeId) }, { clock, random: this.#random });
     this.#backupFiles.set(nodeId, backups);
-    const store = Object.assign(new Volumes(this.path(nodeId, "volumes")), {
-      runtime: this.runtime,
-    });
+    const store = Object.assign(
+      new Volumes(this.path(nodeId, "volumes"), this.#freezesOf(nodeId)),
+      {
+        runtime: this.runtime,
+      },
+    );
     const data = { volumes: [store], backups, images: this.engines.get(nodeId) };
     if (ask.kind === "direct") {
       using session = linked(signal);

@@ -89,17 +89,18 @@ describe("backups of volumes on the leader", () => {
       assert.deepEqual(backedUp("m1"), ["row 1", "row new"]);
     });
 
-    it("neither stop another service that mounts the volume, nor run their command in it", async () => {
+    it("pause another service that writes to the volume, but never run their command in it", async () => {
       await world.addService("pay", ["data"]);
       await world.start("pay", "w1");
-      await world.backUp("db", "w1", "data", { command: "id", stop: true });
+      await world.backUp("db", "w1", "data", { command: "id" });
+      assert.deepEqual(
+        world.pauses.map(({ work }) => work.serviceId),
+        ["pay"],
+      );
       const told = world.told
         .filter(({ step }) => step === "warning")
         .map(({ message }) => message);
-      assert.deepEqual(told, [
-        "volume data: its replica does not run, so the command was not run",
-        "volume data: it was in use by pay.1: a schedule stops only its own service",
-      ]);
+      assert.deepEqual(told, ["volume data: its replica does not run, so the command was not run"]);
     });
 
     it("fail before anything is stopped if the volume cannot be read", async () => {

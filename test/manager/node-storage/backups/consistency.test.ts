@@ -1,5 +1,10 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
+import { Readable } from "node:stream";
+import { TEAM_LABEL } from "../../../../contract/api/labels.ts";
+import { verifyArchive } from "../../../../contract/volume-archive/archive.ts";
+import { withLabel } from "../../../../model/owner.ts";
+import { errorWith } from "../../../assert-error.ts";
 import { Backup, backUpVolume } from "../../../../manager/node-storage/backups/back-up.ts";
 import { existingCopy } from "../../../../manager/node-storage/backups/find-copy.ts";
 import { NodeCalls } from "../../../../manager/node-work/node-calls.ts";
@@ -16,6 +21,7 @@ describe("the consistency of a set", () => {
   let world: BackupWorld;
   const backUp = (rule: Fields<VolumeBackup> = {}) =>
     world.backUp("db", "w1", ["data", "wal"], rule);
+  const download = make("UserVolumeWork", { volume: { runtime: "", name: "data" }, node: "w1" });
   const warnings = () =>
     world.told.filter(({ step }) => step === "warning").map(({ message }) => message);
   const append = (volume: string) =>
@@ -60,25 +66,53 @@ describe("the consistency of a set", () => {
   });
   afterEach(() => world.close());
 
-  it("has a warning if a file changes after it was read, and none otherwise", async () => {
+  it("comes from a pause without any label, and so does a download", async () => {
     await backUp();
+    await backUpVolume(download, world.modules, world.client());
+    assert.deepEqual(
+      world.pauses.map(({ work, signal }) => [work.volumes, signal.aborted]),
+      [
+        [["data", "wal"], true],
+        [["data"], true],
+      ],
+    );
     assert.deepEqual(warnings(), []);
-    writeBetweenVolumes();
-    await backUp();
-    assert.match(warnings().join("\n"), /^volume data: files have changed .* may not start.*$/);
   });
 
-  it("has a warning if a download does not stop a service that asks for a stop", async () => {
-    const request = make("UserVolumeWork", { volume: { runtime: "", name: "data" }, node: "w1" });
-    await backUpVolume(request, world.modules, world.client());
-    assert.deepEqual(warnings(), []);
-    await world.store.update((tx) => {
-      const db = tx.view.service.resolve("db");
-      const volumeBackup = make("VolumeBackup", { cron: "0 3 1 1 *", stop: true });
-      tx.update("service", { ...db, spec: make("ServiceSpec", { ...db.spec, volumeBackup }) });
-    });
-    await backUpVolume(request, world.modules, world.client());
-    assert.match(warnings().join("\n"), /^db\.1 keeps running, .* Use --stop$/);
+  it("fails the backup if a program that is no task changes a file after it was read", async () => {
+    await world.store.update((tx) => tx.remove("task", tx.view.task.resolve("db-1")));
+    writeBetweenVolumes();
+    await assert.rejects(backUp(), errorWith({ reason: "changed-meanwhile", name: "data" }));
+    assert.deepEqual(world.backupsOn("m1"), []);
+  });
+
+  it("withholds the end of a download during which another writer has started", async () => {
+    await world.addService("pay", ["data"]);
+    world.beforeWork = (_, work) =>
+      work.kind === "volume" && work.volume.freezeId && world.start("pay", "w1");
+    const sent: Uint8Array[] = [];
+    const send = async (one: AccessOutput) => void (one.kind === "stdout" && sent.push(one.stdout));
+    await assert.rejects(
+      backUpVolume(download, world.modules, { ...world.client(), send }),
+      errorWith({ reason: "changed-meanwhile" }),
+    );
+    await assert.rejects(verifyArchive(Readable.from(sent)), errorWith({ code: "invalid" }));
+  });
+
+  it("gives a backup that nobody has asked for one short pause, and never a stop", async () => {
+    const found = await existingCopy(download, world.modules, world.client().signal);
+    const replica = { serviceId: "db", slot: 1 };
+    const scheduled = { replica, exec: () => assert.fail(), isOfSwarm: true, isUnasked: true };
+    const options = { command: "", stop: false, scheduled };
+    const run = () =>
+      new Backup([found], options, world.modules, world.client()).make(async () => {});
+    await run();
+    assert.deepEqual(
+      world.pauses.map(({ work }) => work.limitNs),
+      [9.5e9],
+    );
+    await world.downgrade("w1");
+    await assert.rejects(run(), errorWith({ reason: "not-supported" }));
   });
 
   it("is left to the command, if one has run", async () => {
@@ -91,11 +125,12 @@ describe("the consistency of a set", () => {
     const found = await existingCopy(request, world.modules, client.signal);
     const options = { command: "dump", stop: false, scheduled };
     await new Backup([found], options, world.modules, client).make(async () => append("data"));
-    assert.deepEqual(warnings(), []);
+    assert.deepEqual([warnings(), world.pauses], [[], []]);
   });
 
-  it("cannot come from a pause of processes", async () => {
-    await assert.rejects(backUp({ pause: true }), /only containers can be paused/);
+  it("fails the backup if a node of 0.6.0 would have to pause a process", async () => {
+    await world.downgrade("w1");
+    await assert.rejects(backUp(), errorWith({ reason: "not-supported", name: "w1" }));
     assert.deepEqual(world.backupsOn("m1"), []);
   });
 
@@ -111,13 +146,25 @@ describe("the consistency of a set", () => {
       assert.deepEqual(warnings(), []);
     });
 
-  it("has a warning if another service uses a volume during the pause", async () => {
-    scriptFreezes("pause");
+  it("pauses the other writers too, unless a team would interrupt a foreign service", async () => {
     await world.addService("pay", ["wal"]);
     await world.start("pay", "w1");
-    await backUp({ pause: true });
-    assert.deepEqual(warnings(), [
-      "volume wal: it was in use by pay.1: a schedule pauses only its own service",
-    ]);
+    await backUp();
+    await world.store.update((tx) => {
+      const db = tx.view.service.resolve("db");
+      tx.create(
+        "team",
+        make("Team", {
+          id: "red",
+          spec: make("TeamSpec", { annotations: { name: "red", labels: {} } }),
+        }),
+      );
+      tx.update("service", { ...db, spec: withLabel(db.spec!, TEAM_LABEL, "red") });
+    });
+    await assert.rejects(backUp(), errorWith({ code: "denied" }));
+    assert.deepEqual(
+      world.pauses.map(({ work }) => [work.serviceId, ...work.otherServiceIds]),
+      [["db", "pay"]],
+    );
   });
 });

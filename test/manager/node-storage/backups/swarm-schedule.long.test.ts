@@ -27,7 +27,6 @@ import {
   DataOperationPhase as Phase,
   MountType,
   TaskState,
-  type FreezeWork,
   type RestoreOperation,
   type Service,
   type ServiceSpec,
@@ -54,6 +53,8 @@ describe("the swarm's backup schedule", () => {
   };
   const running = (name: string) => [...view().task.by("running", name)];
   const operations = () => [...view().dataOperation.all()];
+  const paused = () =>
+    world.pauses.flatMap(({ work }) => [work.serviceId, ...work.otherServiceIds]).toSorted();
   const warnings = () => world.told.flatMap(({ message }) => message || []).join("\n");
   const write = (node: string, volume: string, rows: string) =>
     fs.writeFileSync(world.path(node, "volumes", volume, "_data/rows"), rows);
@@ -168,14 +169,9 @@ describe("the swarm's backup schedule", () => {
     assert.deepEqual(new Set(due()), new Set(["cache", "db", "job", "later"]));
   });
 
-  it("saves a shared volume once, in one set with its writers' other volumes, and stops no reader", async () => {
+  it("saves a shared volume once, in one set with its writers' other volumes, and pauses no reader", async () => {
     await run({ app: ["files", "config"], cron: ["files", "spool"], proxy: ["files:ro"] });
     const [reader] = running("proxy");
-    const writers = new Set<number>();
-    world.beforeWork = (_, work) =>
-      work.kind === "volume" &&
-      work.volume.requireUnmounted &&
-      writers.add(running("app").length + running("cron").length);
     const before = [...running("app"), ...running("cron")].map(({ id }) => id);
     await night();
     await until(() => operations().some(isOver));
@@ -184,8 +180,8 @@ describe("the swarm's backup schedule", () => {
       [["app", ""]],
     );
     assert.deepEqual(saved(), ["app.1/config", "app.1/files", "app.1/spool"]);
-    assert.ok([...running("app"), ...running("cron")].every(({ id }) => !before.includes(id)));
-    assert.deepEqual([...writers], [0]);
+    assert.ok([...running("app"), ...running("cron")].every(({ id }) => before.includes(id)));
+    assert.deepEqual(paused(), ["app", "cron"]);
     assert.equal(running("proxy")[0]?.id, reader?.id);
 
     for (const name of ["files", "config", "spool"]) write("w1", name, "row 2");
@@ -267,13 +263,9 @@ describe("the swarm's backup schedule", () => {
   it("pauses the containers of all writers together, and restarts none", async () => {
     world.runtime = "docker";
     await run({ app: ["files"], cron: ["files"], proxy: ["files:ro"] });
-    const freezes: FreezeWork[] = [];
-    world.beforeWork = (_, work) => work.kind === "freeze" && freezes.push(work.freeze);
-    // These nodes cannot pause, which must not lead to a copy of live files.
-    await assert.rejects(backUp("cron"), /only containers can be paused/);
-    const paused = freezes.flatMap((one) => [one.serviceId, ...one.otherServiceIds]);
-    assert.deepEqual(paused.toSorted(), ["app", "cron"]);
-    assert.deepEqual(saved(), []);
+    await backUp("cron");
+    assert.deepEqual([world.pauses.length, paused()], [1, ["app", "cron"]]);
+    assert.deepEqual(saved(), ["app.1/files"]);
     assert.equal(view().task.size, 3);
   });
 
@@ -294,10 +286,32 @@ describe("the swarm's backup schedule", () => {
     assert.deepEqual(savers(true), [["app"], []]);
   });
 
+  it("stops processes on a node of 0.6.0, which cannot pause them", async () => {
+    await run({ app: ["files"] });
+    await world.downgrade("w1");
+    const [before] = running("app");
+    await backUp("app");
+    assert.deepEqual([saved(), paused()], [["app.1/files"], []]);
+    assert.notEqual(running("app")[0]?.id, before?.id);
+  });
+
+  it("pauses a job where a service's schedule stops its other writers", async () => {
+    await world.fill("w1", "files", "row 1");
+    await add("app", ["files"], {
+      volumeBackup: make("VolumeBackup", { cron: "0 3 * * *", stop: true }),
+    });
+    await run({ cron: ["files"] });
+    await until(() => running("app").length === 1);
+    await add("job", ["files"], JOB);
+    await world.start("job", "w1");
+    await backUp("app");
+    const stopped = world.told.filter(({ step }) => step === "stop").map(({ subject }) => subject);
+    assert.deepEqual([stopped.toSorted(), paused()], [["app.1", "cron.1"], ["job"]]);
+  });
+
   it("keeps no set of files that have changed while they were read", async () => {
     await add("job", ["data", "wal"], JOB);
     for (const name of ["data", "wal"]) await world.fill("w1", name, "row 1", "job");
-    await world.start("job", "w1");
     let size = 10;
     world.beforeWork = (_, work) =>
       work.kind === "volume" &&
@@ -572,7 +586,7 @@ describe("the swarm's backup schedule", () => {
     await add("job", ["files"], JOB);
     let hasRun = false;
     world.beforeWork = async (_, work) => {
-      if (hasRun || work.kind !== "volume" || running("app").length > 0) return;
+      if (hasRun || work.kind !== "volume" || world.pauses.length === 0) return;
       hasRun = true;
       await world.start("job", "w1");
       await setState("job-1", TaskState.COMPLETE);

@@ -18,6 +18,7 @@ import { existingCopy } from "../../../../manager/node-storage/backups/find-copy
 import { make } from "../../../../proto/codec.ts";
 import { VolumeWorkStep, type NodeWork, type StoredBackup } from "../../../../proto/generated.ts";
 import { inPieces, tarOf } from "../../../fakes/tar.ts";
+import { errorWith } from "../../../assert-error.ts";
 import { BackupWorld } from "./backup-world.ts";
 
 const ID = "db.1/data/20260102T030405Z.tar";
@@ -131,12 +132,15 @@ describe("the transfer of an archive", () => {
     assert.deepEqual(exports, [make("VolumeWork", { step: VolumeWorkStep.EXPORT, ...fields })]);
   });
 
-  it("warns of files that have changed while they were read", async () => {
+  it("keeps no archive of files that have changed while they were read, unless there is a dump", async () => {
     replaceTar('real "$@"; echo "rows: file changed as we read it" >&2; exit 1');
+    for (const nodeId of ["m1", "walled"]) {
+      await assert.rejects(store(fileOn(nodeId)), errorWith({ reason: "changed-meanwhile" }));
+      assert.deepEqual(world.backupsOn(nodeId), []);
+    }
+    source = { ...source, hasDump: true };
     await store(fileOn("m1"));
-    const warnings = world.told.filter(({ step }) => step === "warning");
-    assert.equal(warnings.length, 1);
-    assert.match(warnings[0]?.message ?? "", /^volume data: .*may not start.*rows: file changed/);
+    assert.equal(world.backupsOn("m1").length, 1);
   });
 
   for (const [what, script, code] of [
