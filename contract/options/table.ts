@@ -102,7 +102,7 @@ export const SERVICE_OPTIONS: OptionTable = {
   },
   "skep.compose": {
     type: values.BOOLEAN,
-    help: "Its stack is in Compose mode. It then waits for its data, and its name leads to a task that is starting, if no other serves",
+    help: "Its stack is in Compose mode. Its replicas then share their volumes on one node, and its name leads to a task that is starting, if no other serves",
     explicitRemoval: true,
   },
   "skep.stopped": {

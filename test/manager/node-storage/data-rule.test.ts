@@ -211,6 +211,23 @@ describe("the rule for data, with default settings", () => {
       );
     });
 
+  it("restarts nothing, and runs no init step again, when a service loses the label sticky", async () => {
+    const placement = make("Placement", { stickyVolumes: true });
+    await createAtHome("db", { mounts: [volume("data")], task: { placement, preStart: [step] } });
+    await cluster.harness.store.update((tx) => {
+      const task = tx.view.task.resolve(started[0]!.id);
+      tx.update("task", {
+        ...task,
+        status: make("TaskStatus", { ...task.status, state: TaskState.COMPLETE }),
+      });
+    });
+    await pass();
+    assert.deepEqual([started.length, runningNodes("db")], [2, [HOME]]);
+    await constrain([]);
+    await pass();
+    assert.deepEqual([started.length, runningNodes("db")], [2, [HOME]]);
+  });
+
   it("refuses to remove the silent node of a writer whose service was created again", async () => {
     await createAtHome("db", { mounts: [NFS] });
     await cut();

@@ -388,7 +388,6 @@ describe("the task of a drill", () => {
       mounts.map((one) => [one.source, one.readOnly, one.volume?.driver ?? null]),
       [
         ["scratch", false, null],
-        ["/srv/db.conf", true, null],
         ["/srv/words", true, null],
       ],
     );

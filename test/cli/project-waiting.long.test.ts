@@ -1,0 +1,46 @@
+import assert from "node:assert/strict";
+import { openProjectRig, type ProjectRig } from "./project-rig.ts";
+
+const SHOP = `  db: { image: "db:1", volumes: ["rows:/data"] }
+  web: { image: "web:1" }
+volumes: { rows: {} }`;
+
+describe("a project with data while its swarm is upgraded from 0.6.0", function () {
+  this.timeout(60_000);
+  let rig: ProjectRig;
+
+  beforeEach(async () => {
+    rig = await openProjectRig();
+  });
+  afterEach(() => rig.close());
+
+  const setUpgraded = (waitsByDefault: boolean) =>
+    rig.cluster.store.update((tx) => {
+      for (const node of tx.view.node.all())
+        tx.update("node", { ...node, description: { ...node.description!, waitsByDefault } });
+    });
+
+  it("gets no label in a swarm that waits by default", async () => {
+    await rig.up(SHOP);
+    await rig.swarm("service update -d --mount-add source=files,target=/files shop_web");
+    assert.equal(await rig.labels("skep.volume"), "");
+  });
+
+  it("is sticky while a manager of that release can lead", async () => {
+    await setUpgraded(false);
+    await rig.up(SHOP);
+    assert.equal(await rig.labels("skep.volume"), "shop_db=sticky");
+    await rig.swarm("service update -d --mount-add source=files,target=/files shop_web");
+    assert.equal(await rig.labels("skep.volume"), "shop_db=sticky shop_web=sticky");
+  });
+
+  it("loses nothing but that label when it is deployed after the upgrade", async () => {
+    await setUpgraded(false);
+    await rig.up(SHOP);
+    const templates = async () => (await rig.specs()).map(({ TaskTemplate }) => TaskTemplate);
+    const before = await templates();
+    await setUpgraded(true);
+    await rig.up(SHOP);
+    assert.deepEqual([await rig.labels("skep.volume"), await templates()], ["", before]);
+  });
+});
