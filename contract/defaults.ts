@@ -28,6 +28,10 @@ export const DEFAULTS = {
   backupCommandMs: 3_600_000,
   /** Scheduled backups that are kept of each volume. */
   volumeBackupsKept: 7,
+  /** The schedule of a swarm that has none of its own, in UTC. */
+  backupSchedule: "0 3 * * *",
+  /** How long the default schedule may pause a service for one backup, over all replicas and attempts. */
+  defaultBackupPauseMs: 10_000,
   /** How old an off-site copy must be before it expires. */
   offsiteMinAgeMs: 7 * 24 * 3_600_000,
   /** How long a task may be paused for a backup. */

@@ -1,15 +1,57 @@
 /** Which backup schedule applies to a service, and since when it counts. */
+import { DEFAULTS } from "../contract/defaults.ts";
+import { isAhead } from "../lib/schedule.ts";
+import { NS_PER_MS } from "../lib/units.ts";
+import { make } from "../proto/codec.ts";
 import type { Cluster, ClusterSpec, Service, VolumeBackup } from "../proto/generated.ts";
 import { withRuleChangeNoted } from "./backup-retention.ts";
 
-/** The service's own rule, or else the swarm's. A service that exists for one task has its volumes from another. */
+/** The rule of a swarm without a schedule of its own. Nobody has asked for its backups, so its pauses are short. */
+export const DEFAULT_RULE: VolumeBackup = make("VolumeBackup", {
+  cron: DEFAULTS.backupSchedule,
+  pauseLimitNs: DEFAULTS.defaultBackupPauseMs * NS_PER_MS,
+});
+
+/** The rule of a backup that a user requests, if nobody has set a schedule for the service. */
+const REQUESTED_RULE: VolumeBackup = { ...DEFAULT_RULE, pauseLimitNs: 0 };
+
+/** The default schedule waits this long after it has come into force, so that it does not pause services during an upgrade. */
+const DEFAULT_DELAY_MS = 3_600_000;
+
+/** The rule for services without a setting of their own; undefined if the swarm's backups are switched off. */
+export function swarmRuleOf(spec: ClusterSpec | null | undefined): VolumeBackup | undefined {
+  return spec?.volumeBackup ?? (!spec || spec.makesNoBackups ? undefined : DEFAULT_RULE);
+}
+
+/** A service that exists for one task has its volumes from another. */
+function followsSwarmRule({ spec, isOneOff, stepOf }: Service): boolean {
+  return spec !== null && !spec.needsNoBackup && !isOneOff && stepOf === "";
+}
+
+/** The service's own rule, or else the swarm's. */
 export function backupRuleOf(
-  { spec, isOneOff, stepOf }: Service,
+  service: Service,
   cluster: Cluster | undefined,
 ): VolumeBackup | undefined {
-  if (spec?.volumeBackup) return spec.volumeBackup;
-  if (!spec || spec.needsNoBackup || isOneOff || stepOf !== "") return undefined;
-  return cluster?.spec?.volumeBackup ?? undefined;
+  if (service.spec?.volumeBackup) return service.spec.volumeBackup;
+  return followsSwarmRule(service) ? swarmRuleOf(cluster?.spec) : undefined;
+}
+
+/** The rule for a backup that a user requests. It needs no schedule. */
+export function requestedRuleOf(
+  service: Service,
+  cluster: Cluster | undefined,
+): VolumeBackup | undefined {
+  const rule = backupRuleOf(service, cluster);
+  if (rule && rule !== DEFAULT_RULE) return rule;
+  return followsSwarmRule(service) ? REQUESTED_RULE : undefined;
+}
+
+/** The time before which the default schedule starts no backup of volumes. */
+export function defaultStartsAtMs(cluster: Cluster | undefined, nowMs: number): number {
+  const setAtMs = cluster?.backupScheduleSetAtMs ?? 0;
+  if (setAtMs === 0) return Infinity;
+  return isAhead(setAtMs, nowMs) ? 0 : setAtMs + DEFAULT_DELAY_MS;
 }
 
 function hasSameTimes(a: VolumeBackup, b: VolumeBackup | null | undefined): boolean {
@@ -18,8 +60,9 @@ function hasSameTimes(a: VolumeBackup, b: VolumeBackup | null | undefined): bool
 
 /** Since when the swarm's schedule counts, once `spec` has replaced that of `stored`. */
 export function swarmScheduleSetAtMs(spec: ClusterSpec, stored: Cluster, nowMs: number): number {
-  if (!spec.volumeBackup) return 0;
-  const isKept = hasSameTimes(spec.volumeBackup, stored.spec?.volumeBackup);
+  const [rule, old] = [swarmRuleOf(spec), swarmRuleOf(stored.spec)];
+  if (!rule) return 0;
+  const isKept = hasSameTimes(rule, old) && (rule === DEFAULT_RULE) === (old === DEFAULT_RULE);
   return isKept ? stored.backupScheduleSetAtMs : nowMs;
 }
 

@@ -52,6 +52,7 @@ export async function createCluster(
       defaultAddressPool: request.defaultAddressPool,
       subnetSize: request.subnetSize,
       vxlanUdpPort: request.dataPathPort,
+      createdAtMs: clock.now(),
       node: {
         id: nodeId,
         certificate: made.certificate,

@@ -1714,6 +1714,19 @@ export const descriptor = JSON.parse(`{
         "lowered": {
          "type": "LoweredCounts",
          "id": 1200
+        },
+        "isDefault": {
+         "type": "bool",
+         "id": 1450
+        },
+        "firstDueAtMs": {
+         "type": "int64",
+         "id": 1451
+        },
+        "disposableVolumes": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1452
         }
        }
       },
@@ -8549,6 +8562,10 @@ export const descriptor = JSON.parse(`{
         "volumeBackup": {
          "type": "VolumeBackup",
          "id": 1100
+        },
+        "makesNoBackups": {
+         "type": "bool",
+         "id": 1450
         },
         "startsEmpty": {
          "type": "bool",

@@ -1203,6 +1203,12 @@ export interface BackupCoverage {
   readonly remoteVolumes: readonly string[];
   /** Null unless sets wait for their deletion because of lower numbers. */
   readonly lowered: LoweredCounts | null;
+  /** Whether `swarm_rule` is the default schedule. */
+  readonly isDefault: boolean;
+  /** With `swarm_rule`: when the service's first backup is or was due; 0 once it has been tried. */
+  readonly firstDueAtMs: number;
+  /** The volumes that no schedule saves, and that the service can start without. */
+  readonly disposableVolumes: readonly string[];
 }
 
 export interface LoweredCounts {
@@ -3173,7 +3179,7 @@ export interface Cluster {
   readonly vxlanUdpPort: number;
   /** Null = closed. It is not in the spec, which Docker's clients rewrite. */
   readonly accessPort: AccessPort | null;
-  /** When the times of spec.volume_backup were last changed; 0 = when the swarm was created. Written with the spec. */
+  /** When the times of the swarm's backup schedule were last changed. Written with the spec. With spec.volume_backup, 0 = when the swarm was created. For the default schedule, 0 = no leader has started it yet. */
   readonly backupScheduleSetAtMs: number;
   /** When spec.volume_backup last changed so that sets may expire sooner. Written with the spec. */
   readonly backupRuleChangedAtMs: number;
@@ -3870,8 +3876,10 @@ export interface ClusterSpec {
   readonly processAccounts: readonly string[];
   /** How old an off-site copy must be before it expires; null = the default. */
   readonly offsiteMinAgeNs: OptionalInt64 | null;
-  /** For the services that have no setting of their own. Only its times, its retention and its pause limit are set. */
+  /** For the services that have no setting of their own. Only its times, its retention and its pause limit are set. Null = the default schedule, unless `makes_no_backups` is set. */
   readonly volumeBackup: VolumeBackup | null;
+  /** Switches off the default backups of volumes and of the state. */
+  readonly makesNoBackups: boolean;
   /** The volume policy `start-empty`: a replica starts on another node, without its data, unless its volumes are sticky. It is no value of `volume_policy`, because only new fields are held back until all managers can store them. */
   readonly startsEmpty: boolean;
 }

@@ -1,17 +1,15 @@
-import { isInComposeMode } from "../../client/stack/planner/mode.ts";
-import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { byTime } from "../../client/views/by-time.ts";
 import { operationText } from "../../client/views/data-operation.ts";
 import {
-  hasSwarmSchedule,
   isLastBackupCopied,
   isLastBackupLost,
   storageText,
-  SWARM_SCHEDULE_COMMAND,
+  swarmSchedule,
   unsavedVolumes,
 } from "../../client/views/backups.ts";
 import type { DataOperation } from "../../contract/api/data-types.ts";
 import { localPathOf } from "../../contract/offsite/repository.ts";
+import { BACKUPS_ON_COMMAND } from "../../contract/options/backup-schedule.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { shellWord } from "../../lib/words.ts";
 import type { Facts } from "./facts.ts";
@@ -24,7 +22,6 @@ import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import { aboutService, CLUSTER, type Check } from "./check.ts";
 import type { FindingCode } from "../../contract/api/finding-codes.ts";
 import { isStopped } from "../../client/views/stopped.ts";
-import { localVolumes } from "../../client/views/volumes.ts";
 
 /** A backup is overdue after a grace period of one schedule interval, within these limits. */
 const GRACE_MS = { min: 120_000, max: 3 * 3_600_000 };
@@ -214,37 +211,18 @@ function slowSteps({ operations = [], nowMs, ...facts }: Facts): readonly KnownF
     });
 }
 
-/** One finding for all volumes that no schedule saves. */
+/** One finding for all volumes that no schedule saves, because the swarm's backups are switched off. */
 function unsaved({ services = [], swarm }: Facts): readonly KnownFinding[] {
-  if (hasSwarmSchedule(swarm.Cluster?.Spec.Labels)) return [];
-  const lacking = unsavedVolumes(services);
-  if (!lacking[0]) return [];
-  // A service's schedule stops only that service, and warns of every other user of its volumes, even of a reader.
-  const users = groupBy(
-    services.flatMap(({ Spec }) => localVolumes(Spec)),
-    (volume) => volume,
-  );
-  const first = lacking.find(
-    ({ service: { Spec } }) =>
-      Spec.Mode?.Replicated && localVolumes(Spec).every((one) => users.get(one)?.length === 1),
-  )?.service;
-  // Only Compose mode keeps a label that the files do not have.
-  const { Spec } = first ?? lacking[0].service;
-  const needsFiles = Spec.Labels?.[STACK_LABEL] && !isInComposeMode(Spec);
-  const forOne = first
-    ? `To back up only one service: swarm service update --label-add 'skep.backup.schedule=0 3 * * *' --label-add skep.backup.stop=true ${shellWord(serviceName(first))}. `
-    : "";
-  const inFiles = needsFiles
-    ? ". Add such labels to deploy.labels in the Compose file too, or the next deployment removes them"
-    : "";
+  const lacking = swarmSchedule(swarm) === "" ? unsavedVolumes(services) : [];
+  if (lacking.length === 0) return [];
   return [
     {
       Code: "volumes-without-backup",
       Level: "note",
       Subject: CLUSTER,
-      Cause: "some volumes have no backup schedule",
-      Evidence: `${storageText(lacking)}. ${forOne}If a service needs none, set the label skep.backup.none=true${inFiles}`,
-      Next: SWARM_SCHEDULE_COMMAND,
+      Cause: "some volumes have no backup schedule, because the swarm's backups are switched off",
+      Evidence: `${storageText(lacking)}. If a service needs none, set the label skep.backup.none=true`,
+      Next: BACKUPS_ON_COMMAND,
     },
   ];
 }

@@ -1,5 +1,5 @@
 /** What would be gone if all machines were lost now. */
-import { hasSwarmSchedule, isLastBackupCopied } from "../../client/views/backups.ts";
+import { isLastBackupCopied, swarmSchedule } from "../../client/views/backups.ts";
 import { serviceName } from "../../client/views/swarm.ts";
 import { outsideBackups } from "../../client/views/unsaved-data.ts";
 import { localVolumes } from "../../client/views/volumes.ts";
@@ -109,7 +109,7 @@ export const disasterLosses: Check = (facts) => {
   const named = losses.slice(0, NAMED_MAX).map(({ text }) => text);
   const more = losses.length > NAMED_MAX ? `, and ${losses.length - NAMED_MAX} more` : "";
   // With the swarm's schedule, that label would also end the backups of the service's volumes.
-  const mayLabel = !hasSwarmSchedule(facts.swarm.Cluster?.Spec.Labels);
+  const mayLabel = swarmSchedule(facts.swarm) === "";
   const label = mayLabel
     ? "set the label skep.backup.none=true"
     : "and its service has no other data, set the label skep.backup.none=true";

@@ -2,7 +2,7 @@
 import { COMPOSE_LABEL } from "../../contract/api/labels.ts";
 import { deletionNotice } from "../../contract/kept-backups.ts";
 import { countsOf } from "../../model/backup-retention.ts";
-import { backupRuleOf } from "../../model/backup-schedule.ts";
+import { backupRuleOf, swarmRuleOf } from "../../model/backup-schedule.ts";
 import { hasWaitPolicy, managersWaitByDefault } from "../../model/data/volume-policy.ts";
 import { labelOf } from "../../model/owner.ts";
 import { hasLocalVolume, storageOf } from "../../model/data/task-storage.ts";
@@ -83,7 +83,7 @@ export async function dataWarnings(
   const isSwarmWide = hasWaitPolicy(spec, cluster ?? undefined);
   const name = `service ${spec.annotations?.name}`;
   const warnings: string[] = [];
-  if (optsOut && !spec.volumeBackup && cluster?.spec?.volumeBackup)
+  if (optsOut && !spec.volumeBackup && swarmRuleOf(cluster?.spec))
     warnings.push(
       `${name}: with skep.backup.none=true, the swarm's schedule no longer backs up ${storageOf(spec.task).volumes.join(", ")}`,
     );

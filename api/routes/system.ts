@@ -7,6 +7,7 @@ import type { ApiRequest } from "../api-request.ts";
 import { dockerRelease, formatVersion, toldVersions } from "../api-version.ts";
 import { bodyOf, glanceLocal } from "../local/ask-local.ts";
 import { isInDockerSwarm } from "../local/docker-swarm.ts";
+import { DEFAULT_RULE, swarmRuleOf } from "../../model/backup-schedule.ts";
 import type { ApiModules } from "../modules.ts";
 import { toHttpError } from "../request-error.ts";
 import { json, type Handlers, type ReplyTo } from "../route.ts";
@@ -129,6 +130,7 @@ async function managerInfo(request: ApiRequest): Promise<Partial<Docker.SwarmInf
       Managers: managers,
       Cluster: cluster ? clusterInfoJson(cluster) : undefined,
       VolumePolicy: cluster ? policyInForce(cluster, nodes) : undefined,
+      HasDefaultBackups: swarmRuleOf(cluster?.spec) === DEFAULT_RULE || undefined,
       Warnings: [...(managers === 2 ? [TWO_MANAGERS_WARNING] : []), ...warnings],
     };
   } catch (error) {

@@ -75,9 +75,12 @@ function coverageJson(coverage: BackupCoverage | null): Docker.Service["BackupCo
   return {
     Schedule: coverage.swarmRule?.cron,
     TimeZone: some(coverage.swarmRule?.timeZone ?? ""),
+    IsDefault: coverage.isDefault || undefined,
+    FirstDueAt: coverage.firstDueAtMs === 0 ? undefined : timeText(coverage.firstDueAtMs),
     SavedWith: some(coverage.savers),
     ImageVolumes: some(coverage.imageVolumes),
     RemoteVolumes: some(coverage.remoteVolumes),
+    DisposableVolumes: some(coverage.disposableVolumes),
     Lowered:
       before && after
         ? {

@@ -6,6 +6,7 @@ import { JsonObject } from "../json-object.ts";
 import { driverJson, readDriver, some, type Docker } from "./common.ts";
 import { labelsJson, withOptions } from "./extensions.ts";
 import { DEFAULTS } from "../../contract/defaults.ts";
+import { SCHEDULE_WORDS, SWARM_SCHEDULE_LABEL } from "../../contract/options/backup-schedule.ts";
 import { CLUSTER_NAME, CLUSTER_NAME_REFUSAL } from "../../model/cluster-name.ts";
 
 function externalCaJson(ca: ExternalCa): Docker.ExternalCa {
@@ -44,7 +45,10 @@ export function swarmSpecJson(spec: ClusterSpec | null): Docker.SwarmSpec {
   const logDriver = driverJson(spec?.taskDefaults?.logDriver ?? null);
   return {
     Name: spec?.annotations?.name || CLUSTER_NAME,
-    Labels: labelsJson("ClusterSpec", spec),
+    Labels: {
+      ...labelsJson("ClusterSpec", spec),
+      ...(spec?.makesNoBackups && { [SWARM_SCHEDULE_LABEL]: "" }),
+    },
     Orchestration: { TaskHistoryRetentionLimit: spec?.orchestration?.taskHistoryRetentionLimit },
     Raft: {
       SnapshotInterval: some(raft?.snapshotInterval ?? 0),
@@ -89,8 +93,13 @@ export function readSwarmSpec(json: JsonObject): ClusterSpec {
   const part = (key: string): JsonObject => json.object(key) ?? new JsonObject({});
   const name = json.text("Name") || CLUSTER_NAME;
   if (name !== CLUSTER_NAME) throw badRequest(CLUSTER_NAME_REFUSAL);
+  const labels = json.map("Labels");
+  const { [SWARM_SCHEDULE_LABEL]: schedule = SCHEDULE_WORDS.default, ...others } = labels;
+  const makesNoBackups = schedule === "" || schedule === SCHEDULE_WORDS.off;
+  const isCron = !makesNoBackups && schedule !== SCHEDULE_WORDS.default;
   const spec = make("ClusterSpec", {
-    annotations: { name, labels: json.map("Labels") },
+    annotations: { name, labels: isCron ? labels : others },
+    makesNoBackups,
     orchestration: {
       taskHistoryRetentionLimit:
         part("Orchestration").integerOf("TaskHistoryRetentionLimit") ?? DEFAULTS.taskHistoryLimit,

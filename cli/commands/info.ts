@@ -1,3 +1,4 @@
+import { swarmScheduleText } from "../../client/views/backups.ts";
 import { waitsForVolumes } from "../../client/views/volumes.ts";
 import { formatDuration } from "../../lib/units.ts";
 import type { Cluster, Info, Labels, SwarmInfo } from "../../contract/api/types.ts";
@@ -51,6 +52,7 @@ function clusterLines(swarm: SwarmInfo, cluster: Cluster): readonly string[] {
     `  Task History Retention Limit: ${spec.Orchestration?.TaskHistoryRetentionLimit ?? 0}`,
     ...placementLines(spec.Labels ?? {}),
     `  Volume Policy: ${waitsForVolumes(swarm) ? "wait" : "start-empty"}`,
+    ` Backup Schedule: ${swarmScheduleText(swarm)}`,
     " Raft:",
     `  Snapshot Interval: ${spec.Raft?.SnapshotInterval ?? 0}`,
     `  Number of Old Snapshots to Retain: ${spec.Raft?.KeepOldSnapshots ?? 0}`,

@@ -2,6 +2,9 @@ import { DEFAULTS } from "../../contract/defaults.ts";
 import { updateSwarm } from "../../client/calls/swarm.ts";
 import { undoAdvice } from "../../contract/advice.ts";
 import { send, type Api } from "../../client/api.ts";
+import { swarmScheduleText } from "../../client/views/backups.ts";
+import type { SwarmInfo } from "../../contract/api/types.ts";
+import { BACKUPS_OFF_COMMAND } from "../../contract/options/backup-schedule.ts";
 import { readUnlockKey, unlockAdvice } from "../verbs/unlock-key.ts";
 import type { SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
@@ -58,8 +61,15 @@ async function runInit(flags: InitFlags, command: SwarmCommand, context: Context
     const replaced = ReplacedStates.at(-1);
     if (replaced !== undefined) context.out.write(`\n${undoAdvice(replaced)}`);
   }
+  context.out.write(backupNotice((await send(api, "GET /info")).Swarm));
   await printWarnings(api, context);
   if (flags.autolock) context.out.write(unlockAdvice(await readUnlockKey(api)));
+}
+
+function backupNotice(swarm: SwarmInfo): string {
+  if (!swarm.Cluster) return "";
+  if (!swarm.HasDefaultBackups) return `\nBackup schedule: ${swarmScheduleText(swarm)}\n`;
+  return `\nVolumes and the swarm's state are backed up ${swarmScheduleText(swarm)}. To switch that off: ${BACKUPS_OFF_COMMAND}\n`;
 }
 
 export async function printWarnings(api: Api, context: Context): Promise<void> {

@@ -7,12 +7,21 @@ import { send, type Api } from "../../client/api.ts";
 import type { SwarmSpec } from "../../contract/api/types.ts";
 import { DEFAULTS } from "../../contract/defaults.ts";
 import { countsText, deletionNotice } from "../../contract/kept-backups.ts";
+import { SCHEDULE_WORDS, SWARM_SCHEDULE_LABEL } from "../../contract/options/backup-schedule.ts";
 import type { Counts } from "../../lib/keep-by-age.ts";
 import { serviceName } from "../../client/views/swarm.ts";
 
-/** How many backups the swarm's schedule keeps; undefined if there is none. */
+const DEFAULT_COUNTS: Counts = {
+  last: DEFAULTS.volumeBackupsKept,
+  daily: 0,
+  weekly: 0,
+  monthly: 0,
+};
+
+/** How many backups the swarm's schedule keeps; undefined if no user has set one. */
 function keptCounts({ Labels }: SwarmSpec): Counts | undefined {
-  if (!Labels?.["skep.backup.schedule"]) return undefined;
+  const schedule = Labels?.[SWARM_SCHEDULE_LABEL];
+  if (!schedule || schedule === SCHEDULE_WORDS.default) return undefined;
   const count = (suffix: string): number => Number(Labels[`skep.backup.keep${suffix}`] ?? 0);
   const last = count("") || DEFAULTS.volumeBackupsKept;
   return { last, daily: count("-daily"), weekly: count("-weekly"), monthly: count("-monthly") };
@@ -25,7 +34,8 @@ async function retentionNotice(api: Api, spec: SwarmSpec, before: SwarmSpec): Pr
     return old
       ? `The numbers of backups to keep (${countsText(old)}) are cleared too. Give them again with the next --backup-schedule.\n`
       : "";
-  const notice = deletionNotice(counts, old);
+  const wasDefault = before.Labels?.[SWARM_SCHEDULE_LABEL] === undefined;
+  const notice = deletionNotice(counts, wasDefault ? DEFAULT_COUNTS : old);
   const names = (notice === "" ? [] : await send(api, "GET /services"))
     .filter(({ BackupCoverage, BackupStatus }) => BackupCoverage?.Schedule && BackupStatus)
     .map(serviceName);
@@ -33,32 +43,28 @@ async function retentionNotice(api: Api, spec: SwarmSpec, before: SwarmSpec): Pr
 }
 
 export function addUpdate(command: SwarmCommand, context: Context): void {
-  addSwarmFlags(command).action(
-    async (flags: SwarmFlags & { readonly backupSchedule?: string }) => {
-      if (givenFlags(command).length === 0)
-        throw new UsageError(command, "nothing to update: give a flag");
-      const api = await apiOf(command, context);
-      const old = flags.autolock === false ? await readUnlockKey(api) : "";
-      const isEnding = flags.backupSchedule === "";
-      const before = isEnding ? await send(api, "GET /services") : [];
-      let replaced: SwarmSpec | undefined;
-      await updateSwarm(api, (spec) => applySwarmFlags((replaced = spec), flags), context);
-      if ("offsiteMinAge" in flags)
-        context.err.write(
-          "From the next off-site copy on, older copies are deleted unless their service keeps them. To see which: swarm backup ls\n",
-        );
-      context.out.write("Swarm updated.\n");
-      const ended = before
-        .filter(({ BackupCoverage }) => BackupCoverage?.Schedule)
-        .map(serviceName);
-      if (ended.length > 0)
-        context.err.write(
-          `Warning: the swarm no longer backs up the volumes of ${ended.join(", ")}. The backups that were made stay.\n`,
-        );
-      if (replaced)
-        context.err.write(await retentionNotice(api, applySwarmFlags(replaced, flags), replaced));
-      context.err.write(await oldKeyAdvice(api, old));
-      if (flags.autolock) context.out.write(unlockAdvice(await readUnlockKey(api)));
-    },
-  );
+  addSwarmFlags(command).action(async (flags: SwarmFlags) => {
+    if (givenFlags(command).length === 0)
+      throw new UsageError(command, "nothing to update: give a flag");
+    const api = await apiOf(command, context);
+    const old = flags.autolock === false ? await readUnlockKey(api) : "";
+    const isEnding = flags.backupSchedule === "" || flags.backupSchedule === SCHEDULE_WORDS.off;
+    const before = isEnding ? await send(api, "GET /services") : [];
+    let replaced: SwarmSpec | undefined;
+    await updateSwarm(api, (spec) => applySwarmFlags((replaced = spec), flags), context);
+    if ("offsiteMinAge" in flags)
+      context.err.write(
+        "From the next off-site copy on, older copies are deleted unless their service keeps them. To see which: swarm backup ls\n",
+      );
+    context.out.write("Swarm updated.\n");
+    const ended = before.filter(({ BackupCoverage }) => BackupCoverage?.Schedule).map(serviceName);
+    if (ended.length > 0)
+      context.err.write(
+        `Warning: the swarm no longer backs up the volumes of ${ended.join(", ")}. The backups that were made stay.\n`,
+      );
+    if (replaced)
+      context.err.write(await retentionNotice(api, applySwarmFlags(replaced, flags), replaced));
+    context.err.write(await oldKeyAdvice(api, old));
+    if (flags.autolock) context.out.write(unlockAdvice(await readUnlockKey(api)));
+  });
 }

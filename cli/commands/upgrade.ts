@@ -1,4 +1,10 @@
+import { send } from "../../client/api.ts";
 import { upgradeNodes } from "../../client/hosts/upgrade.ts";
+import type { SwarmInfo } from "../../contract/api/types.ts";
+import {
+  BACKUPS_OFF_COMMAND,
+  SWARM_SCHEDULE_LABEL,
+} from "../../contract/options/backup-schedule.ts";
 import { invalid } from "../../lib/errors.ts";
 import type { SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
@@ -14,6 +20,12 @@ import {
   type PackageFlags,
 } from "../hosts.ts";
 
+/** Empty unless the upgrade starts the default backups: the swarm has no schedule, and has not switched backups off. */
+function backupNotice({ Cluster, HasDefaultBackups }: SwarmInfo): string {
+  if (HasDefaultBackups || Cluster?.Spec.Labels?.[SWARM_SCHEDULE_LABEL] !== undefined) return "";
+  return `Note: after this upgrade, volumes and the swarm's state are backed up every night at 03:00 UTC, which pauses each service with data for up to 10 seconds. To switch that off afterwards: ${BACKUPS_OFF_COMMAND}\n`;
+}
+
 export function addUpgrade(command: SwarmCommand, context: Context): void {
   addLoginFlags(addPackageFlag(command)).action(async (flags: PackageFlags & LoginFlags) => {
     const packages = packagesOf(flags);
@@ -22,6 +34,7 @@ export function addUpgrade(command: SwarmCommand, context: Context): void {
         "this copy of Skep does not include Node.js: name a .deb or .tar.gz of Skep with --package",
       );
     const api = await swarmdOf(command, context);
+    context.err.write(backupNotice((await send(api, "GET /info")).Swarm));
     context.out.write("Upgrading nodes\n");
     const upgraded = await upgradeNodes(hostWorkOf(context), api, {
       packages,

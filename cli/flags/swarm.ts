@@ -1,5 +1,7 @@
 import type { Option } from "commander";
 import { invalid } from "../../lib/errors.ts";
+import type { Labels } from "../../contract/api/base-types.ts";
+import { SCHEDULE_WORDS, SWARM_SCHEDULE_LABEL } from "../../contract/options/backup-schedule.ts";
 import { SWARM_OPTIONS } from "../../contract/options/table.ts";
 import type { ExternalCa, SwarmSpec } from "../../contract/api/types.ts";
 import type { SwarmCommand } from "../command.ts";
@@ -11,6 +13,7 @@ import { addOptionFlags, optionLabels } from "./skep-options.ts";
 /** Flags of `init` and `update` that set the cluster's spec. Durations are nanoseconds. */
 export interface SwarmFlags {
   readonly autolock?: boolean;
+  readonly backupSchedule?: string;
   readonly certExpiry?: number;
   readonly dispatcherHeartbeat?: number;
   readonly externalCa?: readonly ExternalCa[];
@@ -51,8 +54,19 @@ export function addSwarmFlags(command: SwarmCommand): SwarmCommand {
   );
 }
 
+/** `off` and `default` clear the settings of the schedule that they replace, as an empty schedule does. */
+function flagLabels(flags: SwarmFlags): Labels {
+  const { backupSchedule } = flags;
+  if (backupSchedule !== SCHEDULE_WORDS.off && backupSchedule !== SCHEDULE_WORDS.default)
+    return optionLabels(SWARM_OPTIONS, flags);
+  const cleared = optionLabels(SWARM_OPTIONS, { ...flags, backupSchedule: "" });
+  // A manager of 0.6.0 knows neither word. An empty schedule ends its backups too.
+  if (backupSchedule === SCHEDULE_WORDS.off) return cleared;
+  return { ...cleared, [SWARM_SCHEDULE_LABEL]: backupSchedule };
+}
+
 export function applySwarmFlags(spec: SwarmSpec, flags: SwarmFlags): SwarmSpec {
-  const labels = optionLabels(SWARM_OPTIONS, flags);
+  const labels = flagLabels(flags);
   return {
     ...spec,
     ...(Object.keys(labels).length === 0 ? {} : { Labels: { ...spec.Labels, ...labels } }),

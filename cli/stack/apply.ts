@@ -35,7 +35,6 @@ import { watchSites } from "../sites/watch-sites.ts";
 import { watchStack } from "./watch-stack.ts";
 import { confirmImageVolumes, noteImageVolumes } from "./image-volumes.ts";
 import { copyEngineVolumes, engineVolumesOf } from "./engine-volumes.ts";
-import { noteBackups } from "./note-backups.ts";
 
 /** How a stack is deployed; the flags of `stack deploy` and `apply`. */
 export interface ApplyFlags {
@@ -170,7 +169,6 @@ export async function applyStack(
   const [deployed] = await withAnswers(answers, context, deploy);
   await noteUnpinned(api, stack, context);
   if (!flags.detach) await watch(api, stack, deployed, { ...flags, knownNotes }, context);
-  else if (stack.compose) await noteBackups(api, stack.name, context);
 }
 
 async function watch(
@@ -184,7 +182,6 @@ async function watch(
   const writeNotes = async (): Promise<void> => {
     if (deployed.some(({ Changed }) => Changed))
       await noteImageVolumes(api, name, knownNotes, context);
-    await noteBackups(api, name, context);
   };
   await watchStack(api, deployed, context, {
     isBrief: Boolean(compose),

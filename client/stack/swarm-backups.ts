@@ -1,5 +1,6 @@
 import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
 import { send, type Api } from "../api.ts";
+import { swarmSchedule } from "../views/backups.ts";
 import { serviceName } from "../views/swarm.ts";
 import type { SwarmBackups } from "./planner/facts.ts";
 import { BACKUP_LABEL } from "./planner/settings.ts";
@@ -13,6 +14,6 @@ export async function readSwarmBackups(
   const covered = deployed.filter(({ BackupCoverage }) => BackupCoverage?.Schedule);
   let schedule = covered[0]?.BackupCoverage?.Schedule;
   if (!schedule && earlier.some(({ Labels }) => Labels?.[BACKUP_LABEL]))
-    schedule = (await send(api, "GET /info")).Swarm.Cluster?.Spec.Labels?.[BACKUP_LABEL];
+    schedule = swarmSchedule((await send(api, "GET /info")).Swarm);
   return schedule ? { schedule, services: covered.map(serviceName) } : undefined;
 }

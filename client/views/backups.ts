@@ -1,13 +1,12 @@
 /** Which volumes of services have scheduled backups. */
 import type { OffsiteContents } from "../../contract/api/offsite-types.ts";
-import type { Node } from "../../contract/api/types.ts";
-import type { Labels } from "../../contract/api/base-types.ts";
+import type { Node, SwarmInfo } from "../../contract/api/types.ts";
 import type { Service } from "../../contract/api/service-types.ts";
+import { DEFAULTS } from "../../contract/defaults.ts";
+import { SWARM_SCHEDULE_LABEL } from "../../contract/options/backup-schedule.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { serviceName } from "./swarm.ts";
 import { localVolumes } from "./volumes.ts";
-
-export const SWARM_SCHEDULE_COMMAND = "swarm update --backup-schedule '0 3 * * *'";
 
 /** How many services a text lists. */
 const NAMED_MAX = 10;
@@ -17,9 +16,17 @@ export interface ServiceStorage {
   readonly volumes: readonly string[];
 }
 
-/** Whether the swarm whose spec has these labels backs up the services that have no setting of their own. */
-export function hasSwarmSchedule(labels: Labels | null | undefined): boolean {
-  return Boolean(labels?.["skep.backup.schedule"]);
+/** The cron expression by which the swarm backs up services that have no setting of their own; empty if it does not. */
+export function swarmSchedule({ Cluster, HasDefaultBackups }: SwarmInfo): string {
+  if (HasDefaultBackups) return DEFAULTS.backupSchedule;
+  return Cluster?.Spec.Labels?.[SWARM_SCHEDULE_LABEL] ?? "";
+}
+
+/** `every night at 03:00 UTC (default)`, `0 * * * * (Europe/Paris)`, `off`. */
+export function swarmScheduleText(swarm: SwarmInfo): string {
+  if (swarm.HasDefaultBackups) return "every night at 03:00 UTC (default)";
+  const zone = swarm.Cluster?.Spec.Labels?.["skep.backup.time-zone"] ?? "UTC";
+  return swarmSchedule(swarm) === "" ? "off" : `${swarmSchedule(swarm)} (${zone})`;
 }
 
 /** Whether the service's own schedule or the swarm's saves its volumes. */
@@ -27,17 +34,22 @@ export function isBackedUp({ Spec, BackupCoverage }: Service): boolean {
   return Boolean(Spec.Labels?.["skep.backup.schedule"] ?? BackupCoverage?.Schedule);
 }
 
+/** The service's volumes whose files are worth a backup. */
+export function volumesToSave({ Spec, BackupCoverage }: Service): readonly string[] {
+  const { ImageVolumes = [], DisposableVolumes = [] } = BackupCoverage ?? {};
+  return [...localVolumes(Spec), ...ImageVolumes].filter((one) => !DisposableVolumes.includes(one));
+}
+
 /** The volumes that no schedule saves, and that no label declares to need none. */
 export function unsavedVolumes(services: readonly Service[]): readonly ServiceStorage[] {
-  const volumesOf = ({ Spec, BackupCoverage }: Service): readonly string[] => [
-    ...localVolumes(Spec),
-    ...(BackupCoverage?.ImageVolumes ?? []),
-  ];
   const isSettled = (service: Service): boolean =>
     isBackedUp(service) || service.Spec.Labels?.["skep.backup.none"] === "true";
-  const settled = new Set(services.filter(isSettled).flatMap(volumesOf));
+  const settled = new Set(services.filter(isSettled).flatMap(volumesToSave));
   return services
-    .map((service) => ({ service, volumes: volumesOf(service).filter((one) => !settled.has(one)) }))
+    .map((service) => ({
+      service,
+      volumes: volumesToSave(service).filter((one) => !settled.has(one)),
+    }))
     .filter(({ volumes }) => volumes.length > 0);
 }
 

@@ -4,7 +4,7 @@ import type { Service } from "../../contract/api/service-types.ts";
 import type { Node } from "../../contract/api/types.ts";
 import { ago } from "../../lib/ago.ts";
 import { groupBy } from "../../lib/group-by.ts";
-import { isBackedUp, isLastBackupLost } from "./backups.ts";
+import { isBackedUp, isLastBackupLost, volumesToSave } from "./backups.ts";
 import { byTime } from "./by-time.ts";
 import { serviceName } from "./swarm.ts";
 import { needsNoBackup, outsideBackups } from "./unsaved-data.ts";
@@ -66,10 +66,8 @@ export function lastBackups(
   offsite: OffsiteReach | undefined,
   nodes?: readonly Node[],
 ): (services: readonly Service[]) => LastBackup {
-  const volumesOf = ({ Spec, BackupCoverage }: Service): readonly string[] =>
-    [...localVolumes(Spec), ...(BackupCoverage?.ImageVolumes ?? [])].filter(
-      (volume) => !BackupCoverage?.RemoteVolumes?.includes(volume),
-    );
+  const volumesOf = (service: Service): readonly string[] =>
+    volumesToSave(service).filter((one) => !service.BackupCoverage?.RemoteVolumes?.includes(one));
   const named = new Map(all.map((service) => [serviceName(service), service]));
   const mounts = all.flatMap((service) => volumesOf(service).map((name) => ({ name, service })));
   const byVolume = groupBy(mounts, ({ name }) => name);

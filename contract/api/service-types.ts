@@ -59,12 +59,18 @@ export interface Service extends Stored {
     /** The swarm's backup schedule, if that applies to the service and it has volumes. */
     readonly Schedule?: string;
     readonly TimeZone?: string;
+    /** With `Schedule`: nobody has set it, so it is the default one. */
+    readonly IsDefault?: true;
+    /** With `Schedule`: when the service's first backup is or was due. Absent once that has been tried. */
+    readonly FirstDueAt?: string;
     /** With `Schedule`: the services whose sets have its volumes. Only those have a `BackupStatus`. */
     readonly SavedWith?: readonly string[];
     /** The volumes with files that only its images declare. */
     readonly ImageVolumes?: readonly string[];
     /** The volumes that nodes report to be on a file server or with a plugin. No schedule can save them. */
     readonly RemoteVolumes?: readonly string[];
+    /** The volumes that no schedule saves, and that the service can start without, such as caches and logs. */
+    readonly DisposableVolumes?: readonly string[];
     /** Set while sets wait for their deletion because fewer are kept. `Before` and `After` are texts, such as `the last 7, 4 weekly`. */
     readonly Lowered?: {
       readonly Before: string;

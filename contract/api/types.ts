@@ -111,6 +111,8 @@ export interface SwarmInfo {
   /** inactive, pending, active, error or locked. */
   readonly LocalNodeState: string;
   readonly ControlAvailable: boolean;
+  /** Skep only: the swarm has no backup schedule of its own, and makes the default backups every night. */
+  readonly HasDefaultBackups?: true;
   /** Skep only: this manager is still applying its log after a start. */
   readonly CatchingUp?: boolean;
   /** Skep only: the volume policy of services without a setting of their own. `wait` only if that holds whichever manager leads. */

@@ -595,7 +595,7 @@ export const SWARM_OPTIONS: OptionTable = {
     field: "volumeBackup.cron",
     type: values.TEXT,
     flag: "backup-schedule",
-    help: 'Cron expression for backups of all volumes whose services have no setting of their own, or "" for none',
+    help: 'Cron expression for backups of all volumes whose services have no setting of their own, "default" for every night, or "off"',
   },
   "skep.backup.time-zone": {
     field: "volumeBackup.timeZone",

@@ -33,6 +33,8 @@ export interface BootstrapOptions {
   readonly subnetSize: number;
   /** 0 means the default. */
   readonly vxlanUdpPort: number;
+  /** When the swarm's backup schedule starts to count. */
+  readonly createdAtMs: number;
   /** The first manager. */
   readonly node: {
     readonly id: string;
@@ -78,6 +80,7 @@ export function bootstrapObjects(
     defaultAddressPool: options.defaultAddressPool,
     subnetSize: options.subnetSize || DEFAULTS.subnetBits,
     vxlanUdpPort,
+    backupScheduleSetAtMs: options.createdAtMs,
   });
   const { id, certificate, availability, addr } = options.node;
   const node = make("Node", {

@@ -19,7 +19,7 @@ import { EXTERNAL_CA_REFUSAL } from "../../model/external-ca.ts";
 import { isDeepStrictEqual } from "node:util";
 import { createRoot, type CaModules } from "../../ca/root.ts";
 import { beginRotation } from "../../ca/rotation.ts";
-import { swarmScheduleSetAtMs } from "../../model/backup-schedule.ts";
+import { swarmRuleOf, swarmScheduleSetAtMs } from "../../model/backup-schedule.ts";
 import { mayExpireSooner } from "../../model/backup-retention.ts";
 
 /**
@@ -102,7 +102,7 @@ const updateCluster: Rpc<"updateCluster"> = async (modules, request, call) => {
       ...stored,
       spec: withoutSigningKey(spec),
       backupScheduleSetAtMs: swarmScheduleSetAtMs(spec, stored, clock.now()),
-      backupRuleChangedAtMs: mayExpireSooner(spec.volumeBackup, stored.spec?.volumeBackup)
+      backupRuleChangedAtMs: mayExpireSooner(swarmRuleOf(spec), swarmRuleOf(stored.spec))
         ? clock.now()
         : stored.backupRuleChangedAtMs,
       rootCa: rotateTokens(rootCa, request.rotation, random),

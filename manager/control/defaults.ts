@@ -108,6 +108,7 @@ export function withClusterDefaults(spec: ClusterSpec | null): ClusterSpec {
     volumePolicy: spec.volumePolicy,
     startsEmpty: spec.startsEmpty,
     volumeBackup: spec.volumeBackup,
+    makesNoBackups: spec.makesNoBackups,
     processAccounts: spec.processAccounts,
     offsiteMinAgeNs: spec.offsiteMinAgeNs,
   };

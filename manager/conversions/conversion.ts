@@ -8,6 +8,8 @@ export interface Conversion {
   readonly name: string;
   /** The kind of the objects whose IDs `pending` returns. */
   readonly kind: Kind;
+  /** What the log says instead of the usual line, if the conversion changes how the swarm behaves. */
+  readonly notice?: string;
   /** The IDs of the objects that have the old form. It runs at every failover, so it must be cheap, and must not scan tasks. */
   pending(view: StoreView): readonly string[];
   /** Set if users can still create the old form: each change of an object of this kind repeats `pending`. */
@@ -17,5 +19,5 @@ export interface Conversion {
    * already converted.
    * @throws if the object cannot be converted, which leaves it untouched
    */
-  convert(tx: Transaction, id: string): void;
+  convert(tx: Transaction, id: string, nowMs: number): void;
 }

@@ -1,5 +1,6 @@
 import { backupScheduleTimes } from "./backup-schedule-times.ts";
 import type { Conversion } from "./conversion.ts";
+import { defaultBackups } from "./default-backups.ts";
 import { previousOrigins } from "./previous-origins.ts";
 import { stackConfigs } from "./stack-configs.ts";
 
@@ -9,4 +10,5 @@ export const CONVERSIONS: readonly Conversion[] = [
   backupScheduleTimes,
   stackConfigs,
   previousOrigins,
+  defaultBackups,
 ];

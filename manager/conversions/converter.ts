@@ -25,18 +25,18 @@ export class Converter {
    * @throws only when leadership ends, or an invariant is broken
    */
   async convertAll(signal: AbortSignal): Promise<void> {
-    const { store, log, faults } = this.#modules;
+    const { store, clock, log, faults } = this.#modules;
     const failed = new Set<string>();
     for (const conversion of this.#conversions) {
-      const { name, kind } = conversion;
+      const { name, kind, notice = "converted an object to the current format" } = conversion;
       const call = decidedBy(`the conversion of ${name}`, signal);
       for (const id of conversion.pending(store.view)) {
         const work: Work = { loop: `conversion of ${name}`, kind, id, everyMs: RETRY_MS };
         try {
           // As for a user's request, a field that some manager cannot store refuses the transaction instead of being left out.
-          await store.update((tx) => conversion.convert(tx, id), call, true);
+          await store.update((tx) => conversion.convert(tx, id, clock.now()), call, true);
           faults?.passed(work);
-          log.info({ conversion: name, kind, id }, "converted an object to the current format");
+          log.info({ conversion: name, kind, id }, notice);
         } catch (error) {
           if (signal.aborted || isLeadershipLoss(error) || error instanceof InvariantError)
             throw error;

@@ -1,11 +1,22 @@
 /** Which schedule saves which volume, and in which set (docs/volume-backups.md). */
 import { isImageVolume } from "../../contract/image-volume.ts";
 import { groupBy } from "../../lib/group-by.ts";
+import { dueAt } from "../../lib/schedule.ts";
 import { loweredCountsOf } from "../../model/backup-retention.ts";
-import { backupRuleOf } from "../../model/backup-schedule.ts";
+import {
+  backupRuleOf,
+  DEFAULT_RULE,
+  defaultStartsAtMs,
+  requestedRuleOf,
+} from "../../model/backup-schedule.ts";
 import { hasFiles } from "../../model/data/copy-state.ts";
 import { isSharedCopy } from "../../model/data/task-storage.ts";
-import { claimantsOf, copyId, volumeKey } from "../../model/data/volume-copies.ts";
+import {
+  claimantsOf,
+  copyId,
+  isDisposableCopy,
+  volumeKey,
+} from "../../model/data/volume-copies.ts";
 import { nameOf, ownerOf } from "../../model/owner.ts";
 import type {
   BackupCoverage,
@@ -40,9 +51,10 @@ export function ruleOf(view: StoreView, service: Service | undefined): VolumeBac
   return service && backupRuleOf(service, cluster);
 }
 
-/** Whether the service is being backed up, or once was. */
+/** Whether a user has set a schedule that applies to the service, or it was ever backed up. */
 export function mayHaveBackups(view: StoreView, service: Service | undefined): boolean {
-  return ruleOf(view, service) !== undefined || (service?.backupStatus?.madeAtMs ?? 0) > 0;
+  const rule = ruleOf(view, service) ?? DEFAULT_RULE;
+  return rule !== DEFAULT_RULE || (service?.backupStatus?.madeAtMs ?? 0) > 0;
 }
 
 function setOf(saver: CopyUse, uses: readonly CopyUse[]): PlannedSet {
@@ -123,8 +135,18 @@ export class Coverage {
   /** By service: the sets of all services that it is linked to through volumes. */
   readonly #linked = new Map<string, readonly PlannedSet[]>();
 
-  constructor(view: StoreView) {
+  readonly #isRequested: boolean;
+
+  /** @param isRequested answers for backups that a user requests, which need no schedule */
+  constructor(view: StoreView, { isRequested = false }: { readonly isRequested?: boolean } = {}) {
     this.#view = view;
+    this.#isRequested = isRequested;
+  }
+
+  /** The rule by which the service's volumes are saved. */
+  ruleOf(service: Service): VolumeBackup | undefined {
+    const [cluster] = this.#view.cluster.all();
+    return (this.#isRequested ? requestedRuleOf : backupRuleOf)(service, cluster);
   }
 
   /** The sets that are made under the service's name. */
@@ -136,7 +158,7 @@ export class Coverage {
   setsWith(service: Service): readonly PlannedSet[] {
     const view = this.#view;
     if (service.spec?.volumeBackup) return replicaVolumesOf(view, service);
-    const own = new Set(ruleOf(view, service) ? usesOf(view, service).map(copyOf) : []);
+    const own = new Set(this.ruleOf(service) ? usesOf(view, service).map(copyOf) : []);
     if (own.size === 0) return [];
     return (this.#linked.get(service.id) ?? this.#plan(service)).filter(({ nodeId, volumes }) =>
       volumes.some((volume) => own.has(copyId(nodeId, volume))),
@@ -160,6 +182,18 @@ export class Coverage {
   }
 
   /**
+   * When the service's next scheduled backup is or was due; Infinity if it has no schedule.
+   * @param lastMs when its latest backup was due or tried
+   */
+  dueAtMs(service: Service, lastMs: number | undefined, nowMs: number): number {
+    const [cluster] = this.#view.cluster.all();
+    const rule = backupRuleOf(service, cluster);
+    if (!rule) return Infinity;
+    const dueMs = dueAt({ rule, lastMs, setAtMs: this.setAtMs(service) }, nowMs);
+    return rule === DEFAULT_RULE ? Math.max(dueMs, defaultStartsAtMs(cluster, nowMs)) : dueMs;
+  }
+
+  /**
    * What the service's spec does not show; null if there is nothing.
    * @param isForMember leaves out the names of other teams' services
    */
@@ -174,16 +208,31 @@ export class Coverage {
     const [cluster] = view.cluster.all();
     const makesSets = spec?.volumeBackup || sets.some((set) => set.service.id === service.id);
     const lowered = rule && makesSets ? loweredCountsOf(service, rule, cluster, nowMs) : null;
-    if (sets.length + imageVolumes.length + remote.length === 0 && !lowered) return null;
+    const isUnsaved = !spec?.volumeBackup && sets.length === 0;
+    const disposable = copies.filter(
+      (copy) => isUnsaved && isDisposableCopy(copy, volumeLookupOf(view)),
+    );
+    const count = sets.length + imageVolumes.length + remote.length + disposable.length;
+    if (count === 0 && !lowered) return null;
     const shown = sets.filter((set) => !isForMember || ownerOf(set.service.spec) === ownerOf(spec));
+    const isFirst = sets.length > 0 && !service.backupStatus;
+    const firstMs = isFirst ? this.dueAtMs(service, undefined, nowMs) : Infinity;
     return {
       swarmRule: sets.length > 0 ? (rule ?? null) : null,
+      isDefault: sets.length > 0 && rule === DEFAULT_RULE,
+      firstDueAtMs: firstMs === Infinity ? 0 : firstMs,
       setAtMs: this.setAtMs(service),
       savers: [...new Set(shown.map((set) => nameOf(set.service)))],
       imageVolumes: [...new Set(imageVolumes.map(({ name }) => name))],
       remoteVolumes: [...new Set(remote.map(({ name }) => name))],
+      disposableVolumes: [...new Set(disposable.map(({ name }) => name))],
       lowered,
     };
+  }
+
+  /** The default schedule does not pause a replica that has only caches and logs. */
+  #isDisposable(copy: VolumeCopy | undefined): boolean {
+    return copy !== undefined && isDisposableCopy(copy, volumeLookupOf(this.#view));
   }
 
   #copiesOf(service: Service): readonly VolumeCopy[] {
@@ -204,7 +253,7 @@ export class Coverage {
         if (volumes.has(volumeKey(use.volume))) continue;
         volumes.add(volumeKey(use.volume));
         for (const other of lookup.mounting(use.volume))
-          if (ruleOf(view, other)) services.set(other.id, other);
+          if (this.ruleOf(other)) services.set(other.id, other);
       }
     const isLocal = (use: CopyUse): boolean => {
       const copy = view.volumeCopy.get(copyOf(use));
@@ -222,7 +271,10 @@ export class Coverage {
         ...set,
         volumes: set.volumes.filter((volume) => !openIds.has(copyId(set.nodeId, volume))),
       }));
-    const sets = [...ownSets, ...divided(open)];
+    const isNeeded = ({ service, nodeId, volumes: own }: PlannedSet): boolean =>
+      this.ruleOf(service) !== DEFAULT_RULE ||
+      own.some((volume) => !this.#isDisposable(view.volumeCopy.get(copyId(nodeId, volume))));
+    const sets = [...ownSets, ...divided(open).filter(isNeeded)];
     for (const id of services.keys()) this.#linked.set(id, sets);
     return sets;
   }

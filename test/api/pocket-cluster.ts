@@ -138,6 +138,7 @@ export class PocketCluster {
       {
         clusterId: this.node.state.clusterId,
         spec: request.spec,
+        createdAtMs: systemClock.now(),
         rootCa,
         defaultAddressPool: request.defaultAddressPool,
         subnetSize: request.subnetSize,

@@ -905,15 +905,6 @@ describe("an edit of a project", function () {
       assert.doesNotMatch(await rig.up(scheduled("user: app")), /no named local volume/);
     });
 
-    it("suggests the swarm's schedule for as long as nothing backs up a volume", async () => {
-      const hint = /^Note: nothing backs up shop_dir\.data \(shop_db\)\. .*--backup-schedule/m;
-      assert.match(await rig.up(db()), hint);
-      const waiting = `up --wait --resolve-image never -f ${rig.root}/${rig.file}`;
-      assert.match(await rig.swarm(waiting), hint);
-      await backUp();
-      assert.doesNotMatch(await rig.up(db()), /nothing backs up/);
-    });
-
     it("says when the swarm's schedule takes over or ends", async () => {
       await rig.up(db());
       await backUp();

@@ -78,6 +78,8 @@ export function checkCluster(
   checkGrace(spec.graces?.reboot, "the grace period for a reboot");
   checkEnum(spec.volumePolicy, VolumePolicy, "volume policy");
   checkSwarmBackup(spec.volumeBackup);
+  if (spec.volumeBackup && spec.makesNoBackups)
+    throw invalid("backups cannot both have a schedule and be switched off");
   const account = spec.processAccounts.find((entry) => !ACCOUNT.test(entry));
   if (account !== undefined)
     throw invalid(`invalid process account "${account}": use ACCOUNT or TEAM:ACCOUNT, except root`);

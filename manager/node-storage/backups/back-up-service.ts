@@ -4,6 +4,7 @@ import { sleep } from "../../../lib/clock.ts";
 import { failedPrecondition, messageOf, SwarmError } from "../../../lib/errors.ts";
 import { shellWord } from "../../../lib/words.ts";
 import { keptCountsOf } from "../../../model/backup-retention.ts";
+import { DEFAULT_RULE } from "../../../model/backup-schedule.ts";
 import { nameOf } from "../../../model/owner.ts";
 import { copyId } from "../../../model/data/volume-copies.ts";
 import { make } from "../../../proto/codec.ts";
@@ -78,7 +79,9 @@ export async function backUpService(
 ): Promise<void> {
   const { store, clock } = modules;
   const service = store.view.service.get(operation.serviceId);
-  const rule = ruleOf(store.view, service);
+  const requestedBy = operation.backup?.requestedBy ?? "";
+  const coverageNow = (): Coverage => new Coverage(store.view, { isRequested: requestedBy !== "" });
+  const rule = service && coverageNow().ruleOf(service);
   if (!service || !rule)
     throw new SwarmError(
       "cancelled",
@@ -89,11 +92,10 @@ export async function backUpService(
   const lastMs = service.backupStatus?.madeAtMs ?? 0;
   if (operation.attempts > 0 && operation.dueAtMs < lastMs && lastMs <= triedAtMs) return;
   await untilConfirmed(service, modules, attempt.signal);
-  const replicas = new Coverage(store.view).setsOf(service);
+  const replicas = coverageNow().setsOf(service);
   const catalog = await underAllNames(modules, service, (name) =>
     readCatalog(modules, name, attempt.signal),
   );
-  const requestedBy = operation.backup?.requestedBy ?? "";
   const doneBefore = operation.backup?.doneSlots ?? [];
   const doneSlots = [...doneBefore];
   const made: ScheduledSet[] = [];
@@ -109,6 +111,7 @@ export async function backUpService(
       replica: { serviceId: service.id, slot: own.slot },
       exec: execFor(service, modules),
       isOfSwarm: !service.spec?.volumeBackup,
+      isUnasked: rule === DEFAULT_RULE,
     };
     const set = new ScheduledSet(
       {
@@ -181,6 +184,8 @@ export async function backUpService(
   };
   // Old sets expire only now. If this write is refused, the attempt is repeated, and each repetition would displace one.
   await attempt.record(noteStatus, { backup: { doneSlots, requestedBy } });
-  if (!isBeingRestored(store.view, service)) for (const set of made) await set.expireOlder();
+  // Without a schedule, nothing says how many sets to keep.
+  const mayExpire = ruleOf(store.view, service) && !isBeingRestored(store.view, service);
+  if (mayExpire) for (const set of made) await set.expireOlder();
   if (failure !== undefined) throw failure;
 }

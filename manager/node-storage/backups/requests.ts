@@ -26,7 +26,7 @@ import { restoreService } from "./restore-service.ts";
 import { restoreVolume } from "./restore.ts";
 import { backupOf } from "./schedule.ts";
 import type { Service } from "../../../proto/generated.ts";
-import { Coverage, ruleOf } from "../../store/backup-coverage.ts";
+import { Coverage } from "../../store/backup-coverage.ts";
 import { writersOf } from "./writers.ts";
 
 /** The work of the operations that any leader can make an attempt at. */
@@ -90,13 +90,13 @@ async function refill(
 function saversOf(service: Service, modules: DataModules): readonly Service[] {
   const { view } = modules.store;
   if (service.spec?.volumeBackup) return [service];
-  if (!ruleOf(view, service))
+  const coverage = new Coverage(view, { isRequested: true });
+  if (!coverage.ruleOf(service))
     throw failedPrecondition(
       service.spec?.needsNoBackup
         ? `service ${nameOf(service)} has the label skep.backup.none. Remove that, or use swarm backup volume save`
-        : `service ${nameOf(service)} has no backup schedule. Set the label skep.backup.schedule or swarm update --backup-schedule, or use swarm backup volume save`,
+        : `service ${nameOf(service)} runs one task on the volumes of another service: back up that service`,
     );
-  const coverage = new Coverage(view);
   const savers = [...new Set(coverage.setsWith(service).map((set) => set.service))];
   if (savers.length === 0)
     throw failedPrecondition(`no replica of service ${nameOf(service)} has a local volume`);

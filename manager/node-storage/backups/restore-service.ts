@@ -124,7 +124,9 @@ export function filesFor(
   which: RestoreOperation,
   { all, view, asker, client }: Known,
 ): Candidates {
-  const sets = new Coverage(view).setsWith(service).filter(({ nodeId }) => nodeId === own.nodeId);
+  const sets = new Coverage(view, { isRequested: true })
+    .setsWith(service)
+    .filter(({ nodeId }) => nodeId === own.nodeId);
   const [team] = view.team.named(ownerOf(service.spec));
   const isMeant = (file: StoredBackup, volume: VolumeName): boolean => {
     const name = parseBackupId(file.id);

@@ -1,7 +1,8 @@
 /** How long backups are kept, and which ones belong to a copy of a volume. Changes nothing. */
-import { parseBackupId } from "../../../contract/backup-id.ts";
+import { ID_PRECISION_MS, parseBackupId } from "../../../contract/backup-id.ts";
 import { groupBy } from "../../../lib/group-by.ts";
 import { countsOf, ruleChangedAtMs } from "../../../model/backup-retention.ts";
+import { DEFAULT_RULE } from "../../../model/backup-schedule.ts";
 import { completeAmong, setOf, volumeOf } from "../../../model/backup-sets.ts";
 import { hasLostData } from "../../../model/data/copy-state.ts";
 import {
@@ -72,9 +73,13 @@ export function retentionOf(
     const lost = [...copies].filter((copy) => hasLostData(copy) || leftClaims(copy).length > 0);
     return new Set(lost.map(({ nodeId }) => nodeId));
   };
-  const isKept = (file: StoredBackup): boolean => mayBeLastSound(view, service, file, nowMs);
-  const policy = { counts: countsOf(rule), timeZone: rule.timeZone, minAgeMs: 0, nowMs };
   const [cluster] = view.cluster.all();
+  // Nobody has asked for the default schedule, so it deletes no set from before its start.
+  const isDefault = ruleOf(view, service) === DEFAULT_RULE;
+  const startMs = isDefault ? cluster?.backupScheduleSetAtMs || Infinity : 0;
+  const isKept = (file: StoredBackup): boolean =>
+    madeAtMs(file) < startMs - ID_PRECISION_MS || mayBeLastSound(view, service, file, nowMs);
+  const policy = { counts: countsOf(rule), timeZone: rule.timeZone, minAgeMs: 0, nowMs };
   return { ...policy, changedAtMs: ruleChangedAtMs(service, cluster, nowMs), made, lostOn, isKept };
 }
 

@@ -1,5 +1,4 @@
 /** Which backups of services are due. */
-import { isDue } from "../../../lib/schedule.ts";
 import { nameOf } from "../../../model/owner.ts";
 import {
   DataOperationPhase as Phase,
@@ -34,15 +33,14 @@ export function* dueBackups(
   const scheduled = [...view.service.all()].filter((service) => ruleOf(view, service));
   const coverage = new Coverage(view);
   const needsBackup = (service: Service): boolean => {
-    const rule = ruleOf(view, service);
     const isOwn = Boolean(service.spec?.volumeBackup);
     const last = latest.get(service.id);
-    if (!rule || last?.phase === Phase.RUNNING) return false;
+    if (last?.phase === Phase.RUNNING) return false;
     // One that waits for its turn keeps its place, or the last in a long queue would never get there.
     if (!isOwn && last?.phase === Phase.WAITING && last.attempts === 0 && last.error === "")
       return false;
     const lastMs = last?.dueAtMs ?? service.backupStatus?.triedAtMs;
-    if (!isDue({ rule, lastMs, setAtMs: coverage.setAtMs(service) }, clock.now())) return false;
+    if (coverage.dueAtMs(service, lastMs, clock.now()) > clock.now()) return false;
     // One that was created stopped has no data yet, and most services that the swarm's schedule applies to never have any.
     return (isOwn && !service.spec?.stopped) || coverage.setsOf(service).length > 0;
   };

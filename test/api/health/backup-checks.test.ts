@@ -233,21 +233,15 @@ describe("the finding volumes-without-backup", () => {
     assert.deepEqual(others, []);
     assert.equal(only?.Level, "note");
     assert.match(only.Evidence, /^pgdata \(db\), pages \(wiki\)\. .*skep\.backup\.none=true$/);
-    assert.match(only.Evidence, /swarm service update --label-add 'skep\.backup\.schedule=.* db\./);
-    assert.equal(only.Next, "swarm update --backup-schedule '0 3 * * *'");
+    assert.equal(only.Next, "swarm update --backup-schedule default");
   });
 
-  it("advises a schedule only for a service that has its volumes to itself", () => {
-    const sharing = [mounting("web", "uploads"), mounting("worker", "uploads")];
-    const [note] = unsaved(...sharing);
-    assert.match(note?.Evidence ?? "", /^uploads \(web, worker\)\. /);
-    assert.doesNotMatch(note?.Evidence ?? assert.fail(), /service update/);
-    assert.equal(note?.Next, "swarm update --backup-schedule '0 3 * * *'");
-    const [withDatabase] = unsaved(...sharing, mounting("db", "pgdata"));
-    assert.match(withDatabase?.Evidence ?? "", /skep\.backup\.stop=true db\./);
+  it("leaves out volumes that their service can start without", () => {
+    const BackupCoverage = { DisposableVolumes: ["cache"] };
+    assert.deepEqual(unsaved({ ...mounting("web", "cache"), BackupCoverage }), []);
   });
 
-  it("advises no schedule for a service that also mounts a volume which another one saves", () => {
+  it("leaves out a volume that another service saves", () => {
     const db = mounting("db", "pgdata", { "skep.backup.schedule": "0 3 * * *" });
     const Mounts = ["own", "pgdata"].map((Source) => ({
       Type: "volume",

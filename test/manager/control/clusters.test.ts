@@ -34,6 +34,7 @@ async function open(spec: Fields<ClusterSpec> | null = null): Promise<ControlHar
     defaultAddressPool: [],
     subnetSize: 0,
     vxlanUdpPort: 0,
+    createdAtMs: 1,
     node: {
       id: "m1",
       certificate: make("Certificate"),

@@ -63,10 +63,12 @@ export function firstObjects(
   const objects = bootstrapObjects(
     {
       clusterId: CLUSTER_ID,
-      spec: { ...CLUSTER_DEFAULTS, ...policy },
+      // The simulated nodes keep no files.
+      spec: { ...CLUSTER_DEFAULTS, ...policy, makesNoBackups: true },
       rootCa: make("RootCa", { caCert: "root" }),
       ...pool,
       vxlanUdpPort: 0,
+      createdAtMs: 0,
       node: {
         id: first!,
         certificate: certificate(first!, NodeRole.MANAGER),

@@ -2,7 +2,6 @@
 import { spawn } from "node:child_process";
 import fs from "node:fs";
 import path from "node:path";
-import { SWARM_SCHEDULE_COMMAND } from "../../../../client/views/backups.ts";
 import { chromiumPath, linkOf, openBrowser } from "../../../dashboard/open-browser.ts";
 import { assertReadable } from "../../../dashboard/readable.ts";
 import { bareHost } from "../../../lab/kernel-state.ts";
@@ -62,7 +61,6 @@ function pictures(story: Story): void {
     it("makes a second release", () => story.type(`RELEASE=2 ${story.up}`));
 
     it("backs it up with the swarm's schedule, also off-site", async () => {
-      await story.type(SWARM_SCHEDULE_COMMAND);
       await story.type("swarm backup create shop_db && swarm backup create shop_web");
       await setUpOffSite(story);
     });

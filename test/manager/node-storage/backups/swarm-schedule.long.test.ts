@@ -106,7 +106,7 @@ describe("the swarm's backup schedule", () => {
 
   function setSchedule(cron: string): Promise<void> {
     const volumeBackup = cron === "" ? null : make("VolumeBackup", { cron, keep: 2 });
-    const spec = make("ClusterSpec", { volumeBackup });
+    const spec = make("ClusterSpec", { volumeBackup, makesNoBackups: cron === "" });
     return world.store.update((tx) => {
       const stored = tx.view.cluster.resolve("cluster");
       const backupScheduleSetAtMs = swarmScheduleSetAtMs(spec, stored, world.clock.now());
@@ -457,8 +457,9 @@ describe("the swarm's backup schedule", () => {
     assert.equal(saved().length, 2);
     await setSchedule("");
     await night();
-    await assert.rejects(backUp("db"), /has no backup schedule/);
     assert.equal(saved().length, 2);
+    await backUp("db");
+    assert.equal(saved().length, 3);
     write("w1", "data", "row 2");
     await restore("db");
     assert.equal(world.rowsOn("w1")["data"], "row 1");
