@@ -36,6 +36,7 @@ const TABLE: Readonly<Record<string, Permission>> = {
   "/skep.v1.Control/ExplainTask": "manager",
   "/skep.v1.Control/PlanService": "manager",
   "/skep.v1.Control/WhatIf": "manager",
+  "/skep.v1.Control/PlanNode": "manager",
   "/skep.v1.Control/ReportUsage": "manager",
   "/skep.v1.Control/CopyUsage": "manager",
   "/skep.v1.Control/ExplainScale": "manager",

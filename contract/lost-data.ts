@@ -30,3 +30,25 @@ export function emptyStartAdvice({ volumes, directories }: LostData): string {
   ];
   return `To start without that data: swarm volume choose ${shellWord(name)} --node NODE --empty`;
 }
+
+/** The label with which a service's replicas start without their data, instead of waiting for it. */
+export const OPT_OUT = "skep.volume=start-empty";
+
+const WAIT_TEXTS = {
+  node: "keeps its data on one node, and waits while that node is down or drained",
+  "image-volume":
+    "keeps the files in its image's volume on one node, and waits while that node is down or drained",
+  "shared-storage":
+    'writes to shared storage, so after a crash of its node it waits for "swarm node evict"',
+} as const;
+
+/** Tells the user that the replicas of these services will wait; empty without services. */
+export function waitNotice(
+  kind: keyof typeof WAIT_TEXTS,
+  services: readonly string[],
+  mayOptOut: boolean,
+): string {
+  if (services.length === 0) return "";
+  const optOut = mayOptOut ? `. If the data is disposable, add the label ${OPT_OUT}` : "";
+  return `Each replica of ${services.join(", ")} ${WAIT_TEXTS[kind]}${optOut}`;
+}

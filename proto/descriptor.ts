@@ -2165,6 +2165,57 @@ export const descriptor = JSON.parse(`{
         "waitsFor": {
          "type": "string",
          "id": 290
+        },
+        "wait": {
+         "type": "ReplicaWait",
+         "id": 1120
+        }
+       }
+      },
+      "ReplicaWait": {
+       "fields": {
+        "taskId": {
+         "type": "string",
+         "id": 1
+        },
+        "slot": {
+         "type": "uint64",
+         "id": 2
+        },
+        "cause": {
+         "type": "string",
+         "id": 3
+        },
+        "nodeId": {
+         "type": "string",
+         "id": 4
+        },
+        "hostname": {
+         "type": "string",
+         "id": 5
+        },
+        "volumes": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 6
+        },
+        "directories": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 7
+        },
+        "reason": {
+         "type": "string",
+         "id": 8
+        },
+        "next": {
+         "type": "string",
+         "id": 9
+        },
+        "alternatives": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 10
         }
        }
       },
@@ -2557,6 +2608,61 @@ export const descriptor = JSON.parse(`{
         "keepsMinimum": {
          "type": "bool",
          "id": 651
+        },
+        "replicas": {
+         "rule": "repeated",
+         "type": "ReplicaFate",
+         "id": 1120
+        },
+        "needsEviction": {
+         "type": "bool",
+         "id": 1121
+        }
+       }
+      },
+      "ReplicaFate": {
+       "fields": {
+        "slot": {
+         "type": "uint64",
+         "id": 1
+        },
+        "data": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 2
+        },
+        "stops": {
+         "type": "bool",
+         "id": 3
+        },
+        "waits": {
+         "type": "bool",
+         "id": 4
+        },
+        "isMovable": {
+         "type": "bool",
+         "id": 5
+        },
+        "directories": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 6
+        },
+        "mayWait": {
+         "type": "bool",
+         "id": 7
+        }
+       }
+      },
+      "PlanNodeRequest": {
+       "fields": {
+        "id": {
+         "type": "string",
+         "id": 1
+        },
+        "spec": {
+         "type": "NodeSpec",
+         "id": 2
         }
        }
       },
@@ -3382,6 +3488,15 @@ export const descriptor = JSON.parse(`{
         "sharedNodeId": {
          "type": "string",
          "id": 901
+        },
+        "waits": {
+         "rule": "repeated",
+         "type": "ReplicaWait",
+         "id": 1120
+        },
+        "waitsForImageVolumes": {
+         "type": "bool",
+         "id": 1121
         }
        }
       },
@@ -4436,6 +4551,10 @@ export const descriptor = JSON.parse(`{
         },
         "WhatIf": {
          "requestType": "WhatIfRequest",
+         "responseType": "WhatIfResponse"
+        },
+        "PlanNode": {
+         "requestType": "PlanNodeRequest",
          "responseType": "WhatIfResponse"
         },
         "ReportUsage": {

@@ -1385,6 +1385,28 @@ export interface ExplainTaskResponse {
   readonly portTroubles: readonly string[];
   /** Human-readable description of what the task waits for; empty if it does not wait. */
   readonly waitsFor: string;
+  /** Set if its replica waits because of its data. */
+  readonly wait: ReplicaWait | null;
+}
+
+/** A replica that does not run, because it may not start without its data, or beside a predecessor that may still write. */
+export interface ReplicaWait {
+  readonly taskId: string;
+  readonly slot: number;
+  /** `drained`, `paused`, `constraint`, `full`, `down`, `removed` or `shared-storage`. */
+  readonly cause: string;
+  /** The node that it waits for. */
+  readonly nodeId: string;
+  readonly hostname: string;
+  /** Its data there. */
+  readonly volumes: readonly string[];
+  readonly directories: readonly string[];
+  /** What it waits for, phrased to follow "waits for". */
+  readonly reason: string;
+  /** What ends the wait. */
+  readonly next: string;
+  /** Other ways to end it, a sentence each. */
+  readonly alternatives: readonly string[];
 }
 
 /** Tasks of one kind on one node. */
@@ -1557,6 +1579,33 @@ export interface ServiceFate {
   readonly belowMinimum: string;
   /** Whether it has a `min_available`, and at least that many slots are untouched. */
   readonly keepsMinimum: boolean;
+  /** Its replicas with data on these nodes. */
+  readonly replicas: readonly ReplicaFate[];
+  /** Whether the tasks that would move have shared storage, and so start only after `swarm node evict`. */
+  readonly needsEviction: boolean;
+}
+
+/** What becomes of a replica that has data on a node, if that node is lost or changed. */
+export interface ReplicaFate {
+  readonly slot: number;
+  /** The names of its volumes and directories. */
+  readonly data: readonly string[];
+  /** Whether it runs now, and would stop. */
+  readonly stops: boolean;
+  /** Whether its next task would wait for the node. Otherwise that task starts elsewhere, without the data. */
+  readonly waits: boolean;
+  /** Whether `swarm service move` can take its data to another node. */
+  readonly isMovable: boolean;
+  /** Those of `data` that are directories. */
+  readonly directories: readonly string[];
+  /** Whether it has only empty image volumes so far, and waits if it writes to them while it stops. */
+  readonly mayWait: boolean;
+}
+
+export interface PlanNodeRequest {
+  readonly id: string;
+  /** Unset = the node is removed. */
+  readonly spec: NodeSpec | null;
 }
 
 export interface WhatIfResponse {
@@ -1929,6 +1978,10 @@ export interface ServiceTaskCounts {
   readonly dividedDirectories: readonly ReplicaDirectory[];
   /** A node on which two replicas in Compose mode run with the same data. */
   readonly sharedNodeId: string;
+  /** The first few replicas that wait because of their data. */
+  readonly waits: readonly ReplicaWait[];
+  /** Whether its replicas wait for their nodes only because of volumes that their image declares. */
+  readonly waitsForImageVolumes: boolean;
 }
 
 export interface DependencyStatus {
@@ -6195,6 +6248,7 @@ export interface Messages {
   Lack: Lack;
   NodeVerdict: NodeVerdict;
   ExplainTaskResponse: ExplainTaskResponse;
+  ReplicaWait: ReplicaWait;
   NodeShare: NodeShare;
   PlanServiceRequest: PlanServiceRequest;
   PlanServiceResponse: PlanServiceResponse;
@@ -6215,6 +6269,8 @@ export interface Messages {
   ListMovesResponse: ListMovesResponse;
   WhatIfRequest: WhatIfRequest;
   ServiceFate: ServiceFate;
+  ReplicaFate: ReplicaFate;
+  PlanNodeRequest: PlanNodeRequest;
   WhatIfResponse: WhatIfResponse;
   ListTasksRequest: ListTasksRequest;
   ListTasksResponse: ListTasksResponse;
@@ -6808,6 +6864,8 @@ export interface ControlApi {
   explainTask(request: ExplainTaskRequest, call: Call): Promise<ExplainTaskResponse>;
   planService(request: PlanServiceRequest, call: Call): Promise<PlanServiceResponse>;
   whatIf(request: WhatIfRequest, call: Call): Promise<WhatIfResponse>;
+  /** Forecasts what an update or the removal of a node would stop. */
+  planNode(request: PlanNodeRequest, call: Call): Promise<WhatIfResponse>;
   reportUsage(request: ReportUsageRequest, call: Call): Promise<ReportUsageResponse>;
   /** For followers, which keep a copy of that history. Only managers may call it. */
   copyUsage(request: CopyUsageRequest, call: Call): Promise<CopyUsageResponse>;
@@ -6911,6 +6969,7 @@ export const ControlService: RpcService<ControlApi> = {
     explainTask: method("skep.v1.Control/ExplainTask", "ExplainTaskRequest", "ExplainTaskResponse", false, false),
     planService: method("skep.v1.Control/PlanService", "PlanServiceRequest", "PlanServiceResponse", false, false),
     whatIf: method("skep.v1.Control/WhatIf", "WhatIfRequest", "WhatIfResponse", false, false),
+    planNode: method("skep.v1.Control/PlanNode", "PlanNodeRequest", "WhatIfResponse", false, false),
     reportUsage: method("skep.v1.Control/ReportUsage", "ReportUsageRequest", "ReportUsageResponse", false, false),
     copyUsage: method("skep.v1.Control/CopyUsage", "CopyUsageRequest", "CopyUsageResponse", false, false),
     explainScale: method("skep.v1.Control/ExplainScale", "ExplainScaleRequest", "ExplainScaleResponse", false, false),

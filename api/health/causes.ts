@@ -6,12 +6,7 @@ import {
   slotsOf,
   tasksByService,
 } from "../../client/views/swarm.ts";
-import {
-  dataNodeOf,
-  localDirectories,
-  localVolumes,
-  staysWithData,
-} from "../../client/views/volumes.ts";
+import { dataNodeOf, localDirectories, localVolumes } from "../../client/views/volumes.ts";
 import type { FindingCode } from "../../contract/api/finding-codes.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Finding } from "../../contract/api/skep-types.ts";
@@ -83,10 +78,9 @@ export function causesAmong(
     : undefined;
 
   /** Whether the node's advice is not enough for the service's data: it may start without it, or cannot go elsewhere with it. */
-  function needsOwnAdvice({ Spec }: Service): boolean {
-    if (localVolumes(Spec).length + localDirectories(Spec).length === 0) return false;
-    const waits = staysWithData(Spec, facts.swarm);
-    return !waits || Boolean(Spec.TaskTemplate.Placement?.Constraints?.length);
+  function needsOwnAdvice({ Spec, ServiceStatus }: Service): boolean {
+    if (ServiceStatus?.Waits) return Boolean(Spec.TaskTemplate.Placement?.Constraints?.length);
+    return localVolumes(Spec).length + localDirectories(Spec).length > 0;
   }
 
   function ofNode(finding: Finding, service: Service): Finding | undefined {

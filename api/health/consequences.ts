@@ -2,6 +2,7 @@
 import { byLevel, effectsOf } from "../../client/views/findings.ts";
 import { serviceName, slotsOf, tasksByService } from "../../client/views/swarm.ts";
 import type { Finding } from "../../contract/api/skep-types.ts";
+import { OPT_OUT } from "../../contract/lost-data.ts";
 import type { Site } from "../../contract/sites/site-types.ts";
 import { namesText } from "../../lib/counted.ts";
 import { groupBy } from "../../lib/group-by.ts";
@@ -93,9 +94,15 @@ export function foldConsequences(findings: readonly Finding[], facts: Facts): re
         WITH_EVIDENCE.has(Code) && Evidence !== root.Evidence ? `${Cause} (${Evidence})` : Cause,
       );
     const more = results.length > NAMED_MAX ? [`and ${results.length - NAMED_MAX} more`] : [];
+    // The finding of a node has the advice for the data, but not the way on for a service that can do without it.
+    const optOut = (facts.services ?? [])
+      .filter(({ ID }) => effects.some(({ Subject }) => Subject.ID === ID))
+      .flatMap(({ ServiceStatus }) => ServiceStatus?.Waits?.[0]?.Alternatives ?? [])
+      .some((text) => text.includes(OPT_OUT));
     const evidence = [
       root.Evidence.replace(/\.$/, ""),
       results.length > 0 && `As a result, ${[...results.slice(0, NAMED_MAX), ...more].join("; ")}`,
+      optOut && `A service with disposable data stops waiting once it has the label ${OPT_OUT}`,
       atRisk.length > 0 && `Requests to ${urlsText(atRisk)} may fail, for lack of a dependency`,
     ];
     const needing = atRisk.map(({ URL: url, ServiceID: ID, ServiceName: Name }) => ({

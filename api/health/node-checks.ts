@@ -1,7 +1,7 @@
 import { someNames } from "../../client/views/node-versions.ts";
 import { nodeName } from "../../client/views/swarm.ts";
-import { dataNodeOf, localDirectories, localVolumes } from "../../client/views/volumes.ts";
 import { humanDuration } from "../../lib/ago.ts";
+import { SLOTS_SHOWN_MAX } from "../../contract/api/extensions.ts";
 import type { KnownFinding, Host } from "../../contract/api/skep-types.ts";
 import type { Node } from "../../contract/api/types.ts";
 import { BASELINE_RELEASE, isUnsupportedStatus } from "../../contract/baseline.ts";
@@ -51,12 +51,12 @@ export const certificates: Check = (facts) => {
 
 /** The data that replicas still have on the node. That of global services is the node's own. */
 function neededOn({ ID }: Node, facts: Facts): Omit<LostData, "node"> {
-  const { services = [], tasks = [], volumes = [] } = facts;
-  const ids = new Set(
-    tasks.filter((task) => task.Slot && dataNodeOf(task) === ID).map(({ ServiceID }) => ServiceID),
+  const { services = [], volumes = [] } = facts;
+  const waits = services.flatMap(({ ServiceStatus: { Waits = [] } = {} }) =>
+    // A list that was cut short may lack this node.
+    Waits.filter(({ NodeID }) => NodeID === ID || Waits.length >= SLOTS_SHOWN_MAX),
   );
-  const specs = services.filter((one) => ids.has(one.ID)).map(({ Spec }) => Spec);
-  // A job that has ended, or a service that is stopped, has no such task.
+  // A job that has ended, or a service that is stopped, does not wait yet.
   const copies = volumes.filter(
     ({ Name, NodeID, IsLocal, Users }) =>
       NodeID === ID &&
@@ -65,8 +65,8 @@ function neededOn({ ID }: Node, facts: Facts): Omit<LostData, "node"> {
       Users.some(({ Slot, HasLeft, TaskID }) => Slot && !HasLeft && !TaskID),
   );
   return {
-    volumes: [...copies.map(({ Name }) => Name), ...specs.flatMap(localVolumes)],
-    directories: specs.flatMap(localDirectories),
+    volumes: [...copies.map(({ Name }) => Name), ...waits.flatMap(({ Volumes }) => Volumes)],
+    directories: waits.flatMap(({ Directories }) => Directories),
   };
 }
 

@@ -19,14 +19,8 @@ import { SLOTS_SHOWN_MAX } from "../../contract/api/extensions.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import type { Task } from "../../contract/api/types.ts";
-import {
-  dataNodeOf,
-  localDirectories,
-  localVolumes,
-  staysWithData,
-} from "../../client/views/volumes.ts";
+import { localDirectories, localVolumes } from "../../client/views/volumes.ts";
 import { DETACHED_LABEL, FILES_OF_LABEL, WAITS_FOR_LABEL } from "../../contract/api/labels.ts";
-import { emptyStartAdvice, recoveryAdvice, type LostData } from "../../contract/lost-data.ts";
 import { shellWord } from "../../lib/words.ts";
 import { aboutService, type Check } from "./check.ts";
 import {
@@ -55,14 +49,10 @@ interface Examined {
   readonly slots: readonly Slot[];
   /** Names of the nodes that are down, by id. */
   readonly down: ReadonlyMap<string, string>;
-  /** Whether the node with that id is known to have left the swarm. */
-  readonly isRemoved: (nodeId: string) => boolean;
   /** The names of all services. */
   readonly names: ReadonlySet<string>;
   /** The names of those that another one depends on. */
   readonly needed: ReadonlySet<string>;
-  /** Whether its replicas wait for a node that is down, if it has their data. */
-  readonly waitsForData: boolean;
   readonly now: number;
 }
 
@@ -154,38 +144,26 @@ function unplaced({ name, word, slots }: Examined): Found | undefined {
   );
 }
 
-/** What the service keeps on a node; undefined if nothing. */
-function dataOn({ Spec }: Service, node: string): LostData | undefined {
-  const data = { node, volumes: localVolumes(Spec), directories: localDirectories(Spec) };
-  return data.volumes.length + data.directories.length > 0 ? data : undefined;
-}
-
-function afterDown({ service, word }: Examined, data: LostData): string {
-  const ifPinned = service.Spec.TaskTemplate.Placement?.Constraints?.length
-    ? `check that the constraints allow another node (swarm task why ${word}). Then `
-    : "";
-  return `start that node. If it is lost, ${ifPinned}${recoveryAdvice(data)}`;
-}
-
-/** A replica that cannot be scheduled, because its data is on a node that is down or was removed. */
-function awaiting(examined: Examined): Found | undefined {
-  const { service, name, slots, down, isRemoved } = examined;
-  const task = slots
-    .flatMap(({ tasks }) => tasks)
-    .find((one) => isUnplaced(one) && (down.has(dataNodeOf(one)) || isRemoved(dataNodeOf(one))));
-  if (!task) return undefined;
-  const node = down.get(dataNodeOf(task));
-  const data = dataOn(service, node ?? dataNodeOf(task));
-  const where = node ? `node ${node}, which is down` : "a node that was removed";
-  return (
-    data && {
-      Code: "tasks-unscheduled",
-      Cause: `${name}.${placeOf(task)} cannot be scheduled, because its data is on ${where}`,
-      Evidence: `it waits for ${[...data.volumes, ...data.directories].join(", ")}. ${emptyStartAdvice(data)}`,
-      Next: node ? afterDown(examined, data) : recoveryAdvice(data),
-      TaskID: task.ID,
-    }
-  );
+/** A replica that waits because of its data. The managers know why, and what ends the wait. */
+function awaiting({ service, name, slots }: Examined): Found | undefined {
+  const [wait, ...others] = service.ServiceStatus?.Waits ?? [];
+  if (!wait) return undefined;
+  const task = slots.flatMap(({ tasks }) => tasks).find(({ ID }) => ID === wait.TaskID);
+  const data = [...wait.Volumes, ...wait.Directories].join(", ");
+  const isShared = wait.Cause === "shared-storage";
+  const evidence = [
+    isShared ? "two writers would damage its data" : `it does not start without ${data || "it"}`,
+    others.length > 0 && `So far, ${counted(others.length + 1)} replicas wait`,
+    ...wait.Alternatives,
+  ];
+  const ofData = task?.NodeID ? "task-on-down-node" : "tasks-unscheduled";
+  return {
+    Code: isShared ? "task-held" : ofData,
+    Cause: `${name}.${wait.Slot} waits for ${wait.Reason}`,
+    Evidence: evidence.filter(Boolean).join(". "),
+    Next: wait.Next,
+    TaskID: wait.TaskID,
+  };
 }
 
 function held({ service, name, slots, names }: Examined): Found | undefined {
@@ -237,16 +215,9 @@ function stranded(examined: Examined): Found | undefined {
       Evidence: "a one-off run is not repeated elsewhere",
       Next: "start that node",
     };
-  const data = dataOn(service, node);
-  if (!data) {
-    const Evidence = "it is replaced when its grace period is over";
-    return { ...found, Evidence, Next: `to replace it now: swarm node evict ${shellWord(node)}` };
-  }
-  const names = [...data.volumes, ...data.directories].join(", ");
-  const Evidence = examined.waitsForData
-    ? `it waits for that node, which has its data in ${names}`
-    : `when its grace period is over, it starts elsewhere without its data in ${names}`;
-  return { ...found, Evidence, Next: afterDown(examined, data) };
+  const data = [...localVolumes(service.Spec), ...localDirectories(service.Spec)].join(", ");
+  const Evidence = `it is replaced when its grace period is over${data && `, without its data in ${data}`}`;
+  return { ...found, Evidence, Next: `to replace it now: swarm node evict ${shellWord(node)}` };
 }
 
 function unready({ name, slots, down }: Examined): Found | undefined {
@@ -354,8 +325,8 @@ function findingsOf(examined: Examined): readonly KnownFinding[] {
     ? (failedCommand(examined) ?? cutOffCommand(examined))
     : (failedRun(examined) ?? failing(examined));
   const waits =
-    ruled(examined) ??
     awaiting(examined) ??
+    ruled(examined) ??
     unplaced(examined) ??
     held(examined) ??
     stranded(examined);
@@ -393,8 +364,6 @@ export const services: Check = (facts) => {
   const down = new Map(
     nodes.filter(({ Status }) => Status.State === "down").map((node) => [node.ID, nodeName(node)]),
   );
-  const members = new Set(nodes.map(({ ID }) => ID));
-  const isRemoved = (id: string): boolean => id !== "" && members.size > 0 && !members.has(id);
   const names = new Set(all.map(serviceName));
   const needed = new Set(all.flatMap(({ Spec }) => neededBy(Spec)));
   const replicas = operations.flatMap(({ Stopped = [] }) => Stopped);
@@ -409,11 +378,9 @@ export const services: Check = (facts) => {
       word: shellWord(name),
       slots,
       down,
-      isRemoved,
       names,
       needed,
       stopped,
-      waitsForData: staysWithData(service.Spec, facts.swarm),
       now,
     });
   });

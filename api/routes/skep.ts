@@ -5,7 +5,7 @@ import { planJson, verdictsJson } from "../translate/forecast.ts";
 import { moveJson } from "../translate/move.ts";
 import { readImported } from "../translate/service.ts";
 import { findService, readSpec, admit } from "./services.ts";
-import { whatIf } from "./what-if.ts";
+import { planNode, whatIf } from "./what-if.ts";
 
 export const skepRoutes = {
   "GET /skep/v1/openapi.json": () => json(OPENAPI),
@@ -37,6 +37,9 @@ export const skepRoutes = {
 
   "GET /skep/v1/nodes/what-if": async (request, { query: { down } }) =>
     json(await whatIf(request, down)),
+
+  "GET /skep/v1/nodes/:id/plan": async (request, { id, query }) =>
+    json(await planNode(request, id, query)),
 
   "POST /skep/v1/nodes/evict": async (request, { body }) => {
     const refs = [...new Set(body.Nodes)];

@@ -4,7 +4,9 @@ import type { ApiRequest } from "../api-request.ts";
 import { cutOffFrom, isQuorumLinked } from "../health/manager-checks.ts";
 import { some } from "../translate/common.ts";
 import { whatIfJson } from "../translate/forecast.ts";
-import { nodeJson } from "../translate/node.ts";
+import { JsonObject } from "../json-object.ts";
+import { nodeJson, readNodeSpec } from "../translate/node.ts";
+import { findNode } from "./nodes.ts";
 import { answerJson } from "./status.ts";
 
 /** The forecast for the loss of nodes. If the leader is among them, it includes what the next one could not reach. */
@@ -25,4 +27,36 @@ export async function whatIf(request: ApiRequest, refs: readonly string[]): Prom
     return own && From.length > 0 ? { Hostname: nodeName(own), Addr: manager.Addr, From } : [];
   });
   return { ...loss, Unreached: some(unreached) };
+}
+
+/** A change of a node. An empty field leaves that setting as it is. */
+interface NodeChange {
+  readonly availability: string;
+  readonly role: string;
+  readonly labelAdd: readonly string[];
+  readonly labelRm: readonly string[];
+  readonly remove: boolean;
+}
+
+/** The forecast for an update or the removal of a node. Throws 400 and 404. */
+export async function planNode(
+  request: ApiRequest,
+  ref: string,
+  { availability, role, labelAdd, labelRm, remove }: NodeChange,
+): Promise<NodeLoss> {
+  const node = await findNode(request, ref);
+  const { Spec } = nodeJson(node);
+  const added = labelAdd.map((pair) => {
+    const [key = "", ...value] = pair.split("=");
+    return [key, value.join("=")] as const;
+  });
+  const labels = [...Object.entries(Spec.Labels ?? {}), ...added];
+  const changed = new JsonObject({
+    ...Spec,
+    Availability: availability || Spec.Availability,
+    Role: role || Spec.Role,
+    Labels: Object.fromEntries(labels.filter(([key]) => !labelRm.includes(key))),
+  });
+  const spec = remove ? null : readNodeSpec(changed);
+  return whatIfJson(await request.control().planNode({ id: node.id, spec }, request.call));
 }

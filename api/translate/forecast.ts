@@ -1,13 +1,43 @@
 import type { QuotaChange, QuotaResource } from "../../contract/api/quotas.ts";
+import type { ReplicaWait as ReplicaWaitJson } from "../../contract/api/service-types.ts";
 import type * as Skep from "../../contract/api/skep-types.ts";
 import type {
   ExplainTaskResponse,
   NodeShare,
   PlanServiceResponse,
+  ReplicaFate,
+  ReplicaWait,
   WhatIfResponse,
 } from "../../proto/generated.ts";
 import { some } from "./common.ts";
 import { TASK_STATES } from "./task-states.ts";
+
+export function waitJson(wait: ReplicaWait): ReplicaWaitJson {
+  return {
+    TaskID: wait.taskId,
+    Slot: wait.slot,
+    Cause: wait.cause,
+    NodeID: wait.nodeId,
+    Hostname: wait.hostname,
+    Volumes: wait.volumes,
+    Directories: wait.directories,
+    Reason: wait.reason,
+    Next: wait.next,
+    Alternatives: wait.alternatives,
+  };
+}
+
+function fateJson(fate: ReplicaFate): Skep.ReplicaFate {
+  return {
+    Slot: fate.slot,
+    Data: fate.data,
+    Directories: fate.directories,
+    Stops: fate.stops,
+    Waits: fate.waits,
+    IsMovable: fate.isMovable,
+    MayWait: fate.mayWait,
+  };
+}
 
 export function verdictsJson(answer: ExplainTaskResponse): Skep.TaskVerdicts {
   return {
@@ -17,6 +47,7 @@ export function verdictsJson(answer: ExplainTaskResponse): Skep.TaskVerdicts {
     Message: answer.message,
     Err: answer.err,
     WaitsFor: some(answer.waitsFor),
+    Wait: answer.wait ? waitJson(answer.wait) : undefined,
     SmallestChange: answer.smallestChange,
     PortTroubles: answer.portTroubles,
     Nodes: answer.nodes.map((node): Skep.NodeVerdict => ({
@@ -77,6 +108,8 @@ export function whatIfJson(answer: WhatIfResponse): Skep.NodeLoss {
       Volumes: some(service.volumes),
       BelowMinimum: some(service.belowMinimum),
       KeepsMinimum: some(service.keepsMinimum),
+      Replicas: some(service.replicas.map(fateJson)),
+      NeedsEviction: some(service.needsEviction),
     })),
   };
 }

@@ -14,6 +14,7 @@ import {
 } from "../../proto/generated.ts";
 import type { JsonObject } from "../json-object.ts";
 import { metaJson, optional, some, timeText, type Docker } from "./common.ts";
+import { waitJson } from "./forecast.ts";
 import { endpointJson } from "./endpoint.ts";
 import { DEPENDENCY_CONDITION } from "../../contract/options/values.ts";
 import { Names } from "./names.ts";
@@ -157,6 +158,8 @@ function countsJson(counts: ServiceTaskCounts | undefined): Docker.Service["Serv
         Node: hostname || nodeId,
       })),
     ),
+    Waits: some(counts.waits.map(waitJson)),
+    WaitsForImageVolumes: some(counts.waitsForImageVolumes),
     SharedNodeID: counts.sharedNodeId || undefined,
     Dependencies: some(
       counts.dependencies.map(({ dependency, met }): Docker.DependencyStatus => ({

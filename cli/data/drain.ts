@@ -2,7 +2,7 @@
 import { send, type Api } from "../../client/api.ts";
 import { planDrain } from "../../client/calls/move-plans.ts";
 import type { LeftData, MovesPlan } from "../../contract/api/data-types.ts";
-import { failedPrecondition, isSwarmError, SwarmError } from "../../lib/errors.ts";
+import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
 import { shellWord } from "../../lib/words.ts";
 import type { Context } from "../context.ts";
 import { leftLines, runMove } from "./move.ts";
@@ -14,19 +14,14 @@ export interface DataFlags {
   readonly quiet?: boolean;
 }
 
-/** Lists the replicas that a drain without data separates from their volumes. The result does not affect the drain. */
-export async function leftDataText(api: Api, node: string, context: Context): Promise<string> {
-  const plan = await planDrain(api, node, false).catch((error: unknown) => {
-    if (context.signal.aborted || !isSwarmError(error)) throw error;
-    return undefined;
-  });
-  if (!plan?.Left.length) return "";
-  const hasVolumes = plan.Left.some(({ Kind }) => !Kind.endsWith("-bind"));
-  const forVolumes = hasVolumes ? "To move the volumes instead, use --with-data.\n" : "";
-  const forDirectories = plan.Left.some(({ Kind }) => Kind.endsWith("-bind"))
-    ? "Skep copies no directories. To move one, stop its service, copy the files, and run: swarm volume choose DIRECTORY --node NODE\n"
-    : "";
-  return `Data stays on ${node}:\n${leftLines(plan.Left)}${forVolumes}${forDirectories}To undo the drain: swarm node activate ${shellWord(node)}\n`;
+/** Throws unless the caller may change nodes, so that no data is moved for a change that is then refused. */
+export async function mustChangeNodes(api: Api): Promise<void> {
+  const caller = await send(api, "GET /skep/v1/whoami");
+  if (!caller.Allowed.includes("POST /nodes/:id/update" satisfies OwnRouteKey))
+    throw new SwarmError(
+      "denied",
+      "a change of a node requires the role admin, so nothing was moved. To move one replica: swarm service move",
+    );
 }
 
 /** What is on the node according to `plan`. */
@@ -51,12 +46,7 @@ export async function moveAllData(
   flags: DataFlags,
   context: Context,
 ): Promise<void> {
-  const caller = await send(api, "GET /skep/v1/whoami");
-  if (!caller.Allowed.includes("POST /nodes/:id/update" satisfies OwnRouteKey))
-    throw new SwarmError(
-      "denied",
-      "a drain requires the role admin, so nothing was moved. To move one replica: swarm service move",
-    );
+  await mustChangeNodes(api);
   const plan = await planDrain(api, node, true);
   let hasMoved = false;
   for (const { Replicas, LeavesData } of plan.Moves) {

@@ -35,8 +35,11 @@ export function whyText(verdicts: TaskVerdicts): string {
     return node.Lacks.map(row);
   });
   const table = renderTable([["NODE", "FILTER", "WHAT", "NEEDED", "AVAILABLE"], ...rows]);
-  const way = verdicts.SmallestChange;
-  const fit = way && `\nIt would fit if you: ${printable(way)}\n`;
+  const { SmallestChange: way, Wait } = verdicts;
+  const ends = Wait && [`To end the wait: ${Wait.Next}`, ...Wait.Alternatives].join("\n");
+  const fit = ends
+    ? `\n${printableLines(ends)}\n`
+    : way && `\nIt would fit if you: ${printable(way)}\n`;
   const ports = portLines(verdicts).map((line) => `${line}\n`);
   return `${state(verdicts)}\n${table}${fit}${ports.length === 0 ? "" : `\n${ports.join("")}`}`;
 }
@@ -111,6 +114,11 @@ export function whatIfText({ Services, KeepsQuorum, Unreached = [] }: NodeLoss):
   const rows = Services.map((fate) => {
     const { Name, ServiceID, Untouched, Moved, Lost, Preempted, Explanation, KeepsMinimum } = fate;
     const afterLoss = KeepsMinimum ? "degraded" : "no";
+    const ifMoved = fate.NeedsEviction
+      ? "after evict"
+      : Moved > 0 && fate.Volumes
+        ? "without data"
+        : "yes";
     const why = [
       Lost > 0 && KeepsMinimum && "keeps its skep.min-available",
       Preempted && `${Preempted} preempted for a higher priority`,
@@ -118,7 +126,7 @@ export function whatIfText({ Services, KeepsQuorum, Unreached = [] }: NodeLoss):
     ];
     return [
       Name || ServiceID,
-      Lost === 0 ? "yes" : afterLoss,
+      Lost === 0 ? ifMoved : afterLoss,
       ...[Untouched, Moved, Lost].map(String),
       why.filter(Boolean).join("; "),
     ];

@@ -2,8 +2,8 @@ import { isSwarmError } from "../../lib/errors.ts";
 import { send, type Api, type Filters } from "../../client/api.ts";
 import { NO_NAMES, readNames } from "../../client/calls/names.ts";
 import { readNode } from "../../client/calls/nodes.ts";
-import { readService } from "../../client/calls/services.ts";
-import type { Service } from "../../contract/api/service-types.ts";
+import { listServices, readService } from "../../client/calls/services.ts";
+import type { ReplicaWait, Service } from "../../contract/api/service-types.ts";
 import type { Task } from "../../contract/api/types.ts";
 import type { SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
@@ -38,7 +38,7 @@ export async function printTasks(
   context: Context,
 ): Promise<void> {
   const isPlain = flags.resolve === false || flags.quiet === true;
-  const names = isPlain ? NO_NAMES : await readNames(api, tasks);
+  const names = isPlain ? { ...NO_NAMES, down: new Set<string>() } : await readNames(api, tasks);
   // Other formats are read by programs, which expect one entry for each task, with Docker's states.
   const isDefault = !flags.quiet && !flags.format && (flags.output ?? "wide") === "wide";
   const rows = taskRows(tasks, {
@@ -54,17 +54,35 @@ export async function printTasks(
   context.out.write(renderListing(TASK_LISTING, shown, flags));
   if (flags.quiet || flags.format) return;
   // Printed to standard error, so that the table matches Docker's.
+  const replicaWaits = await readWaits(api, tasks, names.down);
   for (const task of tasks) {
     const left = volumesLeftOn(task);
+    const wait = replicaWaits.find(({ TaskID }) => TaskID === task.ID);
     const waits = isWanted(task) ? task.Labels?.[WAITS_FOR_LABEL] : undefined;
     const notes = [
       left && leftVolumesText(left),
       leftDirectoriesText(task),
-      waits && `it waits because ${waits}`,
+      wait
+        ? `it waits for ${wait.Reason}. Next: ${wait.Next}`
+        : waits && `it waits because ${waits}`,
     ];
     for (const note of notes)
       if (note) context.err.write(`${taskName(task, names)}: ${printable(note)}\n`);
   }
+}
+
+/** The replicas that wait because of their data, among the services of those `tasks` that may. */
+async function readWaits(
+  api: Api,
+  tasks: readonly Task[],
+  down: ReadonlySet<string>,
+): Promise<readonly ReplicaWait[]> {
+  const mayWait = (task: Task): boolean =>
+    isWanted(task) &&
+    (!task.NodeID || down.has(task.NodeID) || Boolean(task.Labels?.[WAITS_FOR_LABEL]));
+  const id = [...new Set(tasks.filter(mayWait).flatMap(({ ServiceID }) => ServiceID || []))];
+  const services = id.length > 0 ? await listServices(api, { id }, true) : [];
+  return services.flatMap(({ ServiceStatus }) => ServiceStatus?.Waits ?? []);
 }
 
 /** The tasks that pass `--filter`, among those of the given services and nodes (ids). */

@@ -12,11 +12,11 @@ export interface Names {
 /** For more objects than this, one list request is cheaper than a request for each. */
 const SINGLE_READS_MAX = 5;
 
-/** Reads the names of the services and nodes of `tasks`, each object once. `stopped` has the IDs of the stopped services. */
+/** Reads the names of the services and nodes of `tasks`, each object once. `stopped` has the IDs of the stopped services, and `down` those of the nodes that are down. */
 export async function readNames(
   api: Api,
   tasks: readonly Task[],
-): Promise<Names & { readonly stopped: ReadonlySet<string> }> {
+): Promise<Names & Readonly<Record<"stopped" | "down", ReadonlySet<string>>>> {
   const [services, nodes] = await Promise.all([
     objectsOf(api, "services", tasks),
     objectsOf(api, "nodes", tasks),
@@ -28,7 +28,10 @@ export async function readNames(
   const stopped = new Set(
     services.filter(({ Spec }) => "TaskTemplate" in Spec && isStopped(Spec)).map(({ ID }) => ID),
   );
-  return { serviceName: nameIn(services), nodeName: nameIn(nodes), stopped };
+  const down = new Set(
+    nodes.filter((one) => "Description" in one && one.Status.State === "down").map(({ ID }) => ID),
+  );
+  return { serviceName: nameIn(services), nodeName: nameIn(nodes), stopped, down };
 }
 
 export const NO_NAMES: Names = { serviceName: (id) => id, nodeName: (id) => id };

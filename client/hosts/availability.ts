@@ -16,6 +16,8 @@ import { placeOf } from "../views/task-place.ts";
 import { cleanPath } from "../../contract/bind-mount.ts";
 import type { NodeLoss } from "../../contract/api/skep-types.ts";
 import type { Node, Task } from "../../contract/api/types.ts";
+import { namesText } from "../../lib/counted.ts";
+import { directoriesLeftOn, volumesLeftOn } from "../views/volumes.ts";
 import { readiness } from "./membership.ts";
 
 /** With fewer managers, none can be off without ending the quorum. */
@@ -121,6 +123,25 @@ export function recovery(
   return `service ${name} has ${counts}${reason && ` (${reason})`}. Next: swarm service ps ${name}`;
 }
 
+/** Says that a node has recovered. It names the services that are not well, even if they were not before. */
+export function recoveredText(swarm: Swarm): string {
+  const short = availabilityOf(swarm)
+    .filter(({ ready, goal }) => ready < goal)
+    .map(({ name, ready, goal }) => `${name} has only ${ready} of ${goal} tasks ready`);
+  const emptied = new Set(
+    swarm.tasks
+      .filter((task) => volumesLeftOn(task) !== "" || directoriesLeftOn(task).length > 0)
+      .map(({ ServiceID }) => ServiceID),
+  );
+  const withoutData = swarm.services
+    .filter(({ ID }) => emptied.has(ID))
+    .map((service) => `${serviceName(service)} runs without its earlier data`);
+  const troubles = [...short, ...withoutData];
+  return troubles.length === 0
+    ? "ready, and all services are as available as before"
+    : `ready, but ${namesText(troubles)}. Next: swarm doctor`;
+}
+
 /** Why the node must not go down now, with the next command; undefined if it may. */
 export function refusalOf(
   nodes: readonly Node[],
@@ -146,10 +167,15 @@ export function outagesOf(
 ): readonly string[] {
   const during = `while ${nodeName(node)} reboots`;
   // The forecast is for a node that is lost. During a reboot, a task waits for its local volumes instead of moving.
-  const outages = Services.filter(
-    ({ Untouched, Lost, Moved, Volumes = [] }) =>
-      Untouched === 0 && (Moved === 0 ? Lost > 0 : Volumes.length > 0),
-  ).map(({ Name }) => `service ${Name} is unavailable ${during}`);
+  const outages = Services.flatMap(({ Name, Untouched, Lost, Moved, Volumes, Replicas = [] }) => {
+    const waiting = Replicas.filter(({ Stops }) => Stops).map(({ Slot }) => `${Name}.${Slot}`);
+    if (Replicas.length > 0 && Replicas.every(({ MayWait }) => MayWait))
+      return `${namesText(waiting)} may be down ${during}, for files in its image's volume`;
+    const hasData = waiting.length > 0 || Volumes !== undefined;
+    if (Untouched === 0 && (Moved === 0 ? Lost > 0 : hasData))
+      return `service ${Name} is unavailable ${during}`;
+    return waiting.length > 0 ? `${namesText(waiting)} will be down ${during}` : [];
+  });
   if (!node.ManagerStatus || quorumNow(nodes).total >= MANAGERS_TO_SPARE_ONE) return outages;
   const pause = `the swarm has no quorum ${during}, because it has fewer than three managers: other nodes keep their tasks, but nothing can be changed or replaced`;
   return [...outages, pause];

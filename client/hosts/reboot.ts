@@ -1,13 +1,21 @@
 /** Patches and reboots the nodes of a swarm, one at a time. */
 import { createHash } from "node:crypto";
 import { send, type Api } from "../api.ts";
+import { forecastLoss } from "../calls/node-forecast.ts";
 import { readNode } from "../calls/nodes.ts";
 import { nodeName, type Swarm } from "../views/swarm.ts";
 import { sleep } from "../../lib/clock.ts";
 import type { NodeLoss } from "../../contract/api/skep-types.ts";
 import type { Node } from "../../contract/api/types.ts";
 import { failedPrecondition, isSwarmError, messageOf, SwarmError } from "../../lib/errors.ts";
-import { availabilityOf, baselineOf, outagesOf, recovery, refusalOf } from "./availability.ts";
+import {
+  availabilityOf,
+  baselineOf,
+  outagesOf,
+  recoveredText,
+  recovery,
+  refusalOf,
+} from "./availability.ts";
 import { destinationsOf } from "./destinations.ts";
 import type { Host } from "./host.ts";
 import { listNodes, swarmInfo } from "./membership.ts";
@@ -31,6 +39,15 @@ export interface RebootOptions extends NodeAccess {
   readonly timeoutMs: number;
   /** The boot id of the machine that runs this; empty if it has none. */
   readonly ownBootId: string;
+  /** Called with the forecast of each node, before any is touched. It may move data, and throws to cancel the run. */
+  readonly onForecast?: (forecasts: readonly RebootForecast[]) => Promise<void>;
+}
+
+export interface RebootForecast {
+  readonly node: Node;
+  readonly loss: NodeLoss;
+  /** What will not work while the node is off. Each was reported as a warning. */
+  readonly outages: readonly string[];
 }
 
 /** Nodes that were done longer ago are not skipped: a daily timer must not take yesterday's patches for today's. */
@@ -158,7 +175,12 @@ class RebootRun {
     refuseObstacles(obstacles);
     for (const { name, ready, goal } of availabilityOf(swarm))
       if (ready < goal) this.#warn(`service ${name} has only ${ready} of ${goal} tasks ready`);
-    for (const node of swarm.nodes) if (due.has(node.ID)) await this.#forecast(swarm, node);
+    const forecasts: RebootForecast[] = [];
+    for (const node of swarm.nodes.filter(({ ID }) => due.has(ID))) {
+      const loss = await this.#forecast(swarm, node);
+      forecasts.push({ node, loss, outages: outagesOf(swarm.nodes, node, loss) });
+    }
+    await this.#options.onForecast?.(forecasts);
     return due;
   }
 
@@ -217,10 +239,7 @@ class RebootRun {
 
   /** Asks what the swarm loses with the node, and warns of outages. */
   async #forecast({ nodes }: Swarm, node: Node): Promise<NodeLoss> {
-    const query = { down: [node.ID] };
-    const loss = await this.#patiently(() =>
-      send(this.#manager, "GET /skep/v1/nodes/what-if", { query }),
-    );
+    const loss = await this.#patiently(() => forecastLoss(this.#manager, node.ID));
     for (const outage of outagesOf(nodes, node, loss)) this.#warn(outage);
     return loss;
   }
@@ -230,6 +249,7 @@ class RebootRun {
     const { clock, signal, onStep } = this.#work;
     const host = this.#hostOf(node);
     let hasRebooted = false;
+    let report = "";
     const look = async (): Promise<true | string> => {
       const now = await readBoot(host).catch(messageOf);
       if (typeof now === "string") {
@@ -243,6 +263,7 @@ class RebootRun {
       const own = await this.#ownState(node, host);
       if (own !== true) return own;
       const swarm = await this.#readSwarm();
+      report = recoveredText(swarm);
       return recovery(swarm, nodeIn(swarm, node), before, (hasRebooted && boot?.taskIds) || []);
     };
     let progressMs = clock.monotonic() + PROGRESS_MS;
@@ -254,7 +275,7 @@ class RebootRun {
     const pace = { pollMs: POLL_MS, steadyMs: STEADY_MS, onMissing };
     const attempt = (): Promise<true | string> => within(this.#work, ANSWER_MS, look());
     await until(this.#work, attempt, this.#options.timeoutMs, pace);
-    onStep("ready, and all services are as available as before", nodeName(node));
+    onStep(report, nodeName(node));
     return hasRebooted;
   }
 

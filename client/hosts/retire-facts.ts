@@ -6,7 +6,8 @@ import type { Node } from "../../contract/api/types.ts";
 import { send, type Api } from "../api.ts";
 import { planDrain } from "../calls/move-plans.ts";
 import { readNodeData, readSetAside, type NodeData } from "../calls/node-data.ts";
-import { readRemovalEffects } from "../calls/node-removal.ts";
+import { forecastChange, forecastLoss } from "../calls/node-forecast.ts";
+import { outageLines } from "../views/node-forecast.ts";
 import { readNode } from "../calls/nodes.ts";
 import { listNodes } from "./membership.ts";
 
@@ -39,8 +40,12 @@ export interface RetireFacts {
 
 async function readData(api: Api, { ID, Status }: Node): Promise<RetireFacts["data"]> {
   if (Status.State !== "ready") {
-    // Without the volumes, only services with directories are affected.
-    const { outcomes } = await readRemovalEffects(api, ID, []);
+    const loss = await forecastChange(api, ID, { remove: true });
+    // Volumes can be recovered, and have an obstacle of their own.
+    const Services = loss.Services.filter(({ Volumes = [] }) =>
+      Volumes.some((name) => name.startsWith("/")),
+    );
+    const outcomes = outageLines({ ...loss, Services });
     const directories = (await planDrain(api, ID, false)).Directories ?? [];
     return { ...(await readNodeData(api, ID)), outcomes, directories };
   }
@@ -58,7 +63,7 @@ export async function readRetireFacts(api: Api, nodeId: string): Promise<RetireF
   const [nodes, services, loss, data, backups, images, offsite] = await Promise.all([
     listNodes(api),
     listCountedServices(api),
-    send(api, "GET /skep/v1/nodes/what-if", { query: { down: [node.ID] } }),
+    forecastLoss(api, node.ID),
     readData(api, node),
     send(api, "GET /skep/v1/volume-backups"),
     send(api, "GET /skep/v1/images/kept"),

@@ -115,6 +115,7 @@ export async function deployStack(
     ID: one.service?.ID ?? ids.get(one.name) ?? "",
     Name: one.name,
     Changed: isChanged(one) || one.retry !== undefined,
+    ...(!one.service && { IsNew: true }),
   }));
 
   const isUnselected = ({ Spec }: Service): boolean =>

@@ -40,17 +40,6 @@ export function mayLackDefaultPolicy(swarm: SwarmInfo): boolean {
   );
 }
 
-/** Whether the policy `wait` applies to the service, as the managers decide it in model/data/volume-policy.ts. */
-export function hasWaitPolicy(spec: ServiceSpec, swarm: SwarmInfo): boolean {
-  if (isSetToWait(swarm)) return true;
-  return waitsForVolumes(swarm) && spec.Labels?.[STICKY.key] !== START_EMPTY;
-}
-
-/** Whether the service's replicas wait for a node that is down, if it has their data. */
-export function staysWithData(spec: ServiceSpec, swarm: SwarmInfo): boolean {
-  return spec.Labels?.[STICKY.key] === STICKY.value || hasWaitPolicy(spec, swarm);
-}
-
 /** Whether the replicas of the service may each have their own copy of a volume with one name. */
 export function hasSeveralCopies(spec: ServiceSpec): boolean {
   const { Mode, Labels } = spec;

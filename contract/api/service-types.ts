@@ -47,6 +47,10 @@ export interface Service extends Stored {
     }[];
     /** In Compose mode, a node on which two replicas run with the same data. */
     readonly SharedNodeID?: string;
+    /** The first few replicas that wait because of their data. */
+    readonly Waits?: readonly ReplicaWait[];
+    /** Set if only volumes that its image declares make its replicas wait for their nodes. */
+    readonly WaitsForImageVolumes?: boolean;
   };
   /** The init step that runs once for the service, while it runs or after it has failed. `Job` names its service. */
   readonly PreStart?: { readonly Step: string; readonly Job: string; readonly Error?: string };
@@ -353,4 +357,24 @@ export interface DependencyStatus {
   readonly Service: string;
   readonly Condition: "started" | "healthy" | "completed";
   readonly Met: boolean;
+}
+
+/** A replica that does not run, because it may not start without its data, or beside a predecessor that may still write. */
+export interface ReplicaWait {
+  readonly TaskID: string;
+  readonly Slot: number;
+  /** `drained`, `paused`, `constraint`, `full`, `down`, `removed` or `shared-storage`. */
+  readonly Cause: string;
+  /** The node that it waits for. */
+  readonly NodeID: string;
+  readonly Hostname: string;
+  /** Its data there. */
+  readonly Volumes: readonly string[];
+  readonly Directories: readonly string[];
+  /** What it waits for, for people. */
+  readonly Reason: string;
+  /** What ends the wait. */
+  readonly Next: string;
+  /** Other ways to end it, a sentence each. */
+  readonly Alternatives: readonly string[];
 }

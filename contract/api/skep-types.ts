@@ -1,6 +1,6 @@
 import type { Grant } from "./access-types.ts";
 import type { QuotaChange } from "./quotas.ts";
-import type { ServiceSpec } from "./service-types.ts";
+import type { ReplicaWait, ServiceSpec } from "./service-types.ts";
 import type { Labels, LostAddress, NodeCondition, NodeSpec, Stored } from "./types.ts";
 import type { FindingCode } from "./finding-codes.ts";
 
@@ -102,6 +102,8 @@ export interface TaskVerdicts {
   readonly Err: string;
   /** What it waits for, for people. Absent if it does not wait. */
   readonly WaitsFor?: string;
+  /** Set if its replica waits because of its data. */
+  readonly Wait?: ReplicaWait;
   /** Empty when the task fits somewhere. */
   readonly SmallestChange: string;
   /** Published ports of the service that cannot be reached, with the reason. */
@@ -155,7 +157,28 @@ export interface NodeLoss {
     readonly BelowMinimum?: string;
     /** Set if it has a `skep.min-available`, and at least that many replicas are untouched. */
     readonly KeepsMinimum?: boolean;
+    /** Its replicas with data on those nodes. */
+    readonly Replicas?: readonly ReplicaFate[];
+    /** Set if it has shared storage, so that its tasks move only after `swarm node evict`. */
+    readonly NeedsEviction?: boolean;
   }[];
+}
+
+/** What becomes of a replica with data on a node that is lost or changed. */
+export interface ReplicaFate {
+  readonly Slot: number;
+  /** The names of its volumes and directories. */
+  readonly Data: readonly string[];
+  /** Those of `Data` that are directories. */
+  readonly Directories: readonly string[];
+  /** Whether it runs now, and would stop. */
+  readonly Stops: boolean;
+  /** Whether its next task would wait for the node. Otherwise that task starts elsewhere, without the data. */
+  readonly Waits: boolean;
+  /** Whether `swarm service move` can take its data to another node. */
+  readonly IsMovable: boolean;
+  /** Whether it has only empty image volumes so far, and waits if it writes to them while it stops. */
+  readonly MayWait: boolean;
 }
 
 /** A join token made by a user, as in `GET /skep/v1/join-tokens`. */

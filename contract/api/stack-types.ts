@@ -172,6 +172,8 @@ export interface Deployed {
   readonly Name: string;
   /** Whether there was anything to change or to retry. */
   readonly Changed: boolean;
+  /** Set if the deployment has created it. */
+  readonly IsNew?: boolean;
 }
 
 /** An error in a Compose file. */

@@ -184,6 +184,19 @@ export const SKEP_ROUTES = {
     VIEW_ALL,
     "dashboard",
   ),
+  /** planNodeChange: What an update of a node would stop, or with `remove` its removal. `labelAdd` has `KEY=VALUE`. */
+  "GET /skep/v1/nodes/:id/plan": route<
+    Get<
+      Skep.NodeLoss,
+      {
+        availability?: string;
+        role?: string;
+        labelAdd?: Ask.Refs;
+        labelRm?: Ask.Refs;
+        remove?: boolean;
+      }
+    >
+  >(VIEW_ALL, "dashboard"),
   /** evictNodes: Replaces the tasks of disconnected nodes now. With an empty list, the nodes that are held go down. */
   "POST /skep/v1/nodes/evict": route<Post<{ Nodes?: Ask.Refs }, { Nodes: Ask.Refs }>>(ADMIN),
   /** listNodeLoads: The tasks and reservations of each node that has tasks. */

@@ -46,7 +46,7 @@ export interface Action {
   readonly fields?: readonly Field[];
   /** Its effects on the swarm, in sentences, and further effects fetched from the manager. */
   readonly affects?: readonly string[];
-  readonly forecast?: (api: Requests) => Promise<readonly string[]>;
+  readonly forecast?: (api: Requests, values: Values) => Promise<readonly string[]>;
   /** Throws if the values are wrong. */
   readonly command: (values: Values, ownLabel: string) => string;
   readonly run: (values: Values, work: ActionWork) => Promise<unknown>;

@@ -1,7 +1,8 @@
 import { copyLines, readNodeData } from "../../client/calls/node-data.ts";
-import { readRemovalEffects } from "../../client/calls/node-removal.ts";
+import { forecastChange, type NodeChange } from "../../client/calls/node-forecast.ts";
 import { readNode, writeNode } from "../../client/calls/nodes.ts";
 import { readModifyWrite } from "../../client/calls/read-modify-write.ts";
+import { movableReplicas, outageLines } from "../../client/views/node-forecast.ts";
 import { nodeName, type Swarm } from "../../client/views/swarm.ts";
 import { capitalize } from "../../lib/ago.ts";
 import { counted } from "../../lib/counted.ts";
@@ -26,15 +27,20 @@ function edit(
   }, work);
 }
 
-/** The scheduler's forecast for the tasks of a node that becomes unavailable. */
-async function lossOf({ ID }: Node, api: Requests): Promise<readonly string[]> {
-  const { Services } = await send(api, "GET /skep/v1/nodes/what-if", { query: { down: [ID] } });
-  const moved = Services.reduce((sum, { Moved }) => sum + Moved, 0);
-  const lost = Services.filter(({ Lost }) => Lost > 0).map(
-    ({ Name, Lost, Explanation }) =>
-      `${counted(Lost, "task")} of ${Name} cannot run elsewhere: ${Explanation}.`,
+/** The managers' forecast for a change of the node. */
+async function lossOf({ ID }: Node, change: NodeChange, api: Requests): Promise<readonly string[]> {
+  const loss = await forecastChange(api, ID, change);
+  const moved = loss.Services.reduce((sum, { Moved }) => sum + Moved, 0);
+  const moves = movableReplicas(loss).map(({ service, slot }) =>
+    swarmLine("service move", `${service}.${slot}`),
   );
-  return [`${counted(moved, "task")} will move to other nodes.`, ...lost];
+  return [
+    `${counted(moved, "task")} will move to other nodes.`,
+    ...outageLines(loss).map((line) => `${line}.`),
+    ...(moves.length > 0
+      ? [`Move the data first, under Volumes, or with: ${moves.join("; ")}`]
+      : []),
+  ];
 }
 
 /** An action that sets one field of the node's spec, as `swarm node VERB` does. */
@@ -45,6 +51,10 @@ function setting(node: Node, verb: string, fields: Partial<NodeSpec>, affects: s
     title: `${capitalize(verb)} node ${name}`,
     needs: UPDATE,
     affects: [affects],
+    ...(fields.Availability !== "active" && {
+      forecast: (api) =>
+        lossOf(node, { availability: fields.Availability, role: fields.Role }, api),
+    }),
     command: () => swarmLine(`node ${verb}`, name),
     run: (_, work) => edit(node, work, () => fields),
   };
@@ -60,6 +70,11 @@ function editLabels(node: Node): Action {
     needs: UPDATE,
     fields: [{ ...field, name: "labels", kind: "lines", value: linesText(before) }],
     affects: ["Tasks whose constraints no longer match the node are moved."],
+    async forecast(api, values) {
+      const { set, removed: labelRm } = changesOf(before, values("labels"));
+      const labelAdd = [...set].map(([key, value]) => `${key}=${value}`);
+      return await lossOf(node, { labelAdd, labelRm }, api);
+    },
     command: (values) =>
       swarmLine("node update", ...pairFlags("label", changesOf(before, values("labels"))), name),
     run: (values, work) =>
@@ -75,12 +90,10 @@ function editLabels(node: Node): Action {
 async function dataOf(node: Node, api: Requests): Promise<readonly string[]> {
   const { copies, failure } = await readNodeData(api, node.ID);
   if (failure !== "") return [`Its local volumes could not be listed: ${failure}.`];
-  const effects = await readRemovalEffects(api, node.ID, copies);
   const next = `Afterwards, "${swarmLine("backup recover", nodeName(node))}" restores them on other nodes from their backups.`;
   return [
     ...copyLines(copies).map((line) => `Volume ${line}.`),
     ...(copies.some(({ IsProtected }) => IsProtected) ? [next] : []),
-    ...effects.lines,
   ];
 }
 
@@ -96,7 +109,8 @@ function remove(node: Node): Action {
       `${force ? "The node is not down. " : ""}Its certificate is revoked, so it can only join again as a new node.`,
       "Its local volumes stay on its disk, where no replica can reach them.",
     ],
-    forecast: async (api) => (await Promise.all([lossOf(node, api), dataOf(node, api)])).flat(),
+    forecast: async (api) =>
+      (await Promise.all([lossOf(node, { remove: true }, api), dataOf(node, api)])).flat(),
     command: () => swarmLine(force ? "node rm --force" : "node rm", name),
     run: (_, { api }) => send(api, "DELETE /nodes/:id", { id: node.ID, query: { force } }),
     leadsTo: "#/nodes",
@@ -104,12 +118,10 @@ function remove(node: Node): Action {
 }
 
 export function drain(node: Node): Action {
-  const stays =
-    "Data in local volumes stays on this node: move those replicas first, under Volumes.";
+  const stays = "Data in local volumes stays on this node.";
   return {
     ...setting(node, "drain", { Availability: "drain" }, stays),
     isDestructive: true,
-    forecast: (api) => lossOf(node, api),
   };
 }
 

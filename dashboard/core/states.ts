@@ -94,7 +94,10 @@ export function fitsQuorum({ KeepsQuorum }: NodeLoss, node: Node, nodes: readonl
 /** What would follow from the failure of a node. */
 export function lossText({ KeepsQuorum, Services }: NodeLoss): string {
   if (!KeepsQuorum) return "the quorum is lost, and its tasks are not replaced";
-  const lost = Services.reduce((total, { Lost }) => total + Lost, 0);
+  const lost = Services.reduce(
+    (total, { Lost, Moved, NeedsEviction }) => total + Lost + (NeedsEviction ? Moved : 0),
+    0,
+  );
   return `${lost === 0 ? "its tasks can" : `${lost} of its tasks cannot`} run elsewhere`;
 }
 

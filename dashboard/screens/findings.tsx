@@ -24,7 +24,9 @@ const SHOWN = 3;
 /** The scheduler's suggestion for making a task schedulable. Fetched once per task and reason. */
 function SmallestChange({ task, why }: Record<"task" | "why", string>): JSX.Element {
   // An error is not shown: the reason still is, and the command gives details.
-  const text = useAnswer("GET /skep/v1/tasks/:id/why", { id: task }, why).value?.SmallestChange;
+  const verdicts = useAnswer("GET /skep/v1/tasks/:id/why", { id: task }, why).value;
+  // The finding of a replica that waits for its data has that advice already.
+  const text = verdicts?.Wait ? "" : verdicts?.SmallestChange;
   return <>{text && <p class="help">Smallest change that helps: {text}</p>}</>;
 }
 

@@ -20,13 +20,22 @@ interface Run {
 }
 
 /** What the action affects, with the manager's forecast once that has come. */
-function useAffects({ affects = [], forecast }: Action, signal: AbortSignal): readonly string[] {
+function useAffects(
+  { affects = [], forecast }: Action,
+  values: Readonly<Record<string, string>>,
+): readonly string[] {
   const [told, setTold] = useState<readonly string[]>([]);
   useEffect(() => {
-    forecast?.(pageApi(signal)).then(setTold, (error: unknown) => {
-      setTold([`There is no forecast: ${messageOf(error)}`]);
-    });
-  }, [forecast, signal]);
+    // A forecast for earlier values must not replace a later one.
+    const asking = new AbortController();
+    const tell = (lines: readonly string[]): void => {
+      if (!asking.signal.aborted) setTold(lines);
+    };
+    forecast?.(pageApi(asking.signal), (name) => values[name] ?? "").then(tell, (error: unknown) =>
+      tell([`There is no forecast: ${messageOf(error)}`]),
+    );
+    return () => asking.abort();
+  }, [forecast, values]);
   return [...told, ...affects];
 }
 
@@ -54,7 +63,7 @@ export function ActionDialog(props: {
   const [run, setRun] = useState<Run>({ phase: "asking" });
   const [closing] = useState(() => new AbortController());
   useEffect(() => () => closing.abort(), [closing]);
-  const affects = useAffects(action, closing.signal);
+  const affects = useAffects(action, values);
   const ownLabel = usePage().caller?.Label ?? "";
   const { command, wrong } = commandOf(action, values, ownLabel);
   const start = async (): Promise<void> => {

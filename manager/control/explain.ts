@@ -21,8 +21,8 @@ import { planQuota } from "../store/quota.ts";
 import { Transaction } from "../store/transaction.ts";
 import type { Rpc } from "./context.ts";
 import { withDataAccess } from "./data-access.ts";
-import { lostNodeAdvice } from "./lost-node-advice.ts";
-import { forecastOptions, whatIf } from "./node-loss.ts";
+import { replicaWaitOf } from "./replica-waits.ts";
+import { forecastOptions, planNode, whatIf } from "./node-loss.ts";
 import { checkReferences } from "./service-references.ts";
 import { withUserScale } from "./user-scale.ts";
 import { updatedService } from "./service-update.ts";
@@ -102,14 +102,19 @@ const explainTask: Rpc<"explainTask"> = async (modules, request, call) => {
   // A task of a global service can run only on its own node.
   const open = verdicts.filter(({ info }) => task.slot !== 0 || info.id === task.nodeId);
   const cutOff = unreachableNodes(store.view.node.all());
-  const change = lostNodeAdvice(store.view, task) ?? smallestChange(open) ?? "";
+  const wait = replicaWaitOf(store.view, task) ?? null;
+  const change = wait?.next ?? smallestChange(open) ?? "";
   return make("ExplainTaskResponse", {
     taskId: task.id,
     nodeId: task.nodeId,
     state: stateOf(task),
     message: preemptionText(task) || (task.status?.message ?? ""),
     err: task.status?.err ?? "",
-    waitsFor: replacementText(store.view, task) || waitText(task, store.view.node.get(task.nodeId)),
+    wait,
+    waitsFor:
+      replacementText(store.view, task) ||
+      wait?.reason ||
+      waitText(task, store.view.node.get(task.nodeId)),
     nodes: verdicts.map((verdict) => verdictOf(task, verdict, cutOff.has(verdict.info.id))),
     smallestChange: waitReason(task) === PREEMPTION ? "" : change,
     portTroubles: portTroubles(task, nodes),
@@ -207,4 +212,4 @@ const planService: Rpc<"planService"> = async (modules, request, call) => {
   };
 };
 
-export const explainCalls = { explainTask, planService, whatIf };
+export const explainCalls = { explainTask, planService, planNode, whatIf };

@@ -1,9 +1,8 @@
 /** What becomes of services when nodes go down, or are drained. */
 import { failedPrecondition, invalid } from "../../lib/errors.ts";
 import { groupBy } from "../../lib/group-by.ts";
-import { storageAt } from "../../model/data/bind-sources.ts";
+import { nodeFits } from "../../model/constraint.ts";
 import { asStaying } from "../../model/replacement-phase.ts";
-import { isSticky, mustWait } from "../../model/data/volume-policy.ts";
 import {
   belowMinimumText,
   decide,
@@ -11,9 +10,16 @@ import {
   startsFirst,
   waitsForEviction,
 } from "../../model/stop-rule.ts";
-import { isRunning, isVacated, serves } from "../../model/task-state.ts";
+import { isDrained, isLost, isRunning, isVacated, serves } from "../../model/task-state.ts";
 import { make } from "../../proto/codec.ts";
-import type { Service, ServiceFate, Task } from "../../proto/generated.ts";
+import {
+  NodeAvailability,
+  type Node,
+  type ReplicaFate,
+  type Service,
+  type ServiceFate,
+  type Task,
+} from "../../proto/generated.ts";
 import { currentNodes } from "../scheduler/current-nodes.ts";
 import { forecastLoss, type Forecast, type ForecastOptions } from "../scheduler/forecast.ts";
 import { isActive } from "../scheduler/node-info.ts";
@@ -23,9 +29,9 @@ import { defaultStrategyOf } from "../scheduler/strategies/index.ts";
 import { ruleContextOf } from "../store/rule-context.ts";
 import { slotKey } from "../store/schema.ts";
 import type { StoreView } from "../store/tables.ts";
-import { volumeLookupOf } from "../store/volume-lookup.ts";
+import { tasksInSlot } from "../store/volume-lookup.ts";
 import type { ControlModules, Rpc } from "./context.ts";
-import { dataOn } from "./volume-forecast.ts";
+import { dataAt, isMovable, keepsImageFiles, replicasOn, wouldWait } from "./replica-data.ts";
 
 export function forecastOptions({ store, clock, random }: ControlModules): ForecastOptions {
   return {
@@ -41,23 +47,35 @@ function tasksOn(view: StoreView, nodeIds: ReadonlySet<string>): readonly Task[]
 }
 
 /** Whether the successor of `task` would wait for its node, however long that is away. */
-function waitsForNode(view: StoreView, task: Task): boolean {
-  const service = view.service.get(task.serviceId);
-  const [cluster] = view.cluster.all();
-  if (!service) return false;
-  const volumes = volumeLookupOf(view);
-  const { kind } = storageAt(task, volumes, service.spec?.task);
-  return isSticky(service) || (mustWait({ service, cluster, volumes }) && kind === "node");
+function waitsForNode(view: StoreView, { serviceId, slot, nodeId }: Task): boolean {
+  const service = view.service.get(serviceId);
+  return service !== undefined && wouldWait(view, { service, slot }, nodeId);
+}
+
+/** What happens to some nodes. */
+interface Disruption {
+  readonly nodeIds: ReadonlySet<string>;
+  /** `down`: they go silent. `update`: they stop the tasks that no longer suit them. */
+  readonly kind: "down" | "update" | "removal";
+  /** Whether the tasks of a service there end. @default all do */
+  readonly stops?: (service: Service | undefined) => boolean;
+  /** Whether the nodes take no new task of a service. @default they take none */
+  readonly refuses?: (service: Service) => boolean;
+}
+
+function endingTasks(view: StoreView, { nodeIds, stops }: Disruption): readonly Task[] {
+  return tasksOn(view, nodeIds).filter((task) => stops?.(view.service.get(task.serviceId)) ?? true);
 }
 
 /**
- * One task for each slot that loses its replica with the nodes in `down`. During a replacement a slot has a second task,
+ * One task for each slot that loses its replica in the disruption. During a replacement a slot has a second task,
  * which is not another replica, and is taken out of `nodes`.
  */
-function lostReplicas(view: StoreView, down: ReadonlySet<string>, nodes: NodeSet): readonly Task[] {
+function lostReplicas(view: StoreView, disruption: Disruption, nodes: NodeSet): readonly Task[] {
+  const down = disruption.nodeIds;
   const stays = (task: Task): boolean =>
     !down.has(task.nodeId) && serves(task, (id) => view.node.get(id));
-  return tasksOn(view, down).flatMap((task) => {
+  return endingTasks(view, disruption).flatMap((task) => {
     const slot = [...view.task.by("slot", slotKey(task))].filter(isActive);
     const replica = slot.find(stays) ?? slot.find(isRunning) ?? slot[0];
     if (replica?.id !== task.id) return [];
@@ -68,12 +86,12 @@ function lostReplicas(view: StoreView, down: ReadonlySet<string>, nodes: NodeSet
 
 async function forecastsWithout(
   modules: ControlModules,
-  down: ReadonlySet<string>,
+  disruption: Disruption,
   signal: AbortSignal,
 ): Promise<ReadonlyMap<string, Forecast>> {
   const { store } = modules;
-  const nodes = await currentNodes(modules, down, signal);
-  const lost = lostReplicas(store.view, down, nodes);
+  const nodes = await currentNodes(modules, disruption.nodeIds, signal);
+  const lost = lostReplicas(store.view, disruption, nodes);
   return forecastLoss(lost, nodes, forecastOptions(modules), (task) =>
     waitsForNode(store.view, task),
   );
@@ -124,7 +142,7 @@ export async function mustSurviveDrain(
   if (limited.size === 0) return;
   const vacated = [...store.view.node.all()].filter(isVacated).map(({ id }) => id);
   const down = new Set([nodeId, ...vacated]);
-  const forecasts = await forecastsWithout(modules, down, signal);
+  const forecasts = await forecastsWithout(modules, { nodeIds: down, kind: "update" }, signal);
   const texts = [...limited]
     .map((id) =>
       belowMinimum(store.view, store.view.service.get(id), down, movedBy(forecasts.get(id))),
@@ -137,27 +155,77 @@ export async function mustSurviveDrain(
   );
 }
 
-/** Why the successors of `lost` would not start by themselves; empty if they would. */
-function evictionNote(
+/** Whether the successors of `lost` would start only after `swarm node evict`. */
+function needsEviction(
   view: StoreView,
   service: Service | undefined,
   lost: readonly Task[],
-): string {
-  const waits =
-    service && lost.some((task) => waitsForEviction(ruleContextOf(service, view), task));
-  return waits ? "it has shared storage, and moves only after swarm node evict" : "";
+): boolean {
+  return lost.some((task) => service && waitsForEviction(ruleContextOf(service, view), task));
 }
 
-/** Forecasts which services would survive the loss of nodes. */
-export const whatIf: Rpc<"whatIf"> = async (modules, request, call) => {
-  const { store, raft } = modules;
-  if (request.down.length === 0) throw invalid("name at least one node that goes down");
-  const down = new Set(request.down.map((ref) => store.view.node.resolve(ref).id));
-  const forecasts = await forecastsWithout(modules, down, call.signal);
-  const { view } = store;
-  const data = dataOn(down, view);
+/** What becomes of the replicas that have data on the nodes, by the id of their service. */
+function replicaFates(
+  view: StoreView,
+  { nodeIds, kind, stops, refuses }: Disruption,
+): ReadonlyMap<string, readonly { readonly fate: ReplicaFate }[]> {
+  const fates = [...nodeIds].flatMap((nodeId) =>
+    replicasOn(view, nodeId).flatMap((replica) => {
+      const { service, slot } = replica;
+      if (refuses?.(service) === false) return [];
+      const data = dataAt(view, replica, nodeId);
+      const names = [...data.volumes, ...data.directories];
+      const waits = wouldWait(view, replica, nodeId, kind === "removal");
+      const task = tasksInSlot(view, { serviceId: service.id, slot, nodeId }).find(
+        (one) => one.nodeId === nodeId && isActive(one) && !isLost(view.node.get(nodeId)),
+      );
+      const isStopped = task !== undefined && (stops?.(service) ?? true);
+      const hasData = names.length > 0 || (waits && task !== undefined);
+      const mayWait =
+        !hasData && isStopped && kind !== "removal" && keepsImageFiles(view, service, task);
+      if (!hasData && !mayWait) return [];
+      const fate = make("ReplicaFate", {
+        slot,
+        data: names,
+        directories: data.directories,
+        stops: isStopped,
+        waits,
+        mayWait,
+        isMovable: isMovable(view, service, nodeId, data),
+      });
+      return { serviceId: service.id, fate };
+    }),
+  );
+  const sorted = fates.toSorted((a, b) => a.fate.slot - b.fate.slot);
+  return groupBy(sorted, ({ serviceId }) => serviceId);
+}
+
+/** Why tasks of a service would not run, or not at once; empty if they would. */
+function explanationOf(
+  forecast: Forecast | undefined,
+  replicas: readonly ReplicaFate[],
+  isEvictionNeeded: boolean,
+): string {
+  const waiting = replicas.filter(({ stops, waits }) => stops && waits).length;
+  if (waiting > 0 && waiting === forecast?.waiting) return "it waits for the node with its data";
+  const eviction = "it has shared storage, and moves only after swarm node evict";
+  return forecast?.explanation || (isEvictionNeeded ? eviction : "");
+}
+
+async function forecastOf(
+  modules: ControlModules,
+  disruption: Disruption,
+  signal: AbortSignal,
+): Promise<readonly ServiceFate[]> {
+  const forecasts = await forecastsWithout(modules, disruption, signal);
+  const { view } = modules.store;
+  const down = disruption.nodeIds;
+  const withData = replicaFates(view, disruption);
   const victims = [...forecasts.values()].flatMap((one) => one.victims ?? []);
-  const lostOf = groupBy([...tasksOn(view, down), ...victims], ({ serviceId }) => serviceId);
+  const lostOf = groupBy(
+    [...endingTasks(view, disruption), ...victims],
+    ({ serviceId }) => serviceId,
+  );
   const fateOf = (serviceId: string): ServiceFate => {
     const service = view.service.get(serviceId);
     const forecast = forecasts.get(serviceId);
@@ -169,22 +237,57 @@ export const whatIf: Rpc<"whatIf"> = async (modules, request, call) => {
     const untouched = new Set(serving.map(slotIdOf)).size;
     const minimum = service?.spec?.minAvailable ?? 0;
     const moved = movedBy(forecast);
-    const hasData = gone.some((task) => storageAt(task, volumeLookupOf(view)).holdsReplica);
+    const replicas = (withData.get(serviceId) ?? []).map(({ fate }) => fate);
+    const isEvictionNeeded = disruption.kind === "down" && needsEviction(view, service, gone);
+    const waitsForBoot =
+      disruption.kind === "down" && replicas.some(({ stops, mayWait }) => stops && !mayWait);
     return make("ServiceFate", {
       serviceId,
       name: (gone[0]?.serviceAnnotations ?? service?.spec?.annotations)?.name ?? "",
-      volumes: [...(data.get(serviceId) ?? [])].toSorted(),
+      volumes: [...new Set(replicas.flatMap(({ data }) => data))].toSorted(),
+      replicas,
+      needsEviction: isEvictionNeeded,
       untouched,
       keepsMinimum: minimum > 0 && untouched >= minimum,
       moved,
       lost: forecast?.waiting ?? 0,
       preempted: gone.filter(({ nodeId }) => !down.has(nodeId)).length,
-      explanation: forecast?.explanation || evictionNote(view, service, gone),
+      explanation: explanationOf(forecast, replicas, isEvictionNeeded),
       // In a reboot, tasks with data on these nodes wait for them instead of moving.
-      belowMinimum: belowMinimum(view, service, down, hasData ? 0 : moved),
+      belowMinimum: belowMinimum(view, service, down, waitsForBoot ? 0 : moved),
     });
   };
-  const services = [...new Set([...lostOf.keys(), ...data.keys()])].map(fateOf);
+  return [...new Set([...lostOf.keys(), ...withData.keys()])].map(fateOf);
+}
+
+/** Forecasts what a new spec of a node, or its removal, would stop. The quorum has its own checks. */
+export const planNode: Rpc<"planNode"> = async (modules, { id, spec }, call) => {
+  const node = modules.store.view.node.resolve(id);
+  const nodeIds = new Set([node.id]);
+  const changed: Node = { ...node, spec, role: spec?.desiredRole ?? node.role };
+  const isExcluded = (service: Service | undefined): boolean => {
+    const constraints = service?.spec?.task?.placement?.constraints ?? [];
+    return nodeFits(node, constraints) && !nodeFits(changed, constraints);
+  };
+  const closes =
+    spec?.availability !== NodeAvailability.ACTIVE &&
+    spec?.availability !== node.spec?.availability;
+  const update: Disruption = {
+    nodeIds,
+    kind: "update",
+    stops: (service) => (closes && isDrained(changed)) || isExcluded(service),
+    refuses: (service) => closes || isExcluded(service),
+  };
+  const disruption: Disruption = spec ? update : { nodeIds, kind: "removal" };
+  return { services: await forecastOf(modules, disruption, call.signal), keepsQuorum: true };
+};
+
+/** Forecasts which services would survive the loss of nodes. */
+export const whatIf: Rpc<"whatIf"> = async (modules, request, call) => {
+  const { store, raft } = modules;
+  if (request.down.length === 0) throw invalid("name at least one node that goes down");
+  const down = new Set(request.down.map((ref) => store.view.node.resolve(ref).id));
+  const services = await forecastOf(modules, { nodeIds: down, kind: "down" }, call.signal);
   // Managers that are down stay members, so they count towards the size of the quorum.
   const voters = raft.status().members.filter(({ learner }) => !learner);
   const left = voters.filter(({ nodeId, reachable }) => reachable && !down.has(nodeId));

@@ -18,13 +18,17 @@ import { scaledSpec } from "../../model/scale.ts";
 import { isJob } from "../../model/workload.ts";
 import {
   hasSucceeded,
+  isOnNode,
   isOverdue,
+  isRunning,
   isWanted,
   stateOf,
   type NodeLookup,
 } from "../../model/task-state.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { mayComplete } from "../../model/completion.ts";
+import { waitsForImageVolumes } from "./data-notices.ts";
+import { replicaWaitsOf } from "./replica-waits.ts";
 import { newestOf } from "../../model/newest-task.ts";
 
 /** Whether the task is one of a job, and has yet to complete. */
@@ -85,7 +89,7 @@ export function countTasks(
   view: StoreView,
   serviceIds: readonly string[],
 ): readonly ServiceTaskCounts[] {
-  const lost = runningOnOverdueNodes(view);
+  const overdue = tasksOnOverdueNodes(view);
   return serviceIds.map((serviceId) => {
     const service = view.service.get(serviceId);
     if (!service) return make("ServiceTaskCounts", { serviceId });
@@ -94,7 +98,9 @@ export function countTasks(
       dependency,
       met: !unmet.some((one) => one.dependency === dependency),
     }));
-    const { desired, running, completed } = countsOf(service, view, lost.get(serviceId) ?? 0);
+    const silent = overdue.get(serviceId) ?? [];
+    const lost = silent.filter(isRunning).length;
+    const { desired, running, completed } = countsOf(service, view, lost);
     const notReady = [...view.task.by("unready", serviceId)].filter(
       ({ nodeId }) => !isOverdue(view.node.get(nodeId)),
     ).length;
@@ -108,6 +114,8 @@ export function countTasks(
       unguardedShares: unguardedShares(service, view),
       dividedDirectories: dividedDirectoriesOf(service, volumeLookupOf(view)),
       sharedNodeId: sharedNodeOf(service, view),
+      waits: replicaWaitsOf(view, service, silent),
+      waitsForImageVolumes: waitsForImageVolumes(view, service),
     });
   });
 }
@@ -158,16 +166,11 @@ function countsOf(
   return tally;
 }
 
-/** For each service, how many of its tasks were last reported as running by a node that is overdue. */
-function runningOnOverdueNodes(view: StoreView): ReadonlyMap<string, number> {
-  const counts = new Map<string, number>();
-  for (const node of view.node.all()) {
-    if (!isOverdue(node)) continue;
-    for (const task of view.task.by("node", node.id))
-      if (stateOf(task) === TaskState.RUNNING)
-        counts.set(task.serviceId, (counts.get(task.serviceId) ?? 0) + 1);
-  }
-  return counts;
+/** By service, the tasks that an overdue node has not reported as ended. */
+function tasksOnOverdueNodes(view: StoreView): ReadonlyMap<string, readonly Task[]> {
+  const overdue = [...view.node.all()].filter(isOverdue);
+  const tasks = overdue.flatMap(({ id }) => [...view.task.by("node", id)].filter(isOnNode));
+  return groupBy(tasks, ({ serviceId }) => serviceId);
 }
 
 function fixedCount(spec: ServiceSpec): number | undefined {

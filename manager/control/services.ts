@@ -15,6 +15,7 @@ import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { readView, bindCalls, type ControlModules, type Rpc } from "./context.ts";
 import { formerTeamWarnings, splitOwnerWarnings, withDataAccess } from "./data-access.ts";
+import { dataNotices } from "./data-notices.ts";
 import { withServiceDefaults } from "./defaults.ts";
 import { addressWarnings } from "./fixed-addresses.ts";
 import { listObjects } from "./list.ts";
@@ -76,7 +77,11 @@ async function writeOne(
     const draft = withFormerName(tx.view, withSafeOrder(tx.view, draftIn(tx.view)));
     checkKeptVolumes(tx.view, draft);
     checkProtectionStays(tx.view, [[draft.service.id, draft.service]]);
-    notes = [...(draft.warnings ?? []), ...formerTeamWarnings(tx.view, draft.service, call.caller)];
+    notes = [
+      ...(draft.warnings ?? []),
+      ...formerTeamWarnings(tx.view, draft.service, call.caller),
+      ...dataNotices(tx.view, [draft]),
+    ];
     return writeDraft(tx, draft, { modules, call, view: tx.view });
   };
   const written = await retryOnConflict(() => store.update(write, call));

@@ -37,6 +37,7 @@ import {
   type StoreObject,
 } from "../../proto/generated.ts";
 import { isOnNode, isUnready } from "../../model/task-state.ts";
+import { isBound } from "../../model/data/task-notes.ts";
 import { machineGroupOf } from "../../model/data/linked-services.ts";
 import { siteSecretIds, sitesOf, wildcardOf } from "../../model/sites.ts";
 import { replicaInName } from "../../contract/image-volume.ts";
@@ -81,6 +82,8 @@ const isSameSpec = (a: { readonly spec: unknown }, b: { readonly spec: unknown }
 const ofTeam = ({ teamId }: RoleBinding | AccessToken): readonly string[] =>
   teamId === "" ? NONE : [`team/${teamId}`];
 const named = { nameOf, uniqueName: true, indexes: {} } as const;
+
+const awaitsData = (task: Task): boolean => task.nodeId === "" && isBound(task);
 
 /** Key of a task's place: the slot of its service, or for global services the node. */
 export function slotKey(task: Pick<Task, "serviceId" | "slot" | "nodeId">): string {
@@ -383,6 +386,11 @@ export const SCHEMAS = {
       unready: {
         keysOf: (task: Task) => (task.serviceId && isUnready(task) ? [task.serviceId] : NONE),
         isSame: (a: Task, b: Task) => isUnready(a) === isUnready(b) && isSameService(a, b),
+      },
+      /** By service: the tasks without a node that may run only on the one with their data. */
+      bound: {
+        keysOf: (task: Task) => (awaitsData(task) ? [task.serviceId] : NONE),
+        isSame: (a: Task, b: Task) => awaitsData(a) === awaitsData(b) && isSameService(a, b),
       },
       slot: {
         keysOf: (task: Task) => (task.serviceId ? [slotKey(task)] : NONE),

@@ -50,19 +50,10 @@ describe("commands that may leave data on a node", () => {
     assert.deepEqual([status, api.received("POST", "/").length], [1, 0]);
   });
 
-  it("a plain node drain names the replicas that will wait, and continues", async () => {
-    answer([{ ...bind, Kind: "waits", Name: "pages" }]);
-    const { status, err } = await swarm("node drain gamma");
-    assertMentions(err, "wiki.1", "wait", "pages");
-    assert.deepEqual([status, drains()], [0, 1]);
+  it("a plain node drain refuses --leave-data", async () => {
+    answer([]);
     assert.match((await swarm("node drain --leave-data gamma")).err, /needs --with-data/);
-  });
-
-  it("a plain node drain offers --with-data only for volumes", async () => {
-    const directory = { ...bind, Kind: "waits-for-bind" };
-    answer([directory, { ...bind, Kind: "waits", Name: "pages" }]);
-    const { err } = await swarm("node drain gamma");
-    assertMentions(err, "--with-data", "swarm volume choose DIRECTORY");
+    assert.equal(drains(), 0);
   });
 
   it("service move asks on a terminal before it leaves a bind mount", async () => {

@@ -121,28 +121,26 @@ describe("commands that remove data", () => {
     assert.match(text, /not recovered: volume own .* recover gamma --to NODE/);
   });
 
-  it("node rm asks on a terminal before a service starts without its data", async () => {
-    const serve = (Labels: object): void =>
-      api.script(({ path }) => {
-        const Spec = { Name: "db", Labels, Mode: { Replicated: {} }, TaskTemplate: {} };
-        if (path === "/info") return { json: { Swarm: { VolumePolicy: "wait" } } };
-        return path === "/services" ? { json: [{ ID: "1", Spec }] } : undefined;
-      });
-    serve({ "skep.volume": "start-empty" });
+  /** A manager of release 0.6.0, which forecasts only the loss of the node. */
+  const serveNode = (Services: readonly object[]): void =>
+    api.script(({ method, path }) => {
+      if (path === "/skep/v1/nodes/what-if") return { json: { KeepsQuorum: true, Services } };
+      const node = { ID: "gamma", Status: { State: "down" } };
+      return method === "GET" && path === "/nodes/gamma" ? { json: node } : undefined;
+    });
+
+  it("node rm asks on a terminal, also if a manager of 0.6.0 only names the data", async () => {
+    serveNode([{ Name: "db", Untouched: 0, Moved: 1, Lost: 0, Volumes: ["rows"] }]);
     const declined = await swarm("node rm gamma", answering("n"));
-    assert.match(
-      declined.err,
-      /db starts on another node without its data[^]*backup recover gamma/,
-    );
+    assert.match(declined.err, /db .* rows[^]*backup recover gamma/);
     assert.deepEqual([declined.status, removed], [1, []]);
-    assert.match((await swarm("node rm gamma")).err, /db starts on another node without its data/);
-    serve({});
-    const waits = await swarm("node rm gamma", answering("n"));
-    assert.match(waits.err, /db does not start until[^]*volume choose db --node NODE --empty/);
-    assert.deepEqual(removed, ["gamma", "gamma"]);
+    assert.match((await swarm("node rm gamma")).err, /db .* rows/);
+    await swarm("node rm --force gamma", answering("n"));
+    assert.deepEqual(removed, ["gamma", "gamma 1"]);
   });
 
   it("node rm names the data on the node", async () => {
+    serveNode([]);
     const run = await swarm("node rm gamma");
     assert.deepEqual([run.status, run.out], [0, "gamma\n"]);
     assert.match(

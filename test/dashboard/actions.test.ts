@@ -73,11 +73,11 @@ describe("the rollback of a stack in the dashboard", () => {
       request: <T>({ body }: Call) => Promise.resolve(replies[bodies.push(body) - 1] as T),
     };
     const action = rollBackStack("blog");
-    assert.deepEqual(await action.forecast?.(api), [
+    assert.deepEqual(await action.forecast?.(api, () => ""), [
       "This undoes 1 deployment.",
       "blog_cache is removed.",
     ]);
-    assert.deepEqual(await action.forecast?.(api), [
+    assert.deepEqual(await action.forecast?.(api, () => ""), [
       "No service of stack blog has to change.",
       "It cannot bring back blog_db: it has been removed since.",
     ]);

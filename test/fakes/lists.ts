@@ -1,7 +1,7 @@
 import { diagnoseInFull } from "../../api/health/diagnose.ts";
 import type { Finding } from "../../contract/api/skep-types.ts";
 import type { Swarm } from "../../client/views/swarm.ts";
-import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
+import type { ReplicaWait, Service, ServiceSpec } from "../../contract/api/service-types.ts";
 import type { Node, Task } from "../../contract/api/types.ts";
 
 export const NOW = Date.parse("2026-01-01T12:00:00Z");
@@ -68,4 +68,20 @@ export function findingsIn(lists: Swarm): readonly Finding[] {
     VolumePolicy: "wait",
   } as const;
   return diagnoseInFull({ ...lists, nowMs: NOW, swarm: self, failures: {} }).Findings;
+}
+
+/** The managers' report that the task's replica waits for its volume on a node that is down. */
+export function waitOf({ ID, Slot = 1 }: Task, node: string): ReplicaWait {
+  return {
+    TaskID: ID,
+    Slot,
+    Cause: "down",
+    NodeID: node,
+    Hostname: node,
+    Volumes: ["data"],
+    Directories: [],
+    Reason: `its data on node ${node}, which is down`,
+    Next: `start node ${node}`,
+    Alternatives: [],
+  };
 }

@@ -3,8 +3,9 @@ import assert from "node:assert/strict";
 import { diagnoseInFull } from "../../api/health/diagnose.ts";
 import type { Facts } from "../../api/health/facts.ts";
 import { nodeVolumeJson } from "../../api/translate/data.ts";
-import { send, type Api, type Call } from "../../client/api.ts";
-import { readRemovalEffects, type RemovalEffects } from "../../client/calls/node-removal.ts";
+import { send, type Api } from "../../client/api.ts";
+import { forecastChange } from "../../client/calls/node-forecast.ts";
+import { outageLines } from "../../client/views/node-forecast.ts";
 import { withComposeDefaults } from "../../client/compose/compose-mode.ts";
 import type { Mount, ServiceSpec } from "../../contract/api/service-types.ts";
 import { SeededRandom } from "../../lib/random.ts";
@@ -169,7 +170,7 @@ export class Project {
     return parts.flatMap(({ volumes }) => volumes.map(nodeVolumeJson));
   }
 
-  async #findings(): Promise<ReturnType<typeof diagnoseInFull>["Findings"]> {
+  async findings(): Promise<ReturnType<typeof diagnoseInFull>["Findings"]> {
     const facts = {
       nowMs: this.cluster.nowMs,
       swarm: this.cluster.client().swarm,
@@ -184,11 +185,11 @@ export class Project {
 
   /** The doctor's next steps, by the code of the finding. */
   async advice(): Promise<Record<string, string>> {
-    return Object.fromEntries((await this.#findings()).map(({ Code, Next }) => [Code, Next]));
+    return Object.fromEntries((await this.findings()).map(({ Code, Next }) => [Code, Next]));
   }
 
   async evidence(code: string): Promise<string> {
-    return (await this.#findings()).find(({ Code }) => Code === code)?.Evidence ?? "";
+    return (await this.findings()).find(({ Code }) => Code === code)?.Evidence ?? "";
   }
 
   async why(name: string): Promise<string> {
@@ -198,12 +199,10 @@ export class Project {
     return (await send(this.api, "GET /skep/v1/tasks/:id/why", { id })).SmallestChange ?? "";
   }
 
-  async removal(): Promise<RemovalEffects> {
-    const copies = await this.volumes({ recorded: true, node: "w1" });
-    const { swarm: Swarm } = this.cluster.client();
-    const request = (call: Call): Promise<unknown> =>
-      call.path === "/info" ? Promise.resolve({ Swarm }) : this.api.request(call);
-    return await readRemovalEffects({ request } as Api, "w1", copies);
+  async removal(): Promise<{ startsEmpty: boolean; outcomes: readonly string[] }> {
+    const loss = await forecastChange(this.api, "w1-0", { remove: true });
+    const replicas = loss.Services.flatMap(({ Replicas = [] }) => Replicas);
+    return { startsEmpty: replicas.some(({ Waits }) => !Waits), outcomes: outageLines(loss) };
   }
 }
 

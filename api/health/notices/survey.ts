@@ -84,7 +84,7 @@ function patienceIn(facts: Facts): Survey["patienceMs"] {
   const { times = [], services = [], managers = [], tasks = [] } = facts;
   const announced = new Set(times.filter(({ Announced }) => Announced).map(({ ID }) => ID));
   const isManagerExpected = managers.some(({ NodeID }) => announced.has(NodeID));
-  // Their replicas may be waiting for the node with their data.
+  // Their replicas may find no room until the node is back.
   const affected = new Set(
     tasks.filter(({ NodeID = "" }) => announced.has(NodeID)).map(({ ServiceID }) => ServiceID),
   );
@@ -95,7 +95,12 @@ function patienceIn(facts: Facts): Survey["patienceMs"] {
       )
       .map(({ ID }) => ID),
   );
-  return ({ Code, Level, Subject: { ID } }) => {
+  const waiting = new Set(
+    services.flatMap(({ ServiceStatus }) => ServiceStatus?.Waits ?? []).map(({ TaskID }) => TaskID),
+  );
+  return ({ Code, Level, Subject: { ID }, TaskID = "" }) => {
+    // No grace period ends the wait of a replica for its data.
+    if (waiting.has(TaskID)) return 0;
     if (Code === "version-differs") return UPGRADING_MS;
     if (announced.has(ID) || (Code === "quorum-at-risk" && isManagerExpected)) return ANNOUNCED_MS;
     if (OF_UPDATES.has(Code) && updating.has(ID))

@@ -74,7 +74,9 @@ export class Tracker {
     const queue = [...ledger.queue];
     let isChanged = false;
     for (const [key, finding] of present) {
-      const course = this.#seen(key, finding, elapsedMs / survey.patienceMs(finding));
+      const patienceMs = survey.patienceMs(finding);
+      const course = this.#seen(key, finding, patienceMs === 0 ? 1 : elapsedMs / patienceMs);
+      if (patienceMs === 0) course.lasted = 1;
       const told = open.get(key);
       const isDue = told
         ? told.Level !== "broken" && isWhole(course.lastedBroken)

@@ -5,17 +5,19 @@ import { invalid } from "../../../lib/errors.ts";
 import { setAvailability } from "../../../client/calls/availability.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
-import { leftDataText, moveAllData, type DataFlags } from "../../data/drain.ts";
+import { moveAllData, type DataFlags } from "../../data/drain.ts";
 import { forceStopFlag } from "../../flags/force-stop.ts";
 import { boolFlag, durationFlag } from "../../flags/option.ts";
 import { watchDrain } from "../../progress/drain.ts";
 import { forEachName } from "../../verbs/each.ts";
+import { announceUpdate, yesFlag } from "./announce.ts";
 
 interface DrainFlags extends DataFlags {
   /** Nanoseconds. */
   readonly deadline?: number;
   readonly wait?: boolean;
   readonly withData?: boolean;
+  readonly yes?: boolean;
 }
 
 export function addNodeDrain(command: SwarmCommand, context: Context): void {
@@ -27,6 +29,7 @@ export function addNodeDrain(command: SwarmCommand, context: Context): void {
       boolFlag("q,quiet", "Suppress progress output"),
       boolFlag("wait", "Wait until the nodes have no tasks left"),
       boolFlag("with-data", "First move the replicas that have local volumes, with their data"),
+      yesFlag(),
     )
     .actionOnNames("NODE", (names, flags: DrainFlags) => runDrain(names, flags, command, context));
 }
@@ -45,9 +48,8 @@ async function runDrain(
   const nodes: Node[] = [];
   await forEachName(names, context, async (name) => {
     if (flags.withData) await moveAllData(api, name, flags, context);
-    const left = flags.withData ? "" : await leftDataText(api, name, context);
+    else await announceUpdate(api, name, { availability: "drain" }, flags, context);
     nodes.push(await setAvailability(api, name, "drain", context, flags.force));
-    context.err.write(left);
     context.out.write(`${name}\n`);
   });
   const isQuiet = flags.quiet === true;

@@ -1,8 +1,14 @@
 import { BOOT_ID_FILE } from "../../../client/hosts/reboot-scripts.ts";
-import { rebootNodes } from "../../../client/hosts/reboot.ts";
-import { invalid } from "../../../lib/errors.ts";
+import { rebootNodes, type RebootForecast } from "../../../client/hosts/reboot.ts";
+import type { Api } from "../../../client/api.ts";
+import { forecastLoss } from "../../../client/calls/node-forecast.ts";
+import { movableReplicas } from "../../../client/views/node-forecast.ts";
+import { nodeName } from "../../../client/views/swarm.ts";
+import type { NodeLoss } from "../../../contract/api/skep-types.ts";
+import { failedPrecondition, invalid } from "../../../lib/errors.ts";
 import { NS_PER_MS } from "../../../lib/units.ts";
 import type { SwarmCommand } from "../../command.ts";
+import { confirm } from "../../confirm.ts";
 import { readText, type Context } from "../../context.ts";
 import { boolFlag, durationFlag, textFlag } from "../../flags/option.ts";
 import {
@@ -13,6 +19,7 @@ import {
   swarmdOf,
   type LoginFlags,
 } from "../../hosts.ts";
+import { offerMove, yesFlag } from "./announce.ts";
 
 const TIMEOUT_MINUTES = 15;
 
@@ -24,6 +31,28 @@ interface RebootFlags extends LoginFlags {
   readonly startOver?: boolean;
   /** Nanoseconds. */
   readonly timeout?: number;
+  readonly yes?: boolean;
+}
+
+/** The outages have been shown. Data is moved only off a single node: with several, it might go to the next one to reboot. */
+async function askToReboot(
+  api: Api,
+  forecasts: readonly RebootForecast[],
+  flags: RebootFlags,
+  context: Context,
+): Promise<void> {
+  const [only, other] = forecasts;
+  if (!only || forecasts.every(({ outages }) => outages.length === 0)) return;
+  if (!other && movableReplicas(only.loss).length > 0) {
+    const forecast = (): Promise<NodeLoss> => forecastLoss(api, only.node.ID);
+    const announcement = { node: nodeName(only.node), participle: "rebooted", forecast };
+    return offerMove(api, announcement, only.loss, flags, context);
+  }
+  if (forecasts.some(({ loss }) => movableReplicas(loss).length > 0))
+    context.err.write("To move a node's data first: swarm node drain --with-data NODE\n");
+  if (flags.yes || !context.terminal.isInputTTY) return;
+  if (!(await confirm("Go on?", "--yes", context)))
+    throw failedPrecondition("no node was rebooted");
 }
 
 export function addNodeReboot(command: SwarmCommand, context: Context): void {
@@ -35,6 +64,7 @@ export function addNodeReboot(command: SwarmCommand, context: Context): void {
     .addOption(textFlag("run", "Shell command to run as root on each machine first", "command"))
     .addOption(boolFlag("start-over", "Forget an unfinished run, instead of continuing it"))
     .addOption(durationFlag("timeout", limit))
+    .addOption(yesFlag())
     .action(async (names: readonly string[], flags: RebootFlags) => {
       if (Boolean(flags.all) === names.length > 0)
         throw invalid("either name the nodes to reboot, or use --all");
@@ -52,6 +82,7 @@ export function addNodeReboot(command: SwarmCommand, context: Context): void {
         isForced: flags.force ?? false,
         startsOver: flags.startOver ?? false,
         timeoutMs: timeout / NS_PER_MS,
+        onForecast: (forecasts) => askToReboot(api, forecasts, flags, context),
         // Only Linux has the file, and only Linux can be a node.
         ownBootId: (await readText(BOOT_ID_FILE, context).catch(() => "")).trim(),
       }).catch((error: unknown) => {

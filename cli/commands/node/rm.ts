@@ -1,50 +1,65 @@
-import { send } from "../../../client/api.ts";
+import { send, type Api } from "../../../client/api.ts";
 import { copyLines, readNodeData, type NodeData } from "../../../client/calls/node-data.ts";
-import { readRemovalEffects, type RemovalEffects } from "../../../client/calls/node-removal.ts";
-import { failedPrecondition, messageOf } from "../../../lib/errors.ts";
+import { forecastChange } from "../../../client/calls/node-forecast.ts";
+import { readNode } from "../../../client/calls/nodes.ts";
+import type { Node } from "../../../contract/api/types.ts";
 import { shellWord } from "../../../lib/words.ts";
 import type { SwarmCommand } from "../../command.ts";
-import { confirm } from "../../confirm.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag } from "../../flags/option.ts";
-import { printable } from "../../render/printable.ts";
 import { actionOnEach } from "../../verbs/each.ts";
 import { rmCommand } from "../../verbs/rm.ts";
+import { announce, printLines, yesFlag } from "./announce.ts";
+
+interface RmFlags {
+  readonly force?: boolean;
+  readonly yes?: boolean;
+}
 
 export function addNodeRm(parent: SwarmCommand, context: Context): void {
   const command = rmCommand(parent, "Remove one or more nodes from the swarm");
-  command.addOption(boolFlag("f,force", "Force remove a node from the swarm"));
-  actionOnEach(command, "NODE", context, async (api, name, flags: { force?: boolean }) => {
+  command.addOptions(boolFlag("f,force", "Force remove a node from the swarm"), yesFlag());
+  actionOnEach(command, "NODE", context, async (api, name, flags: RmFlags) => {
+    const node = await readNode(api, name);
+    // The managers refuse any other removal, so no data is moved for it.
+    const isRemovable = !node.ManagerStatus && (flags.force || node.Status.State !== "ready");
+    if (isRemovable) await announceRemoval(api, name, node, flags, context);
     const data = await readNodeData(api, name);
-    const effects = await readRemovalEffects(api, name, data.copies).catch(unknownEffects);
-    const print = (lines: readonly string[]): void => {
-      for (const line of lines) context.err.write(`${printable(line)}\n`);
-    };
-    // Scripts are not asked: they have always removed a node at once.
-    const asks = effects.startsEmpty && context.terminal.isInputTTY && !flags.force;
-    if (asks) {
-      print([`If node ${name} is removed:`, ...effects.lines, ...recoverFirst(name, data)]);
-      if (!(await confirm(`Remove node ${name}?`, "--force", context)))
-        throw failedPrecondition(`node ${name} was not removed`);
-    }
     await send(api, "DELETE /nodes/:id", {
       id: name,
       query: { force: flags.force ? 1 : undefined },
     });
     context.out.write(`${name}\n`);
-    print([...dataNotice(name, data), ...(asks ? [] : effects.lines)]);
+    printLines(dataNotice(name, data), context);
   });
 }
 
-/** A failure to read them does not prevent the removal. */
-function unknownEffects(error: unknown): RemovalEffects {
-  const line = `It is not known which services start without their data: ${messageOf(error)}`;
-  return { startsEmpty: false, outcomes: [], lines: [line] };
+async function announceRemoval(
+  api: Api,
+  name: string,
+  { ID: id, Status }: Node,
+  { force, yes }: RmFlags,
+  context: Context,
+): Promise<void> {
+  const isUp = Status.State === "ready";
+  const announcement = {
+    node: name,
+    participle: "removed",
+    forecast: () => forecastChange(api, id, { remove: true }),
+    notes: await removalNotes(api, name, isUp),
+    needsConsent: () => true,
+    // After the removal, no data can be moved, so the command that is shown does both.
+    moveCommand: `use swarm node retire ${shellWord(name)} instead`,
+  };
+  // Only a node that is up needs --force. For one that is down, the flag is the consent.
+  await announce(api, announcement, { yes: yes || (force && !isUp) }, context);
 }
 
-function recoverFirst(node: string, { copies }: NodeData): readonly string[] {
-  const line = `To restore its volumes from their backups first: swarm backup recover ${shellWord(node)}`;
-  return copies.some(({ IsProtected }) => IsProtected) ? [line] : [];
+/** What a user has to know before the removal, apart from the forecast for services. */
+async function removalNotes(api: Api, node: string, isUp: boolean): Promise<readonly string[]> {
+  const { copies } = await readNodeData(api, node);
+  const recover = `To restore its volumes from their backups: swarm backup recover ${shellWord(node)}`;
+  return !isUp && copies.some(({ IsProtected }) => IsProtected) ? [recover] : [];
 }
 
 /** Lists the data that was removed from the swarm with the node. */

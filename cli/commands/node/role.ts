@@ -3,6 +3,7 @@ import { readModifyWrite } from "../../../client/calls/read-modify-write.ts";
 import type { SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { actionOnEach } from "../../verbs/each.ts";
+import { announceUpdate, yesFlag, type AnnounceFlags } from "./announce.ts";
 
 export function addNodePromote(parent: SwarmCommand, context: Context): void {
   const command = parent
@@ -23,7 +24,9 @@ function changeRole(
   role: "manager" | "worker",
   done: (name: string) => string,
 ): void {
-  actionOnEach(command, "NODE", context, async (api, name) => {
+  command.addOption(yesFlag());
+  actionOnEach(command, "NODE", context, async (api, name, flags: AnnounceFlags) => {
+    await announceUpdate(api, name, { role }, flags, context);
     const isChanged = await readModifyWrite(async () => {
       const node = await readNode(api, name);
       if (node.Spec.Role === role) return false;

@@ -6,12 +6,14 @@ import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { toMap } from "../../flags/fields.ts";
 import { choiceFlag, listFlag } from "../../flags/option.ts";
+import { announceUpdate, yesFlag } from "./announce.ts";
 
 interface NodeUpdateFlags {
   readonly availability?: string;
   readonly labelAdd?: readonly string[];
   readonly labelRm?: readonly string[];
   readonly role?: string;
+  readonly yes?: boolean;
 }
 
 export function addNodeUpdate(parent: SwarmCommand, context: Context): void {
@@ -26,9 +28,14 @@ export function addNodeUpdate(parent: SwarmCommand, context: Context): void {
       listFlag("label-add", 'Add or update a node label ("key=value")'),
       listFlag("label-rm", "Remove a node label if exists"),
       choiceFlag("role", 'Role of the node ("worker", "manager")', ["worker", "manager"]),
+      yesFlag(),
     )
     .action(async (name: string, flags: NodeUpdateFlags) => {
       const api = await apiOf(command, context);
+      const { availability, role, labelAdd, labelRm } = flags;
+      // A label that does not exist is refused before any data is moved.
+      if (labelRm?.length) changeNode((await readNode(api, name)).Spec, flags);
+      await announceUpdate(api, name, { availability, role, labelAdd, labelRm }, flags, context);
       await readModifyWrite(async () => {
         const node = await readNode(api, name);
         await writeNode(api, node, changeNode(node.Spec, flags));

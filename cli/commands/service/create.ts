@@ -20,6 +20,7 @@ import {
   parsePlacementPreference,
   parseUlimit,
 } from "../../flags/references.ts";
+import { noteImageVolumeWaits } from "../../progress/image-volume-waits.ts";
 import { watchService } from "../../progress/watch.ts";
 import { withContainerFlags } from "../../service/containers.ts";
 import { addSharedFlags, type RunFlags } from "../../service/flags.ts";
@@ -130,5 +131,7 @@ async function runCreate(
   const { ID, Warnings } = await createService(api, spec, headers);
   for (const warning of Warnings) context.err.write(`${warning}\n`);
   context.out.write(`${ID}\n`);
-  if (!flags.detach) await watchService(api, ID, context, { isQuiet: flags.quiet === true });
+  if (flags.detach) return;
+  await watchService(api, ID, context, { isQuiet: flags.quiet === true });
+  await noteImageVolumeWaits(api, [ID], context);
 }

@@ -28,6 +28,7 @@ import type { StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
 import { checkVersion, readView, type ControlModules, type Rpc } from "../context.ts";
 import { formerTeamWarnings, splitOwnerWarnings } from "../data-access.ts";
+import { dataNotices } from "../data-notices.ts";
 import { hasLabel } from "../filter.ts";
 import { addressWarnings } from "../fixed-addresses.ts";
 import {
@@ -188,6 +189,7 @@ function deploy(
     serviceIds: steps.map((step) => subjectOf(step).id),
     warnings: [
       ...returned,
+      ...dataNotices(view, drafts),
       ...written.flatMap((service) => [
         ...splitOwnerWarnings(view, service),
         ...addressWarnings(view, service),

@@ -1,4 +1,5 @@
 import { storageOf } from "../../../model/data/task-storage.ts";
+import { hostnameOf } from "../../../model/task-state.ts";
 import type { Task } from "../../../proto/generated.ts";
 import type { NodeInfo } from "../node-info.ts";
 import { nameOf, nodes, type Filter } from "./filter.ts";
@@ -22,9 +23,9 @@ export const stickyVolumeFilter: Filter = {
   shortages(task, info) {
     if (!isElsewhere(task, info)) return [];
     const change = `move the replica's volumes to node ${nameOf(info)}`;
-    const needed = `node ${task.volumeNodeId}`;
-    const available = "volumes on another node";
-    return [{ what: "sticky volumes", needed, available, change, cost: 2 }];
+    const needed = `node ${hostnameOf(task.volumeNodeId, info.facts.node)}`;
+    const available = "another node";
+    return [{ what: "the replica's data", needed, available, change, cost: 2 }];
   },
   explain: (count) => `volumes of the replica are not on ${nodes(count)}`,
 };

@@ -3,7 +3,7 @@ import { diagnose, diagnoseInFull } from "../../../api/health/diagnose.ts";
 import type { Facts } from "../../../api/health/facts.ts";
 import { withOneNext } from "../../../client/views/findings.ts";
 import type { Node } from "../../../contract/api/types.ts";
-import { at, MINUTE, task } from "../../fakes/lists.ts";
+import { at, MINUTE, task, waitOf } from "../../fakes/lists.ts";
 import { BAD_MORNING, crashes, held, HOUR, member } from "../../fakes/morning.ts";
 import { MORNING, savedAgo, site } from "../../fakes/morning.ts";
 
@@ -37,10 +37,26 @@ describe("one finding for one cause", () => {
     const Labels = { "skep.awaited-node": "m2" };
     const waiting = task("pending", HOUR, { ServiceID: "shop_db", NodeID: "", Labels }, "no node");
     const stranded = task("running", HOUR, { ServiceID: "shop_db", NodeID: "m2" });
+    /** The services, of which the database waits for m2 with that task. */
+    const withWait = (
+      services: Facts["services"] = [],
+      { ID }: typeof waiting,
+    ): Facts["services"] =>
+      services.map((one) => {
+        const Waits = [waitOf({ ...waiting, ID }, "m2")];
+        return one.ID === "shop_db"
+          ? { ...one, ServiceStatus: { ...one.ServiceStatus!, Waits } }
+          : one;
+      });
 
     it("names a site whose service depends on one of that node", () => {
       for (const ofWeb of [[held("shop_web")], crashes("shop_web", "m1"), []]) {
-        const facts = { ...BAD_MORNING, nodes, tasks: [waiting, ...ofWeb] };
+        const facts = {
+          ...BAD_MORNING,
+          nodes,
+          services: withWait(BAD_MORNING.services, waiting),
+          tasks: [waiting, ...ofWeb],
+        };
         const [first] = findingsOf(facts);
         assert.deepEqual(
           [first?.Level, first?.Cause],
@@ -56,7 +72,11 @@ describe("one finding for one cause", () => {
         member("shop_db", [0, 1], DB),
         member("shop_web", [2, 2], { lacks: "shop_db" }),
       ];
-      const [only, ...others] = findingsOf({ nodes, services, tasks: [stranded] });
+      const [only, ...others] = findingsOf({
+        nodes,
+        services: withWait(services, stranded),
+        tasks: [stranded],
+      });
       assert.deepEqual(others, []);
       assert.match(only?.Evidence ?? "", /Requests to https:\/\/shop\.example\.com may fail/);
     });
@@ -74,7 +94,7 @@ describe("one finding for one cause", () => {
       const codes = (agoMs: number) => {
         const BackupStatus = { ...DB.BackupStatus, TriedAt: at(agoMs), Error: "failed" };
         const services = [member("shop_db", [0, 1], { ...DB, BackupStatus })];
-        return folded({ nodes, times, services, tasks: [waiting] });
+        return folded({ nodes, times, services: withWait(services, waiting), tasks: [waiting] });
       };
       assert.deepEqual(codes(MINUTE), ["node-away tasks-unscheduled volume-backup-failed"]);
       assert.deepEqual(codes(2 * HOUR), ["node-away tasks-unscheduled", "volume-backup-failed"]);

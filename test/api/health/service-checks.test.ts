@@ -2,7 +2,17 @@ import assert from "node:assert/strict";
 import type { Swarm } from "../../../client/views/swarm.ts";
 import { SLOTS_SHOWN_MAX } from "../../../contract/api/extensions.ts";
 import type { ReleaseStatus, Service } from "../../../contract/api/service-types.ts";
-import { at, findingsIn, MINUTE, node, SECOND, service, swarm, task } from "../../fakes/lists.ts";
+import {
+  at,
+  findingsIn,
+  MINUTE,
+  node,
+  SECOND,
+  service,
+  swarm,
+  task,
+  waitOf,
+} from "../../fakes/lists.ts";
 import { assertMentions } from "../../assert-error.ts";
 
 const told = (given: Partial<Swarm>): readonly (readonly string[])[] =>
@@ -292,25 +302,14 @@ describe("the checks of services", () => {
     ]);
   });
 
-  it("point to the backups if that node has the task's volumes", () => {
-    const { Spec } = service("web");
-    const Mounts = [{ Type: "volume", Source: "data", Target: "/data" }];
-    const TaskTemplate = { ContainerSpec: { Image: "db", Mounts } };
-    const services = [service("web", { Spec: { ...Spec, TaskTemplate } })];
-    const found = told({ services, nodes: [node("n1", "down")], tasks: [task("running", MINUTE)] });
-    const [, evidence, next] = found.find(([cause]) => cause?.startsWith("web.1 is on")) ?? [];
-    assert.match(evidence ?? "", /^it waits .* data$/);
-    assert.match(next ?? "", /swarm backup recover n1$/);
-  });
-
-  it("point to the change of constraints that such a recovery may need first", () => {
-    const Mounts = [{ Type: "volume", Source: "data", Target: "/data" }];
-    const Placement = { Constraints: ["node.hostname==n1"] };
-    const TaskTemplate = { ContainerSpec: { Image: "db", Mounts }, Placement };
-    const services = [service("web", { Spec: { ...service("web").Spec, TaskTemplate } })];
-    const found = told({ services, nodes: [node("n1", "down")], tasks: [task("running", MINUTE)] });
-    const [, , next] = found.find(([cause]) => cause?.startsWith("web.1 is on")) ?? [];
-    assert.match(next ?? "", /allow another node \(swarm task why web\)\. Then .* recover n1$/);
+  it("pass on what the managers advise for a replica that waits for its data", () => {
+    const stranded = task("running", MINUTE);
+    const wait = waitOf(stranded, "n1");
+    const ServiceStatus = { RunningTasks: 0, DesiredTasks: 1, Waits: [wait] };
+    const services = [service("web", { ServiceStatus })];
+    const found = told({ services, nodes: [node("n1", "down")], tasks: [stranded] });
+    const [, , next] = found.find(([cause]) => cause?.endsWith(wait.Reason)) ?? [];
+    assert.equal(next, wait.Next);
   });
 
   it("report a sidecar that fails beside a ready task", () => {

@@ -220,6 +220,7 @@ describe("the OpenAPI document and a real swarmd", () => {
     await call("GET /skep/v1/volume-operations");
     await call("GET /skep/v1/offsite");
     await call("GET /skep/v1/nodes/:id/drain-plan", m1);
+    await call("GET /skep/v1/nodes/:id/plan", { ...m1, query: { availability: "drain" } });
     await call("GET /skep/v1/services/:id/move-plan", { ...web, query: { slot: 1, node: "w1" } });
     await call("POST /skep/v1/nodes/evict");
   });

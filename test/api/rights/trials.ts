@@ -156,6 +156,7 @@ export const ROUTE_TRIALS: Partial<Record<RouteKey, Trial>> = {
   "POST /skep/v1/tasks/:id/dial": operate({ on: "task" }),
   "GET /skep/v1/stats": operate({ on: "task", input: ({ ref }) => ({ query: { task: ref } }) }),
   "GET /skep/v1/nodes/what-if": UNLIMITED,
+  "GET /skep/v1/nodes/:id/plan": UNLIMITED,
   "GET /skep/v1/nodes/load": UNLIMITED,
   "GET /skep/v1/nodes/times": ANYONE,
   "GET /skep/v1/nodes/:id/usage": UNLIMITED,

@@ -640,6 +640,8 @@ describe("control: services", () => {
         unguardedShares: [],
         dividedDirectories: [],
         sharedNodeId: "",
+        waits: [],
+        waitsForImageVolumes: false,
       },
       make("ServiceTaskCounts", { serviceId: "gone" }),
     ]);
@@ -674,6 +676,8 @@ describe("control: services", () => {
         unguardedShares: [],
         dividedDirectories: [],
         sharedNodeId: "",
+        waits: [],
+        waitsForImageVolumes: false,
       },
     ]);
   });

@@ -2,7 +2,8 @@ import assert from "node:assert/strict";
 import { foldConsequences } from "../../../api/health/consequences.ts";
 import { copyFindings } from "../../../api/health/copy-findings.ts";
 import type { Facts } from "../../../api/health/facts.ts";
-import { dataOn, dataRulesOf } from "../../../manager/control/volume-forecast.ts";
+import { dataAt, replicasOn } from "../../../manager/control/replica-data.ts";
+import { dataRulesOf } from "../../../manager/control/volume-forecast.ts";
 import { mustNotHaveRejoined } from "../../../manager/node-storage/backups/recover-plan.ts";
 import { handOver } from "../../../manager/node-storage/records/handover.ts";
 import { withVolumesOf } from "../../../manager/one-off/run-volumes.ts";
@@ -182,8 +183,11 @@ describe("the records of local volumes", () => {
         "node3",
       );
       assert.deepEqual(
-        [...dataOn(new Set(["node3"]), view)],
-        [[cluster.service("db").id, new Set(["data"])]],
+        replicasOn(view, "node3").map((one) => [
+          one.service.id,
+          dataAt(view, one, "node3").volumes,
+        ]),
+        [[cluster.service("db").id, ["data"]]],
       );
     });
   });

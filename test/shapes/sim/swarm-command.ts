@@ -2,7 +2,7 @@
 import type { Api } from "../../../client/api.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
-import { runSwarm } from "../../cli/harness.ts";
+import { runSwarm, type World } from "../../cli/harness.ts";
 import type { SimClient } from "./client.ts";
 import type { SimCluster } from "./cluster.ts";
 
@@ -11,6 +11,7 @@ export async function swarmCommand(
   cluster: SimCluster,
   client: SimClient,
   args: readonly string[],
+  user: Pick<World, "answer" | "terminal"> = {},
 ): Promise<void> {
   const { api, clock, signal } = client;
   // The command loads its modules in real time. So virtual time passes only while it waits for a request, a socket or a timer.
@@ -32,7 +33,11 @@ export async function swarmCommand(
   };
   const turn = (): Promise<void> => clock.turn().finally(wait());
   const world = { clock: { ...clock, after, turn }, signal, connect: async () => counted };
-  const run = runSwarm(args, undefined, { ...world, env: { SWARM_HOST: api.endpoint.url } });
+  const run = runSwarm(args, undefined, {
+    ...world,
+    ...user,
+    env: { SWARM_HOST: api.endpoint.url },
+  });
   const release = cluster.holdTime(() => waits.size === 0 && !signal.aborted);
   const { status, error, out, err } = await run.finally(release);
   client.lines.push(...`${out}${err}`.split("\n").filter(Boolean));

@@ -1,0 +1,147 @@
+/** Which replicas have data on a node, and whether they would wait for it. The answers are those of `model/data`. */
+import { isImageVolume } from "../../contract/image-volume.ts";
+import { groupBy } from "../../lib/group-by.ts";
+import { nodeFits } from "../../model/constraint.ts";
+import { storageAt } from "../../model/data/bind-sources.ts";
+import { bindTask, type BindingContext } from "../../model/data/binding.ts";
+import { holdsData, isOutdated } from "../../model/data/copy-state.ts";
+import { hasImageVolumes } from "../../model/data/image-volumes.ts";
+import { Locator } from "../../model/data/locator.ts";
+import {
+  isActive,
+  isDisposableCopy,
+  isUsedBy,
+  liveClaims,
+} from "../../model/data/volume-copies.ts";
+import { replicaOf } from "../../model/data/volume-mounts.ts";
+import { hasWaitPolicy, mustWait } from "../../model/data/volume-policy.ts";
+import { nameOf } from "../../model/owner.ts";
+import { slotCount } from "../../model/scale.ts";
+import { isSchedulable, isSilent } from "../../model/task-state.ts";
+import { make } from "../../proto/codec.ts";
+import {
+  NodeAvailability,
+  VolumeWait,
+  type Node,
+  type Service,
+  type Task,
+  type VolumeCopy,
+} from "../../proto/generated.ts";
+import { ruleContextOf } from "../store/rule-context.ts";
+import type { StoreView } from "../store/tables.ts";
+import { dataOf, tasksInSlot, volumeLookupOf } from "../store/volume-lookup.ts";
+
+export interface StoredReplica {
+  readonly service: Service;
+  readonly slot: number;
+}
+
+/** The names of what a replica has on one node. */
+export interface NodeData {
+  readonly volumes: readonly string[];
+  readonly directories: readonly string[];
+}
+
+function isNeeded(view: StoreView, copy: VolumeCopy): boolean {
+  if (copy.isRemote || isOutdated(copy) || !holdsData(copy)) return false;
+  return !isDisposableCopy(copy, volumeLookupOf(view));
+}
+
+/** The replicas that have run on the node, or have claimed a volume there. The tasks of global services are not replicas. */
+export function replicasOn(view: StoreView, nodeId: string): readonly StoredReplica[] {
+  const lookup = volumeLookupOf(view);
+  const ofTasks = [...view.task.by("node", nodeId)].map(({ serviceId, slot }) => ({
+    service: view.service.get(serviceId),
+    slot,
+  }));
+  const ofCopies = [...view.volumeCopy.by("node", nodeId)]
+    .filter((copy) => isNeeded(view, copy))
+    .flatMap((copy) => liveClaims(copy, lookup).filter(isActive))
+    .map(({ service, slot }) => ({ service: lookup.service(service), slot }));
+  const all = [...ofTasks, ...ofCopies].flatMap(({ service, slot }) =>
+    service && !service.isOneOff && slot > 0 && slot <= Math.max(1, slotCount(service))
+      ? { service, slot }
+      : [],
+  );
+  const byReplica = groupBy(all, ({ service, slot }) => `${service.id}/${slot}`);
+  return [...byReplica.values()].flatMap((same) => same.slice(0, 1));
+}
+
+/** The copies of volumes that the replica uses, on whichever node. */
+export function copiesUsedBy(
+  view: StoreView,
+  { service, slot }: StoredReplica,
+): readonly VolumeCopy[] {
+  const replica = { service: nameOf(service), slot };
+  const claimed = [...volumeLookupOf(view).claimedBy(replica)].filter(
+    (copy) => isImageVolume(copy.name) && !copy.isEmpty && isUsedBy(copy, replica),
+  );
+  const named = dataOf(view, service, slot).volumes.flatMap(({ copy }) => copy ?? []);
+  return [...new Set([...named, ...claimed])].filter((copy) => isNeeded(view, copy));
+}
+
+export function dataAt(view: StoreView, replica: StoredReplica, nodeId: string): NodeData {
+  const { service, slot } = replica;
+  const { directories, lastNode } = dataOf(view, service, slot);
+  const storage = storageAt({ ...replicaOf(service, slot), nodeId }, volumeLookupOf(view));
+  const copies = copiesUsedBy(view, replica);
+  // The records may lag behind a task that has just started.
+  const isUnrecorded =
+    copies.length === 0 && lastNode.hasVolumes && lastNode.copy?.nodeId === nodeId;
+  return {
+    volumes: isUnrecorded
+      ? storage.volumes.filter((name) => !storage.disposable.includes(name))
+      : copies.filter((copy) => copy.nodeId === nodeId).map(({ name }) => name),
+    directories: directories.copy?.nodeId === nodeId ? storage.directories : [],
+  };
+}
+
+/** Whether files that the task writes to its image's volumes would make the replica wait for its node. */
+export function keepsImageFiles(view: StoreView, { spec }: Service, task: Task): boolean {
+  const [cluster] = view.cluster.all();
+  return task.slot > 0 && hasImageVolumes(task) && hasWaitPolicy(spec, cluster);
+}
+
+function asDrained(node: Node | undefined): Node | undefined {
+  const spec = make("NodeSpec", { ...node?.spec, availability: NodeAvailability.DRAIN });
+  return node && { ...node, spec };
+}
+
+/** Whether the replica's next task would wait, however long the node takes no tasks, or after its removal. */
+export function wouldWait(
+  view: StoreView,
+  { service, slot }: StoredReplica,
+  nodeId: string,
+  isRemoved = false,
+): boolean {
+  const stored = ruleContextOf(service, view);
+  const host = isRemoved ? undefined : asDrained(view.node.get(nodeId));
+  const node = (id: string): Node | undefined => (id === nodeId ? host : view.node.get(id));
+  const volumes = { ...stored.volumes, node };
+  const ctx: BindingContext = {
+    ...stored,
+    node,
+    volumes,
+    tasksOf: (id) => view.task.by("service", id),
+    locator: new Locator(service, volumes),
+  };
+  const tasks = tasksInSlot(view, { serviceId: service.id, slot, nodeId: "" });
+  const bound = bindTask(ctx, tasks, { slot, mayLeave: false, isRestart: false });
+  if (bound.volumeWait !== VolumeWait.NONE) return true;
+  // The scheduler ignores the binding to a node that was removed, unless the policy is `wait`.
+  return bound.volumeNodeId === nodeId && (host !== undefined || mustWait(ctx));
+}
+
+/** Whether `swarm service move` can copy all of `data`, and another node meets the service's constraints. */
+export function isMovable(
+  view: StoreView,
+  { spec }: Service,
+  nodeId: string,
+  data: NodeData,
+): boolean {
+  if (data.volumes.length === 0 || data.directories.length > 0) return false;
+  const constraints = spec?.task?.placement?.constraints ?? [];
+  const isTarget = (node: Node): boolean =>
+    node.id !== nodeId && isSchedulable(node) && nodeFits(node, constraints);
+  return !isSilent(view.node.get(nodeId)) && [...view.node.all()].some(isTarget);
+}

@@ -1,0 +1,236 @@
+/** Why a replica waits because of its data, and what ends the wait. The doctor, `service ps` and `task why` all show this. */
+import { SLOTS_SHOWN_MAX } from "../../contract/api/extensions.ts";
+import { STACK_LABEL } from "../../contract/api/labels.ts";
+import { emptyStartAdvice, OPT_OUT, recoveryAdvice } from "../../contract/lost-data.ts";
+import { shellWord } from "../../lib/words.ts";
+import { nodeFits } from "../../model/constraint.ts";
+import { directoriesBefore } from "../../model/data/task-notes.ts";
+import { isSticky } from "../../model/data/volume-policy.ts";
+import { labelOf, nameOf } from "../../model/owner.ts";
+import { isBlocked } from "../../model/replacement-phase.ts";
+import { replicasOf } from "../../model/scale.ts";
+import { exclusiveShares, isSilentWriter } from "../../model/stop-rule.ts";
+import { isDrained, isLive, isLost, isShuttingDown, isSilent } from "../../model/task-state.ts";
+import { PREEMPTION } from "../../model/wait-reason.ts";
+import { make } from "../../proto/codec.ts";
+import {
+  NodeAvailability,
+  VolumePolicy,
+  VolumeWait,
+  type Node,
+  type ReplicaWait,
+  type Service,
+  type Task,
+} from "../../proto/generated.ts";
+import { factsOf } from "../scheduler/cluster-facts.ts";
+import { isActive, NodeInfo } from "../scheduler/node-info.ts";
+import { judge, type Lack } from "../scheduler/verdict.ts";
+import { ruleContextOf } from "../store/rule-context.ts";
+import type { StoreView } from "../store/tables.ts";
+import { tasksInSlot } from "../store/volume-lookup.ts";
+import {
+  copiesUsedBy,
+  dataAt,
+  isMovable,
+  wouldWait,
+  type NodeData,
+  type StoredReplica,
+} from "./replica-data.ts";
+
+/** A replica, and the node that has its data. */
+interface Awaiting extends StoredReplica, NodeData {
+  readonly view: StoreView;
+  readonly task: Task;
+  readonly nodeId: string;
+  readonly hostname: string;
+}
+
+interface Cause {
+  readonly cause: string;
+  /** Follows the name of the node. */
+  readonly state: string;
+  readonly next: string;
+  readonly alternatives: readonly string[];
+}
+
+const constraintsOf = ({ spec }: Service): readonly string[] =>
+  spec?.task?.placement?.constraints ?? [];
+
+const constraintFlags = (texts: readonly string[]): string =>
+  texts.map((text) => `--constraint-rm ${shellWord(text)}`).join(" ");
+
+/** The recovery of a service whose constraints allow no node that is up; undefined if they allow one. */
+function pinnedRecovery({ view, service, hostname, volumes }: Awaiting): string | undefined {
+  const [unmet = []] = [...view.node.all()]
+    .filter((node) => !isLost(node))
+    .map((node) => constraintsOf(service).filter((text) => !nodeFits(node, [text])))
+    .toSorted((a, b) => a.length - b.length);
+  if (volumes.length === 0 || unmet.length === 0 || service.spec?.mode !== "replicated")
+    return undefined;
+  const name = nameOf(service);
+  // Unless it is stopped, the replica starts empty, or its update misses the deadline and may be rolled back.
+  const recover = `swarm service update -d --replicas 0 ${constraintFlags(unmet)} ${name} && swarm backup recover ${shellWord(hostname)}`;
+  // Not part of the chain, because a recovery also fails for the node's other volumes.
+  const start = `swarm service scale ${name}=${replicasOf(service)}`;
+  return `restore ${name} from its backup: ${recover}. When its volumes are recovered, even if others are not: ${start}`;
+}
+
+function lostCause(awaiting: Awaiting, host: Node | undefined): Cause {
+  const data = { ...awaiting, node: awaiting.hostname };
+  const hasData = data.volumes.length + data.directories.length > 0;
+  const recovery =
+    pinnedRecovery(awaiting) ??
+    (recoveryAdvice(data) || `remove it: swarm node rm ${shellWord(data.node)}`);
+  const alternatives = hasData ? [emptyStartAdvice(data)] : [];
+  if (!host) return { cause: "removed", state: "was removed", next: recovery, alternatives };
+  const state = isShuttingDown(host) ? "is shut down" : "is down";
+  const next = `start node ${data.node}. If it is lost, ${recovery}`;
+  return { cause: "down", state, next, alternatives };
+}
+
+/** What the node lacks for the task, which takes the place of its predecessors. */
+function lacksOf({ view, task }: Awaiting, host: Node): readonly Lack[] {
+  const info = new NodeInfo(host, factsOf({ view }));
+  for (const other of view.task.by("node", host.id)) info.add(other);
+  for (const other of tasksInSlot(view, task).filter(isActive)) info.remove(other);
+  return judge(task, info).lacks;
+}
+
+/** The command after which the node meets the constraints: a label for the node if that suffices, or else fewer constraints. */
+function constraintCommand({ service, hostname }: Awaiting, unmet: readonly string[]): string {
+  const labels = unmet.flatMap((text) => {
+    const [, key, value] = /^\s*node\.labels\.([^=!\s]+)\s*==\s*(.*?)\s*$/i.exec(text) ?? [];
+    return key ? `--label-add ${shellWord(`${key}=${value}`)}` : [];
+  });
+  return labels.length === unmet.length
+    ? `swarm node update ${labels.join(" ")} ${shellWord(hostname)}`
+    : `swarm service update ${constraintFlags(unmet)} ${shellWord(nameOf(service))}`;
+}
+
+/** Why a node that is up does not take the task; undefined if it does, or is about to. */
+function refusalCause(awaiting: Awaiting, host: Node): Cause | undefined {
+  const { view, service, slot, task, hostname } = awaiting;
+  const move = `swarm service move ${shellWord(`${nameOf(service)}.${slot}`)}`;
+  const canMove = isMovable(view, service, host.id, awaiting);
+  const unmet = constraintsOf(service).filter((text) => !nodeFits(host, [text]));
+  const activate = `swarm node activate ${shellWord(hostname)}`;
+  const isActivated = host.spec?.availability === NodeAvailability.ACTIVE;
+  if (unmet.length > 0) {
+    const stay = `${isActivated ? "" : `${activate} && `}${constraintCommand(awaiting, unmet)}`;
+    return {
+      cause: "constraint",
+      state: `does not meet the constraint ${unmet.join(", ")}`,
+      next: canMove ? move : stay,
+      alternatives: canMove ? [`To run it on ${hostname} again: ${stay}`] : [],
+    };
+  }
+  if (!isActivated) {
+    const cause = isDrained(host) ? "drained" : "paused";
+    const alternatives = canMove ? [`To move it with its data: ${move}`] : [];
+    return { cause, state: `is ${cause}`, next: activate, alternatives };
+  }
+  // The scheduler has not refused the task, or is making room for it.
+  const { err = "", refusingFilter } = task.status ?? {};
+  if (err === "" || isBlocked(task) || refusingFilter === PREEMPTION) return undefined;
+  const lacks = lacksOf(awaiting, host);
+  // An operation on the volume ends by itself.
+  if (lacks.length === 0 || lacks.some(({ filter }) => filter === "locked-volume"))
+    return undefined;
+  const change = lacks.map((lack) => lack.change).join(", and ");
+  return {
+    cause: "full",
+    state: `cannot take it (${lacks.map(({ what }) => what).join(", ")})`,
+    next: canMove ? move : change,
+    alternatives: canMove ? [`To run it on ${hostname}, ${change}`] : [],
+  };
+}
+
+/** How a service opts out; empty if its own setting or that of the swarm leaves no such way. */
+function optOutAdvice({ view, service }: Awaiting): readonly string[] {
+  const [cluster] = view.cluster.all();
+  const isSet = isSticky(service) || service.spec?.task?.placement?.startsEmpty;
+  if (isSet || cluster?.spec?.volumePolicy === VolumePolicy.WAIT) return [];
+  const inFile = labelOf(service.spec, STACK_LABEL) && " (and the same in its deploy.labels)";
+  const command = `swarm service update --label-add ${OPT_OUT} ${shellWord(nameOf(service))}`;
+  return [`If its data is disposable${inFile}: ${command}`];
+}
+
+/** The node that a task without one waits for; empty if it waits for none. */
+function awaitedNode(view: StoreView, replica: StoredReplica, task: Task): string {
+  if (task.volumeWait !== VolumeWait.LOST) return task.volumeNodeId;
+  return copiesUsedBy(view, replica).find(({ nodeId }) => !view.node.get(nodeId))?.nodeId ?? "";
+}
+
+function dataWait(view: StoreView, service: Service, task: Task): ReplicaWait | undefined {
+  const replica = { service, slot: task.slot };
+  const nodeId = task.nodeId || awaitedNode(view, replica, task);
+  const host = view.node.get(nodeId);
+  const isAway = isLost(host) || isShuttingDown(host);
+  // A node that is only silent, as after a change of leader, is usually back before it counts as down.
+  if (nodeId === "" || (task.nodeId !== "" ? !isLost(host) : !isAway && isSilent(host)))
+    return undefined;
+  const data = dataAt(view, replica, nodeId);
+  // Even a service that has opted out leaves a directory only if its node fails.
+  const keepsDirectory = data.directories.length > 0 && !isAway;
+  if (!keepsDirectory && !wouldWait(view, replica, nodeId, !host)) return undefined;
+  const recorded = [...copiesUsedBy(view, replica), directoriesBefore(task)].find(
+    (copy) => copy?.nodeId === nodeId,
+  );
+  const hostname = host?.description?.hostname || recorded?.hostname || nodeId;
+  const awaiting = { ...replica, ...data, view, task, nodeId, hostname };
+  const found = host && !isAway ? refusalCause(awaiting, host) : lostCause(awaiting, host);
+  if (!found) return undefined;
+  return make("ReplicaWait", {
+    ...data,
+    taskId: task.id,
+    slot: task.slot,
+    nodeId,
+    hostname,
+    cause: found.cause,
+    reason: `its data on node ${hostname}, which ${found.state}`,
+    next: found.next,
+    alternatives: [...optOutAdvice(awaiting), ...found.alternatives],
+  });
+}
+
+function writerWait(view: StoreView, service: Service, task: Task): ReplicaWait | undefined {
+  const ctx = ruleContextOf(service, view);
+  const writer = tasksInSlot(view, task).find((one) => isSilentWriter(ctx, one));
+  if (!writer) return undefined;
+  const hostname = view.node.get(writer.nodeId)?.description?.hostname || writer.nodeId;
+  return make("ReplicaWait", {
+    taskId: task.id,
+    slot: task.slot,
+    nodeId: writer.nodeId,
+    hostname,
+    cause: "shared-storage",
+    reason: `node ${hostname}, which is silent, and may still write to ${exclusiveShares(ctx, writer).join(", ")}`,
+    next: `if that machine is off: swarm node evict ${shellWord(hostname)}`,
+  });
+}
+
+/** The wait of the task's replica; undefined if it does not wait because of its data. */
+export function replicaWaitOf(view: StoreView, task: Task): ReplicaWait | undefined {
+  const service = view.service.get(task.serviceId);
+  if (!service || service.isOneOff || task.slot === 0 || !isLive(task)) return undefined;
+  return dataWait(view, service, task) ?? writerWait(view, service, task);
+}
+
+/**
+ * The first waiting replicas of a service. A task on a node that is down counts before its grace period is over.
+ * @param onSilentNodes the service's tasks on nodes that do not report
+ */
+export function replicaWaitsOf(
+  view: StoreView,
+  service: Service,
+  onSilentNodes: readonly Task[],
+): readonly ReplicaWait[] {
+  const successors = onSilentNodes.flatMap((task) => tasksInSlot(view, task).toReversed());
+  const waits = new Map<number, ReplicaWait>();
+  for (const task of [...view.task.by("bound", service.id), ...successors]) {
+    const wait = waits.has(task.slot) ? undefined : replicaWaitOf(view, task);
+    if (wait) waits.set(task.slot, wait);
+    if (waits.size >= SLOTS_SHOWN_MAX) break;
+  }
+  return [...waits.values()].toSorted((a, b) => a.slot - b.slot);
+}

@@ -1,0 +1,281 @@
+/** What the commands say about replicas that wait for their data. Each advised command is run, and has to end the wait. */
+import assert from "node:assert/strict";
+import { leaderSurvey } from "../../api/health/notices/survey.ts";
+import { EMPTY_LEDGER, Tracker } from "../../api/health/notices/tracker.ts";
+import type { Facts } from "../../api/health/facts.ts";
+import { send } from "../../client/api.ts";
+import type { ReplicaWait, ServiceSpec } from "../../contract/api/service-types.ts";
+import { OPT_OUT } from "../../contract/lost-data.ts";
+import { splitWords } from "../../lib/words.ts";
+import { assertMentions } from "../assert-error.ts";
+import { swarmCommand } from "./sim/swarm-command.ts";
+import { BACKUPS, DIRECTORY, plain, story, times, VOLUME, type Project } from "./story.ts";
+
+const test = (title: string, run: (project: Project) => Promise<void>): void =>
+  story(title, run, "wait");
+
+/** Runs a command, on a terminal if there is an answer. Returns its output, and whether it succeeded. */
+async function attempt({ cluster }: Project, line: string, answer?: string) {
+  const user = answer === undefined ? {} : { answer, terminal: { isInputTTY: true } };
+  return await cluster.command((client) => swarmCommand(cluster, client, splitWords(line), user));
+}
+
+async function swarm(project: Project, line: string, answer?: string): Promise<string> {
+  const { isDone, text } = await attempt(project, line, answer);
+  assert.ok(isDone, `${line}: ${text}`);
+  return text;
+}
+
+/** Runs the command at the end of a piece of advice. */
+function follow(project: Project, advice: string | undefined): Promise<string> {
+  const line = /swarm ((?:(?!swarm ).)*)$/.exec(advice ?? "")?.[1];
+  assert.ok(line, `no command in: ${advice}`);
+  return swarm(project, line.replace("service update", "service update -d"));
+}
+
+async function waitsOf({ api }: Project): Promise<readonly ReplicaWait[]> {
+  const services = await send(api, "GET /services", { query: { status: true } });
+  return services.flatMap(({ ServiceStatus }) => ServiceStatus?.Waits ?? []);
+}
+
+/** The one wait, after checking that the doctor, the notifications, `service ps` and `task why` all have it. */
+async function shownWait(project: Project, cause: string): Promise<ReplicaWait> {
+  await project.cluster.sleep(3_000);
+  const [wait, ...others] = await waitsOf(project);
+  assert.deepEqual([wait?.Cause, wait?.Hostname, others], [cause, "w1", []]);
+  assert.ok(wait);
+  const finding = (await project.findings()).find(({ TaskID }) => TaskID === wait.TaskID);
+  assert.deepEqual([finding?.Level, finding?.Next], ["broken", wait.Next]);
+  const services = await send(project.api, "GET /services", { query: { status: true } });
+  const { nowMs } = project.cluster;
+  const facts = { nowMs, swarm: project.cluster.client().swarm, failures: {}, services };
+  const { queue } = new Tracker().next(EMPTY_LEDGER, leaderSurvey(facts as unknown as Facts), 0);
+  assert.deepEqual(
+    queue.map(({ Next }) => Next),
+    [wait.Next],
+  );
+  assertMentions(await swarm(project, "service ps db"), wait.Reason, wait.Next);
+  const why = await swarm(project, "task why db");
+  assertMentions(why, wait.Next, ...wait.Alternatives);
+  assert.doesNotMatch(why, /w1-0/);
+  return wait;
+}
+
+/** The node on which the database has started since the last look, with the row that its first task wrote. */
+async function assertRunsWithData(project: Project, node: RegExp): Promise<void> {
+  const starts = (await project.starts()).filter((one) => one.startsWith("db@"));
+  const [, nodeId = ""] = starts.join().split("@");
+  assert.match(nodeId, node);
+  assert.equal(project.rows(nodeId)[0], 1);
+  assert.deepEqual(await waitsOf(project), []);
+}
+
+function constrained(spec: ServiceSpec, ...Constraints: string[]): ServiceSpec {
+  return { ...spec, TaskTemplate: { ...spec.TaskTemplate, Placement: { Constraints } } };
+}
+
+function reserving(spec: ServiceSpec, MemoryBytes: number): ServiceSpec {
+  const Resources = { Reservations: { MemoryBytes } };
+  return { ...spec, TaskTemplate: { ...spec.TaskTemplate, Resources } };
+}
+
+const DB = plain("db", VOLUME);
+const ELSEWHERE = /^(?!w1)./;
+
+describe("a replica that waits for its data", function () {
+  this.timeout(60_000);
+
+  for (const [way, pick, node] of [
+    ["activation", (wait: ReplicaWait) => wait.Next, /^w1/],
+    ["a move", (wait: ReplicaWait) => wait.Alternatives.at(-1), ELSEWHERE],
+  ] as const)
+    test(`on a drained node runs again after ${way}`, async (project) => {
+      await project.begin(DB);
+      await swarm(project, "node drain w1");
+      await follow(project, pick(await shownWait(project, "drained")));
+      await assertRunsWithData(project, node);
+    });
+
+  test("starts elsewhere after the advised opt-out", async (project) => {
+    await project.begin(DB);
+    await swarm(project, "node drain w1");
+    const { Alternatives } = await shownWait(project, "drained");
+    await follow(
+      project,
+      Alternatives.find((text) => text.includes(OPT_OUT)),
+    );
+    assert.match((await project.starts()).join(), /^db@(?!w1)/);
+  });
+
+  test("on a paused node runs again after its activation", async (project) => {
+    await project.begin(DB);
+    assertMentions(await swarm(project, "node update --availability pause w1", "n"), "db.1");
+    assert.deepEqual(await waitsOf(project), []);
+    await swarm(project, "service scale -d db=0");
+    await project.starts();
+    await swarm(project, "service scale -d db=1");
+    await follow(project, (await shownWait(project, "paused")).Next);
+    await assertRunsWithData(project, /^w1/);
+  });
+
+  for (const hasOtherNode of [false, true])
+    test(`for a label runs again, ${hasOtherNode ? "on another node that has it" : "on its node"}`, async (project) => {
+      for (const node of hasOtherNode ? ["w1", "w2"] : ["w1"])
+        await swarm(project, `node update --label-add disk=ssd ${node}`);
+      await project.begin(constrained(DB, "node.labels.disk==ssd"));
+      assertMentions(await swarm(project, "node update --label-rm disk w1"), "db.1", "uploads");
+      await follow(project, (await shownWait(project, "constraint")).Next);
+      await assertRunsWithData(project, hasOtherNode ? /^w2/ : /^w1/);
+    });
+
+  test("on a full node runs again after a move", async (project) => {
+    const memory = project.cluster.view.node.get("w1-0")?.description?.resources?.memoryBytes ?? 0;
+    await project.begin(reserving(DB, memory));
+    await swarm(project, "service scale -d db=0");
+    await project.deploy(reserving(constrained(plain("big", null), "node.hostname==w1"), memory));
+    await project.starts();
+    await swarm(project, "service scale -d db=1");
+    await follow(project, (await shownWait(project, "full")).Next);
+    await assertRunsWithData(project, ELSEWHERE);
+  });
+
+  for (const cause of ["down", "removed"])
+    test(`on a node that is ${cause} runs again after a recovery`, async (project) => {
+      await project.begin(plain("db", VOLUME, BACKUPS));
+      await project.backUp("db");
+      await project.starts();
+      await project.lose();
+      if (cause === "removed")
+        assertMentions(await swarm(project, "node rm w1"), "db.1", "uploads");
+      await follow(project, (await shownWait(project, cause)).Next);
+      await assertRunsWithData(project, ELSEWHERE);
+    });
+
+  test("is reported before the grace period of its node is over", async (project) => {
+    await project.begin(plain("db", VOLUME, { "skep.replace-after": "1h" }));
+    await project.lose();
+    await shownWait(project, "down");
+  });
+
+  test("on shared storage runs again after an eviction", async (project) => {
+    await project.begin(plain("db", DIRECTORY, { "skep.volume": "shared" }));
+    assert.match(await swarm(project, "node what-if --down w1"), /db +after evict/);
+    await project.lose();
+    await follow(project, (await shownWait(project, "shared-storage")).Next);
+    assert.match((await project.starts()).join(), /^db@(?!w1)/);
+  });
+
+  test("is none if its service has opted out, and needs no recovery", async (project) => {
+    const labels = { "skep.volume": "start-empty", "skep.replace-after": "1h" };
+    await project.begin(plain("db", VOLUME, labels));
+    assert.match(await swarm(project, "node what-if --down w1"), /db +without data/);
+    await project.lose();
+    assert.deepEqual(await waitsOf(project), []);
+    const advice = await project.advice();
+    assert.doesNotMatch(
+      advice["task-on-down-node"] + (await swarm(project, "task why db")),
+      /recover/,
+    );
+    assert.equal((await attempt(project, "node evict w1", "n")).isDone, false);
+    await follow(project, advice["task-on-down-node"]);
+    assert.match((await project.starts()).join(), /^db@(?!w1)/);
+  });
+});
+
+describe("a command that stops a replica with data", function () {
+  this.timeout(60_000);
+
+  for (const line of [
+    "node drain w1",
+    "node update --availability drain w1",
+    "node update --role manager w1",
+    "node promote w1",
+    "node rm --force w1",
+  ])
+    test(`asks first: ${line}`, async (project) => {
+      await project.begin(constrained(DB, "node.role==worker"), plain("web", null));
+      const before = project.cluster.view.node.get("w1-0")?.spec;
+      const { isDone, text } = await attempt(project, line, "");
+      assertMentions(text, "db.1", "uploads");
+      assert.doesNotMatch(text, /\bweb\b/);
+      assert.deepEqual([isDone, project.cluster.view.node.get("w1-0")?.spec], [false, before]);
+    });
+
+  test("moves the data if the user agrees", async (project) => {
+    await project.begin(DB, plain("worker", VOLUME));
+    await swarm(project, "node update --availability drain w1", "y");
+    await assertRunsWithData(project, ELSEWHERE);
+  });
+
+  for (const [line, answer] of [
+    ["node drain w1", "n"],
+    ["node drain --yes w1", ""],
+  ] as const)
+    test(`lets it wait if the user says so: ${line}`, async (project) => {
+      await project.begin(DB);
+      await swarm(project, line, answer);
+      await shownWait(project, "drained");
+    });
+
+  test("tells a script the command that moves the data", async (project) => {
+    await project.begin(DB);
+    const lines = (await swarm(project, "node update --availability drain w1")).split("\n");
+    await project.starts();
+    await follow(
+      project,
+      lines.find((one) => one.includes("--with-data")),
+    );
+    await assertRunsWithData(project, ELSEWHERE);
+  });
+
+  test("offers no move of a directory", async (project) => {
+    await project.begin(plain("db", DIRECTORY));
+    assert.match(await swarm(project, "node what-if --down w1"), /db +no /);
+    const text = await swarm(project, "node drain w1");
+    assertMentions(text, "db.1", `swarm volume choose ${DIRECTORY.Source}`);
+    assert.doesNotMatch(text, /--with-data/);
+  });
+
+  test("says nothing of a change that stops nothing", async (project) => {
+    await project.begin(DB, plain("web", null));
+    assert.equal(await swarm(project, "node update --label-add a=b w1", ""), "w1");
+    assert.equal(await swarm(project, "node drain w2", ""), "w2");
+  });
+});
+
+describe("the warnings about a service's data", () => {
+  const LOG_VOLUME = { ...VOLUME, Target: "/var/log" };
+
+  test("come once, when it gets its first data", async (project) => {
+    assert.deepEqual(await project.deploy(plain("db", null)), []);
+    assertMentions((await project.deploy(DB)).join(), "db", OPT_OUT);
+    assert.deepEqual(await project.deploy(plain("db", VOLUME, {}, 2)), []);
+    assertMentions((await project.deploy(plain("wiki", DIRECTORY))).join(), "wiki", OPT_OUT);
+    const shared = plain("nas", { ...DIRECTORY, Source: "/mnt/nas" }, { "skep.volume": "shared" });
+    assertMentions((await project.deploy(shared)).join(), "nas", "swarm node evict");
+  });
+
+  test("leave out services that do not wait", async (project) => {
+    for (const spec of [
+      plain("cache", VOLUME, { "skep.volume": "start-empty" }),
+      plain("logs", { ...LOG_VOLUME, Source: "logs" }),
+      plain("reader", { ...DIRECTORY, ReadOnly: true }),
+      { ...plain("agent", { ...VOLUME, Source: "own" }), Mode: { Global: {} } },
+    ])
+      assert.deepEqual(await project.deploy(spec), [], spec.Name);
+  });
+
+  test("name replicas that get separate copies under one name", async (project) => {
+    const separate = async (spec: ServiceSpec): Promise<number> =>
+      (await project.deploy(spec)).filter((text) => text.includes("{{.Task.Slot}}")).length;
+    assert.deepEqual([await separate(DB), await separate(times(2, DB))], [0, 1]);
+    assert.equal(await separate(times(3, DB)), 0);
+    assert.equal(await separate(times(2, plain("wiki", DIRECTORY))), 1);
+    assert.equal(
+      await separate(times(2, plain("own", { ...VOLUME, Source: "a{{.Task.Slot}}" }))),
+      0,
+    );
+    const pinned = constrained(plain("one", { ...VOLUME, Source: "b" }), "node.hostname==w1");
+    assert.equal(await separate(times(2, pinned)), 0);
+  });
+});
