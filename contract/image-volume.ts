@@ -1,5 +1,6 @@
-/** The names under which Compose mode keeps the volumes that only an image declares. */
-import { COMPOSE_LABEL, FORMER_NAME_LABEL, STACK_LABEL } from "./api/labels.ts";
+/** The names under which nodes keep anonymous volumes: those that an image declares, and mounts without a source. */
+import { FILES_OF_LABEL, FORMER_NAME_LABEL, STACK_LABEL } from "./api/labels.ts";
+import { PROXY_NAME } from "./proxy-name.ts";
 
 /** On such a volume: the path at which the image declares it. */
 export const IMAGE_PATH_LABEL = "skep.image-volume";
@@ -7,15 +8,17 @@ export const IMAGE_PATH_LABEL = "skep.image-volume";
 /** `OWNER.SLOT.PLACE.skep-image`, where only the owner may contain dots. */
 const NAME = /^((.+)\.\d+)\.[\w-]+\.skep-image$/;
 
-/** The name that a service's image volumes begin with; empty outside Compose mode. */
+/**
+ * The name that a service's image volumes begin with; empty if it keeps none. A one-off run has no successor, and the proxy
+ * gets its state from the managers.
+ */
 export function imageVolumeOwner(
   service: string,
   labels: Readonly<Record<string, string>> | null | undefined,
 ): string {
-  if (labels?.[COMPOSE_LABEL] !== "true") return "";
-  const { [STACK_LABEL]: stack, [FORMER_NAME_LABEL]: former = "" } = labels;
-  // The job of an init step belongs to no stack, and has a new name for each run.
-  if (!stack) return "";
+  if (service === PROXY_NAME || labels?.[FILES_OF_LABEL] !== undefined) return "";
+  const { [STACK_LABEL]: stack, [FORMER_NAME_LABEL]: former = "" } = labels ?? {};
+  if (!stack) return service;
   return former.startsWith(`${stack}_`) && /^[\w.-]+$/.test(former) ? former : service;
 }
 

@@ -13,13 +13,21 @@ export function isOnlySidecarNews(before: Status | null, after: Status): boolean
     state,
     message,
     err,
-    container: { ...container, extras: [], imageVolumes: [], changedFiles: [], setAsideFiles: [] },
+    container: {
+      ...container,
+      extras: [],
+      imageVolumes: [],
+      filledImageVolumes: [],
+      changedFiles: [],
+      setAsideFiles: [],
+    },
   });
   if (before?.state !== TaskState.RUNNING || !before.container || !after.container) return false;
-  const { extras, imageVolumes, changedFiles, setAsideFiles } = after.container;
+  const { extras, imageVolumes, filledImageVolumes, changedFiles, setAsideFiles } = after.container;
   const hasNews =
     extras.length > 0 ||
     imageVolumes.length !== before.container.imageVolumes.length ||
+    !isDeepStrictEqual(filledImageVolumes, before.container.filledImageVolumes) ||
     !isDeepStrictEqual(changedFiles, before.container.changedFiles) ||
     !isDeepStrictEqual(setAsideFiles, before.container.setAsideFiles);
   return hasNews && isDeepStrictEqual(own(before), own(after));

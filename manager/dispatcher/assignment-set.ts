@@ -19,6 +19,7 @@ import { hasKnownOwner } from "../../model/data/volume-access.ts";
 import { copyId } from "../../model/data/volume-copies.ts";
 import { expectedGenerations } from "../../model/data/volume-generations.ts";
 import { volumeSources, volumesOf } from "../../model/data/volume-mounts.ts";
+import { imageVolumeUseOf } from "../../model/data/image-volume-policy.ts";
 import { imageReplicaOf } from "../../model/data/image-volumes.ts";
 
 type Dependency = "secret" | "config";
@@ -67,8 +68,15 @@ function withGenerations(task: Task, view: StoreView): Task {
   return { ...task, volumeGenerations: expectedGenerations(task, volumeLookupOf(view), cluster) };
 }
 
+function withImageVolumeUse(task: Task, view: StoreView): Task {
+  const service = view.service.get(task.serviceId);
+  if (!service || task.spec?.runtime !== "container") return task;
+  const [cluster] = view.cluster.all();
+  return { ...task, imageVolumeUse: imageVolumeUseOf(service, cluster) };
+}
+
 function asSent(stored: Task, view: StoreView): Task {
-  const task = withGenerations(withOwners(stored, view), view);
+  const task = withImageVolumeUse(withGenerations(withOwners(stored, view), view), view);
   const nativeNetworks = nativeNetworksOf(task.spec, (id) => view.network.get(id));
   return nativeNetworks.length === 0 ? task : { ...task, nativeNetworks };
 }

@@ -40,7 +40,8 @@ import { isOnNode, isUnready } from "../../model/task-state.ts";
 import { isBound } from "../../model/data/task-notes.ts";
 import { machineGroupOf } from "../../model/data/linked-services.ts";
 import { siteSecretIds, sitesOf, wildcardOf } from "../../model/sites.ts";
-import { replicaInName } from "../../contract/image-volume.ts";
+import { ownerInName, replicaInName } from "../../contract/image-volume.ts";
+import { hasImageFiles } from "../../model/data/image-data.ts";
 import { hasImageVolumes, imageOwnerOf, imageReplicaOf } from "../../model/data/image-volumes.ts";
 
 /** Every kind of object, by the name of its table. */
@@ -285,6 +286,11 @@ export const SCHEMAS = {
       imageReplica: {
         keysOf: ({ name }: VolumeCopy) => [replicaInName(name)].filter(Boolean),
         isSame: () => true,
+      },
+      /** The current ones with files, by `OWNER`. */
+      filledImageOwner: {
+        keysOf: (copy: VolumeCopy) => (hasImageFiles(copy) ? [ownerInName(copy.name)] : NONE),
+        isSame: (a: VolumeCopy, b: VolumeCopy) => hasImageFiles(a) === hasImageFiles(b),
       },
       service: {
         keysOf: ({ claims }: VolumeCopy) => [...new Set(claims.map(({ service }) => service))],

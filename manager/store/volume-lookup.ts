@@ -56,6 +56,7 @@ export function volumeLookupAt(store: { readonly view: Tables }): VolumeLookup {
     copies: (volume) => copiesOf(store.view, volume),
     claimedBy: (replica) => store.view.volumeCopy.by("replica", replicaKey(replica)),
     imageCopies: (replica) => store.view.volumeCopy.by("imageReplica", replica),
+    filledImageCopies: (owner) => store.view.volumeCopy.by("filledImageOwner", owner),
     mounting: (volume) => mounting(store.view, volume),
     binding: (path) => store.view.service.by("bindSource", path),
     bindingBelow: (path) => store.view.service.by("bindParent", path),

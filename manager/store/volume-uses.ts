@@ -101,7 +101,8 @@ function claimedBy(view: StoreView, service: Service): readonly CopyUse[] {
 
 /** Those of tasks come first, and lower slots before higher ones. Tasks count as well as records, because there may be no records yet. */
 export function usesOf(view: StoreView, service: Service): readonly CopyUse[] {
-  if (volumeSources(service.spec?.task).length === 0 && imageOwnerOf(service) === "") return [];
+  const hasClaims = view.volumeCopy.by("service", nameOf(service)).size > 0;
+  if (volumeSources(service.spec?.task).length === 0 && !hasClaims) return [];
   const bySlot = (a: CopyUse, b: CopyUse): number => a.slot - b.slot;
   return [
     ...mountedBy(view, service).toSorted(bySlot),

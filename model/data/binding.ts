@@ -1,5 +1,11 @@
 /** What starts where: whether a replica's next task must run on the node with its data, may run elsewhere, or has to wait. */
-import { VolumeWait, type LeftVolumes, type Task, type TaskOrigin } from "../../proto/generated.ts";
+import {
+  VolumeWait,
+  type LeftVolumes,
+  type Task,
+  type TaskOrigin,
+  type VolumeCopy,
+} from "../../proto/generated.ts";
 import { importedNode } from "../imported.ts";
 import { slotCount } from "../scale.ts";
 import { isWanted } from "../task-state.ts";
@@ -10,7 +16,14 @@ import { mountsAny, sharedDataOf } from "./shared-data.ts";
 import { withNode } from "./slot-directories.ts";
 import { storageOf } from "./task-storage.ts";
 import { lastUsed } from "./volume-copies.ts";
-import { isSticky, mayReturnTo, mustWait, waitsFor, type DataContext } from "./volume-policy.ts";
+import {
+  hasWaitPolicy,
+  isSticky,
+  mayReturnTo,
+  mustWait,
+  waitsFor,
+  type DataContext,
+} from "./volume-policy.ts";
 import { hasStarted } from "./volume-use.ts";
 
 export interface BindingContext extends PlacementContext {
@@ -128,12 +141,21 @@ function bindingOf(
     const stays = ctx.node(home.nodeId) ? isWorthWaitingFor(ctx, home, mayLeave) : mustWait(ctx);
     return stays ? boundTo(home.nodeId) : UNBOUND;
   }
-  if (mayLeave) return UNBOUND;
-  // 5. The services that it is linked with, and last the volumes of its image.
+  // 5. Files in its image volumes, of which the records do not know yet.
   const { copy } = imageVolumes;
-  return boundTo(
-    firstNodeOf(ctx)?.id ?? (copy && isWorthWaitingFor(ctx, copy, false) ? copy.nodeId : ""),
-  );
+  if (copy && staysWithImageData(ctx, imageVolumes)) return boundTo(copy.nodeId);
+  if (mayLeave) return UNBOUND;
+  // 6. The services that it is linked with, and last its empty image volumes, which its predecessor may fill when it stops.
+  const host = ctx.node(copy?.nodeId ?? "");
+  return boundTo(firstNodeOf(ctx)?.id ?? (host && mayReturnTo(ctx, host) ? host.id : ""));
+}
+
+/** Whether the replica has files in its image volumes, and must not start without them. */
+export function staysWithImageData(
+  { service, cluster }: Pick<DataContext, "service" | "cluster">,
+  { hasFiles }: ReplicaData["imageVolumes"],
+): boolean {
+  return hasFiles && (hasWaitPolicy(service.spec, cluster) || isSticky(service));
 }
 
 /** Whether the slot's last node does not count: the directory that it shares with other replicas has one, or it has yet to use their data. */
@@ -205,13 +227,16 @@ function byNeededVolumes(
   const other = main.found.length === 1 ? main.found[0] : undefined;
   // The policy `start-empty` accepts the loss of a node, but not that of data which may still be somewhere.
   const lacksCopy = owned.some(isMissing);
-  const needsData = mustWait(ctx) || (lacksCopy && !ctx.service.spec?.needsNoBackup);
+  const waits = hasWaitPolicy(ctx.service.spec, ctx.cluster);
+  const needsData = waits || (lacksCopy && !ctx.service.spec?.needsNoBackup);
   // A copy that was left behind is older, and after something has gone back in time, any other may be.
   const spare = (other === main.left[0] || lacksCopy) && own && needsData ? undefined : other;
   // 3. The own copy comes before the spare one. Either must exist, on a node that is worth waiting for.
-  const choices = [own, spare].flatMap((copy) =>
-    copy && isWorthWaitingFor(ctx, copy, mayLeave) ? copy : [],
-  );
+  const isAwaited = (copy: VolumeCopy): boolean =>
+    waits
+      ? !mayLeave && ctx.node(copy.nodeId) !== undefined
+      : isWorthWaitingFor(ctx, copy, mayLeave);
+  const choices = [own, spare].flatMap((copy) => (copy && isAwaited(copy) ? copy : []));
   const target = choices.find((copy) => !isDeleted(copy));
   const isIncomplete = owned.some((copy) => isDeleted(copy) && copy.nodeId === target?.nodeId);
   if ((!target || isIncomplete) && needsData) return waiting(VolumeWait.LOST);
@@ -221,7 +246,7 @@ function byNeededVolumes(
   const elsewhere = volumes
     .flatMap((one) => one.own ?? one.found)
     .find((copy) => copy.nodeId !== nodeId && !isDeleted(copy));
-  if (elsewhere && elsewhere !== own && mustWait(ctx)) return waiting(VolumeWait.SPLIT);
+  if (elsewhere && elsewhere !== own && waits) return waiting(VolumeWait.SPLIT);
   // A recovered copy has the lineage of the one that it replaces. One that was left for a newer copy has none.
   const before = volumes
     .flatMap((one) => one.left.filter(({ dataId }) => ![one.own?.dataId, ""].includes(dataId)))

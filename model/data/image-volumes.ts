@@ -1,9 +1,18 @@
 /**
- * The volumes that only an image declares (docs/decisions/0026-volume-records.md). No spec shows them: a task's node reports
- * them, and their names say whose they are.
+ * Image volumes: those that only an image declares, and mounts without a source (docs/decisions/0026-volume-records.md). No spec
+ * names them: a task's node reports them, and their names say whose they are.
  */
+import { holdsNothing, isDeclaredData } from "../../contract/bind-mount.ts";
 import { imageVolumeOwner, replicaInName } from "../../contract/image-volume.ts";
-import type { Annotations, Node, Service, Task, VolumeName } from "../../proto/generated.ts";
+import { isAnonymousName } from "../../contract/local-volume.ts";
+import type {
+  Annotations,
+  Node,
+  Service,
+  Task,
+  VolumeCopy,
+  VolumeName,
+} from "../../proto/generated.ts";
 import { isStandIn, isWanted } from "../task-state.ts";
 import { volumesOf } from "./volume-mounts.ts";
 
@@ -14,8 +23,10 @@ function ownerBy(annotations: Annotations | null | undefined): string {
 }
 
 /** The name that the service's image volumes begin with; empty if it keeps none. */
-export function imageOwnerOf({ spec }: Service): string {
-  return ownerBy(spec?.annotations);
+export function imageOwnerOf({ spec, isOneOff, stepOf }: Service): string {
+  // A drill and the job of an init step have a new name for each run.
+  if (isOneOff || stepOf !== "" || spec?.task?.runtime !== "container") return "";
+  return ownerBy(spec.annotations);
 }
 
 /** `OWNER.SLOT`, which the task's image volumes begin with; empty if it keeps none. */
@@ -32,6 +43,12 @@ export function imageVolumesOf(task: Task): readonly string[] {
   return replica === "" ? NONE : names.filter((name) => replicaInName(name) === replica);
 }
 
+/** Those of {@link imageVolumesOf} that had files at the node's last report, which for an ended task was after its stop. */
+export function filledImageVolumesOf(task: Task): readonly string[] {
+  const filled = task.status?.container?.filledImageVolumes ?? NONE;
+  return filled.length === 0 ? NONE : imageVolumesOf(task).filter((name) => filled.includes(name));
+}
+
 export function hasImageVolumes(task: Task): boolean {
   return imageVolumesOf(task).length > 0;
 }
@@ -41,6 +58,27 @@ export function unrecordedImageVolumes(task: Task): readonly string[] {
   const names = imageVolumesOf(task);
   if (names.length === 0 || (isStandIn(task) && isWanted(task))) return NONE;
   return names.filter((name) => !task.recordedImageVolumes.includes(name));
+}
+
+/** In `Task.recordedImageVolumes`: the records include that the task has reported files in the volume. */
+export function filledMark(name: string): string {
+  return `${name}/filled`;
+}
+
+/** The task's recorded image volumes that have been filled or emptied since the records last heard of them from the task. */
+export function changedImageVolumes(task: Task): readonly string[] {
+  const { recordedImageVolumes: recorded } = task;
+  if (recorded.length === 0) return NONE;
+  const filled = filledImageVolumesOf(task);
+  return imageVolumesOf(task).filter(
+    (name) =>
+      recorded.includes(name) && filled.includes(name) !== recorded.includes(filledMark(name)),
+  );
+}
+
+/** Whether a node of release 0.6.0, which keeps no image volumes outside Compose mode, has listed files in an anonymous one of the task. */
+export function hasAnonymousFiles(task: Task): boolean {
+  return task.recordedImageVolumes.some(isAnonymousName) && !hasImageVolumes(task);
 }
 
 /** The local volumes that the task is known to mount on `node`: those of its spec, and of its images. */
@@ -59,4 +97,13 @@ export function mayMountImageVolume(task: Task, name: string): boolean {
     container?.extras.some((one) => one.name === sidecar && one.containerId !== "") ?? false;
   const isKnown = Boolean(container) && (task.spec?.sidecars ?? []).every(isCreated);
   return !isKnown || imageVolumesOf(task).includes(name);
+}
+
+/** Nodes no longer keep a volume at such a path, but Compose mode of release 0.6.0 did. */
+export function isAtDisposablePath(
+  { imagePath }: VolumeCopy,
+  service: Service | undefined,
+): boolean {
+  if (imagePath === "" || !holdsNothing(imagePath)) return false;
+  return !isDeclaredData(imagePath, service?.spec?.task?.dataTargets ?? []);
 }

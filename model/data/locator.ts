@@ -1,10 +1,10 @@
 /** The one lookup that says where the data of a replica is, how far that is trusted, and why (README.md). */
 import { STACK_LABEL } from "../../contract/api/labels.ts";
+import { isImageVolume } from "../../contract/image-volume.ts";
 import type { LeftVolumes, Node, Service, Task, VolumeCopy } from "../../proto/generated.ts";
 import { hasEngineFailed } from "../conditions.ts";
 import { nodeFits } from "../constraint.ts";
-import { newestOf } from "../newest-task.ts";
-import { labelOf } from "../owner.ts";
+import { labelOf, nameOf } from "../owner.ts";
 import { slotCount } from "../scale.ts";
 import {
   awaitsComparison,
@@ -16,9 +16,20 @@ import {
   unconfirmedAmong,
   type Trust,
 } from "./copy-state.ts";
-import { imageOwnerOf, unrecordedImageVolumes } from "./image-volumes.ts";
+import {
+  hasImageFiles,
+  lastStarted,
+  mountsImageVolume,
+  writtenImageVolumesOf,
+} from "./image-data.ts";
+import {
+  hasAnonymousFiles,
+  imageOwnerOf,
+  isAtDisposablePath,
+  unrecordedImageVolumes,
+} from "./image-volumes.ts";
 import { sharedDataOf } from "./shared-data.ts";
-import { hasRegistered, isLost, isStandIn } from "../task-state.ts";
+import { hasRegistered, isLost } from "../task-state.ts";
 import { lastWithDirectories, recordedNodeOfSlot, writtenNodesOf } from "./slot-directories.ts";
 import { lastWithData } from "./slot-history.ts";
 import { leftVolumesOf } from "./task-notes.ts";
@@ -44,7 +55,7 @@ import {
   volumeAt,
   volumeSources,
 } from "./volume-mounts.ts";
-import { hasStarted, isRecorded } from "./volume-use.ts";
+import { isRecorded } from "./volume-use.ts";
 
 /** What shows that a copy is the replica's. */
 export type Evidence =
@@ -91,12 +102,12 @@ export interface VolumeLocation extends Location<VolumeCopy> {
 }
 
 export interface ReplicaData {
-  /** One for each named volume on a node's own disk. */
+  /** One for each named volume on a node's own disk, and for each image volume with files. */
   readonly volumes: readonly VolumeLocation[];
   /** Its bind mounts with data. They cannot be moved, so they are together. */
   readonly directories: Location;
-  /** The volumes that only its image declares. */
-  readonly imageVolumes: Location;
+  /** The node with its image volumes, also if they are empty or not recorded yet. */
+  readonly imageVolumes: Location & { readonly hasFiles: boolean };
   /** Whatever its last task has left on its node: for a sticky service, and while the records lag. */
   readonly lastNode: Location & { readonly hasVolumes: boolean };
 }
@@ -146,21 +157,26 @@ export class Locator {
 
   /** @param tasks those of the slot. Without them, only the records answer */
   locate(slot: number, tasks: readonly Task[] = []): ReplicaData {
+    const volumes = this.volumesAt(slot, tasks);
     return {
-      volumes: this.volumesAt(slot, tasks),
+      volumes,
       directories: this.#directories(slot, tasks),
-      imageVolumes: this.#imageVolumes(slot, tasks),
+      imageVolumes: this.#imageVolumes(slot, tasks, volumes),
       lastNode: this.#lastNode(tasks),
     };
   }
 
-  /** Only the named volumes of {@link locate}, which is cheaper. */
+  /** Only the `volumes` of {@link locate}, which is cheaper. */
   volumesAt(slot: number, tasks: readonly Task[] = []): ReplicaData["volumes"] {
     const service = this.#service;
     const isLagging = !goesByRecords(service, tasks);
-    return volumeSources(service.spec?.task).map((source) =>
+    const named = volumeSources(service.spec?.task).map((source) =>
       this.#volume(source, replicaOf(service, slot), isLagging),
     );
+    const ofImages = this.#filledImageVolumes(slot, tasks, named).map((name) =>
+      this.#volume(name, replicaOf(service, slot), false),
+    );
+    return [...named, ...ofImages];
   }
 
   #directories(slot: number, tasks: readonly Task[]): Location {
@@ -182,19 +198,70 @@ export class Locator {
     return { ...latestOf([...(left ? [left] : []), { nodeId, hostname }], "task"), hasVolumes };
   }
 
-  #imageVolumes(slot: number, tasks: readonly Task[]): Location {
-    const owner = imageOwnerOf(this.#service);
-    if (owner === "") return latestOf([], "none");
-    const last = newestOf(tasks, (task) => hasStarted(task) && !isStandIn(task));
-    if (last && unrecordedImageVolumes(last).length > 0)
-      return latestOf([{ nodeId: last.nodeId, hostname: "" }], "task");
-    const stack = labelOf(this.#service.spec, STACK_LABEL);
-    const copy = lastUsed(
-      [...this.#lookup.imageCopies(`${owner}.${slot}`)].filter(
-        (one) => one.owner === stack && roleOf(one) === "in-use" && !isDeleted(one),
-      ),
+  /** A copy with the replica's name may belong to another stack, whose name begins like this one's. */
+  #imageCopies(slot: number): readonly VolumeCopy[] {
+    const service = this.#service;
+    const owner = imageOwnerOf(service);
+    const replica = { service: nameOf(service), slot };
+    const owners = ["", labelOf(service.spec, STACK_LABEL), replica.service];
+    return [...(owner === "" ? [] : this.#lookup.imageCopies(`${owner}.${slot}`))].filter(
+      (copy) =>
+        (owners.includes(copy.owner) || claimOf(copy, replica)) &&
+        !isAtDisposablePath(copy, service),
     );
-    return copy ? { copy, why: "claim", trust: trustOf(copy), left: [] } : latestOf([], "none");
+  }
+
+  /** The names of the image volumes that hold the replica like its `named` ones. */
+  #filledImageVolumes(
+    slot: number,
+    tasks: readonly Task[],
+    named: readonly VolumeLocation[],
+  ): readonly string[] {
+    const copies = this.#imageCopies(slot);
+    const last = copies.length > 0 ? lastStarted(tasks) : undefined;
+    if (last && unrecordedImageVolumes(last).length > 0) return [];
+    const written = last ? writtenImageVolumesOf(last, this.#lookup.node) : [];
+    const homes = named.flatMap(({ own, isDisposable }) =>
+      own && !isDisposable ? own.nodeId : [],
+    );
+    const holds = (copy: VolumeCopy): boolean => {
+      const isUsed = roleOf(copy) === "in-use";
+      // The copy in use decides, also if it is empty.
+      if (!isUsed && copies.some((one) => one.name === copy.name && roleOf(one) === "in-use"))
+        return false;
+      const isWritten = isUsed && copy.nodeId === last?.nodeId && written.includes(copy.name);
+      if (!isWritten && !hasImageFiles(copy)) return false;
+      // A claim outlasts the mount, for a rollback. The replica may have moved with its named volumes since.
+      return (
+        mountsImageVolume(tasks, copy.name) ?? (homes.length === 0 || homes.includes(copy.nodeId))
+      );
+    };
+    return [...new Set(copies.filter(holds).map(({ name }) => name))];
+  }
+
+  #imageVolumes(
+    slot: number,
+    tasks: readonly Task[],
+    volumes: readonly VolumeLocation[],
+  ): ReplicaData["imageVolumes"] {
+    const filled = volumes.find(({ copy }) => copy && isImageVolume(copy.name));
+    if (filled) return { ...filled, hasFiles: true };
+    const last = lastStarted(tasks);
+    // Without a record, nothing could end a wait for a node that was removed.
+    const isAnonymous = last && hasAnonymousFiles(last) && this.#lookup.node(last.nodeId);
+    if (last && (isAnonymous || unrecordedImageVolumes(last).length > 0)) {
+      const names = writtenImageVolumesOf(last, this.#lookup.node);
+      const hasRecorded = this.#imageCopies(slot).some(
+        (copy) => copy.nodeId === last.nodeId && hasImageFiles(copy),
+      );
+      const hasFiles = Boolean(isAnonymous) || names.length > 0 || hasRecorded;
+      return { ...latestOf([{ nodeId: last.nodeId, hostname: "" }], "task"), hasFiles };
+    }
+    const copy = lastUsed(
+      this.#imageCopies(slot).filter((one) => roleOf(one) === "in-use" && !isDeleted(one)),
+    );
+    if (!copy) return { ...latestOf([], "none"), hasFiles: false };
+    return { copy, why: "claim", trust: trustOf(copy), left: [], hasFiles: false };
   }
 
   #copiesOf(source: string, task: Task): readonly VolumeCopy[] {
@@ -220,7 +287,8 @@ export class Locator {
     );
     // Other replicas that share one name have independent data under it. One that has a copy, or has left one, must
     // not be offered another.
-    const isShared = !isCommon && !isPerSlot(source) && slotCount(this.#service) > 1;
+    const isOfOneReplica = isPerSlot(source) || isImageVolume(source);
+    const isShared = !isCommon && !isOfOneReplica && slotCount(this.#service) > 1;
     const joined = isCommon && !own ? this.#ofFirstReplica(source, task) : undefined;
     let found: readonly VolumeCopy[] = [];
     if (isShared) found = own || left ? [] : this.#oneOfFree(source, task);

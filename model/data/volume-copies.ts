@@ -9,9 +9,9 @@ import {
   type VolumeName,
 } from "../../proto/generated.ts";
 import { nodeScopeOf, replicaOf, volumeAt, volumeSources } from "./volume-mounts.ts";
-import { isImageVolume, ownerInName } from "../../contract/image-volume.ts";
+import { isImageVolume, ownerInName, replicaInName } from "../../contract/image-volume.ts";
 import { storageOf } from "./task-storage.ts";
-import { imageOwnerOf } from "./image-volumes.ts";
+import { imageOwnerOf, imageReplicaOf, isAtDisposablePath } from "./image-volumes.ts";
 
 export type Replica = Pick<VolumeClaim, "service" | "slot">;
 
@@ -21,6 +21,8 @@ export interface VolumeLookup {
   readonly claimedBy: (replica: Replica) => Iterable<VolumeCopy>;
   /** The copies of the image volumes of `OWNER.SLOT`. */
   readonly imageCopies: (replica: string) => Iterable<VolumeCopy>;
+  /** The current copies with files among the image volumes whose names begin with `owner`. */
+  readonly filledImageCopies: (owner: string) => Iterable<VolumeCopy>;
   /** The services whose spec or image may mount the volume. */
   readonly mounting: (volume: VolumeName) => readonly Service[];
   /** The services that nodes report on this path for. */
@@ -104,8 +106,9 @@ export function namesCopy(
   return runtime === copy.runtime && name === copy.name;
 }
 
-/** Whether one of the volumes in the task's spec is the copy, when the task runs on the copy's node. */
+/** Whether the copy is one of the volumes of the task's spec or replica, when the task runs on the copy's node. */
 export function mountsCopy(task: Task, copy: VolumeCopy, lookup: VolumeLookup): boolean {
+  if (isImageVolume(copy.name) && replicaInName(copy.name) === imageReplicaOf(task)) return true;
   return volumeSources(task.spec).some((source) => namesCopy(source, task, copy, lookup));
 }
 
@@ -121,7 +124,11 @@ export function isDisposableCopy(copy: VolumeCopy, lookup: VolumeLookup): boolea
     claims.length > 0 &&
     claims.every(({ service: name, slot }) => {
       const service = lookup.service(name);
-      return service && isDisposableFor(replicaOf(service, slot), copy, lookup);
+      return (
+        service &&
+        (isAtDisposablePath(copy, service) ||
+          isDisposableFor(replicaOf(service, slot), copy, lookup))
+      );
     })
   );
 }

@@ -8,6 +8,7 @@ import {
   type TaskSpec,
 } from "../../proto/generated.ts";
 import { nodeFits } from "../constraint.ts";
+import { hasImageData } from "./image-data.ts";
 import { linkedServices } from "./linked-services.ts";
 import { storageOf } from "./task-storage.ts";
 import { hasRegistered, isDrained, type NodeLookup } from "../task-state.ts";
@@ -58,7 +59,8 @@ export function managersWaitByDefault(nodes: readonly Node[]): boolean {
 export function mustWait({ service, cluster, volumes }: Subject): boolean {
   if (!hasWaitPolicy(service.spec, cluster)) return false;
   const { holdsReplica, disposable } = storageOf(service.spec?.task);
-  if (holdsReplica || disposable.length === 0) return holdsReplica;
+  if (holdsReplica || hasImageData(service, volumes)) return true;
+  if (disposable.length === 0) return false;
   // A disposable volume that two services share, as for a socket, works only while both are on one node.
   return linkedServices(service, volumes).some(
     ({ spec }) => storageOf(spec?.task).holdsReplica && hasWaitPolicy(spec, cluster),

@@ -48,6 +48,9 @@ export class ScriptedAgents implements Controller {
   assigns = true;
   /** What a task's node reports when it runs. */
   imageVolumes: (task: Task) => readonly string[] = () => [];
+  /** Those of them that have files when the task has reached `state`. */
+  filledImageVolumes: (task: Task, state: TaskState) => readonly string[] = (task) =>
+    this.imageVolumes(task);
 
   constructor(
     { store, clock }: { readonly store: Store; readonly clock: Clock },
@@ -98,10 +101,13 @@ export class ScriptedAgents implements Controller {
   #moved(task: Task, state: TaskState, now: number): Task {
     const message = Object.entries(TaskState).find(([, value]) => value === state)?.[0] ?? "";
     const err = state === TaskState.FAILED || state === TaskState.REJECTED ? "scripted" : "";
-    const container =
+    const known =
       state === TaskState.RUNNING
         ? make("ContainerStatus", { imageVolumes: this.imageVolumes(task) })
         : (task.status?.container ?? null);
+    const container = known?.imageVolumes.length
+      ? { ...known, filledImageVolumes: this.filledImageVolumes(task, state) }
+      : known;
     this.#movedAt.set(`${task.id}/${state}/${now}`, this.#clock.monotonic());
     const times = { timestampMs: now, appliedAtMs: now };
     const status = make("TaskStatus", { state, message, err, container, ...times });

@@ -356,6 +356,7 @@ export class TaskRunner {
     if (!retry || kind !== "wait") {
       const hasExit = kind === "start" && !retry && to.interruption === undefined;
       const facts = hasExit ? await this.#lastFacts(signal) : null;
+      if (!facts && !retry) await this.#noteFilledVolumes();
       await this.#record(asEndOf(this.#task, state, to), facts);
     }
     if (!retry) return;
@@ -364,6 +365,14 @@ export class TaskRunner {
     } catch (reason) {
       if (!signal.aborted) throw reason;
     }
+  }
+
+  /** Adds the image volumes that have got files to the status that the task's end is recorded from. */
+  async #noteFilledVolumes(): Promise<void> {
+    const filled = (await this.#controller?.filledImageVolumes?.()) ?? [];
+    const { container } = this.#status;
+    if (!container || filled.length === 0) return;
+    this.#status = { ...this.#status, container: { ...container, filledImageVolumes: filled } };
   }
 
   /** The runtime facts of a failed task; null if the runtime does not return them in time. */
@@ -396,6 +405,7 @@ export class TaskRunner {
           exitCode: facts.exitCode,
           outdatedVolumes: facts.outdatedVolumes ?? [],
           imageVolumes: facts.imageVolumes ?? [],
+          filledImageVolumes: facts.filledImageVolumes ?? [],
           changedFiles: facts.changedFiles ?? [],
           setAsideFiles: facts.setAsideFiles ?? [],
           paused: facts.isPaused ?? false,

@@ -1,7 +1,5 @@
 /** Lists the volumes of this node, for users and for the leader's records. */
-import { opendir } from "node:fs/promises";
 import { sleep } from "../../lib/clock.ts";
-import { isErrnoException } from "../../lib/errno.ts";
 import { messageOf } from "../../lib/errors.ts";
 import { isAnonymousName } from "../../contract/local-volume.ts";
 import type { BaseModules } from "../../lib/base-modules.ts";
@@ -11,7 +9,7 @@ import { generationsDigest, volumesDigest } from "../../proto/volumes-digest.ts"
 import { make } from "../../proto/codec.ts";
 import type { HeartbeatRequest, ListVolumesWork, NodeVolume } from "../../proto/generated.ts";
 import type { StoredVolume, VolumeStore } from "../runtime/node-data.ts";
-import { listSettled } from "../runtime/volume-swap.ts";
+import { isKnownEmpty, listSettled } from "../runtime/volume-swap.ts";
 import { generationsOf } from "./generation.ts";
 import { thisHostsPaths } from "./host-paths.ts";
 import { instanceIdOf } from "./instance-id.ts";
@@ -38,24 +36,11 @@ export async function measure(volume: StoredVolume, signal: AbortSignal): Promis
   return { sizeBytes: Number(found[1]) * 1024, changedAtMs: Number(found[2]) * 1000 };
 }
 
-/** A directory that cannot be read may have data. */
-async function isEmpty(volume: StoredVolume): Promise<boolean> {
-  const path = volume.source ?? volume.path;
-  if (path === "") return false;
-  try {
-    for await (const _ of await opendir(path, { bufferSize: 1 })) return false;
-    return true;
-  } catch (error) {
-    if (isErrnoException(error)) return false;
-    throw error;
-  }
-}
-
 async function contentOf(
   volume: StoredVolume,
   random: Random,
 ): Promise<Pick<NodeVolume, "isEmpty" | "instanceId">> {
-  const hasNothing = await isEmpty(volume);
+  const hasNothing = await isKnownEmpty(volume.source ?? volume.path);
   const path = isAnonymousName(volume.name) ? "" : volume.path;
   return { isEmpty: hasNothing, instanceId: await instanceIdOf(path, hasNothing, random) };
 }

@@ -120,6 +120,8 @@ export interface TaskFacts {
   readonly outdatedVolumes?: readonly string[];
   /** See `ContainerStatus.imageVolumes`. @default none */
   readonly imageVolumes?: readonly string[];
+  /** See `ContainerStatus.filledImageVolumes`. @default none */
+  readonly filledImageVolumes?: readonly string[];
   /** See `ContainerStatus.changedFiles`. @default none */
   readonly changedFiles?: readonly string[];
   /** See `ContainerStatus.setAsideFiles`. @default none */
@@ -197,6 +199,11 @@ export interface TaskController {
   remove(signal: AbortSignal, graceNs?: number): Promise<void>;
   /** The current facts; null before the task was started, unless a failed start has left an exit code. */
   facts(signal: AbortSignal): Promise<TaskFacts | null>;
+  /**
+   * `TaskFacts.filledImageVolumes`, read from the disk alone: an engine that is stopped lets its containers save their data,
+   * and then gives no facts. @default none
+   */
+  filledImageVolumes?(): Promise<readonly string[]>;
   /** Whether a backup has had the task paused at any time since the monotonic time `sinceMs`. @default never */
   wasFrozenSince?(sinceMs: number): boolean;
   /** The lines in the order they were recorded. Ends when no more will come; throws `not-found` if some are gone. */

@@ -14,6 +14,7 @@
 import fs from "node:fs";
 import { basename, dirname, join } from "node:path";
 import { syncPath, syncPathSync } from "../../lib/durable-file.ts";
+import { isErrnoException } from "../../lib/errno.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { Limit } from "../../lib/limit.ts";
 import { incomingName, isReplacedName, replacedName } from "../../contract/local-volume.ts";
@@ -43,6 +44,28 @@ export function hasEntries(path: string): boolean {
   } finally {
     directory.closeSync();
   }
+}
+
+/** A directory that cannot be read may have data. */
+export async function isKnownEmpty(path: string): Promise<boolean> {
+  try {
+    for await (const _ of await fs.promises.opendir(path, { bufferSize: 1 })) return false;
+    return true;
+  } catch (error) {
+    if (isErrnoException(error)) return false;
+    throw error;
+  }
+}
+
+/** Calls `remove` if the data directory `path` is empty. No swap fills it meanwhile. */
+export function removeIfEmpty(
+  path: string,
+  remove: () => Promise<unknown>,
+  signal: AbortSignal,
+): Promise<void> {
+  return swaps.run(async () => {
+    if ((await isKnownEmpty(path)) && !isUnsettled(path)) await remove();
+  }, signal);
 }
 
 function markersOf(path: string): readonly string[] {

@@ -12,8 +12,7 @@ import {
   type ServiceSpec,
   type SetProxyRequest,
 } from "../../../proto/generated.ts";
-
-export const PROXY_NAME = "skep-proxy";
+import { PROXY_NAME } from "../../../contract/proxy-name.ts";
 
 function firstSpec(): ServiceSpec {
   const container = make("ContainerSpec", {

@@ -16,7 +16,8 @@ import type {
 import { setMaintenance } from "./maintenance.ts";
 import { portClashes, refuseClashes } from "./port-clashes.ts";
 import { withAccount } from "./account.ts";
-import { PROXY_NAME, proxyService } from "./proxy-service.ts";
+import { PROXY_NAME } from "../../../contract/proxy-name.ts";
+import { proxyService } from "./proxy-service.ts";
 import { siteStates } from "./site-states.ts";
 import { withCheckedTrust } from "./trusted-proxies.ts";
 import { proxyOf } from "../../sites/site-lookup.ts";

@@ -35,7 +35,7 @@ import {
   type Task,
   type VolumeCopy,
 } from "../../../proto/generated.ts";
-import { tasksInSlot, volumeLookupOf } from "../../store/volume-lookup.ts";
+import { dataOf, tasksInSlot, volumeLookupOf } from "../../store/volume-lookup.ts";
 import { placeOf, type CopyDraft, type PlacedVolume } from "./copy-draft.ts";
 import { noteRewound } from "./handover.ts";
 import { tasksWaitingFor } from "./needs.ts";
@@ -169,11 +169,19 @@ class Chooser {
     return replicaOfTask(task);
   }
 
-  /** The task's volumes. One of its image counts only if it is the chosen one, or was left on the chosen node. */
+  /** The task's volumes. One of its image counts only if it is the chosen one, has files, or was left on the chosen node. */
   #sourcesOf(task: Task): readonly string[] {
     const { nodeId, volume } = this.#choice;
+    const { view } = this.#draft;
+    const needed = dataOf(view, view.service.resolve(task.serviceId), task.slot).volumes.map(
+      ({ copy }) => copy?.id,
+    );
     const left = [...this.#lookup.imageCopies(imageReplicaOf(task))]
-      .filter((copy) => copy.nodeId === nodeId && copy.isPresent && copy.claims.length > 0)
+      .filter(
+        (copy) =>
+          copy.claims.length > 0 &&
+          ((copy.nodeId === nodeId && copy.isPresent) || needed.includes(copy.id)),
+      )
       .map(({ name }) => name);
     const isOwn = isImageVolume(volume.name) && replicaInName(volume.name) === imageReplicaOf(task);
     return [...new Set([...volumeSources(task.spec), ...left, ...(isOwn ? [volume.name] : [])])];

@@ -2,10 +2,16 @@
 import { STACK_LABEL } from "../../../contract/api/labels.ts";
 import { replicaInName } from "../../../contract/image-volume.ts";
 import { isOutdated, roleOf, withClaims } from "../../../model/data/copy-state.ts";
-import { mayMountImageVolume, unrecordedImageVolumes } from "../../../model/data/image-volumes.ts";
+import { lastStarted } from "../../../model/data/image-data.ts";
+import {
+  changedImageVolumes,
+  filledMark,
+  mayMountImageVolume,
+  unrecordedImageVolumes,
+} from "../../../model/data/image-volumes.ts";
 import { newestOf } from "../../../model/newest-task.ts";
 import { isStandIn, isWanted, stateOf } from "../../../model/task-state.ts";
-import { replicaOfTask } from "../../../model/data/volume-copies.ts";
+import { claimOf, replicaOfTask } from "../../../model/data/volume-copies.ts";
 import { hasStarted } from "../../../model/data/volume-use.ts";
 import {
   TaskState,
@@ -33,7 +39,8 @@ function noteStart(task: Task, name: string, draft: CopyDraft, { nowMs, newId }:
     withClaims(copy, [{ ...replica, hasLeft }]);
   const known = draft.getOrMake({ nodeId: task.nodeId, volume }, newId);
   const owner = known.owner || (task.serviceAnnotations?.labels[STACK_LABEL] ?? replica.service);
-  const copy = { ...known, owner, isPresent: true };
+  // The status says whether it has files, and an empty one may be removed before its node lists it.
+  const copy = { ...known, owner, isPresent: true, isEmpty: known.isEmpty || !known.isPresent };
   if (isOvertaken(task, draft.view)) {
     if (copy.claims.length === 0 && !isOutdated(copy)) draft.put(claimed(copy, true));
     return;
@@ -42,19 +49,35 @@ function noteStart(task: Task, name: string, draft: CopyDraft, { nowMs, newId }:
   const others = [...draft.copiesOf(volume), ...draft.claimedBy(replica)]
     .filter((one) => task.slot > 0 && one.name === name && one.id !== copy.id)
     // A copy with that name may belong to another stack, whose name begins like this one's.
-    .filter((one) => one.owner === owner && one.claims.length > 0);
+    .filter((one) => (one.owner === owner && one.claims.length > 0) || claimOf(one, replica));
   for (const other of others) draft.put(claimed(other, true));
   const wasGivenUp = isOutdated(copy) || copy.claims.some(({ hasLeft }) => hasLeft);
   const hasGoneBack = copy.hasGoneBack || (wasGivenUp && !copy.isEmpty && others.length > 0);
   draft.put({ ...claimed(copy, false), hasGoneBack, lastUsedAtMs: nowMs });
 }
 
-/** Adds the task's newly reported image volumes to the draft. Returns the task, marked as recorded. */
+/** The node may be off before it lists its volumes again, as when the task has saved its data at the machine's shutdown. */
+function noteContent(task: Task, name: string, isEmpty: boolean, draft: CopyDraft): void {
+  const copy = draft.get({ nodeId: task.nodeId, volume: { runtime: "docker", name } });
+  // A later task may have filled it again.
+  const isLast = lastStarted([task, ...tasksInSlot(draft.view, task)])?.id === task.id;
+  if (copy && (isLast || !isEmpty)) draft.put({ ...copy, isEmpty });
+}
+
+/** Adds what the task has newly reported about its image volumes to the draft. Returns the task, marked as recorded. */
 export function noteImageVolumes(task: Task, draft: CopyDraft, moment: Moment): Task {
   const names = unrecordedImageVolumes(task);
-  if (names.length === 0) return task;
   for (const name of names) noteStart(task, name, draft, moment);
-  return { ...task, recordedImageVolumes: [...task.recordedImageVolumes, ...names] };
+  const recorded = new Set([...task.recordedImageVolumes, ...names]);
+  const changed = changedImageVolumes({ ...task, recordedImageVolumes: [...recorded] });
+  for (const name of changed) {
+    const isEmptied = recorded.delete(filledMark(name));
+    if (!isEmptied) recorded.add(filledMark(name));
+    noteContent(task, name, isEmptied, draft);
+  }
+  return names.length + changed.length === 0
+    ? task
+    : { ...task, recordedImageVolumes: [...recorded] };
 }
 
 /**

@@ -23,7 +23,7 @@ import { hasLeftInVain, hasStarted, volumeUseOf } from "../../../model/data/volu
 import { TaskState, VolumeUse, type Task, type VolumeCopy } from "../../../proto/generated.ts";
 import { tasksInSlot } from "../../store/volume-lookup.ts";
 import type { CopyDraft, Moment, PlacedVolume } from "./copy-draft.ts";
-import { unrecordedImageVolumes } from "../../../model/data/image-volumes.ts";
+import { changedImageVolumes, unrecordedImageVolumes } from "../../../model/data/image-volumes.ts";
 import { noteImageVolumes } from "./image-volume-use.ts";
 
 class MountUse {
@@ -198,7 +198,10 @@ class MountUse {
 
 /** Whether the task has done something that the records do not include yet. */
 export function hasNewUse(task: Task): boolean {
-  return task.volumeUse < volumeUseOf(task) || unrecordedImageVolumes(task).length > 0;
+  return (
+    task.volumeUse < volumeUseOf(task) ||
+    unrecordedImageVolumes(task).length + changedImageVolumes(task).length > 0
+  );
 }
 
 /** Adds the task's volume use since it was last recorded to the draft. Returns the task, marked as recorded. */

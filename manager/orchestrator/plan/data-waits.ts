@@ -1,13 +1,14 @@
 import { missingSources } from "../../../model/data/bind-sources.ts";
 import { conditionsOf, refusingConditions } from "../../../model/conditions.ts";
-import { bindTask, type BoundTask } from "../../../model/data/binding.ts";
+import { bindTask, staysWithImageData, type BoundTask } from "../../../model/data/binding.ts";
 import { goesByRecords } from "../../../model/data/locator.ts";
 import { dataNodeBefore, directoriesBefore, isBound } from "../../../model/data/task-notes.ts";
-import { staysWithData, waitsFor } from "../../../model/data/volume-policy.ts";
+import { isSticky, mayReturnTo, staysWithData } from "../../../model/data/volume-policy.ts";
 import { graceOf, gracesOf } from "../../../model/graces.ts";
 import { isBlocked } from "../../../model/replacement-phase.ts";
 import {
   createdAt,
+  hasEnded,
   isSchedulable,
   isStandIn,
   stateOf,
@@ -15,7 +16,13 @@ import {
 } from "../../../model/task-state.ts";
 import { hasLocalVolume, storageOf } from "../../../model/data/task-storage.ts";
 import { PREEMPTION } from "../../../model/wait-reason.ts";
-import { NodeState, TaskState, type Node, type Task } from "../../../proto/generated.ts";
+import {
+  NodeState,
+  TaskState,
+  VolumeWait,
+  type Node,
+  type Task,
+} from "../../../proto/generated.ts";
 import type { Draft } from "./draft.ts";
 import {
   DATA_NODE_WAIT_MS,
@@ -43,14 +50,23 @@ export function endDataWait(ctx: ServiceContext, slot: Slot, draft: Draft): void
   };
   const tasks = historyOf(ctx, slot);
   const hasDirectories = storageOf(ctx.service.spec?.task).directories.length > 0;
-  if (goesByRecords(ctx.service, tasks) || (hasDirectories && !hasLocalVolume(task.spec))) {
+  const { imageVolumes } = ctx.locator.locate(slot.slot, tasks);
+  const mayHaveChanged =
+    hasDirectories ||
+    imageVolumes.copy !== undefined ||
+    task.volumeWait !== VolumeWait.NONE ||
+    !ctx.node(task.volumeNodeId);
+  if (goesByRecords(ctx.service, tasks) || (mayHaveChanged && !hasLocalVolume(task.spec))) {
     const { volumeNodeId, volumeWait } = bindingNow(ctx, slot);
     if (volumeNodeId !== task.volumeNodeId || volumeWait !== task.volumeWait) return replace(false);
   }
   const host = ctx.node(task.volumeNodeId);
-  // The scheduler ignores a binding to a node that was removed.
-  if (!host || staysWithData(ctx)) return draft.wake(ctx.now + DATA_NODE_WAIT_MS);
-  const until = waitsFor(ctx, host) ? refusedUntil(ctx, slot, task, host) : ctx.now;
+  // The files in another replica's image volumes do not hold this one.
+  const hasOthers = isSticky(ctx.service) || storageOf(ctx.service.spec?.task).kind === "node";
+  const stays = staysWithImageData(ctx, imageVolumes) || (hasOthers && staysWithData(ctx));
+  // The scheduler decides about a binding to a node that was removed.
+  if (!host || stays) return draft.wake(ctx.now + DATA_NODE_WAIT_MS);
+  const until = mayReturnTo(ctx, host) ? refusedUntil(ctx, slot, task, host) : ctx.now;
   if (ctx.now < until) return draft.wake(until);
   replace(true);
 }
@@ -68,6 +84,22 @@ export function returnToData(ctx: ServiceContext, slot: Slot, draft: Draft): voi
   if (!isSchedulable(host) || refusingConditions(host, task.spec).length > 0) return;
   if ((host.meta?.updatedAtMs ?? 0) <= createdAt(task, ctx.now)) return;
   if (bindingNow(ctx, slot).volumeNodeId !== host.id) return;
+  draft.end(slot, task, TaskState.REMOVE);
+  placeTask(ctx, slot, draft, task.origin);
+}
+
+/**
+ * Replaces a successor that was prepared on another node while the replica's image volumes were empty, if they have files
+ * now. A program such as Redis saves when it stops, and the stop rule starts no successor before the node has reported that stop.
+ */
+export function returnToImageData(ctx: ServiceContext, slot: Slot, draft: Draft): void {
+  const task = slot.wanted.find((one) => one.desiredState === TaskState.READY && !hasEnded(one));
+  if (!task || slot.slot === 0 || task.volumeWait !== VolumeWait.NONE) return;
+  const { imageVolumes } = ctx.locator.locate(slot.slot, historyOf(ctx, slot));
+  const nodeId = task.nodeId || task.volumeNodeId;
+  if (!staysWithImageData(ctx, imageVolumes) || nodeId === imageVolumes.copy?.nodeId) return;
+  const { volumeNodeId, volumeWait } = bindingNow(ctx, slot);
+  if (volumeNodeId === task.volumeNodeId && volumeWait === task.volumeWait) return;
   draft.end(slot, task, TaskState.REMOVE);
   placeTask(ctx, slot, draft, task.origin);
 }

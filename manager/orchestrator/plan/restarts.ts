@@ -11,7 +11,7 @@ import {
   stateOf,
 } from "../../../model/task-state.ts";
 import { TaskState, type Task, type TaskOrigin } from "../../../proto/generated.ts";
-import { endDataWait, returnToData } from "./data-waits.ts";
+import { endDataWait, returnToData, returnToImageData } from "./data-waits.ts";
 import type { Draft } from "./draft.ts";
 import { replaceableAt } from "./interruptions.ts";
 import { mayRestart, mayStartAt, originAfterFailure, originAfterMove } from "./restart-policy.ts";
@@ -41,6 +41,7 @@ export function planRestarts(ctx: ServiceContext, slots: Iterable<Slot>, draft: 
     beginStandIn(ctx, slot, draft, originAfter);
     endDataWait(ctx, slot, draft);
     returnToData(ctx, slot, draft);
+    returnToImageData(ctx, slot, draft);
   }
 }
 

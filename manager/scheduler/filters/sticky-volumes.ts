@@ -9,7 +9,8 @@ function isElsewhere({ volumeNodeId, serviceId, spec }: Task, { id, facts }: Nod
   if (volumeNodeId === "" || volumeNodeId === id) return false;
   return (
     facts.isMember(volumeNodeId) ||
-    (facts.waitsForVolumes(serviceId) && storageOf(spec).kind === "node")
+    (facts.waitsForVolumes(serviceId) &&
+      (storageOf(spec).kind === "node" || facts.hasImageData(serviceId)))
   );
 }
 

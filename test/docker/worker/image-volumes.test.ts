@@ -2,10 +2,10 @@ import assert from "node:assert/strict";
 import { mkdir, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { COMPOSE_LABEL, STACK_LABEL } from "../../../contract/api/labels.ts";
 import { SeededRandom } from "../../../lib/random.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import {
+  ImageVolumeUse,
   MountType,
   TaskState,
   type ContainerSpec,
@@ -22,7 +22,7 @@ import { useEngine } from "../engine.ts";
 
 const signal = new AbortController().signal;
 /** The path that each image declares. */
-const DECLARED = { "db:1": "/data", "db:2": "/data/" };
+const DECLARED = { "db:1": "/data", "db:2": "/data/", "app:1": "/tmp" };
 const ADD_ROW = "echo row >>/data/rows; cat /data/rows";
 const KEEP_RUNNING = `${ADD_ROW}; sleep 1000`;
 
@@ -58,19 +58,31 @@ describe("volumes that only an image declares", function () {
     spec: Fields<ContainerSpec> = {},
     fields: Fields<Task> = {},
   ): Task {
-    const labels = { [COMPOSE_LABEL]: "true", [STACK_LABEL]: "shop" };
     const container = { image: "db:1", command: ["sh", "-c", script], ...spec };
-    const serviceAnnotations = { name: service, labels };
-    return containerTask(`t${++number}`, container, { serviceAnnotations, ...fields });
+    const serviceAnnotations = { name: service, labels: {} };
+    const own = { serviceAnnotations, serviceId: service, imageVolumeUse: ImageVolumeUse.KEPT };
+    return containerTask(`t${++number}`, container, { ...own, ...fields });
   }
 
-  /** Outside Compose mode, a container is what 0.5.0 created in either mode. */
+  /** Its container is what release 0.6.0 creates outside Compose mode. */
   function plain(task: Task): Task {
-    return { ...task, serviceAnnotations: { name: service, labels: {} } };
+    return { ...task, imageVolumeUse: ImageVolumeUse.ANONYMOUS };
+  }
+
+  /** As a leader of release 0.6.0 sends it. */
+  function unmarked(task: Task): Task {
+    return { ...task, imageVolumeUse: ImageVolumeUse.UNSPECIFIED };
+  }
+
+  async function volumeCount(): Promise<number> {
+    return (await engine().docker.listVolumes()).Volumes.length;
   }
 
   function adopted(task: Task, state: TaskState): TaskController {
-    return runtime.controller({ ...task, status: make("TaskStatus", { state }) }, noFiles);
+    return runtime.controller(
+      { ...unmarked(task), status: make("TaskStatus", { state }) },
+      noFiles,
+    );
   }
 
   async function run(task: Task): Promise<TaskController> {
@@ -106,7 +118,7 @@ describe("volumes that only an image declares", function () {
     assert.equal(await rowsOf(taskOf(ADD_ROW, { image: "db:2" })), 2);
   });
 
-  it("are separate for each replica, and end with the task outside Compose mode", async () => {
+  it("are separate for each replica, and end with a task that is not to keep them", async () => {
     await rowsOf(taskOf(ADD_ROW));
     assert.equal(await rowsOf(taskOf(ADD_ROW, {}, { slot: 4 })), 1);
     await rowsOf(plain(taskOf(ADD_ROW)));
@@ -123,11 +135,71 @@ describe("volumes that only an image declares", function () {
   });
 
   it("do not pile up when containers are replaced", async () => {
-    const count = async (): Promise<number> => (await engine().docker.listVolumes()).Volumes.length;
     await (await run(taskOf(ADD_ROW))).wait(signal);
-    const before = await count();
+    const before = await volumeCount();
     await (await run(taskOf(ADD_ROW))).wait(signal);
-    assert.equal(await count(), before);
+    assert.equal(await volumeCount(), before);
+  });
+
+  it("are removed with their last container if nothing was written to them", async () => {
+    const before = await volumeCount();
+    const first = await run(taskOf("true"));
+    await first.wait(signal);
+    await rowsOf(taskOf("true"));
+    assert.equal(await volumeCount(), before + 1);
+    await first.remove(signal);
+    assert.equal(await volumeCount(), before);
+  });
+
+  it("are not kept at a temporary path", async () => {
+    const script = "echo row >>/tmp/rows; cat /tmp/rows";
+    const before = await volumeCount();
+    await rowsOf(taskOf(script, { image: "app:1" }));
+    assert.equal(await rowsOf(taskOf(script, { image: "app:1" })), 1);
+    assert.equal(await volumeCount(), before);
+  });
+
+  it("include a mount without a source, unless it is a tmpfs", async () => {
+    const mount = make("Mount", { type: MountType.VOLUME, target: "/data" });
+    await rowsOf(taskOf(ADD_ROW, { image: "app:1", mounts: [mount] }));
+    assert.equal(await rowsOf(taskOf(ADD_ROW, { mounts: [mount] })), 2);
+    const driver = { name: "local", options: { type: "tmpfs", device: "tmpfs" } };
+    const mounts = [{ ...mount, volume: make("MountVolumeOptions", { driver }) }];
+    assert.equal(await rowsOf(taskOf(ADD_ROW, { mounts })), 1);
+  });
+
+  it("are reported as filled while the task runs", async () => {
+    const controller = await run(taskOf("sleep 1; touch /data/rows; sleep 1000"));
+    const counts: number[] = [];
+    const stop = new AbortController();
+    const waiting = controller.wait(stop.signal, undefined, async ({ filledImageVolumes = [] }) => {
+      if (filledImageVolumes.length > 0) counts.push(filledImageVolumes.length);
+    });
+    await eventually(() => counts.length > 0);
+    stop.abort();
+    await Promise.allSettled([waiting]);
+    assert.deepEqual(counts, [1]);
+  });
+
+  it("are reported as filled after a program that saves when it stops", async () => {
+    const script = "trap 'touch /data/dump; exit' TERM; echo ready; while sleep 0.1; do :; done";
+    const controller = await keepRunning(taskOf(script));
+    const { imageVolumes, filledImageVolumes } = (await controller.facts(signal)) ?? {};
+    assert.deepEqual([imageVolumes?.length, filledImageVolumes], [1, []]);
+    await controller.shutdown(signal);
+    assert.deepEqual((await controller.facts(signal))?.filledImageVolumes, imageVolumes);
+  });
+
+  it("are kept under a leader of 0.6.0, whose start-first updates still go on", async () => {
+    await rowsOf(unmarked(taskOf(ADD_ROW)));
+    const first = await keepRunning(unmarked(taskOf(KEEP_RUNNING)));
+    assert.equal((await linesOf(first)).length, 2);
+    const second = await keepRunning(unmarked(taskOf(KEEP_RUNNING)));
+    assert.equal((await second.facts(signal))?.imageVolumes?.length, 1);
+    await first.shutdown(signal, 0);
+    await stopLast(second);
+    await second.remove(signal);
+    assert.equal(await rowsOf(taskOf(ADD_ROW)), 2);
   });
 
   it("are shared with an init step, and separate for a sidecar", async () => {
@@ -170,7 +242,7 @@ describe("volumes that only an image declares", function () {
     assert.equal(await rowsOf(of("red")), 2);
   });
 
-  describe("in a container of 0.5.0", () => {
+  describe("in a container of 0.6.0", () => {
     it("are listed under their name, and go to the successor even if the old container is removed first", async () => {
       const task = taskOf(KEEP_RUNNING);
       await keepRunning(plain(task));
@@ -202,11 +274,28 @@ describe("volumes that only an image declares", function () {
       assert.equal(await rowsOf(taskOf(ADD_ROW)), 2);
     });
 
-    it("replace nothing if their task had ended before the upgrade", async () => {
+    it("go to the successor if their task has ended while swarmd was down", async () => {
+      const task = taskOf(ADD_ROW);
+      await (await run(plain(task))).wait(signal);
+      const old = adopted(task, TaskState.RUNNING);
+      await old.wait(signal);
+      assert.equal((await old.facts(signal))?.filledImageVolumes?.length, 1);
+      await old.remove(signal);
+      assert.equal(await rowsOf(taskOf(ADD_ROW)), 2);
+    });
+
+    it("go to a successor that has waited for the node, if their task was stopped before the upgrade", async () => {
+      await (await run(plain(taskOf(ADD_ROW)))).wait(signal);
+      assert.equal(await rowsOf(taskOf(ADD_ROW, {}, { nodeId: "n1", volumeNodeId: "n1" })), 2);
+    });
+
+    it("replace nothing if their task had ended before the upgrade, and are not deleted with it", async () => {
       const task = taskOf(ADD_ROW);
       await (await run(plain(task))).wait(signal);
       await rowsOf(taskOf(`${ADD_ROW}; ${ADD_ROW}`));
+      const before = await volumeCount();
       await adopted(task, TaskState.FAILED).remove(signal);
+      assert.equal(await volumeCount(), before);
       assert.equal(await rowsOf(taskOf(ADD_ROW)), 3);
     });
 

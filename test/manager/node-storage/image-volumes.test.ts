@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { copyFindings } from "../../../api/health/copy-findings.ts";
 import type { Facts } from "../../../api/health/facts.ts";
 import { nodeVolumeJson } from "../../../api/translate/data.ts";
-import { COMPOSE_LABEL, FORMER_NAME_LABEL, STACK_LABEL } from "../../../contract/api/labels.ts";
+import { FILES_OF_LABEL, FORMER_NAME_LABEL, STACK_LABEL } from "../../../contract/api/labels.ts";
 import type { KnownFinding } from "../../../contract/api/skep-types.ts";
 import { imageVolumeName, imageVolumeOwner } from "../../../contract/image-volume.ts";
 import { chooseVolume } from "../../../manager/node-storage/choose.ts";
@@ -10,9 +10,12 @@ import { listVolumes, recordedVolumes } from "../../../manager/node-storage/inve
 import { planMoves } from "../../../manager/node-storage/moves/move-survey.ts";
 import { pruneClassOf } from "../../../manager/node-storage/records/removal.ts";
 import { ruleContextOf } from "../../../manager/store/rule-context.ts";
-import { imageReplicaOf } from "../../../model/data/image-volumes.ts";
+import { imageVolumeUseOf } from "../../../model/data/image-volume-policy.ts";
+import { hasImageVolumes, imageReplicaOf } from "../../../model/data/image-volumes.ts";
 import { make } from "../../../proto/codec.ts";
 import {
+  Departure,
+  ImageVolumeUse,
   NodeAvailability,
   NodeState,
   PruneClass,
@@ -23,11 +26,10 @@ import {
 } from "../../../proto/generated.ts";
 import { aService } from "../../fakes/objects.ts";
 import { MoveCluster } from "./move-fixture.ts";
-import { planRecovery } from "../../../manager/node-storage/backups/recover-plan.ts";
 import { assertMentions } from "../../assert-error.ts";
 
 const { signal } = new AbortController();
-const LABELS = { [COMPOSE_LABEL]: "true", [STACK_LABEL]: "shop" };
+const LABELS = { [STACK_LABEL]: "shop" };
 const VOLUME = imageVolumeName("shop_db.1", "data");
 const ALL = { name: "", node: "" };
 
@@ -50,13 +52,13 @@ describe("a volume that only the image declares", () => {
     cluster = await MoveCluster.open();
     const { store, agents } = cluster.harness;
     agents.imageVolumes = (task) =>
-      task.spec?.runtime === "container" && task.spec.container.image === "plain"
-        ? []
-        : [imageVolumeName(imageReplicaOf(task), "data")];
+      task.spec?.runtime === "container" && task.spec.container.image.startsWith("db:")
+        ? [imageVolumeName(imageReplicaOf(task), "data")]
+        : [];
     mostWriters = 0;
     store.onCommit(() => {
       const places = [...store.view.task.all()]
-        .filter((task) => task.status?.state === TaskState.RUNNING && imageReplicaOf(task) !== "")
+        .filter((task) => task.status?.state === TaskState.RUNNING && hasImageVolumes(task))
         .map((task) => `${task.nodeId}/${imageReplicaOf(task)}`);
       mostWriters = Math.max(mostWriters, 1 + places.length - new Set(places).size);
     });
@@ -76,6 +78,35 @@ describe("a volume that only the image declares", () => {
     await list();
   }
 
+  /** Starts a program that has written nothing yet. */
+  async function startEmpty({ savesAtStop }: { readonly savesAtStop: boolean }): Promise<void> {
+    cluster.writesRows = false;
+    cluster.disks.set(`node2/${VOLUME}`, { rows: [] });
+    cluster.harness.agents.filledImageVolumes = ({ nodeId }, state) => {
+      if (savesAtStop && state === TaskState.SHUTDOWN)
+        cluster.disks.set(`${nodeId}/${VOLUME}`, { rows: ["dump"] });
+      return cluster.rows()[`${nodeId}/${VOLUME}`] ? [VOLUME] : [];
+    };
+    await start();
+  }
+
+  function startsEmpty(): Service {
+    const { spec, ...service } = serviceOf("shop_db");
+    const task = make("TaskSpec", {
+      ...spec?.task,
+      placement: make("Placement", { startsEmpty: true }),
+    });
+    return { ...service, spec: make("ServiceSpec", { ...spec, task }) };
+  }
+
+  function announceShutdown(state: NodeState): Promise<void> {
+    return cluster.harness.changeNode("node2", (node) => ({
+      ...node,
+      status: make("NodeStatus", { ...node.status, state }),
+      description: make("NodeDescription", { ...node.description, departure: Departure.SHUTDOWN }),
+    }));
+  }
+
   async function drain(node: string): Promise<void> {
     await cluster.harness.setAvailability(node, NodeAvailability.DRAIN);
     await pass();
@@ -91,8 +122,8 @@ describe("a volume that only the image declares", () => {
     await pass();
   }
 
-  function choose(node: string): Promise<void> {
-    const work = make("ChooseVolumeWork", { volume: { runtime: "", name: VOLUME }, node });
+  function choose(node: string, empty = false): Promise<void> {
+    const work = make("ChooseVolumeWork", { volume: { runtime: "", name: VOLUME }, node, empty });
     return cluster.run((client) => chooseVolume(work, cluster.modules, client));
   }
 
@@ -117,8 +148,30 @@ describe("a volume that only the image declares", () => {
       "shop_pg",
       "shop_pg",
     ]);
-    assert.equal(imageVolumeOwner("shop_pg", { [STACK_LABEL]: "shop" }), "");
-    assert.equal(imageVolumeOwner("shop_pg-step", { [COMPOSE_LABEL]: "true" }), "");
+    assert.equal(imageVolumeOwner("pg", { [FORMER_NAME_LABEL]: "undefined_db" }), "pg");
+  });
+
+  it("is kept by every service that has successors, unless it may start empty and starts first", () => {
+    const db = serviceOf("db");
+    const waits = make("Cluster", {
+      spec: make("ClusterSpec", { volumePolicy: VolumePolicy.WAIT }),
+    });
+    const stopsFirst = {
+      ...db,
+      spec: make("ServiceSpec", { ...startsEmpty().spec, update: null }),
+    };
+    const isKept = (one: Service): boolean =>
+      imageVolumeUseOf(one, undefined) === ImageVolumeUse.KEPT;
+    assert.deepEqual([db, stopsFirst].map(isKept), [true, true]);
+    assert.equal(imageVolumeUseOf(startsEmpty(), waits), ImageVolumeUse.KEPT);
+    const others = [
+      startsEmpty(),
+      { ...db, isOneOff: true },
+      { ...db, stepOf: "web" },
+      serviceOf("db-run", { [FILES_OF_LABEL]: "db" }),
+      serviceOf("skep-proxy"),
+    ];
+    assert.deepEqual(others.filter(isKept), []);
   });
 
   it("goes to the successor of a crash and of a start-first update, which never runs beside its predecessor", async () => {
@@ -166,22 +219,86 @@ describe("a volume that only the image declares", () => {
     );
   });
 
-  it("makes no replica wait for a lost node, and is reported until a user goes on without it", async () => {
+  it("makes its replica wait for a lost node, and for one that was removed, until a user goes on without it", async () => {
     await start();
-    await cluster.harness.store.update((tx) => {
-      const spec = make("ClusterSpec", { volumePolicy: VolumePolicy.WAIT });
-      tx.create("cluster", make("Cluster", { id: "cluster", spec }));
+    await cluster.harness.setNodeState("node2", NodeState.DOWN);
+    await pass(120_000);
+    assert.equal(homeOf(), undefined);
+    const { store } = cluster.harness;
+    await store.update((tx) => {
+      const status = make("TaskStatus", { state: TaskState.ORPHANED });
+      for (const task of tx.view.task.by("node", "node2"))
+        tx.update("task", {
+          ...task,
+          status: { ...status, container: task.status?.container ?? null },
+        });
+      tx.remove("node", tx.view.node.resolve("node2"));
     });
+    await pass(120_000);
+    assert.equal(homeOf(), undefined);
+    await choose("node1", true);
+    assert.deepEqual([homeOf(), findings()], ["node1", []]);
+  });
+
+  it("lets a service that may start empty leave a lost node, and is reported until a user goes on without it", async () => {
+    await start(startsEmpty());
     await cluster.harness.setNodeState("node2", NodeState.DOWN);
     await pass();
     assert.equal(homeOf(), "node1");
     assert.deepEqual(nextCommands(), [
       `start node node2, then swarm volume choose ${VOLUME} --node node2`,
     ]);
-    const { groups, skipped } = planRecovery(cluster.harness.store.view, "node2");
-    assert.deepEqual([groups, skipped.map(({ copy }) => copy.name)], [[], [VOLUME]]);
     await choose("node1");
     assert.deepEqual(findings(), []);
+  });
+
+  it("lets its replica leave a lost node if it was empty at the node's last report", async () => {
+    await startEmpty({ savesAtStop: false });
+    await cluster.harness.setNodeState("node2", NodeState.DOWN);
+    await pass();
+    assert.deepEqual([homeOf(), findings()], ["node1", []]);
+  });
+
+  it("keeps its replica on a drained node if the program fills it when it stops", async () => {
+    await startEmpty({ savesAtStop: true });
+    cluster.stopMs = 5_000;
+    await cluster.harness.setAvailability("node2", NodeAvailability.DRAIN);
+    await pass(120_000);
+    const { view } = cluster.harness.store;
+    const elsewhere = [...view.task.by("node", "node1")].filter(hasImageVolumes);
+    assert.deepEqual([homeOf(), elsewhere], [undefined, []]);
+    // The node has listed nothing since.
+    assert.equal(view.volumeCopy.get(`node2/docker/${VOLUME}`)?.isEmpty, false);
+    await cluster.harness.setAvailability("node2", NodeAvailability.ACTIVE);
+    await pass();
+    assert.equal(homeOf(), "node2");
+  });
+
+  for (const isReported of [true, false])
+    it(`keeps its replica through a reboot, ${isReported ? "if the program fills it when it stops" : "if the node has not reported the stop"}`, async () => {
+      await startEmpty({ savesAtStop: true });
+      cluster.stopMs = isReported ? 0 : 600_000;
+      await announceShutdown(NodeState.READY);
+      await pass(5_000);
+      await announceShutdown(NodeState.DOWN);
+      await pass(600_000);
+      assert.equal(homeOf(), undefined);
+      await cluster.harness.changeNode("node2", (node) => ({
+        ...node,
+        status: make("NodeStatus", { state: NodeState.READY }),
+        description: make("NodeDescription", { ...node.description, departure: Departure.NONE }),
+      }));
+      await pass();
+      assert.equal(homeOf(), "node2");
+    });
+
+  it("lets its replica leave a drained node if the program empties it when it stops", async () => {
+    cluster.harness.agents.filledImageVolumes = (_, state) =>
+      state === TaskState.RUNNING ? [VOLUME] : [];
+    await start();
+    await cluster.harness.setAvailability("node2", NodeAvailability.DRAIN);
+    await pass(2_000);
+    assert.equal(homeOf(), "node1");
   });
 
   it("gives its node the time to boot, unless it is empty", async () => {
@@ -202,8 +319,24 @@ describe("a volume that only the image declares", () => {
     assert.equal(await isGivenUp(), true);
   });
 
-  it("is named by a drain without data, and the finding's command brings the replica back to it", async () => {
+  it("is named by a drain without data, whose replica waits", async () => {
     await start();
+    const plan = make("PlanMovesWork", { node: "node2", withoutData: true });
+    const { left } = await planMoves(plan, cluster.modules, signal);
+    assert.deepEqual(
+      left.map(({ kind, name }) => [kind, name]),
+      [["waits", VOLUME]],
+    );
+    await drain("node2");
+    await pass();
+    assert.deepEqual(
+      [cluster.rows(), findings()],
+      [{ [`node2/${VOLUME}`]: "shop_db,shop_db" }, []],
+    );
+  });
+
+  it("is named by a drain that leaves it behind, and the finding's command brings the replica back to it", async () => {
+    await start(startsEmpty());
     const plan = make("PlanMovesWork", { node: "node2", withoutData: true });
     const { left } = await planMoves(plan, cluster.modules, signal);
     assert.deepEqual(
@@ -217,8 +350,7 @@ describe("a volume that only the image declares", () => {
   });
 
   it("is neither moved nor reported while it is empty", async () => {
-    await start();
-    cluster.disks.set(`node2/${VOLUME}`, { rows: [] });
+    await startEmpty({ savesAtStop: false });
     const plan = await planMoves(make("PlanMovesWork", { node: "node2" }), cluster.modules, signal);
     assert.deepEqual(plan, { moves: [], left: [], directories: [] });
     await drain("node2");
@@ -233,6 +365,7 @@ describe("a volume that only the image declares", () => {
     await pass();
     assert.equal(homeOf(), "node1");
     cluster.disks.set(`node1/${VOLUME}`, { rows: [] });
+    cluster.harness.agents.filledImageVolumes = () => [];
     await drain("node1");
     assertMentions(
       findings()[0]?.Evidence ?? "",

@@ -53,6 +53,8 @@ export class MoveCluster {
   readonly told: string[] = [];
   /** Runs after a node has done a step, and before the leader learns of it. */
   afterStep: (step: Step) => unknown = () => {};
+  /** Whether a task adds a row to its volumes when it starts. */
+  writesRows = true;
   /** How long a task takes to stop. */
   stopMs = 0;
   sendAhead: ImageCopies["sendAhead"] = () => Promise.resolve();
@@ -128,7 +130,7 @@ export class MoveCluster {
 
   #writeRows(): void {
     const { view } = this.harness.store;
-    for (const task of view.task.all()) {
+    for (const task of this.writesRows ? view.task.all() : []) {
       if (task.status?.state !== TaskState.RUNNING || this.#started.has(task.id)) continue;
       this.#started.add(task.id);
       for (const { name } of allVolumesOf(task, view.node.resolve(task.nodeId))) {

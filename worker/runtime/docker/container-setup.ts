@@ -35,17 +35,15 @@ import { keepingExec, refuseSubpaths, bindSources, toMounts } from "./mounts.ts"
 import { withDirectories } from "./read-only-directories.ts";
 import { TaskVolumes } from "./task-volumes.ts";
 import { checkLogOptions } from "../../../model/secret-env.ts";
-import { ImageVolumes } from "./image-volumes.ts";
+import { ImageVolumes, type ContainerRole } from "./image-volumes.ts";
 
 /** Whether the error is of an engine that has done everything up to starting the program. */
 function isProgramFault(error: Error): boolean {
   return /unable to start container process: .*exec: /.test(error.message);
 }
 
-export interface ContainerContext extends ControllerContext {
+export interface ContainerContext extends ControllerContext, ContainerRole {
   readonly scope: TemplateScope;
-  /** Whether the container is an init step. @default false */
-  readonly isStep?: boolean;
   /** Changes the engine's options before the container is created. @default no change */
   readonly adapt?: (
     options: ContainerCreateOptions,
@@ -71,7 +69,7 @@ export class ContainerSetup {
 
   constructor(task: Task, view: ContainerView, context: ContainerContext, modules: DockerModules) {
     this.volumes = new TaskVolumes(task, context.scope, modules.docker);
-    this.imageVolumes = new ImageVolumes(task, view, modules, context.isStep ?? false);
+    this.imageVolumes = new ImageVolumes(task, view, modules, context);
     this.#task = task;
     this.#view = view;
     this.#context = context;
@@ -121,12 +119,12 @@ export class ContainerSetup {
 
   /**
    * Recreates the volumes whose options have changed, and the container with them. That is not possible before the
-   * start, because the task's predecessor runs until then. A container whose image volumes have no names is recreated too.
+   * start, because the task's predecessor runs until then. A container that needs other image volumes is recreated too.
    */
   async applyVolumeOptions(signal: AbortSignal): Promise<void> {
     const names = await this.volumes.recreatable(signal);
-    if (names.length === 0 && (this.isFresh || !(await this.imageVolumes.areAnonymous(signal))))
-      return;
+    const needsOthers = await this.imageVolumes.needOtherMounts(this.isFresh, signal);
+    if (names.length === 0 && !needsOthers) return;
     const networks = await this.#join(signal);
     await this.delete(signal);
     await this.volumes.remove(names, signal);
@@ -165,11 +163,12 @@ export class ContainerSetup {
     }
   }
 
-  async delete(signal: AbortSignal): Promise<void> {
+  /** @param keepsVolumes whether its anonymous volumes stay */
+  async delete(signal: AbortSignal, keepsVolumes: boolean = false): Promise<void> {
     const drop = async (c: Docker.Container): Promise<void> => {
       // Checked after the previous change has finished, which may have been a deletion whose caller aborted.
       if (this.#deleted) return;
-      await c.remove({ force: true, v: true });
+      await c.remove({ force: true, v: !keepsVolumes });
       this.#deleted = true;
     };
     // The container is gone, or another removal is in progress: neither needs waiting for.

@@ -28,6 +28,11 @@ import type { WrittenFiles } from "./writable-files.ts";
 /** How often the writable files of a running task are compared with their secrets. */
 const FILES_PERIOD_MS = 5_000;
 
+/** How often an empty image volume is looked at. If the node is lost, its last report decides whether the replica waits. */
+const EMPTY_VOLUME_PERIOD_MS = 500;
+/** The same once all have files. It also limits the reports of a volume whose files come and go. */
+const FILLED_VOLUME_PERIOD_MS = 30_000;
+
 /** Runs one task on the local engine: its init steps, then its main container, then its sidecars. */
 export class DockerController implements TaskController {
   readonly #task: Task;
@@ -90,8 +95,6 @@ export class DockerController implements TaskController {
   wait(signal: AbortSignal, beforeStop?: BeforeStop, onFacts?: OnFacts): Promise<TaskExit> {
     return this.#guarded(async (inner) => {
       const report = this.#reporter(onFacts, inner);
-      // The status of an adopted task may lack these volumes, as when its container has anonymous ones in their place.
-      if (this.#isFromBefore && (await this.#imageVolumes(inner)).length > 0) await report();
       const wait = (until: AbortSignal): Promise<TaskExit> =>
         this.#main.wait(until, beforeStop, report);
       const exit = await this.#supervising(wait, report, inner).catch(async (error: unknown) => {
@@ -127,14 +130,20 @@ export class DockerController implements TaskController {
   async facts(signal: AbortSignal): Promise<TaskFacts | null> {
     const found = await this.#main.view.look(signal);
     const hasRun = found && (found.State.Status !== "created" || found.State.ExitCode !== 0);
-    const imageVolumes = hasRun ? await this.#imageVolumes(signal) : [];
+    // An init step writes to the volumes of the main container.
+    const mayHaveWritten = hasRun || this.#steps.some(({ status }) => status);
+    const imageVolumes = mayHaveWritten ? await this.#imageVolumes(signal) : [];
+    const volumes = imageVolumes.length > 0 && {
+      imageVolumes,
+      filledImageVolumes: await this.filledImageVolumes(),
+    };
     const { changedFiles = [], setAsideFiles = [] } = hasRun
       ? await this.#writtenFiles(signal)
       : {};
     const own = hasRun
       ? {
           ...(await this.#main.factsOf(found, signal)),
-          ...(imageVolumes.length > 0 && { imageVolumes }),
+          ...volumes,
           ...(changedFiles.length > 0 && { changedFiles }),
           ...(setAsideFiles.length > 0 && { setAsideFiles }),
         }
@@ -150,11 +159,17 @@ export class DockerController implements TaskController {
     const troubled = this.#sidecars.find(({ isEssential, trouble }) => isEssential && trouble);
     const exitCode = extras.at(-1)?.exitCode ?? 0;
     return {
-      ...(own ?? { containerId, pid: 0, exitCode, ports: [] }),
+      ...(own ?? { containerId, pid: 0, exitCode, ports: [], ...volumes }),
       extras,
       notReady: this.#isEnding ? "its main container has exited" : (troubled?.trouble ?? ""),
       ...(warning && { warning }),
     };
+  }
+
+  async filledImageVolumes(): Promise<readonly string[]> {
+    const names: string[] = [];
+    for (const { setup } of this.#containers) names.push(...(await setup.imageVolumes.filled()));
+    return names;
   }
 
   wasFrozenSince(sinceMs: number): boolean {
@@ -170,11 +185,6 @@ export class DockerController implements TaskController {
 
   taskAccess(container: string = ""): TaskAccess {
     return (container === "" ? this.#main : this.#extra(container).container).taskAccess();
-  }
-
-  get #isFromBefore(): boolean {
-    const { state, container } = this.#task.status ?? {};
-    return state === TaskState.RUNNING && !container?.imageVolumes.length;
   }
 
   get #containers(): readonly TaskContainer[] {
@@ -259,15 +269,38 @@ export class DockerController implements TaskController {
     }
   }
 
-  /** Keeps the sidecars running during `work`, and reports the files that are changed. */
+  /** The first report also corrects the status of an adopted task, which may lack these volumes. */
+  async #watchVolumes(report: Report, signal: AbortSignal): Promise<void> {
+    let reported: string | undefined;
+    for (;;) {
+      let periodMs = EMPTY_VOLUME_PERIOD_MS;
+      try {
+        const names = await this.#imageVolumes(signal);
+        const filled = await this.filledImageVolumes();
+        if (filled.join() !== reported) await report();
+        reported = filled.join();
+        if (filled.length === names.length) periodMs = FILLED_VOLUME_PERIOD_MS;
+      } catch (error) {
+        signal.throwIfAborted();
+        const fields = { err: error, task: this.#task.id };
+        this.#modules.log.debug(fields, "the image volumes of a task could not be reported");
+        periodMs = FILES_PERIOD_MS;
+      }
+      await sleep(this.#modules.clock, periodMs, signal);
+    }
+  }
+
+  /** Keeps the sidecars running during `work`, and reports the files that are changed and the volumes that are filled. */
   async #supervising<T>(
     work: (signal: AbortSignal) => Promise<T>,
     report: Report,
     signal: AbortSignal,
   ): Promise<T> {
     const hasFiles = this.#containers.some(({ hasWritableFiles }) => hasWritableFiles);
-    if (this.#sidecars.length === 0 && !hasFiles) return work(signal);
+    const hasVolumes = (await this.#imageVolumes(signal)).length > 0;
+    if (this.#sidecars.length === 0 && !hasFiles && !hasVolumes) return work(signal);
     const scope = new Scope(signal);
+    if (hasVolumes) scope.run((inner) => this.#watchVolumes(report, inner));
     if (hasFiles) scope.run((inner) => this.#watchFiles(report, inner));
     for (const sidecar of this.#sidecars) scope.run((inner) => sidecar.supervise(report, inner));
     try {

@@ -31,6 +31,7 @@ import { AttachmentController } from "./attachment-controller.ts";
 import { describeEngine } from "./describe-engine.ts";
 import type { DockerModules } from "./docker-modules.ts";
 import { withinCpus } from "./host-config.ts";
+import { hasAnonymousFiles } from "./anonymous-mounts.ts";
 import { DockerController } from "./docker-controller.ts";
 import { openEngineClient, engineCall } from "./engine-client.ts";
 import { limitRequests } from "./engine-deadlines.ts";
@@ -208,9 +209,11 @@ class DockerRuntime implements Runtime {
 
   async #remove(id: string, signal: AbortSignal): Promise<void> {
     const container = this.#modules.docker.getContainer(id);
-    await engineCall(() => container.remove({ force: true, v: true }), signal).catch(
-      onCode(undefined, "not-found", "exists"),
-    );
+    const remove = async (): Promise<void> => {
+      const v = !(await hasAnonymousFiles(await container.inspect()));
+      await container.remove({ force: true, v });
+    };
+    await engineCall(remove, signal).catch(onCode(undefined, "not-found", "exists"));
   }
 }
 

@@ -30,6 +30,7 @@ export function taskOfExtra(task: Task, extra: ExtraContainer): Task {
         labels: { ...(!isStep && composeLabels(task, extra.name)), ...own.labels },
         registryAuth: registryAuthFor(own.image, main),
       },
+      dataTargets: task.spec?.dataTargets ?? [],
       restart: task.spec?.restart ?? null,
       resources: isStep ? (task.spec?.resources ?? null) : extra.resources,
       networks: isStep ? (task.spec?.networks ?? []) : [],
@@ -41,7 +42,7 @@ export function taskOfExtra(task: Task, extra: ExtraContainer): Task {
   };
 }
 
-/** The names of a container's anonymous volumes and of those that Compose mode keeps in their place, by their targets. */
+/** The names of a container's anonymous volumes and of those that are kept in their place, by their targets. */
 export function anonymousVolumes({ Mounts }: MainContainer): Map<string, string> {
   const anonymous = Mounts.filter(({ Name = "" }) => isAnonymousName(Name) || isImageVolume(Name));
   return new Map(anonymous.map(({ Name = "", Destination }) => [Destination, Name]));

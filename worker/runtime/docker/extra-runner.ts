@@ -70,6 +70,7 @@ export class ExtraRunner {
     const own: ContainerContext = {
       ...context,
       isStep: this.#isStep,
+      taskStatus: task.status,
       network: this.#isStep ? network : undefined,
       adapt: async (options, signal) => joinedTo(await main.inspect(signal), options, extra),
     };

@@ -1,95 +1,146 @@
 import { existsSync } from "node:fs";
-import { posix } from "node:path";
 import type {
   ContainerCreateOptions,
   ContainerInfo,
   ContainerInspectInfo,
-  HostConfig,
+  MountSettings,
 } from "dockerode";
 import { CONTAINER_LABEL } from "../../../contract/api/extra-containers.ts";
-import { STACK_LABEL, TASK_ID_LABEL } from "../../../contract/api/labels.ts";
+import {
+  COMPOSE_LABEL,
+  SERVICE_ID_LABEL,
+  STACK_LABEL,
+  TASK_ID_LABEL,
+} from "../../../contract/api/labels.ts";
+import { holdsNothing, isDeclaredData } from "../../../contract/bind-mount.ts";
+import { imageVolumeAt } from "../../../contract/image-volume-at.ts";
 import { IMAGE_PATH_LABEL } from "../../../contract/image-volume.ts";
-import { isAnonymousName } from "../../../contract/local-volume.ts";
 import { isErrnoException } from "../../../lib/errno.ts";
 import { failedPrecondition, onCode, unavailable } from "../../../lib/errors.ts";
 import { imageReplicaOf } from "../../../model/data/image-volumes.ts";
 import { mountKey } from "../../../model/data/volume-access.ts";
 import { make } from "../../../proto/codec.ts";
-import { MountType, TaskState, type Task } from "../../../proto/generated.ts";
+import { ImageVolumeUse, MountType, TaskState, type Task } from "../../../proto/generated.ts";
 import { checkVolume, ownerLabels } from "../volume-guard.ts";
 import { noteSource, sourceOf, takeOverSource, volumeNameAt } from "../volume-source.ts";
-import { undoInterruptedSwap } from "../volume-swap.ts";
+import { isKnownEmpty, removeIfEmpty, undoInterruptedSwap } from "../volume-swap.ts";
+import {
+  anonymousVolumesOf,
+  cleaned,
+  hasFilesAt,
+  isMountable,
+  isPlainAnonymous,
+  otherTargets,
+  type AnonymousVolume,
+} from "./anonymous-mounts.ts";
 import type { ContainerView } from "./container-view.ts";
 import type { DockerModules } from "./docker-modules.ts";
 import { engineCall } from "./engine-client.ts";
 import { EngineVolumeStore } from "./volume-store.ts";
-import { imageVolumeAt } from "../../../contract/image-volume-at.ts";
 
 type Modules = Pick<DockerModules, "docker" | "clock" | "log" | "startingVolumes">;
 
-/** A volume that a container has because its image declares it. */
+export interface ContainerRole {
+  /** Whether the container is an init step, which has only the volumes of the main container. @default false */
+  readonly isStep?: boolean;
+  /** The status of the whole task, for a sidecar. @default that of the container's own task */
+  readonly taskStatus?: Task["status"];
+}
+
+/** A named volume that has the files of one of the container's anonymous mounts, or will get them. */
 interface Mounted {
   readonly name: string;
-  readonly target: string;
+  /** Its data directory. */
+  readonly path: string;
   /** The data directory of the anonymous volume that the container has in its place; empty if it has the named one. */
   readonly source: string;
 }
 
-function cleaned(path: string): string {
-  return posix.resolve("/", path);
+/** The engine lists mounts in any order, and a status must change only with its facts. */
+function byName(a: Mounted, b: Mounted): number {
+  return a.name < b.name ? -1 : 1;
 }
 
-/** The paths at which the task itself mounts something. */
-function ownTargets({ Mounts, Tmpfs }: HostConfig = {}): ReadonlySet<string> {
-  const targets = [...(Mounts ?? []).map(({ Target }) => Target), ...Object.keys(Tmpfs ?? {})];
-  return new Set(targets.map(cleaned));
+/**
+ * - `named`: the container gets named volumes.
+ * - `named-if-free`: the same, unless its predecessor still runs on them. Outside Compose mode, a leader of 0.6.0 does not know
+ *   these volumes, and would wait for a start-first update for ever.
+ * - `adopted`: the container has anonymous ones for that reason, whose files the named ones get when it has stopped.
+ * - `anonymous`: they end with the container.
+ */
+type Keeping = "named" | "named-if-free" | "adopted" | "anonymous";
+
+function keepingOf({ imageVolumeUse, serviceAnnotations, jobIteration }: Task): Keeping {
+  if (imageVolumeUse === ImageVolumeUse.KEPT) return "named";
+  if (imageVolumeUse === ImageVolumeUse.ANONYMOUS) return "anonymous";
+  const { labels = {} } = serviceAnnotations ?? {};
+  if (labels[COMPOSE_LABEL] === "true" && labels[STACK_LABEL]) return "named";
+  // A job may be that of an init step, which has a new name for each run.
+  return jobIteration ? "anonymous" : "named-if-free";
 }
 
-/** The engine mounts a named volume only at such a path. */
-function isMountable(path: string): boolean {
-  return path.startsWith("/") && cleaned(path) !== "/";
-}
-
-/** The volumes that only the image of one container declares. In Compose mode they get names, and outlast the task. */
+/** The anonymous volumes of one container: those of its image, and its mounts without a source. They get names, and outlast the task. */
 export class ImageVolumes {
   readonly #task: Task;
   readonly #view: Pick<ContainerView, "find">;
   readonly #modules: Modules;
-  /** Empty if the container keeps no such volumes. */
+  /** Empty if the container has no such volumes. */
   readonly #replica: string;
+  #keeping: Keeping;
   /** Whether the container's anonymous volumes are the replica's latest data, and not yet noted as that. */
   #mayAdopt: boolean;
   /** Undefined until the container was seen. */
   #mounted: readonly Mounted[] | undefined;
+  /** The anonymous volumes of a container of an earlier release whose files no named volume gets. */
+  #unadopted: readonly AnonymousVolume[] = [];
+  /** The volumes that were seen with files. */
+  readonly #used: Set<string>;
 
-  /** @param isStep whether the container is an init step, which has only the volumes of the main container */
-  constructor(task: Task, view: Pick<ContainerView, "find">, modules: Modules, isStep: boolean) {
+  constructor(
+    task: Task,
+    view: Pick<ContainerView, "find">,
+    modules: Modules,
+    { isStep, taskStatus: status = task.status }: ContainerRole,
+  ) {
     this.#task = task;
     this.#view = view;
     this.#modules = modules;
     this.#replica = isStep ? "" : imageReplicaOf(task);
-    const state = task.status?.state;
+    this.#keeping = this.#replica === "" ? "anonymous" : keepingOf(task);
+    const state = status?.state;
     this.#mayAdopt = state === TaskState.STARTING || state === TaskState.RUNNING;
+    this.#used = new Set(status?.container?.filledImageVolumes);
   }
 
-  /** `options` with a named volume wherever the image declares one and they mount nothing. */
+  /** `options` with a named volume wherever the container would get an anonymous one. */
   async mountedIn(
     options: ContainerCreateOptions,
     signal: AbortSignal,
   ): Promise<ContainerCreateOptions> {
-    if (this.#replica === "") return options;
-    this.#mounted = undefined;
+    this.#mounted = this.#keeping === "anonymous" ? [] : undefined;
+    if (this.#keeping === "anonymous" || this.#keeping === "adopted") return options;
     const inspect = () => this.#modules.docker.getImage(options.Image ?? "").inspect();
     // The creation of the container reports a missing image.
     const image = await engineCall(inspect, signal).catch(onCode(undefined, "not-found"));
+    const own = options.HostConfig?.Mounts ?? [];
+    const taken = new Set([
+      ...otherTargets(options.HostConfig),
+      ...own.map(({ Target }) => cleaned(Target)),
+    ]);
     const declared = Object.keys(image?.Config?.Volumes ?? {}).filter(isMountable);
-    const taken = ownTargets(options.HostConfig);
-    const Mounts = [...(options.HostConfig?.Mounts ?? [])];
-    for (const Target of new Set(declared.map(cleaned))) {
-      if (taken.has(Target)) continue;
-      await this.#claim(Target, signal);
-      Mounts.push({ Type: "volume", Source: this.#nameAt(Target), Target });
+    const ofImage = [...new Set(declared.map(cleaned))]
+      .filter((target) => !taken.has(target) && this.#holdsData(target))
+      .map((Target): MountSettings => ({ Type: "volume", Source: "", Target }));
+    const isKept = (mount: MountSettings): boolean =>
+      isPlainAnonymous(mount) && isMountable(mount.Target) && this.#holdsData(mount.Target);
+    const Mounts: MountSettings[] = [];
+    const mounted: Mounted[] = [];
+    for (const mount of [...own, ...ofImage]) {
+      if (isKept(mount)) mounted.push(await this.#prepare(mount, signal));
+      Mounts.push(isKept(mount) ? this.#named(mount) : mount);
     }
+    if (image) this.#mounted = mounted.toSorted(byName);
+    if (mounted.length === 0) return options;
     return { ...options, HostConfig: { ...options.HostConfig, Mounts } };
   }
 
@@ -98,10 +149,34 @@ export class ImageVolumes {
     return (await this.#find(signal)).map(({ name }) => name);
   }
 
-  /** Whether an adopted container, which has not started yet, has anonymous volumes in place of the named ones. */
-  async areAnonymous(signal: AbortSignal): Promise<boolean> {
-    const found = this.#replica === "" ? undefined : await this.#view.find(signal);
-    return found ? this.#mountsOf(found).some(({ source }) => source !== "") : false;
+  /** Those of {@link names} that have files now. The engine is not asked. */
+  async filled(): Promise<readonly string[]> {
+    const names: string[] = [];
+    for (const { name, path, source } of this.#mounted ?? [])
+      if (!(await isKnownEmpty(existsSync(source) ? source : path))) names.push(name);
+    for (const name of names) this.#used.add(name);
+    return names;
+  }
+
+  /**
+   * Whether the container, which has not started yet, must be created again: see {@link Keeping}. An earlier release may
+   * also have created it, with anonymous volumes in place of the named ones.
+   * @param isFresh whether this process has created it
+   */
+  async needOtherMounts(isFresh: boolean, signal: AbortSignal): Promise<boolean> {
+    if (this.#keeping === "anonymous" || this.#keeping === "adopted") return false;
+    const found = isFresh ? undefined : await this.#view.find(signal);
+    const anonymous = (found ? this.#anonymousOf(found) : []).map((one) =>
+      this.#nameAt(one.target),
+    );
+    if (this.#keeping === "named") return anonymous.length > 0;
+    for (const name of [...(await this.names(signal)), ...anonymous]) {
+      if (!(await this.#isInUse(name, signal))) continue;
+      this.#keeping = "adopted";
+      this.#mayAdopt = true;
+      return true;
+    }
+    return anonymous.length > 0;
   }
 
   /**
@@ -133,22 +208,87 @@ export class ImageVolumes {
       if (source !== "") await this.#takeOver(name, signal, source);
   }
 
-  #nameAt(target: string): string {
-    const container = this.#task.annotations?.labels[CONTAINER_LABEL] ?? "";
-    return imageVolumeAt(this.#replica, container, target);
+  /** Whether removing the container with its anonymous volumes would delete files. Call {@link names} first. */
+  async haveUnadoptedFiles(): Promise<boolean> {
+    for (const { path } of this.#unadopted) if (await hasFilesAt(path)) return true;
+    return false;
   }
 
-  #mountsOf({ Mounts, HostConfig: config }: ContainerInspectInfo): readonly Mounted[] {
-    const taken = ownTargets(config);
-    const mounts = Mounts.flatMap(({ Name = "", Destination, Source }): Mounted | [] => {
-      const target = cleaned(Destination);
-      const name = this.#nameAt(target);
-      if (Name === name) return { name, target, source: "" };
-      const isOfImage = isAnonymousName(Name) && isMountable(Destination) && !taken.has(target);
-      return isOfImage ? { name, target, source: Source } : [];
-    });
-    // The engine lists them in any order, and a status must change only with its facts.
-    return mounts.toSorted((a, b) => (a.name < b.name ? -1 : 1));
+  /**
+   * Removes the volumes of the deleted container that it has never filled, since many images declare one in vain. One that was
+   * emptied stays: its record may still show files, and the managers would take its removal for a loss.
+   */
+  async removeUnused(signal: AbortSignal): Promise<void> {
+    const { docker, log } = this.#modules;
+    for (const { name, path } of this.#mounted ?? []) {
+      if (this.#used.has(name) || (await sourceOf(path)) !== "") continue;
+      // The engine refuses while any other container has the volume. The last one to go removes it.
+      const remove = () => engineCall(() => docker.getVolume(name).remove(), signal);
+      await removeIfEmpty(path, remove, signal).catch((err: unknown) => {
+        signal.throwIfAborted();
+        log.debug({ volume: name, err }, "an empty volume of an image stays");
+      });
+    }
+  }
+
+  get #container(): string {
+    return this.#task.annotations?.labels[CONTAINER_LABEL] ?? "";
+  }
+
+  #nameAt(target: string): string {
+    return imageVolumeAt(this.#replica, this.#container, target);
+  }
+
+  #holdsData(target: string): boolean {
+    return !holdsNothing(target) || isDeclaredData(target, this.#task.spec?.dataTargets ?? []);
+  }
+
+  #anonymousOf(found: ContainerInspectInfo): readonly AnonymousVolume[] {
+    return anonymousVolumesOf(found).filter(({ target }) => this.#holdsData(target));
+  }
+
+  async #prepare(mount: MountSettings, signal: AbortSignal): Promise<Mounted> {
+    const target = cleaned(mount.Target);
+    const path = await this.#claim(target, signal, this.#labelsOf(mount));
+    await this.#inherit(target, path, signal);
+    return { name: this.#nameAt(target), path, source: "" };
+  }
+
+  /** With its labels, the engine creates the volume again if it has just been removed as unused. */
+  #named(mount: MountSettings): MountSettings {
+    const VolumeOptions = {
+      NoCopy: mount.VolumeOptions?.NoCopy ?? false,
+      Labels: this.#labelsOf(mount),
+      DriverConfig: { Name: "", Options: {} },
+    };
+    return { ...mount, Source: this.#nameAt(cleaned(mount.Target)), VolumeOptions };
+  }
+
+  /**
+   * Notes that the empty volume at `path` is to get the files of the replica's last container, if that had ended before this node
+   * was upgraded. Only a task that had to run here does so: the files of any other may be outdated.
+   */
+  async #inherit(target: string, path: string, signal: AbortSignal): Promise<void> {
+    const { id, serviceId, slot, nodeId, volumeNodeId, serviceAnnotations } = this.#task;
+    if (slot > 0 && (volumeNodeId === "" || volumeNodeId !== nodeId)) return;
+    if (!(await isKnownEmpty(path)) || (await sourceOf(path)) !== "") return;
+    const { docker } = this.#modules;
+    const filters = { label: [`${SERVICE_ID_LABEL}=${serviceId}`] };
+    const all = await engineCall(() => docker.listContainers({ all: true, filters }), signal);
+    const prefix = `/${serviceAnnotations?.name}.${slot || nodeId}.`;
+    // The engine lists the newest first.
+    const last = all.find(
+      ({ Names, Labels, State }) =>
+        State !== "created" &&
+        Names.some((name) => name.startsWith(prefix)) &&
+        Labels[TASK_ID_LABEL] !== id &&
+        (Labels[CONTAINER_LABEL] ?? "") === this.#container,
+    );
+    if (last?.State !== "exited") return;
+    const inspect = () => docker.getContainer(last.Id).inspect();
+    const found = await engineCall(inspect, signal).catch(onCode(undefined, "not-found"));
+    const source = found && anonymousVolumesOf(found).find((one) => one.target === target)?.path;
+    if (source && (await hasFilesAt(source))) await this.#noteSource(target, path, source);
   }
 
   async #find(signal: AbortSignal): Promise<readonly Mounted[]> {
@@ -156,47 +296,74 @@ export class ImageVolumes {
     if (this.#mounted) return this.#mounted;
     const found = await this.#view.find(signal);
     if (!found) return [];
-    const mayAdopt = this.#mayAdopt && found.State.Status !== "created";
-    const mounted: Mounted[] = [];
-    for (const one of this.#mountsOf(found))
-      if (one.source === "" || (await this.#isAdopted(one, mayAdopt, signal))) mounted.push(one);
+    const mounted = found.Mounts.flatMap(
+      ({ Name: name, Destination, Source: path }): Mounted | [] =>
+        name === this.#nameAt(cleaned(Destination)) ? { name, path, source: "" } : [],
+    );
+    const hasRun = found.State.Status !== "created";
+    const anonymous = this.#anonymousOf(found);
+    if (!hasRun && anonymous.length > 0) return mounted;
+    const isKept = this.#keeping !== "anonymous";
+    const unadopted: AnonymousVolume[] = [];
+    for (const one of anonymous) {
+      const name = this.#nameAt(one.target);
+      if (isKept && this.#mayAdopt) await this.#adopt(one, found, signal);
+      const path = await this.#pathOf(name, signal);
+      if ((await sourceOf(path)) === one.path) mounted.push({ name, path, source: one.path });
+      else if (isKept) unadopted.push(one);
+    }
     this.#mayAdopt = false;
-    return (this.#mounted = mounted);
+    this.#unadopted = unadopted;
+    return (this.#mounted = mounted.toSorted(byName));
   }
 
-  /** Whether the named volume is to get the files of the anonymous one. Without access to the engine's disk, it cannot. */
-  async #isAdopted(
-    { name, target, source }: Mounted,
-    mayAdopt: boolean,
+  /** Notes that the named volume is to get the files of the anonymous one. Without access to the engine's disk, it cannot. */
+  async #adopt(
+    { target, path: source }: AnonymousVolume,
+    { Created }: ContainerInspectInfo,
     signal: AbortSignal,
-  ): Promise<boolean> {
-    if (!mayAdopt || !existsSync(source))
-      return (await sourceOf(await this.#pathOf(name, signal))) === source;
+  ): Promise<void> {
+    if (!existsSync(source)) return;
     // A successor that runs already must keep its own files.
-    if (await this.#userOf(name, signal)) return false;
+    const user = await this.#userOf(this.#nameAt(target), signal);
+    const isSucceeded = user && user.Created >= Math.floor(Date.parse(Created) / 1_000);
+    if (isSucceeded && this.#keeping !== "adopted") return;
     const path = await this.#claim(target, signal).catch(onCode("", "denied"));
+    if (path !== "") await this.#noteSource(target, path, source);
+  }
+
+  async #noteSource(target: string, path: string, source: string): Promise<void> {
     try {
-      if (path !== "") await noteSource(path, source);
-      return path !== "";
+      await noteSource(path, source);
     } catch (error) {
       if (!isErrnoException(error)) throw error;
-      const fields = { volume: name, reason: error.message };
-      this.#modules.log.warn(fields, "an anonymous volume cannot be kept, and ends with its task");
-      return false;
+      const fields = { volume: this.#nameAt(target), reason: error.message };
+      this.#modules.log.warn(fields, "an anonymous volume cannot be handed on to the next task");
     }
   }
 
+  #labelsOf({
+    Target,
+    VolumeOptions,
+  }: Pick<MountSettings, "Target" | "VolumeOptions">): Record<string, string> {
+    const stack = this.#task.serviceAnnotations?.labels[STACK_LABEL];
+    return {
+      ...VolumeOptions?.Labels,
+      ...(stack && { [STACK_LABEL]: stack }),
+      [IMAGE_PATH_LABEL]: cleaned(Target),
+      ...ownerLabels(this.#task, make("Mount")),
+    };
+  }
+
   /** Creates the volume for `target` if it is missing, and returns its data directory. Throws `denied` if it is not the task's. */
-  async #claim(target: string, signal: AbortSignal): Promise<string> {
+  async #claim(
+    target: string,
+    signal: AbortSignal,
+    Labels = this.#labelsOf({ Target: target }),
+  ): Promise<string> {
     const task = this.#task;
     const Name = this.#nameAt(target);
     const mount = make("Mount", { type: MountType.VOLUME, source: Name, target });
-    const stack = task.serviceAnnotations?.labels[STACK_LABEL];
-    const Labels = {
-      ...(stack && { [STACK_LABEL]: stack }),
-      [IMAGE_PATH_LABEL]: target,
-      ...ownerLabels(task, mount),
-    };
     const { docker } = this.#modules;
     // The engine leaves an existing volume as it is.
     await engineCall(() => docker.createVolume({ Name, Labels }), signal);
@@ -227,6 +394,13 @@ export class ImageVolumes {
       signal,
     );
     return running.find(({ Labels }) => Labels[TASK_ID_LABEL] !== this.#task.id);
+  }
+
+  /** Whether another container runs on the volume, or on the anonymous one whose files it is to get. */
+  async #isInUse(name: string, signal: AbortSignal): Promise<boolean> {
+    if (await this.#userOf(name, signal)) return true;
+    const source = await sourceOf(await this.#pathOf(name, signal));
+    return source !== "" && (await this.#userOf(volumeNameAt(source), signal)) !== undefined;
   }
 
   async #mustBeUnused(volume: string, signal: AbortSignal): Promise<void> {

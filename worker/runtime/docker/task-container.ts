@@ -166,12 +166,14 @@ export class TaskContainer {
   /** Deletes the container and its files. That kills what still runs. */
   async remove(signal: AbortSignal): Promise<void> {
     this.#isRemoved = true;
+    const { imageVolumes } = this.setup;
     // The engine deletes anonymous volumes with the container.
-    if ((await this.setup.imageVolumes.names(signal)).length > 0) {
+    if ((await imageVolumes.names(signal)).length > 0) {
       if (!this.#ended) await this.stop(signal, 0);
-      await this.setup.imageVolumes.handOn(signal);
+      await imageVolumes.handOn(signal);
     }
-    await this.setup.delete(signal);
+    await this.setup.delete(signal, await imageVolumes.haveUnadoptedFiles());
+    await imageVolumes.removeUnused(signal);
     this.view.unwatch();
     this.#modules.fileDir.remove(keyOf(this.#task));
     await this.#modules.lastOutput?.remove(keyOf(this.#task));

@@ -6,6 +6,7 @@ const volumes: VolumeLookup = {
   copies: () => [],
   claimedBy: () => [],
   imageCopies: () => [],
+  filledImageCopies: () => [],
   mounting: () => [],
   binding: () => [],
   nodesWith: () => [],

@@ -1,0 +1,61 @@
+/** Which image volumes hold their replica: those with files. Many images declare a volume that they never fill. */
+import { isImageVolume } from "../../contract/image-volume.ts";
+import { TaskState, type Service, type Task, type VolumeCopy } from "../../proto/generated.ts";
+import { newestOf } from "../newest-task.ts";
+import {
+  hasEnded,
+  isLost,
+  isShuttingDown,
+  isStandIn,
+  stateOf,
+  type NodeLookup,
+} from "../task-state.ts";
+import { hasFiles, hasLostData, roleOf } from "./copy-state.ts";
+import {
+  filledImageVolumesOf,
+  imageOwnerOf,
+  imageVolumesOf,
+  isAtDisposablePath,
+  mayMountImageVolume,
+} from "./image-volumes.ts";
+import type { VolumeLookup } from "./volume-copies.ts";
+import { hasStarted } from "./volume-use.ts";
+
+/** Whether the copy is the current one of an image volume, and has files or has lost them. */
+export function hasImageFiles(copy: VolumeCopy): boolean {
+  const role = roleOf(copy);
+  const isCurrent = role === "in-use" || role === "unclaimed";
+  return isCurrent && isImageVolume(copy.name) && (hasFiles(copy) || hasLostData(copy));
+}
+
+/** Whether any replica of the service has files in an image volume. The locator answers for one replica. */
+export function hasImageData(service: Service, { filledImageCopies }: VolumeLookup): boolean {
+  for (const copy of filledImageCopies(imageOwnerOf(service)))
+    if (!isAtDisposablePath(copy, service)) return true;
+  return false;
+}
+
+/** The latest of a slot's tasks that may have written to its volumes. */
+export function lastStarted(tasks: readonly Task[]): Task | undefined {
+  return newestOf(tasks, (task) => hasStarted(task) && !isStandIn(task));
+}
+
+/**
+ * The task's image volumes that have files by its own status, which is ahead of the records. All of them count if its machine
+ * has shut down before it reported the task's end: the program may have saved its data when it stopped.
+ */
+export function writtenImageVolumesOf(task: Task, node: NodeLookup): readonly string[] {
+  const host = node(task.nodeId);
+  const isUnreported = !hasEnded(task) && isLost(host) && isShuttingDown(host);
+  return isUnreported ? imageVolumesOf(task) : filledImageVolumesOf(task);
+}
+
+/** Whether the replica with these tasks mounts the volume; undefined if none shows it. One that has failed may not have got that far. */
+export function mountsImageVolume(tasks: readonly Task[], name: string): boolean | undefined {
+  const hasRun = (task: Task): boolean =>
+    stateOf(task) >= TaskState.RUNNING && stateOf(task) <= TaskState.SHUTDOWN;
+  const last = lastStarted(
+    tasks.filter((task) => hasRun(task) || imageVolumesOf(task).includes(name)),
+  );
+  return last && mayMountImageVolume(last, name);
+}
