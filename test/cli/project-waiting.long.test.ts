@@ -1,4 +1,6 @@
 import assert from "node:assert/strict";
+import { make } from "../../proto/codec.ts";
+import { MountType } from "../../proto/generated.ts";
 import { openProjectRig, type ProjectRig } from "./project-rig.ts";
 
 const SHOP = `  db: { image: "db:1", volumes: ["rows:/data"] }
@@ -32,6 +34,27 @@ describe("a project with data while its swarm is upgraded from 0.6.0", function 
     assert.equal(await rig.labels("skep.volume"), "shop_db=sticky");
     await rig.swarm("service update -d --mount-add source=files,target=/files shop_web");
     assert.equal(await rig.labels("skep.volume"), "shop_db=sticky shop_web=sticky");
+  });
+
+  it("stops first once a bind mount counts as data that was taken for logs", async () => {
+    await rig.up(SHOP);
+    await rig.cluster.store.update((tx) => {
+      const service = tx.view.service.resolve("shop_web");
+      const { task } = service.spec!;
+      assert(task?.runtime === "container");
+      const mounts = [make("Mount", { type: MountType.BIND, source: "/srv/k", target: "/k/logs" })];
+      const container = { ...task.container, mounts };
+      tx.update("service", {
+        ...service,
+        spec: { ...service.spec!, task: { ...task, container } },
+      });
+    });
+    await rig.swarm("service update -d --force shop_web");
+    const web = (await rig.specs()).find(({ Name }) => Name === "shop_web")!;
+    assert.deepEqual(
+      [web.UpdateConfig?.Order, web.RollbackConfig?.Order],
+      ["stop-first", "stop-first"],
+    );
   });
 
   it("loses nothing but that label when it is deployed after the upgrade", async () => {

@@ -32,6 +32,10 @@ const hasReplicas = (spec: ServiceSpec): boolean =>
 function endsReason(before: ServiceSpec, spec: ServiceSpec, service: Service): boolean {
   if (!storageOf(spec.task).isWritable) return false;
   if (!storageOf(before.task).isWritable) return true;
+  // Release 0.6.0 took some bind mounts for logs or settings. With data, no deployment lets rollbacks start first too.
+  const { directories, written } = storageOf(before.task);
+  if (before.rollback?.order === Order.START_FIRST && directories.length === written.length)
+    return true;
   // With data, only a user gives that order to a service without a site.
   if (!before.https) return false;
   return (

@@ -1,5 +1,5 @@
 /** Switches replicas over to their recovered volumes. */
-import { SwarmError } from "../../../lib/errors.ts";
+import { failedPrecondition, SwarmError } from "../../../lib/errors.ts";
 import { hasEnded, isLost, isWanted } from "../../../model/task-state.ts";
 import { isUsedBy, namesCopy, replicaOfTask } from "../../../model/data/volume-copies.ts";
 import { TaskState, type Task, type VolumeCopy } from "../../../proto/generated.ts";
@@ -13,10 +13,18 @@ import type { Client } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import { type PlacedVolume, placeOf } from "../records/copy-draft.ts";
 import { handOver, noteGivenUp, noteWithdrawn } from "../records/handover.ts";
+import { laterSelf } from "../records/node-report.ts";
 import { canBeHeld, leaseReplica, replicaName, untilMoved } from "../replicas.ts";
 import { untilStored } from "../../node-work/until-stored.ts";
 import { isImageVolume } from "../../../contract/image-volume.ts";
-import { isGlobal, isIn, mustBeLost, sourceOf, type Group } from "./recover-plan.ts";
+import {
+  isGlobal,
+  isIn,
+  mustBeLost,
+  mustNotHaveRejoined,
+  sourceOf,
+  type Group,
+} from "./recover-plan.ts";
 
 const OCCASION = "a recovery of volumes";
 
@@ -24,6 +32,18 @@ const OCCASION = "a recovery of volumes";
 export interface Refilled {
   readonly copy: VolumeCopy;
   readonly to: PlacedVolume;
+}
+
+/** Throws if the machine of the lost copies has joined again meanwhile. Its data is newer than any backup. */
+export function mustStillBeLost(view: StoreView, { copies }: Group): void {
+  if (copies[0]) mustNotHaveRejoined(view, copies[0].nodeId);
+  for (const copy of copies) {
+    const back = view.volumeCopy.get(copy.id) ? undefined : laterSelf(copy, view);
+    if (back)
+      throw failedPrecondition(
+        `that machine has joined again as node ${back.hostname}, with volume ${copy.name}, so no backup is needed`,
+      );
+  }
 }
 
 /** Orphans the replica's tasks on lost nodes. Otherwise its next task would wait for them for the grace period. */
@@ -114,6 +134,7 @@ export class Switch implements Disposable {
   async withdraw(all: readonly Refilled[]): Promise<void> {
     await this.#modules.store.update(
       (tx) => {
+        mustStillBeLost(tx.view, this.#group);
         for (const { copy, to } of all) noteWithdrawn(tx, to, copy.dataId);
       },
       decidedBy(OCCASION, this.#client.signal),

@@ -33,7 +33,7 @@ import {
   type Group,
 } from "./recover-plan.ts";
 import { liveAmong } from "./live-copies.ts";
-import { Switch, type Refilled } from "./recover-switch.ts";
+import { mustStillBeLost, Switch, type Refilled } from "./recover-switch.ts";
 import { commitIncoming, refreshRecords } from "./restore.ts";
 import { backupsOf, latestPlausibleMs, madeAtMs } from "./retention.ts";
 import { completeAmong, misfitOf, volumeOf, preferredAmong } from "../../../model/backup-sets.ts";
@@ -229,7 +229,9 @@ class Recovery {
         );
         if (misfit !== "") warn(client, misfit);
       }
-      // 2. Unpacking can take long, so the node is judged again.
+      // 2. Unpacking can take long, so the node is judged again. Its list shows whether it is the lost machine itself.
+      await refreshRecords(modules, target.id, client);
+      mustStillBeLost(modules.store.view, group);
       const obstacle = obstacleFor(
         modules.store,
         group,

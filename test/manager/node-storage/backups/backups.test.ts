@@ -184,6 +184,19 @@ describe("backups of volumes on the leader", () => {
       assert.deepEqual(world.rowsOn("w2"), { data: "row 1", "data.skep-replaced": "row new" });
     });
 
+    it("not over the disk of that machine, if it has joined again and has not listed its volumes yet", async () => {
+      await world.modules.records.refresh("w1", new AbortController().signal);
+      await world.fill("w1", "data", "row 2");
+      await world.lose("w1");
+      await world.store.update((tx) => tx.remove("node", tx.view.node.resolve("w1")));
+      fs.cpSync(world.path("w1"), world.path("w2"), { recursive: true, verbatimSymlinks: true });
+      await assert.rejects(recover(), errorWith({ code: "failed-precondition", mentions: ["w2"] }));
+      assert.deepEqual(world.rowsOn("w2"), { data: "row 2" });
+      assert.deepEqual(world.copy("w2", "data").claims, [
+        { service: "db", slot: 1, hasLeft: false },
+      ]);
+    });
+
     it("and supersede new data on another node", async () => {
       await startEmpty("m1");
       await recover();
