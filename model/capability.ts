@@ -54,6 +54,11 @@ export function keepsSealedSets(description: Capabilities): boolean {
   return capabilityVersionOf(description) >= 2;
 }
 
+/** Whether the node keeps the image volumes of every service, and not only in Compose mode. */
+export function keepsImageVolumes(description: Capabilities): boolean {
+  return capabilityVersionOf(description) >= 2;
+}
+
 /** Undefined for a node without an engine, or one that has not described itself. */
 export function builderOf({ description }: Node): Builder | undefined {
   return BUILDERS.find((builder) => description?.features.includes(builder));

@@ -1,6 +1,6 @@
 /**
  * Nodes keep the volumes that only an image declares. This says what such a volume still lacks: backups and releases without a gap.
- * It also warns of the anonymous volumes of running containers, which end with their tasks.
+ * It also warns of anonymous volumes that a node does not keep, although their service may not start empty.
  */
 import { send, type Api } from "../../client/api.ts";
 import { listTasks } from "../../client/calls/tasks.ts";
@@ -12,6 +12,7 @@ import { cancelled } from "../../lib/abort.ts";
 import { confirm } from "../confirm.ts";
 import type { Context } from "../context.ts";
 import { printable } from "../render/printable.ts";
+import { holdsNothing } from "../../contract/bind-mount.ts";
 import { IMAGE_PATH_LABEL, imageVolumeOwner, ownerInName } from "../../contract/image-volume.ts";
 import type { NodeVolume } from "../../contract/api/data-types.ts";
 import type { Service } from "../../contract/api/service-types.ts";
@@ -44,8 +45,8 @@ function notesOn(
   const unsaved =
     Spec.Labels?.["skep.backup.none"] !== "true" &&
     !isBackedUp(service) &&
-    `${Spec.Name} keeps ${paths.join(", ")} in a volume of its image, which has no scheduled backups and is left behind with a lost node. ` +
-      'If those files matter, set a backup schedule, or name the path under volumes. If not, add skep.backup.none: "true" to its deploy.labels.';
+    `${Spec.Name} keeps ${paths.join(", ")} in a volume of its image, which has no scheduled backups. ` +
+      'If those files matter, set a backup schedule. If not, add skep.backup.none: "true" to its deploy.labels.';
   // Such a task stops first whatever its spec says. If the spec says so too, the deployment has the note.
   const interrupted = startsFirst(Spec) && interruptionNote(Spec, runningCount, paths);
   return [unsaved, interrupted].flatMap((note) => note || []);
@@ -64,9 +65,10 @@ async function imageVolumes(api: Api, stack: string): Promise<Found> {
   if (tasks.length === 0) return NOTHING;
   const { Volumes } = await send(api, "GET /skep/v1/volumes");
   const services = await send(api, "GET /services", { query: { filters: stackFilters(stack) } });
-  const mounted = Volumes.filter(({ Mount }) => Mount);
+  const mounted = Volumes.filter(({ Mount }) => Mount && !holdsNothing(Mount.Target));
   const anonymous = tasks.flatMap(({ ID, ServiceID: serviceId = "" }) => {
-    const name = services.find((one) => one.ID === serviceId)?.Spec.Name;
+    const { Name: name, Labels } = services.find((one) => one.ID === serviceId)?.Spec ?? {};
+    if (Labels?.["skep.volume"] === "start-empty") return [];
     return mounted
       .filter(({ Mount }) => Mount?.TaskID === ID)
       .map(({ Mount, IsEmpty }) => {

@@ -25,8 +25,10 @@ import { tasksInSlot, volumeLookupOf } from "../../store/volume-lookup.ts";
 import { placeOf } from "../records/copy-draft.ts";
 import { hasOneTask, machineGroupOf } from "../../../model/data/linked-services.ts";
 import { sharesData } from "../../../model/data/shared-data.ts";
-import { isImageVolume } from "../../../contract/image-volume.ts";
-import { allVolumesOf } from "../../../model/data/image-volumes.ts";
+import { cleanPath, holdsNothing, isDeclaredData } from "../../../contract/bind-mount.ts";
+import { imageVolumeAt } from "../../../contract/image-volume-at.ts";
+import { hasStarted } from "../../../model/data/volume-use.ts";
+import { allVolumesOf, imageReplicaOf, imageVolumesOf } from "../../../model/data/image-volumes.ts";
 import { inUseBy } from "../records/needs.ts";
 
 /** A replica that runs on the node, or has its data there. */
@@ -126,11 +128,25 @@ function isPerTask(mount: Mount): boolean {
   return mount.type === MountType.VOLUME && !mount.readOnly && isStored && !isLocalMount(mount);
 }
 
+/** Whether the task's node keeps the mount as an image volume, for any of its containers. */
+function isKept(task: Task, { target }: Mount): boolean {
+  const containers = ["", ...(task.spec?.sidecars ?? []).map(({ name }) => name)];
+  return containers.some((container) =>
+    imageVolumesOf(task).includes(
+      imageVolumeAt(imageReplicaOf(task), container, cleanPath(target)),
+    ),
+  );
+}
+
 /** The targets of the task's anonymous volumes that may have data. Only its node knows of those that the image declares. */
 function anonymousTargets(task: Task, { listed }: NodeContents): readonly string[] {
   const own = [...listed.values()].filter(({ taskId }) => taskId === task.id);
-  const declared = taskMounts(task.spec).filter(isPerTask);
-  const targets = new Set([...declared, ...own].map(({ target }) => target));
+  const declared = hasStarted(task)
+    ? taskMounts(task.spec).filter((mount) => isPerTask(mount) && !isKept(task, mount))
+    : [];
+  const isData = (target: string): boolean =>
+    !holdsNothing(target) || isDeclaredData(target, task.spec?.dataTargets ?? []);
+  const targets = new Set([...declared, ...own].map(({ target }) => target).filter(isData));
   for (const { target, isEmpty, isRemote } of own) if (isEmpty || isRemote) targets.delete(target);
   return [...targets];
 }
@@ -168,8 +184,6 @@ export function groupOf(first: Resident, contents: NodeContents): Group {
     for (const other of member.sharesData ? residents : [])
       if (other.service.id === member.service.id) members.add(other);
     for (const [key, volume] of member.volumes) {
-      // Many images declare a volume that they never fill, which is no reason to stop a replica or to refuse a drain.
-      if (isImageVolume(volume.name) && listed.get(key)?.isEmpty) continue;
       const isNew = !volumes.has(key) && listed.get(key)?.isLocal;
       const sharing = isNew ? residents.filter((other) => other.volumes.has(key)) : [];
       for (const other of sharing) members.add(other);

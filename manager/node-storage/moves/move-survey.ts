@@ -3,7 +3,7 @@ import { failedPrecondition, isSwarmError, unavailable } from "../../../lib/erro
 import { isAnonymousName, isIncomingName, isReplacedName } from "../../../contract/local-volume.ts";
 import { storageAt } from "../../../model/data/bind-sources.ts";
 import { isOutdated } from "../../../model/data/copy-state.ts";
-import { staysWithData } from "../../../model/data/volume-policy.ts";
+import { hasWaitPolicy, staysWithData } from "../../../model/data/volume-policy.ts";
 import { nameOf } from "../../../model/owner.ts";
 import { isLive } from "../../../model/task-state.ts";
 import {
@@ -161,14 +161,25 @@ function drainOf(modules: DataModules, contents: NodeContents): MovesPlan {
   const { node, residents, listed } = contents;
   const [moves, left]: [PlannedMove[], LeftData[]] = [[], []];
   const grouped = new Set<string>();
+  const [cluster] = modules.store.view.cluster.all();
   for (const resident of residents) {
     if (grouped.has(resident.name)) continue;
     const group = groupOf(resident, contents);
     for (const { name } of group.members) grouped.add(name);
     const isTied = group.members.some((one) => machineOf(one) !== "" && one.tasks.length > 0);
-    const isMoved = group.copied.length > 0 || isTied;
+    const isUnused = (volume: VolumeName): boolean =>
+      isImageVolume(volume.name) && listed.get(volumeKey(volume))?.isEmpty === true;
+    const isNeeded = isTied || !group.copied.every(isUnused);
+    // A program may fill its empty image volume when it stops. Many never do, so such a volume refuses no drain.
+    const mayFill =
+      group.copied.length > 0 &&
+      group.members.some(
+        ({ service, tasks }) => tasks.length > 0 && hasWaitPolicy(service.spec, cluster),
+      );
+    const isMoved = isNeeded || (mayFill && group.left.length === 0);
     const blocked = isMoved ? blockedOf(modules, group, node) : [];
-    left.push(...blocked, ...group.left);
+    const unused = new Set(group.copied.filter(isUnused).map(({ name }) => name));
+    left.push(...blocked.filter(({ name }) => isTied || !unused.has(name)), ...group.left);
     if (isMoved && blocked.length === 0) moves.push(plannedOf(group));
   }
   const used = new Set(residents.flatMap(({ volumes }) => [...volumes.keys()]));

@@ -9,6 +9,7 @@ import {
   doubted,
   isDeleted,
 } from "../../../model/data/copy-state.ts";
+import { hasImageVolumes } from "../../../model/data/image-volumes.ts";
 import { canListVolumes } from "../../../model/data/locator.ts";
 import { isNodeOwn, type Replica } from "../../../model/data/volume-copies.ts";
 import { generationsDigest, volumesDigest } from "../../../proto/volumes-digest.ts";
@@ -21,6 +22,7 @@ import type { StoreEvent, StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
 import type { Leases } from "../../node-work/leases.ts";
 import { listVolumesWork, type NodeCalls } from "../../node-work/node-calls.ts";
+import { mayHaveAnonymousFiles, noteAnonymousFiles } from "./anonymous-use.ts";
 import { noteLocked } from "./handover.ts";
 import { CopyDraft, type Moment, type PlacedVolume } from "./copy-draft.ts";
 import { identifiesMachine, neededBy } from "./needs.ts";
@@ -34,6 +36,8 @@ const TASKS_PER_TRANSACTION_MAX = 64;
 /** Maximum number of nodes that list their volumes at once because their heartbeats differ from the records. */
 const LISTED_AT_ONCE = 8;
 const LIST_WAIT_MS = 30_000;
+/** How often a node of release 0.6.0 is asked for the anonymous volumes of its tasks. */
+const ANONYMOUS_LIST_PERIOD_MS = 30_000;
 
 interface Modules extends WithStore {
   readonly nodes: Pick<NodeCalls, "call">;
@@ -50,6 +54,8 @@ export class VolumeRecords implements Controller {
   readonly #tasks = new Map<string, Task>();
   /** For each node, the digest that is known to match the records. */
   readonly #agreed = new Map<string, string>();
+  /** For each node, when it is next checked for anonymous volumes, on the monotonic clock. */
+  readonly #anonymousDueMs = new Map<string, number>();
   readonly #listing = new Set<string>();
   readonly #restored = new RestoredRecords();
   #hasScanned = false;
@@ -72,6 +78,7 @@ export class VolumeRecords implements Controller {
     if (event.kind === "task") return this.#markTask(event.object);
     if (event.change !== ChangeKind.REMOVE) return;
     this.#agreed.delete(event.object.id);
+    this.#anonymousDueMs.delete(event.object.id);
     this.#hasRemovals = true;
   }
 
@@ -82,8 +89,11 @@ export class VolumeRecords implements Controller {
     this.#hasScanned = true;
     while (this.#hasTasksToNote()) {
       const noted = await this.#write((tx) => this.#noteTasks(tx), signal);
-      for (const task of noted ?? [])
+      for (const task of noted ?? []) {
         if (this.#tasks.get(task.id) === task) this.#tasks.delete(task.id);
+        // A status may have shown files that were gone again before the node made its next digest.
+        if (hasImageVolumes(task)) this.#agreed.delete(task.nodeId);
+      }
     }
     while (this.#hasRemovals) {
       this.#hasRemovals = false;
@@ -132,7 +142,9 @@ export class VolumeRecords implements Controller {
     const digest = volumes + generations;
     // A record that can be confirmed now is compared with a new list, since the last node may just have gone down.
     const mustList =
-      this.#restored.awaits(store.view, nodeId) || this.#restored.isDue(store.view, nodeId);
+      this.#restored.awaits(store.view, nodeId) ||
+      this.#restored.isDue(store.view, nodeId) ||
+      this.#takeAnonymousTurn(nodeId);
     if (this.#agreed.get(nodeId) === digest && !mustList) return;
     // Replicas wait for that list, and a node's first heartbeat has no digest yet.
     const isUrgent = mustList && canListVolumes(store.view.node.get(nodeId));
@@ -197,6 +209,8 @@ export class VolumeRecords implements Controller {
           noteRejoinedDirectories(tx, draft.rejoinedNodes);
           return hasAll;
         }, signal)) ?? false;
+    if (name === "" && volumes.some(({ taskId }) => taskId !== ""))
+      await this.#write((tx) => noteAnonymousFiles(tx, nodeId, volumes), signal);
     if (name !== "" || isOvertaken) return;
     this.#restored.take(store.view, nodeId, volumes);
     if (!this.#restored.isDue(store.view, nodeId)) return;
@@ -215,6 +229,16 @@ export class VolumeRecords implements Controller {
       return true;
     };
     while (!(await this.#write(build, decidedBy("a copy of volumes", signal))));
+  }
+
+  /** Whether to ask the node for its anonymous volumes now. */
+  #takeAnonymousTurn(nodeId: string): boolean {
+    const { store, clock } = this.#modules;
+    const nowMs = clock.monotonic();
+    const isEarly = nowMs < (this.#anonymousDueMs.get(nodeId) ?? -Infinity);
+    if (isEarly || this.#listing.size >= LISTED_AT_ONCE) return false;
+    this.#anonymousDueMs.set(nodeId, nowMs + ANONYMOUS_LIST_PERIOD_MS);
+    return mayHaveAnonymousFiles(store.view, nodeId);
   }
 
   #moment(): Moment {

@@ -4,6 +4,7 @@ import type { Facts } from "../../../api/health/facts.ts";
 import { nodeVolumeJson } from "../../../api/translate/data.ts";
 import { FILES_OF_LABEL, FORMER_NAME_LABEL, STACK_LABEL } from "../../../contract/api/labels.ts";
 import type { KnownFinding } from "../../../contract/api/skep-types.ts";
+import { imageVolumeAt } from "../../../contract/image-volume-at.ts";
 import { imageVolumeName, imageVolumeOwner } from "../../../contract/image-volume.ts";
 import { chooseVolume } from "../../../manager/node-storage/choose.ts";
 import { listVolumes, recordedVolumes } from "../../../manager/node-storage/inventory.ts";
@@ -16,6 +17,7 @@ import { make } from "../../../proto/codec.ts";
 import {
   Departure,
   ImageVolumeUse,
+  MountType,
   NodeAvailability,
   NodeState,
   PruneClass,
@@ -24,6 +26,7 @@ import {
   VolumePolicy,
   type Service,
 } from "../../../proto/generated.ts";
+import { generationsDigest, volumesDigest } from "../../../proto/volumes-digest.ts";
 import { aService } from "../../fakes/objects.ts";
 import { MoveCluster } from "./move-fixture.ts";
 import { assertMentions } from "../../assert-error.ts";
@@ -349,13 +352,61 @@ describe("a volume that only the image declares", () => {
     assert.deepEqual([cluster.rows()[`node2/${VOLUME}`], findings()], ["shop_db,shop_db", []]);
   });
 
-  it("is neither moved nor reported while it is empty", async () => {
+  it("is not reported while it is empty, and refuses no drain", async () => {
     await startEmpty({ savesAtStop: false });
+    await cluster.harness.setAvailability("node1", NodeAvailability.PAUSE);
     const plan = await planMoves(make("PlanMovesWork", { node: "node2" }), cluster.modules, signal);
     assert.deepEqual(plan, { moves: [], left: [], directories: [] });
+    await cluster.harness.setAvailability("node1", NodeAvailability.ACTIVE);
     await drain("node2");
     assert.deepEqual([homeOf(), findings()], ["node1", []]);
   });
+
+  it("is moved by a drain with data while it is empty, with what the program saves when it stops", async () => {
+    await startEmpty({ savesAtStop: true });
+    const plan = await planMoves(make("PlanMovesWork", { node: "node2" }), cluster.modules, signal);
+    assert.deepEqual(
+      plan.moves.map(({ volumes }) => volumes),
+      [[VOLUME]],
+    );
+    await cluster.move({ service: "shop_db" });
+    assert.deepEqual([homeOf(), cluster.rows()[`node1/${VOLUME}`]], ["node1", "dump"]);
+  });
+
+  it("moves without a question if it stands for a mount without a source", async () => {
+    const name = imageVolumeAt("shop_db.1", "", "/data");
+    cluster.harness.agents.imageVolumes = ({ serviceId }) =>
+      serviceId === "shop_db" ? [name] : [];
+    const { spec, ...service } = serviceOf("shop_db");
+    const mounts = [make("Mount", { type: MountType.VOLUME, target: "/data/" })];
+    const task = make("TaskSpec", {
+      runtime: "container",
+      container: make("ContainerSpec", { image: "db:1", mounts }),
+    });
+    await start({ ...service, spec: make("ServiceSpec", { ...spec, task }) });
+    await cluster.move({ service: "shop_db" });
+    assert.equal(cluster.rows()[`node1/${name}`], "shop_db,shop_db");
+  });
+
+  for (const [target, home] of [
+    ["/data", undefined],
+    ["/tmp", "node1"],
+  ] as const)
+    it(`${home ? "lets its replica leave" : "makes its replica wait for"} a lost node of 0.6.0 that has listed anonymous files at ${target}`, async () => {
+      cluster.harness.agents.imageVolumes = () => [];
+      await start();
+      await cluster.harness.changeNode("node2", (node) => ({
+        ...node,
+        description: make("NodeDescription", { ...node.description, capabilityVersion: 1 }),
+      }));
+      const taskId = cluster.harness.running("shop_db")[0]?.id ?? "";
+      cluster.disks.set(`node2/${"a".repeat(64)}`, { rows: ["row"], taskId, target });
+      cluster.modules.records.onHeartbeat("node2", volumesDigest([]), generationsDigest([]));
+      await pass(1_000);
+      await cluster.harness.setNodeState("node2", NodeState.DOWN);
+      await pass(120_000);
+      assert.equal(homeOf(), home);
+    });
 
   it("moves with its replica, and a return to the old copy is reported, even from an empty one", async () => {
     await start();
