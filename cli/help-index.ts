@@ -47,7 +47,7 @@ const CONFUSABLE: readonly Readonly<Record<string, string>>[] = [
     "service update": "change a service, such as its image",
   },
   {
-    "backup restore": "return a service's data to one of its backups",
+    "backup restore": "return the data of a service or project to a backup",
     "backup recover": "restore a lost node's volumes on other nodes",
     "backup volume restore": "fill one volume from an archive",
     "backup state restore": "rebuild the swarm from a file, without data",

@@ -6,6 +6,7 @@ import { FILE_NAMES } from "../client/compose/file-names.ts";
 import type { Outline } from "../client/compose/outline.ts";
 import { STACK_LABEL } from "../contract/api/labels.ts";
 import { invalid, isSwarmError, onCode, SwarmError } from "../lib/errors.ts";
+import { isProject, serviceOrProject } from "./backup/project-name.ts";
 import { apiOf, type SwarmCommand } from "./command.ts";
 import { isOfCompose } from "./commands/compose/index.ts";
 import { serviceCalled } from "./compose/service-called.ts";
@@ -139,6 +140,10 @@ function ambiguous(message: string, name: string, other: Meaning, cause?: SwarmE
   return invalid(message, { details: { reason: "ambiguous-name", name, id: other.id }, cause });
 }
 
+async function isSavedVolume(api: Api, volume: string): Promise<boolean> {
+  return (await send(api, "GET /skep/v1/volume-backups", { query: { volume } })).Backups.length > 0;
+}
+
 /** The word that the command sends to the swarm for `word`. */
 async function resolved(word: string, { nouns }: Input, resolution: Resolution): Promise<string> {
   const { command, context, api, outline, takesContainer } = resolution;
@@ -155,6 +160,9 @@ async function resolved(word: string, { nouns }: Input, resolution: Resolution):
   if (!service) return word;
   const { key, owner } = service;
   const full = (await import("../client/compose/objects.ts")).serviceNameOf(outline.name, owner);
+  if (nouns.includes("VOLUME") && (await isSavedVolume(await api(), word))) return word;
+  if (nouns.includes("PROJECT") && (word === outline.name || (await isProject(await api(), word))))
+    throw serviceOrProject(word, full);
   const other = await outside();
   const own = other && (await meaningOf(await api(), [full], false));
   if (other && other.serviceId !== own?.id) {

@@ -11,6 +11,8 @@ export type ErrorReason =
   | "busy"
   /** With `service`, which a rollback could not bring back. */
   | "cannot-return"
+  /** With `name`: the data that a restore has replaced is not known, or cannot be reached. */
+  | "cannot-undo"
   | "certificate-expired"
   | "certificate-not-yet-valid"
   /** The certificate does not lead to a trusted root, or names no node. */
@@ -23,6 +25,8 @@ export type ErrorReason =
   | "damage-seen"
   /** With `name`, the volume in which the stack keeps the data that a mount is meant to have. */
   | "data-elsewhere"
+  /** With `name`: a backup or a restore has covered only a part of its data. */
+  | "data-left-out"
   /** With `name`, the services or replicas that may need the data. */
   | "data-needed"
   | "dependency-cycle"

@@ -35,6 +35,7 @@ import { planMoves } from "./node-storage/moves/move-survey.ts";
 import { moveReplica } from "./node-storage/moves/move.ts";
 import { unneededImages } from "./images/needed-images.ts";
 import { ImageRestorer } from "./node-storage/offsite/restore-images.ts";
+import { planRestore } from "./node-storage/backups/restore-operation.ts";
 import { readFiles, restoreFiles } from "./node-storage/backups/set-files.ts";
 import { copyNow } from "./node-storage/offsite/schedule.ts";
 import { setOffsite } from "./node-storage/offsite/settings.ts";
@@ -56,6 +57,8 @@ const CONTINUED: ReadonlySet<SwarmWork["kind"]> = new Set([
   "recover",
   "backUpService",
   "restoreService",
+  "restoreData",
+  "backUpStack",
   "copyOffsite",
   "drillService",
 ]);
@@ -231,8 +234,14 @@ export class DataWork {
       case "recover":
       case "backUpService":
       case "restoreService":
+      case "restoreData":
+      case "backUpStack":
       case "drillService":
         return perform(work);
+      case "planRestore": {
+        const restorePlan = await planRestore(work.planRestore, forcedBy(work.planRestore), client);
+        return client.send({ kind: "inventory", inventory: make("Inventory", { restorePlan }) });
+      }
       case "setOffsite":
         return setOffsite(work.setOffsite.spec, modules, this.#modules.nodeId, client);
       case "copyOffsite":

@@ -1,15 +1,27 @@
 /** The scheduled backups of volumes on all nodes, and recovery from them. The leader does the work (`manager/node-storage/backups`). */
-import { parseBackupId, parseSetId } from "../../contract/backup-id.ts";
-import type { BackupPlace, VolumeBackup } from "../../contract/api/data-types.ts";
+import { parseBackupId, parseSetId, setIdOf } from "../../contract/backup-id.ts";
+import type {
+  BackupPlace,
+  RestorePlan as PlanJson,
+  VolumeBackup,
+} from "../../contract/api/data-types.ts";
 import { completeAmong, setOf } from "../../model/backup-sets.ts";
 import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { namesOf } from "../../model/former-names.ts";
 import { labelOf } from "../../model/owner.ts";
 import { readRecords } from "./stack-records.ts";
 import { make } from "../../proto/codec.ts";
-import { ExistingFiles, type RestoreOperation, type StoredBackup } from "../../proto/generated.ts";
+import {
+  ExistingFiles,
+  type RestoreDataWork,
+  type RestoreOperation,
+  type RestorePlan,
+  type StoredBackup,
+} from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { badRequest } from "../request-error.ts";
+import type { RestoreDataRequest } from "../../contract/api/request-types.ts";
+import type { Decoded } from "../route-input.ts";
 import { json, type Handlers } from "../route.ts";
 import { dataOperationJson, skippedJson } from "../translate/data.ts";
 import { inventoriesOf, takeOver } from "./data.ts";
@@ -35,6 +47,7 @@ function backupsJson(files: readonly StoredBackup[]): readonly VolumeBackup[] {
     backups.set(file.id, {
       ID: file.id,
       Service: name.service,
+      Stack: file.stack || undefined,
       Volume: name.volume,
       CreatedAt: new Date(name.madeAtMs).toISOString(),
       Size: file.sizeBytes,
@@ -110,7 +123,53 @@ export async function restoreOf(
   return make("RestoreOperation", { ...time, ...replica });
 }
 
+async function restoreWorkOf(
+  request: ApiRequest,
+  body: Decoded<RestoreDataRequest>,
+): Promise<RestoreDataWork> {
+  const { Service: service, Stack: stack, Undo: isUndo } = body;
+  const set = stack === "" ? "" : body.Set;
+  if (set !== "" && body.At !== "") throw badRequest("give either Set or At");
+  const which = await restoreOf(request, service, set === "" ? body : { ...body, Set: "" });
+  const { Force: force, Passphrase: passphrase, Planned: planned } = body;
+  return { service, which: { ...which, stack, isUndo }, force, passphrase, planned, set };
+}
+
+function planJson(plan: RestorePlan): PlanJson {
+  const timeText = (ms: number): string => new Date(ms).toISOString();
+  return {
+    ID: plan.id,
+    CreatedAt: timeText(plan.madeAtMs),
+    Volumes: plan.volumes.map(({ name, hostname, service, slot, backupId, source }) => {
+      const backup = parseBackupId(backupId);
+      return {
+        Name: name,
+        Node: hostname,
+        Service: service,
+        Slot: slot,
+        Set: backup && setIdOf(backup),
+        SetCreatedAt: backup && timeText(backup.madeAtMs),
+        Source: source || undefined,
+      };
+    }),
+    Stopped: plan.stopped,
+    Uncovered: plan.uncovered,
+    Warnings: plan.warnings,
+    UndoneAt: plan.undoneAtMs > 0 ? timeText(plan.undoneAtMs) : undefined,
+    IsUndoable: plan.isUndoable,
+  };
+}
+
 export const volumeBackupRoutes = {
+  "POST /skep/v1/volume-backups/plan-restore": async (request, { body }) => {
+    const planRestore = await restoreWorkOf(request, body);
+    const [inventory] = await inventoriesOf(request, { kind: "planRestore", planRestore });
+    return json(planJson(inventory?.restorePlan ?? make("RestorePlan")));
+  },
+
+  "POST /skep/v1/volume-backups/restore": async (request, { body }) =>
+    takeOver(request, { kind: "restoreData", restoreData: await restoreWorkOf(request, body) }),
+
   "POST /skep/v1/volume-backups/read": (request, { query }) =>
     takeOver(request, { kind: "readBackup", readBackup: query }),
 
@@ -121,6 +180,9 @@ export const volumeBackupRoutes = {
 
   "POST /skep/v1/services/:id/backup": (request, { id: service, body }) =>
     takeOver(request, { kind: "backUpService", backUpService: { service, force: body.Force } }),
+
+  "POST /skep/v1/stacks/:name/backup": (request, { name: stack, body }) =>
+    takeOver(request, { kind: "backUpStack", backUpStack: { stack, force: body.Force } }),
 
   "POST /skep/v1/services/:id/drill": (request, { id: service }) =>
     takeOver(request, { kind: "drillService", drillService: { service } }),

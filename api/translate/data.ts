@@ -126,7 +126,7 @@ export function progressJson(progress: WorkProgress): Json.WorkProgress {
 const PHASES = ["waiting", "running", "succeeded", "failed"];
 
 export function dataOperationJson(operation: DataOperation): Json.DataOperation {
-  const { step, stepSubject, stepNode, stepSinceMs, untilMs, stopped } = operation;
+  const { step, stepSubject, stepNode, stepSinceMs, untilMs, stopped, restore } = operation;
   return {
     ID: operation.id,
     Kind: operation.kind,
@@ -136,6 +136,10 @@ export function dataOperationJson(operation: DataOperation): Json.DataOperation 
     Attempts: operation.attempts,
     CreatedAt: timeText(operation.dueAtMs),
     Until: untilMs === 0 ? undefined : timeText(untilMs),
+    ServiceIDs: restore?.stack
+      ? [...new Set(restore.volumes.flatMap(({ serviceId }) => serviceId || []))]
+      : undefined,
+    IsUndo: restore?.isUndo || undefined,
     At: operation.restore ? timeText(operation.restore.latestMs) : undefined,
     Step:
       step === ""

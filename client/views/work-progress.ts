@@ -41,6 +41,7 @@ const TEXTS: Readonly<Record<string, (progress: WorkProgress) => string>> = {
   "check-files": ({ Subject, Node }) => `Checking the files of volume ${Subject} on ${Node}`,
   restore: ({ Subject, Node }) => `Writing volume ${Subject} on ${Node}`,
   restored: ({ Subject, Node }) => `Volume ${Subject} on ${Node} is restored.`,
+  "put-back": ({ Subject, Node }) => `Volume ${Subject} on ${Node} has its previous data again.`,
   created: ({ Subject, Node }) => `Created volume ${Subject} on ${Node}.`,
   "read-set": ({ Subject, Node }) => `Reading backup ${Subject} on ${Node}`,
   "files-restored": ({ Message }) => Message,

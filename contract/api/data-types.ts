@@ -125,6 +125,8 @@ export interface VolumeBackup {
   /** `SERVICE.SLOT/VOLUME/TIME.tar`, its path below `volume-trees/` or `volumes/` in a backup directory. */
   readonly ID: string;
   readonly Service: string;
+  /** The stack that has or had that service. */
+  readonly Stack?: string;
   readonly Volume: string;
   readonly CreatedAt: string;
   readonly Size: number;
@@ -159,12 +161,44 @@ export interface VolumeBackups extends FromNodes {
   readonly Backups: readonly VolumeBackup[];
 }
 
+/** What a restore or an undo would do. */
+export interface RestorePlan {
+  readonly ID: string;
+  /** By the leader's clock. As `At` of the request, it keeps later sets from changing the plan. */
+  readonly CreatedAt: string;
+  readonly Volumes: readonly PlannedVolume[];
+  /** The replicas that would stop for the exchange. */
+  readonly Stopped: readonly string[];
+  /** The data that would be left out, each with the reason. */
+  readonly Uncovered: readonly string[];
+  readonly Warnings: readonly string[];
+  /** For an undo: the time of the restore. */
+  readonly UndoneAt?: string;
+  /** False while a manager of an older version keeps it from being recorded. */
+  readonly IsUndoable: boolean;
+}
+
+/** A volume whose data would be replaced. */
+export interface PlannedVolume {
+  readonly Name: string;
+  /** A host name. */
+  readonly Node: string;
+  /** A replica that uses it. The slot is 0 in a global service. */
+  readonly Service: string;
+  readonly Slot: number;
+  /** For a restore: the set of its backup, and when that was made. */
+  readonly Set?: string;
+  readonly SetCreatedAt?: string;
+  /** For an undo: the volume whose data is put back. Absent if it had no files. */
+  readonly Source?: string;
+}
+
 /** A backup, restore or recovery that is under way, or has ended recently. */
 export interface DataOperation {
   readonly ID: string;
-  /** `backup`, `restore`, `drill` or `recovery`; `download` and `upload` for an archive that goes to a client or comes from one. */
+  /** `backup`, `stack-backup`, `restore`, `drill` or `recovery`; `download` and `upload` for an archive that goes to a client or comes from one. */
   readonly Kind: string;
-  /** The name of its service, node or volume. */
+  /** The name of its service, stack, node or volume. */
   readonly Subject: string;
   readonly ServiceID?: string;
   /** `waiting`, `running`, `succeeded` or `failed`. */
@@ -173,6 +207,10 @@ export interface DataOperation {
   readonly CreatedAt: string;
   /** While it runs: when the attempt is given up. While it waits: when the next begins. Otherwise: when it has ended. */
   readonly Until?: string;
+  /** For the restore of a stack: the services whose volumes it has begun to replace. */
+  readonly ServiceIDs?: readonly string[];
+  /** True for a restore that puts back what an earlier one has replaced. */
+  readonly IsUndo?: boolean;
   /** For a restore: it uses the last set up to this time. */
   readonly At?: string;
   /** The step that it is in, or has failed in, and since when. */

@@ -81,6 +81,17 @@ export interface SetChoice {
 
 export interface RestoreServiceRequest extends ForceStop, SetChoice {}
 
+export interface RestoreDataRequest extends RestoreServiceRequest {
+  /** Give either `Service` or `Stack`. */
+  readonly Service?: string;
+  /** With `Set`, the stack's other replicas get the sets that are closest to it in time. */
+  readonly Stack?: string;
+  /** Puts back the data that the last restore has replaced. It excludes `Set` and `At`. */
+  readonly Undo?: boolean;
+  /** The `ID` of a plan. The request fails unless it would do the same. */
+  readonly Planned?: string;
+}
+
 export interface ReadFilesRequest extends SetChoice {
   /** A file or folder as the container sees it, or `VOLUME:/PATH`. By default, all volumes are listed. */
   readonly Path?: string;

@@ -119,6 +119,11 @@ export const SKEP_ROUTES = {
     "dashboard",
     "upgrades",
   ),
+  /** backUpStack: Backs up the volumes of all services of a stack, also of removed ones. It fails at the end if it has left data out. */
+  "POST /skep/v1/stacks/:name/backup": route<{ body: { Force?: boolean } }>(
+    ADMIN_OR_OWNER,
+    "upgrades",
+  ),
   /** restoreService: Restores a set of scheduled backups over the volumes of a service. */
   "POST /skep/v1/services/:id/restore": route<{ body: Ask.RestoreServiceRequest }>(
     orMembers(ADMIN, operate("service")),
@@ -279,6 +284,15 @@ export const SKEP_ROUTES = {
   "GET /skep/v1/volume-operations": route<Get<readonly Data.DataOperation[]>>(view("team")),
   /** removeVolumeBackup: Deletes a scheduled backup, or a set, from `node`, or from all nodes. Skipped nodes may still have it. */
   "DELETE /skep/v1/volume-backups": route<Get<Data.FromNodes, Ask.BackupQuery>>(ADMIN, "untimed"),
+  /** planRestore: Which backups a restore of a service or a stack would use, or what its undo would put back. Nothing is changed. */
+  "POST /skep/v1/volume-backups/plan-restore": route<
+    Post<Ask.RestoreDataRequest, Data.RestorePlan>
+  >(ADMIN_OR_OWNER, "untimed"),
+  /** restoreData: Restores the volumes of a service or a stack, also of a removed one, or undoes their last restore. It fails at the end if it has left data out. */
+  "POST /skep/v1/volume-backups/restore": route<{ body: Ask.RestoreDataRequest }>(
+    ADMIN_OR_OWNER,
+    "upgrades",
+  ),
   /** readVolumeBackup: Sends a scheduled backup. */
   "POST /skep/v1/volume-backups/read": route<{ query: Ask.BackupQuery }>(
     ADMIN_OR_OWNER,

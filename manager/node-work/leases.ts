@@ -1,7 +1,8 @@
 import { DETACHED_LABEL } from "../../contract/api/labels.ts";
 import { SwarmError } from "../../lib/errors.ts";
+import { copyId } from "../../model/data/volume-copies.ts";
 import { labelOf } from "../../model/owner.ts";
-import type { Service, SlotHold } from "../../proto/generated.ts";
+import { DataOperationPhase as Phase, type Service, type SlotHold } from "../../proto/generated.ts";
 import { decidedBy } from "../store/asker.ts";
 import type { Controller } from "../store/controller.ts";
 import { Isolation, type IsolationModules } from "../store/isolation.ts";
@@ -20,6 +21,15 @@ export function isDetachedRun({ isOneOff, spec }: Service): boolean {
 
 function needsLease(service: Service): boolean {
   return service.isOneOff && !isDetachedRun(service);
+}
+
+/** Whether a restore has begun to replace the copy's data, and will go on with that. */
+function isBeingExchanged(view: StoreView, id: string): boolean {
+  return [...view.dataOperation.all()].some(
+    ({ phase, restore }) =>
+      (phase === Phase.RUNNING || phase === Phase.WAITING) &&
+      restore?.volumes.some((one) => one.before && !one.isDone && copyId(one.nodeId, one) === id),
+  );
 }
 
 /** The operation has done nothing, and can be tried again in a moment. */
@@ -41,10 +51,11 @@ export class LeaseSet implements Disposable {
 /**
  * The leases of this leader's running operations: on replicas, volumes, and the services of `swarm run`. A hold or such
  * a service without a lease was left by an ended operation or an earlier leader. Its replica restarts where its data
- * is, and the service is removed. A locked copy of a volume is unlocked in the same way. Only a pinned hold stays.
+ * is, and the service is removed. A locked copy of a volume is unlocked in the same way. Only a pinned hold stays, and the lock of
+ * a copy whose restore will make another attempt.
  */
 export class Leases implements Controller {
-  readonly kinds = ["service", "volumeCopy"] as const;
+  readonly kinds = ["service", "volumeCopy", "dataOperation"] as const;
   readonly isolation: Isolation;
   readonly #store: Store;
   readonly #taken = new Set<string>();
@@ -102,7 +113,8 @@ export class Leases implements Controller {
         for (const id of this.#locked) {
           const copy = tx.view.volumeCopy.get(id);
           if (!copy?.isLocked) this.#locked.delete(id);
-          else if (!this.#taken.has(id)) tx.update("volumeCopy", { ...copy, isLocked: false });
+          else if (!this.#taken.has(id) && !isBeingExchanged(tx.view, id))
+            tx.update("volumeCopy", { ...copy, isLocked: false });
         }
       },
       decidedBy("the end of a command", signal),

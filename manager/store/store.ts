@@ -194,6 +194,11 @@ export class Store implements StateMachine {
     if (events.length > 0) this.#publish({ version: index, events, timeMs: 0, askedBy: null });
   }
 
+  /** What is not written yet. An operation whose stored form needs such a field must not begin. */
+  heldBack(): Unstorable {
+    return this.#proposer ? this.#heldBackNow(this.#proposer.status()) : new Map();
+  }
+
   close(): void {
     this.#fanout.end(cancelled("the store was closed"));
     this.#listeners.clear();

@@ -97,6 +97,8 @@ export const TRANSITIONS = {
       ["none", "superseded", "incoming"],
       ["unclaimed", "left-behind"],
     ],
+    // Its record was gone, and the restored replica claims it again.
+    [["unclaimed"], ["in-use"]],
     ["any", ["confirmed"]],
   ],
   /** `swarm backup recover`. */

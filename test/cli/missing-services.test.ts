@@ -44,9 +44,9 @@ describe("a service of a project that was taken down", () => {
     const rig = await openProjectRig();
     try {
       await rig.up('  db: { image: "db:1", volumes: ["data:/data"] }\nvolumes: { data: {} }');
-      assert.doesNotMatch(await rig.swarm("backup restore shop_db", 1), /taken down/);
+      assert.doesNotMatch(await rig.swarm("backup create shop_db", 1), /taken down/);
       await rig.swarm("stack rm shop");
-      for (const line of ["backup restore shop_db", "logs shop_db"])
+      for (const line of ["backup create shop_db", "logs shop_db"])
         assert.match(await rig.swarm(line, 1), /\nProject shop was taken down.*swarm up/);
       assert.doesNotMatch(await rig.swarm("logs shop_other", 1), /taken down/);
     } finally {

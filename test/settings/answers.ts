@@ -137,6 +137,15 @@ const ANSWERS: Readonly<Record<string, unknown>> = {
   "GET /v1/volume-operations": [
     { ID: "o1", Kind: "backup", Subject: "web", Phase: "failed", Attempts: 1, CreatedAt: TIME },
   ],
+  "POST /plan-restore": {
+    ID: "p1",
+    CreatedAt: TIME,
+    Volumes: [],
+    Stopped: [],
+    Uncovered: [],
+    Warnings: [],
+    IsUndoable: true,
+  },
   "DELETE /v1/volume-backups": { SkippedNodes: [] },
   "GET /v1/join-tokens": [TOKEN],
   "POST /v1/join-tokens": { ...TOKEN, Token: "SWMTKN" },

@@ -421,7 +421,9 @@ export const FLAG_EFFECTS: Readonly<Record<string, Effects>> = {
     "--overwrite": "Overwrite:true",
     "--skip-existing": "SkipExisting:true",
   },
-  "backup restore | web": {
+  "backup restore | web": { "--yes": "Planned:p1" },
+  "backup restore | -y web": {
+    "--undo": "Undo:true",
     "--at 2026-01-31T08:00:00Z": "At:2026-01-31T08",
     "--force": "Force:true",
     "--passphrase-file pass": "Passphrase:from-file",

@@ -107,6 +107,8 @@ class Stage {
       clock: this.#clock,
       signal: this.#abort.signal,
       answer: "sesame",
+      // Without a terminal, a restore asks nothing.
+      terminal: { isInputTTY: this.#line.startsWith("backup restore ") },
     };
     let isUp = !/^(init|join|backup (state|offsite) restore) /.test(this.#line);
     return {

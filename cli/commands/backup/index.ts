@@ -11,16 +11,16 @@ type Commands = Readonly<Record<string, BackupCommand>>;
 
 const COMMANDS: Commands = {
   ls: {
-    description: "List the backups of services' volumes on all nodes",
+    description: "List the backups of volumes: all, or those of a service or project",
     load: async () => (await import("../volume/backups.ts")).addBackupLs,
   },
   create: {
-    description: "Back up the volumes of a service now, as its schedule would",
-    load: async () => (await import("../service/backup.ts")).addServiceBackup,
+    description: "Back up the volumes of a service or project now",
+    load: async () => (await import("../service/backup.ts")).addBackupCreate,
   },
   restore: {
-    description: "Return the volumes of a service to one of its backups",
-    load: async () => (await import("../service/backup.ts")).addServiceRestore,
+    description: "Return the volumes of a service or project to a backup, or undo that",
+    load: async () => (await import("./restore.ts")).addBackupRestore,
   },
   files: {
     description: "List the files in a backup of a service, or restore some of them",
@@ -98,7 +98,7 @@ function adviceOn(word: string): string {
   const meant = Object.keys(GUESSES).find((name) => GUESSES[name]?.includes(word));
   if (meant) return `Did you mean "swarm backup ${meant}"?`;
   return [
-    `To back up the data of a service: swarm backup create ${/^\w[\w-]*$/.test(word) ? word : "SERVICE"}`,
+    `To back up the data of a service or project: swarm backup create ${/^\w[\w-]*$/.test(word) ? word : "SERVICE"}`,
     "To write the swarm's state, with its secrets but without that data: swarm backup state save FILE",
   ].join("\n");
 }

@@ -3,6 +3,7 @@ import { operate } from "../../../client/calls/operation.ts";
 import type { SetChoice } from "../../../contract/api/request-types.ts";
 import { invalid } from "../../../lib/errors.ts";
 import { knownPassphrase, type PassphraseFlags } from "../../backup/passphrase.ts";
+import { SUBJECT_HELP, subjectOf } from "../../backup/subject.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { dataWorkOf } from "../../data/data-work.ts";
@@ -21,20 +22,22 @@ export interface SetFlags extends PassphraseFlags {
   readonly set?: string;
 }
 
-export function addServiceBackup(command: SwarmCommand, context: Context): void {
+export function addBackupCreate(command: SwarmCommand, context: Context): void {
   command
-    .argument("SERVICE")
+    .argument("[SERVICE|PROJECT]", SUBJECT_HELP)
     .addOption(forceStopFlag())
     .addOption(boolFlag("q,quiet", "Suppress progress output"))
-    .action(async (id: string, flags: BackupFlags) => {
+    .action(async (word: string | undefined, flags: BackupFlags) => {
+      const api = await apiOf(command, context);
+      const { kind, name } = await subjectOf(api, word, context);
       {
-        using work = dataWorkOf(await apiOf(command, context), context, flags);
-        await operate(work, "POST /skep/v1/services/:id/backup", {
-          id,
-          body: { Force: flags.force },
-        });
+        using work = dataWorkOf(api, context, flags);
+        const body = { Force: flags.force };
+        if (kind === "project")
+          await operate(work, "POST /skep/v1/stacks/:name/backup", { name, body });
+        else await operate(work, "POST /skep/v1/services/:id/backup", { id: name, body });
       }
-      context.out.write(`The volumes of ${id} are backed up.\n`);
+      context.out.write(`The volumes of ${name} are backed up.\n`);
     });
 }
 
@@ -84,16 +87,4 @@ export async function chosenSet(
     ...(passphraseFile !== undefined && { Passphrase: await knownPassphrase("", flags, context) }),
   };
   return { id: service, body };
-}
-
-export function addServiceRestore(command: SwarmCommand, context: Context): void {
-  command
-    .argument("SERVICE", "or SERVICE.SLOT for one of several replicas")
-    .addOptions(...setFlags(), forceStopFlag(), boolFlag("q,quiet", "Suppress progress output"))
-    .action(async (name: string, flags: BackupFlags & SetFlags) => {
-      const { id, body: set } = await chosenSet(name, flags, context);
-      const body = { ...set, Force: flags.force };
-      using work = dataWorkOf(await apiOf(command, context), context, flags);
-      await operate(work, "POST /skep/v1/services/:id/restore", { id, body });
-    });
 }

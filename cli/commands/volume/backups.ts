@@ -3,17 +3,19 @@ import { byName } from "../../../lib/by-name.ts";
 import type { VolumeBackup } from "../../../contract/api/data-types.ts";
 import type { Service } from "../../../contract/api/service-types.ts";
 import { namesText } from "../../../lib/counted.ts";
-import { invalid } from "../../../lib/errors.ts";
+import { hasReason, invalid, onCode } from "../../../lib/errors.ts";
 import { writeCopy } from "../../../lib/proved-file.ts";
 import { write } from "../../../lib/stream-write.ts";
 import { formatBytes } from "../../../lib/units.ts";
 import { verifyArchive } from "../../../contract/volume-archive/archive.ts";
 import { openArchive } from "../../backup/open-archive.ts";
 import { addPassphraseFlag, type PassphraseFlags } from "../../backup/passphrase.ts";
+import { subjectOf } from "../../backup/subject.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { dataWorkOf } from "../../data/data-work.ts";
 import { warnOfSkipped } from "../../data/inventory.ts";
+import { replicaNamed } from "../../data/replica-name.ts";
 import { addFormatFlags } from "../../flags/list.ts";
 import { boolFlag, textFlag } from "../../flags/option.ts";
 import {
@@ -26,6 +28,7 @@ import {
 import { printable } from "../../render/printable.ts";
 import { actionOnEach } from "../../verbs/each.ts";
 import { send, callTo, type Api } from "../../../client/api.ts";
+import { localVolumes } from "../../../client/views/volumes.ts";
 import { operation } from "../../../client/calls/operation.ts";
 
 interface FileFlags {
@@ -120,27 +123,65 @@ function rowsOf(
     }));
 }
 
-export function addBackupLs(command: SwarmCommand, context: Context): void {
-  addFormatFlags(command.argument("[VOLUME]"), "Only display IDs").action(
-    async (volume: string | undefined, flags: ListOptions) => {
-      const api = await apiOf(command, context);
-      const query = { volume };
-      const { Backups, SkippedNodes } = await send(api, "GET /skep/v1/volume-backups", { query });
-      const services = Backups.length === 0 ? [] : await send(api, "GET /services");
-      const rows = rowsOf(Backups, services, context.clock.now());
-      context.out.write(renderListing(LISTING, rows, flags));
-      warnOfSkipped(SkippedNodes, context);
-      if (volume && Backups.length === 0) await nameSavedVolumes(api, volume, context);
-    },
+/** The backups under the service's name, and those of its volumes in the sets that it shares. */
+async function ofService(
+  api: Api,
+  word: string,
+  all: readonly VolumeBackup[],
+): Promise<readonly VolumeBackup[]> {
+  const { service: id, slot } = replicaNamed(word);
+  const service = await send(api, "GET /services/:id", { id }).catch(
+    onCode(undefined, "not-found", "invalid"),
+  );
+  const { SavedWith = [], ImageVolumes = [] } = service?.BackupCoverage ?? {};
+  const mounted = [...(service ? localVolumes(service.Spec) : []), ...ImageVolumes];
+  const name = service?.Spec.Name ?? id;
+  return all.filter(({ ID, Service, Volume }) =>
+    Service === name
+      ? slot === 0 || ID.startsWith(`${name}.${slot}/`)
+      : SavedWith.includes(Service) && mounted.includes(Volume),
   );
 }
 
-/** The other commands of the family take a service, so an empty list must not pass for "it has no backups". */
-async function nameSavedVolumes(api: Api, word: string, { err }: Context): Promise<void> {
-  const { Backups } = await send(api, "GET /skep/v1/volume-backups");
-  const volumes = [...new Set(Backups.map(({ Volume }) => Volume))].toSorted(byName);
-  if (volumes.length > 0)
-    err.write(`${printable(`No volume ${word} has backups. These have: ${namesText(volumes)}`)}\n`);
+/** A script may delete what it lists, so the name of a volume keeps that meaning if a service or project has it too. */
+async function backupsNamed(
+  api: Api,
+  word: string,
+  all: readonly VolumeBackup[],
+  context: Context,
+): Promise<readonly VolumeBackup[]> {
+  const ofVolume = all.filter(({ Volume }) => Volume === word);
+  const subject = await subjectOf(api, word, context).catch((error: unknown) => {
+    if (ofVolume.length === 0 || !hasReason(error, "ambiguous-name")) throw error;
+    return { kind: "service", name: word } as const;
+  });
+  const { kind, name } = subject;
+  const ofSubject =
+    kind === "project"
+      ? all.filter(({ Stack }) => Stack === name)
+      : await ofService(api, name, all);
+  const say = (text: string): void => void context.err.write(`${printable(text)}\n`);
+  if (ofVolume.length > 0 && ofSubject.some((backup) => !ofVolume.includes(backup)))
+    say(`These are the backups of volume ${word}. For the ${kind}, write ${kind}/${name}`);
+  if (ofVolume.length > 0) return ofVolume;
+  const volumes = [...new Set(all.map(({ Volume }) => Volume))].toSorted(byName);
+  if (ofSubject.length === 0 && volumes.length > 0)
+    say(`${word} has no backups. These volumes have: ${namesText(volumes)}`);
+  return ofSubject;
+}
+
+export function addBackupLs(command: SwarmCommand, context: Context): void {
+  addFormatFlags(command.argument("[SERVICE|PROJECT|VOLUME]"), "Only display IDs").action(
+    async (word: string | undefined, flags: ListOptions) => {
+      const api = await apiOf(command, context);
+      const { Backups: all, SkippedNodes } = await send(api, "GET /skep/v1/volume-backups");
+      const backups = word ? await backupsNamed(api, word, all, context) : all;
+      const services = backups.length === 0 ? [] : await send(api, "GET /services");
+      const rows = rowsOf(backups, services, context.clock.now());
+      context.out.write(renderListing(LISTING, rows, flags));
+      warnOfSkipped(SkippedNodes, context);
+    },
+  );
 }
 
 export function addBackupRm(command: SwarmCommand, context: Context): void {

@@ -47,7 +47,7 @@ export interface LeaderParts {
   readonly state: SwarmState;
 }
 
-function execFor(service: Service, { nodeId, taskAccess }: LeaderParts): Scheduled["exec"] {
+export function execFor(service: Service, { nodeId, taskAccess }: LeaderParts): Scheduled["exec"] {
   const caller = { nodeId, role: "manager", clusterId: "", addr: "" } as const;
   return (ask, signal) => {
     async function* inputs(): AsyncIterable<AccessInput> {
@@ -66,8 +66,10 @@ function mustHaveNode(view: StoreView, { nodeId, volumes: [volume] }: ReplicaVol
 
 /** Whether a restore of the service may make another attempt, which needs the set that it began with. */
 function isBeingRestored(view: StoreView, { id }: Service): boolean {
+  const isListed = ({ restore }: DataOperation): boolean =>
+    restore?.volumes.some(({ serviceId }) => serviceId === id) ?? false;
   return [...view.dataOperation.all()].some(
-    (one) => one.restore && one.serviceId === id && !hasEnded(one),
+    (one) => one.restore && (one.serviceId === id || isListed(one)) && !hasEnded(one),
   );
 }
 

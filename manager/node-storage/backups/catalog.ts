@@ -28,6 +28,7 @@ import { hostnameOf, type End } from "../../node-work/node-calls.ts";
 import { listCopies, OFFSITE, readCopy, requireSite, siteOf } from "../offsite/copies.ts";
 import { minAgeMsIn } from "../offsite/plan.ts";
 import { madeAtMs } from "./retention.ts";
+import { stacksByService } from "./stack-services.ts";
 import { withReasons } from "./standing.ts";
 import { noteDeletion } from "./deleted-sets.ts";
 import { noteDamage } from "./found-damage.ts";
@@ -218,7 +219,10 @@ export async function listBackups(
     { files: found.filter(({ nodeId }) => nodeId !== OFFSITE), minAgeMs: 0 },
     { files: found.filter(({ nodeId }) => nodeId === OFFSITE), minAgeMs: minAgeMsIn(store.view) },
   ].flatMap((place) => withReasons(store.view, place, clock.now()));
-  const wanted = all.filter(isMeant);
+  const stacks = stacksByService(store.view);
+  const wanted = all
+    .filter(isMeant)
+    .map((file) => ({ ...file, stack: stacks.get(parseBackupId(file.id)?.service ?? "") ?? "" }));
   const damaged = backups
     .filter((one) => one.isDamaged && isMeant(one))
     .slice(0, LISTED_AT_ONCE)

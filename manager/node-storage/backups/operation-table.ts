@@ -7,6 +7,8 @@ import type { DataModules } from "../modules.ts";
 
 /** How many ended operations are kept: of one kind and subject, and in all. */
 const ENDED_MAX = { alike: 3, all: 1_000 };
+/** How many restores are kept beyond that. */
+const UNDOABLE_MAX = 200;
 
 /** Whether the operation will make no further attempt. */
 export function hasEnded({ phase }: DataOperation): boolean {
@@ -24,7 +26,15 @@ function surplusOf(
 ): ReadonlySet<DataOperation> {
   const ended = all.filter(hasEnded).sort((a, b) => b.untilMs - a.untilMs);
   const alike = ended.filter((one) => isAlike(one, added));
-  return new Set([...alike.slice(ENDED_MAX.alike - 1), ...ended.slice(ENDED_MAX.all - 1)]);
+  // An undo goes by the last restore that has replaced data, however many others have failed since.
+  const replacing = ended.filter(({ restore }) => restore?.volumes.length);
+  const undoable = new Set(
+    replacing
+      .filter((one) => replacing.find((other) => isAlike(one, other)) === one)
+      .slice(0, UNDOABLE_MAX),
+  );
+  const surplus = [...alike.slice(ENDED_MAX.alike - 1), ...ended.slice(ENDED_MAX.all - 1)];
+  return new Set(surplus.filter((one) => !undoable.has(one)));
 }
 
 /** The stored operations on data. */

@@ -47,6 +47,7 @@ export type Handler = (
   operation: DataOperation,
   modules: DataModules,
   attempt: Attempt,
+  operations: Operations,
 ) => Promise<void>;
 
 /** What the client of an operation adds to it. None of it is stored. */
@@ -312,7 +313,7 @@ export class Operations {
         client,
         leaveClient,
       });
-      await (follower?.handler ?? this.#handler)(operation, modules, attempt);
+      await (follower?.handler ?? this.#handler)(operation, modules, attempt, this);
     } catch (error) {
       link.signal.throwIfAborted();
       throw error;

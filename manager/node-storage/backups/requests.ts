@@ -10,6 +10,7 @@ import { copyOffsite } from "../offsite/copy-run.ts";
 import { OFFSITE_RUN } from "../offsite/schedule.ts";
 import { mustOwnServices } from "../team-scope.ts";
 import { backUpService, type LeaderParts } from "./back-up-service.ts";
+import { backUpStack, STACK_BACKUP, stackSetsOf } from "./back-up-stack.ts";
 import { backUpVolume } from "./back-up.ts";
 import { drillOf, untilNoDrillRuns } from "./drill-schedule.ts";
 import { drillService } from "./drill.ts";
@@ -22,21 +23,21 @@ import {
   replicasLackingOn,
 } from "./recover-plan.ts";
 import { recoverNode } from "./recover.ts";
-import { restoreService } from "./restore-service.ts";
+import { continueRestore, performRestore } from "./restore-operation.ts";
 import { restoreVolume } from "./restore.ts";
+import { saversOf } from "./savers.ts";
 import { backupOf } from "./schedule.ts";
-import type { Service } from "../../../proto/generated.ts";
-import { Coverage } from "../../store/backup-coverage.ts";
-import { writersOf } from "./writers.ts";
 
 /** The work of the operations that any leader can make an attempt at. */
 export function handlerOf(leader: LeaderParts): Handler {
-  return (operation, modules, attempt) => {
+  return (operation, modules, attempt, operations) => {
     const { backup, restore, recovery } = operation;
     if (backup) return backUpService(operation, { ...modules, ...leader }, attempt);
-    if (restore) return restoreService(operation, restore, modules, attempt);
+    if (restore) return continueRestore(operation, restore, modules, attempt);
     if (recovery) return recoverNode(operation, recovery, modules, attempt);
     if (operation.kind === OFFSITE_RUN.kind) return copyOffsite({ ...modules, ...leader }, attempt);
+    if (operation.kind === STACK_BACKUP)
+      return backUpStack(operation, operations, { ...modules, ...leader }, attempt);
     if (operation.kind === "drill") return drillService(operation, modules, attempt);
     const text = "its client was connected to the previous leader: run the command again";
     throw new SwarmError("cancelled", text);
@@ -50,6 +51,8 @@ export type OperationWork = SwarmWork & {
     | "recover"
     | "backUpService"
     | "restoreService"
+    | "restoreData"
+    | "backUpStack"
     | "drillService";
 };
 
@@ -84,29 +87,6 @@ async function refill(
   if (failures.length === 0) return;
   const text = `not all volumes of node ${node} are back:\n${[...new Set(failures)].join("")}"swarm doctor" says how to go on without them`;
   throw failedPrecondition(text);
-}
-
-/** The services whose backups save the volumes of `service`. Throws unless the caller may interrupt all that those do. */
-function saversOf(service: Service, modules: DataModules): readonly Service[] {
-  const { view } = modules.store;
-  if (service.spec?.volumeBackup) return [service];
-  const coverage = new Coverage(view, { isRequested: true });
-  if (!coverage.ruleOf(service))
-    throw failedPrecondition(
-      service.spec?.needsNoBackup
-        ? `service ${nameOf(service)} has the label skep.backup.none. Remove that, or use swarm backup volume save`
-        : `service ${nameOf(service)} runs one task on the volumes of another service: back up that service`,
-    );
-  const savers = [...new Set(coverage.setsWith(service).map((set) => set.service))];
-  if (savers.length === 0)
-    throw failedPrecondition(`no replica of service ${nameOf(service)} has a local volume`);
-  const sets = savers.flatMap((saver) => coverage.setsOf(saver));
-  const volumes = sets
-    .filter(({ nodeId }) => view.node.get(nodeId))
-    .flatMap(({ nodeId, volumes: own }) => own.map((volume) => ({ nodeId, volume })));
-  const writers = writersOf(modules, volumes).map(({ serviceId }) => view.service.get(serviceId));
-  mustOwnServices(modules, [...savers, ...writers]);
-  return savers;
 }
 
 /** Stores the operation for a request, and follows it to its end. */
@@ -162,6 +142,11 @@ export async function performWork(
         );
       return;
     }
+    case "backUpStack": {
+      const { stack: subject, force: isForced } = work.backUpStack;
+      stackSetsOf(subject, modules);
+      return operations.perform({ kind: STACK_BACKUP, subject, teamId, isForced }, client);
+    }
     case "drillService": {
       const service = view.service.resolve(work.drillService.service);
       mustOwnServices(modules, [service]);
@@ -172,19 +157,14 @@ export async function performWork(
       await untilNoDrillRuns(service, modules, client);
       return operations.perform(drillOf(service), client);
     }
-    default: {
-      const { which, force, passphrase } = work.restoreService;
-      const service = view.service.resolve(work.restoreService.service);
-      mustOwnServices(modules, [service]);
-      // A further attempt must restore the same set, whatever has been saved since.
-      const restore = make("RestoreOperation", {
-        ...which,
-        isDone: false,
-        mayFallBack: !which?.latestMs,
-        latestMs: which?.latestMs || modules.clock.now(),
-      });
-      const fields = { subject: nameOf(service), serviceId: service.id, teamId, isForced: force };
-      return operations.perform({ ...fields, kind: "restore", restore }, client, { passphrase });
-    }
+    case "restoreData":
+      return performRestore(work.restoreData, operations, modules, client);
+    default:
+      return performRestore(
+        make("RestoreDataWork", work.restoreService),
+        operations,
+        modules,
+        client,
+      );
   }
 }

@@ -59,22 +59,27 @@ export async function fillIncoming(
   return manifest;
 }
 
-/** Commits what {@link fillIncoming} unpacked, and reports where the old data is. The caller holds the lease. */
+/**
+ * Commits what {@link fillIncoming} unpacked, or else the data of the volume `source`. The caller holds the lease.
+ * @returns the volume that has the old data now, which is also reported; empty if there was none
+ */
 export async function commitIncoming(
   placed: PlacedVolume,
-  fields: Pick<StepFields, "overwrite" | "labels">,
+  fields: Pick<StepFields, "overwrite" | "labels" | "source">,
   modules: DataModules,
   client: Client,
-): Promise<void> {
+): Promise<string> {
   const { nodeId, volume } = placed;
   await modules.records.lock(placed, client.signal);
   mustBeUnused(modules, placed, "it has started meanwhile. Try again");
   const { view, version } = modules.store;
   const generation = generationAbove(view.volumeCopy.by("volume", volumeKey(volume)), version);
-  const commit = { step: Step.COMMIT, generation, ...fields, requireUnmounted: true };
+  const step = fields.source ? Step.PUT_BACK : Step.COMMIT;
+  const commit = { step, generation, ...fields, requireUnmounted: true };
   const { volumes } = await modules.nodes.onVolume(placed, commit, client.signal);
   const node = modules.nodes.nameOf(nodeId);
   for (const kept of volumes) client.report({ step: "replaced", subject: kept.volume?.name, node });
+  return volumes[0]?.volume?.name ?? "";
 }
 
 /** Brings the records up to date after volumes have changed. If that fails, the node's next heartbeat does it. */

@@ -158,6 +158,20 @@ export function noteRestored(
   draft.write(tx);
 }
 
+/** A restored volume that no replica claims, because its record was gone, is the data of the replica that was restored. */
+export function noteRestoredFor(
+  tx: Transaction,
+  placed: PlacedVolume,
+  replica: Replica,
+  owner: string,
+): void {
+  const draft = new CopyDraft(tx.view);
+  const copy = draft.get(placed);
+  if (copy?.claims.length === 0)
+    draft.put(usedBy({ ...copy, owner: copy.owner || owner }, replica));
+  draft.write(tx);
+}
+
 /** The volume was removed at a user's request. */
 export function forget(tx: Transaction, placed: PlacedVolume): void {
   const copy = tx.view.volumeCopy.get(copyId(placed.nodeId, placed.volume));

@@ -51,6 +51,12 @@ const NOT_CALLED: Partial<Record<Key, string>> = {
   "POST /skep/v1/offsite/restore-images": "needs restic; test/system/offsite.long.test.ts calls it",
   "POST /skep/v1/offsite/copy": "needs restic; test/system/offsite.long.test.ts calls it",
   "DELETE /skep/v1/offsite": "needs restic; test/system/offsite.long.test.ts calls it",
+  "POST /skep/v1/volume-backups/plan-restore":
+    "needs root; test/system/project-backups.long.test.ts calls it",
+  "POST /skep/v1/volume-backups/restore":
+    "needs root; test/system/project-backups.long.test.ts calls it",
+  "POST /skep/v1/stacks/:name/backup":
+    "needs root; test/system/project-backups.long.test.ts calls it",
   "POST /skep/v1/volume-backups/read": "needs a scheduled backup, which takes a minute",
   "DELETE /skep/v1/volume-backups": "needs a scheduled backup, which takes a minute",
   "POST /skep/v1/login": "needs a token over TLS; test/cli/login.test.ts calls it",

@@ -695,7 +695,10 @@ describe("the swarm's backup schedule", () => {
       );
       await join("w3", "of w3");
       await world.clock.advance(5_000);
-      await assert.rejects(restore("agent"), /2 of 3 nodes were restored:\n {2}node w3: /);
+      await assert.rejects(
+        restore("agent"),
+        errorWith({ reason: "data-left-out", mentions: ["node w3"] }),
+      );
       assert.deepEqual(
         ["w1", "w2", "w3"].map((node) => world.rowsOn(node)["own"]),
         ["of w1", "of w2", "of w3"],
@@ -798,7 +801,7 @@ describe("the swarm's backup schedule", () => {
       const restoreService = make("RestoreServiceWork", { service: "agent" });
       await assert.rejects(
         world.ask({ kind: "restoreService", restoreService }, {}, client),
-        /1 of 2 nodes were restored:\n.*interrupted/,
+        errorWith({ reason: "data-left-out", mentions: ["interrupted"] }),
       );
       const rows = ["w1", "w2"].map((node) => world.rowsOn(node)["own"]);
       assert.equal(rows.filter((one) => one === "damaged").length, 1);
