@@ -21,6 +21,7 @@ const MAKE = "/usr/bin/make";
 const GIT = "/usr/bin/git";
 /** The off-site repository, on the laptop's disk, and the file with its password. */
 export const OFF_SITE = { directory: "/root/off-site", passwordFile: "/root/password" } as const;
+export const PROJECT = "shop";
 const RESTIC_PAUSE_MS = 5_000;
 const STEP_LIMIT_MS = 600_000;
 /** How long the swarm may take to get over a step. */
@@ -48,8 +49,6 @@ export class Story {
   front: Machine | undefined;
   /** Whether the site must refuse visitors who do not log in. */
   hasPassword = false;
-  /** The services that must have a backup schedule. */
-  scheduled: readonly string[] = [];
   /** What the last backup has at least. */
   backedUp: Mark = { rows: 0, files: 0 };
   /** The number of the first upload of the latest visitors. */
@@ -143,19 +142,22 @@ export class Story {
   }
 
   /**
-   * Every schedule is still set, and these services make a set when asked. Skep copies sets off-site by itself, while the next
-   * step runs, so this checks those of the last call.
+   * Nothing has a setting about data, and the project or one of its services makes a set of each volume when asked. Skep copies
+   * sets off-site by itself, while the next step runs, so this checks those of the last call.
    */
-  async assertBackupsGoOn(services: readonly string[]): Promise<void> {
-    const label = `--format '{{index .Spec.Labels "skep.backup.schedule"}}'`;
-    const schedules = await this.type(`swarm service inspect ${label} ${this.scheduled.join(" ")}`);
-    assert.equal(schedules, "0 3 * * *\n".repeat(this.scheduled.length));
+  async assertBackupsGoOn(name: string): Promise<void> {
+    const labels = "swarm service inspect --format '{{json .Spec.Labels}}'";
+    const all = await this.type(`${labels} $(swarm stack services -q ${PROJECT})`);
+    // The last release has labelled its projects by itself.
+    assert.doesNotMatch(all, /"skep\.(backup|data|volume":"(?!sticky))/);
     await this.assertSetsAreOffSite();
     const mark = this.customer.mark();
     const before = new Set((await this.#backups()).map(({ ID }) => ID));
-    await Promise.all(services.map((name) => this.type(`swarm backup create ${name}`)));
+    await this.type(`swarm backup create ${name}`);
     const made = (await this.#backups()).filter(({ ID }) => !before.has(ID));
-    assert.deepEqual(made.map(({ Service }) => Service).toSorted(), services.toSorted());
+    const volumes = made.map(({ Volume }) => (Volume === "shop_uploads" ? "uploads" : "database"));
+    const expected = { [PROJECT]: ["database", "uploads"], [this.database]: ["database"] };
+    assert.deepEqual(volumes.toSorted(), expected[name] ?? ["uploads"]);
     this.#awaitedOffSite = made.map(({ ID }) => ID);
     this.backedUp = mark;
   }
@@ -184,11 +186,11 @@ export class Story {
     }
   }
 
-  /** All promises. A step ends with this, and names the services to back up if the database is not enough. */
-  async assertAllIsWell(services: readonly string[] = [this.database]): Promise<void> {
+  /** All promises. A step ends with this, and names what to back up if the database is not enough. */
+  async assertAllIsWell(toBackUp: string = this.database): Promise<void> {
     await this.assertDataIsWhole();
     await this.assertPasswordHolds(this.team.laptop, this.team.nodes);
-    await this.assertBackupsGoOn(services);
+    await this.assertBackupsGoOn(toBackUp);
   }
 
   async #backups(): Promise<readonly VolumeBackup[]> {

@@ -3,7 +3,7 @@ import { blockWith, ROOT } from "../../../../docs/blocks.ts";
 import { assertHasExcerpt } from "../../../../docs/example.ts";
 import { useTerminals } from "../../../../docs/terminal.ts";
 import { until } from "../../../../system/until.ts";
-import type { Story } from "../story.ts";
+import { PROJECT, type Story } from "../story.ts";
 
 const PAGE = "docs/project.md";
 
@@ -156,7 +156,7 @@ export function daily(story: Story): void {
       await make("start");
       await story.assertDataIsWhole();
       await make("down up");
-      await story.assertAllIsWell(story.scheduled);
+      await story.assertAllIsWell(PROJECT);
     });
   });
 }

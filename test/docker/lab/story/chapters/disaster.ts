@@ -5,7 +5,7 @@ import type { Machine } from "../../../../lab/machine.ts";
 import { buildServerPackage } from "../../../../lab/server-package.ts";
 import { addSpare, DOMAIN } from "../../../../lab/team.ts";
 import { until } from "../../../../system/until.ts";
-import { OFF_SITE, RESTIC, type Story } from "../story.ts";
+import { OFF_SITE, RESTIC, PROJECT, type Story } from "../story.ts";
 
 const SETTLE_MS = 120_000;
 const SPECS = `swarm service inspect --format '{{json .Spec.TaskTemplate}}' $(swarm stack services -q shop | sort)`;
@@ -26,7 +26,7 @@ export function disaster(story: Story): void {
   describe("the disaster", () => {
     it("would lose nothing, as the doctor says", async () => {
       const { laptop, nodes } = story.team;
-      await story.assertAllIsWell(story.scheduled);
+      await story.assertAllIsWell(PROJECT);
       await story.type("swarm backup offsite copy");
       const codes = (await story.findings()).map(({ Code }) => Code);
       assert.doesNotMatch(codes.join(), /not-off-site|volumes-without-backup/);

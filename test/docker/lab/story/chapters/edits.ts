@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { until } from "../../../../system/until.ts";
-import type { Story } from "../story.ts";
+import { PROJECT, type Story } from "../story.ts";
 
 /** Ordinary edits and accidents of the days after. */
 export function edits(story: Story): void {
@@ -19,9 +19,7 @@ export function edits(story: Story): void {
     await story.type(`sed -i 's/\\b${from}\\b/${to}/' $(find . -name compose.yaml)`);
     await assertRefused(new RegExp(`shop_${to} seems to be its new name`));
     await story.type(`${story.up} --remove-orphans`);
-    const renamed = (name: string): string => (name === `shop_${from}` ? `shop_${to}` : name);
-    story.database = renamed(story.database);
-    story.scheduled = story.scheduled.map(renamed);
+    if (story.database === `shop_${from}`) story.database = `shop_${to}`;
   }
 
   /** The one release that all services have. */
@@ -74,7 +72,7 @@ export function edits(story: Story): void {
 
     it("renames web, which has the site", async () => {
       await rename("web", "app");
-      await story.assertAllIsWell(["shop_app"]);
+      await story.assertAllIsWell("shop_app");
     });
 
     it("removes the stack, and deploys it from a fresh clone", async () => {
@@ -82,7 +80,7 @@ export function edits(story: Story): void {
       await story.type("mkdir /root/clone && tar -c --exclude pgdata . | tar -xC /root/clone");
       story.folder = "/root/clone";
       await story.type(story.up);
-      await story.assertAllIsWell(story.scheduled);
+      await story.assertAllIsWell(PROJECT);
     });
 
     it("kills swarm up as soon as it has written, and runs it again", async () => {
@@ -103,12 +101,12 @@ export function edits(story: Story): void {
       await story.assertAllIsWell();
     });
 
-    it("leaves the doctor only the warning that the worker goes on during a backup of the uploads", async () => {
-      await until("the doctor has no other warning", async () => {
+    it("leaves the doctor no warning", async () => {
+      await until("the doctor has no warning", async () => {
         const warnings = (await story.findings())
           .filter(({ Level }) => Level === "warning" || Level === "broken")
           .map(({ Cause, Evidence }) => `${Cause}: ${Evidence}`);
-        assert.match(warnings.join("\n"), /^the last backup of .* in use by shop_worker\.1.*$/);
+        assert.deepEqual(warnings, []);
         return true;
       });
     });

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { until } from "../../../../system/until.ts";
-import type { Story } from "../story.ts";
+import { PROJECT, type Story } from "../story.ts";
 
 /** How long the managers may take to give a node up. */
 const NOTICE_MS = 180_000;
@@ -18,7 +18,7 @@ export function lostNode(story: Story): void {
   describe("a lost node", () => {
     it("follows the doctor, and gets back all that the backups have", async () => {
       const { site, nodes } = story.team;
-      await story.assertAllIsWell(story.scheduled);
+      await story.assertAllIsWell(PROJECT);
       await story.assertDataIsWhole();
       const lost = site.machine(story.postgres.homes()[0] ?? "");
       const uploads =
@@ -40,7 +40,7 @@ export function lostNode(story: Story): void {
         await advised(`swarm node demote ${lost.name} && swarm node rm ${lost.name}`),
       );
       await story.type(story.up);
-      await story.assertAllIsWell(story.scheduled);
+      await story.assertAllIsWell(PROJECT);
     });
   });
 }
