@@ -1,3 +1,4 @@
+import { parseBackupId, setIdOf } from "../../contract/backup-id.ts";
 import { stepName } from "../../contract/api/extra-containers.ts";
 import { countsText } from "../../contract/kept-backups.ts";
 import { importedCompletions } from "../../model/imported.ts";
@@ -6,6 +7,7 @@ import { isWaiting, releaseOf } from "../../model/release.ts";
 import { scaledSpec } from "../../model/scale.ts";
 import {
   type BackupCoverage,
+  type BackupKeepers,
   UpdateStatusState,
   type Imported,
   type Service,
@@ -93,6 +95,11 @@ function coverageJson(coverage: BackupCoverage | null): Docker.Service["BackupCo
   };
 }
 
+function setOfKeepers({ backupId }: BackupKeepers): string {
+  const name = parseBackupId(backupId);
+  return name ? setIdOf(name) : backupId;
+}
+
 function backupStatusJson({ backupStatus: status }: Service): Docker.Service["BackupStatus"] {
   if (!status) return undefined;
   const LastSuccessAt = status.madeAtMs === 0 ? undefined : timeText(status.madeAtMs);
@@ -103,6 +110,7 @@ function backupStatusJson({ backupStatus: status }: Service): Docker.Service["Ba
     Warning: some(status.warning),
     NotCopied: some(status.notCopied),
     Keepers: some(Object.values(status.keepers).map(({ nodeIds }) => nodeIds)),
+    LatestSets: some(Object.values(status.keepers).map(setOfKeepers)),
   };
 }
 

@@ -13,6 +13,7 @@ import { nodeName } from "../views/swarm.ts";
 import { nodeAddress } from "./destinations.ts";
 import type { Obstacle } from "./prerequisites.ts";
 import type { RecordedData, RetireFacts } from "./retire-facts.ts";
+import { isOnlyOn } from "../views/only-sets.ts";
 
 export type Waiver = "--force" | "--gone" | "--leave-backups" | "--leave-data" | "--leave-images";
 
@@ -186,11 +187,7 @@ function backupObstacles(facts: RetireFacts): readonly RetireObstacle[] {
     const Cause = `those on ${nodeName(node)} are unknown: ${skipped.Reason}`;
     return [{ ...common, Cause, Remedy: "swarm doctor", keys: ["backups"] }];
   }
-  const only = backups.Backups.filter(
-    ({ StoredOn }) =>
-      StoredOn.some(({ NodeID }) => NodeID === node.ID) &&
-      StoredOn.every(({ NodeID, Damage }) => NodeID === node.ID || Damage),
-  );
+  const only = backups.Backups.filter((backup) => isOnlyOn(backup, node.ID));
   return [...groupBy(only, ({ Volume }) => Volume)].map(([volume, all]) => ({
     ...common,
     Cause: `only ${nodeName(node)} has ${counted(all.length, "backup")} of volume ${volume}`,

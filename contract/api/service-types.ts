@@ -92,6 +92,8 @@ export interface Service extends Stored {
     readonly NotCopied?: string;
     /** For each replica, the IDs of the nodes that have got its latest set. */
     readonly Keepers?: readonly (readonly string[])[];
+    /** The IDs of those sets, in the same order. */
+    readonly LatestSets?: readonly string[];
   };
   /** A backup on a node that was found damaged since the last one was made. */
   readonly BackupDamage?: string;

@@ -4,9 +4,11 @@ import fs from "node:fs";
 import path from "node:path";
 import { sandboxRefusal } from "../../worker/runtime/process/sandbox.ts";
 import { skipWhere } from "../skip-where.ts";
-import { useCluster } from "./cluster.ts";
+import { until, useCluster } from "./cluster.ts";
 
 const ROW = "card-4111-of-ada";
+
+const setOf = (id: string): string => id.replace("/db/", "/").replace(".tar", "");
 
 describe("the sets that a worker keeps of a database that only the manager may run", function () {
   this.timeout(120_000);
@@ -36,9 +38,8 @@ describe("the sets that a worker keeps of a database that only the manager may r
     fs.mkdirSync(mountPoint());
     await cluster.form(1, 0);
     const flags = `--constraint node.role==manager --mount source=db,target=${mountPoint()}`;
-    const schedule = ["--label", "skep.backup.schedule=0 3 1 1 *"];
     const line = `service create --detach --runtime process --name db ${flags}`;
-    await done("m1", line, ...schedule, "--", "sleep", "3600");
+    await done("m1", line, "--", "sleep", "3600");
     await cluster.running("db", 1);
     await done("m1", "service exec db sh -c", `echo ${ROW} >${mountPoint()}/rows`);
   });
@@ -63,8 +64,17 @@ describe("the sets that a worker keeps of a database that only the manager may r
   it("stay, and are named, if no other node has them", async () => {
     const id = await backUpTo("w3");
     await done("m1", `backup rm --node m1 ${id}`);
-    const set = id.replace("/db/", "/").replace(".tar", "");
+    const set = setOf(id);
     assert.ok((await done("w3", "leave")).err.includes(set));
     assert.equal(setsOn("w3").length, 1);
+    const isDown = async () => (await cluster.node("m1").swarm("node", "ls")).out.match(/w3 +Down/);
+    await until("w3 is down", isDown);
+    assert.ok((await done("m1", "node rm w3")).err.includes(set));
+  });
+
+  it("are named by the removal of a running node that has their only copy", async () => {
+    const id = await backUpTo("w4");
+    await done("m1", `backup rm --node m1 ${id}`);
+    assert.ok((await done("m1", "node rm --force w4")).err.includes(setOf(id)));
   });
 });

@@ -2,7 +2,10 @@ import { send, type Api } from "../../../client/api.ts";
 import { copyLines, readNodeData, type NodeData } from "../../../client/calls/node-data.ts";
 import { forecastChange } from "../../../client/calls/node-forecast.ts";
 import { readNode } from "../../../client/calls/nodes.ts";
+import { setsOnlyOn } from "../../../client/views/only-sets.ts";
 import type { Node } from "../../../contract/api/types.ts";
+import { namesText } from "../../../lib/counted.ts";
+import { isSwarmError } from "../../../lib/errors.ts";
 import { shellWord } from "../../../lib/words.ts";
 import type { SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
@@ -46,7 +49,7 @@ async function announceRemoval(
     node: name,
     participle: "removed",
     forecast: () => forecastChange(api, id, { remove: true }),
-    notes: await removalNotes(api, name, isUp),
+    notes: [...(await removalNotes(api, name, isUp)), ...(await lostSetNotes(api, id, isUp))],
     needsConsent: () => true,
     // After the removal, no data can be moved, so the command that is shown does both.
     moveCommand: `use swarm node retire ${shellWord(name)} instead`,
@@ -60,6 +63,26 @@ async function removalNotes(api: Api, node: string, isUp: boolean): Promise<read
   const { copies } = await readNodeData(api, node);
   const recover = `To restore its volumes from their backups: swarm backup recover ${shellWord(node)}`;
   return !isUp && copies.some(({ IsProtected }) => IsProtected) ? [recover] : [];
+}
+
+/** Names the sets of which the node has the only copy. A failure to list them does not prevent the removal. */
+async function lostSetNotes(api: Api, nodeId: string, isUp: boolean): Promise<readonly string[]> {
+  try {
+    const [{ Backups: backups }, services, nodes] = await Promise.all([
+      send(api, "GET /skep/v1/volume-backups"),
+      send(api, "GET /services"),
+      send(api, "GET /nodes"),
+    ]);
+    const sets = setsOnlyOn(nodeId, { backups, services, nodeIds: nodes.map(({ ID }) => ID) });
+    if (sets.length === 0) return [];
+    const next = isUp
+      ? 'To keep one: "swarm backup ls", then "swarm backup save BACKUP FILE"'
+      : "It may have older sets too. To make a new set: swarm backup create SERVICE";
+    return [`The swarm loses the only copy of these backup sets: ${namesText(sets)}. ${next}`];
+  } catch (error) {
+    if (!isSwarmError(error) || error.code === "cancelled") throw error;
+    return [`It is not known whether it has the only copy of a backup: ${error.message}`];
+  }
 }
 
 /** Lists the data that was removed from the swarm with the node. */
