@@ -8,6 +8,8 @@ export interface Linked extends Disposable {
   abort(reason?: unknown): void;
 }
 
+const parents = new WeakMap<AbortSignal, AbortSignal>();
+
 /**
  * Makes a child signal of `parent`. Replaces `AbortSignal.any`, which on Node 20 keeps every child alive as long as
  * the parent lives. Dispose it (`using`) when its work is done.
@@ -16,12 +18,18 @@ export function linked(parent: AbortSignal): Linked {
   const controller = new AbortController();
   // A signal has as many listeners as there is work under it, so Node's leak warning does not apply.
   setMaxListeners(0, controller.signal);
+  parents.set(controller.signal, parent);
   const release = onAbort(parent, () => controller.abort(parent.reason));
   return {
     signal: controller.signal,
     abort: (reason = cancelled("stopped")) => controller.abort(reason),
     [Symbol.dispose]: release,
   };
+}
+
+/** `signal`, and then the signals that it follows through {@link linked}. */
+export function* ancestorsOf(signal: AbortSignal): Iterable<AbortSignal> {
+  for (let one: AbortSignal | undefined = signal; one; one = parents.get(one)) yield one;
 }
 
 /** Calls `listener` when `signal` aborts, immediately if it already has. Returns a function that unsubscribes. */

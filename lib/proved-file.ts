@@ -1,9 +1,9 @@
-import { createReadStream, existsSync, lstatSync } from "node:fs";
-import { link, open, readdir, rename, rm, stat } from "node:fs/promises";
+import { createReadStream } from "node:fs";
+import { link, lstat, open, readdir, rename, rm, stat } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { BaseModules } from "./base-modules.ts";
 import { syncPath } from "./durable-file.ts";
-import { isErrnoException } from "./errno.ts";
+import { isErrnoException, onErrno } from "./errno.ts";
 import { invalid, messageOf, SwarmError } from "./errors.ts";
 
 /** Name suffix of a file until it is verified; random characters follow it. */
@@ -25,15 +25,17 @@ export interface ProvedFileOptions {
 
 export type ProvedFileModules = Pick<BaseModules, "clock" | "random">;
 
+const exists = (path: string): Promise<boolean> => stat(path).then(Boolean, () => false);
+
 /** Throws if the name is taken, belongs to something that is not a plain file, or has no directory. */
-function checkName({ path, replace }: ProvedFileOptions): void {
-  const there = lstatSync(path, { throwIfNoEntry: false });
+async function checkName({ path, replace }: ProvedFileOptions): Promise<void> {
+  const there = await lstat(path).catch(onErrno(undefined, "ENOENT", "ENOTDIR"));
   if (there && !there.isFile()) {
     const text = `${path} is a directory, link or special file: choose another name, or - for standard output`;
     throw invalid(text);
   }
   if (there && !replace) throw taken(path);
-  if (!existsSync(dirname(path)))
+  if (!(await exists(dirname(path))))
     throw new SwarmError("denied", `cannot write ${path}: there is no directory ${dirname(path)}`);
 }
 
@@ -89,7 +91,7 @@ async function give(from: string, { path, replace }: ProvedFileOptions): Promise
     if (!replace) await link(from, path);
     else await rename(from, path);
   } catch (error) {
-    if (isErrnoException(error, "EEXIST") || (!replace && existsSync(path))) throw taken(path);
+    if (isErrnoException(error, "EEXIST") || (!replace && (await exists(path)))) throw taken(path);
     // Some file systems do not support hard links.
     if (replace || !isErrnoException(error, "EPERM", "ENOTSUP", "EOPNOTSUPP", "ENOSYS"))
       throw error;
@@ -111,7 +113,7 @@ export async function writeProved<T>(
   { clock, random }: ProvedFileModules,
 ): Promise<{ readonly proof: T; readonly size: number }> {
   const { path, signal } = options;
-  checkName(options);
+  await checkName(options);
   const chance = Buffer.from(random.bytes(CHANCE_BYTES)).toString("hex");
   const temporary = `${path}${UNPROVED}${chance}`;
   try {

@@ -38,9 +38,12 @@ import { isStopped } from "../../client/views/stopped.ts";
 /** A service that exits with 0 after a longer time was probably a server. */
 const ONE_SHOT_MS_MAX = 3_600_000;
 
+/** For this long, a replica that a backup or restore has stopped does not count as missing. */
+const BRIEF_STOP_MS = 60_000;
+
 /** A service with the slots that need attention. */
 interface Examined {
-  /** How many of its replicas an operation on volumes has stopped. */
+  /** How many of its replicas an operation on volumes has stopped, and only briefly so far. */
   readonly stopped: number;
   readonly service: Service;
   readonly name: string;
@@ -371,7 +374,14 @@ export const services: Check = (facts) => {
     if (isStopped(service.Spec)) return [];
     const name = serviceName(service);
     const slots = slotsOf(byService.get(service.ID) ?? []);
-    const stopped = replicas.filter((one) => one.slice(0, one.lastIndexOf(".")) === name).length;
+    const hasEndedLongAgo = ({ tasks: own }: Slot): boolean => {
+      const last = own.findLast(({ DesiredState }) => DesiredState === "shutdown");
+      return last !== undefined && now - changedAt(last) > BRIEF_STOP_MS;
+    };
+    const long = slots.filter(hasEndedLongAgo).map(({ place }) => `${name}.${place}`);
+    const stopped = replicas.filter(
+      (one) => one.slice(0, one.lastIndexOf(".")) === name && !long.includes(one),
+    ).length;
     return findingsOf({
       service,
       name,

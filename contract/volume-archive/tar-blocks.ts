@@ -169,10 +169,12 @@ export class TarReader {
 
   /**
    * The bytes of all members. Reads the end of the archive too, without yielding it. `rewrite` may return other records
-   * for an extended header; with it, sparse files also get a {@link stableName}.
+   * for an extended header, given the type of its member; with it, sparse files also get a {@link stableName}.
    * @throws SwarmError `invalid`
    */
-  async *members(rewrite?: (records: PaxRecords) => PaxRecords): AsyncIterable<Buffer> {
+  async *members(
+    rewrite?: (records: PaxRecords, type: string) => PaxRecords,
+  ): AsyncIterable<Buffer> {
     let paxSize: number | undefined;
     let sparse: PaxRecords | undefined;
     for (let header; (header = await this.header());) {
@@ -188,8 +190,9 @@ export class TarReader {
         const content = await this.take(padded(size));
         const records = decodeRecords(content.subarray(0, size));
         if (records.has("size")) paxSize = Number(records.get("size")?.toString());
-        let wanted = rewrite?.(records) ?? records;
-        sparse = rewrite && records.has("GNU.sparse.name") ? records : undefined;
+        const next = await this.peek(BLOCK_BYTES);
+        let wanted = rewrite?.(records, next.toString("latin1", TYPE_AT, TYPE_AT + 1)) ?? records;
+        sparse = rewrite && records.has("GNU.sparse.name") ? wanted : undefined;
         const path = sparse?.get("path");
         if (path) wanted = new Map(wanted).set("path", stableName(path));
         yield* wanted === records

@@ -10,6 +10,8 @@ export interface Client {
   send(output: AccessOutput): Promise<void>;
   /** Reports progress on a step. Further reports on the same step are throttled. */
   readonly report: (progress: Fields<WorkProgress>) => void;
+  /** The step advances, although there is nothing to report. */
+  readonly onActivity?: () => void;
 }
 
 export type Reporter = Pick<Client, "signal" | "report">;

@@ -89,6 +89,11 @@ export class NodeCalls {
     this.#open = open;
   }
 
+  /** The same requests, with sessions that `wrap` opens. */
+  through(wrap: (open: OpenSession) => OpenSession): NodeCalls {
+    return new NodeCalls(this.#store, wrap(this.#open));
+  }
+
   nameOf(nodeId: string): string {
     const node = this.#store.view.node.get(nodeId);
     return node ? hostnameOf(node) : nodeId;

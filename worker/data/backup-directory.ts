@@ -1,11 +1,11 @@
 /** What archives and trees have in common: their IDs, the facts that are stored beside them, and the room that they leave. */
-import { readdir, readFile } from "node:fs/promises";
 import { join } from "node:path";
 import { parseBackupId } from "../../contract/backup-id.ts";
 import { isErrnoException } from "../../lib/errno.ts";
 import { invalid } from "../../lib/errors.ts";
 import { make } from "../../proto/codec.ts";
 import type { StoredBackup } from "../../proto/generated.ts";
+import { readFile, readdir } from "./backup-disk.ts";
 
 /** Space that backups leave free: a share of the disk, within limits. */
 const RESERVE = { share: 0.1, bytesMin: 256 << 20, bytesMax: 5 * 2 ** 30 };

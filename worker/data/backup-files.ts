@@ -3,17 +3,15 @@
  * `volume-index/ID.json` holds its origin and checksum. Incremental sets are in `trees/tree-store.ts`.
  */
 import { createHash } from "node:crypto";
-import { createReadStream, existsSync } from "node:fs";
-import { mkdir, rm, stat, statfs } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { crc32 } from "node:zlib";
 import { CHUNK_BYTES } from "../../lib/chunks.ts";
-import { replaceFile, syncPath } from "../../lib/durable-file.ts";
 import { invalid, SwarmError } from "../../lib/errors.ts";
 import { writeProved, type ProvedFileModules } from "../../lib/proved-file.ts";
 import { formatBytes } from "../../lib/units.ts";
 import type { AccessOutput, BackupFileWork, StoredBackup } from "../../proto/generated.ts";
 import type { BackupStore } from "../runtime/node-data.ts";
+import { activityOf } from "./activity.ts";
 import {
   backupFrom,
   checked,
@@ -24,6 +22,18 @@ import {
   inodeReserveOf,
   reserveOf,
 } from "./backup-directory.ts";
+import {
+  DiskTurn,
+  chunksIn,
+  existing,
+  exists,
+  mkdir,
+  replaceFile,
+  rm,
+  stat,
+  statfs,
+  syncPath,
+} from "./backup-disk.ts";
 import { TreeStore } from "./trees/tree-store.ts";
 
 const INDEX_FORMAT = 1;
@@ -43,12 +53,6 @@ async function sha256Of(chunks: AsyncIterable<Uint8Array>): Promise<string> {
   const hash = createHash("sha256");
   for await (const chunk of chunks) hash.update(chunk);
   return hash.digest("hex");
-}
-
-async function crc32Of(chunks: AsyncIterable<Uint8Array>): Promise<number> {
-  let crc = 0;
-  for await (const chunk of chunks) crc = crc32(chunk, crc);
-  return crc;
 }
 
 /** A backup as its index entry describes it. Without an entry, only the ID is known. */
@@ -124,34 +128,63 @@ export class BackupFiles implements BackupStore {
     const id = checked(backup.id);
     const path = archiveIn(this.dir, id);
     const index = indexIn(this.dir, id);
-    if (existsSync(path)) return this.#mustBeSame(id, content);
+    if (await exists(path)) return this.#mustBeSame(id, content);
     for (const file of [path, index]) await mkdir(dirname(file), { recursive: true, mode: 0o700 });
     const hash = createHash("sha256");
     // Reading back looks only for a faulty disk. A CRC finds that in a tenth of the time of a second SHA-256.
     let crc = 0;
+    const activity = activityOf(signal);
+    let flush: Disposable | undefined;
+    // `writeProved` has a turn for its own calls, and gives it up for each chunk.
+    using turn = new DiskTurn();
+    async function* inTurns(chunks: AsyncIterable<Uint8Array>): AsyncIterable<Uint8Array> {
+      turn.release();
+      for await (const chunk of chunks) {
+        await turn.take();
+        yield chunk;
+        turn.release();
+        activity?.step();
+      }
+      await turn.take();
+      flush ??= activity?.flushing();
+    }
     const prove = async (written: AsyncIterable<Uint8Array>): Promise<void> => {
-      if ((await crc32Of(written)) !== crc)
+      let readCrc = 0;
+      for await (const chunk of written) {
+        readCrc = crc32(chunk, readCrc);
+        activity?.step();
+        await turn.take();
+      }
+      turn.release();
+      if (readCrc !== crc)
         throw new SwarmError("aborted", `${path} differs from what was written: check the disk`);
       // Written before the archive gets its final name, so that it is never listed without its origin.
       const facts = factsOf({ ...backup, sha256: hash.digest("hex") });
       await replaceFile(index, `${JSON.stringify({ version: INDEX_FORMAT, ...facts })}\n`);
+      await turn.take();
     };
     const chunks = this.#whileRoom(content, (chunk) => {
       hash.update(chunk);
       crc = crc32(chunk, crc);
     });
-    await writeProved({ path, replace: false, signal }, chunks, prove, this.#modules);
+    await turn.take();
+    await writeProved(
+      { path, replace: false, signal },
+      inTurns(chunks),
+      prove,
+      this.#modules,
+    ).finally(() => flush?.[Symbol.dispose]());
+    turn.release();
     for (const file of [path, index])
       for (const up of ["../..", "../../..", "../../../.."]) await syncPath(join(file, up));
   }
 
   async *read(id: string, signal: AbortSignal): AsyncIterable<Uint8Array> {
-    const dir = this.#dirs.find((one) => existsSync(archiveIn(one, checked(id))));
+    const [dir] = await existing(this.#dirs, (one) => archiveIn(one, checked(id)));
     if (dir === undefined) return yield* this.#trees.read(id, signal);
     const { sha256 } = await describe(dir, id);
     const hash = createHash("sha256");
-    const file = createReadStream(archiveIn(dir, id), { highWaterMark: CHUNK_BYTES });
-    for await (const chunk of file as AsyncIterable<Buffer>) {
+    for await (const chunk of chunksIn(archiveIn(dir, id))) {
       hash.update(chunk);
       yield chunk;
     }
@@ -159,12 +192,12 @@ export class BackupFiles implements BackupStore {
       throw invalid(`backup ${id} is damaged: its checksum has changed`);
   }
 
-  async remove(id: string): Promise<void> {
+  async remove(id: string, signal?: AbortSignal): Promise<void> {
     for (const dir of this.#dirs) {
       await rm(archiveIn(dir, checked(id)), { force: true });
       await rm(indexIn(dir, id), { force: true });
     }
-    await this.#trees.remove(id);
+    await this.#trees.remove(id, signal);
   }
 
   treeStep(

@@ -37,7 +37,7 @@ export async function* backupOutputs(
       for await (const stdout of store.read(backup.id, signal)) yield { kind: "stdout", stdout };
       return;
     case Step.REMOVE:
-      return await store.remove(backup.id);
+      return await store.remove(backup.id, signal);
     default:
       return yield* store.treeStep(work, input, signal);
   }

@@ -96,7 +96,7 @@ async function* outputsOf(
     case "volume":
       return yield* new VolumeStep(work.volume, data.volumes, clock, signal).run(input);
     case "freeze":
-      return yield* freezeOutputs(work.freeze, data.volumes, input, signal);
+      return yield* freezeOutputs(work.freeze, data.volumes, input, clock, signal);
     case "backupFile":
       return yield* backupOutputs(work.backupFile, data.backups, input, signal);
     case "openOffsite":

@@ -1,10 +1,12 @@
 import type { Readable } from "node:stream";
-import { Condition } from "../../lib/condition.ts";
+import type { Clock } from "../../lib/clock.ts";
+import { deferred } from "../../lib/deferred.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
 import { make } from "../../proto/codec.ts";
 import type { AccessOutput, FreezeWork } from "../../proto/generated.ts";
 import type { Freezes } from "../runtime/freezes.ts";
 import type { StoredVolume, VolumeStore } from "../runtime/node-data.ts";
+import { LocalCopies } from "./local-copies.ts";
 
 /** Throws `failed-precondition` for a runtime that cannot pause its tasks. */
 export function freezesOf(store: VolumeStore | undefined): Freezes {
@@ -17,22 +19,32 @@ export async function* freezeOutputs(
   work: FreezeWork,
   stores: readonly VolumeStore[],
   input: Readable,
+  clock: Clock,
   signal: AbortSignal,
 ): AsyncIterable<AccessOutput> {
   const store = stores.find(({ runtime }) => runtime === work.runtime);
   const freezes = freezesOf(store);
   const volumes: StoredVolume[] = [];
   for (const name of work.volumes) volumes.push(...((await store?.list(name, signal)) ?? []));
-  const fixed = new Condition();
-  let step = "";
-  const during = async (isCloned: boolean): Promise<void> => {
-    step = isCloned ? "resume" : "pause";
-    fixed.notifyAll();
-    for await (const _ of input);
+  const prepared = deferred<void>();
+  const fixed = deferred<string>();
+  const inputs = input[Symbol.asyncIterator]();
+  const onPrepared = async (): Promise<void> => {
+    prepared.resolve();
+    await inputs.next();
   };
+  const during = async (isCloned: boolean): Promise<void> => {
+    fixed.resolve(isCloned ? "resume" : "pause");
+    while (!(await inputs.next()).done);
+  };
+  const copying = work.mayCopy ? { copies: new LocalCopies(clock), onPrepared } : undefined;
   // The freeze runs beside this generator, which is never continued if the session breaks.
-  const held = freezes.hold(work, volumes, during, signal);
-  await Promise.race([fixed.wait(), held]);
+  const held = freezes.hold(work, volumes, during, signal, copying);
+  if (copying) {
+    await Promise.race([prepared.promise, held]);
+    yield { kind: "progress", progress: make("WorkProgress", { step: "prepared" }) };
+  }
+  const step = (await Promise.race([fixed.promise, held])) ?? "";
   yield { kind: "progress", progress: make("WorkProgress", { step }) };
   await held;
 }

@@ -2,6 +2,7 @@
 import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { createInterface } from "node:readline";
 import type { Duplex, Readable, Writable } from "node:stream";
 import { chunksOf } from "../../lib/chunks.ts";
 import { isErrnoException } from "../../lib/errno.ts";
@@ -39,20 +40,37 @@ function configOf(path: string): string {
   return `log file = /dev/null\nreverse lookup = no\n[volume]\npath = ${path}\nread only = yes\nnumeric ids = yes\nmunge symlinks = no\n${asRoot}\n`;
 }
 
-/** Sends the directory `path`. Reads the receiver's bytes, and yields the bytes to send to it. */
+/** The messages about files that were rewritten, replaced or removed while they were read. ENODATA is the early end of a file. */
+const FROM_CHANGES =
+  /^$|: (No data available|No such file or directory|Not a directory|Is a directory|Too many levels of symbolic links) \(\d+\)$|failed verification -- update|file has vanished: |^rsync (error|warning): some files/;
+
+/** Calls `onFault` for each message that a change of files does not explain. The tool itself keeps only the last ones. */
+function watchMessages({ child }: Tool, onFault: (line: string) => void): void {
+  const lines = createInterface(child.stderr as Readable).on("error", () => {});
+  lines.on("line", (line) => void (FROM_CHANGES.test(line) || onFault(line)));
+}
+
+/**
+ * Sends the directory `path`. Reads the receiver's bytes, and yields the bytes to send to it.
+ * @param onFailure is called at the end if a file was left out for another reason than that it has changed
+ */
 export async function* send(
   path: string,
   input: Readable,
   signal: AbortSignal,
+  onFailure?: (message: string) => void,
 ): AsyncIterable<Uint8Array> {
   const directory = await mkdtemp(join(tmpdir(), "skep-rsync-"));
   try {
     const config = join(directory, "rsyncd.conf");
     await writeFile(config, configOf(path));
     const tool = startTool(["rsync", "--server", "--daemon", `--config=${config}`, "."], signal);
+    let fault = "";
+    watchMessages(tool, (line) => (fault ||= line));
     input.pipe(tool.child.stdin as Writable);
     yield* chunksOf(tool.child.stdout as Readable);
-    await tool.ended([0, VANISHED, PARTIAL]);
+    const isPartial = (await tool.ended([0, VANISHED, PARTIAL])) === PARTIAL;
+    if (isPartial && fault !== "") onFailure?.(fault);
   } finally {
     await rm(directory, { recursive: true });
   }
@@ -64,10 +82,12 @@ export async function* pull(
   options: readonly string[],
   input: Readable,
   signal: AbortSignal,
+  onFault?: (line: string) => void,
 ): AsyncGenerator<Uint8Array, Tool> {
   const transport = ["--no-motd", "--blocking-io", `--rsh=${TRANSPORT}`];
   const command = ["rsync", ...options, ...transport, "source::volume/", `${path}/`];
   const tool = startTool(command, signal, { extraPipes: 1, keepsOutput: true });
+  if (onFault) watchMessages(tool, onFault);
   const link = tool.child.stdio[3] as Duplex | null | undefined;
   try {
     if (link) yield* chunksOf(input.pipe(link));

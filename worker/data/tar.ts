@@ -1,15 +1,16 @@
 /** Backups of volumes are archives of GNU tar. */
 import type { Readable, Writable } from "node:stream";
+import { joined } from "../../contract/volume-archive/archive.ts";
+import { END, TarReader } from "../../contract/volume-archive/tar-blocks.ts";
 import { chunksOf } from "../../lib/chunks.ts";
-import { failedPrecondition, invalid } from "../../lib/errors.ts";
+import { failedPrecondition } from "../../lib/errors.ts";
 import { write } from "../../lib/stream-write.ts";
+import { DeepPaths } from "./deep-paths.ts";
 import { runTool, startTool } from "./tool.ts";
 
 const EXACT = ["--numeric-owner", "--acls", "--xattrs", "--xattrs-include=*"];
 /** Some files have changed while they were read. */
 const CHANGED = 1;
-/** An archive ends with two blocks of zeros. tar does not notice their absence after a cut between two files. */
-const END_BYTES = 1024;
 
 /** Other tar implementations lack the options, and BusyBox reports that with the exit code for changed files. */
 export async function mustBeGnu(signal: AbortSignal): Promise<void> {
@@ -42,15 +43,17 @@ export async function unpack(path: string, input: Readable, signal: AbortSignal)
   const options = ["--same-permissions", "--delay-directory-restore", "--read-full-records"];
   const tool = startTool(["tar", "-x", ...EXACT, ...options, "-C", path], signal);
   const stdin = tool.child.stdin as Writable;
-  let tail = Buffer.alloc(0);
+  const deep = new DeepPaths();
+  const reader = new TarReader(input);
+  // tar does not notice a cut between two files, but the reader does.
+  async function* members(): AsyncIterable<Uint8Array> {
+    yield* reader.members((records, type) => deep.shortened(records, type));
+    await reader.skipRest();
+    yield END;
+  }
   const feed = async (): Promise<void> => {
-    for await (const chunk of input as AsyncIterable<Buffer>) {
-      tail = Buffer.concat([tail, chunk.subarray(-END_BYTES)]).subarray(-END_BYTES);
-      await write(stdin, chunk, signal);
-    }
-    stdin.end();
+    for await (const chunk of joined(members())) await write(stdin, chunk, signal);
   };
-  await Promise.all([feed(), tool.ended()]);
-  if (tail.length < END_BYTES || tail.some((byte) => byte !== 0))
-    throw invalid("the archive is incomplete: its end is missing");
+  await Promise.all([feed().finally(() => stdin.end()), tool.ended()]);
+  await deep.putInPlace(path, signal);
 }

@@ -1,14 +1,8 @@
 /** The programs that work on volumes. They and their children are killed when `signal` aborts. */
-import { existsSync } from "node:fs";
 import { isErrnoException } from "../../lib/errno.ts";
 import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
-import {
-  LENGTHY,
-  MESSAGES_CHARS_MAX,
-  runProgram,
-  startProgram,
-  type Program,
-} from "../../lib/run-program.ts";
+import { LENGTHY, MESSAGES_CHARS_MAX, startProgram, type Program } from "../../lib/run-program.ts";
+import { activityOf } from "./activity.ts";
 
 /** A program of the node that works on a volume. */
 export interface Tool extends Program {
@@ -31,7 +25,7 @@ function failure(program: string, messages: string): SwarmError {
 export function startTool(
   command: readonly string[],
   signal: AbortSignal,
-  { extraPipes = 0, keepsOutput = false } = {},
+  { extraPipes = 0, keepsOutput = false, activity = activityOf(signal) } = {},
 ): Tool {
   const [name = ""] = command;
   const stdio = Array.from({ length: 3 + extraPipes }, () => "pipe" as const);
@@ -44,6 +38,11 @@ export function startTool(
   let output = "";
   const keep = (text: string): string => (output = (output + text).slice(0, MESSAGES_CHARS_MAX));
   const program = startProgram(command, options, keepsOutput ? keep : undefined);
+  const { pid } = program.child;
+  if (activity && pid !== undefined) {
+    activity.pids.add(pid);
+    program.child.once("exit", () => (activity.pids.delete(pid), activity.step()));
+  }
   const ended = async (good: readonly number[] = [0]): Promise<number> => {
     const code = await program.exit.catch((error: unknown) => {
       if (!isErrnoException(error, "ENOENT")) throw error;
@@ -67,7 +66,18 @@ export async function runTool(
   return tool.output();
 }
 
-/** Removes a directory, if it exists, also after the work was aborted. Follows no link, and takes any name. */
-export async function removeAll(path: string): Promise<void> {
-  if (existsSync(path)) await runProgram(["rm", "-rf", "--", path], LENGTHY);
+/** Writes the file system of `path` to its disk. */
+export async function syncDisk(path: string, signal: AbortSignal): Promise<void> {
+  using _ = activityOf(signal)?.flushing();
+  await runTool(["sync", "-f", path], signal);
+}
+
+/** Removes a directory, if it exists, also after the `work` was aborted. Follows no link, and takes any name and depth. */
+export async function removeAll(path: string, work?: AbortSignal): Promise<void> {
+  const options = { keepsOutput: true, activity: work && activityOf(work) };
+  await startTool(
+    ["rm", "-rf", "--", path],
+    AbortSignal.timeout(LENGTHY.timeoutMs),
+    options,
+  ).ended();
 }

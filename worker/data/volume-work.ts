@@ -29,7 +29,7 @@ import { hasEntries, settleSwap, swapData } from "../runtime/volume-swap.ts";
 import { merge } from "./merge.ts";
 import { copyLocally, receive, send } from "./rsync.ts";
 import { pack, unpack } from "./tar.ts";
-import { runTool } from "./tool.ts";
+import { runTool, syncDisk } from "./tool.ts";
 import { mustHaveTools } from "./trees/probe.ts";
 import { markOf } from "./trees/scan.ts";
 import { RELEASED, sendVolume } from "./trees/send.ts";
@@ -247,7 +247,7 @@ export class VolumeStep {
   }
 
   async #sync(path: string): Promise<void> {
-    await runTool(["sync", "-f", path], this.#signal);
+    await syncDisk(path, this.#signal);
   }
 
   async #merge(): Promise<AccessOutput> {

@@ -1,19 +1,20 @@
-/** Fixes the volumes of a replica at one moment: as clones where the file system has reflinks, or else by keeping its tasks paused. */
+/** Fixes the volumes of a replica at one moment: as clones where those can be made quickly, or else by keeping its tasks paused. */
 import { constants, readdirSync, readFileSync } from "node:fs";
 import { copyFile, mkdir, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { BaseModules } from "../../lib/base-modules.ts";
+import { sleep } from "../../lib/clock.ts";
 import { deadline } from "../../lib/deadline.ts";
 import { replaceFile } from "../../lib/durable-file.ts";
 import { tryOr } from "../../lib/errno.ts";
 import { invalid, messageOf, SwarmError } from "../../lib/errors.ts";
-import { runProgram } from "../../lib/run-program.ts";
 import type { Scope } from "../../lib/scope.ts";
 import { briefDuration, NS_PER_MS } from "../../lib/units.ts";
 import type { FreezeWork } from "../../proto/generated.ts";
+import { removeAll, runTool, syncDisk } from "../data/tool.ts";
 
 /** The `cp` of a swarmd that was killed may still be filling a clone. */
-const REMOVAL = { recursive: true, force: true, maxRetries: 10, retryDelay: 500 } as const;
+const REMOVAL = { tries: 10, delayMs: 500 } as const;
 
 /** A pause is reported when it has lasted this long. A shorter one, as for `docker commit`, only delays the task's clients. */
 export const PAUSE_WAIT_MS = 5_000;
@@ -33,31 +34,39 @@ export interface Pause {
   end(signal: AbortSignal): Promise<void>;
 }
 
-/** The reflinks of a file system. Both functions throw where they do not work. */
-export interface Reflinks {
-  /** Checks that the volume at `from` can be cloned into the empty directory `into`, and makes that fast. */
+/** A way to copy a volume quickly. Both functions throw where they do not work. */
+export interface Cloner {
+  /** Checks that the volume at `from` can be cloned to `data` in the directory `into`, and makes that fast. */
   prepare(from: string, into: string, signal: AbortSignal): Promise<void>;
   clone(from: string, to: string, signal: AbortSignal): Promise<void>;
 }
 
 /** Reflinks by GNU cp. */
-export const systemReflinks: Reflinks = {
+export const systemReflinks: Cloner = {
   async prepare(from, into, signal) {
     // Without reflinks, cp would still go through all files before it fails.
     await writeFile(join(into, "probe"), "probe");
     await copyFile(join(into, "probe"), join(into, "copy"), constants.COPYFILE_FICLONE_FORCE);
     // Cloning a file waits until it is on disk.
-    await runProgram(["sync", "-f", from], { signal });
+    await syncDisk(from, signal);
   },
   async clone(from, to, signal) {
-    await runProgram(["cp", "-a", "--reflink=always", "-T", "--", from, to], { signal });
+    await runTool(["cp", "-a", "--reflink=always", "-T", "--", from, to], signal);
   },
 };
 
 export interface FreezesModules extends Pick<BaseModules, "clock" | "log"> {
-  readonly reflinks: Reflinks;
+  readonly reflinks: Cloner;
   /** Pauses the tasks until `signal` aborts at the latest. */
   readonly pause: (work: FreezeWork, signal: AbortSignal) => Promise<Pause>;
+}
+
+/** For a freeze with `may_copy`. */
+export interface Copying {
+  /** Is used where reflinks do not work. */
+  readonly copies: Cloner;
+  /** Resolves when the tasks may be paused. */
+  readonly onPrepared: () => Promise<void>;
 }
 
 /** A volume at the moment of a freeze. What was read counts only if `verify` succeeds afterwards. */
@@ -79,7 +88,7 @@ export function notesIn<T>(dir: string): readonly (readonly [string, T])[] {
 const cloneDir = (id: string, { path }: Volume): string => join(dirname(path), `skep-clone-${id}`);
 
 function tooLong({ limitNs }: FreezeWork): SwarmError {
-  const text = `the volumes were not read within the ${briefDuration(limitNs)} for which the task may be paused, so it was resumed. Raise skep.backup.pause-limit, keep the volumes on XFS or Btrfs, which can clone them, or use skep.backup.stop or a dump instead. For the swarm's schedule, the limit is set by swarm update --backup-pause-limit`;
+  const text = `the volumes were not read within the ${briefDuration(limitNs)} for which the task may be paused, so it was resumed. Keep them on XFS or Btrfs, which can clone them, or on a disk with room for a copy. Or else save a volume with --stop, and give a schedule skep.backup.stop, a dump, or a higher skep.backup.pause-limit (for the swarm's: swarm update --backup-pause-limit)`;
   return new SwarmError("deadline", text, { details: { reason: "pause-too-long" } });
 }
 
@@ -93,7 +102,7 @@ export class Freezes {
     this.#dir = dir;
     this.#modules = modules;
     for (const [note, clones] of notesIn<readonly string[]>(dir))
-      scope.run(() => this.#removeClones(note, clones));
+      scope.run(() => this.#removeClones(note, clones, scope.signal));
   }
 
   /** Keeps the volumes fixed while `during` runs, which is told whether the tasks run again. Leaves nothing behind. */
@@ -102,6 +111,7 @@ export class Freezes {
     volumes: readonly Volume[],
     during: (isCloned: boolean) => Promise<void>,
     signal: AbortSignal,
+    copying?: Copying,
   ): Promise<void> {
     const { id } = work;
     const { clock, reflinks } = this.#modules;
@@ -113,19 +123,23 @@ export class Freezes {
     try {
       await mkdir(this.#dir, { recursive: true, mode: 0o700 });
       await replaceFile(note, JSON.stringify(clones));
-      const canClone =
-        clones.length > 0 &&
-        (await this.#worksForAll(volumes, async (volume) => {
-          await mkdir(cloneDir(id, volume), { mode: 0o700 });
-          await reflinks.prepare(volume.path, cloneDir(id, volume), signal);
-        }));
+      let cloner: Cloner | undefined;
+      for (const one of clones.length > 0 ? [reflinks, copying?.copies] : []) {
+        if (cloner || !one) break;
+        const works = await this.#worksForAll(volumes, async (volume) => {
+          await mkdir(cloneDir(id, volume), { recursive: true, mode: 0o700 });
+          await one.prepare(volume.path, cloneDir(id, volume), signal);
+        });
+        if (works) cloner = one;
+      }
+      await copying?.onPrepared();
       using limit = deadline(clock, work.limitNs / NS_PER_MS, signal, tooLong(work));
       const pause = await this.#modules.pause(work, limit.signal);
       try {
         const isCloned =
-          canClone &&
+          cloner !== undefined &&
           (await this.#worksForAll(volumes, (volume) =>
-            reflinks.clone(volume.path, cloneOf(volume), pause.signal),
+            cloner.clone(volume.path, cloneOf(volume), pause.signal),
           ));
         await pause.verify();
         if (isCloned) await pause.end(signal);
@@ -141,7 +155,7 @@ export class Freezes {
         await pause.end(signal);
       }
     } finally {
-      await this.#removeClones(note, clones);
+      await this.#removeClones(note, clones, signal);
     }
   }
 
@@ -166,10 +180,20 @@ export class Freezes {
     }
   }
 
+  async #removeClone(clone: string, signal: AbortSignal): Promise<void> {
+    for (let count = 1; ; count++)
+      try {
+        return await removeAll(clone, signal);
+      } catch (error) {
+        if (count === REMOVAL.tries) throw error;
+        await sleep(this.#modules.clock, REMOVAL.delayMs, signal);
+      }
+  }
+
   /** After a failure the note stays, for the next swarmd. */
-  async #removeClones(note: string, clones: readonly string[]): Promise<void> {
+  async #removeClones(note: string, clones: readonly string[], signal: AbortSignal): Promise<void> {
     try {
-      for (const clone of clones) await rm(clone, REMOVAL);
+      for (const clone of clones) await this.#removeClone(clone, signal);
       await rm(note, { force: true });
     } catch (error) {
       this.#modules.log.warn({ err: error }, "the clone of a volume could not be removed");

@@ -98,7 +98,7 @@ export interface BackupStore {
   /** The content of a backup. Throws at the end if it differs from what was stored. */
   read(id: string, signal: AbortSignal): AsyncIterable<Uint8Array>;
   /** Removes a backup if it exists. */
-  remove(id: string): Promise<void>;
+  remove(id: string, signal?: AbortSignal): Promise<void>;
   /** One of the steps that make or copy an incremental set. */
   treeStep(
     work: BackupFileWork,

@@ -2,6 +2,7 @@ import { sleep } from "../../lib/clock.ts";
 import { failedPrecondition, messageOf, SwarmError } from "../../lib/errors.ts";
 import { make } from "../../proto/codec.ts";
 import type { AccessRequest, AccessOutput, TaskSample, StatsAsk } from "../../proto/generated.ts";
+import { withActivity } from "../data/activity.ts";
 import { dataAnswer } from "../data/data-answer.ts";
 import { directOutputs } from "../data/direct/direct-work.ts";
 import type { ExecRequest, ExecSession } from "../runtime/task-access.ts";
@@ -21,6 +22,10 @@ export function createAnswer(
 ): Answer {
   const { tasks, data = { volumes: [] } } = modules;
   const [taskId = ""] = ask.taskIds;
+  const reporting = (answer: Answer): Answer =>
+    ask.reportsActivity
+      ? { ...answer, outputs: () => withActivity(answer.outputs(), modules.clock, signal) }
+      : answer;
   switch (ask.kind) {
     case "exec":
       return new ExecAnswer(
@@ -33,9 +38,9 @@ export function createAnswer(
     case "archive":
       return archiveAnswer(ask.archive, () => accessOf(tasks, taskId, ask.container), signal);
     case "nodeWork":
-      return dataAnswer(ask.nodeWork, { ...modules, data }, signal);
+      return reporting(dataAnswer(ask.nodeWork, { ...modules, data }, signal));
     case "direct":
-      return speaking(() => directOutputs(ask.direct, { ...modules, data }, signal));
+      return reporting(speaking(() => directOutputs(ask.direct, { ...modules, data }, signal)));
     case "dial":
       return new DialAnswer(ask.dial.port, () => accessOf(tasks, taskId), signal);
     case "top":

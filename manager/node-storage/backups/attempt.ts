@@ -117,6 +117,9 @@ export class Attempt implements Client, AsyncDisposable {
     });
   };
 
+  /** A node that reports its activity is watched more closely by `stall-watch.ts`. */
+  readonly onActivity = (): void => this.#endStallWatch();
+
   /** Whether the user has stopped waiting. After {@link mustFinish}, `signal` does not tell. */
   get hasClientLeft(): boolean {
     return this.#parts.client?.signal.aborted ?? false;

@@ -1,4 +1,5 @@
 /** Brings volumes to one moment, at which they are read. */
+import { abortable } from "../../../lib/abort.ts";
 import { deadline } from "../../../lib/deadline.ts";
 import { DEFAULTS } from "../../../contract/defaults.ts";
 import { failedPrecondition, SwarmError } from "../../../lib/errors.ts";
@@ -32,6 +33,7 @@ import {
 } from "./command.ts";
 import { existingCopy, type FoundVolume } from "./find-copy.ts";
 import { PausedReplicas } from "./paused-replicas.ts";
+import { STALL_MS, withStallWatch } from "./stall-watch.ts";
 import { StoppedReplicas, tasksOn } from "./stopped-replicas.ts";
 import { archiveOf, changedMeanwhile, tarOf, type Source } from "./transfer.ts";
 import { storageOf } from "../../../model/data/task-storage.ts";
@@ -59,6 +61,8 @@ export interface BackupOptions
     Pick<UserVolumeWork, "command" | "stop">,
     Partial<Pick<VolumeBackup, "pause" | "pauseLimitNs" | "timeoutNs">> {
   readonly scheduled?: Scheduled;
+  /** Whether the volumes are read whole, which takes so long that their node should copy them aside. @default false */
+  readonly isArchive?: () => boolean;
   readonly commandTaskIds?: UserVolumeWork["commandTaskIds"];
 }
 
@@ -139,8 +143,11 @@ export class Backup {
     this.#mustBePausable(toPause);
     await stopped.stop(toStop);
     const limitNs = scheduled?.isUnasked ? UNASKED_PAUSE_NS_MAX : pauseLimitNs;
-    this.hasPaused = toPause.length > 0;
-    const freezeId = await paused.pause(toPause, this.#volumes, limitNs);
+    const freezeId = await paused.pause(toPause, this.#volumes, {
+      limitNs,
+      mayCopy: this.#options.isArchive?.() ?? false,
+      onPause: () => (this.hasPaused = true),
+    });
     // Where no task had to be held, the writer may be a standalone container or a program of the node.
     const unheld = freezeId ? [] : sources.filter((one) => !one.requireUnmounted);
     const before = await this.#fingerprints(unheld);
@@ -299,21 +306,32 @@ function namesOf(volumes: readonly FoundVolume[]): readonly string[] {
 
 export async function backUpVolume(
   request: UserVolumeWork,
-  modules: DataModules,
+  unwatched: DataModules,
   client: Client,
 ): Promise<void> {
+  const modules = withStallWatch(unwatched, client);
   const found = await existingCopy(request, modules, client.signal);
-  const backup = new Backup([found], request, modules, client);
+  const backup = new Backup([found], { ...request, isArchive: () => true }, modules, client);
+  const send = async (stdout: Uint8Array): Promise<void> => {
+    const text = "the client has read nothing of the backup for a minute, so it was given up";
+    using limit = deadline(
+      modules.clock,
+      STALL_MS,
+      client.signal,
+      new SwarmError("deadline", text),
+    );
+    await abortable(client.send({ kind: "stdout", stdout }), limit.signal);
+  };
   // The manifest is sent last of all, so the archive of a failed backup never passes for complete.
   let last: Uint8Array | undefined;
   await backup
     .make(async (source) => {
       for await (const chunk of archiveOf(source, modules, client)) {
-        if (last) await client.send({ kind: "stdout", stdout: last });
+        if (last) await send(last);
         last = chunk;
       }
     })
     .finally(async () => {
-      if (last && backup.isRead) await client.send({ kind: "stdout", stdout: last });
+      if (last && backup.isRead) await send(last);
     });
 }

@@ -15,6 +15,15 @@ import { mustStayAvailable, replicaName } from "../replicas.ts";
 /** How long the leader waits for the node to resume the tasks and to remove its clones. */
 const END_MS_MAX = 300_000;
 
+export interface PauseOptions {
+  /** 0 = the default. */
+  readonly limitNs: number;
+  /** See `FreezeWork`. */
+  readonly mayCopy: boolean;
+  /** Is called when the node may have paused the tasks. */
+  readonly onPause: () => void;
+}
+
 /** Replicas on one node that are paused for a backup. Their node resumes them on disposal at the latest. */
 export class PausedReplicas implements Disposable {
   readonly #modules: DataModules;
@@ -35,14 +44,11 @@ export class PausedReplicas implements Disposable {
     return this.#tasks.length > 0;
   }
 
-  /**
-   * Fixes `volumes` at one moment. Returns the id under which they are read; undefined without `tasks`.
-   * @param limitNs 0 = the default
-   */
+  /** Fixes `volumes` at one moment. Returns the id under which they are read; undefined without `tasks`. */
   async pause(
     tasks: readonly Task[],
     volumes: readonly PlacedVolume[],
-    limitNs: number,
+    { limitNs, mayCopy, onPause }: PauseOptions,
   ): Promise<string | undefined> {
     const { store, nodes, random } = this.#modules;
     const [first] = tasks;
@@ -59,18 +65,34 @@ export class PausedReplicas implements Disposable {
       otherServiceIds: serviceIds.slice(1),
       runtime: volumes[0]?.volume.runtime ?? "",
       volumes: volumes.map(({ volume }) => volume.name),
+      mayCopy,
       limitNs: limitNs || DEFAULTS.backupPauseMs * NS_PER_MS,
       // If no other replica can answer, waiting is better for clients than being refused.
       keepsTraffic: !serviceIds.every(isServedElsewhere),
     });
-    this.#tasks = tasks;
-    this.#report("pause");
+    const begin = (): void => {
+      this.#tasks = tasks;
+      this.#report("pause");
+      onPause();
+    };
+    const node = nodes.nameOf(first.nodeId);
+    if (!mayCopy) begin();
+    else this.#client.report({ step: "backup", subject: freeze.volumes.join(", "), node });
     const { signal } = this.#session;
     const end = { nodeId: first.nodeId, work: { kind: "freeze", freeze } } as const;
     this.#outputs = nodes.outputs(end, signal, this.#feed.inputs(signal))[Symbol.asyncIterator]();
-    const answer = await this.#outputs.next();
+    let answer = await this.#outputs.next();
+    const isPrepared =
+      answer.value?.kind === "progress" && answer.value.progress.step === "prepared";
+    // Other replicas may have failed during the copy.
+    if (isPrepared) mustStayAvailable(this.#modules, tasks);
+    if (mayCopy) begin();
+    if (isPrepared) {
+      await this.#feed.put(Buffer.from("pause"), signal);
+      answer = await this.#outputs.next();
+    }
     if (answer.done || answer.value.kind !== "progress")
-      throw new SwarmError("internal", `node ${nodes.nameOf(first.nodeId)} has paused nothing`);
+      throw new SwarmError("internal", `node ${node} has paused nothing`);
     if (answer.value.progress.step === "resume") this.#reportResume();
     return freeze.id;
   }

@@ -35,6 +35,11 @@ export class SetWriter implements AsyncDisposable {
     this.#client = client;
   }
 
+  /** Whether {@link read} sends whole volumes. Known after {@link prepare}. */
+  get isArchive(): boolean {
+    return this.#fullReason !== "";
+  }
+
   /** Does all that needs no stop or pause. Throws `exhausted` if the set would not fit. */
   async prepare(
     set: readonly StoredBackup[],

@@ -16,6 +16,7 @@ import { isTrusted, mayRead, rankKeepers } from "./keepers.ts";
 import { withdrawSets } from "./release.ts";
 import type { ReplicaVolumes } from "../../store/backup-coverage.ts";
 import { expired, retentionOf } from "./retention.ts";
+import { withStallWatch } from "./stall-watch.ts";
 import { ownNamesOf } from "./standing.ts";
 import { volumeOf } from "../../../model/backup-sets.ts";
 import { SetWriter } from "./set-writer.ts";
@@ -70,7 +71,7 @@ export class ScheduledSet {
 
   constructor(due: DueSet, modules: DataModules, client: Client) {
     this.#due = due;
-    this.#modules = modules;
+    this.#modules = withStallWatch(modules, client);
     this.#client = client;
   }
 
@@ -221,7 +222,8 @@ export class ScheduledSet {
         await writer?.read(source, file, how);
     };
     try {
-      const backup = new Backup(volumes, { ...rule, scheduled }, modules, client);
+      const isArchive = (): boolean => writer?.isArchive ?? false;
+      const backup = new Backup(volumes, { ...rule, scheduled, isArchive }, modules, client);
       this.#backup = backup;
       await backup.make(read, prepare).catch((error: unknown) => {
         if (client.signal.aborted || !backup.isRead || !isSwarmError(error)) throw error;

@@ -15,7 +15,7 @@ import {
   type TreePass,
   type WorkProgress,
 } from "../../../proto/generated.ts";
-import { type Client } from "../../node-work/client.ts";
+import { type Client, warn } from "../../node-work/client.ts";
 import { transferDirectly } from "../../node-work/direct-transfer.ts";
 import { volumeWork, type End } from "../../node-work/node-calls.ts";
 import type { DataModules } from "../modules.ts";
@@ -76,7 +76,7 @@ export class TreeTransfer implements AsyncDisposable {
         this.#progress(found),
       );
       const isExhausted = count === EARLY_PASSES_MAX;
-      // Files that change while they are read make some passes fail.
+      // With a keeper of 0.6.0, a file that shrinks while it is read makes a pass fail.
       hasSucceeded ||= failure === "";
       if (isExhausted && !hasSucceeded)
         throw new SwarmError("unimplemented", `rsync cannot copy everything: ${failure}`);
@@ -95,10 +95,15 @@ export class TreeTransfer implements AsyncDisposable {
     const released = deferred<void>();
     this.#scope.run(async (signal) => {
       const progress = this.#progress(source);
-      const { changed, vanished } = await this.#pass(sender, true, progress, signal, {
+      const { changed, vanished, failure } = await this.#pass(sender, true, progress, signal, {
         onReleased: released.resolve,
       });
       if (changed + vanished > 0) onChangedFiles(source);
+      if (failure !== "")
+        warn(
+          this.#client,
+          `volume ${volume.name}: ${failure} was rewritten whenever it was read, so the set has an earlier version of it, or none. Rely only on the dump`,
+        );
     });
     await Promise.race([released.promise, this.#scope.join()]);
     this.#client.signal.throwIfAborted();

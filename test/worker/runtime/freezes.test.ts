@@ -14,14 +14,14 @@ import { VolumeWorkStep, type FreezeWork } from "../../../proto/generated.ts";
 import { startWork } from "../../../worker/data/data-answer.ts";
 import { VolumeStep } from "../../../worker/data/volume-work.ts";
 import { Pauses } from "../../../worker/runtime/docker/pauses.ts";
-import { Freezes, type Reflinks } from "../../../worker/runtime/freezes.ts";
+import { Freezes, type Cloner } from "../../../worker/runtime/freezes.ts";
 import type { StoredVolume, VolumeStore } from "../../../worker/runtime/node-data.ts";
 import { eventually } from "../../fakes/eventually.ts";
 import { SimClock } from "../../fakes/sim-clock.ts";
 
 const LIMIT_MS = 60_000;
 const UNSUPPORTED = () => Promise.reject(new Error("not supported"));
-const COPIES: Reflinks = {
+const COPIES: Cloner = {
   prepare: async () => {},
   clone: async (from, to) => fs.cpSync(from, to, { recursive: true }),
 };
@@ -73,7 +73,7 @@ describe("freezing volumes for a backup", () => {
     }),
   } as unknown as Docker;
 
-  function startSwarmd(reflinks: Reflinks = { prepare: UNSUPPORTED, clone: UNSUPPORTED }): void {
+  function startSwarmd(reflinks: Cloner = { prepare: UNSUPPORTED, clone: UNSUPPORTED }): void {
     const common = { clock, log: silentLog };
     const events = { subscribe: () => () => {} };
     const watchdog = async () => () => {};
@@ -175,7 +175,7 @@ describe("freezing volumes for a backup", () => {
 
   it("resumes at the limit, and fails what is being read and what follows", async () => {
     await freeze();
-    const late = /not read within the 1m .* Raise skep\.backup\.pause-limit/;
+    const late = /not read within the 1m .* --stop, .* skep\.backup\.pause-limit/;
     await assert.rejects(
       read(() => clock.advance(LIMIT_MS)),
       late,

@@ -1,9 +1,10 @@
 /** Builds a tree from the previous set and the passes of a draft. No file is changed: each is linked, or else copied. */
-import { link, lstat, mkdir } from "node:fs/promises";
 import { join } from "node:path";
 import { invalid, SwarmError } from "../../../lib/errors.ts";
 import { groupBy } from "../../../lib/group-by.ts";
-import { runTool } from "../tool.ts";
+import { activityOf } from "../activity.ts";
+import { link, lstat, mkdir } from "../backup-disk.ts";
+import { syncDisk } from "../tool.ts";
 import type { Draft, DraftState } from "./draft.ts";
 import { inBatches, isDirectory, nameOf, pathIn, type Entry } from "./listing.ts";
 import { copyNamed } from "./named-files.ts";
@@ -35,17 +36,20 @@ async function linkFiles(files: readonly Held[], assembly: Assembly): Promise<nu
   const linkAll = async (file: Held, from: Buffer): Promise<void> => {
     for (const { path } of groups.get(file.group) ?? [file]) await link(from, pathIn(data, path));
   };
-  await inBatches(distinct(files), async (file) => {
-    signal.throwIfAborted();
-    const from = draft.placeOf(file, state);
-    const { ino, nlink } = await lstat(from, { bigint: true });
-    const links = Number(nlink) + (groups.get(file.group)?.length ?? 1);
-    // Two files that are separate in the volume must not become links of each other.
-    if (taken.has(ino) || links > LINKS_MAX) return void crowded.push(file);
-    taken.add(ino);
-    if (file.pass > 0 && nlink === 1n) addedBytes += file.usedBytes;
-    await linkAll(file, from);
-  });
+  await inBatches(
+    distinct(files),
+    async (file) => {
+      const from = draft.placeOf(file, state);
+      const { ino, nlink } = await lstat(from, { bigint: true });
+      const links = Number(nlink) + (groups.get(file.group)?.length ?? 1);
+      // Two files that are separate in the volume must not become links of each other.
+      if (taken.has(ino) || links > LINKS_MAX) return void crowded.push(file);
+      taken.add(ino);
+      if (file.pass > 0 && nlink === 1n) addedBytes += file.usedBytes;
+      await linkAll(file, from);
+    },
+    signal,
+  );
   await mustHaveRoom(bytesOf(crowded), crowded.length);
   // Each round has each origin once.
   for (let left = crowded, round = 0; left.length > 0; round++) {
@@ -73,7 +77,10 @@ export async function assemble(
   const held = await draft.held();
   const directories = held.filter(isDirectory);
   await mustHaveRoom(bytesOf(directories), directories.length);
-  for (const { path } of directories) await mkdir(pathIn(data, path), { mode: 0o700 });
+  for (const { path } of directories) {
+    await mkdir(pathIn(data, path), { mode: 0o700 });
+    activityOf(signal)?.step();
+  }
   const addedBytes = await linkFiles(
     held.filter((one) => !isDirectory(one)),
     assembly,
@@ -90,7 +97,7 @@ export async function assemble(
       draft.dir,
       signal,
     ),
-    runTool(["sync", "-f", data], signal),
+    syncDisk(data, signal),
   ]);
   const index = held.map(({ pass, ...entry }) => {
     const sum = pass === 0 ? entry.sum : sums.get(entry.path);

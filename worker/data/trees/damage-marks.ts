@@ -3,11 +3,12 @@
  * in for it, so that it outlasts a restart. That needs no block, in case both are on one disk.
  */
 import { existsSync } from "node:fs";
-import { readFile, rm, writeFile } from "node:fs/promises";
+import { rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { replaceFile, syncPath } from "../../../lib/durable-file.ts";
+import { syncPath } from "../../../lib/durable-file.ts";
 import { sha256Hex } from "../../../lib/sha256.ts";
 import { orElse } from "../backup-directory.ts";
+import { onDisk, readFile, replaceFile } from "../backup-disk.ts";
 
 const WITHOUT_DETAILS = "damage was found while its disk could not be written";
 
@@ -48,7 +49,7 @@ export class DamageMarks {
   /** For a tree that has proved sound, or is gone. */
   async clear(dir: string): Promise<void> {
     // A read-only disk keeps the mark, which errs on the safe side.
-    await Promise.allSettled([this.#forget(dir), rm(markIn(dir))]);
+    await Promise.allSettled([this.#forget(dir), onDisk(() => rm(markIn(dir)))]);
   }
 
   /** The mark that the tree's disk has not taken yet. */

@@ -2,7 +2,6 @@
  * A tree until it is complete. Each pass fetches into an empty directory of its own, so rsync never writes where a file is
  * shared with an earlier set, or where an earlier run has put a link. `assemble.ts` then joins the passes.
  */
-import { link, mkdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { Readable } from "node:stream";
 import { linked } from "../../../lib/abort.ts";
@@ -11,6 +10,7 @@ import { every, type Clock } from "../../../lib/clock.ts";
 import { isErrnoException } from "../../../lib/errno.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import type { AccessOutput, TreePass } from "../../../proto/generated.ts";
+import { link, mkdir, readFile, rm, writeFile } from "../backup-disk.ts";
 import { dataOf } from "../data-outputs.ts";
 import { PARTIAL, pull, VANISHED } from "../rsync.ts";
 import { removeAll } from "../tool.ts";
@@ -19,6 +19,7 @@ import {
   inBatches,
   looksSame,
   mustBeTree,
+  nameOf,
   parentOf,
   pathIn,
   readList,
@@ -34,6 +35,13 @@ import { scan } from "./scan.ts";
 
 /** How often free space is checked while rsync writes. The reserve lasts for longer. */
 const LOOK_EVERY_MS = 100;
+
+interface Shortfall {
+  /** Whether rsync could not copy everything. */
+  readonly isPartial: boolean;
+  /** Its first message that a change of files does not explain. The sender looks at its own messages. */
+  readonly failure: string;
+}
 
 /** One for the process, like its heap. */
 const LISTS = new ListRoom();
@@ -123,69 +131,89 @@ export class Draft {
       const old = held.get(path);
       return type === "f" && old?.type === "f" ? old : [];
     });
-    const basis = await this.#basisOf(older, state);
-    const failure =
-      wanted.length === 0 ? "" : yield* this.#fetch(wanted, root, basis, restOf(reader), signal);
-    if (isLast && failure !== "") {
-      const text = `rsync could not copy everything. That happens when a file shrinks while it is read: try again, or stop or pause the service for its backups (${failure})`;
-      throw new SwarmError("aborted", text);
-    }
+    const basis = await this.#basisOf(older, state, signal);
+    const { failure, isPartial } =
+      wanted.length === 0
+        ? { failure: "", isPartial: false }
+        : yield* this.#fetch(wanted, root, basis, restOf(reader), signal);
+    if (isLast && failure !== "")
+      throw new SwarmError("aborted", `rsync could not copy everything: ${failure}`);
     // A stamp counts only if a later pass can confirm it. A stored set does not change.
-    const keepsStamps = failure === "" && (!isLast || listing[0]?.sum !== undefined);
+    const keepsStamps = !isPartial && (!isLast || listing[0]?.sum !== undefined);
     const arrived = new Map((await scan(root, signal)).map((one) => [one.path, one]));
     await clock.turn();
-    const result = heldAfter(listing, plan, { arrived, held, pass, keepsStamps });
+    const result = heldAfter(listing, plan, {
+      arrived,
+      held,
+      pass,
+      keepsStamps,
+      keepsOlder: isPartial,
+    });
     await clock.turn();
-    await this.#dropOutdated(held.values(), result.held, state);
+    await this.#dropOutdated(held.values(), result.held, state, signal);
     // Files that keep changing will be fetched once more. No replica is stopped if they would not fit.
     const restless = wanted.filter((one) => !one.stamp && held.has(one.path) && isNew(one));
     if (!isLast) await this.#modules.mustHaveRoom(bytesOf(restless), restless.length);
     await this.save({ ...state, passes: pass, isComplete: isLast }, result.held);
     const { changed, vanished } = result;
-    return { wantedBytes: bytesOf(wanted), changed, vanished, failure };
+    const missed = isLast && isPartial ? wanted.find(({ path }) => !arrived.has(path)) : undefined;
+    const lack = missed ? nameOf(missed.path) : "";
+    return { wantedBytes: bytesOf(wanted), changed, vanished, failure: failure || lack };
   }
 
   /**
    * Links the older versions of wanted files into one directory, which has no symbolic links. rsync shares such a file if
    * its content and metadata are the same, and otherwise fetches only the blocks that differ.
    */
-  async #basisOf(older: readonly Held[], state: DraftState): Promise<string | undefined> {
+  async #basisOf(
+    older: readonly Held[],
+    state: DraftState,
+    signal: AbortSignal,
+  ): Promise<string | undefined> {
     if (older.length === 0) return undefined;
     const basis = join(this.dir, "basis");
-    for (const parent of new Set(older.map(({ path }) => parentOf(path))))
-      await mkdir(pathIn(basis, parent), { recursive: true });
-    await inBatches(older, (old) =>
-      link(this.placeOf(old, state), pathIn(basis, old.path)).catch((error: unknown) => {
-        if (!isErrnoException(error, "EMLINK", "ENOENT")) throw error;
-      }),
+    const parents = [...new Set(older.map(({ path }) => parentOf(path)))];
+    await inBatches(parents, (one) => mkdir(pathIn(basis, one), { recursive: true }), signal);
+    await inBatches(
+      older,
+      (old) =>
+        link(this.placeOf(old, state), pathIn(basis, old.path)).catch((error: unknown) => {
+          if (!isErrnoException(error, "EMLINK", "ENOENT")) throw error;
+        }),
+      signal,
     );
     return basis;
   }
 
-  /** Returns rsync's messages if it could not copy everything. */
   async *#fetch(
     wanted: readonly Entry[],
     root: string,
     basis: string | undefined,
     input: Readable,
     signal: AbortSignal,
-  ): AsyncGenerator<AccessOutput, string> {
+  ): AsyncGenerator<AccessOutput, Shortfall> {
     const { clock, mustHaveRoom } = this.#modules;
     const list = join(this.dir, "wanted");
     await writeFile(list, listFor(wanted));
     const compare = basis ? ["--checksum", `--link-dest=${basis}`] : [];
     using run = linked(signal);
-    const look = (): void => void mustHaveRoom(0, 0).catch((error: unknown) => run.abort(error));
+    let looking: Promise<void> | undefined;
+    const look = (): void => {
+      looking ??= mustHaveRoom(0, 0).then(() => (looking = undefined), run.abort);
+    };
+    let failure = "";
+    const onFault = (line: string): void => void (failure ||= line);
     const stopLooking = every(clock, LOOK_EVERY_MS, look);
     try {
       const tool = yield* dataOf(
-        pull(root, [...optionsFor(wanted, list), ...compare], input, run.signal),
+        pull(root, [...optionsFor(wanted, list), ...compare], input, run.signal, onFault),
       );
-      return (await tool.ended([0, VANISHED, PARTIAL])) === PARTIAL ? tool.messages() : "";
+      const isPartial = (await tool.ended([0, VANISHED, PARTIAL])) === PARTIAL;
+      return { isPartial, failure: isPartial ? failure : "" };
     } finally {
       stopLooking();
       run.abort();
-      if (basis) await removeAll(basis);
+      if (basis) await removeAll(basis, signal);
     }
   }
 
@@ -194,6 +222,7 @@ export class Draft {
     before: Iterable<Held>,
     now: readonly Held[],
     state: DraftState,
+    signal: AbortSignal,
   ): Promise<void> {
     const keyOf = ({ pass, at, path }: Held): string => `${pass}/${at ?? path}`;
     const needed = new Set(now.filter(({ pass }) => pass > 0).map(keyOf));
@@ -203,6 +232,6 @@ export class Draft {
     const outdated = [...before].filter(
       (old) => old.pass > 0 && old.type === "f" && !isNeeded(old),
     );
-    await inBatches(outdated, (old) => rm(this.placeOf(old, state), { force: true }));
+    await inBatches(outdated, (old) => rm(this.placeOf(old, state), { force: true }), signal);
   }
 }

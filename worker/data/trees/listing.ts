@@ -1,11 +1,11 @@
 /** Lists of files, as they are stored and sent: lines of JSON, compressed by gzip, whose checksum reveals damage. */
-import { createReadStream } from "node:fs";
-import { writeFile } from "node:fs/promises";
 import { pipeline, Readable } from "node:stream";
 import { createGunzip, createGzip } from "node:zlib";
 import type { ByteReader } from "../../../lib/byte-reader.ts";
 import { CHUNK_BYTES } from "../../../lib/chunks.ts";
 import { invalid, SwarmError } from "../../../lib/errors.ts";
+import { activityOf } from "../activity.ts";
+import { chunksIn, writeFile } from "../backup-disk.ts";
 
 /** Lists are held in memory, at about 1 kB for each entry. */
 const ENTRIES_MAX = 1_000_000;
@@ -121,7 +121,7 @@ export function writeList(path: string, values: Iterable<unknown>): Promise<void
 }
 
 export function readList<T>(path: string): Promise<readonly T[]> {
-  return decoded(createReadStream(path));
+  return decoded(chunksIn(path));
 }
 
 /** A list for a connection that carries more afterwards: parts with their lengths, and then an empty one. */
@@ -166,9 +166,12 @@ export function namesOf(paths: readonly string[]): Buffer {
 export async function inBatches<T>(
   items: readonly T[],
   call: (item: T) => Promise<unknown>,
+  signal: AbortSignal,
 ): Promise<void> {
   for (let at = 0; at < items.length; at += CALLS_AT_ONCE) {
     const results = await Promise.allSettled(items.slice(at, at + CALLS_AT_ONCE).map(call));
     for (const result of results) if (result.status === "rejected") throw result.reason;
+    activityOf(signal)?.step();
+    signal.throwIfAborted();
   }
 }

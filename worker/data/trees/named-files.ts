@@ -16,12 +16,15 @@ const EXACT = "--archive --no-recursive --xattrs --xattrs --acls --numeric-ids -
 /** Without `--trust-sender`, each name is compared with the whole list. The target is always empty, or has only directories. */
 const LISTED = "--from0 --ignore-missing-args --trust-sender";
 
+/** Looking for holes is slow, and makes some where the original has none. */
+function sparseFor(files: readonly Entry[]): readonly string[] {
+  const hasHoles = files.some(({ type, size, usedBytes }) => type === "f" && usedBytes < size);
+  return hasHoles ? ["--sparse"] : [];
+}
+
 /** @param list the file with the {@link listFor} the files */
 export function optionsFor(files: readonly Entry[], list: string): readonly string[] {
-  // Looking for holes is slow, and makes some where the original has none.
-  const hasHoles = files.some(({ type, size, usedBytes }) => type === "f" && usedBytes < size);
-  const sparse = hasHoles ? ["--sparse"] : [];
-  return [...EXACT.split(" "), ...LISTED.split(" "), ...sparse, `--files-from=${list}`];
+  return [...EXACT.split(" "), ...LISTED.split(" "), ...sparseFor(files), `--files-from=${list}`];
 }
 
 export function listFor(files: readonly Entry[]): Buffer {
@@ -35,17 +38,37 @@ export async function copyConfined(
   signal: AbortSignal,
 ): Promise<void> {
   await writeFile(list, listFor(files));
+  await pullConfined({ from, to }, optionsFor(files, list), signal, [0]);
+}
+
+/** Like {@link copyConfined}, but makes `to` equal to all of `from`. Succeeds with the exit codes in `good`. */
+export function mirrorConfined(
+  files: readonly Entry[],
+  ends: { readonly from: string; readonly to: string },
+  signal: AbortSignal,
+  good: readonly number[],
+): Promise<void> {
+  const whole = ["--recursive", "--hard-links", "--delete", "--whole-file"];
+  return pullConfined(ends, [...EXACT.split(" "), ...whole, ...sparseFor(files)], signal, good);
+}
+
+async function pullConfined(
+  { from, to }: { readonly from: string; readonly to: string },
+  options: readonly string[],
+  signal: AbortSignal,
+  good: readonly number[],
+): Promise<void> {
   using run = linked(signal);
-  // With an empty target, the requests are hardly more than the list.
+  // Whole files are fetched, so the requests are hardly more than the list.
   const requests = new PassThrough();
   const answers = Readable.from(send(from, requests, run.signal), { objectMode: false });
   answers.on("error", (error) => run.abort(error));
   try {
-    const pulling = pull(to, optionsFor(files, list), answers, run.signal);
+    const pulling = pull(to, options, answers, run.signal);
     let next = await pulling.next();
     for (; !next.done; next = await pulling.next()) requests.write(next.value);
     requests.end();
-    await next.value.ended();
+    await next.value.ended(good);
   } finally {
     run.abort();
     answers.destroy();

@@ -1,6 +1,4 @@
 /** Copies a tree that this node keeps to the off-site repository. Only what has changed since the parent snapshot is read. */
-import { existsSync } from "node:fs";
-import { mkdtemp, readFile, rename, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import {
   decodeHeads,
@@ -17,6 +15,7 @@ import { failedPrecondition, invalid, isSwarmError, SwarmError } from "../../../
 import { Restic } from "../../../programs/restic.ts";
 import { make } from "../../../proto/codec.ts";
 import type { AccessOutput, OffsiteTreeWork } from "../../../proto/generated.ts";
+import { exists, mkdtemp, readFile, rename, stat, writeFile } from "../backup-disk.ts";
 import { removeAll } from "../tool.ts";
 import { nameOf, type Entry } from "./listing.ts";
 import { contentBytes, obstacleIn, planOffsite, type OffsitePlan } from "./offsite-plan.ts";
@@ -148,7 +147,7 @@ async function copyTree(
       return save(job, "");
     });
   } catch (error) {
-    if (existsSync(tree.dir)) throw error;
+    if (await exists(tree.dir)) throw error;
     throw new SwarmError("not-found", `backup ${tree.id} was removed`, { cause: error });
   } finally {
     await removeAll(scratch);

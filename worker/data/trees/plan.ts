@@ -77,13 +77,15 @@ export interface Fetched {
   readonly held: ReadonlyMap<string, Held>;
   readonly pass: number;
   readonly keepsStamps: boolean;
+  /** Whether a file that has not arrived may still exist, so that its older version stays. @default false */
+  readonly keepsOlder?: boolean;
 }
 
 /** What the keeper has of `listing` after a pass, in the same order. Like the listing, it is a tree. */
 export function heldAfter(
   listing: readonly Entry[],
   { kept, wanted }: Plan,
-  { arrived, held, pass, keepsStamps }: Fetched,
+  { arrived, held, pass, keepsStamps, keepsOlder }: Fetched,
 ): { readonly held: readonly Held[]; readonly changed: number; readonly vanished: number } {
   const byPath = new Map(kept.map((one) => [one.path, one]));
   let changed = 0;
@@ -100,6 +102,11 @@ export function heldAfter(
     } else if (old && isDirectory(old) && isDirectory(entry)) {
       // It was renamed after the scan. The files that were in it then must not be lost.
       byPath.set(entry.path, { ...old, stamp: "" });
+      changed++;
+    } else if (keepsOlder && !file && old?.type === "f" && entry.type === "f") {
+      // A file of a damaged set has no checksum, and must not be shared unread.
+      if (old.pass === 0 && !old.sum) continue;
+      byPath.set(entry.path, { ...old, group: entry.group, stamp: "" });
       changed++;
     }
   }

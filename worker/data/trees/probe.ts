@@ -1,11 +1,11 @@
 /** Finds out whether a node can take part in incremental sets. Where it cannot, the error is `unimplemented`. */
-import { link, lstat, mkdir, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { membersOf } from "../../../contract/volume-archive/members.ts";
 import { END, paxMember, tarMember } from "../../../contract/volume-archive/tar-blocks.ts";
 import { isErrnoException } from "../../../lib/errno.ts";
 import { isSwarmError, messageOf, SwarmError } from "../../../lib/errors.ts";
+import { link, lstat, mkdir, symlink, writeFile } from "../backup-disk.ts";
 import { unpack } from "../tar.ts";
 import { runTool } from "../tool.ts";
 import { pathIn } from "./listing.ts";

@@ -8,7 +8,7 @@ import { linked } from "../../../lib/abort.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { failedPrecondition, SwarmError } from "../../../lib/errors.ts";
 import { sha256Hex } from "../../../lib/sha256.ts";
-import { runTool, startTool } from "../tool.ts";
+import { startTool, syncDisk } from "../tool.ts";
 import { mustFit, type Entry } from "./listing.ts";
 
 /** ext4, XFS and Btrfs (statfs(2)). They update the ctime when a clean page of a mapping is written. */
@@ -113,8 +113,7 @@ async function kernelTimeMs(): Promise<number> {
 /** Takes the time, and then makes all pages clean. A file that is older cannot change again without a new ctime. */
 export async function markOf(path: string, clock: Clock, signal: AbortSignal): Promise<string> {
   const mark = `${await kernelTimeMs()} ${clock.monotonic()}`;
-  if (EXACT_FILE_SYSTEMS.has((await statfs(path)).type))
-    await runTool(["sync", "-f", path], signal);
+  if (EXACT_FILE_SYSTEMS.has((await statfs(path)).type)) await syncDisk(path, signal);
   return mark;
 }
 

@@ -38,6 +38,11 @@ export interface TreeSource {
   readonly mark: string;
 }
 
+/** The receiver takes a file that does not arrive for one that was being rewritten. Before the last pass, this leads to an archive. */
+function unreadable(message: string): never {
+  throw new SwarmError("unimplemented", `rsync cannot copy everything: ${message}`);
+}
+
 /** Sends `entries`, and returns those that the receiver asks for, by their positions. */
 async function* offer(
   entries: readonly Entry[],
@@ -80,7 +85,7 @@ async function copyAside(
     return true;
   } catch {
     signal.throwIfAborted();
-    await removeAll(stage);
+    await removeAll(stage, signal);
     return false;
   }
 }
@@ -94,7 +99,7 @@ async function* sendStaged(
   const count = async (): Promise<number> => (await scan(data, signal)).length;
   const staged = await count();
   yield RELEASED;
-  yield* dataOf(send(data, input, signal));
+  yield* dataOf(send(data, input, signal, unreadable));
   if ((await count()) !== staged)
     throw new SwarmError("aborted", `files were removed from ${data} during the backup: try again`);
 }
@@ -109,7 +114,7 @@ export async function* sendVolume(
   if (own) stagesInUse.add(own);
   try {
     // A swarmd that was killed may have left one.
-    if (own) await removeAll(own);
+    if (own) await removeAll(own, signal);
     const reader = new ByteReader(input);
     const originals = await scanVolume(path, mark, clock, signal);
     const wanted = yield* offer(
@@ -119,10 +124,10 @@ export async function* sendVolume(
     if (wanted.length === 0) return yield RELEASED;
     if (mayStage && !clone && own && (await copyAside(wanted, path, own, signal)))
       return yield* sendStaged(join(own, "data"), restOf(reader), signal);
-    yield* dataOf(send(clone ?? path, restOf(reader), signal));
+    yield* dataOf(send(clone ?? path, restOf(reader), signal, unreadable));
     yield RELEASED;
   } finally {
-    if (own) await removeAll(own).finally(() => stagesInUse.delete(own));
+    if (own) await removeAll(own, signal).finally(() => stagesInUse.delete(own));
   }
 }
 

@@ -1,6 +1,4 @@
 /** One volume of an incremental set: `data/` has its files, `index.gz` their checksums, and `set.json` its origin. */
-import { existsSync } from "node:fs";
-import { lstat, mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { linked } from "../../../lib/abort.ts";
@@ -13,6 +11,7 @@ import { invalid, messageOf, SwarmError } from "../../../lib/errors.ts";
 import { newerFormat } from "../../../lib/file-format.ts";
 import type { StoredBackup } from "../../../proto/generated.ts";
 import { backupFrom, readFacts } from "../backup-directory.ts";
+import { exists, lstat, mkdtemp, rm, writeFile } from "../backup-disk.ts";
 import { pack } from "../tar.ts";
 import type { DamageMarks } from "./damage-marks.ts";
 import {
@@ -113,7 +112,8 @@ export class StoredTree {
 
   /** Returns the error to report. */
   async noteDamage(text: string): Promise<SwarmError> {
-    if (!existsSync(this.dir)) return new SwarmError("not-found", `backup ${this.id} was removed`);
+    if (!(await exists(this.dir)))
+      return new SwarmError("not-found", `backup ${this.id} was removed`);
     await this.#marks.set(this.dir, text);
     return invalid(`backup ${this.id} is damaged: ${text}`);
   }
@@ -171,7 +171,7 @@ export class StoredTree {
   ): AsyncIterable<Uint8Array> {
     // Names come only from the index, so none leads through a link.
     const index = (await this.index()).filter(({ path }) => isSelected(path, chosen));
-    if (!existsSync(this.data)) await onDamage({ text: "its files are missing", entries: [] });
+    if (!(await exists(this.data))) await onDamage({ text: "its files are missing", entries: [] });
     const { dataId, damage } = await this.facts();
     const origin = { volume: parseBackupId(this.id)?.volume ?? "", dataId };
     using link = linked(signal);

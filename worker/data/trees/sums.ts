@@ -1,7 +1,7 @@
 /** The checksums of a tree's files. They are taken from the archive that tar makes of it, so they cover what a restore gets. */
-import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { membersOf, type Member } from "../../../contract/volume-archive/members.ts";
+import { writeFile } from "../backup-disk.ts";
 import { pack } from "../tar.ts";
 import { namesOf, type Entry } from "./listing.ts";
 

@@ -1,10 +1,7 @@
 /** The incremental sets that this node keeps, as `volume-trees/ID/` in a backup directory (decision 39). */
-import { existsSync } from "node:fs";
-import { chmod, lstat, mkdir, readdir, rename } from "node:fs/promises";
 import { basename, dirname, join, resolve } from "node:path";
 import { parseBackupId } from "../../../contract/backup-id.ts";
 import { joined } from "../../../contract/volume-archive/archive.ts";
-import { replaceFile, syncPath } from "../../../lib/durable-file.ts";
 import { invalid, isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { newId } from "../../../lib/ids.ts";
 import type { Random } from "../../../lib/random.ts";
@@ -17,6 +14,17 @@ import {
   type StoredBackup,
 } from "../../../proto/generated.ts";
 import { checked, factsOf, idsIn, orElse } from "../backup-directory.ts";
+import {
+  chmod,
+  existing,
+  exists,
+  lstat,
+  mkdir,
+  readdir,
+  rename,
+  replaceFile,
+  syncPath,
+} from "../backup-disk.ts";
 import { dataOf } from "../data-outputs.ts";
 import { removeAll } from "../tool.ts";
 import { assemble } from "./assemble.ts";
@@ -65,12 +73,12 @@ export class TreeStore {
 
   async list(service: string): Promise<readonly StoredBackup[]> {
     const all: StoredBackup[] = [];
-    for (const root of this.#roots.filter((one) => existsSync(one))) {
+    for (const root of await existing(this.#roots, (one) => one)) {
       await isPrivate(root);
       for await (const id of idsIn(root, service)) {
         await this.#marks.retry(join(root, id));
         const { format: _, rereadFrom: __, ...backup } = await this.#treeIn(root, id).facts();
-        if (existsSync(join(root, id))) all.push(backup);
+        if (await exists(join(root, id))) all.push(backup);
       }
     }
     return all;
@@ -78,7 +86,7 @@ export class TreeStore {
 
   /** Throws `not-found` unless this node has `id` as a tree. */
   async open(id: string): Promise<StoredTree> {
-    const root = this.#roots.find((one) => existsSync(join(one, checked(id))));
+    const [root] = await existing(this.#roots, (one) => join(one, checked(id)));
     if (root === undefined) throw new SwarmError("not-found", `there is no backup ${id}`);
     await isPrivate(root);
     return this.#treeIn(root, id);
@@ -93,15 +101,15 @@ export class TreeStore {
     yield* tree.archive(onDamage, signal, chosen);
   }
 
-  async remove(id: string): Promise<void> {
-    for (const root of this.#roots.filter((one) => existsSync(join(one, checked(id))))) {
+  async remove(id: string, signal?: AbortSignal): Promise<void> {
+    for (const root of await existing(this.#roots, (one) => join(one, checked(id)))) {
       // Half a set must never be listed.
       const doomed = join(root, UNFINISHED, `removed-${newId(this.#modules.random)}`);
       await mkdir(dirname(doomed), { recursive: true, mode: 0o700 });
       await rename(join(root, id), doomed).catch(orElse(undefined));
       await this.#marks.clear(join(root, id));
       await syncPath(dirname(join(root, id)));
-      await removeAll(doomed);
+      await removeAll(doomed, signal);
     }
   }
 
@@ -126,7 +134,7 @@ export class TreeStore {
       case Step.FINISH_TREE:
         return await this.#finish(this.#draftOf(work), backup, signal);
       case Step.DISCARD_TREE:
-        return await removeAll(this.#draftOf(work).dir);
+        return await removeAll(this.#draftOf(work).dir, signal);
       case Step.SEND_TREE: {
         await mustHaveTools(signal);
         const tree = await this.open(backup.id);
@@ -163,7 +171,7 @@ export class TreeStore {
     await mkdir(dirname(draft.dir), { recursive: true, mode: 0o700 });
     if (!(await isPrivate(this.#root)))
       throw new SwarmError("unimplemented", `${this.#root} cannot be closed to other users`);
-    await this.#removeLeftovers(draft);
+    await this.#removeLeftovers(draft, signal);
     await this.#modules.mustHaveRoom(0, 0);
     await mkdir(draft.dir, { mode: 0o700 });
     await mustHoldTrees(join(draft.dir, "probe"), signal);
@@ -178,13 +186,14 @@ export class TreeStore {
   }
 
   /** The leader makes one backup of a volume at a time, so another draft of it was left by a failure. */
-  async #removeLeftovers({ dir }: Draft): Promise<void> {
+  async #removeLeftovers({ dir }: Draft, signal: AbortSignal): Promise<void> {
     const [own = ""] = basename(dir).split("-");
     for (const name of await readdir(dirname(dir))) {
       const path = join(dirname(dir), name);
       const changedAtMs = (await lstat(path).catch(orElse(undefined)))?.mtimeMs ?? 0;
       const isOld = this.#modules.clock.now() - changedAtMs > DRAFT_MS_MAX;
-      if (isOld || name.startsWith(`${own}-`) || name.startsWith("removed-")) await removeAll(path);
+      if (isOld || name.startsWith(`${own}-`) || name.startsWith("removed-"))
+        await removeAll(path, signal);
     }
   }
 
@@ -259,10 +268,10 @@ export class TreeStore {
     await mkdir(dirname(target.dir), { recursive: true, mode: 0o700 });
     // The name is the commit, so all else is on disk before it.
     for (const path of [join(built, "index.gz"), built]) await syncPath(path);
-    if (existsSync(target.dir)) await mustBeSame(target, index);
+    if (await exists(target.dir)) await mustBeSame(target, index);
     else await rename(built, target.dir);
     for (const up of ["..", "../..", "../../.."]) await syncPath(join(target.dir, up));
-    await removeAll(draft.dir);
+    await removeAll(draft.dir, signal);
   }
 }
 

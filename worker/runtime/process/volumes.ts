@@ -24,8 +24,12 @@ const NAME = /^[a-zA-Z0-9][a-zA-Z0-9_.-]*$/;
 /** Prefix of a directory that is being deleted. No volume's name begins like that. */
 const REMOVED = ".removed-";
 
-function removeTree(path: string): Promise<void> {
-  return rm(path, { recursive: true, force: true });
+/** Node.js cannot remove paths above 4,096 bytes, but `rm` can. */
+async function removeTree(path: string): Promise<void> {
+  await rm(path, { recursive: true, force: true }).catch(async (error: unknown) => {
+    if (!isErrnoException(error, "ENAMETOOLONG")) throw error;
+    await runProgram(["rm", "-rf", "--", path], LENGTHY);
+  });
 }
 
 interface VolumeRecord {

@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import fs from "node:fs";
 import { Readable } from "node:stream";
 import { TEAM_LABEL } from "../../../../contract/api/labels.ts";
 import { verifyArchive } from "../../../../contract/volume-archive/archive.ts";
+import { deferred } from "../../../../lib/deferred.ts";
 import { withLabel } from "../../../../model/owner.ts";
 import { errorWith } from "../../../assert-error.ts";
 import { Backup, backUpVolume } from "../../../../manager/node-storage/backups/back-up.ts";
@@ -14,6 +16,7 @@ import {
   type AccessOutput,
   type FreezeWork,
   type VolumeBackup,
+  type WorkProgress,
 } from "../../../../proto/generated.ts";
 import { BackupWorld } from "./backup-world.ts";
 
@@ -88,8 +91,11 @@ describe("the consistency of a set", () => {
 
   it("withholds the end of a download during which another writer has started", async () => {
     await world.addService("pay", ["data"]);
+    scriptFreezes("pause");
     world.beforeWork = (_, work) =>
-      work.kind === "volume" && work.volume.freezeId && world.start("pay", "w1");
+      work.kind === "volume" &&
+      world.told.some(({ step }) => step === "pause") &&
+      world.start("pay", "w1");
     const sent: Uint8Array[] = [];
     const send = async (one: AccessOutput) => void (one.kind === "stdout" && sent.push(one.stdout));
     await assert.rejects(
@@ -97,6 +103,38 @@ describe("the consistency of a set", () => {
       errorWith({ reason: "changed-meanwhile" }),
     );
     await assert.rejects(verifyArchive(Readable.from(sent)), errorWith({ code: "invalid" }));
+  });
+
+  it("lets the tasks run while a client reads, and gives up on a client that hangs", async () => {
+    fs.writeFileSync(world.path("w1/volumes/data/_data/big"), Buffer.alloc(1 << 20, 1));
+    const { promise: isSending, resolve } = deferred<void>();
+    const send = () => (resolve(), new Promise<void>(() => {}));
+    const saving = backUpVolume(download, world.modules, { ...world.client(), send });
+    await isSending;
+    assert.deepEqual(
+      world.pauses.map(({ signal }) => signal.aborted),
+      [true],
+    );
+    const failed = assert.rejects(saving, errorWith({ code: "deadline" }));
+    await world.clock.advance(60_000);
+    await failed;
+  });
+
+  it("has in a download what was written until the pause, even with the same size and time", async () => {
+    const file = world.path("w1/volumes/data/_data/rows");
+    fs.utimesSync(file, 1_000, 1_000);
+    const sent: Uint8Array[] = [];
+    const send = async (one: AccessOutput) => void (one.kind === "stdout" && sent.push(one.stdout));
+    const report = ({ step }: Fields<WorkProgress>): void => {
+      if (step === "pause" || step === "resume") fs.writeFileSync(file, step.slice(0, 5));
+      fs.utimesSync(file, 1_000, 1_000);
+    };
+    await backUpVolume(download, world.modules, { ...world.client(), send, report });
+    assert.equal(String(execFileSync("tar", ["-xO"], { input: Buffer.concat(sent) })), "pause");
+    assert.deepEqual(
+      fs.readdirSync(world.path("w1/volumes/data")).filter((one) => one.includes("clone")),
+      [],
+    );
   });
 
   it("gives a backup that nobody has asked for one short pause, and never a stop", async () => {

@@ -587,7 +587,7 @@ describe("the swarm's backup schedule", () => {
     await add("job", ["files"], JOB);
     let hasRun = false;
     world.beforeWork = async (_, work) => {
-      if (hasRun || work.kind !== "volume" || world.pauses.length === 0) return;
+      if (hasRun || work.kind !== "freeze") return;
       hasRun = true;
       await world.start("job", "w1");
       await setState("job-1", TaskState.COMPLETE);

@@ -13,7 +13,7 @@ import { scan } from "../../../../worker/data/trees/scan.ts";
 import { framed } from "../../../../worker/data/trees/listing.ts";
 import { RELEASED, sendVolume } from "../../../../worker/data/trees/send.ts";
 import { skipWhere } from "../../../skip-where.ts";
-import { isLastPass, pictureOf, TreeWorld } from "./tree-world.ts";
+import { pictureOf, TreeWorld } from "./tree-world.ts";
 import { assertMentions } from "../../../assert-error.ts";
 
 /** Changes a file's content, and leaves its size and mtime. */
@@ -129,18 +129,18 @@ describe("incremental sets", function () {
   /** Calls `act` when the last pass has copied its files aside. */
   function onceStaged(act: () => void): void {
     world.beforeLastPass = () => world.sh("head -c 9M /dev/urandom >big");
-    const relay = world.modules.nodes.relay.bind(world.modules.nodes);
-    world.modules.nodes.relay = (ends, ...rest) =>
-      relay(
-        {
-          ...ends,
-          onProgress: (progress) => {
-            if (isLastPass(ends.receiver.work)) act();
-            ends.onProgress?.(progress);
-          },
+    const nodes = world.modules.nodes.through(
+      (open) =>
+        async function* (nodeId, ask, ...rest) {
+          const work = ask.kind === "nodeWork" ? ask.nodeWork : undefined;
+          const mayStage = work?.kind === "volume" && work.volume.mayStage;
+          for await (const output of open(nodeId, ask, ...rest)) {
+            if (mayStage && output.kind === "progress") act();
+            yield output;
+          }
         },
-        ...rest,
-      );
+    );
+    world.modules = { ...world.modules, nodes };
   }
 
   it("are not made from a copy aside that has lost files", async () => {
@@ -169,12 +169,13 @@ describe("incremental sets", function () {
 
   it("send large changes from a copy, after the volume was released", async () => {
     await open("m1");
+    await world.start("db", "w1");
     let picture = "";
     onceStaged(() => {
       picture = pictureOf(world.volume);
       world.sh("test -s ../skep-stage/data/big; echo later >big");
     });
-    await world.mustRestore(await world.save(), picture);
+    await world.mustRestore(await world.save({ stop: false }), picture);
     world.sh("test ! -e ../skep-stage");
   });
 

@@ -45,12 +45,19 @@ export class TreeWorld extends BackupWorld {
     await this.addService("db", ["data"]);
     await this.fill("w1", "data", "row 1", "db");
     let isMarked = false;
+    let isLastDue = false;
     this.beforeWork = async (nodeId, work) => {
       await this.onWork(nodeId, work);
       if (work.kind !== "volume") return;
       if (work.volume.step === VolumeWorkStep.MARK) isMarked = true;
-      if (work.volume.step !== VolumeWorkStep.SEND_TREE) return;
-      if (!isMarked) await this.beforeLastPass();
+      // Where no task is held, the last pass begins with a fingerprint.
+      const isTree = work.volume.step === VolumeWorkStep.SEND_TREE;
+      if (isLastDue && !isMarked && (isTree || work.volume.step === VolumeWorkStep.FINGERPRINT)) {
+        isLastDue = false;
+        await this.beforeLastPass();
+      }
+      if (!isTree) return;
+      isLastDue = isMarked;
       isMarked = false;
       const [markMs = 0, monotonicMs = 0] = work.volume.mark.split(" ").map(Number);
       if (this.isImpatient)

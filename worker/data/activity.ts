@@ -1,0 +1,98 @@
+/** Tells the leader that work on volumes advances although it sends nothing, so that slow work is not taken for work that hangs. */
+import { ancestorsOf } from "../../lib/abort.ts";
+import type { Clock } from "../../lib/clock.ts";
+import type { AccessOutput } from "../../proto/generated.ts";
+import { processTree, textOf } from "../runtime/proc.ts";
+
+const REPORT_EVERY_MS = 5_000;
+/** A smaller decrease of the unwritten pages is noise from other programs. */
+const FLUSHED_KB_MIN = 1_024;
+
+/** By the signal of the leader's request. */
+const activities = new WeakMap<AbortSignal, Activity>();
+
+/** The CPU time of a process, and the bytes that it has read and written. */
+function countersOf(pid: number): string {
+  const stat = textOf(`/proc/${pid}/stat`);
+  const times = stat
+    .slice(stat.lastIndexOf(")") + 2)
+    .split(" ")
+    .slice(11, 13);
+  return [...times, ...textOf(`/proc/${pid}/io`).split("\n", 2)].join();
+}
+
+function unwrittenKb(): number {
+  const lines = textOf("/proc/meminfo").matchAll(/^(?:Dirty|Writeback): +(\d+)/gm);
+  return [...lines].reduce((sum, [, kb]) => sum + Number(kb), 0);
+}
+
+export class Activity {
+  /** The programs that run for the work. */
+  readonly pids: Set<number> = new Set();
+  #steps = 0;
+  #flushes = 0;
+  #lowestUnwrittenKb = Infinity;
+  #lastSeen = "";
+
+  /** Notes a step that swarmd has made itself. */
+  step(): void {
+    this.#steps++;
+  }
+
+  /** A process that waits for a sync does nothing. Until the result is disposed, each new low of the unwritten pages is a step. */
+  flushing(): Disposable {
+    this.#flushes++;
+    this.#lowestUnwrittenKb = Infinity;
+    return { [Symbol.dispose]: () => void this.#flushes-- };
+  }
+
+  /** Whether anything has happened since the last call. */
+  hasAdvanced(): boolean {
+    const nowKb = this.#flushes > 0 ? unwrittenKb() : Infinity;
+    if (nowKb < this.#lowestUnwrittenKb - FLUSHED_KB_MIN) {
+      this.#lowestUnwrittenKb = nowKb;
+      this.step();
+    }
+    const processes = [...this.pids].flatMap(processTree);
+    const before = this.#lastSeen;
+    this.#lastSeen = [this.#steps, ...processes.map(({ pid }) => countersOf(pid))].join();
+    return this.#lastSeen !== before;
+  }
+}
+
+/** The activity of the request that `signal` belongs to, if the leader follows it. */
+export function activityOf(signal: AbortSignal): Activity | undefined {
+  for (const one of ancestorsOf(signal)) if (activities.has(one)) return activities.get(one);
+  return undefined;
+}
+
+/** Adds `active` to the outputs of the work under `signal`; see `AccessRequest.reports_activity`. */
+export async function* withActivity(
+  outputs: AsyncIterable<AccessOutput>,
+  clock: Clock,
+  signal: AbortSignal,
+): AsyncIterable<AccessOutput> {
+  const activity = new Activity();
+  activities.set(signal, activity);
+  const iterator = outputs[Symbol.asyncIterator]();
+  let next: Promise<IteratorResult<AccessOutput>> | undefined;
+  try {
+    for (;;) {
+      next ??= iterator.next();
+      let cancel = (): void => {};
+      const quiet = new Promise<void>(
+        (resolve) => (cancel = clock.after(REPORT_EVERY_MS, resolve)),
+      );
+      const result = await Promise.race([next, quiet]).finally(cancel);
+      if (result?.done) return;
+      if (result) next = undefined;
+      if (result) yield result.value;
+      else if (activity.hasAdvanced()) yield { kind: "active", active: true };
+    }
+  } finally {
+    const closed = iterator.return?.();
+    // Work that is under way may hang, and ends only after that.
+    if (next) closed?.catch(() => {});
+    else await closed;
+  }
+}
