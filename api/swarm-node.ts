@@ -12,6 +12,7 @@ import type {
   OffsiteSpec,
   OverlayNetwork,
   ReportResponse,
+  WhatIfResponse,
 } from "../proto/generated.ts";
 import { type HostPort } from "../lib/host-port.ts";
 
@@ -280,6 +281,8 @@ export interface SwarmNode {
   detach(taskId: string, signal: AbortSignal): Promise<void>;
   /** Asks the leader which volumes of this node's engine must not be removed, on workers too. An empty name means all. */
   neededVolumes(name: string, signal: AbortSignal): Promise<readonly NeededVolume[]>;
+  /** Asks the leader what would be down without this node, on workers too. */
+  forecastLeave(signal: AbortSignal): Promise<WhatIfResponse>;
   /** Asks the leader which images of this node's engine are needed and in no registry. Returns the engine's ids. */
   neededImages(signal: AbortSignal): Promise<readonly string[]>;
 }

@@ -149,6 +149,8 @@ const TABLE: Readonly<Record<string, Permission>> = {
   "/skep.v1.ReachBroker/UnneededImages": "node",
   "/skep.v1.ReachBroker/ReleaseBackups": "node",
 
+  "/skep.v1.Leaving/ForecastLeave": "node",
+
   "/skep.v1.RaftTransport/Exchange": "manager",
   "/skep.v1.RaftTransport/InstallSnapshot": "manager",
 };

@@ -14,6 +14,7 @@ import {
   NodeCaService,
   ReachBrokerService,
   ReachService,
+  LeavingService,
   SchedulingService,
   NodeStreamService,
   StandbyService,
@@ -44,6 +45,7 @@ const SERVICES = {
   taskAccess: ReachService,
   accessBroker: ReachBrokerService,
   scheduling: SchedulingService,
+  leaving: LeavingService,
 };
 
 type ApiOf<Service> = Service extends RpcService<infer Api> ? Api : never;

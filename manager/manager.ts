@@ -16,6 +16,7 @@ import {
   MembershipService,
   NetworkMapsService,
   NodeCaService,
+  LeavingService,
   ReachBrokerService,
   ReachService,
   SchedulingService,
@@ -35,6 +36,7 @@ import { ReplicatedCaStore } from "./ca-store.ts";
 import { ClusterCounts } from "./cluster-counts.ts";
 import { ChangeRecord } from "./changes/change-record.ts";
 import { openControl } from "./control/control.ts";
+import { leavingApi } from "./control/node-loss.ts";
 import { openAuthority } from "./sites/acme.ts";
 import { forwardingControl, outvoted } from "./control/forward.ts";
 import type { Agreement } from "../model/state-comparison.ts";
@@ -364,6 +366,7 @@ export class Manager {
       logBroker: orRefuse(LogBrokerService, () => serving()?.logs),
       accessBroker: orRefuse(ReachBrokerService, () => serving()?.taskAccess),
       scheduling: orRefuse(SchedulingService, () => serving()?.schedulers),
+      leaving: orRefuse(LeavingService, () => whileLeading(leavingApi(local))),
       logs: orForward(LogsService, () => serving()?.logs),
       taskAccess: orForward(ReachService, () => serving()?.taskAccess),
       // A joining node knows only one address, so its calls are forwarded to the leader.

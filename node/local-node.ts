@@ -10,6 +10,7 @@ import { hostPortText } from "../lib/host-port.ts";
 import type { BackupSummary } from "../contract/backup-summary.ts";
 import {
   NetworkMapsService,
+  LeavingService,
   ReachBrokerService,
   type AttachRequest,
   type AttachResponse,
@@ -19,6 +20,7 @@ import {
   type NetworkReport,
   type NodeCondition,
   type OverlayNetwork,
+  type WhatIfResponse,
 } from "../proto/generated.ts";
 import type {
   AddressState,
@@ -423,6 +425,11 @@ export class LocalNode implements SwarmNode {
       .requireMember()
       .askLeader(ReachBrokerService, (api, call) => api.neededVolumes({ name }, call), signal);
     return volumes;
+  }
+
+  forecastLeave(signal: AbortSignal): Promise<WhatIfResponse> {
+    const member = this.#membership.requireMember();
+    return member.askLeader(LeavingService, (api, call) => api.forecastLeave({}, call), signal);
   }
 
   /** Tells the leader that swarmd is about to stop, unless the node is joining or leaving. See `Worker.depart`. */

@@ -4868,6 +4868,17 @@ export const descriptor = JSON.parse(`{
         }
        }
       },
+      "ForecastLeaveRequest": {
+       "fields": {}
+      },
+      "Leaving": {
+       "methods": {
+        "ForecastLeave": {
+         "requestType": "ForecastLeaveRequest",
+         "responseType": "WhatIfResponse"
+        }
+       }
+      },
       "IdentityProviderSpec": {
        "fields": {
         "issuer": {

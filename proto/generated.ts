@@ -2451,6 +2451,8 @@ export interface WatchMessage {
   readonly version: Version | null;
 }
 
+export interface ForecastLeaveRequest {}
+
 export interface IdentityProviderSpec {
   readonly issuer: string;
   readonly clientId: string;
@@ -6434,6 +6436,7 @@ export interface Messages {
   WatchRequestEntry: WatchRequestEntry;
   WatchEvent: WatchEvent;
   WatchMessage: WatchMessage;
+  ForecastLeaveRequest: ForecastLeaveRequest;
   IdentityProviderSpec: IdentityProviderSpec;
   IdentityProvider: IdentityProvider;
   Node: Node;
@@ -7047,6 +7050,18 @@ export const ControlService: RpcService<ControlApi> = {
     testReceiver: method("skep.v1.Control/TestReceiver", "TestReceiverRequest", "TestReceiverResponse", false, false),
     setNotifyAddress: method("skep.v1.Control/SetNotifyAddress", "SetNotifyAddressRequest", "SetNotifyAddressResponse", false, false),
     watch: method("skep.v1.Control/Watch", "WatchRequest", "WatchMessage", false, true),
+  },
+};
+
+/** What any node may ask the leader before it leaves the swarm. */
+export interface LeavingApi {
+  /** Like `Control.WhatIf` for the caller's own node, and only about the services that it runs or has data of. */
+  forecastLeave(request: ForecastLeaveRequest, call: Call): Promise<WhatIfResponse>;
+}
+
+export const LeavingService: RpcService<LeavingApi> = {
+  methods: {
+    forecastLeave: method("skep.v1.Leaving/ForecastLeave", "ForecastLeaveRequest", "WhatIfResponse", false, false),
   },
 };
 

@@ -1,5 +1,6 @@
 import { nodeName } from "../../client/views/swarm.ts";
 import type { NodeLoss } from "../../contract/api/skep-types.ts";
+import { deadline } from "../../lib/deadline.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { cutOffFrom, isQuorumLinked } from "../health/manager-checks.ts";
 import { some } from "../translate/common.ts";
@@ -9,9 +10,20 @@ import { nodeJson, readNodeSpec } from "../translate/node.ts";
 import { findNode } from "./nodes.ts";
 import { answerJson } from "./status.ts";
 
-/** The forecast for the loss of nodes. If the leader is among them, it includes what the next one could not reach. */
+/** A worker that cannot reach its leader must still be able to leave at once. */
+const WORKER_WAIT_MS = 3_000;
+
+/**
+ * The forecast for the loss of nodes. If the leader is among them, it includes what the next one could not reach. A worker
+ * answers only for its own ID.
+ */
 export async function whatIf(request: ApiRequest, refs: readonly string[]): Promise<NodeLoss> {
   const { call, consistency, modules } = request;
+  const { controlAvailable, nodeId, state } = modules.node.localState();
+  if (state === "active" && !controlAvailable && refs.length === 1 && refs[0] === nodeId) {
+    using limit = deadline(modules.clock, WORKER_WAIT_MS, call.signal);
+    return whatIfJson(await modules.node.forecastLeave(limit.signal));
+  }
   const control = request.control();
   const loss = whatIfJson(await control.whatIf({ down: refs }, call));
   const named = await Promise.all(refs.map((ref) => control.getNode({ ref, consistency }, call)));

@@ -19,6 +19,7 @@ import type { Deployed, StackPlan } from "../../contract/api/stack-types.ts";
 import { onCode } from "../../lib/errors.ts";
 import { confirm as askToConfirm } from "../confirm.ts";
 import type { Context } from "../context.ts";
+import { noteImageVolumeWaits } from "../progress/image-volume-waits.ts";
 import { readLogins } from "../service/registry-logins.ts";
 import { answersIn, confirmEffects, withAnswers, type Answers } from "./answers.ts";
 import {
@@ -191,6 +192,8 @@ async function watch(
     limitSeconds: waitTimeout,
     wayBack: () => wayBack(api, name),
   });
+  const created = deployed.filter(({ IsNew }) => IsNew).map(({ ID }) => ID);
+  await noteImageVolumeWaits(api, created, context);
   await watchSites(api, name, context);
   // Like Compose, and unlike `docker stack deploy`, it does not exit with 0 if it has not seen the result.
   if (compose) context.signal.throwIfAborted();

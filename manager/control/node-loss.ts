@@ -14,6 +14,8 @@ import { isDrained, isLost, isRunning, isVacated, serves } from "../../model/tas
 import { make } from "../../proto/codec.ts";
 import {
   NodeAvailability,
+  type ControlApi,
+  type LeavingApi,
   type Node,
   type ReplicaFate,
   type Service,
@@ -293,3 +295,15 @@ export const whatIf: Rpc<"whatIf"> = async (modules, request, call) => {
   const left = voters.filter(({ nodeId, reachable }) => reachable && !down.has(nodeId));
   return { services, keepsQuorum: left.length > voters.length / 2 };
 };
+
+/** The forecast that a worker may have of itself. Tasks that would be preempted elsewhere are none of its business. */
+export function leavingApi(control: Pick<ControlApi, "whatIf">): LeavingApi {
+  return {
+    async forecastLeave(_, call) {
+      const loss = await control.whatIf({ down: [call.caller.nodeId] }, call);
+      const isOwn = ({ preempted, replicas }: ServiceFate): boolean =>
+        preempted === 0 || replicas.length > 0;
+      return { ...loss, services: loss.services.filter(isOwn) };
+    },
+  };
+}

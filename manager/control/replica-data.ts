@@ -1,21 +1,14 @@
 /** Which replicas have data on a node, and whether they would wait for it. The answers are those of `model/data`. */
-import { isImageVolume } from "../../contract/image-volume.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { nodeFits } from "../../model/constraint.ts";
 import { storageAt } from "../../model/data/bind-sources.ts";
 import { bindTask, type BindingContext } from "../../model/data/binding.ts";
 import { holdsData, isOutdated } from "../../model/data/copy-state.ts";
-import { hasImageVolumes } from "../../model/data/image-volumes.ts";
+import { imageVolumesOf, isAtDisposablePath } from "../../model/data/image-volumes.ts";
 import { Locator } from "../../model/data/locator.ts";
-import {
-  isActive,
-  isDisposableCopy,
-  isUsedBy,
-  liveClaims,
-} from "../../model/data/volume-copies.ts";
+import { isActive, isDisposableCopy, copyId, liveClaims } from "../../model/data/volume-copies.ts";
 import { replicaOf } from "../../model/data/volume-mounts.ts";
 import { hasWaitPolicy, mustWait } from "../../model/data/volume-policy.ts";
-import { nameOf } from "../../model/owner.ts";
 import { slotCount } from "../../model/scale.ts";
 import { isSchedulable, isSilent } from "../../model/task-state.ts";
 import { make } from "../../proto/codec.ts";
@@ -72,12 +65,8 @@ export function copiesUsedBy(
   view: StoreView,
   { service, slot }: StoredReplica,
 ): readonly VolumeCopy[] {
-  const replica = { service: nameOf(service), slot };
-  const claimed = [...volumeLookupOf(view).claimedBy(replica)].filter(
-    (copy) => isImageVolume(copy.name) && !copy.isEmpty && isUsedBy(copy, replica),
-  );
-  const named = dataOf(view, service, slot).volumes.flatMap(({ copy }) => copy ?? []);
-  return [...new Set([...named, ...claimed])].filter((copy) => isNeeded(view, copy));
+  const copies = dataOf(view, service, slot).volumes.flatMap(({ copy }) => copy ?? []);
+  return copies.filter((copy) => isNeeded(view, copy));
 }
 
 export function dataAt(view: StoreView, replica: StoredReplica, nodeId: string): NodeData {
@@ -97,9 +86,15 @@ export function dataAt(view: StoreView, replica: StoredReplica, nodeId: string):
 }
 
 /** Whether files that the task writes to its image's volumes would make the replica wait for its node. */
-export function keepsImageFiles(view: StoreView, { spec }: Service, task: Task): boolean {
+export function keepsImageFiles(view: StoreView, service: Service, task: Task): boolean {
   const [cluster] = view.cluster.all();
-  return task.slot > 0 && hasImageVolumes(task) && hasWaitPolicy(spec, cluster);
+  const mayHold = (name: string): boolean => {
+    const copy = view.volumeCopy.get(copyId(task.nodeId, { runtime: "docker", name }));
+    return !copy || !isAtDisposablePath(copy, service);
+  };
+  return (
+    task.slot > 0 && imageVolumesOf(task).some(mayHold) && hasWaitPolicy(service.spec, cluster)
+  );
 }
 
 function asDrained(node: Node | undefined): Node | undefined {

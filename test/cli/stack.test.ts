@@ -81,6 +81,10 @@ volumes: { rows: {} }
 `;
     const deploy = ["stack", "deploy", "--resolve-image", "never", "-d", "app"];
     assert.match(await succeeds("info"), /^ +Volume Policy: wait$/m);
+    assert.match(
+      (await swarm(...deploy)).err,
+      /^.*app_db, app_pinned.*skep\.volume=start-empty\n$/,
+    );
     assert.equal((await swarm(...deploy)).err, "");
     await succeeds("update", "--volume-policy", "start-empty");
     await succeeds("update", "--task-history-limit", "3");

@@ -124,6 +124,7 @@ describe("commands that remove data", () => {
   /** A manager of release 0.6.0, which forecasts only the loss of the node. */
   const serveNode = (Services: readonly object[]): void =>
     api.script(({ method, path }) => {
+      if (path.endsWith("/plan")) return { status: 404, json: { message: "page not found" } };
       if (path === "/skep/v1/nodes/what-if") return { json: { KeepsQuorum: true, Services } };
       const node = { ID: "gamma", Status: { State: "down" } };
       return method === "GET" && path === "/nodes/gamma" ? { json: node } : undefined;

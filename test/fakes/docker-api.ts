@@ -131,6 +131,7 @@ export class FakeDockerApi {
     if (path === "/_ping") return { raw: Buffer.from(method === "HEAD" ? "" : "OK") };
     if (path === "/info") return { json: this.info };
     if (path === "/version") return { json: { Version: "0", ApiVersion: FAKE_VERSION } };
+    if (/^\/skep\/v1\/nodes\/.*\/plan$/.test(path)) return { json: { Services: [] } };
     if (path === "/skep/v1/host") {
       const disk = { FreeBytes: 50e9, NeededBytes: 64e6, SyncTime: 2e6 };
       return { json: { StateDir: "/state", ReplacedStates: this.replacedStates, Disk: disk } };

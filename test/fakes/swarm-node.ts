@@ -12,6 +12,7 @@ import {
   type NetworkReport,
   type OverlayNetwork,
   type NeededVolume,
+  type WhatIfResponse,
 } from "../../proto/generated.ts";
 import type {
   HostAddress,
@@ -228,6 +229,10 @@ export class FakeSwarmNode implements SwarmNode {
   async neededImages(): Promise<readonly string[]> {
     if (this.images instanceof Error) throw this.images;
     return this.images;
+  }
+
+  async forecastLeave(): Promise<WhatIfResponse> {
+    return { services: [], keepsQuorum: true };
   }
 
   async neededVolumes(): Promise<readonly NeededVolume[]> {

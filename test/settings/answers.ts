@@ -168,6 +168,8 @@ const ANSWERS: Readonly<Record<string, unknown>> = {
   "GET /autoscale": { Replicas: 2, Decisions: [] },
   "GET /why": { TaskID: id("t1"), Nodes: [] },
   "GET /what-if": { Services: [] },
+  "GET /plan": { Services: [] },
+  "GET /nodes/times": [],
   "POST /plan": { Placements: [], Kept: 0, Replaced: 0, Removed: 0, Waiting: 0, Explanation: "" },
   "GET /v1/moves": { Moves: [MOVE] },
   "POST /rebalance": { Moves: [MOVE] },

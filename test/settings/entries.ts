@@ -256,6 +256,7 @@ swarm join-token create
   cli/cluster: --availability --label --name --quiet=-q --role
 swarm leave
   cli/cluster: --force
+  cli/announce: --yes
 swarm doctor
   cli/doctor: --bundle
 swarm network doctor
@@ -263,16 +264,26 @@ swarm network doctor
 swarm node add
   cli/node-add: --yes
 swarm node drain
+  cli/announce: --yes
   cli/move-data: --leave-data --with-data
   cli/wait: --wait
   system/everyday.long: --deadline
 swarm node reboot
-  client/hosts/reboot: --all --force --if-required --run --start-over --timeout
+  client/hosts/reboot: --yes --all --force --if-required --run --start-over --timeout
 swarm node retire
   cli/node-retire.long: --force --gone --leave-data --plan --ssh --ssh-user --yes
   client/hosts/retire-plan: --leave-backups --leave-images
 swarm node update
+  cli/announce: --yes
   cli/cluster: --availability --label-add --label-rm
+swarm node promote
+  cli/announce: --yes
+swarm node demote
+  cli/announce: --yes
+swarm node evict
+  cli/announce: --yes
+swarm node rm
+  cli/announce: --yes
 swarm node what-if
   cli/forecast: --down
 swarm recover

@@ -5,6 +5,7 @@ import { EMPTY_LEDGER, Tracker } from "../../api/health/notices/tracker.ts";
 import type { Facts } from "../../api/health/facts.ts";
 import { send } from "../../client/api.ts";
 import type { ReplicaWait, ServiceSpec } from "../../contract/api/service-types.ts";
+import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { OPT_OUT } from "../../contract/lost-data.ts";
 import { splitWords } from "../../lib/words.ts";
 import { assertMentions } from "../assert-error.ts";
@@ -236,6 +237,21 @@ describe("a command that stops a replica with data", function () {
     assert.doesNotMatch(text, /--with-data/);
   });
 
+  test("names a replica with files in its image's volume, as its creation has", async (project) => {
+    const create =
+      "service create --name db --no-resolve-image --constraint node.role==worker redis:1";
+    assertMentions(await swarm(project, create), "image's volume", OPT_OUT);
+    await project.starts();
+    const [{ nodeId = "" } = {}] = project.cluster.view.task.all();
+    const lines = (await swarm(project, `node drain --wait -q ${nodeId}`)).split("\n");
+    assertMentions(lines.join(), "db.1 will be down", "db.1 waits for");
+    await follow(
+      project,
+      lines.find((one) => one.includes("--with-data")),
+    );
+    assert.match((await project.starts()).join(), new RegExp(`^db@(?!${nodeId})`));
+  });
+
   test("says nothing of a change that stops nothing", async (project) => {
     await project.begin(DB, plain("web", null));
     assert.equal(await swarm(project, "node update --label-add a=b w1", ""), "w1");
@@ -253,6 +269,17 @@ describe("the warnings about a service's data", () => {
     assertMentions((await project.deploy(plain("wiki", DIRECTORY))).join(), "wiki", OPT_OUT);
     const shared = plain("nas", { ...DIRECTORY, Source: "/mnt/nas" }, { "skep.volume": "shared" });
     assertMentions((await project.deploy(shared)).join(), "nas", "swarm node evict");
+  });
+
+  test("take one line for all services of a deployment", async (project) => {
+    const Writes = ["db", "wiki"].map((name) => ({
+      Action: "create" as const,
+      Spec: plain(`shop_${name}`, { ...VOLUME, Source: name }, { [STACK_LABEL]: "shop" }),
+    }));
+    const input = { name: "shop", body: { Version: 0, Writes } };
+    const { Warnings } = await send(project.api, "POST /skep/v1/stacks/:name/commit", input);
+    assert.equal(Warnings.length, 1);
+    assertMentions(Warnings.join(), "shop_db, shop_wiki", OPT_OUT);
   });
 
   test("leave out services that do not wait", async (project) => {

@@ -45,7 +45,9 @@ describe("a worker that leaves its swarm", function () {
     const [task] = await cluster.running("db", 1);
     await until("it writes", async () => log().length === 1);
     const { ID } = await cluster.object(cluster.node("w1"));
-    await cluster.node(task?.NodeID === ID ? "w1" : "w2").post("/swarm/leave", undefined, 60_000);
+    const { code, err } = await cluster.node(task?.NodeID === ID ? "w1" : "w2").swarm("leave");
+    // A worker gets its own forecast from the leader.
+    assert.deepEqual([code, /db\.1 .* rows/.test(err)], [0, true], err);
     await until("its successor writes", async () => log().length === 3);
     assert.deepEqual(log(), ["start", "stop", "start"]);
   });

@@ -29,8 +29,8 @@ describe("a replica with sticky volumes", function () {
     });
     const { code, out } = await (await cluster.manager()).swarm("task", "why", task.ID);
     assert.equal(code, 0, out);
-    assert.match(out, /volumes on another node/);
-    assert.match(out, new RegExp(`It would fit if you: ${change}`));
+    assert.match(out, /the replica's data +node w\d +another node/);
+    assert.match(out, new RegExp(`To end the wait: ${change}`));
   };
 
   it("waits for the node with its volumes, and is released when that node is removed", async () => {
@@ -45,13 +45,13 @@ describe("a replica with sticky volumes", function () {
     const [home, other] = first?.NodeID === (await nodeOf("w1")) ? ["w1", "w2"] : ["w2", "w1"];
 
     await cluster.changeNode(cluster.node(home), { Availability: "drain" });
-    await waits("1 node not available", `activate node ${home}`);
+    await waits("1 node not available", `swarm node activate ${home}`);
     await cluster.changeNode(cluster.node(home), { Availability: "active" });
     await runsOn(home);
 
     const { ID } = await cluster.object(cluster.node(home));
     await cluster.node(home).stop("SIGKILL");
-    await waits("1 node not available", `bring node ${home} up`);
+    await waits("1 node not available", `start node ${home}`);
     const manager = await cluster.manager();
     await manager.delete(`/nodes/${ID}?force=1`);
     await runsOn(other);

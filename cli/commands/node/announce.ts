@@ -35,6 +35,8 @@ export interface Announcement {
   readonly needsConsent?: (loss: NodeLoss) => boolean;
   /** The command that moves all data. @default `swarm service move` for each replica */
   readonly moveCommand?: string;
+  /** Whether the command can only name `moveCommand`, as on a worker. @default false */
+  readonly cannotMove?: boolean;
   /** Further lines below the forecast. */
   readonly notes?: readonly string[];
 }
@@ -132,19 +134,20 @@ export async function offerMove(
 ): Promise<void> {
   const { node, participle, moveCommand, needsConsent = isDisruptive } = announcement;
   const movable = movableNames(loss);
-  if (flags.yes || !context.terminal.isInputTTY || !needsConsent(loss)) {
+  const asks = !flags.yes && context.terminal.isInputTTY && needsConsent(loss);
+  const offers = asks && movable.length > 0 && !announcement.cannotMove;
+  if (!offers && movable.length > 0) {
     const commands = moveCommand
       ? [moveCommand]
       : movable.map((one) => `swarm service move ${shellWord(one)}`);
-    if (movable.length > 0)
-      printLines(
-        commands.map((one) => `To move the data: ${one}`),
-        context,
-      );
-    return;
+    printLines(
+      commands.map((one) => `To move the data: ${one}`),
+      context,
+    );
   }
+  if (!asks) return;
   const refusal = failedPrecondition(`node ${node} was not ${participle}`);
-  if (movable.length > 0) {
+  if (offers) {
     const question = `Move the data of ${namesText(movable)} to other nodes first? [y]es, [n]o but go on, [C]ancel: `;
     const answer = (await context.ask(printable(question), context.signal)).trim();
     if (/^no?$/i.test(answer)) return;

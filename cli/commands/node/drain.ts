@@ -2,6 +2,8 @@ import { NS_PER_MS } from "../../../lib/units.ts";
 import { deadline } from "../../../lib/deadline.ts";
 import type { Node } from "../../../contract/api/types.ts";
 import { invalid } from "../../../lib/errors.ts";
+import { send, type Api } from "../../../client/api.ts";
+import { serviceName } from "../../../client/views/swarm.ts";
 import { setAvailability } from "../../../client/calls/availability.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
@@ -10,7 +12,7 @@ import { forceStopFlag } from "../../flags/force-stop.ts";
 import { boolFlag, durationFlag } from "../../flags/option.ts";
 import { watchDrain } from "../../progress/drain.ts";
 import { forEachName } from "../../verbs/each.ts";
-import { announceUpdate, yesFlag } from "./announce.ts";
+import { announceUpdate, printLines, yesFlag } from "./announce.ts";
 
 interface DrainFlags extends DataFlags {
   /** Nanoseconds. */
@@ -53,10 +55,23 @@ async function runDrain(
     context.out.write(`${name}\n`);
   });
   const isQuiet = flags.quiet === true;
-  if (flags.deadline === undefined) {
-    if (flags.wait) await watchDrain(api, nodes, context, isQuiet);
-    return;
-  }
-  using limit = deadline(context.clock, flags.deadline / NS_PER_MS, context.signal);
-  await watchDrain(api, nodes, { ...context, signal: limit.signal }, isQuiet);
+  if (flags.deadline !== undefined) {
+    using limit = deadline(context.clock, flags.deadline / NS_PER_MS, context.signal);
+    await watchDrain(api, nodes, { ...context, signal: limit.signal }, isQuiet);
+  } else if (flags.wait) await watchDrain(api, nodes, context, isQuiet);
+  else return;
+  printLines(await waitLines(api, nodes), context);
+}
+
+/** The replicas that wait for the drained nodes. The forecast lacks one that wrote its first files while it stopped. */
+async function waitLines(api: Api, nodes: readonly Node[]): Promise<readonly string[]> {
+  const services = await send(api, "GET /services", { query: { status: true } });
+  return services.flatMap((service) =>
+    (service.ServiceStatus?.Waits ?? [])
+      .filter(({ NodeID }) => nodes.some(({ ID }) => ID === NodeID))
+      .map(
+        ({ Slot, Reason, Next }) =>
+          `${serviceName(service)}.${Slot} waits for ${Reason}. Next: ${Next}`,
+      ),
+  );
 }

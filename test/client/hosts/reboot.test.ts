@@ -1,4 +1,9 @@
 import assert from "node:assert/strict";
+import { recoveredText } from "../../../client/hosts/availability.ts";
+import type { Swarm } from "../../../client/views/swarm.ts";
+import { LEFT_VOLUMES_LABEL } from "../../../contract/api/labels.ts";
+import type { Task } from "../../../contract/api/types.ts";
+import { node as upNode, service as listed, task as listedTask } from "../../fakes/lists.ts";
 import { service, task } from "../../cli/objects.ts";
 import type { Json } from "../../fakes/docker-api.ts";
 import { assertMentions, type ExpectedError } from "../../assert-error.ts";
@@ -297,6 +302,37 @@ describe("swarm node reboot", () => {
       "WARNING: service sticky is unavailable while m1 reboots",
       "WARNING: service db is unavailable while m1 reboots",
     ]);
+  });
+
+  it("asks on a terminal before a replica goes down, unless there is --yes", async () => {
+    const swarm = three();
+    const Replicas = [{ Slot: 2, Data: ["etcd-2"], Stops: true, Waits: true }];
+    swarm.forecast = (name) =>
+      name === "m1" ? [fate("etcd", { Untouched: 2, Lost: 1, Replicas })] : [];
+    const declined = await swarm.reboot("--all", "n", true);
+    assertMentions(declined.err, "etcd.2", "m1");
+    assert.deepEqual([declined.status, swarm.events], [1, []]);
+    assert.equal((await swarm.reboot("m2", "n", true)).status, 0);
+    assert.equal((await swarm.reboot("--all --yes", "n", true)).status, 0);
+    assert.deepEqual(swarm.events, reboots("m2", "m2", "m3", "m1"));
+  });
+
+  it("does not call services available that lack tasks, or run without their data", () => {
+    const lists = (tasks: readonly Task[]): Swarm => ({
+      nodes: [upNode("n1")],
+      services: [
+        listed("web", {
+          Spec: { Name: "web", Mode: { Replicated: { Replicas: 1 } }, TaskTemplate: {} },
+        }),
+      ],
+      tasks,
+    });
+    const running = listedTask("running", 0, { ServiceID: "web" });
+    const left = { ...running, Labels: { [LEFT_VOLUMES_LABEL]: "n2" } };
+    const names = [[running], [], [left]].map((tasks) =>
+      recoveredText(lists(tasks)).includes("web"),
+    );
+    assert.deepEqual(names, [false, true, true]);
   });
 
   for (const names of [

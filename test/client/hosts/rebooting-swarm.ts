@@ -89,7 +89,7 @@ export class RebootingSwarm {
   }
 
   /** Runs `swarm node reboot LINE` to its end. */
-  async reboot(line: string, answer = UNLOCK_KEY): Promise<Run> {
+  async reboot(line: string, answer = UNLOCK_KEY, isInputTTY = false): Promise<Run> {
     const kill = new AbortController();
     const { signal } = kill;
     const step = async (): Promise<void> => {
@@ -101,7 +101,7 @@ export class RebootingSwarm {
     const files: Record<string, string> = this.own
       ? { [BOOT_ID_FILE]: `${bootId(this.machine(this.own))}\n` }
       : {};
-    const world = { clock: this.clock, signal, answer, files };
+    const world = { clock: this.clock, signal, answer, files, terminal: { isInputTTY } };
     let outcome: Outcome | undefined;
     // The program loads its modules in real time, so virtual time begins when it connects.
     await new Promise<void>((begin) => {

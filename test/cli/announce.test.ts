@@ -1,0 +1,72 @@
+import assert from "node:assert/strict";
+import type { ReplicaFate } from "../../contract/api/skep-types.ts";
+import { assertMentions } from "../assert-error.ts";
+import { FakeDockerApi } from "../fakes/docker-api.ts";
+import { runSwarm, words } from "./harness.ts";
+
+const STARTS_EMPTY: ReplicaFate = {
+  Slot: 1,
+  Data: ["rows"],
+  Directories: [],
+  Stops: true,
+  Waits: false,
+  IsMovable: false,
+  MayWait: false,
+};
+
+describe("a command that takes a replica from its data", () => {
+  let api: FakeDockerApi;
+  let changes: number;
+  const TERMINAL = { terminal: { isInputTTY: true }, answer: "n" };
+
+  /** A node in that role, and managers that answer each forecast with `forecast`. */
+  function serve(Role: string, forecast: Parameters<FakeDockerApi["script"]>[0]): void {
+    const Spec = { Role, Availability: "active", Labels: {} };
+    const node = { ID: "n1", Version: {}, Spec, Description: {}, Status: { State: "down" } };
+    api.script((request) => {
+      const { method, path } = request;
+      if (method !== "GET") return (changes++, { json: { Nodes: [] } });
+      if (/\/(?:plan|what-if)$/.test(path)) return forecast(request);
+      if (path === "/info") return { json: { Swarm: { NodeID: "n1", LocalNodeState: "active" } } };
+      return { json: path === "/nodes/n1" ? node : { Volumes: [], SkippedNodes: [] } };
+    });
+  }
+
+  beforeEach(async () => {
+    api = await FakeDockerApi.open();
+    changes = 0;
+  });
+  afterEach(() => api.close());
+
+  for (const line of [
+    "node drain n1",
+    "node update --availability drain n1",
+    "node promote n1",
+    "node demote n1",
+    "node evict n1",
+    "node rm n1",
+    "leave",
+  ])
+    it(`asks only on a terminal, and not with --yes: ${line}`, async () => {
+      const Services = [{ Name: "db", Moved: 1, Lost: 0, Replicas: [STARTS_EMPTY] }];
+      serve(line.includes("demote") ? "manager" : "worker", () => ({ json: { Services } }));
+      const declined = await runSwarm(words(line), api, TERMINAL);
+      assert.deepEqual([declined.status, changes], [1, 0]);
+      const runs = [
+        await runSwarm(words(`${line} --yes`), api, TERMINAL),
+        await runSwarm(words(line), api),
+      ];
+      for (const { out, err } of [declined, ...runs]) {
+        assertMentions(err, "db.1", "rows");
+        assert.doesNotMatch(out, /db\.1/);
+      }
+      assert.deepEqual([...runs.map(({ status }) => status), changes], [0, 0, 2]);
+    });
+
+  it("goes on without a forecast, and says that it has none", async () => {
+    serve("worker", () => ({ status: 404, json: { message: "page not found" } }));
+    const { status, err } = await runSwarm(words("node promote n1"), api, TERMINAL);
+    assertMentions(err, "not known", "n1");
+    assert.deepEqual([status, changes], [0, 1]);
+  });
+});
