@@ -58,10 +58,10 @@ function neededOn({ ID }: Node, facts: Facts): Omit<LostData, "node"> {
   );
   // A job that has ended, or a service that is stopped, does not wait yet.
   const copies = volumes.filter(
-    ({ Name, NodeID, IsLocal, Users }) =>
+    ({ Name, NodeID, IsLocal, IsEmpty, Users }) =>
       NodeID === ID &&
       IsLocal &&
-      !isImageVolume(Name) &&
+      !(IsEmpty && isImageVolume(Name)) &&
       Users.some(({ Slot, HasLeft, TaskID }) => Slot && !HasLeft && !TaskID),
   );
   return {

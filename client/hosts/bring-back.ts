@@ -111,7 +111,7 @@ export async function recoverVolumes(work: DataWork, api: Api): Promise<readonly
     !nodes.some(({ ID }) => ID === NodeID) && Users.some(({ HasLeft }) => !HasLeft);
   const { Volumes } = await listVolumes(api, { recorded: true, size: false });
   const awaited = Volumes.filter(isAwaited);
-  // A replica does not wait for the volume of its image, so it may have left that already.
+  // A replica does not wait for an image volume that was empty at the state's backup, so it may have left that already.
   const ofImages = Volumes.filter(
     ({ Name, NodeID, Users }) =>
       isImageVolume(Name) && Users.length > 0 && !nodes.some(({ ID }) => ID === NodeID),

@@ -1,5 +1,7 @@
 /** Switches replicas over to their recovered volumes. */
 import { failedPrecondition, SwarmError } from "../../../lib/errors.ts";
+import { newId } from "../../../lib/ids.ts";
+import { nodeScopeOf, volumeAt } from "../../../model/data/volume-mounts.ts";
 import { hasEnded, isLost, isWanted } from "../../../model/task-state.ts";
 import { isUsedBy, namesCopy, replicaOfTask } from "../../../model/data/volume-copies.ts";
 import { TaskState, type Task, type VolumeCopy } from "../../../proto/generated.ts";
@@ -11,8 +13,8 @@ import { putHolds, releaseHolds } from "../holds.ts";
 import { LeaseSet } from "../../node-work/leases.ts";
 import type { Client } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
-import { type PlacedVolume, placeOf } from "../records/copy-draft.ts";
-import { handOver, noteGivenUp, noteWithdrawn } from "../records/handover.ts";
+import { CopyDraft, type PlacedVolume, placeOf } from "../records/copy-draft.ts";
+import { handOver, noteGivenUp, noteSwitched, noteWithdrawn } from "../records/handover.ts";
 import { laterSelf } from "../records/node-report.ts";
 import { canBeHeld, leaseReplica, replicaName, untilMoved } from "../replicas.ts";
 import { untilStored } from "../../node-work/until-stored.ts";
@@ -76,6 +78,25 @@ function supersede(tx: Transaction, group: Group, { copy, to }: Refilled): reado
     }),
   );
   return noteGivenUp(tx, [...used], (replica) => isIn(group, replica));
+}
+
+/** Gives the group's replicas new volumes on the node in place of `missed`. They would otherwise wait, with their data on two nodes. */
+function startWithout(
+  tx: Transaction,
+  { tasks }: Group,
+  missed: readonly VolumeCopy[],
+  target: { readonly nodeId: string; readonly newId: () => string },
+): void {
+  const { nodeId } = target;
+  const draft = new CopyDraft(tx.view);
+  const scope = nodeScopeOf(tx.view.node.get(nodeId));
+  for (const copy of missed)
+    for (const task of tasks) {
+      const from = placeOf(copy);
+      const volume = volumeAt(sourceOf(tx.view, task, copy) ?? copy.name, task, scope);
+      noteSwitched(draft, { from, to: { nodeId, volume } }, replicaOfTask(task), target.newId);
+    }
+  draft.write(tx);
 }
 
 /** The switchover of one group. Unless {@link Switch.handOver} succeeds, disposal resumes the replicas as before. */
@@ -144,9 +165,10 @@ export class Switch implements Disposable {
   /**
    * Gives the replicas their recovered volumes and releases them, in one write. The lost copies are marked as left
    * behind, so nothing deletes their newer data if the node returns. Those of a global service are on a removed node.
+   * @param missed the lost copies without a backup, which the user has agreed to start without
    */
-  async handOver(all: readonly Refilled[]): Promise<void> {
-    const { store, clock } = this.#modules;
+  async handOver(all: readonly Refilled[], missed: readonly VolumeCopy[]): Promise<void> {
+    const { store, clock, random } = this.#modules;
     const replaced = await store.update(
       (tx) => {
         for (const { copy, to } of all) {
@@ -154,6 +176,11 @@ export class Switch implements Disposable {
             throw new SwarmError("aborted", `volume ${copy.name} was removed meanwhile`);
           handOver(tx, placeOf(copy), to, clock.now(), { isLeftBehind: !isGlobal(this.#group) });
         }
+        if (!isGlobal(this.#group))
+          startWithout(tx, this.#group, missed, {
+            nodeId: this.#targetId,
+            newId: () => newId(random),
+          });
         // Besides those that it has stopped: replicas that wait for a restore which has lost its node.
         releaseHolds(tx, isGlobal(this.#group) ? this.#held : this.#holdable(), this.#targetId);
         for (const replica of this.#held) orphanLost(tx, replica, clock.now());

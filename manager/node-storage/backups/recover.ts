@@ -79,12 +79,11 @@ class Recovery {
     const lacking = whole.copies.filter((copy) => this.#filesOf(copy).length === 0);
     const group = { ...whole, copies: whole.copies.filter((copy) => !lacking.includes(copy)) };
     // Many images declare a volume that they never fill, and a set may lack it.
-    const isNeeded = ({ name }: VolumeCopy): boolean => !isImageVolume(name);
-    const missed = lacking.filter((copy) => isNeeded(copy) || !copy.isEmpty);
+    const missed = lacking.filter(({ name, isEmpty }) => !(isEmpty && isImageVolume(name)));
     const lack = missed.map((copy) => this.#noBackup(copy)).join(", ");
     if (group.copies.length === 0 && lack === "") return;
     if (group.copies.length === 0) throw new SwarmError("not-found", lack);
-    if (lacking.some(isNeeded) && !this.#request.partial) {
+    if (missed.length > 0 && !this.#request.partial) {
       const others = group.copies.map(({ name }) => name).join(", ");
       const text = `${lack}, and its replicas use ${others} too. To recover that and start them without the rest, add --partial`;
       throw new SwarmError("not-found", text);
@@ -92,7 +91,7 @@ class Recovery {
     const targets = targetsFor(this.#modules.store, group, only).slice(0, TARGETS_MAX);
     for (const target of targets)
       try {
-        await this.#recoverTo(group, target);
+        await this.#recoverTo(group, target, missed);
         break;
       } catch (error) {
         if (!isSwarmError(error, "exhausted") || target === targets.at(-1)) throw error;
@@ -102,7 +101,7 @@ class Recovery {
   }
 
   /**
-   * A replica leaves the volume of its image behind whenever it changes its node. If the next node is lost too, the backups from
+   * A replica that may start empty leaves the volume of its image behind when it changes its node. If the next node is lost too, the backups from
    * there are the ones to recover, in whichever order the nodes are named. The user is told.
    */
   #isOvertaken(copy: VolumeCopy): boolean {
@@ -181,7 +180,7 @@ class Recovery {
     return backupsOf(copy, this.#backups, latestPlausibleMs(store.view, claimants, clock.now()));
   }
 
-  async #recoverTo(group: Group, target: Node): Promise<void> {
+  async #recoverTo(group: Group, target: Node, missed: readonly VolumeCopy[]): Promise<void> {
     const modules = this.#modules;
     const client = this.#client;
     const all = group.copies.map((copy) => ({
@@ -252,7 +251,7 @@ class Recovery {
       }
       // Done before the replicas are released, so that the volumes are unlocked soon afterwards.
       for (const { to } of leased.splice(0)) await discardIncoming(modules, to);
-      await change.handOver(all);
+      await change.handOver(all, missed);
     } finally {
       for (const { to } of leased) await discardIncoming(modules, to);
       leases[Symbol.dispose]();

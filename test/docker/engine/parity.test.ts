@@ -6,6 +6,7 @@ import type { ContainerInspectInfo } from "dockerode";
 import { JsonObject } from "../../../api/json-object.ts";
 import { readServiceSpec } from "../../../api/translate/service-spec.ts";
 import { make } from "../../../proto/codec.ts";
+import { ImageVolumeUse } from "../../../proto/generated.ts";
 import type { Runtime } from "../../../worker/runtime/runtime.ts";
 import { noFiles, taskOf } from "../../worker/runtime/tasks.ts";
 import { until } from "../../system/cluster.ts";
@@ -169,6 +170,8 @@ describe("a service's container matches that of Docker's swarm mode", function (
     const task = taskOf(id, {
       spec: service.task,
       slot: 1,
+      // The opt-out from a deliberate difference: see "Volumes of images" in docs/volumes.md.
+      imageVolumeUse: ImageVolumeUse.ANONYMOUS,
       serviceAnnotations: make("Annotations", { name: "web" }),
     });
     const controller = runtime.controller(task, noFiles);

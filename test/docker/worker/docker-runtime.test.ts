@@ -143,10 +143,12 @@ describe("docker runtime", function () {
   });
 
   it("reports the task and location of an anonymous volume", async () => {
-    await run("sleep 1000", { mounts: [make("Mount", { type: MountType.VOLUME, target: "/a" })] });
+    await run("sleep 1000", {
+      mounts: [make("Mount", { type: MountType.VOLUME, target: "/run/a" })],
+    });
     const volumes = (await runtime.data?.volumes[0]?.list("", signal)) ?? [];
     const mounts = volumes.flatMap(({ mount }) => mount ?? []);
-    assert.deepEqual(mounts, [{ taskId: `t${number}`, target: "/a" }]);
+    assert.deepEqual(mounts, [{ taskId: `t${number}`, target: "/run/a" }]);
   });
 
   it("applies the spec's limits, mounts and security options", async () => {

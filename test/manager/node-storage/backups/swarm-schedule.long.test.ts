@@ -7,7 +7,7 @@ import { backups as backupFindings } from "../../../../api/health/backup-checks.
 import type { Facts } from "../../../../api/health/facts.ts";
 import { serviceJson } from "../../../../api/translate/service.ts";
 import { restoreOf } from "../../../../api/routes/volume-backups.ts";
-import { COMPOSE_LABEL, STACK_LABEL, TEAM_LABEL } from "../../../../contract/api/labels.ts";
+import { STACK_LABEL, TEAM_LABEL } from "../../../../contract/api/labels.ts";
 import { IMAGE_PATH_LABEL } from "../../../../contract/image-volume.ts";
 import { deferred } from "../../../../lib/deferred.ts";
 import { readCatalog, removeBackup } from "../../../../manager/node-storage/backups/catalog.ts";
@@ -651,10 +651,7 @@ describe("the swarm's backup schedule", () => {
     world.runtime = "docker";
     const name = imageVolumeAt("shop_db.1", "", "/data");
     const labels = { [STACK_LABEL]: "shop", [IMAGE_PATH_LABEL]: "/data" };
-    const annotations = {
-      name: "shop_db",
-      labels: { [COMPOSE_LABEL]: "true", [STACK_LABEL]: "shop" },
-    };
+    const annotations = { name: "shop_db", labels: { [STACK_LABEL]: "shop" } };
     await world.store.update((tx) =>
       tx.create("service", aService("shop_db", { spec: { annotations } })),
     );
@@ -665,6 +662,32 @@ describe("the swarm's backup schedule", () => {
     await world.recover();
     assert.deepEqual(world.rowsOn("m1"), { [name]: "row 1" });
     assert.equal(world.copy("m1", name).imagePath, "/data");
+  });
+
+  it("recovers a replica without its image volume that has no backup only with --partial", async () => {
+    world.runtime = "docker";
+    await run({ db: ["rows"] });
+    await backUp("db");
+    const name = imageVolumeAt("db.1", "", "/later");
+    await world.fill("w1", name, "row 2", "db");
+    await world.lose("w1");
+    await world.store.update((tx) => {
+      const { spec, ...service } = tx.view.service.resolve("db");
+      const task = make("TaskSpec", { ...spec?.task, placement: null });
+      tx.update("service", { ...service, spec: make("ServiceSpec", { ...spec, task }) });
+    });
+    await assert.rejects(world.recover(), /--partial/);
+    assert.deepEqual(world.rowsOn("m1"), {});
+    await assert.rejects(world.recover({ partial: true }), new RegExp(name));
+    assert.equal(world.rowsOn("m1")["rows"], "row 1");
+    assert.deepEqual(
+      running("db").map(({ nodeId }) => nodeId),
+      ["m1"],
+    );
+    assert.deepEqual(
+      world.copy("m1", name).claims.map(({ hasLeft }) => hasLeft),
+      [false],
+    );
   });
 
   describe("with a global service", () => {
