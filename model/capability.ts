@@ -49,6 +49,11 @@ export function isSupported(description: Capabilities): boolean {
   return capabilityVersionOf(description) >= BASELINE_CAPABILITY_VERSION;
 }
 
+/** Whether the node's tasks get the volume of a changed file. */
+export function mountsFileVolumes(description: Capabilities): boolean {
+  return capabilityVersionOf(description) >= 2;
+}
+
 /** Whether the node records that a backup is encrypted with the swarm's key. */
 export function keepsSealedSets(description: Capabilities): boolean {
   return capabilityVersionOf(description) >= 2;

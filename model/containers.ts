@@ -1,4 +1,5 @@
 /** The containers of a task: its main one, its sidecars and its init steps. */
+import { FILE_KEYS_LABEL } from "../contract/file-volume.ts";
 import { make } from "../proto/codec.ts";
 import {
   MountType,
@@ -95,7 +96,9 @@ export function stepContainer(main: ContainerSpec, step: ExtraContainer): Contai
     configs: overlaid(main.configs, own.configs, (one) => one.target === "file" && one.file.name),
     healthcheck: make("HealthConfig", { test: ["NONE"] }),
     // Proxies find their backends by labels.
-    labels: {},
+    labels: Object.fromEntries(
+      Object.entries(main.labels).filter(([label]) => label === FILE_KEYS_LABEL),
+    ),
     tty: false,
     openStdin: false,
     awaitsAttach: false,

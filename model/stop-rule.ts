@@ -33,7 +33,7 @@ import { storageOf } from "./data/task-storage.ts";
 import { updateOptions } from "./update-options.ts";
 import type { VolumeLookup } from "./data/volume-copies.ts";
 import { isPerSlot } from "./data/volume-mounts.ts";
-import { hasImageVolumes } from "./data/image-volumes.ts";
+import { hasReportedVolumes } from "./data/image-volumes.ts";
 
 export type StopCause =
   /** An update or a rollback replaces it. */
@@ -129,8 +129,8 @@ export function permits(permit: Permit | undefined, task: Task): boolean {
 
 /** Whether the successor of `task` starts while `task` still runs. It does not once the other order has begun. */
 export function startsFirst(service: Service, cause: StopCause, task: Task): boolean {
-  // The spec cannot ask for stop-first on behalf of an image, and its successor gets the same volumes.
-  if (isStoppingFirst(task) || hasImageVolumes(task)) return false;
+  // The spec cannot ask for stop-first on behalf of an image or of a changed file, and its successor gets the same volumes.
+  if (isStoppingFirst(task) || hasReportedVolumes(task)) return false;
   if (cause === "update") return updateOptions(service).startFirst;
   const { update } = service.spec ?? {};
   if (update?.order === UpdateConfigOrder.START_FIRST) return true;
@@ -234,7 +234,7 @@ function stopObstacle(ctx: RuleContext, stop: Stop): Wait | undefined {
     const hasProgram = stateOf(task) >= TaskState.STARTING && isOnNode(task);
     const isGuarded =
       storageOf(task.spec).isWritable ||
-      hasImageVolumes(task) ||
+      hasReportedVolumes(task) ||
       Boolean(ctx.service.spec?.minAvailable);
     return hasProgram && isGuarded
       ? wait("one-writer", "the task has to be replaced in order")
@@ -371,7 +371,7 @@ function predecessorObstacle(
 function mayOverlap(ctx: RuleContext, start: Start, other: Task): boolean {
   if (isWanted(other)) return mayRunBeside(ctx, other);
   const goesOn = start.isOutOfTime === true && updateOptions(ctx.service).startFirst;
-  if (!goesOn || hasImageVolumes(other)) return false;
+  if (!goesOn || hasReportedVolumes(other)) return false;
   return !isStoppingFirst(other);
 }
 

@@ -52,7 +52,7 @@ const MEMBERSHIP_DIRS = ["certificates", "changes", "changes.replaced", "runtime
  * Data written by tasks, inside the directories above: local volumes, and cluster volumes that may still be
  * mounted. None of it is deleted, as Docker deletes no volumes of a node that leaves.
  */
-const DATA_DIRS = ["runtime/processes/volumes", "worker/volumes"];
+const DATA_DIRS = ["runtime/processes/volumes", "runtime/file-volumes", "worker/volumes"];
 
 /** Start time of a process in clock ticks, to detect a reused pid. */
 async function startTime(pid: number): Promise<string | undefined> {

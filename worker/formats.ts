@@ -26,6 +26,7 @@ export const WORKER_FORMATS: readonly FileFormat[] = [
 
 export const RUNTIME_FORMATS: readonly FileFormat[] = [
   json("images.json"),
+  json("file-volumes/*/volume.json"),
   json("processes/records/*"),
   json("processes/ports/*"),
   json("processes/volumes/*/volume.json"),

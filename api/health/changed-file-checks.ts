@@ -1,12 +1,37 @@
-import { changedFiles, WRITABLE_FILES_DIR } from "../../client/views/changed-files.ts";
+import { changedFiles, WRITABLE_FILES_DIR, writableIn } from "../../client/views/changed-files.ts";
 import { nodeName, serviceName, tasksByService } from "../../client/views/swarm.ts";
 import { DATA_LABEL, SET_ASIDE_FILES_LABEL } from "../../contract/api/labels.ts";
 import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import { TARGETS } from "../../contract/options/files.ts";
 import { shellWord } from "../../lib/words.ts";
 import { aboutService, type Check } from "./check.ts";
+import type { NodeVolume } from "../../contract/api/data-types.ts";
+import { isFileVolume } from "../../contract/file-volume.ts";
+import type { Facts } from "./facts.ts";
 
-/** Finds services that have written to a file which is not in a volume. */
+/** The words for the copies of a changed file of which other tasks have another version; undefined for any other volume. */
+export function unsharedFile(
+  copies: readonly NodeVolume[],
+  { services = [] }: Facts,
+): Pick<KnownFinding, "Code" | "Cause" | "Evidence" | "Next"> | undefined {
+  const [first] = copies;
+  if (!first || !isFileVolume(first.Name)) return undefined;
+  const { Name: name, Node, NodeID } = first;
+  const files = services.flatMap(({ Spec }) => writableIn(Spec));
+  const target = files.find(({ volume }) => volume === name)?.target ?? name;
+  const hosts = copies.map((copy) => copy.Node || copy.NodeID).join(", ");
+  return {
+    Code: "file-changed",
+    Cause: `${target} was changed on ${hosts}, and the tasks that mount it do not all see the same content`,
+    Evidence:
+      `the changes are in the volume ${name}, which tasks on other nodes and read-only mounts do not get. ` +
+      `To let all share one file, save it into the project, add ${DATA_LABEL}: ${target} to deploy.labels, and run swarm up --data ${name}=leave. ` +
+      "If each node is meant to have its own, set max_replicas_per_node or a placement preference",
+    Next: `swarm backup volume save --node ${shellWord(Node || NodeID)} ${shellWord(name)} file.tar`,
+  };
+}
+
+/** Finds services that have written to a file which their node has not made a volume of. */
 export const writtenFiles: Check = ({ services = [], nodes = [], tasks = [] }) => {
   const byService = tasksByService(tasks);
   const names = new Map(nodes.map((node) => [node.ID, nodeName(node)]));
@@ -21,7 +46,7 @@ export const writtenFiles: Check = ({ services = [], nodes = [], tasks = [] }) =
       Level: "warning",
       Subject: aboutService(service),
       Cause: `service ${name} has written to ${targets}, and tasks on other nodes and backups lack those changes`,
-      Evidence: `they are only on ${hosts}, in ${WRITABLE_FILES_DIR} of the state directory; to keep them, copy the file into the project, and add ${DATA_LABEL}: ${targets} to deploy.labels`,
+      Evidence: `they are only on ${hosts}, in ${WRITABLE_FILES_DIR} of the state directory; upgrade such a node if it runs release 0.6.0; otherwise copy the file into the project`,
       Next: `swarm service exec ${shellWord(name)} cat ${shellWord(changed[0].target)}`,
     };
     return [finding];
@@ -45,8 +70,8 @@ export const setAsideFiles: Check = ({ services = [], nodes = [], tasks = [] }) 
       Code: "file-set-aside",
       Level: "warning",
       Subject: aboutService(service),
-      Cause: `a file of service ${name} had two versions when it was moved or went to another team, and its tasks have only one of them`,
-      Evidence: `the other is ${[...new Set(places)].join(", ")}, in ${WRITABLE_FILES_DIR} of the state directory; compare it with the present one, whose name ends before ".left-", and then delete it`,
+      Cause: `a file of service ${name} has two versions on one node, and its tasks may have seen only one of them`,
+      Evidence: `the other is ${[...new Set(places)].join(", ")}. The tasks get a volume named *.skep-file when they are restarted. Any other name is that of a file in ${WRITABLE_FILES_DIR} of the state directory: compare it with the present one, and then delete it`,
       Next: `swarm service ps ${shellWord(name)}`,
     };
     return [finding];

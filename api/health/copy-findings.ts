@@ -16,6 +16,7 @@ import { aboutService, CLUSTER } from "./check.ts";
 import type { Facts } from "./facts.ts";
 import { isImageVolume } from "../../contract/image-volume.ts";
 import { leftImageVolume } from "./image-volume-findings.ts";
+import { unsharedFile } from "./changed-file-checks.ts";
 
 /** Maximum number of a volume's copies that are described; the rest are counted. */
 const DESCRIBED_MAX = 6;
@@ -212,7 +213,9 @@ function findingsOf(
     if (words) found.push([user.Service, words]);
   }
   const sharers = having("divided").flatMap(({ Users }) => Users.map(({ Service }) => Service));
-  for (const service of new Set(sharers)) {
+  const ofFile = unsharedFile(having("divided"), facts);
+  if (ofFile) found.push([sharers[0] ?? "", ofFile]);
+  for (const service of new Set(ofFile ? [] : sharers)) {
     const words = divided(having("divided"), service, facts);
     if (words) found.push([service, words]);
   }

@@ -4,8 +4,6 @@ import { planVolumeRemoval, type VolumePlan } from "../../client/stack/own-volum
 import { nameOf } from "../../client/stack/planner/storage.ts";
 import { volumeNamesOf, withVolumeNames } from "../../client/stack/planner/volume-names.ts";
 import { readDeployed } from "../../client/stack/record.ts";
-import { writableIn } from "../../client/stack/replaced-files.ts";
-import { WRITABLE_FILES_DIR } from "../../client/views/changed-files.ts";
 import type { NodeVolume } from "../../contract/api/data-types.ts";
 import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
 import { cancelled } from "../../lib/abort.ts";
@@ -64,14 +62,6 @@ export async function planVolumes(
     );
   for (const [volume, reason] of plan.kept)
     context.err.write(`${printable(`The volume ${volume} stays: ${reason}`)}.\n`);
-  // Also those of services that were removed earlier, whose tasks can no longer tell.
-  const specs = [...earlier, ...(written?.services ?? [])].filter(isGoing);
-  const files = [...new Set(specs.flatMap(writableIn))].join(", ");
-  if (files !== "")
-    context.err.write(
-      `Whatever was written to ${printable(files)} stays, and the next deployment on the same node gets it. ` +
-        `To start afresh, delete ${WRITABLE_FILES_DIR}/${name}_* in the state directory of the nodes.\n`,
-    );
   return plan;
 }
 

@@ -121,7 +121,7 @@ export async function applyStack(
     https: flags.https,
     httpsOptions: flags.httpsOption,
     notesOn: async (plan) => [
-      ...(stack.compose?.notes ?? []),
+      ...(plan.stack.compose?.notes ?? []),
       ...(await explainDirectories(work, plan, context)),
     ],
     repeatsNotes: flags.plan,

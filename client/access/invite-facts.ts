@@ -7,14 +7,12 @@ import type {
   Team,
 } from "../../contract/api/access-types.ts";
 import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
-import type { Network, SecretOrConfig, Task } from "../../contract/api/types.ts";
+import type { Network, SecretOrConfig } from "../../contract/api/types.ts";
 import type { Site } from "../../contract/sites/site-types.ts";
 import { send, type Api } from "../api.ts";
 import { listNetworks } from "../calls/networks.ts";
-import { listTasks } from "../calls/tasks.ts";
-import { stackFilters } from "../stack/stack-objects.ts";
 
-/** Only the tasks and exceptions are limited to the project. */
+/** Only the exceptions are limited to the project. */
 export interface InviteFacts {
   readonly services: readonly Service[];
   /** The last specs of the services that other projects have removed, if they had data or sites. */
@@ -23,7 +21,6 @@ export interface InviteFacts {
   readonly secrets: readonly SecretOrConfig[];
   readonly configs: readonly SecretOrConfig[];
   readonly sites: readonly Site[];
-  readonly tasks: readonly Task[];
   readonly exceptions: readonly RuleException[];
   readonly teams: readonly Team[];
   readonly bindings: readonly RoleBinding[];
@@ -49,7 +46,6 @@ export async function readInviteFacts(api: Api, project: string): Promise<Invite
     secrets: await send(api, "GET /secrets"),
     configs: await send(api, "GET /configs"),
     sites: await send(api, "GET /skep/v1/sites"),
-    tasks: await listTasks(api, stackFilters(project)),
     exceptions: await send(api, "GET /skep/v1/rule-exceptions", { query: { stack: project } }),
     teams: await send(api, "GET /skep/v1/teams"),
     bindings: await send(api, "GET /skep/v1/role-bindings"),

@@ -12,10 +12,9 @@ import type { Role } from "../../contract/routes/route.ts";
 import { CERTIFICATE_LABEL, PASSWORD_LABEL } from "../../contract/sites/site-option.ts";
 import { namesText } from "../../lib/counted.ts";
 import { shellWord } from "../../lib/words.ts";
-import { changedFiles } from "../views/changed-files.ts";
 import { containerSpecs } from "../views/containers.ts";
 import { stackOf } from "../views/stacks.ts";
-import { serviceName, tasksByService } from "../views/swarm.ts";
+import { serviceName } from "../views/swarm.ts";
 import { localVolumes } from "../views/volumes.ts";
 import type { InviteFacts } from "./invite-facts.ts";
 
@@ -279,10 +278,6 @@ function limitsOf(setting: Setting, kept: readonly Owned[]): readonly string[] {
   const saved = leaving
     .filter(({ Spec, BackupStatus }) => BackupStatus !== undefined || localVolumes(Spec).length > 0)
     .map(serviceName);
-  const tasks = tasksByService(facts.tasks);
-  const changed = leaving.filter(
-    ({ ID, Spec }) => changedFiles(Spec, tasks.get(ID) ?? []).length > 0,
-  );
   return [
     ...facts.exceptions
       .filter(({ ID }) => own.some((one) => one.ID === ID))
@@ -294,8 +289,6 @@ function limitsOf(setting: Setting, kept: readonly Owned[]): readonly string[] {
       `The project goes on using ${namesText(staying)}, which the team does not get. So after a "swarm down", only an admin can deploy it.`,
     saved.length > 0 &&
       `Only an admin can restore any earlier backups of ${namesText(saved)}. To make one for the team: swarm backup create SERVICE`,
-    changed.length > 0 &&
-      `Restart ${namesText(changed.map(serviceName))} before the next "swarm down", so that the files which they have changed pass to the team.`,
   ].filter((line) => line !== false);
 }
 

@@ -64,7 +64,10 @@ export interface Stack {
   readonly secrets: readonly StackFile[];
   readonly configs: readonly StackFile[];
   /** Set in Compose mode: the directories that have become volumes, and what has become of each relative path. */
-  readonly compose?: Pick<Relocated, "directories" | "notes" | "plain">;
+  readonly compose?: Pick<
+    Relocated,
+    "directories" | "notes" | "plain" | "writable" | "withVolumes"
+  >;
   /** In Compose mode: the fields of each service that do not come from the files, by its name. */
   readonly inferred?: ReadonlyMap<string, readonly string[]>;
   /** In Compose mode: the dependencies with `restart: true` of each service, all by their names in the swarm. */
@@ -279,6 +282,12 @@ function readStack(
       compose: {
         directories: relocated.directories,
         notes: relocated.notes,
+        writable: relocated.writable,
+        withVolumes: (paths) => {
+          const other = relocated.withVolumes(paths);
+          problems.throwErrors();
+          return { ...other, services: withComposeDefaults(other.services, stack) };
+        },
         plain: {
           ...relocated.plain,
           services: withComposeDefaults(relocated.plain.services, stack, relocated.services),

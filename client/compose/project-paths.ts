@@ -1,7 +1,8 @@
 /**
  * In Compose mode, relative paths do not refer to the nodes. Files and read-only directories travel with the release, as
  * secrets, because viewers can read configs and such files often have passwords. Writable directories become volumes,
- * and so do files with data.
+ * and so do files that cannot travel or are declared to be data. Any other file gets its volume from the node on which a task
+ * changes it (contract/file-volume.ts).
  */
 import { basename, join, relative } from "node:path/posix";
 import { mapContainers, withContainer } from "../../contract/api/extra-containers.ts";
@@ -10,7 +11,7 @@ import type { Mount, ServiceSpec } from "../../contract/api/service-types.ts";
 import { isProcess, mountsIn } from "./keys/edit.ts";
 import { digestOf } from "../../contract/name-digest.ts";
 import { entriesOf } from "../../contract/api/host-access.ts";
-import { cleanPath, isDeclaredData, mayHoldData } from "../../contract/bind-mount.ts";
+import { cleanPath, isDeclaredData } from "../../contract/bind-mount.ts";
 import {
   DATA_LABEL,
   DIRECTORIES_LABEL,
@@ -24,6 +25,7 @@ import {
   type Directory,
 } from "../../contract/options/files.ts";
 import { volumeNameOf } from "../../contract/directory-volume.ts";
+import { FILE_SUBPATH } from "../../contract/file-volume.ts";
 import { isSpread } from "../../contract/spread.ts";
 import type { StackFile } from "./objects.ts";
 import type { Place, Problems } from "./problems.ts";
@@ -59,9 +61,6 @@ export interface Project {
   readonly isLink?: (path: string) => boolean;
 }
 
-/** The name of a data file in its own volume. It is always the same, so that the file can be renamed and keep its data. */
-export const FILE_SUBPATH = "file";
-
 /** A directory or a file of the project that has become a volume. */
 export interface DataDirectory {
   readonly path: string;
@@ -72,6 +71,13 @@ export interface DataDirectory {
   readonly subpaths: readonly string[];
   /** The volume has only this file, as {@link FILE_SUBPATH}. @default false */
   readonly isFile?: boolean;
+}
+
+/** A file that is sent along, and that tasks may write to. */
+export interface SentFile extends Pick<DataDirectory, "path" | "shown"> {
+  readonly secret: string;
+  /** The volume that it would be as a {@link DataDirectory}. */
+  readonly volume: string;
 }
 
 export interface PathContext {
@@ -94,6 +100,9 @@ export interface Relocated {
   /** A sentence about each path that is sent along. */
   readonly notes: readonly string[];
   readonly plain: PlainCopies;
+  readonly writable: readonly SentFile[];
+  /** The same, if those of `writable` with these paths are volumes instead. Only the swarm knows which have one already. */
+  readonly withVolumes: (paths: ReadonlySet<string>) => Relocated;
 }
 
 /** The services with plain copies, where that is possible: each file is a read-only copy, and each read-only directory a tmpfs. */
@@ -115,10 +124,6 @@ interface Parts {
   readonly sent?: readonly Sent[];
   readonly directories?: readonly Directory[];
 }
-
-/** Names that databases and stores of certificates have, and settings hardly ever. */
-const DATA_FILE =
-  /(?:\.(?:db3?|s3db|sqlite3?|duckdb|rdb|aof|kdbx)|\/(?:acme[^/]*|db|database)\.json)$/i;
 
 /** Leaves room in a name for a digest and a version. */
 const STEM_CHARS_MAX = 48;
@@ -149,15 +154,23 @@ const hasSeveralNodes = (spec: ServiceSpec): boolean => hasLooseReplicas(spec) &
 class Relocation {
   readonly files = new Map<string, StackFile>();
   readonly notes = new Set<string>();
+  readonly writable = new Map<string, SentFile>();
   /** The outermost writable directories, with their subpaths. Whatever is mounted from within one shares its volume. */
   readonly #roots: ReadonlyMap<string, Set<string>>;
   /** The files that are in a volume, each with its root. A file outside the writable directories is its own. */
   readonly #dataFiles = new Map<string, string>();
   readonly #used = new Set<string>();
   readonly #context: PathContext;
+  readonly #inVolumes: ReadonlySet<string>;
 
-  constructor(services: readonly ServiceSpec[], context: PathContext) {
+  /** @param inVolumes the paths of the files that are volumes, although they could be sent along */
+  constructor(
+    services: readonly ServiceSpec[],
+    context: PathContext,
+    inVolumes: ReadonlySet<string> = new Set(),
+  ) {
     this.#context = context;
+    this.#inVolumes = inVolumes;
     const writable = [...services.flatMap(mountsIn), ...context.inactiveMounts]
       .filter((mount) => !mount.ReadOnly && this.#isDirectory(mount))
       .map(({ Source = "" }) => Source);
@@ -238,7 +251,7 @@ class Relocation {
     }
   }
 
-  /** Notes a writable file that is in a writable directory, or holds data. Any other one counts as settings. */
+  /** Notes a writable file that is in a volume from the start. Any other one is sent along. */
   #judgeFile(mount: Mount, declared: readonly string[]): void {
     const { Source: source = "", Target: target = "", ReadOnly } = mount;
     const { project } = this.#context;
@@ -251,10 +264,8 @@ class Relocation {
       names.some((_, up) => project.isLink?.(join(source, "../".repeat(up), ".")));
     const isData =
       isDeclaredData(target, declared) ||
-      DATA_FILE.test(source) ||
-      (project.filesIn(source, [])[0]?.Size !== undefined &&
-        !/\.(?:conf|cnf|cfg|ini|toml|ya?ml|pem|crt|key)$/.test(source) &&
-        mayHoldData(source, target));
+      this.#inVolumes.has(source) ||
+      project.filesIn(source, [])[0]?.Size === "large";
     if (root && !isLinked()) this.#dataFiles.set(source, root);
     else if (isData) this.#dataFiles.set(source, source);
   }
@@ -274,10 +285,10 @@ class Relocation {
     return inner.startsWith("../") ? inner : `./${inner}`;
   }
 
-  #volumeOf(root: string): string {
+  #volumeOf(root: string, isFile: boolean = this.#dataFiles.has(root)): string {
     const name = volumeNameOf(this.#context.stack, relative(this.#context.directory, root));
     // While the file was missing, its path may have got the volume of a directory.
-    return this.#dataFiles.has(root) ? `${name}.file` : name;
+    return isFile ? `${name}.file` : name;
   }
 
   #mount(mount: Mount, service: ServiceSpec): Parts {
@@ -321,10 +332,11 @@ class Relocation {
           : `a task could not write to ${shown}: deploy it from the project's folder with swarm up`,
       );
     const around = [...this.#roots.keys()].find((one) => isWithin(source, one));
+    const volume = this.#volumeOf(source, true);
+    for (const { name: secret } of isWritable ? sent : [])
+      this.writable.set(source, { path: source, shown, secret, volume });
     if (isWritable)
-      this.notes.add(
-        `${shown} is sent along as settings. If it holds data, add ${DATA_LABEL}: ${target} to deploy.labels`,
-      );
+      this.notes.add(`${shown} is sent along. If a task changes it, it becomes that task's data`);
     else if (root)
       this.notes.add(
         `${shown} is a read-only copy in ${service.Name}, whose replicas cannot share a volume across nodes`,
@@ -461,13 +473,19 @@ export function relocatePaths(specs: readonly ServiceSpec[], given: PathContext)
   };
   const context = { ...given, readFile };
   const containers = specs.filter((spec) => !isProcess(spec));
-  const relocation = new Relocation(containers, context);
-  const services = specs.map((spec) => (isProcess(spec) ? spec : relocation.service(spec)));
-  return {
-    services,
-    secrets: [...relocation.files.values()],
-    directories: relocation.directories,
-    notes: [...relocation.notes],
-    plain: plainCopies(containers, context),
+  let plain: PlainCopies | undefined;
+  const withVolumes = (paths: ReadonlySet<string>): Relocated => {
+    const relocation = new Relocation(containers, context, paths);
+    const services = specs.map((spec) => (isProcess(spec) ? spec : relocation.service(spec)));
+    return {
+      services,
+      secrets: [...relocation.files.values()],
+      directories: relocation.directories,
+      notes: [...relocation.notes],
+      plain: (plain ??= plainCopies(containers, context)),
+      writable: [...relocation.writable.values()],
+      withVolumes,
+    };
   };
+  return withVolumes(new Set());
 }

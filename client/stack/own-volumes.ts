@@ -8,6 +8,7 @@ import { mountsIn } from "../compose/keys/edit.ts";
 import { unnamedSuffix } from "../compose/mounts.ts";
 import { isDirectoryVolume } from "./planner/mode.ts";
 import { imageOwnerOf, isNamedBy, nameOf, sourceOf, usesOf } from "./planner/storage.ts";
+import { writableIn } from "../views/changed-files.ts";
 
 export interface VolumeFacts {
   readonly stack: string;
@@ -68,9 +69,17 @@ export function planVolumeRemoval(facts: VolumeFacts): VolumePlan {
     );
     return user ? `${nameOf(user)} uses it` : "";
   };
+  const files = new Set(
+    [...described, ...deployed].flatMap(writableIn).map(({ volume }) => volume),
+  );
   const own: NodeVolume[] = [];
   const kept = new Map<string, string>();
   for (const copy of volumes) {
+    if (files.has(copy.Name) && !facts.onlyUnnamed)
+      kept.set(
+        copy.Name,
+        `it is a file of the project that a task has changed, which Compose keeps too. To delete the changes: swarm volume rm ${copy.Name}`,
+      );
     const naming = mounts.filter(({ source }) => mayName(stack, source, copy.Name));
     if (naming.length === 0 && !imageOwners.has(ownerInName(copy.Name))) continue;
     // After `--data keep`, a name in the files stands for a volume that had none.

@@ -58,7 +58,7 @@ function placesInVolumes(spec: ServiceSpec, plain: ServiceSpec): readonly string
 }
 
 /** `spec` with the files of `plain`, and the defaults that follow from them. */
-function withFilesOf(spec: ServiceSpec, plain: ServiceSpec): ServiceSpec {
+export function withFilesOf(spec: ServiceSpec, plain: ServiceSpec): ServiceSpec {
   const containers = containersIn(plain);
   const changed = mapContainers(spec, (container, name) => {
     const { Labels: labels = {}, TaskTemplate } = containers.get(name) ?? container;

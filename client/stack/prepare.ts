@@ -34,7 +34,8 @@ import { inOrder } from "./order.ts";
 import { keptAccessWarnings, withDeployedAccess } from "./file-access.ts";
 import { checkRefusedAddresses, withoutRefusedAddresses } from "./refused-addresses.ts";
 import { checkFilled, findPlainCopies, withPlainCopies } from "./plain-copies.ts";
-import { warnOfReplacedFiles } from "./replaced-files.ts";
+import { planChangedFiles, withDeployedKeys } from "./changed-files.ts";
+import { withDeployedVolumes } from "./file-volumes.ts";
 import { withRetries } from "./retries.ts";
 import { needsVolumes, type RunningTask, type Wishes } from "./planner/facts.ts";
 import { planDeployment, type Plan } from "./planner/planner.ts";
@@ -228,13 +229,19 @@ async function makePlan(
   const live = present.services.map(({ Spec }) => Spec);
   checkRefusedAddresses(work, given, live);
   const facts = { live, isEdit: Boolean(edit?.base) };
-  const formed = async (one: Stack): Promise<Stack> =>
-    withPlainCopies(one, await findPlainCopies(work, one, facts));
+  const removed = recorded.record?.Removed ?? [];
+  const earlier = [...live, ...removed];
+  const formed = async (one: Stack): Promise<Stack> => {
+    const placed = await withDeployedVolumes(work.api, one, earlier, recorded.volumes, options);
+    return withDeployedKeys(
+      withPlainCopies(placed, await findPlainCopies(work, placed, facts)),
+      earlier,
+    );
+  };
   const loaded = await formed(given);
   const kept = edit?.base && (await formed(edit.base));
   if (kept) checkFilled(loaded, kept);
-  const removed = recorded.record?.Removed ?? [];
-  const namesOf = (one: Stack) => volumeNamesOf(one, recorded.volumes, [...live, ...removed]);
+  const namesOf = (one: Stack) => volumeNamesOf(one, recorded.volumes, earlier);
   const names = namesOf(loaded);
   const located = withVolumeNames(loaded, names);
   const base = kept && withVolumeNames(kept, namesOf(kept));
@@ -272,7 +279,11 @@ async function makePlan(
     volumes,
     swarmBackups: await readSwarmBackups(work.api, present.services, [...live, ...removed]),
   };
-  const plan = planDeployment({ loaded, names, stack, ...state, filled, engineVolumes }, options);
+  const files = await planChangedFiles(work, stack, { live, removed, versions }, options);
+  const plan = planDeployment(
+    { loaded, names, stack: files.stack, files, ...state, filled, engineVolumes },
+    options,
+  );
   const before = new Map(stack.services.map((spec) => [spec.Name, spec]));
   const isAsEdited = (spec: ServiceSpec): boolean =>
     Boolean(untouched?.has(nameOf(spec))) &&
@@ -366,6 +377,5 @@ export async function prepare(work: Work, given: Stack, options: DeployOptions):
   const written = prepared.services.filter(({ isUntouched }) => !isUntouched);
   checkServiceCount(given.name, written.length + removedBy(prepared).length);
   await validate(work, prepared, limit);
-  await warnOfReplacedFiles(work, prepared);
   return prepared;
 }

@@ -1,5 +1,7 @@
-/** The writable copies of a project's files that tasks have changed. Only their nodes have the changes. */
-import { CHANGED_FILES_LABEL } from "../../contract/api/labels.ts";
+/** The mounted files that tasks may write to, and the changes to them that are in no volume. */
+import { containersIn } from "../../contract/api/extra-containers.ts";
+import { fileOwner, writableFiles, type WritableFile } from "../../contract/file-volume.ts";
+import { CHANGED_FILES_LABEL, WRITABLE_SECRETS_LABEL } from "../../contract/api/labels.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import type { Task } from "../../contract/api/types.ts";
 import { TARGETS } from "../../contract/options/files.ts";
@@ -7,6 +9,27 @@ import { containerSpecs } from "./containers.ts";
 
 /** Where a node keeps such copies, below its state directory. */
 export const WRITABLE_FILES_DIR = "runtime/writable-files";
+
+export interface MountedFile extends WritableFile {
+  readonly container: string;
+}
+
+/** The writable secrets of all containers of the service. */
+export function writableIn(spec: ServiceSpec): readonly MountedFile[] {
+  const owner = fileOwner(spec.Name ?? "", spec.Labels);
+  return [...containersIn(spec)].flatMap(([container, { Labels, TaskTemplate }]) => {
+    const { Secrets = [], Labels: labels } = TaskTemplate.ContainerSpec ?? {};
+    const writable = TARGETS.parse(Labels?.[WRITABLE_SECRETS_LABEL] || "[]");
+    const secrets = Secrets.map(({ File, SecretName: name }) => ({
+      target: File?.Name ?? "",
+      name,
+    }));
+    return writableFiles(owner, { writable, secrets, labels }).map((file) => ({
+      ...file,
+      container,
+    }));
+  });
+}
 
 export interface ChangedFile {
   readonly target: string;
@@ -19,7 +42,10 @@ export function originOf(spec: Pick<ServiceSpec, "TaskTemplate">, target: string
   return secrets.find((one) => one.File?.Name === target)?.SecretName ?? "";
 }
 
-/** The changed copies of the files that `spec` has now, also those that only ended tasks have reported. */
+/**
+ * The changed copies of the files that `spec` has now, also those that only ended tasks have reported. A node of release 0.6.0
+ * makes no volumes of them, and no node does while a task with another version of the file uses the volume.
+ */
 export function changedFiles(spec: ServiceSpec, tasks: readonly Task[]): readonly ChangedFile[] {
   const found = new Map<string, ChangedFile>();
   for (const { Labels, NodeID: nodeId = "", Spec } of tasks)

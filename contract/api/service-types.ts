@@ -69,7 +69,7 @@ export interface Service extends Stored {
     readonly FirstDueAt?: string;
     /** With `Schedule`: the services whose sets have its volumes. Only those have a `BackupStatus`. */
     readonly SavedWith?: readonly string[];
-    /** The volumes with files that only its images declare. */
+    /** The volumes with files that its spec does not name: those of its images, and of changed files. */
     readonly ImageVolumes?: readonly string[];
     /** The volumes that nodes report to be on a file server or with a plugin. No schedule can save them. */
     readonly RemoteVolumes?: readonly string[];

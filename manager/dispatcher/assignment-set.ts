@@ -21,6 +21,7 @@ import { expectedGenerations } from "../../model/data/volume-generations.ts";
 import { volumeSources, volumesOf } from "../../model/data/volume-mounts.ts";
 import { imageVolumeUseOf } from "../../model/data/image-volume-policy.ts";
 import { imageReplicaOf } from "../../model/data/image-volumes.ts";
+import { fileVolumeNames } from "../../model/data/file-volumes.ts";
 
 type Dependency = "secret" | "config";
 
@@ -53,7 +54,8 @@ function withOwners(task: Task, view: StoreView): Task {
   const node = view.node.get(task.nodeId);
   if (!task.volumeAccess || !node) return task;
   const ofImages = view.volumeCopy.by("imageReplica", imageReplicaOf(task));
-  const owners = volumesOf(task, node)
+  const ofFiles = fileVolumeNames(task).map((name) => ({ runtime: "docker", name }));
+  const owners = [...volumesOf(task, node), ...ofFiles]
     .flatMap((volume) => view.volumeCopy.get(copyId(node.id, volume)) ?? [])
     .concat([...ofImages].filter(({ nodeId }) => nodeId === node.id))
     .filter((copy) => hasKnownOwner(copy) && copy.teamId !== "")

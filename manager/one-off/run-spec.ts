@@ -21,6 +21,7 @@ import { accessOfRun, withVolumesOn } from "./run-volumes.ts";
 import { oneOffSpec } from "../node-work/one-off-service.ts";
 import { connect, createOneOff, untilReady } from "./run.ts";
 import { untilStored } from "../node-work/until-stored.ts";
+import { changedTargetsOf } from "../../model/data/file-volumes.ts";
 
 /** How long after the end of a command its node may take to report the files that it has changed. */
 const REPORT_WAIT_MS = 5_000;
@@ -75,8 +76,10 @@ async function fileWarning(
   signal: AbortSignal,
 ): Promise<string> {
   if (!hasFilesElsewhere(service, nodeId, store.view)) return "";
-  const changedIn = (view: StoreView): readonly string[] =>
-    view.task.get(id)?.status?.container?.changedFiles ?? [];
+  const changedIn = (view: StoreView): readonly string[] => {
+    const task = view.task.get(id);
+    return task ? changedTargetsOf(task) : [];
+  };
   const isReported = (view: StoreView): true | undefined => {
     const task = view.task.get(id);
     return !task || hasEnded(task) || changedIn(view).length > 0 || undefined;

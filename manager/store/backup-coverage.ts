@@ -28,6 +28,7 @@ import type {
 import type { StoreView } from "./tables.ts";
 import { volumeLookupOf } from "./volume-lookup.ts";
 import { usesClaimed, usesOf, type CopyUse } from "./volume-uses.ts";
+import { isFileVolume } from "../../contract/file-volume.ts";
 
 export interface ReplicaVolumes {
   readonly slot: number;
@@ -203,7 +204,9 @@ export class Coverage {
     const rule = ruleOf(view, service);
     const sets = spec?.volumeBackup ? [] : this.setsWith(service);
     const copies = this.#copiesOf(service);
-    const imageVolumes = copies.filter((copy) => isImageVolume(copy.name) && hasFiles(copy));
+    const imageVolumes = copies.filter(
+      (copy) => (isImageVolume(copy.name) || isFileVolume(copy.name)) && hasFiles(copy),
+    );
     const remote = copies.filter(({ isRemote }) => isRemote);
     const [cluster] = view.cluster.all();
     const makesSets = spec?.volumeBackup || sets.some((set) => set.service.id === service.id);

@@ -2,7 +2,11 @@
 import { overlappingKeys, writtenKeys } from "../../model/data/bind-sources.ts";
 import { portKey } from "../../model/endpoint.ts";
 import { carries, entranceText, isOpen } from "../../model/handover.ts";
-import { hasImageVolumes, imageOwnerOf, imageReplicaOf } from "../../model/data/image-volumes.ts";
+import {
+  hasReportedVolumes,
+  imageOwnerOf,
+  imageReplicaOf,
+} from "../../model/data/image-volumes.ts";
 import { nameOf } from "../../model/owner.ts";
 import type { HandoverHold } from "../../model/stop-rule.ts";
 import {
@@ -66,7 +70,7 @@ function competes(task: Task, other: Service): boolean {
   return (
     (written.size > 0 &&
       overlappingKeys(other.spec?.task ?? null).some((key) => written.has(key))) ||
-    (hasImageVolumes(task) && imageReplicaOf(task) === `${imageOwnerOf(other)}.${task.slot}`) ||
+    (hasReportedVolumes(task) && imageReplicaOf(task) === `${imageOwnerOf(other)}.${task.slot}`) ||
     (ports.size > 0 && hostPortsOf(other.spec?.endpoint?.ports).some((port) => ports.has(port)))
   );
 }

@@ -14,6 +14,8 @@ import { volumeLookupOf } from "./volume-lookup.ts";
 import { ownerInName } from "../../contract/image-volume.ts";
 import { imageOwnerOf, imageReplicaOf } from "../../model/data/image-volumes.ts";
 import { isLost } from "../../model/task-state.ts";
+import { isFileVolume } from "../../contract/file-volume.ts";
+import { fileVolumeNamesOf } from "../../model/data/file-volumes.ts";
 
 export interface StoredRuleContext extends RuleContext {
   /** Counts a slot as unavailable whose task the caller is about to stop. */
@@ -57,11 +59,14 @@ export function ruleContextOf(
     return [...keys.flatMap(formerWritersOf), ...formerImageUsers];
   };
   const owner = imageOwnerOf(service);
+  const isOwn = (name: string): boolean =>
+    isFileVolume(name)
+      ? fileVolumeNamesOf(service).includes(name)
+      : owner !== "" && ownerInName(name) === owner;
   const hasImageData = (nodeId: string): boolean =>
-    owner !== "" &&
     isLost(node(nodeId)) &&
     [...view.volumeCopy.by("node", nodeId)].some(
-      (copy) => !copy.isEmpty && roleOf(copy) === "in-use" && ownerInName(copy.name) === owner,
+      (copy) => !copy.isEmpty && roleOf(copy) === "in-use" && isOwn(copy.name),
     );
   return {
     service,

@@ -42,7 +42,12 @@ import { machineGroupOf } from "../../model/data/linked-services.ts";
 import { siteSecretIds, sitesOf, wildcardOf } from "../../model/sites.ts";
 import { ownerInName, replicaInName } from "../../contract/image-volume.ts";
 import { hasImageFiles } from "../../model/data/image-data.ts";
-import { hasImageVolumes, imageOwnerOf, imageReplicaOf } from "../../model/data/image-volumes.ts";
+import {
+  hasReportedVolumes,
+  imageOwnerOf,
+  imageReplicaOf,
+} from "../../model/data/image-volumes.ts";
+import { fileVolumeNamesOf } from "../../model/data/file-volumes.ts";
 
 /** Every kind of object, by the name of its table. */
 export type Objects = {
@@ -170,15 +175,15 @@ const subnetLeases = (cidr: string): readonly string[] =>
 const isSameService = (a: Task, b: Task): boolean => a.serviceId === b.serviceId;
 const isRunning = ({ status }: Task): boolean => status?.state === TaskState.RUNNING;
 
-const usesImageVolumes = (task: Task): boolean => hasImageVolumes(task) && isOnNode(task);
+const usesImageVolumes = (task: Task): boolean => hasReportedVolumes(task) && isOnNode(task);
 
 const hasSameClaims = (a: VolumeCopy, b: VolumeCopy): boolean => a.claims === b.claims;
 
 /** The key of the services with a template in the name of a local volume. */
 export const TEMPLATED_VOLUME = "{{";
 
-function volumeNames({ spec }: Service): readonly string[] {
-  const sources = volumeSources(spec?.task);
+function volumeNames(service: Service): readonly string[] {
+  const sources = [...volumeSources(service.spec?.task), ...fileVolumeNamesOf(service)];
   return [...new Set(sources.map((name) => (name.includes("{{") ? TEMPLATED_VOLUME : name)))];
 }
 

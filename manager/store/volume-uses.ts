@@ -7,7 +7,13 @@ import {
 } from "../../model/data/image-volumes.ts";
 import { storageOf } from "../../model/data/task-storage.ts";
 import { activeClaims, namesCopy } from "../../model/data/volume-copies.ts";
-import { nodeScopeOf, replicaOf, volumeAt, volumeSources } from "../../model/data/volume-mounts.ts";
+import {
+  nodeScopeOf,
+  possibleSources,
+  replicaOf,
+  volumeAt,
+  volumeSources,
+} from "../../model/data/volume-mounts.ts";
 import { nameOf } from "../../model/owner.ts";
 import { isCompleted, isWanted, stateOf } from "../../model/task-state.ts";
 import {
@@ -20,6 +26,8 @@ import {
 } from "../../proto/generated.ts";
 import type { StoreView } from "./tables.ts";
 import { tasksInSlot, volumeLookupOf } from "./volume-lookup.ts";
+import { isFileVolume } from "../../contract/file-volume.ts";
+import { fileVolumesOf } from "../../model/data/file-volumes.ts";
 
 export interface VolumeMount {
   readonly volume: VolumeName;
@@ -40,7 +48,7 @@ export function mountsOf(task: Task, node: Node): readonly VolumeMount[] {
     volume: volumeAt(source, task, nodeScopeOf(node)),
     isWritten: written.includes(source),
   }));
-  const ofImages = imageVolumesOf(task).map((name) => ({
+  const ofImages = [...imageVolumesOf(task), ...fileVolumesOf(task)].map((name) => ({
     volume: { runtime: "docker", name },
     isWritten: true,
   }));
@@ -80,10 +88,12 @@ export function usesClaimed(
 ): readonly CopyUse[] {
   const lookup = volumeLookupOf(view);
   const task = replicaOf(service, slot);
-  const sources = volumeSources(task.spec).filter((one) => namesCopy(one, task, copy, lookup));
+  const sources = possibleSources(task).filter((one) => namesCopy(one, task, copy, lookup));
   if (sources.length === 0 && !keepsImageVolume(view, service, slot, copy)) return [];
   const isWritten =
-    sources.length === 0 || sources.some((one) => storageOf(task.spec).written.includes(one));
+    sources.length === 0 ||
+    isFileVolume(copy.name) ||
+    sources.some((one) => storageOf(task.spec).written.includes(one));
   const volume = { runtime: copy.runtime, name: copy.name };
   return [{ service, slot, nodeId: copy.nodeId, volume, isWritten }];
 }

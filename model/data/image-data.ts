@@ -10,7 +10,7 @@ import {
   stateOf,
   type NodeLookup,
 } from "../task-state.ts";
-import { hasFiles, hasLostData, roleOf } from "./copy-state.ts";
+import { hasFiles, hasLostData, isOutdated, roleOf } from "./copy-state.ts";
 import {
   filledImageVolumesOf,
   imageOwnerOf,
@@ -20,6 +20,7 @@ import {
 } from "./image-volumes.ts";
 import type { VolumeLookup } from "./volume-copies.ts";
 import { hasStarted } from "./volume-use.ts";
+import { fileVolumeNamesOf } from "./file-volumes.ts";
 
 /** Whether the copy is the current one of an image volume, and has files or has lost them. */
 export function hasImageFiles(copy: VolumeCopy): boolean {
@@ -28,11 +29,16 @@ export function hasImageFiles(copy: VolumeCopy): boolean {
   return isCurrent && isImageVolume(copy.name) && (hasFiles(copy) || hasLostData(copy));
 }
 
-/** Whether any replica of the service has files in an image volume. The locator answers for one replica. */
-export function hasImageData(service: Service, { filledImageCopies }: VolumeLookup): boolean {
+/** Whether any replica of the service has files in an image volume, or a changed file. The locator answers for one replica. */
+export function hasImageData(
+  service: Service,
+  { filledImageCopies, copies }: VolumeLookup,
+): boolean {
   for (const copy of filledImageCopies(imageOwnerOf(service)))
     if (!isAtDisposablePath(copy, service)) return true;
-  return false;
+  return fileVolumeNamesOf(service).some((name) =>
+    copies({ runtime: "docker", name }).some((copy) => !isOutdated(copy)),
+  );
 }
 
 /** The latest of a slot's tasks that may have written to its volumes. */

@@ -15,6 +15,8 @@ import type {
 } from "../../proto/generated.ts";
 import { isStandIn, isWanted } from "../task-state.ts";
 import { volumesOf } from "./volume-mounts.ts";
+import { isFileVolume } from "../../contract/file-volume.ts";
+import { fileVolumesOf } from "./file-volumes.ts";
 
 const NONE: readonly string[] = [];
 
@@ -49,6 +51,11 @@ export function filledImageVolumesOf(task: Task): readonly string[] {
   return filled.length === 0 ? NONE : imageVolumesOf(task).filter((name) => filled.includes(name));
 }
 
+/** Whether the task has volumes that its spec does not show, and that its successor gets: those of its image, or changed files. */
+export function hasReportedVolumes(task: Task): boolean {
+  return hasImageVolumes(task) || fileVolumesOf(task).length > 0;
+}
+
 export function hasImageVolumes(task: Task): boolean {
   return imageVolumesOf(task).length > 0;
 }
@@ -81,14 +88,18 @@ export function hasAnonymousFiles(task: Task): boolean {
   return task.recordedImageVolumes.some(isAnonymousName) && !hasImageVolumes(task);
 }
 
-/** The local volumes that the task is known to mount on `node`: those of its spec, and of its images. */
+/** The local volumes that the task is known to mount on `node`: those of its spec, of its images, and its changed files. */
 export function allVolumesOf(task: Task, node: Node): readonly VolumeName[] {
-  const ofImages = imageVolumesOf(task).map((name) => ({ runtime: "docker", name }));
+  const ofImages = [...imageVolumesOf(task), ...fileVolumesOf(task)].map((name) => ({
+    runtime: "docker",
+    name,
+  }));
   return [...volumesOf(task, node), ...ofImages];
 }
 
-/** Whether the task mounts the image volume, or may do so because its node has not reported on it yet. */
+/** Whether the task mounts the image volume or the changed file, or may do so because its node has not reported on it yet. */
 export function mayMountImageVolume(task: Task, name: string): boolean {
+  if (isFileVolume(name)) return fileVolumesOf(task).includes(name);
   const replica = replicaInName(name);
   if (replica === "" || replica !== imageReplicaOf(task)) return false;
   const { container } = task.status ?? {};

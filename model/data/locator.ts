@@ -41,6 +41,7 @@ import {
   isUsedBy,
   lastUsed,
   liveClaims,
+  mountsCopy,
   namesCopy,
   replicaOfTask,
   volumeKey,
@@ -56,6 +57,8 @@ import {
   volumeSources,
 } from "./volume-mounts.ts";
 import { isRecorded } from "./volume-use.ts";
+import { isFileVolume } from "../../contract/file-volume.ts";
+import { fileVolumeNamesOf, unrecordedFileVolumes } from "./file-volumes.ts";
 
 /** What shows that a copy is the replica's. */
 export type Evidence =
@@ -102,11 +105,11 @@ export interface VolumeLocation extends Location<VolumeCopy> {
 }
 
 export interface ReplicaData {
-  /** One for each named volume on a node's own disk, and for each image volume with files. */
+  /** One for each named volume on a node's own disk, each image volume with files, and each mounted file that a task has changed. */
   readonly volumes: readonly VolumeLocation[];
   /** Its bind mounts with data. They cannot be moved, so they are together. */
   readonly directories: Location;
-  /** The node with its image volumes, also if they are empty or not recorded yet. */
+  /** The node with its image volumes and changed files, also if they are empty or not recorded yet. */
   readonly imageVolumes: Location & { readonly hasFiles: boolean };
   /** Whatever its last task has left on its node: for a sticky service, and while the records lag. */
   readonly lastNode: Location & { readonly hasVolumes: boolean };
@@ -140,6 +143,7 @@ function preferring(
 export class Locator {
   readonly #service: Service;
   readonly #lookup: VolumeLookup;
+  readonly #fileVolumes: readonly string[];
   /** By source: the copies available to the replicas that share that name, one for each. */
   readonly #free = new Map<string, readonly VolumeCopy[]>();
   /** By {@link volumeKey}, since many replicas may share a name. */
@@ -153,6 +157,7 @@ export class Locator {
   constructor(service: Service, lookup: VolumeLookup) {
     this.#service = service;
     this.#lookup = lookup;
+    this.#fileVolumes = fileVolumeNamesOf(service);
   }
 
   /** @param tasks those of the slot. Without them, only the records answer */
@@ -176,7 +181,36 @@ export class Locator {
     const ofImages = this.#filledImageVolumes(slot, tasks, named).map((name) =>
       this.#volume(name, replicaOf(service, slot), false),
     );
-    return [...named, ...ofImages];
+    return [...named, ...ofImages, ...this.#changedFiles(slot, tasks, ofImages)];
+  }
+
+  /**
+   * The volumes of the changed files that the replica uses. One that it has left, or that only others have used, counts unless the
+   * replica has other data, which may be on another node.
+   */
+  #changedFiles(
+    slot: number,
+    tasks: readonly Task[],
+    ofImages: readonly VolumeLocation[],
+  ): readonly VolumeLocation[] {
+    if (this.#fileVolumes.length === 0 || this.#hasUnrecordedFiles(tasks)) return [];
+    const task = replicaOf(this.#service, slot);
+    const isOwn = (copy: VolumeCopy): boolean =>
+      isUsedBy(copy, replicaOfTask(task)) &&
+      !isImageVolume(copy.name) &&
+      mountsCopy(task, copy, this.#lookup);
+    const isFree =
+      ofImages.length + storageOf(task.spec).directories.length === 0 &&
+      ![...this.#lookup.claimedBy(replicaOfTask(task))].some(isOwn);
+    return this.#fileVolumes
+      .map((name) => this.#volume(name, task, false))
+      .filter(({ own, found }) => own || (isFree && found.length > 0));
+  }
+
+  /** Whether the last task has reported a changed file that the next one mounts too, and that the records lack. */
+  #hasUnrecordedFiles(tasks: readonly Task[]): boolean {
+    const last = this.#fileVolumes.length > 0 && lastStarted(tasks);
+    return (last ? unrecordedFileVolumes(last) : []).some((one) => this.#fileVolumes.includes(one));
   }
 
   #directories(slot: number, tasks: readonly Task[]): Location {
@@ -244,9 +278,13 @@ export class Locator {
     tasks: readonly Task[],
     volumes: readonly VolumeLocation[],
   ): ReplicaData["imageVolumes"] {
-    const filled = volumes.find(({ copy }) => copy && isImageVolume(copy.name));
+    const filled = volumes.find(
+      ({ copy }) => copy && (isImageVolume(copy.name) || isFileVolume(copy.name)),
+    );
     if (filled) return { ...filled, hasFiles: true };
     const last = lastStarted(tasks);
+    if (last && this.#hasUnrecordedFiles(tasks))
+      return { ...latestOf([{ nodeId: last.nodeId, hostname: "" }], "task"), hasFiles: true };
     // Without a record, nothing could end a wait for a node that was removed.
     const isAnonymous = last && hasAnonymousFiles(last) && this.#lookup.node(last.nodeId);
     if (last && (isAnonymous || unrecordedImageVolumes(last).length > 0)) {

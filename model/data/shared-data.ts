@@ -19,7 +19,7 @@ import { replicaOf, volumeRuntime } from "./volume-mounts.ts";
 const NONE: readonly string[] = [];
 
 /** Whether the user has asked for replicas on several nodes. */
-function asksToSpread(
+export function asksToSpread(
   { spec, serviceAnnotations }: Task,
   endpoint: EndpointSpec | null | undefined,
 ): boolean {

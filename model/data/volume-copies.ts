@@ -8,7 +8,7 @@ import {
   type VolumeCopy,
   type VolumeName,
 } from "../../proto/generated.ts";
-import { nodeScopeOf, replicaOf, volumeAt, volumeSources } from "./volume-mounts.ts";
+import { nodeScopeOf, replicaOf, possibleSources, volumeAt } from "./volume-mounts.ts";
 import { isImageVolume, ownerInName, replicaInName } from "../../contract/image-volume.ts";
 import { storageOf } from "./task-storage.ts";
 import { imageOwnerOf, imageReplicaOf, isAtDisposablePath } from "./image-volumes.ts";
@@ -109,7 +109,7 @@ export function namesCopy(
 /** Whether the copy is one of the volumes of the task's spec or replica, when the task runs on the copy's node. */
 export function mountsCopy(task: Task, copy: VolumeCopy, lookup: VolumeLookup): boolean {
   if (isImageVolume(copy.name) && replicaInName(copy.name) === imageReplicaOf(task)) return true;
-  return volumeSources(task.spec).some((source) => namesCopy(source, task, copy, lookup));
+  return possibleSources(task).some((source) => namesCopy(source, task, copy, lookup));
 }
 
 /** Whether the task mounts the copy only where files are temporary or logs. */

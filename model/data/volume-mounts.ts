@@ -4,10 +4,17 @@ import type { Node, Service, Task, TaskSpec, VolumeName } from "../../proto/gene
 import { storageOf } from "./task-storage.ts";
 import { taskScope, type NodeScope } from "../task-scope.ts";
 import { expandName } from "../template.ts";
+import { fileVolumeNames } from "./file-volumes.ts";
 
 /** The sources of the spec's local volumes, each once, in the order of its mounts. */
 export function volumeSources(spec: TaskSpec | null | undefined): readonly string[] {
   return storageOf(spec).volumes;
+}
+
+/** The same, and the volumes that the task's files have once they are changed. */
+export function possibleSources(task: Task): readonly string[] {
+  const files = fileVolumeNames(task);
+  return files.length === 0 ? volumeSources(task.spec) : [...volumeSources(task.spec), ...files];
 }
 
 export function isPerSlot(source: string): boolean {

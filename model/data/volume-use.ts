@@ -4,6 +4,7 @@ import { leftVolumesOf } from "./task-notes.ts";
 import { hasEnded, isStandIn, isWanted, stateOf } from "../task-state.ts";
 import { volumeSources } from "./volume-mounts.ts";
 import { unrecordedImageVolumes } from "./image-volumes.ts";
+import { unrecordedFileVolumes } from "./file-volumes.ts";
 
 /** Whether the task may have written something on its node. */
 export function hasStarted({ status }: Task): boolean {
@@ -41,6 +42,7 @@ export function isRecorded(task: Task): boolean {
   const telling = hasLeftInVain(task) ? VolumeUse.ENDED : VolumeUse.STARTED;
   return (
     task.volumeUse >= Math.min(volumeUseOf(task), telling) &&
-    unrecordedImageVolumes(task).length === 0
+    unrecordedImageVolumes(task).length === 0 &&
+    unrecordedFileVolumes(task).length === 0
   );
 }

@@ -12,12 +12,15 @@ import type { EngineDescription } from "../../proto/generated.ts";
 import { eventually } from "../fakes/eventually.ts";
 import { asking } from "./questions.ts";
 import { openProjectRig, type ProjectRig } from "./project-rig.ts";
+import { writableIn } from "../../client/views/changed-files.ts";
 
 const FORMAT_3 = new URL("../golden/stack-files-3/shop.json", import.meta.url);
 
 const WEB = '  web: { image: "web:1", volumes: ["./site.conf:/site.conf", "./html:/html:ro"] }\n';
 const db = (more = "", path = "./db.sqlite3") =>
   `  db: { image: "db:1", volumes: ["${path}:/db"], ${more} }\n`;
+
+const DECLARED = "deploy: { labels: { skep.data: /db } }";
 
 describe("the files of a project", function () {
   this.timeout(60_000);
@@ -69,7 +72,7 @@ describe("the files of a project", function () {
   }
   /** Lets a node have the volume of `./db.sqlite3`, and returns its name. */
   async function fillDatabase(): Promise<string> {
-    const volume = /is the volume (\S+)/.exec(await rig.up(db(), "--plan"))![1]!;
+    const volume = /is the volume (\S+)/.exec(await rig.up(db(DECLARED), "--plan"))![1]!;
     await rig.fill(volume);
     return volume;
   }
@@ -91,12 +94,12 @@ describe("the files of a project", function () {
     await deployAsBefore(WEB + db());
     const before = await rig.specs();
     await edit(WEB + db());
-    assert.match(await rig.up(WEB + db()), /shop_db has plain read-only copies.*skep.data: \/db/);
+    assert.match(await rig.up(WEB + db()), /shop_db has plain read-only copies/);
     await edit(WEB + db());
     assert.deepEqual(await rig.specs(), before);
-    const declared = db("deploy: { labels: { skep.data: /db } }");
-    await assert.rejects(edit(WEB + declared), /changes what .\/db.sqlite3 becomes/);
-    for (const name of ["site.conf", "db.sqlite3"]) rig.write(`shop/${name}`, "two");
+    const declared = db(DECLARED);
+    await assert.rejects(edit(WEB + declared), /changes what \S+\/db.sqlite3 becomes/);
+    rig.write("shop/site.conf", "two");
     await rig.up(WEB + db());
     assert.equal(await rig.labels("skep.writable-secrets"), 'shop_web=["/site.conf"]');
     assert.equal(await rig.mounts(), "shop_web");
@@ -105,8 +108,14 @@ describe("the files of a project", function () {
 
   it("stay plain copies where a Docker Engine is too old for a file of a volume", async () => {
     await describeWorker({ engineVersion: "20.10.24" });
-    assert.match(await rig.up(WEB + db()), /shop_db has plain .* has Docker Engine 20\.10\.24/);
-    assert.equal(await rig.mounts(), "shop_web");
+    rig.write("shop/data/rows", "one");
+    const services = `${WEB}${db("", "./data/rows")}  all: { image: "a:1", volumes: ["./data:/data"] }\n`;
+    await rig.fill("shop_dir.data");
+    assert.match(
+      await rig.up(services, "--data keep"),
+      /shop_db has plain .* has Docker Engine 20\.10\.24/,
+    );
+    assert.equal(await rig.mounts(), "shop_all:shop_dir.data shop_web");
     assert.equal(await rig.labels("skep.writable-secrets"), 'shop_web=["/site.conf"]');
   });
 
@@ -145,7 +154,28 @@ describe("the files of a project", function () {
       assert.ok((await modes()).includes(0o155));
     });
 
-  it("are guarded if they hold data", async () => {
+  it("are volumes from the start only if they are declared to be data, or too large to send", async () => {
+    rig.write("shop/db.sqlite3", "");
+    assert.doesNotMatch(await rig.up(db(), "--plan"), /is the volume/);
+    rig.write("shop/db.sqlite3", "x".repeat(500 << 10));
+    assert.match(await rig.up(db(), "--plan"), /db.sqlite3 is the volume/);
+  });
+
+  it("stay volumes once they are, as release 0.6.0 made them by their names", async () => {
+    const volume = await fillDatabase();
+    await rig.up(db(DECLARED), `--data ${volume}=keep`);
+    const before = await rig.specs();
+    assert.doesNotMatch(await rig.up(db()), /Updating|sent along/);
+    await edit(db());
+    assert.deepEqual(await rig.specs(), before);
+    await rig.swarm(`compose -f ${join(rig.root, rig.file)} down`);
+    await rig.up(db(), `--data ${volume}=keep`);
+    assert.equal(await rig.mounts(), `shop_db:${volume}:file`);
+    await rig.up(db(), `--data ${volume}=leave`);
+    assert.equal(await rig.labels("skep.writable-secrets"), 'shop_db=["/db"]');
+  });
+
+  it("are guarded if they are volumes", async () => {
     const volume = await fillDatabase();
     await rig.up(db(), `--data ${volume}=keep`);
     rig.write("shop/other.sqlite3", "one");
@@ -153,42 +183,74 @@ describe("the files of a project", function () {
     for (const changed of [renamed, db().replace(":/db", ":/db:ro")])
       await rig.up(changed, "", asking({ kind: "data", service: "shop_db", source: volume }));
     await rig.up(renamed, "--data keep");
+    await rig.up(renamed);
     assert.equal(await rig.mounts(), `shop_db:${volume}:file`);
   });
 
-  it("are named by the doctor once a task has written to a copy, and by a deployment that replaces it", async () => {
+  describe("that a task has changed", () => {
+    let volume: string;
+    const volumeNow = async () => writableIn((await rig.specs())[0]!)[0]?.volume;
+    const refusal = () => asking({ kind: "data", service: "shop_web", source: volume });
+    beforeEach(async () => {
+      await rig.up(WEB);
+      volume = (await volumeNow())!;
+      await rig.fill(volume, "shop_web");
+    });
+
+    it("are neither replaced nor hide an edit without an answer", async () => {
+      assert.doesNotMatch(await rig.up(WEB, "--data leave"), /Updating/);
+      rig.write("shop/site.conf", "two");
+      await rig.up(WEB, "", refusal());
+      await rig.announces(WEB, "--data keep", `data keep shop_web ${volume}`);
+      await rig.up(WEB);
+      assert.equal(await volumeNow(), volume);
+    });
+
+    it("are replaced for good once they are left behind", async () => {
+      await rig.announces(WEB, `--data ${volume}=leave`, `data leave-behind shop_web ${volume}`);
+      const next = await volumeNow();
+      assert.notEqual(next, volume);
+      assert.doesNotMatch(await rig.up(WEB), /Updating/);
+      await edit(WEB.replace("web:1", "web:2"));
+      assert.equal(await volumeNow(), next);
+      await rig.swarm(`compose -f ${join(rig.root, rig.file)} down`);
+      await rig.up(WEB);
+      assert.equal(await volumeNow(), next);
+    });
+
+    it("follow the file within the project, and outlast down", async () => {
+      rig.write("shop/etc/site.conf", "one");
+      const moved = WEB.replace("./site.conf", "./etc/site.conf");
+      await rig.up(moved);
+      const said = await rig.swarm(`compose -f ${join(rig.root, rig.file)} down -v -y`);
+      assert.ok(said.includes(`swarm volume rm ${volume}`), said);
+      await rig.announces(moved, "", `data keep shop_web ${volume}`);
+      assert.equal(await volumeNow(), volume);
+    });
+
+    it("are not hidden by a read-only mount without an answer", async () => {
+      const readOnly = WEB.replace(":/site.conf", ":/site.conf:ro");
+      await rig.up(readOnly, "--data keep", refusal());
+      await rig.announces(readOnly, "--data leave", `data leave-behind shop_web ${volume}`);
+    });
+  });
+
+  it("are a finding if a node has made no volume of a changed one", async () => {
     const { store } = rig.cluster;
-    const findings = async () =>
-      (await send(rig.admin, "GET /skep/v1/health")).Findings.filter(
-        ({ Code }) => Code === "file-changed",
-      );
     await rig.up(WEB);
-    const running = () =>
-      [...store.view.task.all()].find(
-        ({ serviceAnnotations, nodeId }) => serviceAnnotations?.name === "shop_web" && nodeId,
-      );
     await eventually("the task runs", async () =>
       /running/i.test(await rig.swarm("service ps --format {{.CurrentState}} shop_web")),
     );
-    assert.deepEqual(await findings(), []);
     await store.update((tx) => {
-      const task = running()!;
+      const [task] = tx.view.task.by("service", tx.view.service.resolve("shop_web").id);
       const container = make("ContainerStatus", { changedFiles: ["/site.conf"] });
-      tx.update("task", { ...task, status: { ...task.status!, container } });
+      tx.update("task", { ...task!, status: { ...task!.status!, container } });
     });
-    assert.match((await findings())[0]!.Cause, /shop_web has written to \/site.conf/);
-    assert.doesNotMatch(await rig.up(WEB.replace('"web:1"', '"web:2"')), /has written/);
-    assert.equal((await findings()).length, 1);
-    rig.write("shop/etc/site.conf", fs.readFileSync(join(rig.root, "shop/site.conf"), "utf8"));
-    const moved = await rig.up(WEB.replace("./site.conf", "./etc/site.conf"), "--plan");
-    assert.match(moved, /Secrets/);
-    assert.doesNotMatch(moved, /has written/);
-    rig.write("shop/site.conf", "two");
+    const { Findings } = await send(rig.admin, "GET /skep/v1/health");
     assert.match(
-      await rig.up(WEB),
-      /has written to \/site.conf, and goes on without those changes/,
+      Findings.find(({ Code }) => Code === "file-changed")!.Cause,
+      /shop_web.*\/site.conf/,
     );
-    assert.deepEqual(await findings(), []);
   });
 
   it("are a finding for as long as a node has set a written copy aside", async () => {
@@ -208,23 +270,6 @@ describe("the files of a project", function () {
     };
     assert.match((await evidenceWith("shop_site.a.b.left-7")).join(), /shop_site.a.b.left-7 on /);
     assert.deepEqual(await evidenceWith(), []);
-  });
-
-  it("are named by down if a task has written to a copy, which outlasts the volumes", async () => {
-    const { store } = rig.cluster;
-    await rig.up(WEB);
-    await eventually("the task runs", async () =>
-      /running/i.test(await rig.swarm("service ps --format {{.CurrentState}} shop_web")),
-    );
-    await store.update((tx) => {
-      const [task] = tx.view.task.by("service", tx.view.service.resolve("shop_web").id);
-      const container = make("ContainerStatus", { changedFiles: ["/site.conf"] });
-      tx.update("task", { ...task!, status: { ...task!.status!, container } });
-    });
-    const down = (flags: string) =>
-      rig.swarm(`compose -f ${join(rig.root, rig.file)} down ${flags}`);
-    assert.match(await down(""), /has written to \/site.conf, and gets those changes back only if/);
-    assert.match(await down("-v -y"), /written to \/site.conf stays.*writable-files\/shop_\*/);
   });
 
   it("cannot be named in a label that would have no effect", async () => {

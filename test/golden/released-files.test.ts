@@ -195,7 +195,7 @@ describe("a secret that a container has written to under 0.6.0", () => {
     try {
       const copies = join(directory, "copies");
       await cp(goldenFile("files/written-secrets", "0.6.0"), copies, { recursive: true });
-      const copy = placeSecret(copies, join(directory, "secret"));
+      const copy = await placeSecret(copies, join(directory, "secret"));
       assert.equal(await readFile(copy, "utf8"), "installed = yes\n");
     } finally {
       await rm(directory, { recursive: true });

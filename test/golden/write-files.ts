@@ -50,7 +50,7 @@ writeFileSync(join(directory, "site-certificate"), codec("SiteCertificate").enco
 writeFileSync(join(directory, "site-certificate.json"), JSON.stringify(renewing));
 
 const original = join(directory, "original");
-writeFileSync(placeSecret(join(directory, "written-secrets"), original), "installed = yes\n");
+writeFileSync(await placeSecret(join(directory, "written-secrets"), original), "installed = yes\n");
 rmSync(original);
 
 const file = join(directory, "migration.json");

@@ -33,6 +33,7 @@ import {
   type Step,
 } from "./task-machine.ts";
 import type { StoredTask } from "./task-store.ts";
+import { fileVolumeNames } from "../../model/data/file-volumes.ts";
 
 const STEP_RETRY_MS = 1_000;
 /** Interval between warnings about a step that keeps failing: there may be a thousand such tasks. */
@@ -357,6 +358,7 @@ export class TaskRunner {
       const hasExit = kind === "start" && !retry && to.interruption === undefined;
       const facts = hasExit ? await this.#lastFacts(signal) : null;
       if (!facts && !retry) await this.#noteFilledVolumes();
+      if (!facts && !retry) await this.#noteFileVolumes(signal);
       await this.#record(asEndOf(this.#task, state, to), facts);
     }
     if (!retry) return;
@@ -373,6 +375,24 @@ export class TaskRunner {
     const { container } = this.#status;
     if (!container || filled.length === 0) return;
     this.#status = { ...this.#status, container: { ...container, filledImageVolumes: filled } };
+  }
+
+  /** The same for the files that it has changed as it stopped. */
+  async #noteFileVolumes(signal: AbortSignal): Promise<void> {
+    if (fileVolumeNames(this.#task).length === 0) return;
+    const late = new SwarmError("deadline", "the runtime does not answer");
+    using limit = deadline(this.#modules.clock, LAST_FACTS_MS, signal, late);
+    try {
+      const names = (await this.#controller?.lastFileVolumes?.(limit.signal)) ?? [];
+      const { container } = this.#status;
+      if (!container || names.length === 0) return;
+      const imageVolumes = [...new Set([...container.imageVolumes, ...names])];
+      this.#status = { ...this.#status, container: { ...container, imageVolumes } };
+    } catch (error) {
+      if (error instanceof InvariantError) throw error;
+      const fields = { taskId: this.#task.id, err: error };
+      this.#modules.log.warn(fields, "the writable files of a task could not be compared");
+    }
   }
 
   /** The runtime facts of a failed task; null if the runtime does not return them in time. */

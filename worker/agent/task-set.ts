@@ -17,10 +17,10 @@ import type { Assignments, TaskChanges } from "./assignments.ts";
 import type { Reporter } from "./reporter.ts";
 import { TaskRunner, type RunnerModules } from "./task-runner.ts";
 import type { StoredTask, TaskChange, TaskStore } from "./task-store.ts";
-import { hasImageVolumes } from "../../model/data/image-volumes.ts";
+import { hasReportedVolumes } from "../../model/data/image-volumes.ts";
 
 function isWriter(task: Task, status: Task["status"]): boolean {
-  return storageOf(task.spec).isWritable || hasImageVolumes({ ...task, status });
+  return storageOf(task.spec).isWritable || hasReportedVolumes({ ...task, status });
 }
 
 /** Retries while the runtime is not available yet: for about eight minutes. */

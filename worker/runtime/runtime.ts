@@ -204,6 +204,8 @@ export interface TaskController {
    * and then gives no facts. @default none
    */
   filledImageVolumes?(): Promise<readonly string[]>;
+  /** The same for the volumes of changed files, which belong to `TaskFacts.imageVolumes`. Call it when the task has ended. @default none */
+  lastFileVolumes?(signal: AbortSignal): Promise<readonly string[]>;
   /** Whether a backup has had the task paused at any time since the monotonic time `sinceMs`. @default never */
   wasFrozenSince?(sinceMs: number): boolean;
   /** The lines in the order they were recorded. Ends when no more will come; throws `not-found` if some are gone. */

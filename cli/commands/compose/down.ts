@@ -4,7 +4,6 @@ import {
   removeServices,
   removeStackObjects,
 } from "../../../client/stack/remove.ts";
-import { warnOfLeftFiles } from "../../../client/stack/replaced-files.ts";
 import { readStackObjects } from "../../../client/stack/stack-objects.ts";
 import { DETACHED_LABEL } from "../../../contract/api/labels.ts";
 import { invalid } from "../../../lib/errors.ts";
@@ -76,7 +75,6 @@ async function takeDown(
     ({ key, owner, deployed }) => key === owner && deployed && !removed.includes(deployed),
   );
   const work = stackWorkOf(project.api, context);
-  await warnOfLeftFiles(work, removed);
   const runs = await detachedRunsOf(project.api, project.name);
   const goingRuns = runs.filter(
     ({ Spec }) =>

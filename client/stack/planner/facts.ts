@@ -2,9 +2,10 @@
 import type { NodeVolume } from "../../../contract/api/data-types.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { RecordedService, RecordedVolume } from "../../../contract/api/stack-record-types.ts";
+import type { PlanEffect } from "../../../contract/api/stack-types.ts";
 import type { Stack } from "../../compose/load.ts";
 import { isInComposeMode, mayMissVolumes } from "./mode.ts";
-import type { DataAnswer } from "./questions.ts";
+import type { DataAnswer, DataQuestion } from "./questions.ts";
 import { programOf } from "./renames.ts";
 import { byName, nameOf, sourcesOf, usesOf, writesOf } from "./storage.ts";
 import type { VolumeNames } from "./volume-names.ts";
@@ -43,6 +44,15 @@ export interface SwarmBackups {
   readonly services: readonly string[];
 }
 
+/** What becomes of the mounted files that tasks have changed. */
+export interface FilePlan {
+  readonly open: readonly DataQuestion[];
+  readonly effects: readonly PlanEffect[];
+  /** The volumes of those files, and those of them that the user has chosen to leave behind. */
+  readonly volumes: readonly string[];
+  readonly left: readonly string[];
+}
+
 export interface Facts {
   /** The stack as its files describe it. */
   readonly loaded: Stack;
@@ -62,6 +72,8 @@ export interface Facts {
   readonly networkNames: ReadonlyMap<string, string>;
   /** The swarm's volumes; undefined unless {@link needsVolumes}, or if they cannot be listed. */
   readonly volumes: readonly NodeVolume[] | undefined;
+  /** @default no task has changed a file */
+  readonly files?: FilePlan | undefined;
   /** @default the swarm has no schedule */
   readonly swarmBackups?: SwarmBackups | undefined;
   /** Of the client's machine: the project's directories that have files, and the volumes that Compose has left. */

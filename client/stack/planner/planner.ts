@@ -7,7 +7,7 @@ import { isStopped } from "../../views/stopped.ts";
 import { answerData, answerFor, checkAnswers } from "./answers.ts";
 import { castOf, settledRenames, unfinishedRenames } from "./cast.ts";
 import { copyIn, effectsOf, keptUnder, movedTo, sharedBy } from "./effects.ts";
-import type { Facts, Wishes } from "./facts.ts";
+import type { Facts, FilePlan, Wishes } from "./facts.ts";
 import { inherit } from "./inherit.ts";
 import { checkMode, isDirectoryVolume } from "./mode.ts";
 import { formerNamesOf, recordedVolumes } from "./next-record.ts";
@@ -42,6 +42,8 @@ export interface Plan {
   readonly volumes: readonly RecordedVolume[];
   readonly warnings: readonly string[];
 }
+
+const NO_FILES: FilePlan = { open: [], effects: [], volumes: [], left: [] };
 
 function userOf({ services }: Stack, volume: string): string {
   return services.find((spec) => sourcesOf([spec]).has(volume))?.Name ?? "";
@@ -85,7 +87,7 @@ function forgottenServices({ stack, live, removed, volumes = [] }: Facts): reado
  * @throws OpenQuestions if only the user can say what is meant; SwarmError `failed-precondition` for a change of mode
  */
 export function planDeployment(facts: Facts, wishes: Wishes): Plan {
-  const { loaded, live, volumes } = facts;
+  const { loaded, live, volumes, files = NO_FILES } = facts;
   const {
     prune = false,
     handOver = [],
@@ -138,6 +140,7 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan {
   const doubts = twins.filter((one) => stack.compose && one.isLikelyWrong && !isShared(one));
   const questions = [
     ...open,
+    ...files.open,
     ...unanswered,
     ...doubts.map((one) => ({ kind: "twin" as const, ...one })),
   ];
@@ -205,7 +208,13 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan {
       return location ? [[name, location] as const] : [];
     }),
   );
-  const known = new Set([ALL_VOLUMES, ...asked, ...facts.engineVolumes, ...sourcesOf(wanted)]);
+  const known = new Set([
+    ALL_VOLUMES,
+    ...asked,
+    ...files.volumes,
+    ...facts.engineVolumes,
+    ...sourcesOf(wanted),
+  ]);
   return {
     stack: { ...stack, services: wanted },
     pruned,
@@ -215,11 +224,15 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan {
     effects: [
       ...[...kept].map(([name, { Volume }]) => keptUnder(userOf(stack, Volume), name, Volume)),
       ...told,
+      ...files.effects,
       ...twins.map((one) => sharedBy(one, isShared(one))),
       ...others,
       ...returningProtection(facts, wanted, httpsOptions),
     ],
-    answered: new Set([...asked].filter((source) => answerFor(source, wishes) === "leave")),
+    answered: new Set([
+      ...[...asked].filter((source) => answerFor(source, wishes) === "leave"),
+      ...files.left,
+    ]),
     fresh,
     services: [...own, ...rest],
     volumes: recordedVolumes(loaded, names, facts.recordedVolumes),

@@ -44,6 +44,8 @@ export interface DataQuestion {
   readonly isWithin: boolean;
   /** What the new name has to stand for, so that the data is kept; undefined if no name can do that. A path stands for itself. */
   readonly kept: Location | undefined;
+  /** Whether `from` is a mounted file that a task has changed, and `to` what the files would put in its place. @default false */
+  readonly isFile?: boolean;
 }
 
 /** Two services of the files would run one program on the same storage. */
@@ -220,6 +222,8 @@ export function questionText(question: Question): string {
     return `Services ${question.service} and ${question.other} would run the same program on ${storageText(question.source)} at once, which damages a database.`;
   if (question.kind === "data") {
     const { service, doubtful, from, to } = question;
+    if (question.isFile)
+      return `Service ${service} has changed ${from.target}, which is now in ${storageText(from.source)}, and the files put something else there.`;
     if (isRetargeted(question))
       return `Service ${service} would have its data in ${useText(from)} at ${to.target}, and no longer at ${from.target}.`;
     const data = doubtful ? `the data of ${doubtful}` : "its data";
@@ -243,6 +247,11 @@ function adviceFor(question: Question): string {
   const { service, doubtful, from, to, isWithin, kept } = question;
   const flag = (answer: DataAnswer): string => `--data ${shellWord(`${from.source}=${answer}`)}`;
   const leave = `To leave the data behind, add ${flag("leave")}.`;
+  if (question.isFile)
+    return (
+      `To see the changed file: swarm service exec ${shellWord(service)} cat ${shellWord(from.target)}. ` +
+      `${kept ? `To go on with it instead of yours, add ${flag("keep")}. ` : ""}To replace it with yours, add ${flag("leave")}.`
+    );
   if (doubtful)
     return `If ${service} is the new name of ${doubtful}, deploy that change alone first. ${leave}`;
   if (isRetargeted(question))

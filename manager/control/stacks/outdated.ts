@@ -11,6 +11,7 @@ import { hasData } from "../../store/stack-data.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { servicesOf } from "./record.ts";
 import { ruleOf } from "../../store/backup-coverage.ts";
+import { fileVolumeNamesOf } from "../../../model/data/file-volumes.ts";
 
 /** How long the doctor repeats a notice whose end the swarm cannot see. */
 const NOTICE_MS = 7 * 24 * 3_600_000;
@@ -21,7 +22,9 @@ export function withoutOutdated(view: StoreView, stack: Stack, nowMs: number): S
   const services = servicesOf(view, stack.id);
   const mounted = new Set(
     services.flatMap((one) =>
-      allOf(one.spec?.task, "mounts").map(({ source }) => cleanPath(source)),
+      allOf(one.spec?.task, "mounts")
+        .map(({ source }) => cleanPath(source))
+        .concat(fileVolumeNamesOf(one)),
     ),
   );
   const byName = new Map(services.map((service) => [nameOf(service), service]));

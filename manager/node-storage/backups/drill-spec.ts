@@ -16,6 +16,8 @@ import {
 } from "../../../proto/generated.ts";
 import { oneOffName, oneOffSpec } from "../../node-work/one-off-service.ts";
 import { wordsOf } from "./command.ts";
+import { FILE_SUBPATH } from "../../../contract/file-volume.ts";
+import { writableFilesOf } from "../../../model/data/file-volumes.ts";
 
 /** If the node runs out of memory, the kernel kills the check first. */
 const OOM_SCORE_ADJ = 1_000;
@@ -78,6 +80,12 @@ export function drillSpec(service: Service, site: DrillSite): ServiceSpec {
     type === MountType.BIND &&
     !readOnly &&
     isDeclaredData(target, original.task?.dataTargets ?? []);
+  // A changed file comes from the backup too. Any other is read-only, or the check could leave a volume behind.
+  const files = writableFilesOf(replica, own).flatMap(({ volume, target }) => {
+    const source = site.volumes.get(volume);
+    const options = make("MountVolumeOptions", { noCopy: true, subpath: FILE_SUBPATH });
+    return source ? make("Mount", { type: MountType.VOLUME, source, target, volume: options }) : [];
+  });
   const task = make("TaskSpec", {
     runtime: "container",
     container: {
@@ -85,7 +93,10 @@ export function drillSpec(service: Service, site: DrillSite): ServiceSpec {
       env: own.env.map((entry) => expanded(entry, scope)),
       mounts: mounts
         .filter((mount) => !isLive(mount))
-        .flatMap((mount) => mountsFor(mount, site, scope)),
+        .flatMap((mount) => mountsFor(mount, site, scope))
+        .concat(files),
+      secrets: own.secrets.filter(({ file }) => !files.some(({ target }) => target === file?.name)),
+      writableSecrets: [],
       // These would let it reach the node's disks, or the processes of the replica.
       privileged: false,
       devices: [],

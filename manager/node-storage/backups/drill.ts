@@ -35,6 +35,7 @@ import { isImageVolume, replicaInName } from "../../../contract/image-volume.ts"
 import { imageVolumeAt } from "../../../contract/image-volume-at.ts";
 import { madeAtMs, newestFirst } from "./retention.ts";
 import { ScratchVolumes } from "./scratch-volumes.ts";
+import { isFileVolume } from "../../../contract/file-volume.ts";
 
 const FAILED_SETS_MAX = 100;
 
@@ -124,6 +125,7 @@ class Drill {
     return new Map([
       ...volumeSources(task.spec).map((one) => [one, volumeAt(one, task, scope).name] as const),
       ...[...this.#imagePathsOf(own).keys()].map((name) => [name, name] as const),
+      ...own.volumes.flatMap(({ name }) => (isFileVolume(name) ? [[name, name] as const] : [])),
     ]);
   }
 

@@ -24,7 +24,7 @@ import {
   nodeScopeOf,
   replicaOf,
   volumeAt,
-  volumeSources,
+  possibleSources,
 } from "../../../model/data/volume-mounts.ts";
 import { taskMounts } from "../../../model/workload.ts";
 import {
@@ -50,6 +50,7 @@ import { STACK_LABEL, TEAM_LABEL } from "../../../contract/api/labels.ts";
 import { TEAM_ID_LABEL } from "../../../model/data/volume-access.ts";
 import { nameOf } from "../../../model/owner.ts";
 import { mayHaveBackups } from "../../store/backup-coverage.ts";
+import { fileVolumeObstacle } from "../../../model/data/file-volumes.ts";
 
 /** Volumes that must be recovered to the same node, because replicas share them. */
 export interface Group {
@@ -144,7 +145,7 @@ const keyOf = (task: Task): string => replicaKey(replicaOfTask(task));
 /** The source of the task's mount that resolves to the copy. */
 export function sourceOf(view: StoreView, task: Task, copy: VolumeCopy): string | undefined {
   const lookup = volumeLookupOf(view);
-  return volumeSources(task.spec).find((source) => namesCopy(source, task, copy, lookup));
+  return possibleSources(task).find((source) => namesCopy(source, task, copy, lookup));
 }
 
 /** A global service's own data follows no other replica: it goes only to a node that takes the place of its own. */
@@ -304,7 +305,8 @@ export function obstacleFor(store: Store, group: Group, node: Node): string {
   for (const replica of group.tasks) {
     const endpoint = view.service.get(replica.serviceId)?.endpoint ?? null;
     const task = { ...replica, id: keyOf(replica), endpoint };
-    const obstacle = obstacleIn(info, task, [outdatedCopyFilter]);
+    const obstacle =
+      fileVolumeObstacle(node, group.copies) || obstacleIn(info, task, [outdatedCopyFilter]);
     if (obstacle !== "") return obstacle;
     info.add({ ...task, nodeId: node.id, desiredState: TaskState.RUNNING });
   }

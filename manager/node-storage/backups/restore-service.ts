@@ -34,6 +34,7 @@ import { liveAmong } from "./live-copies.ts";
 import { copyIdOf, targetsOf, type Candidates, type Plan, type Target } from "./restore-plan.ts";
 import { madeAtMs, newestFirst } from "./retention.ts";
 import { unsavedDataOf } from "./stack-services.ts";
+import { isFileVolume } from "../../../contract/file-volume.ts";
 
 /** Throws if the node of a replica is down. The nodes of a global service are restored one by one, so they hold up no other. */
 export function mustNotBeLost(
@@ -154,7 +155,14 @@ export function filesFor(
     );
   for (const [to, files] of candidates) {
     // The chosen set may lack the volume of an image, for example because the image did not declare it then.
-    if (isFound && isImageVolume(to.volume.name) && isPassedOver(chosen.get(to))) {
+    // It lacks that of a file which no task had changed yet.
+    const { name } = to.volume;
+    if (isFound && (isImageVolume(name) || isFileVolume(name)) && isPassedOver(chosen.get(to))) {
+      if (client && isFileVolume(name))
+        warn(
+          client,
+          `The file in volume ${name} was first changed after that backup, and stays as it is.`,
+        );
       candidates.delete(to);
       continue;
     }

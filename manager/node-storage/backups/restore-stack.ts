@@ -38,6 +38,7 @@ import { copyIdOf, targetsOf, type Plan, type Target } from "./restore-plan.ts";
 import { filesFor, mustNotBeLost } from "./restore-service.ts";
 import { madeAtMs, newestFirst } from "./retention.ts";
 import { isRemoved, stacksByService, unsavedDataOf } from "./stack-services.ts";
+import { fileVolumeNamesOf } from "../../../model/data/file-volumes.ts";
 
 /** Sets that are further apart than this were not made by one run. */
 const TOGETHER_MS = 15 * 60_000;
@@ -70,7 +71,11 @@ function replicaByBackups(
   const ofImages = files
     .filter((file) => setOf(file) === setOf(latest))
     .map((file) => ({ runtime: "docker", name: volumeOf(file) }))
-    .filter(({ name }) => isImageVolume(name) && ownerInName(name) === imageOwnerOf(service));
+    .filter(
+      ({ name }) =>
+        (isImageVolume(name) && ownerInName(name) === imageOwnerOf(service)) ||
+        fileVolumeNamesOf(service).includes(name),
+    );
   const all = [...(known?.volumes ?? []), ...namedOn(nodeId, latest.sourceHostname), ...ofImages];
   const volumes = [...new Map(all.map((one) => [one.name, one])).values()];
   return { service, slot, place, nodeId, volumes };

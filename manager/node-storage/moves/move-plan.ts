@@ -38,6 +38,7 @@ import {
 } from "../replicas.ts";
 import { mustOwnAlone, mustOwnServices } from "../team-scope.ts";
 import { isImageVolume } from "../../../contract/image-volume.ts";
+import { fileVolumeObstacle } from "../../../model/data/file-volumes.ts";
 
 export interface MovePlan {
   readonly group: Group;
@@ -219,7 +220,8 @@ export function mustFit(store: Store, { group, source, target }: MovePlan): void
         `${name} ${tasks.length > 0 ? "runs" : "has its data"} on node ${there} already`,
       );
     const task = tasks[0] ?? replicaOf(service, slot);
-    const obstacle = obstacleOn(store, task, target, arrived);
+    const obstacle =
+      fileVolumeObstacle(target, group.copied) || obstacleOn(store, task, target, arrived);
     const [first] = group.members;
     const who = name === first?.name ? name : `${name}, which has to stay with ${first?.name},`;
     if (obstacle !== "")

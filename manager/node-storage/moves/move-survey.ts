@@ -48,6 +48,7 @@ import {
 import { hostnameOf } from "../../node-work/node-calls.ts";
 import { replicaOf, volumesOf } from "../../../model/data/volume-mounts.ts";
 import { isImageVolume } from "../../../contract/image-volume.ts";
+import { fileVolumeNamesOf } from "../../../model/data/file-volumes.ts";
 
 /** Asks the node for its volumes, and updates its records. */
 export async function contentsOf(
@@ -200,8 +201,10 @@ function plainDrainOf({ store: { view } }: DataModules, node: Node): MovesPlan {
       return leftOf(one, "waits-for-machine", one.name);
     // Its records also name the volumes that only a rollback would mount.
     const mounted = volumesOf(replicaOf(one.service, one.slot), node).map(volumeKey);
+    const files = fileVolumeNamesOf(one.service);
     const hasImageData = (volume: VolumeName): boolean =>
-      isImageVolume(volume.name) && !view.volumeCopy.get(copyId(node.id, volume))?.isEmpty;
+      (isImageVolume(volume.name) || files.includes(volume.name)) &&
+      !view.volumeCopy.get(copyId(node.id, volume))?.isEmpty;
     return [...(isOnEachNode(one.service) ? [] : one.volumes.values())]
       .filter((volume) => mounted.includes(volumeKey(volume)) || hasImageData(volume))
       .filter((volume) => {

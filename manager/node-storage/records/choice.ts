@@ -41,6 +41,7 @@ import { noteRewound } from "./handover.ts";
 import { tasksWaitingFor } from "./needs.ts";
 import { isImageVolume, replicaInName } from "../../../contract/image-volume.ts";
 import { imageReplicaOf } from "../../../model/data/image-volumes.ts";
+import { fileVolumeNames } from "../../../model/data/file-volumes.ts";
 
 /** A user's choice. See `ChooseVolumeWork`. */
 export interface Choice extends PlacedVolume {
@@ -184,7 +185,14 @@ class Chooser {
       )
       .map(({ name }) => name);
     const isOwn = isImageVolume(volume.name) && replicaInName(volume.name) === imageReplicaOf(task);
-    return [...new Set([...volumeSources(task.spec), ...left, ...(isOwn ? [volume.name] : [])])];
+    const files = fileVolumeNames(task).filter(
+      (name) =>
+        name === volume.name ||
+        this.#draft.get({ nodeId, volume: { ...volume, name } })?.claims.length,
+    );
+    return [
+      ...new Set([...volumeSources(task.spec), ...files, ...left, ...(isOwn ? [volume.name] : [])]),
+    ];
   }
 
   /** Gives the replica the node's copy of each of its volumes. Returns the sharers of the old copies that follow it. */

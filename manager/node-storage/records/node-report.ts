@@ -40,6 +40,7 @@ import { copiesOf, volumeLookupOf } from "../../store/volume-lookup.ts";
 import type { CopyDraft, Moment } from "./copy-draft.ts";
 import { TEAM_ID_LABEL } from "../../../model/data/volume-access.ts";
 import { IMAGE_PATH_LABEL, isImageVolume } from "../../../contract/image-volume.ts";
+import { isFileVolume } from "../../../contract/file-volume.ts";
 
 export const RECORD_CHANGES_MAX = 250;
 
@@ -95,6 +96,8 @@ function missing(copy: VolumeCopy, draft: CopyDraft, nowMs: number): VolumeCopy 
   if (claims.length === 0 || isOutdated(copy) || copy.isRemote) return undefined;
   // Many images declare a volume that they never fill.
   if (isImageVolume(copy.name) && copy.isEmpty && !hasLostData(copy)) return undefined;
+  // A user has chosen to go on without the changes to a file, so its node has no volume for it.
+  if (isFileVolume(copy.name) && !hasFiles(copy) && !hasLostData(copy)) return undefined;
   const hadData = copy.lastUsedAtMs > 0 || hasFiles(copy);
   const absent = { ...copy, isPresent: false, generation: 0 };
   // The machine may be back at a snapshot from before the volume was moved there.

@@ -18,13 +18,19 @@ import {
   replicaOfTask,
   type Replica,
 } from "../../../model/data/volume-copies.ts";
-import { nodeScopeOf, volumeAt, volumeSources } from "../../../model/data/volume-mounts.ts";
+import {
+  nodeScopeOf,
+  possibleSources,
+  volumeAt,
+  volumeSources,
+} from "../../../model/data/volume-mounts.ts";
 import { hasLeftInVain, hasStarted, volumeUseOf } from "../../../model/data/volume-use.ts";
 import { TaskState, VolumeUse, type Task, type VolumeCopy } from "../../../proto/generated.ts";
 import { tasksInSlot } from "../../store/volume-lookup.ts";
 import type { CopyDraft, Moment, PlacedVolume } from "./copy-draft.ts";
 import { changedImageVolumes, unrecordedImageVolumes } from "../../../model/data/image-volumes.ts";
 import { noteImageVolumes } from "./image-volume-use.ts";
+import { unrecordedFileVolumes } from "../../../model/data/file-volumes.ts";
 
 class MountUse {
   readonly #task: Task;
@@ -56,6 +62,22 @@ class MountUse {
     else if (use === VolumeUse.ASSIGNED) this.#noteAssignment();
     // It is unknown what an orphaned task has done.
     else if (stateOf(task) !== TaskState.ORPHANED) this.#noteUnused();
+  }
+
+  /** The task's node has reported that the file of this volume was changed, by this task or by another one there. */
+  noteChangedFile(): void {
+    if (this.#isOneOff) return;
+    const copy = this.#copy();
+    // The service may have gone to another team since the task was created.
+    const service = this.#draft.view.service.get(this.#task.serviceId);
+    const teamId = copy.teamId || (service?.volumeAccess?.teamId ?? "");
+    const dataId = isDeleted(copy) ? this.#moment.newId() : copy.dataId;
+    const filled = { ...copy, teamId, dataId, isPresent: true, isEmpty: false };
+    // The first change may come as the task stops, when its successor already runs on another node.
+    if (isStandIn(this.#task) || this.#isOvertaken()) return this.#noteSide(filled);
+    for (const other of this.#elsewhere().filter((one) => isUsedBy(one, this.#replica)))
+      this.#draft.put(leftBy(other, this.#replica));
+    this.#draft.put({ ...usedBy(filled, this.#replica), lastUsedAtMs: this.#moment.nowMs });
   }
 
   get #isOneOff(): boolean {
@@ -173,7 +195,7 @@ class MountUse {
     const task = this.#task;
     if (task.slot === 0 || isWanted(task)) return false;
     const started = tasksInSlot(this.#draft.view, task).filter(
-      (one) => hasStarted(one) && !isStandIn(one) && volumeSources(one.spec).includes(this.#source),
+      (one) => hasStarted(one) && !isStandIn(one) && possibleSources(one).includes(this.#source),
     );
     return (newestOf([task, ...started])?.nodeId ?? task.nodeId) !== task.nodeId;
   }
@@ -200,7 +222,8 @@ class MountUse {
 export function hasNewUse(task: Task): boolean {
   return (
     task.volumeUse < volumeUseOf(task) ||
-    unrecordedImageVolumes(task).length + changedImageVolumes(task).length > 0
+    unrecordedImageVolumes(task).length + changedImageVolumes(task).length > 0 ||
+    unrecordedFileVolumes(task).length > 0
   );
 }
 
@@ -209,5 +232,8 @@ export function noteUse(task: Task, draft: CopyDraft, moment: Moment): Task {
   const volumeUse = volumeUseOf(task);
   for (const source of task.volumeUse < volumeUse ? volumeSources(task.spec) : [])
     new MountUse(task, source, draft, moment).note(volumeUse);
-  return noteImageVolumes({ ...task, volumeUse }, draft, moment);
+  const files = unrecordedFileVolumes(task);
+  for (const name of files) new MountUse(task, name, draft, moment).noteChangedFile();
+  const recordedImageVolumes = [...task.recordedImageVolumes, ...files];
+  return noteImageVolumes({ ...task, volumeUse, recordedImageVolumes }, draft, moment);
 }

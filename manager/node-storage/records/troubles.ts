@@ -1,7 +1,7 @@
 /** Finds the copies of volumes that need a user's attention. */
 import { hasLostData, holdsData, isOutdated, roleOf } from "../../../model/data/copy-state.ts";
 import { nameOf } from "../../../model/owner.ts";
-import { intendedDataOf } from "../../../model/data/shared-data.ts";
+import { asksToSpread, intendedDataOf } from "../../../model/data/shared-data.ts";
 import { slotCount } from "../../../model/scale.ts";
 import {
   activeClaims,
@@ -10,6 +10,7 @@ import {
   volumeKey,
 } from "../../../model/data/volume-copies.ts";
 import {
+  TaskState,
   VolumeTrouble,
   VolumeWait,
   type VolumeClaim,
@@ -21,6 +22,10 @@ import { mayBeNeededBy, neededBy, tasksWaitingFor } from "./needs.ts";
 import { earlierSelf } from "./node-report.ts";
 import { isImageVolume } from "../../../contract/image-volume.ts";
 import { runsWithout, wasLeftForOlder } from "./image-volume-use.ts";
+import { isFileVolume } from "../../../contract/file-volume.ts";
+import { fileVolumeNames, hasReadOnlyCopy } from "../../../model/data/file-volumes.ts";
+import { replicaOf } from "../../../model/data/volume-mounts.ts";
+import { isWanted, stateOf } from "../../../model/task-state.ts";
 
 /** Whether a task waits because it cannot choose among the copies of this volume. */
 function isAwaited(view: StoreView, copy: VolumeCopy): boolean {
@@ -63,6 +68,34 @@ function dividedAmong(view: StoreView, filled: readonly VolumeCopy[]): readonly 
     .flatMap((used) => (used.length > 1 ? used : []));
 }
 
+/**
+ * The copies of a changed file, if the tasks of its stack see different versions of it, which in Compose they would not. A service
+ * that is set to spread, or that may start without its data, is meant to.
+ */
+function unsharedAmong(view: StoreView, filled: readonly VolumeCopy[]): readonly VolumeCopy[] {
+  const [first] = filled;
+  if (!first || !isFileVolume(first.name)) return [];
+  const services = new Set([
+    ...mayBeNeededBy(view, first),
+    ...view.service.by("stack", first.owner),
+  ]);
+  const versions = [...services].flatMap((service) => {
+    const { spec } = service;
+    const isApart =
+      spec?.mode !== "replicated" ||
+      spec.task?.placement?.startsEmpty ||
+      (slotCount(service) > 1 && asksToSpread(replicaOf(service, 1), spec.endpoint));
+    return [...(isApart ? [] : view.task.by("service", service.id))]
+      .filter((task) => isWanted(task) && stateOf(task) === TaskState.RUNNING)
+      .flatMap((task) => {
+        if (!fileVolumeNames(task).includes(first.name))
+          return hasReadOnlyCopy(task, first.name) ? "" : [];
+        return filled.some(({ nodeId }) => nodeId === task.nodeId) ? task.nodeId : "";
+      });
+  });
+  return versions.includes("") || new Set(versions).size > 1 ? filled : [];
+}
+
 /** The troubles that the copies of one volume have with each other. */
 function troublesAmong(
   view: StoreView,
@@ -70,7 +103,9 @@ function troublesAmong(
 ): ReadonlyMap<VolumeCopy, VolumeTrouble> {
   const filled = copiesOf(view, volume).filter((copy) => !isOutdated(copy) && holdsData(copy));
   return new Map<VolumeCopy, VolumeTrouble>([
-    ...dividedAmong(view, filled).map((copy) => [copy, VolumeTrouble.DIVIDED] as const),
+    ...[...dividedAmong(view, filled), ...unsharedAmong(view, filled)].map(
+      (copy) => [copy, VolumeTrouble.DIVIDED] as const,
+    ),
     ...unclearAmong(view, filled).map((copy) => [copy, VolumeTrouble.UNCLEAR] as const),
   ]);
 }

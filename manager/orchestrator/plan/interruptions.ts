@@ -6,7 +6,7 @@ import { isAbandoned } from "../../../model/stop-rule.ts";
 import { isVacated, stateSince } from "../../../model/task-state.ts";
 import { Interruption, type Task } from "../../../proto/generated.ts";
 import type { ServiceContext } from "./service-context.ts";
-import { hasImageVolumes } from "../../../model/data/image-volumes.ts";
+import { hasReportedVolumes } from "../../../model/data/image-volumes.ts";
 
 /** The minimum wait. It lets the node's conditions arrive, which are sent separately. */
 export const INTERRUPTION_WAIT_MS = 2_000;
@@ -22,7 +22,7 @@ export function replaceableAt(ctx: ServiceContext, task: Task): number {
   const after = (ms: number): number => ctx.timeline.deadline(stateSince(task), ms);
   if (!hasEngineFailed(host)) return after(INTERRUPTION_WAIT_MS);
   const graceMs = graceOf(
-    { service: ctx.service, spec: task.spec, hasImageData: hasImageVolumes(task) },
+    { service: ctx.service, spec: task.spec, hasImageData: hasReportedVolumes(task) },
     gracesOf(ctx.cluster),
   );
   const waitMs = Math.max(graceMs, ctx.engineHolds().get(task.nodeId) ?? 0);

@@ -141,12 +141,12 @@ services:
     );
   });
 
-  it("gives a file with data a volume, and leaves a service with settings free to move", () => {
+  it("gives a volume to a file that is declared to be data or too large to send, whatever its name", () => {
     const { mounts, services } = load(
       `
 services:
-  named: { image: a, volumes: ["./var/db.sqlite3:/d"] }
-  empty: { image: a, volumes: ["./state:/d"] }
+  named: { image: a, volumes: ["./var/db.sqlite3:/d"], deploy: { labels: { skep.data: /d } } }
+  empty: { image: a, volumes: ["./state:/d", "./app.db:/e"] }
   large: { image: a, volumes: ["./large:/d"] }
   declared: { image: a, volumes: ["./users:/d"], deploy: { labels: { skep.data: /d } } }
   backup: { image: a, volumes: ["./var:/all:ro"] }
@@ -154,6 +154,7 @@ services:
       {
         "var/db.sqlite3": "1",
         state: "",
+        "app.db": "1",
         large: "x".repeat(1 << 20),
         users: "1",
         "nginx.conf": "1",
@@ -163,7 +164,7 @@ services:
     const database = mounts[0]![0]!.split(" ")[1];
     assert.deepEqual(mounts, [
       [`volume ${database} file /d`],
-      ["volume app_dir.state.file file /d"],
+      [],
       ["volume app_dir.large.file file /d"],
       ["volume app_dir.users.file file /d"],
       ["tmpfs /all", `volume ${database} file /all/db.sqlite3 ro`],

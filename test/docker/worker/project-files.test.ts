@@ -11,6 +11,7 @@ import { IMAGE } from "../busybox-image.ts";
 import { openEngineRuntime } from "../engine-runtime.ts";
 import { ENGINE } from "../../lab/image.ts";
 import { useEngine } from "../engine.ts";
+import { fileVolumeName } from "../../../contract/file-volume.ts";
 
 const { signal } = new AbortController();
 
@@ -50,26 +51,32 @@ describe("the files of a project in a container", function () {
     await controller.start(signal);
     await controller.wait(signal);
     const lines = (await linesOf(controller)).map((line) => line.replace("stdout ", ""));
-    const changed = (await controller.facts(signal))?.changedFiles ?? [];
+    const changed = (await controller.facts(signal))?.imageVolumes ?? [];
     await controller.remove(signal);
     return { lines, changed };
   }
 
-  it("keeps and reports what is written to a secret, until that has other content", async () => {
+  it("makes a volume of a secret that is written to, which other content does not replace", async () => {
     const using = (id: string) => ({
       secrets: [secret(id, "/a")],
       writableSecrets: ["/a"],
       user: "1000",
     });
+    assert.deepEqual(await run("cat /a", using("zero")), { lines: ["zero"], changed: [] });
+    const changed = [fileVolumeName("web", "app_file")];
     assert.deepEqual(await run("echo more >>/a; stat -c '%u:%g %a' /a", using("one")), {
       lines: ["1000:1001 640"],
-      changed: ["/a"],
+      changed,
     });
     assert.deepEqual(await run("cat /a", using("one")), {
       lines: ["one", "more"],
-      changed: ["/a"],
+      changed,
     });
-    assert.deepEqual(await run("cat /a", using("two")), { lines: ["two"], changed: [] });
+    // The file becomes a volume while the container sleeps.
+    const late = { ...using("one"), secrets: [{ ...secret("one", "/a"), secretName: "app_late" }] };
+    await run("echo early >>/a; sleep 7; echo late >>/a", late);
+    assert.deepEqual((await run("cat /a", late)).lines, ["one", "early", "late"]);
+    assert.deepEqual(await run("cat /a", using("two")), { lines: ["one", "more"], changed });
   });
 
   it("makes a directory read-only, with its modes and the mounts inside it", async () => {

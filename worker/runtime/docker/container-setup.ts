@@ -119,12 +119,12 @@ export class ContainerSetup {
 
   /**
    * Recreates the volumes whose options have changed, and the container with them. That is not possible before the
-   * start, because the task's predecessor runs until then. A container that needs other image volumes is recreated too.
+   * start, because the task's predecessor runs until then. A container that needs other image volumes or files is recreated too.
    */
   async applyVolumeOptions(signal: AbortSignal): Promise<void> {
     const names = await this.volumes.recreatable(signal);
     const needsOthers = await this.imageVolumes.needOtherMounts(this.isFresh, signal);
-    if (names.length === 0 && !needsOthers) return;
+    if (names.length === 0 && !needsOthers && !(await this.#hasStaleFiles(signal))) return;
     const networks = await this.#join(signal);
     await this.delete(signal);
     await this.volumes.remove(names, signal);
@@ -177,6 +177,12 @@ export class ContainerSetup {
       .catch(onCode(undefined, "not-found", "exists"));
   }
 
+  async #hasStaleFiles(signal: AbortSignal): Promise<boolean> {
+    const found =
+      containerSpec(this.#task).writableSecrets.length > 0 && (await this.#view.find(signal));
+    return found ? this.#modules.writableFiles.isStale(this.#task, found) : false;
+  }
+
   /** Turns a failure of `change` into an interruption if the engine cannot run any container. */
   async #unlessFailing<T>(change: Promise<T>, signal: AbortSignal): Promise<T> {
     try {
@@ -210,7 +216,9 @@ export class ContainerSetup {
     const { fileDir, writableFiles } = this.#modules;
     const written = fileDir.write(keyOf(this.#task), rendered, root, root);
     const files =
-      writableSecrets.length > 0 ? writableFiles.place(this.#task, written, root) : written;
+      writableSecrets.length > 0
+        ? await writableFiles.place(this.#task, written, root, signal)
+        : written;
     const { mounts, links } = this.#mounts();
     const options = toContainer(
       this.#with(await keepingExec(mounts, docker, signal)),

@@ -132,14 +132,13 @@ export class DockerController implements TaskController {
     const hasRun = found && (found.State.Status !== "created" || found.State.ExitCode !== 0);
     // An init step writes to the volumes of the main container.
     const mayHaveWritten = hasRun || this.#steps.some(({ status }) => status);
-    const imageVolumes = mayHaveWritten ? await this.#imageVolumes(signal) : [];
+    const written = mayHaveWritten ? await this.#writtenFiles(signal) : undefined;
+    const { imageVolumes: ofFiles = [], changedFiles = [], setAsideFiles = [] } = written ?? {};
+    const imageVolumes = mayHaveWritten ? [...(await this.#imageVolumes(signal)), ...ofFiles] : [];
     const volumes = imageVolumes.length > 0 && {
       imageVolumes,
       filledImageVolumes: await this.filledImageVolumes(),
     };
-    const { changedFiles = [], setAsideFiles = [] } = hasRun
-      ? await this.#writtenFiles(signal)
-      : {};
     const own = hasRun
       ? {
           ...(await this.#main.factsOf(found, signal)),
@@ -172,6 +171,13 @@ export class DockerController implements TaskController {
     return names;
   }
 
+  async lastFileVolumes(signal: AbortSignal): Promise<readonly string[]> {
+    const names: string[] = [];
+    for (const one of this.#fileUsers)
+      names.push(...(await one.lastWrittenFiles(signal)).imageVolumes);
+    return names;
+  }
+
   wasFrozenSince(sinceMs: number): boolean {
     return this.#modules.pauses?.wasFrozenSince(this.#task.id, sinceMs) ?? false;
   }
@@ -185,6 +191,11 @@ export class DockerController implements TaskController {
 
   taskAccess(container: string = ""): TaskAccess {
     return (container === "" ? this.#main : this.#extra(container).container).taskAccess();
+  }
+
+  /** An init step may change a file too. */
+  get #fileUsers(): readonly TaskContainer[] {
+    return [this.#main, ...this.#extras.map(({ container }) => container)];
   }
 
   get #containers(): readonly TaskContainer[] {
@@ -246,10 +257,14 @@ export class DockerController implements TaskController {
 
   async #writtenFiles(signal: AbortSignal): Promise<WrittenFiles> {
     const all: WrittenFiles[] = [];
-    for (const one of this.#containers) all.push(await one.writtenFiles(signal));
+    for (const one of this.#fileUsers) all.push(await one.writtenFiles(signal));
     const joined = (key: keyof WrittenFiles): readonly string[] =>
       [...new Set(all.flatMap((one) => one[key]))].toSorted();
-    return { changedFiles: joined("changedFiles"), setAsideFiles: joined("setAsideFiles") };
+    return {
+      imageVolumes: joined("imageVolumes"),
+      changedFiles: joined("changedFiles"),
+      setAsideFiles: joined("setAsideFiles"),
+    };
   }
 
   /** Nothing announces a write to a file. */

@@ -51,6 +51,7 @@ import { startWatchdog } from "./pause-watchdog.ts";
 import { Pauses } from "./pauses.ts";
 import { watchRunning } from "./running-containers.ts";
 import { Stops } from "./stops.ts";
+import { FileVolumeStore } from "./file-volume-store.ts";
 import { WritableFiles } from "./writable-files.ts";
 import { EngineVolumeStore } from "./volume-store.ts";
 
@@ -265,6 +266,12 @@ export async function openDockerRuntime(
   const pauses = new Pauses(join(freezeDir, "pauses"), pauseParts, scope);
   const freezeParts = { ...modules, reflinks: systemReflinks, pause: pauses.pause.bind(pauses) };
   const freezes = new Freezes(join(freezeDir, "clones"), freezeParts, scope);
+  const fileVolumeDir = resolve(writableFileDir, "../file-volumes");
+  const volumes = new FileVolumeStore(
+    fileVolumeDir,
+    new EngineVolumeStore(docker, freezes),
+    docker,
+  );
   const shared = {
     interfaces: networkInterfaces,
     ...modules,
@@ -277,7 +284,7 @@ export async function openDockerRuntime(
     adoption: new Adoption(modules),
     images: new Images(images, imageParts),
     fileDir: new TaskFileDir(taskFileDir),
-    writableFiles: new WritableFiles(resolve(writableFileDir)),
+    writableFiles: new WritableFiles(resolve(writableFileDir), volumes),
     lastOutput: new LastOutput(lastOutputDir, { docker, ...modules }),
     logLimit: limitTaskLogs
       ? new LogLimit(node.nodeId, { docker, events, ...modules }, scope.signal)
@@ -299,7 +306,7 @@ export async function openDockerRuntime(
   }
   const data = {
     images: new EngineImageStore(shared.images, imageParts, dockerHost),
-    volumes: [new EngineVolumeStore(docker, freezes)],
+    volumes: [volumes],
   };
   return new DockerRuntime({ node, data }, shared, scope);
 }

@@ -19,7 +19,7 @@ import { readEngineLog } from "./engine-log.ts";
 import { Hooks } from "./hooks.ts";
 import { boundPorts, outdatedBinding } from "./host-config.ts";
 import { fatalSignals, watchOutsideStop } from "./outside-stops.ts";
-import type { WrittenFiles } from "./writable-files.ts";
+import type { FileUser, WrittenFiles } from "./writable-files.ts";
 import { restartsUnlessComplete } from "../../../model/completion.ts";
 
 /** One container of a task, from its start to its removal. Its `task` has it as the only container. */
@@ -39,6 +39,8 @@ export class TaskContainer {
   #ended = false;
   #isPaused: boolean;
   #isRemoved = false;
+  /** Those of a container with writable files, when it was last looked at. */
+  #mounts: FileUser["Mounts"] | undefined;
 
   constructor(task: Task, context: ContainerContext, modules: DockerModules) {
     const known = task.status?.container ?? null;
@@ -185,15 +187,16 @@ export class TaskContainer {
     return containerSpec(this.#task).writableSecrets.length > 0;
   }
 
-  /** See `ContainerStatus.changedFiles` and `setAsideFiles`. */
+  /** See `WritableFiles.settle`. */
   async writtenFiles(signal: AbortSignal): Promise<WrittenFiles> {
-    const { writableFiles } = this.#modules;
     const found = this.hasWritableFiles && (await this.view.look(signal));
-    const mounts = found ? found.Mounts : [];
-    return {
-      changedFiles: writableFiles.changed(mounts),
-      setAsideFiles: writableFiles.setAside(mounts),
-    };
+    if (found) this.#mounts = found.Mounts;
+    return this.#settleFiles(found ? found.State.Running : false, signal);
+  }
+
+  /** The same for a container that has ended. It does without the engine if it can, which may have gone with the container. */
+  lastWrittenFiles(signal: AbortSignal): Promise<WrittenFiles> {
+    return this.#mounts ? this.#settleFiles(false, signal) : this.writtenFiles(signal);
   }
 
   async factsOf(found: ContainerInspectInfo, signal: AbortSignal): Promise<TaskFacts> {
@@ -242,6 +245,16 @@ export class TaskContainer {
   async keepOutput(signal: AbortSignal): Promise<void> {
     const container = { id: containerName(this.#task), tty: containerSpec(this.#task).tty };
     await this.#modules.lastOutput?.keep(keyOf(this.#task), container, signal);
+  }
+
+  async #settleFiles(Running: boolean, signal: AbortSignal): Promise<WrittenFiles> {
+    const Mounts = this.#mounts;
+    if (!Mounts) return { imageVolumes: [], changedFiles: [], setAsideFiles: [] };
+    return await this.#modules.writableFiles.settle(
+      this.#task,
+      { Mounts, State: { Running } },
+      signal,
+    );
   }
 
   /** A restart gives the container a new network namespace, and leaves its sidecars in the old one. */

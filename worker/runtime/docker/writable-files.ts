@@ -1,244 +1,289 @@
 /**
- * The copies of secrets that containers may write to. The tasks of a stack share one on each node for as long as the secret
- * has the same content, so what they write outlasts restarts, updates and reboots. A copy that was changed is never deleted.
+ * The copies of secrets that containers may write to. The tasks of a stack share one on each node for as long as the secret has
+ * the same content. A changed copy is renamed into its volume (contract/file-volume.ts), which running containers do not notice,
+ * and leaves a link for the containers that know it by its former path. A changed copy is never deleted.
  */
 import { createHash } from "node:crypto";
 import fs from "node:fs";
-import { basename, dirname, extname, join } from "node:path";
+import { basename, dirname, extname, join, resolve } from "node:path";
 import type Docker from "dockerode";
-import { FILES_OF_LABEL, STACK_LABEL, TEAM_LABEL } from "../../../contract/api/labels.ts";
+import { STACK_LABEL, TEAM_LABEL } from "../../../contract/api/labels.ts";
+import { fileOwner, type WritableFile } from "../../../contract/file-volume.ts";
 import { replaceFileSync, syncPathSync, UNFINISHED_SUFFIX } from "../../../lib/durable-file.ts";
-import { tryOr } from "../../../lib/errno.ts";
+import { isErrnoException, tryOr } from "../../../lib/errno.ts";
+import { failedPrecondition, isSwarmError } from "../../../lib/errors.ts";
+import { Limit } from "../../../lib/limit.ts";
+import { writableFilesOf } from "../../../model/data/file-volumes.ts";
+import { mountKey } from "../../../model/data/volume-access.ts";
+import { make } from "../../../proto/codec.ts";
 import {
+  MountType,
   RestartPolicyCondition,
   type ContainerStatus,
+  type Mount,
   type Task,
 } from "../../../proto/generated.ts";
 import type { Identity } from "../identity.ts";
+import type { StoredVolume } from "../node-data.ts";
 import type { PlacedFile } from "../task-files.ts";
+import { checkVolume, ownerLabels } from "../volume-guard.ts";
+import { undoInterruptedSwap } from "../volume-swap.ts";
 import { containerSpec, keyOf } from "./container-config.ts";
 import { engineCall } from "./engine-client.ts";
+import { resolved, type FileVolumeStore } from "./file-volume-store.ts";
 
 /** No secret is as large, so a larger copy has been changed. */
 const COMPARED_BYTES_MAX = 1 << 20;
 
-/** Follows a copy's name in that of its {@link Note}. */
+/** Follows the name of a copy, or of a volume's data directory, in that of the file with the access that was last asked for. */
 const NOTE_SUFFIX = ".json";
-const USERS_MAX = 200;
 
-/** Follows a copy's name in those of the files that services had before they got that copy. */
+/** Follows a copy's name in those of the changed files that have lost to another version. */
 const ASIDE_INFIX = ".left-";
-
-/** A service, and where it mounts a copy. Only the ID proves who it is: another team can reuse a name. */
-interface User {
-  readonly service: string;
-  readonly id: string;
-  readonly target: string;
-}
-
-/** What is known about a copy, in a file beside it. */
-interface Note {
-  /** Those that have the copy, so that it follows them when its name changes. */
-  readonly users: readonly User[];
-  /** Those that have no container on this node any more. They keep nobody from taking the copy along. */
-  readonly absent?: readonly User[];
-  /** The owner and mode that were last asked for. Tasks may have changed the copy's own. */
-  readonly access?: string;
-  /** The digest of what it began with, if that came from another copy. */
-  readonly began?: string;
-}
 
 const digestOf = (data: string | Uint8Array): string =>
   createHash("sha256").update(data).digest("hex").slice(0, 24);
 
-/** Undefined for a file that is too large to compare. */
-const digestOfFile = (path: string): string | undefined =>
-  fs.statSync(path).size > COMPARED_BYTES_MAX ? undefined : digestOf(fs.readFileSync(path));
+const statOf = (path: string): fs.Stats | undefined =>
+  fs.lstatSync(path, { throwIfNoEntry: false });
 
-/** A copy's name is `STEM.OWNER.CONTENT`, where `CONTENT` is the digest of the secret. */
-const ownerOf = (copy: string): string | undefined => copy.split(".").at(-2);
-const contentOf = (copy: string): string => extname(copy).slice(1);
-
-const isChanged = (path: string): boolean =>
-  fs.existsSync(path) && digestOfFile(path) !== contentOf(path);
-
-const noteOf = (copy: string): Note =>
-  tryOr(() => JSON.parse(fs.readFileSync(copy + NOTE_SUFFIX, "utf8")) as Note, { users: [] });
-
-const amendNote = (copy: string, change: Partial<Note>): void =>
-  replaceFileSync(copy + NOTE_SUFFIX, JSON.stringify({ ...noteOf(copy), ...change }));
-
-const removeNote = (copy: string): void => fs.rmSync(copy + NOTE_SUFFIX, { force: true });
-
-const isUsedBy = (copy: string, { id, target }: User): boolean =>
-  noteOf(copy).users.some((one) => one.id === id && one.target === target);
-
-const hasNameOf = (one: User, { service, target }: User): boolean =>
-  one.service === service && one.target === target;
-
-/** Leaves out an earlier service with the user's name too, which was removed. */
-const without = (users: readonly User[] = [], user: User): readonly User[] =>
-  users.filter((one) => !hasNameOf(one, user));
-
-function removeUser(copy: string, user: User): void {
-  const { users, absent } = noteOf(copy);
-  amendNote(copy, { users: without(users, user), absent: without(absent, user) });
+/** A copy's name is `KEY.OWNER.CONTENT`, where `CONTENT` is the digest of the secret. False for a link. */
+function isChanged(copy: string): boolean {
+  const stat = statOf(copy);
+  if (!stat?.isFile()) return false;
+  return stat.size > COMPARED_BYTES_MAX || `.${digestOf(fs.readFileSync(copy))}` !== extname(copy);
 }
 
-function addUser(copy: string, user: User): void {
-  const { users, absent } = noteOf(copy);
-  const all = [...without(users, user), user].slice(-USERS_MAX);
-  amendNote(copy, { users: all, absent: without(absent, user) });
+/** The owner and mode that were last asked for. Tasks may have changed the file's own. */
+const accessIn = (note: string): string | undefined =>
+  tryOr(() => (JSON.parse(fs.readFileSync(note, "utf8")) as { access?: string }).access, undefined);
+
+/** The name under which the file at `path` is kept beside `copy`. It ends like that, so {@link isChanged} applies to it. */
+function asideName(path: string, copy: string): string {
+  const { ino, mtimeMs } = fs.statSync(path);
+  return `${copy}${ASIDE_INFIX}${ino}-${Math.floor(mtimeMs)}${extname(copy)}`;
 }
 
-/**
- * The name under which `former` is set aside for `copy`. It ends with the digest of what `copy` began with, so the file counts
- * as changed only if it has other writes, also if a container that still has it makes them later.
- */
-function asideName(former: string, copy: string): string {
-  const { ino, mtimeMs } = fs.statSync(former);
-  const digest = (isChanged(former) && noteOf(copy).began) || contentOf(copy);
-  return `${copy}${ASIDE_INFIX}${ino}-${Math.floor(mtimeMs)}.${digest}`;
+const replicaOf = ({ serviceId, slot }: Task): string => `${serviceId}.${slot}`;
+
+const filesOf = (task: Task): readonly WritableFile[] => writableFilesOf(task, containerSpec(task));
+
+const mountOf = ({ volume: source, target }: WritableFile): Mount =>
+  make("Mount", { type: MountType.VOLUME, source, target });
+
+/** The parts of a container's state that show what it has done to its files. */
+export interface FileUser {
+  readonly Mounts: readonly { readonly Source: string; readonly Destination: string }[];
+  readonly State: { readonly Running: boolean };
 }
 
-/** Gives `copy` the owner and mode of `model`, unless it got them for `access` before. */
-function setAccess(copy: string, model: string, access: string): void {
-  if (noteOf(copy).access === access) return;
-  const { uid, gid, mode } = fs.statSync(model);
-  fs.chownSync(copy, uid, gid);
-  fs.chmodSync(copy, mode);
-  amendNote(copy, { access });
-}
-
-export type WrittenFiles = Pick<ContainerStatus, "changedFiles" | "setAsideFiles">;
+export type WrittenFiles = Pick<ContainerStatus, "imageVolumes" | "changedFiles" | "setAsideFiles">;
 
 export class WritableFiles {
   readonly #dir: string;
-  /** The services and copies of containers that the engine may not list yet, by their keys. */
-  readonly #held = new Map<string, { serviceId: string; paths: readonly string[] }>();
+  readonly #volumes: FileVolumeStore;
+  /** The copies of containers that the engine may not list yet, by their keys. */
+  readonly #held = new Map<string, readonly string[]>();
+  /** The replicas and mounts of the containers that ran when they were last looked at, by their keys. */
+  readonly #running = new Map<string, { readonly replica: string; readonly container: FileUser }>();
+  /** Two tasks must not each find that a volume has no file yet. */
+  readonly #turns = new Limit(1);
 
-  constructor(dir: string) {
+  constructor(dir: string, volumes: FileVolumeStore) {
     this.#dir = dir;
-  }
-
-  /** `files`, with the node's copies in place of the writable secrets. `shift` is as in `TaskFileDir.write`. */
-  place(task: Task, files: readonly PlacedFile[], shift: Identity | null): readonly PlacedFile[] {
-    const { secrets, writableSecrets } = containerSpec(task);
-    const { name: service = "", labels = {} } = task.serviceAnnotations ?? {};
-    const owner = [
-      labels[TEAM_LABEL],
-      labels[STACK_LABEL] ?? labels[FILES_OF_LABEL] ?? service,
-      shift,
-    ];
-    const isOneOff =
-      !labels[STACK_LABEL] && task.spec?.restart?.condition === RestartPolicyCondition.NONE;
-    const placed = files.map(({ file, path }): PlacedFile => {
-      const { name, uid, gid, mode } = file.target;
-      if (file.kind !== "secret" || !writableSecrets.includes(name)) return { file, path };
-      const { secretName = "" } = secrets.find((one) => one.file?.name === name) ?? {};
-      // A stack numbers the versions of a secret, and starts again after it was removed.
-      const stem = basename(secretName).replace(/\.\d+$/, "");
-      const copy = join(
-        this.#dir,
-        `${stem}.${digestOf(JSON.stringify(owner))}.${digestOf(file.data)}`,
-      );
-      const user = { service, id: task.serviceId, target: name };
-      const joins = !isOneOff && !isUsedBy(copy, user);
-      if (joins) this.#bringAlong(copy, user);
-      const isNew = !fs.existsSync(copy);
-      if (isNew) this.#copy(path, copy);
-      // A one-off command may come from another checkout, and must not lock the service out.
-      if (isNew || !isOneOff) setAccess(copy, path, [uid, gid, mode].join());
-      if (joins) addUser(copy, user);
-      return { file, path: copy, isWritable: true };
-    });
-    const paths = placed.map(({ path }) => path);
-    this.#held.set(keyOf(task), { serviceId: task.serviceId, paths });
-    return placed;
-  }
-
-  /** The targets of those of a container's mounts that are changed copies. */
-  changed(mounts: readonly { Source: string; Destination: string }[]): readonly string[] {
-    return mounts
-      .filter(({ Source }) => dirname(Source) === this.#dir && isChanged(Source))
-      .map(({ Destination }) => Destination);
-  }
-
-  /** The names of the files that were set aside for the copies among a container's mounts. */
-  setAside(mounts: readonly { Source: string }[]): readonly string[] {
-    return mounts
-      .filter(({ Source }) => dirname(Source) === this.#dir)
-      .flatMap(({ Source }) => this.#asideFor(Source).filter(isChanged))
-      .map((path) => basename(path));
-  }
-
-  /** Call it when the container of `task` is gone. Deletes the unchanged copies that no container has. */
-  async release(task: Task, docker: Docker, signal: AbortSignal): Promise<void> {
-    this.#held.delete(keyOf(task));
-    if (!fs.existsSync(this.#dir)) return;
-    // A container that is created or removed meanwhile is listed, is held, or needs its copies no more.
-    const all = await engineCall(() => docker.listContainers({ all: true }), signal);
-    const holders = [
-      ...all.map(({ Labels, Mounts }) => ({
-        serviceId: Labels?.["com.docker.swarm.service.id"],
-        paths: (Mounts ?? []).map(({ Source }) => Source),
-      })),
-      ...this.#held.values(),
-    ];
-    const services = new Set(holders.map(({ serviceId }) => serviceId));
-    const used = new Set(holders.flatMap(({ paths }) => paths));
-    // The engine lists a file under the name that it had when the container was created.
-    const isRenamed = (path = ""): boolean => dirname(path) === this.#dir && !fs.existsSync(path);
-    const withRenamed = new Set(
-      holders.flatMap(({ serviceId, paths }) => (paths.some(isRenamed) ? [serviceId] : [])),
-    );
-    for (const path of this.#paths()) {
-      if (path.endsWith(UNFINISHED_SUFFIX)) fs.rmSync(path);
-      // A file that was set aside has no note, which would tell whose container may still write to it.
-      if (!fs.existsSync(path) || path.endsWith(NOTE_SUFFIX) || path.includes(ASIDE_INFIX))
-        continue;
-      const { users, absent = [] } = noteOf(path);
-      const present = users.filter(({ id }) => services.has(id));
-      const gone = users.filter(({ id }) => !services.has(id));
-      if (present.length > 0 && gone.length > 0)
-        amendNote(path, { users: present, absent: [...absent, ...gone].slice(-USERS_MAX) });
-      if (used.has(path) || users.some(({ id }) => withRenamed.has(id)) || isChanged(path))
-        continue;
-      removeNote(path);
-      fs.rmSync(path, { force: true });
-    }
+    this.#volumes = volumes;
   }
 
   /**
-   * Lets `copy` begin with what `user` has written to another copy of the same secret. Names change when a file is moved in the
-   * project, or the service goes to another team. Two names never stand for one file, and an existing copy is never replaced:
-   * what the user had is set aside then, and reported if it has writes that `copy` lacks.
+   * `files`, with the node's volumes or copies in place of the writable secrets. `shift` is as in `TaskFileDir.write`.
+   * @throws SwarmError `denied` if such a volume is another team's
    */
-  #bringAlong(copy: string, user: User): void {
-    const alike = this.#paths().filter((path) => path !== copy && extname(path) === extname(copy));
-    // After `down` a service has another ID. Within one team and stack, its name is proof enough.
-    const hadName = (path: string): boolean => {
-      const { users, absent = [] } = noteOf(path);
-      const isListed = [...users, ...absent].some((one) => hasNameOf(one, user));
-      return isListed && ownerOf(path) === ownerOf(copy);
-    };
-    const former = alike.find((path) => isUsedBy(path, user)) ?? alike.find(hadName);
-    if (!former) return;
-    const others = without(noteOf(former).users, user);
-    // A container of the user may make the first change while it stops.
-    if (others.length === 0 || isChanged(former)) {
-      const to = fs.existsSync(copy) ? asideName(former, copy) : copy;
-      if (others.length > 0) this.#copy(former, to);
-      // Nobody may find the former name again: its content would be stale, and may be another team's by now.
-      else fs.renameSync(former, to);
-      const began = to === copy && digestOfFile(copy);
-      if (began) amendNote(copy, { began });
+  place(
+    task: Task,
+    files: readonly PlacedFile[],
+    shift: Identity | null,
+    signal: AbortSignal,
+  ): Promise<readonly PlacedFile[]> {
+    return this.#turns.run(async () => {
+      const [placed, paths]: [PlacedFile[], string[]] = [[], []];
+      this.#held.set(keyOf(task), paths);
+      for (const one of files) {
+        const { kind, target } = one.file;
+        const writable = kind === "secret" && filesOf(task).find((f) => f.target === target.name);
+        const path = writable && (await this.#place(task, writable, one, shift, signal));
+        placed.push(path ? { ...one, path, isWritable: true } : one);
+        if (path) paths.push(path);
+      }
+      return placed;
+    }, signal);
+  }
+
+  /** Makes volumes of the copies that the container's files are, if they were changed. Says what has become of each file. */
+  settle(task: Task, container: FileUser, signal: AbortSignal): Promise<WrittenFiles> {
+    return this.#turns.run(async () => {
+      const [imageVolumes, changedFiles, setAsideFiles]: [string[], string[], string[]] = [
+        [],
+        [],
+        [],
+      ];
+      const isRunning = container.State.Running;
+      if (isRunning) this.#running.set(keyOf(task), { replica: replicaOf(task), container });
+      else this.#running.delete(keyOf(task));
+      for (const file of filesOf(task).filter(({ volume }) => volume !== "")) {
+        const source = sourceIn(container, file);
+        const isUnkept = (): boolean => dirname(source) === this.#dir && isChanged(source);
+        try {
+          // A successor that has started first has not read what this task wrote as it stopped, and may overwrite it.
+          if (!isRunning && isUnkept() && this.#hasSuccessorOn(task, file, source))
+            this.#copy(source, asideName(source, source));
+          if (isUnkept()) await this.#keep(task, file, source, isRunning, signal);
+        } catch (error) {
+          // A full disk must not end the task. The file stays among `changedFiles`, which is a finding.
+          if (!isErrnoException(error) && !isSwarmError(error, "denied", "failed-precondition"))
+            throw error;
+        }
+        if (this.#isInVolume(source, file)) imageVolumes.push(file.volume);
+        else if (statOf(this.#volumes.fileOf(file.volume))) setAsideFiles.push(file.volume);
+        if (isUnkept()) changedFiles.push(file.target);
+        setAsideFiles.push(...this.#asideFor(file).map((path) => basename(path)));
+      }
+      return { imageVolumes, changedFiles, setAsideFiles };
+    }, signal);
+  }
+
+  /** Whether a container that has not started yet has to be created again: one of its files has got a volume since, or lost it. */
+  isStale(task: Task, container: FileUser): boolean {
+    return filesOf(task).some((file) => {
+      const source = sourceIn(container, file);
+      const kept = file.volume === "" ? undefined : statOf(this.#volumes.fileOf(file.volume));
+      return kept ? !kept.isFile() || !this.#isInVolume(source, file) : resolved(source) === "";
+    });
+  }
+
+  /** Call it when the container of `task` is gone. Deletes the unchanged copies and the links that no container has. */
+  async release(task: Task, docker: Docker, signal: AbortSignal): Promise<void> {
+    this.#held.delete(keyOf(task));
+    this.#running.delete(keyOf(task));
+    if (!fs.existsSync(this.#dir)) return;
+    await this.#turns.run(async () => {
+      // A container that is created or removed meanwhile is listed, is held, or needs its copies no more.
+      const held = [...this.#held.values()].flat();
+      const all = await engineCall(() => docker.listContainers({ all: true }), signal);
+      const listed = all.flatMap(({ Mounts }) => (Mounts ?? []).map(({ Source }) => Source));
+      const used = new Set([...held, ...listed]);
+      for (const path of this.#paths()) {
+        if (path.endsWith(UNFINISHED_SUFFIX)) fs.rmSync(path);
+        // A container may still write to a file that was set aside, and knows it by another name.
+        if (path.endsWith(NOTE_SUFFIX) || path.includes(ASIDE_INFIX)) continue;
+        if (used.has(path) || isChanged(path)) continue;
+        fs.rmSync(path + NOTE_SUFFIX, { force: true });
+        fs.rmSync(path, { force: true });
+      }
+    }, signal);
+  }
+
+  async #place(
+    task: Task,
+    file: WritableFile,
+    { file: secret, path: model }: PlacedFile,
+    shift: Identity | null,
+    signal: AbortSignal,
+  ): Promise<string> {
+    const { name: service = "", labels = {} } = task.serviceAnnotations ?? {};
+    const owner = JSON.stringify([labels[TEAM_LABEL], fileOwner(service, labels), shift]);
+    const copy = join(this.#dir, `${file.key}.${digestOf(owner)}.${digestOf(secret.data)}`);
+    if (file.volume !== "" && isChanged(copy) && !(await this.#volumeOf(task, file, signal)))
+      await this.#keep(task, file, copy, false, signal);
+    const volume = file.volume === "" ? undefined : await this.#volumeOf(task, file, signal);
+    const isNew = !volume && !statOf(copy)?.isFile();
+    if (isNew) this.#copy(model, copy);
+    const path = volume ? this.#volumes.fileOf(file.volume) : copy;
+    const note = (volume?.path ?? copy) + NOTE_SUFFIX;
+    const { uid, gid, mode } = secret.target;
+    const [access, before] = [[uid, gid, mode].join(), accessIn(note)];
+    // A one-off command may come from another checkout, and must not lock the service out.
+    const isOneOff =
+      !labels[STACK_LABEL] && task.spec?.restart?.condition === RestartPolicyCondition.NONE;
+    if (!isNew && (isOneOff || before === access)) return path;
+    // A volume that was moved or restored has no note, and keeps the access that came with its data.
+    if (isNew || before !== undefined) {
+      const wanted = fs.statSync(model);
+      fs.chownSync(path, wanted.uid, wanted.gid);
+      fs.chmodSync(path, wanted.mode);
     }
-    if (fs.existsSync(former)) removeUser(former, user);
-    else removeNote(former);
-    for (const path of others.length > 0 ? [] : this.#asideFor(former))
-      fs.renameSync(path, copy + path.slice(former.length));
+    replaceFileSync(note, JSON.stringify({ access }));
+    return path;
+  }
+
+  /** The file's volume; undefined if there is none, or it is empty. Throws `denied` if it is not the task's. */
+  async #volumeOf(
+    task: Task,
+    file: WritableFile,
+    signal: AbortSignal,
+  ): Promise<StoredVolume | undefined> {
+    const [found] = await this.#volumes.list(file.volume, signal);
+    if (!found) return undefined;
+    // Anyone who deploys can choose the name, so the mount counts as a member's, never as an admin's.
+    const mount = mountOf(file);
+    const guards = [{ key: mountKey(task.spec, mount), isByMember: true }];
+    const volumeAccess = make("VolumeAccess", { ...task.volumeAccess, guards });
+    const settings = { driver: "local", options: {}, labels: found.labels };
+    checkVolume({ ...task, volumeAccess }, mount, file.volume, settings);
+    undoInterruptedSwap(found.path);
+    const stat = statOf(this.#volumes.fileOf(file.volume));
+    // An archive can contain a link to any file of the node.
+    if (stat && !stat.isFile())
+      throw failedPrecondition(
+        `volume ${file.volume} has something else than a file for ${file.target}. Next: swarm backup ls ${file.volume}`,
+      );
+    return stat && found;
+  }
+
+  /**
+   * Renames a changed copy into its volume. If that has a file already, tasks with two versions of the secret have both written.
+   * The file that a running container has then wins, and the other is set aside. While both are in use, nothing happens.
+   */
+  async #keep(
+    task: Task,
+    file: WritableFile,
+    copy: string,
+    isInUse: boolean,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const kept = this.#volumes.fileOf(file.volume);
+    const rival = await this.#volumeOf(task, file, signal);
+    if (rival && !isInUse) return this.#setAside(copy, copy);
+    if (rival?.isMounted) return;
+    if (rival) this.#setAside(kept, copy);
+    const { name = "", labels } = task.serviceAnnotations ?? {};
+    const owner = fileOwner(name, labels);
+    const own: StoredVolume["labels"] = owner === name ? {} : { [STACK_LABEL]: owner };
+    await this.#volumes.create(
+      file.volume,
+      { ...own, ...ownerLabels(task, mountOf(file)) },
+      signal,
+    );
+    const access = accessIn(copy + NOTE_SUFFIX);
+    replaceFileSync(dirname(kept) + NOTE_SUFFIX, JSON.stringify({ access }));
+    fs.renameSync(copy, kept);
+    fs.symlinkSync(kept, copy);
+    for (const dir of [dirname(kept), this.#dir]) syncPathSync(dir);
+  }
+
+  #setAside(path: string, copy: string): void {
+    fs.renameSync(path, asideName(path, copy));
     syncPathSync(this.#dir);
+  }
+
+  #hasSuccessorOn(task: Task, file: WritableFile, copy: string): boolean {
+    return [...this.#running.values()].some(
+      ({ replica, container }) => replica === replicaOf(task) && sourceIn(container, file) === copy,
+    );
+  }
+
+  #isInVolume(source: string, { volume }: WritableFile): boolean {
+    const kept = resolved(this.#volumes.fileOf(volume));
+    return kept !== "" && kept === resolved(source);
   }
 
   #paths(): readonly string[] {
@@ -246,8 +291,11 @@ export class WritableFiles {
     return names.map((name) => join(this.#dir, name));
   }
 
-  #asideFor(copy: string): readonly string[] {
-    return this.#paths().filter((path) => path.startsWith(copy + ASIDE_INFIX));
+  #asideFor({ key }: WritableFile): readonly string[] {
+    const start = join(this.#dir, `${key}.`);
+    return this.#paths().filter(
+      (path) => path.startsWith(start) && path.includes(ASIDE_INFIX) && isChanged(path),
+    );
   }
 
   /** A partial copy would count as a changed one. */
@@ -255,12 +303,17 @@ export class WritableFiles {
     // Tasks can make their copies setuid, so other users of the node must not reach them.
     fs.mkdirSync(this.#dir, { recursive: true, mode: 0o700 });
     const partial = to + UNFINISHED_SUFFIX;
-    const { uid, gid } = fs.statSync(from);
     fs.rmSync(partial, { force: true });
     fs.copyFileSync(from, partial);
-    fs.chownSync(partial, uid, gid);
     syncPathSync(partial);
     fs.renameSync(partial, to);
     syncPathSync(this.#dir);
   }
+}
+
+/** The path that the container has mounted for the file; empty if it has none. */
+function sourceIn({ Mounts }: FileUser, { target }: WritableFile): string {
+  // A relative target is below the directory of secrets.
+  const path = resolve("/run/secrets", target);
+  return Mounts.find(({ Destination }) => resolve(Destination) === path)?.Source ?? "";
 }

@@ -3,231 +3,208 @@ import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type Docker from "dockerode";
-import { make } from "../../../../proto/codec.ts";
-import { RestartPolicyCondition, type Task } from "../../../../proto/generated.ts";
-import { WritableFiles } from "../../../../worker/runtime/docker/writable-files.ts";
+import { FILE_KEYS_LABEL } from "../../../../contract/file-volume.ts";
+import { make, type Fields } from "../../../../proto/codec.ts";
+import {
+  RestartPolicyCondition,
+  type ContainerSpec,
+  type Task,
+} from "../../../../proto/generated.ts";
+import { FileVolumeStore } from "../../../../worker/runtime/docker/file-volume-store.ts";
+import { WritableFiles, type FileUser } from "../../../../worker/runtime/docker/writable-files.ts";
+import { Volumes } from "../../../../worker/runtime/process/volumes.ts";
 import { containerTask } from "../tasks.ts";
 
 const { signal } = new AbortController();
-const target = make("FileTarget", { name: "/a", mode: 0o644 });
+const VOLUME = "shop_a.skep-file";
+const NOTHING = { imageVolumes: [], changedFiles: [], setAsideFiles: [] };
+const KEPT = { ...NOTHING, imageVolumes: [VOLUME] };
 
-function taskOf(id: string, team: string = "red", secretName: string = "shop_a.2"): Task {
-  const secrets = [make("SecretReference", { secretName, file: target })];
+function taskOf(id: string, team = "red", more: Fields<ContainerSpec> = {}, name = "/a"): Task {
+  const secrets = [
+    make("SecretReference", { secretName: "shop_a.2", file: make("FileTarget", { name }) }),
+  ];
   const labels = { "com.docker.stack.namespace": "shop", "skep.team": team };
-  const task = containerTask(id, { image: "a", secrets, writableSecrets: ["/a"] });
+  const task = containerTask(id, { image: "a", secrets, writableSecrets: [name], ...more });
   const serviceAnnotations = make("Annotations", { name: `shop_${id}`, labels });
-  return { ...task, serviceId: `of-${id}`, serviceAnnotations };
+  const volumeAccess = make("VolumeAccess", { team, teamId: `id-of-${team}` });
+  return { ...task, serviceId: `of-${id}`, serviceAnnotations, volumeAccess };
 }
 
-/** An engine with a container that mounts these paths. */
-const engineWith = (...paths: string[]): Docker =>
-  ({
-    listContainers: () => Promise.resolve([{ Mounts: paths.map((Source) => ({ Source })) }]),
-  }) as unknown as Docker;
+const using = (Source: string, Running = true, Destination = "/a"): FileUser => ({
+  Mounts: [{ Source, Destination }],
+  State: { Running },
+});
+
+const read = (path: string): string => fs.readFileSync(path, "utf8");
 
 describe("a node's copy of a writable secret", () => {
   let dir: string;
   let files: WritableFiles;
-  const restart = () => (files = new WritableFiles(join(dir, "copies")));
+  let volumes: FileVolumeStore;
+  /** The sources that the engine's running container has mounted. */
+  let mounted: readonly string[];
+  const docker = {
+    listContainers: () =>
+      Promise.resolve([{ State: "running", Mounts: mounted.map((Source) => ({ Source })) }]),
+  } as unknown as Docker;
+
+  function restart(): void {
+    volumes = new FileVolumeStore(join(dir, "volumes"), new Volumes(join(dir, "engine")), docker);
+    files = new WritableFiles(join(dir, "copies"), volumes);
+  }
   beforeEach(() => {
     dir = fs.mkdtempSync(join(tmpdir(), "skep-writable-"));
+    mounted = [];
     restart();
   });
   afterEach(() => fs.rmSync(dir, { recursive: true }));
 
-  function place(task: Task, content: string = "first", mode: number = 0o644): string {
+  async function place(task: Task, content = "first", mode = 0o644): Promise<string> {
     const path = join(dir, "secret");
     fs.writeFileSync(path, content);
     fs.chmodSync(path, mode);
-    const file = {
-      kind: "secret",
-      target: { ...target, mode },
-      data: Buffer.from(content),
-    } as const;
-    return files.place(task, [{ file, path }], null)[0]!.path;
+    const { name } =
+      task.spec!.runtime === "container" ? task.spec!.container.secrets[0]!.file! : { name: "" };
+    const target = make("FileTarget", { name, mode });
+    const file = { kind: "secret", target, data: Buffer.from(content) } as const;
+    return (await files.place(task, [{ file, path }], null, signal))[0]!.path;
+  }
+  const settle = (task: Task, container: FileUser) => files.settle(task, container, signal);
+  const listed = async () => (await volumes.list("", signal)).map(({ name }) => name);
+  const asideIn = ({ setAsideFiles }: { setAsideFiles: readonly string[] }): readonly string[] =>
+    setAsideFiles.map((name) => read(join(dir, "copies", name)));
+
+  async function written(): Promise<string> {
+    const path = await place(taskOf("t1"));
+    fs.writeFileSync(path, "written");
+    assert.deepEqual(await settle(taskOf("t1"), using(path, false)), KEPT);
+    return path;
   }
 
-  it("outlasts its task and swarmd once it was changed, for its own stack and content only", async () => {
-    const Source = place(taskOf("t1"));
-    const changed = () => files.changed([{ Source, Destination: "/a" }]);
-    assert.deepEqual(changed(), []);
-    fs.writeFileSync(Source, "written");
-    await files.release(taskOf("t1"), engineWith(), signal);
+  it("is no volume while it is unchanged, and is deleted once no container has it or is being created", async () => {
+    const path = await place(taskOf("t1"));
+    assert.deepEqual([await settle(taskOf("t1"), using(path)), await listed()], [NOTHING, []]);
+    await place(taskOf("t2"));
+    await files.release(taskOf("t1"), docker, signal);
+    assert.ok(fs.existsSync(path));
     restart();
-    assert.deepEqual(changed(), ["/a"]);
-    const paths = [place(taskOf("t2")), place(taskOf("t3", "blue")), place(taskOf("t4"), "second")];
+    mounted = [path];
+    await files.release(taskOf("t1"), docker, signal);
+    assert.ok(fs.existsSync(path));
+    mounted = [];
+    await files.release(taskOf("t2"), docker, signal);
+    assert.deepEqual(fs.readdirSync(join(dir, "copies")), []);
+  });
+
+  // A bind mount keeps the inode, so a copy instead of a rename would miss the later writes.
+  it("becomes a volume under the containers that write to it, and is reported for each", async () => {
+    const path = await place(taskOf("t1"));
+    assert.equal(await place(taskOf("t2")), path);
+    const descriptor = fs.openSync(path, "a");
+    fs.writeSync(descriptor, " early");
+    restart();
+    assert.deepEqual(await settle(taskOf("t1"), using(path)), KEPT);
+    fs.writeSync(descriptor, " late");
+    fs.closeSync(descriptor);
+    assert.deepEqual(await settle(taskOf("t2"), using(path)), KEPT);
+    mounted = [path];
+    const [found] = await volumes.list(VOLUME, signal);
     assert.deepEqual(
-      paths.map((path) => fs.readFileSync(path, "utf8")),
-      ["written", "first", "second"],
+      [read(join(found!.path, "file")), found!.isMounted],
+      ["first early late", true],
     );
   });
 
-  describe("whose name changes", () => {
-    const read = (task: Task) => fs.readFileSync(place(task), "utf8");
-    const moved = (id: string) => taskOf(id, "red", "shop_moved");
-    beforeEach(() => fs.writeFileSync(place(taskOf("t1")), "written"));
+  it("outlasts its task, swarmd and other content once it was changed, until it has another key", async () => {
+    await written();
+    await files.release(taskOf("t1"), docker, signal);
+    restart();
+    assert.equal(read(await place(taskOf("t2"), "second")), "written");
+    const labels = { [FILE_KEYS_LABEL]: '{"shop_a":"shop_a-2"}' };
+    assert.equal(read(await place(taskOf("t3", "red", { labels }))), "first");
+    await volumes.remove(VOLUME, signal);
+    assert.equal(read(await place(taskOf("t4"))), "first");
+  });
 
-    it("follows its service to another team, and is then out of the former team's reach", () => {
-      assert.equal(read(taskOf("t1", "blue")), "written");
-      assert.equal(read(taskOf("t2", "blue")), "written");
-      assert.equal(read({ ...taskOf("t1"), serviceId: "another" }), "first");
+  it("becomes a volume for the next task if nobody has noticed the change", async () => {
+    fs.writeFileSync(await place(taskOf("t1")), "written");
+    restart();
+    assert.deepEqual([read(await place(taskOf("t2"))), await listed()], ["written", [VOLUME]]);
+  });
+
+  it("is refused to another team, and if the volume has a link in its place", async () => {
+    await written();
+    await assert.rejects(place(taskOf("t2", "blue")), { code: "denied" });
+    fs.rmSync(volumes.fileOf(VOLUME));
+    fs.symlinkSync(join(dir, "secret"), volumes.fileOf(VOLUME));
+    await assert.rejects(place(taskOf("t2")), { code: "failed-precondition" });
+  });
+
+  it("holds nothing if it is a log", async () => {
+    const task = taskOf("t1", "red", {}, "/var/log/a");
+    const path = await place(task);
+    fs.writeFileSync(path, "line");
+    assert.deepEqual(await settle(task, using(path, true, "/var/log/a")), NOTHING);
+    assert.deepEqual([read(await place(task)), await listed()], ["line", []]);
+  });
+
+  describe("that is first changed as its task stops", () => {
+    const successor = { ...taskOf("t2"), serviceId: "of-t1" };
+
+    it("makes a waiting successor with other content stale", async () => {
+      const path = await place(successor, "second");
+      assert.equal(files.isStale(successor, using(path, false)), false);
+      await written();
+      assert.equal(files.isStale(successor, using(path, false)), true);
+      assert.equal(files.isStale(successor, using(await place(successor, "second"), false)), false);
     });
 
-    it("follows all its services when the file is moved, and back", () => {
-      place(taskOf("t2"));
-      fs.appendFileSync(place(moved("t1")), " twice");
-      assert.equal(read(moved("t2")), "written twice");
-      assert.equal(read(taskOf("t1")), "written twice");
+    it("is kept apart from a running successor that shares it", async () => {
+      const path = await place(successor);
+      await settle(successor, using(path));
+      fs.writeFileSync(path, "written");
+      await settle(taskOf("t1"), using(path, false));
+      fs.writeFileSync(path, "overwritten");
+      assert.deepEqual(asideIn(await settle(successor, using(path))), ["written"]);
     });
 
-    it("follows a service that was removed and is created again, but not into another team", () => {
-      assert.equal(read({ ...taskOf("t1", "blue", "shop_moved"), serviceId: "other" }), "first");
-      assert.equal(read({ ...moved("t1"), serviceId: "again" }), "written");
+    it("is reported by a running successor with other content, also after that has written", async () => {
+      const path = await place(successor, "second");
+      await written();
+      assert.deepEqual(await settle(successor, using(path)), {
+        ...NOTHING,
+        setAsideFiles: [VOLUME],
+      });
+      fs.writeFileSync(path, "newer");
+      const found = await settle(successor, using(path));
+      assert.deepEqual([found.imageVolumes, asideIn(found)], [[VOLUME], ["written"]]);
+      assert.equal(read(volumes.fileOf(VOLUME)), "newer");
     });
 
-    it("leaves nothing under its former name for a service that is gone", async () => {
-      place(taskOf("t2"));
-      const Labels = { "com.docker.swarm.service.id": "of-t1" };
-      const engine = { listContainers: () => Promise.resolve([{ Labels }]) } as unknown as Docker;
-      await files.release(taskOf("t2"), engine, signal);
-      assert.equal(read(taskOf("t1", "blue")), "written");
-      assert.equal(read(taskOf("t3")), "first");
-    });
-
-    it("follows the service that was removed first, if that is the first to return", async () => {
-      place(taskOf("t2"));
-      const Labels = { "com.docker.swarm.service.id": "of-t2" };
-      const engine = { listContainers: () => Promise.resolve([{ Labels }]) } as unknown as Docker;
-      await restart().release(taskOf("t1"), engine, signal);
-      const again = ["t1", "t2"].map((id) => ({ ...moved(id), serviceId: `again-${id}` }));
-      assert.deepEqual([again.map(read), again.flatMap(aside)], [["written", "written"], []]);
-    });
-
-    it("has the first write that the old container makes, also after a new task has failed", async () => {
-      const Source = place(taskOf("t2"), "unwritten");
-      const descriptor = fs.openSync(Source, "a");
-      place(moved("t2"), "unwritten");
-      const old = { Labels: { "com.docker.swarm.service.id": "of-t2" }, Mounts: [{ Source }] };
-      const engine = { listContainers: () => Promise.resolve([old]) } as unknown as Docker;
-      await files.release(moved("t2"), engine, signal);
-      fs.writeSync(descriptor, " no more");
-      fs.closeSync(descriptor);
-      assert.equal(fs.readFileSync(place(moved("t2"), "unwritten"), "utf8"), "unwritten no more");
-    });
-
-    it("follows a service whose container was still being created when another went", async () => {
-      place(taskOf("t2"));
-      const Labels = { "com.docker.swarm.service.id": "of-t2" };
-      const engine = { listContainers: () => Promise.resolve([{ Labels }]) } as unknown as Docker;
-      await files.release(taskOf("t2"), engine, signal);
-      assert.equal(read(moved("t1")), "written");
-    });
-
-    it("parts from the copy of the services that stay", () => {
-      place(taskOf("t2"));
-      fs.appendFileSync(place(taskOf("t1", "blue")), " by blue");
-      fs.appendFileSync(place(taskOf("t2")), " by red");
-      assert.deepEqual([taskOf("t1", "blue"), taskOf("t2")].map(read), [
-        "written by blue",
-        "written by red",
-      ]);
-    });
-
-    const aside = (task: Task) =>
-      files
-        .setAside([{ Source: place(task) }])
-        .map((name) => fs.readFileSync(join(dir, "copies", name), "utf8"));
-
-    it("replaces no copy that another service has, and is reported wherever that goes", () => {
-      place(moved("t2"));
-      assert.deepEqual([moved("t1"), moved("t2")].map(read), ["first", "first"]);
-      assert.deepEqual(aside(moved("t1")), ["written"]);
-      place(taskOf("t2", "blue"));
-      assert.deepEqual(aside(taskOf("t1", "blue")), ["written"]);
-      assert.deepEqual(aside(taskOf("t3")), []);
-    });
-
-    it("is not reported if only the service that moved first has written since", () => {
-      place(taskOf("t2"));
-      fs.appendFileSync(place(moved("t1")), " early");
-      assert.deepEqual([read(moved("t2")), aside(moved("t2"))], ["written early", []]);
-      assert.equal(read(taskOf("t3")), "first");
-    });
-
-    it("is two files as soon as one service has moved, also for a container that runs on", () => {
-      const running = place(taskOf("t2"));
-      fs.appendFileSync(place(moved("t1")), " there");
-      const descriptor = fs.openSync(running, "a");
-      place(taskOf("t2"));
-      fs.writeSync(descriptor, " here");
-      fs.closeSync(descriptor);
-      assert.deepEqual([moved("t1"), taskOf("t2")].map(read), ["written there", "written here"]);
-    });
-
-    it("is reported with what a container writes after its file was set aside", async () => {
-      const descriptor = fs.openSync(place(taskOf("t2")), "a");
-      const [first, last] = [taskOf("t1", "blue"), taskOf("t2", "blue")];
-      assert.deepEqual([first, last].map(aside), [[], []]);
-      await files.release(first, engineWith(), signal);
-      fs.writeSync(descriptor, " late");
-      fs.closeSync(descriptor);
-      assert.deepEqual(aside(last), ["written late"]);
-    });
-
-    it("is reported with what a service wrote after another had gone to a team", () => {
-      const former = place(taskOf("t2"));
-      assert.deepEqual(aside(taskOf("t1", "blue")), []);
-      fs.appendFileSync(former, " late");
-      const last = taskOf("t2", "blue");
-      assert.deepEqual([read(last), aside(last)], ["written", ["written late"]]);
-    });
-
-    it("is not reported if all its services go to a team with the same content", () => {
-      place(taskOf("t2"));
-      assert.deepEqual([taskOf("t1", "blue"), taskOf("t2", "blue")].map(aside), [[], []]);
-    });
-
-    it("is reported to a service that leaves it to others for an existing copy", () => {
-      place(taskOf("t2"));
-      place(moved("t3"));
-      assert.deepEqual([aside(moved("t1")), read(taskOf("t2"))], [["written"], "written"]);
+    it("never replaces the file of a running successor", async () => {
+      const [old, next] = [await place(taskOf("t1")), await place(successor, "second")];
+      fs.writeFileSync(next, "newer");
+      await settle(successor, using(next));
+      mounted = [next];
+      fs.writeFileSync(old, "written");
+      assert.deepEqual((await settle(taskOf("t1"), using(old))).changedFiles, ["/a"]);
+      await settle(taskOf("t1"), using(old, false));
+      assert.deepEqual(asideIn(await settle(successor, using(next))), ["written"]);
+      assert.equal(read(volumes.fileOf(VOLUME)), "newer");
     });
   });
 
-  it("keeps its content when a service asks for another mode, and the mode that a task gave it otherwise", () => {
-    const path = place(taskOf("t1"));
-    const state = (one: string) => [fs.readFileSync(one, "utf8"), fs.statSync(one).mode & 0o777];
-    fs.writeFileSync(path, "written");
-    fs.chmodSync(path, 0o600);
-    assert.deepEqual(state(place(taskOf("t2"))), ["written", 0o600]);
+  it("keeps its content when a service asks for another mode, and the mode that a task gave it otherwise", async () => {
+    const state = (one: string) => [read(one), fs.statSync(one).mode & 0o777];
+    fs.chmodSync(await written(), 0o600);
+    assert.deepEqual(state(await place(taskOf("t2"))), ["written", 0o600]);
     const { spec, ...task } = taskOf("t3");
     const restartPolicy = make("RestartPolicy", { condition: RestartPolicyCondition.NONE });
-    const serviceAnnotations = make("Annotations", {
-      name: "shop",
-      labels: { "skep.team": "red" },
-    });
+    const labels = { "skep.files-of": "shop", "skep.team": "red" };
+    const serviceAnnotations = make("Annotations", { name: "run", labels });
     const oneOff = { ...task, serviceAnnotations, spec: { ...spec!, restart: restartPolicy } };
-    assert.deepEqual(state(place(oneOff, "first", 0o664)), ["written", 0o600]);
-    assert.deepEqual(state(place(taskOf("t4"), "first", 0o664)), ["written", 0o664]);
-  });
-
-  it("is shared with the one-off tasks of its stack, within its team", () => {
-    const runOf = (team: string): Task => {
-      const labels = { "skep.files-of": "shop", "skep.team": team };
-      return { ...taskOf("t2"), serviceAnnotations: make("Annotations", { name: "run", labels }) };
-    };
-    assert.equal(place(runOf("red")), place(taskOf("t1")));
-    assert.notEqual(place(runOf("blue")), place(taskOf("t1")));
-  });
-
-  it("is deleted if it is unchanged, but not while a container has it or is being created", async () => {
-    const path = place(taskOf("t1"));
-    place(taskOf("t2"));
-    await files.release(taskOf("t1"), engineWith(), signal);
-    assert.ok(fs.existsSync(path));
-    await restart().release(taskOf("t1"), engineWith(path), signal);
-    assert.ok(fs.existsSync(path));
-    await files.release(taskOf("t2"), engineWith(), signal);
-    assert.ok(!fs.existsSync(path));
+    assert.deepEqual(state(await place(oneOff, "first", 0o664)), ["written", 0o600]);
+    assert.deepEqual(state(await place(taskOf("t4"), "first", 0o664)), ["written", 0o664]);
   });
 });

@@ -1,0 +1,87 @@
+/**
+ * The volumes of mounted files (contract/file-volume.ts). A spec gives their names, but one exists only once a task has changed
+ * the file. The task's node then reports it among `imageVolumes`, and from there on it is recorded like a named volume.
+ */
+import {
+  fileOwner,
+  fileVolumeName,
+  isFileVolume,
+  secretStem,
+  writableFiles,
+  type WritableFile,
+} from "../../contract/file-volume.ts";
+import type { ContainerSpec, Node, Service, Task, VolumeName } from "../../proto/generated.ts";
+import { containersOf, effectiveContainers } from "../containers.ts";
+import { isStandIn, isWanted } from "../task-state.ts";
+import { mountsFileVolumes } from "../capability.ts";
+
+const NONE: readonly string[] = [];
+
+type Mounter = Pick<Task, "spec" | "serviceAnnotations">;
+
+export function writableFilesOf(
+  { serviceAnnotations }: Mounter,
+  { writableSecrets: writable, secrets, labels }: ContainerSpec,
+): readonly WritableFile[] {
+  if (writable.length === 0) return [];
+  const owner = fileOwner(serviceAnnotations?.name ?? "", serviceAnnotations?.labels);
+  const named = secrets.map(({ file, secretName: name }) => ({ target: file?.name ?? "", name }));
+  return writableFiles(owner, { writable, secrets: named, labels });
+}
+
+/** The names of the volumes that the task's files have once they are changed. */
+export function fileVolumeNames(task: Mounter): readonly string[] {
+  if (containersOf(task.spec).every(({ writableSecrets }) => writableSecrets.length === 0))
+    return NONE;
+  const files = effectiveContainers(task.spec).flatMap((one) => writableFilesOf(task, one));
+  return [...new Set(files.map(({ volume }) => volume).filter(Boolean))];
+}
+
+/** Whether the task gets the file of that volume as it was deployed, because it mounts the file read-only. */
+export function hasReadOnlyCopy({ spec, serviceAnnotations }: Mounter, volume: string): boolean {
+  const owner = fileOwner(serviceAnnotations?.name ?? "", serviceAnnotations?.labels);
+  return containersOf(spec).some(({ secrets, writableSecrets }) =>
+    secrets.some(
+      ({ file, secretName }) =>
+        !writableSecrets.includes(file?.name ?? "") &&
+        fileVolumeName(owner, secretStem(secretName)) === volume,
+    ),
+  );
+}
+
+/** {@link fileVolumeNames} for the service's next task. */
+export function fileVolumeNamesOf({ spec }: Service): readonly string[] {
+  return fileVolumeNames({
+    spec: spec?.task ?? null,
+    serviceAnnotations: spec?.annotations ?? null,
+  });
+}
+
+/** The volumes of the changed files that the task's node has reported. It cannot report any that the spec does not name. */
+export function fileVolumesOf(task: Task): readonly string[] {
+  const reported = task.status?.container?.imageVolumes ?? NONE;
+  if (reported.length === 0) return NONE;
+  return fileVolumeNames(task).filter((name) => reported.includes(name));
+}
+
+/** The targets of the task's changed files, also of those that its node has made no volumes of. */
+export function changedTargetsOf(task: Task): readonly string[] {
+  const volumes = fileVolumesOf(task);
+  const files = containersOf(task.spec).flatMap((one) => writableFilesOf(task, one));
+  const kept = files.flatMap(({ volume, target }) => (volumes.includes(volume) ? target : []));
+  return [...new Set([...kept, ...(task.status?.container?.changedFiles ?? [])])];
+}
+
+/** Those that the records should include, but do not yet. A stand-in counts once it has taken over, or never will. */
+export function unrecordedFileVolumes(task: Task): readonly string[] {
+  const names = fileVolumesOf(task);
+  if (names.length === 0 || (isStandIn(task) && isWanted(task))) return NONE;
+  return names.filter((name) => !task.recordedImageVolumes.includes(name));
+}
+
+/** What would have to change for tasks on the node to get these volumes; empty if nothing. An older node would ignore a file's. */
+export function fileVolumeObstacle({ description }: Node, volumes: readonly VolumeName[]): string {
+  const file = volumes.find(({ name }) => isFileVolume(name));
+  if (!file || (description && mountsFileVolumes(description))) return "";
+  return `upgrade node ${description?.hostname ?? ""}, whose release cannot mount volume ${file.name}`;
+}
