@@ -11,7 +11,8 @@ export const pauses: Check = (facts) => {
     operations.flatMap(({ Phase, Stopped = [] }) => (Phase === "running" ? Stopped : [])),
   );
   const findings = tasks
-    .filter(({ Paused }) => Paused)
+    // Only a backup pauses a process, and a download is not always among the operations.
+    .filter(({ Paused, Status }) => Paused && Status.ContainerStatus?.ContainerID)
     .filter(
       ({ ServiceID = "", Slot, NodeID }) =>
         !inBackup.has(`${names.get(ServiceID)}.${Slot || NodeID}`),

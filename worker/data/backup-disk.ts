@@ -42,7 +42,9 @@ export class DiskTurn implements Disposable {
     const { promise, resolve } = deferred<void>();
     this.release();
     this.#release = resolve;
-    return new Promise((granted, reject) => onDisk(() => (granted(), promise)).catch(reject));
+    return new Promise((granted, reject) => {
+      onDisk(() => (granted(), promise)).catch(reject);
+    });
   }
 
   release(): void {

@@ -1,4 +1,6 @@
 /** The programs that work on volumes. They and their children are killed when `signal` aborts. */
+import { systemClock } from "../../lib/clock.ts";
+import { deadline } from "../../lib/deadline.ts";
 import { isErrnoException } from "../../lib/errno.ts";
 import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
 import { LENGTHY, MESSAGES_CHARS_MAX, startProgram, type Program } from "../../lib/run-program.ts";
@@ -74,10 +76,7 @@ export async function syncDisk(path: string, signal: AbortSignal): Promise<void>
 
 /** Removes a directory, if it exists, also after the `work` was aborted. Follows no link, and takes any name and depth. */
 export async function removeAll(path: string, work?: AbortSignal): Promise<void> {
+  using limit = deadline(systemClock, LENGTHY.timeoutMs, new AbortController().signal);
   const options = { keepsOutput: true, activity: work && activityOf(work) };
-  await startTool(
-    ["rm", "-rf", "--", path],
-    AbortSignal.timeout(LENGTHY.timeoutMs),
-    options,
-  ).ended();
+  await startTool(["rm", "-rf", "--", path], limit.signal, options).ended();
 }

@@ -324,14 +324,14 @@ export async function backUpVolume(
   };
   // The manifest is sent last of all, so the archive of a failed backup never passes for complete.
   let last: Uint8Array | undefined;
-  await backup
-    .make(async (source) => {
+  try {
+    await backup.make(async (source) => {
       for await (const chunk of archiveOf(source, modules, client)) {
         if (last) await send(last);
         last = chunk;
       }
-    })
-    .finally(async () => {
-      if (last && backup.isRead) await send(last);
     });
+  } finally {
+    if (last && backup.isRead) await send(last);
+  }
 }

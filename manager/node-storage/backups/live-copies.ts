@@ -1,10 +1,13 @@
-/** A schedule holds only its own service, so a reader's backups of a shared volume may be inconsistent. Changes nothing. */
+/**
+ * A reader's backups of a shared volume may be inconsistent: 0.6.0 paused no other service for them, and a dump command
+ * pauses none. A set does not record how it was made. Changes nothing.
+ */
 import { parseBackupId } from "../../../contract/backup-id.ts";
 import type { StoredBackup, VolumeCopy } from "../../../proto/generated.ts";
 import { liveSaversOf } from "../../store/backup-coverage.ts";
 import type { StoreView } from "../../store/tables.ts";
 
-/** Those of the copy's backups that were read while another service could write. */
+/** Those of the copy's backups that may have been read while another service could write. */
 export function liveAmong(
   view: StoreView,
   copy: VolumeCopy | undefined,

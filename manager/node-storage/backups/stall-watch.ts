@@ -80,7 +80,7 @@ class StallWatch {
     if (descriptions.some((one) => capabilityVersionOf(one) < REPORTS_ACTIVITY)) return;
     const names = nodeIds.map((id) => nodes.nameOf(id)).join(" and ");
     const text = `the backup has made no progress for a minute, so it was given up. Check the disks of ${names}, including the backup directory`;
-    for (const { stall } of [...this.#sessions]) stall(new SwarmError("deadline", text));
+    for (const { stall } of this.#sessions) stall(new SwarmError("deadline", text));
   }
 }
 

@@ -199,7 +199,10 @@ export class Draft {
     using run = linked(signal);
     let looking: Promise<void> | undefined;
     const look = (): void => {
-      looking ??= mustHaveRoom(0, 0).then(() => (looking = undefined), run.abort);
+      looking ??= mustHaveRoom(0, 0).then(
+        () => (looking = undefined),
+        (error: unknown) => run.abort(error),
+      );
     };
     let failure = "";
     const onFault = (line: string): void => void (failure ||= line);

@@ -305,7 +305,9 @@ describe("the swarm's backup schedule", () => {
     await add("job", ["files"], JOB);
     await world.start("job", "w1");
     await backUp("app");
-    const stopped = world.told.filter(({ step }) => step === "stop").map(({ subject }) => subject);
+    const stopped = world.told
+      .filter(({ step }) => step === "stop")
+      .map(({ subject = "" }) => subject);
     assert.deepEqual([stopped.toSorted(), paused()], [["app.1", "cron.1"], ["job"]]);
   });
 
