@@ -69,6 +69,7 @@ const EXAMPLES: readonly Example[] = [
   ["swarm backup ls db-data", "list the backups of a volume, and the nodes that have them"],
   ["swarm backup create db", "make a backup before a risky change"],
   ["swarm backup restore --at 24h db", "return its volumes to the last backup that is a day old"],
+  ["swarm backup restore --undo db", "put back the data that this has replaced"],
   ["swarm backup files --at 24h web /data/uploads", "list what yesterday's backup has there"],
   ["swarm backup files --restore web /data/uploads/a.jpg", "get a deleted file back"],
   ["swarm backup drill db", "find out whether db would start from its latest backup"],

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import type { DataOperation, VolumeBackups } from "../../contract/api/data-types.ts";
 import { sandboxRefusal } from "../../worker/runtime/process/sandbox.ts";
 import { assertMentions } from "../assert-error.ts";
@@ -142,6 +143,14 @@ describe("the backups of a project", function () {
     await assertRows("after-restore");
   });
 
+  it("are restored into the empty volumes of a deployment after down --volumes", async () => {
+    await down("--volumes --yes");
+    await up();
+    await write("unwanted");
+    await done("backup restore shop");
+    await assertRows("after-restore");
+  });
+
   it("are restored whole by the next leader, if the leader is killed during the exchange", async () => {
     await write("before-kill");
     const leader = await cluster.leader();
@@ -154,7 +163,7 @@ describe("the backups of a project", function () {
     const known = new Set(fs.readdirSync(volumes));
     const hasBegun = () =>
       fs.readdirSync(volumes).some((one) => /replaced/.test(one) && !known.has(one));
-    while (!hasBegun() && !hasEnded) await new Promise((resolve) => setTimeout(resolve, 1));
+    while (!hasBegun() && !hasEnded) await sleep(1);
     await leader.stop("SIGKILL");
     await command;
     await until(

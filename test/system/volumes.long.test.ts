@@ -162,7 +162,8 @@ describe("local volumes of processes", function () {
     await until("the next backup replaces it", isGone, 100_000);
     const [kept, made = "", ...others] = await listed();
     assert.deepEqual([kept, others], [unindexed, []]);
-    assert.match(await done("backup ls -q db"), /^No volume db has backups.*: data\n$/);
+    assert.equal(await done("backup ls -q db"), await done("backup ls -q data"));
+    assert.match(await done("backup ls -q other"), /^other has no backups.*: data\n$/);
     await done("backup save", made, file("nightly.tar"));
     await done("backup volume restore --node w1 nightly", file("nightly.tar"));
     assert.equal(inVolume("w1", DESCRIBE, "nightly"), content);

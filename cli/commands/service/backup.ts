@@ -1,7 +1,7 @@
 import type { Option } from "commander";
 import { operate } from "../../../client/calls/operation.ts";
 import type { SetChoice } from "../../../contract/api/request-types.ts";
-import { invalid } from "../../../lib/errors.ts";
+import { failedPrecondition, hasReason, invalid } from "../../../lib/errors.ts";
 import { knownPassphrase, type PassphraseFlags } from "../../backup/passphrase.ts";
 import { SUBJECT_HELP, subjectOf } from "../../backup/subject.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
@@ -22,6 +22,13 @@ export interface SetFlags extends PassphraseFlags {
   readonly set?: string;
 }
 
+function explainOldManager(cause: unknown): never {
+  if (!hasReason(cause, "unknown-request")) throw cause;
+  const text =
+    "the backup of a project needs Skep 0.7.0 on all managers. Until then, name each service";
+  throw failedPrecondition(text, { cause });
+}
+
 export function addBackupCreate(command: SwarmCommand, context: Context): void {
   command
     .argument("[SERVICE|PROJECT]", SUBJECT_HELP)
@@ -34,7 +41,9 @@ export function addBackupCreate(command: SwarmCommand, context: Context): void {
         using work = dataWorkOf(api, context, flags);
         const body = { Force: flags.force };
         if (kind === "project")
-          await operate(work, "POST /skep/v1/stacks/:name/backup", { name, body });
+          await operate(work, "POST /skep/v1/stacks/:name/backup", { name, body }).catch(
+            explainOldManager,
+          );
         else await operate(work, "POST /skep/v1/services/:id/backup", { id: name, body });
       }
       context.out.write(`The volumes of ${name} are backed up.\n`);

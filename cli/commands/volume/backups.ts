@@ -28,6 +28,8 @@ import {
 import { printable } from "../../render/printable.ts";
 import { actionOnEach } from "../../verbs/each.ts";
 import { send, callTo, type Api } from "../../../client/api.ts";
+import { listServices } from "../../../client/calls/services.ts";
+import { stackFilters } from "../../../client/stack/stack-objects.ts";
 import { localVolumes } from "../../../client/views/volumes.ts";
 import { operation } from "../../../client/calls/operation.ts";
 
@@ -143,6 +145,18 @@ async function ofService(
   );
 }
 
+/** A leader of 0.6.0 names no stacks, so the project's present services count too. */
+async function ofProject(
+  api: Api,
+  name: string,
+  all: readonly VolumeBackup[],
+): Promise<readonly VolumeBackup[]> {
+  const services = await listServices(api, stackFilters(name), false);
+  return all.filter(
+    ({ Stack, Service }) => Stack === name || services.some(({ Spec }) => Spec.Name === Service),
+  );
+}
+
 /** A script may delete what it lists, so the name of a volume keeps that meaning if a service or project has it too. */
 async function backupsNamed(
   api: Api,
@@ -157,10 +171,8 @@ async function backupsNamed(
   });
   const { kind, name } = subject;
   const ofSubject =
-    kind === "project"
-      ? all.filter(({ Stack }) => Stack === name)
-      : await ofService(api, name, all);
-  const say = (text: string): void => void context.err.write(`${printable(text)}\n`);
+    kind === "project" ? await ofProject(api, name, all) : await ofService(api, name, all);
+  const say = (text: string): void => context.err.write(`${printable(text)}\n`);
   if (ofVolume.length > 0 && ofSubject.some((backup) => !ofVolume.includes(backup)))
     say(`These are the backups of volume ${word}. For the ${kind}, write ${kind}/${name}`);
   if (ofVolume.length > 0) return ofVolume;

@@ -7,8 +7,9 @@ import { groupBy } from "../../../lib/group-by.ts";
 import { completeAmong, setOf, volumeOf } from "../../../model/backup-sets.ts";
 import { nodeFits } from "../../../model/constraint.ts";
 import { hasFiles, isCurrent } from "../../../model/data/copy-state.ts";
+import { fileVolumeNamesOf } from "../../../model/data/file-volumes.ts";
 import { imageOwnerOf } from "../../../model/data/image-volumes.ts";
-import { copyId } from "../../../model/data/volume-copies.ts";
+import { activeClaims, copyId } from "../../../model/data/volume-copies.ts";
 import {
   isPerNode,
   nodeScopeOf,
@@ -31,14 +32,14 @@ import {
 } from "../../../proto/generated.ts";
 import { replicaVolumesOf, type PlannedSet } from "../../store/backup-coverage.ts";
 import type { StoreView } from "../../store/tables.ts";
+import { usesClaimed } from "../../store/volume-uses.ts";
 import { type Client, warn } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import { findBackups, hiddenFrom } from "./catalog.ts";
 import { copyIdOf, targetsOf, type Plan, type Target } from "./restore-plan.ts";
 import { filesFor, mustNotBeLost } from "./restore-service.ts";
 import { madeAtMs, newestFirst } from "./retention.ts";
-import { isRemoved, stacksByService, unsavedDataOf } from "./stack-services.ts";
-import { fileVolumeNamesOf } from "../../../model/data/file-volumes.ts";
+import { isRemoved, serviceOrRemoved, stacksByService, unsavedDataOf } from "./stack-services.ts";
 
 /** Sets that are further apart than this were not made by one run. */
 const TOGETHER_MS = 15 * 60_000;
@@ -104,10 +105,49 @@ function replicasOfService(
   });
 }
 
+/** One line for each volume of the replicas that neither a record nor a backup knows. */
+function neverSavedOf(
+  service: Service,
+  found: readonly PlannedSet[],
+  files: readonly StoredBackup[],
+): readonly string[] {
+  if (service.spec?.needsNoBackup) return [];
+  const slots = Array.from({ length: Math.max(1, slotCount(service)) }, (_, at) => at + 1);
+  const names = slots
+    .filter((slot) => !found.some((own) => own.slot === slot || own.slot === 0))
+    .flatMap((slot) =>
+      volumeSources(service.spec?.task).map(
+        (source) => volumeAt(source, replicaOf(service, slot), nodeScopeOf(undefined)).name,
+      ),
+    );
+  const isKnown = (name: string): boolean =>
+    files.some((file) => volumeOf(file) === name) ||
+    found.some(({ volumes }) => volumes.some((volume) => volume.name === name));
+  return [...new Set(names)]
+    .filter((name) => !isKnown(name))
+    .map((name) => `${nameOf(service)}: volume ${name} has no such backup`);
+}
+
 /** Whether the volume may have, or have had, files. Many images declare a volume that they never fill. */
 function mayHaveData(view: StoreView, nodeId: string, volume: VolumeName): boolean {
   const copy = view.volumeCopy.get(copyId(nodeId, volume));
   return !copy?.isRemote && !(isImageVolume(volume.name) && copy?.isEmpty);
+}
+
+/** The service outside `services` that writes to a copy which those only read. */
+function foreignWriterOf(
+  view: StoreView,
+  id: string,
+  services: readonly Service[],
+): string | undefined {
+  const copy = view.volumeCopy.get(id);
+  if (!copy) return undefined;
+  const writers = activeClaims(copy).flatMap(({ service: name, slot }) => {
+    const service = serviceOrRemoved(view, name);
+    const uses = service ? usesClaimed(view, service, slot, copy) : [];
+    return uses.some(({ isWritten }) => isWritten) ? name : [];
+  });
+  return services.some((service) => writers.includes(nameOf(service))) ? undefined : writers[0];
 }
 
 /** The time of the replica's backup that is closest to `atMs`. */
@@ -231,9 +271,14 @@ export async function planServices(
     // A service that has taken over the volume of a removed one knows better where it is.
     const isTakenOver = ({ name }: VolumeName): boolean =>
       isGone && [...targets.values()].some(({ entry }) => entry.name === name && entry.serviceId);
-    const open = own.volumes.filter(
-      (volume) => !targets.has(copyId(nodeId, volume)) && !isTakenOver(volume),
-    );
+    const open = own.volumes
+      .filter((volume) => !targets.has(copyId(nodeId, volume)) && !isTakenOver(volume))
+      .filter((volume) => {
+        const writer = foreignWriterOf(view, copyId(nodeId, volume), services);
+        if (writer)
+          warn(client, `Volume ${volume.name} stays as it is: it is the data of ${writer}.`);
+        return !writer;
+      });
     const isSaved = ({ name }: VolumeName): boolean => files.some((one) => volumeOf(one) === name);
     const volumes = open.filter(isSaved);
     const lack = (volume: VolumeName, why: string): void => {
@@ -260,13 +305,9 @@ export async function planServices(
 
   const replicas = services.flatMap((service) => {
     const found = replicasOfService(view, service, files);
-    const isCurrentPart = isDown || !isRemoved(view, service);
-    if (isCurrentPart) uncovered.push(...unsavedDataOf(view, service));
-    const mountsVolumes = volumeSources(service.spec?.task).length > 0;
-    if (isCurrentPart && found.length === 0 && mountsVolumes && !service.spec?.needsNoBackup)
-      for (const name of volumeSources(service.spec?.task))
-        if (!files.some((file) => volumeOf(file) === name))
-          uncovered.push(`${nameOf(service)}: volume ${name} has no such backup`);
+    // A service that was removed from a stack which is up may have been gone for long.
+    if (isDown || !isRemoved(view, service))
+      uncovered.push(...unsavedDataOf(view, service), ...neverSavedOf(service, found, files));
     return found.filter(({ slot }) => which.slot === 0 || slot === which.slot);
   });
   // The nodes of a global service are restored after the others, so shared volumes go with the other replicas.

@@ -96,8 +96,11 @@ export async function planUndo(
     );
   const activeClaimsOn = (entry: RestoredVolume): readonly VolumeClaim[] =>
     view.volumeCopy.get(copyIdOf(entry))?.claims.filter(({ hasLeft }) => !hasLeft) ?? [];
+  // Like a backup, the data from before a team got the volume is not the team's.
+  const isVisible = ({ teamId }: RestoredVolume): boolean =>
+    !modules.team || modules.team.id === teamId;
   const begunIn = ({ restore }: DataOperation): readonly RestoredVolume[] =>
-    (restore?.volumes ?? []).filter((entry) => entry.before && isMeant(entry));
+    (restore?.volumes ?? []).filter((entry) => entry.before && isMeant(entry) && isVisible(entry));
   const isUnlisted = ({ restore, serviceId }: DataOperation): boolean =>
     restore?.isDone === true &&
     restore.volumes.length === 0 &&

@@ -2,11 +2,16 @@ import assert from "node:assert/strict";
 import fs from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { STACK_LABEL } from "../../../../contract/api/labels.ts";
+import { imageVolumeAt } from "../../../../contract/image-volume-at.ts";
+import { IMAGE_PATH_LABEL } from "../../../../contract/image-volume.ts";
 import { SwarmError } from "../../../../lib/errors.ts";
+import { readCatalog } from "../../../../manager/node-storage/backups/catalog.ts";
 import { hasEnded } from "../../../../manager/node-storage/backups/operation-table.ts";
 import { planRestore } from "../../../../manager/node-storage/backups/restore-operation.ts";
+import { volumeLookupOf } from "../../../../manager/store/volume-lookup.ts";
 import { setOf } from "../../../../model/backup-sets.ts";
 import { ownCapabilities } from "../../../../model/capability.ts";
+import { Locator } from "../../../../model/data/locator.ts";
 import { make, type Fields } from "../../../../proto/codec.ts";
 import {
   DataOperationPhase as Phase,
@@ -14,8 +19,9 @@ import {
   type RestoreDataWork,
   type RestoreOperation,
 } from "../../../../proto/generated.ts";
-import { readCatalog } from "../../../../manager/node-storage/backups/catalog.ts";
+import { Volumes } from "../../../../worker/runtime/process/volumes.ts";
 import { errorWith } from "../../../assert-error.ts";
+import { aService } from "../../../fakes/objects.ts";
 import { BackupWorld } from "./backup-world.ts";
 
 const VOLUMES = { db: ["data", "wal"], wiki: ["pages"] };
@@ -23,7 +29,8 @@ const NAMES = Object.values(VOLUMES).flat();
 /** The orchestrator waits for the other services of a new stack. */
 const PLACEMENT_WAIT_MS = 10_000;
 
-describe("the restore of a stack", () => {
+describe("the restore of a stack", function () {
+  this.timeout(30_000);
   let world: BackupWorld;
   let isOver: boolean;
   /** The rows of all volumes, at each commit at which a task has run since {@link watchTasks}. */
@@ -178,6 +185,52 @@ describe("the restore of a stack", () => {
     assert.deepEqual([rows(), operations().at(-1)?.phase], [all("saved"), Phase.FAILED]);
   });
 
+  it("leaves out the data of another stack that it only reads", async () => {
+    await world.addService("report", ["pages", "reports"], ["node.id==w1"]);
+    await world.fill("w1", "reports", "report", "report");
+    await world.claim("w1", "pages", ["wiki", "report"], false);
+    await world.store.update((tx) => {
+      const service = tx.view.service.resolve("report");
+      const task = service.spec?.task;
+      assert.ok(task?.runtime === "process");
+      const mounts = task.process.mounts.map((one) => ({
+        ...one,
+        readOnly: one.source === "pages",
+      }));
+      const spec = make("ServiceSpec", {
+        ...service.spec,
+        annotations: { name: "report", labels: { [STACK_LABEL]: "office" } },
+        task: { ...task, process: { ...task.process, mounts } },
+      });
+      tx.update("service", { ...service, spec });
+    });
+    await world.backUp("report", "w1", "reports");
+    const { volumes } = await plan({ stack: "office" });
+    assert.deepEqual(
+      volumes.map(({ name }) => name),
+      ["reports"],
+    );
+  });
+
+  it("creates the deleted volume of a removed service's image, for the replica that had it", async () => {
+    world.runtime = "docker";
+    const name = imageVolumeAt("cache_redis.1", "", "/data");
+    const annotations = { name: "cache_redis", labels: { [STACK_LABEL]: "cache" } };
+    const service = aService("cache_redis", { spec: { annotations } });
+    const labels = { [STACK_LABEL]: "cache", [IMAGE_PATH_LABEL]: "/data" };
+    await world.store.update((tx) =>
+      tx.create("stack", make("Stack", { id: "cache", removed: [service.spec!] })),
+    );
+    await new Volumes(world.path("w1/volumes")).create(name, labels);
+    await world.fill("w1", name, "keys", "cache_redis");
+    await world.ask({ kind: "backUpStack", backUpStack: { stack: "cache", force: false } });
+    fs.rmSync(world.path("w1/volumes", name), { recursive: true });
+    await world.store.update((tx) => tx.remove("volumeCopy", world.copy("w1", name)));
+    await restore({ stack: "cache" });
+    const [found] = new Locator(service, volumeLookupOf(world.store.view)).volumesAt(1);
+    assert.deepEqual([world.rowsOn("w1")[name], found?.own?.name], ["keys", name]);
+  });
+
   it("is refused to a team that does not own the stack, as are its plan, its undo and its backup", async () => {
     const annotations = make("Annotations", { name: "red" });
     const team = make("Team", { id: "red", spec: make("TeamSpec", { annotations }) });
@@ -229,6 +282,23 @@ describe("the restore of a stack", () => {
     assert.equal(rows(), "written since,saved,saved");
     await restore({ isUndo: true }, { service: "db" });
     assert.equal(rows(), "newer,newer,saved");
+  });
+
+  it("finishes the restore of a service for which no list of volumes was stored, and refuses its undo", async () => {
+    before(Step.COMMIT, "wal", fail);
+    await assert.rejects(restore({}, { service: "db" }), /no answer/);
+    const dropLists = () =>
+      world.store.update((tx) => {
+        for (const one of tx.view.dataOperation.all())
+          if (one.restore)
+            tx.update("dataOperation", { ...one, restore: { ...one.restore, volumes: [] } });
+      });
+    await dropLists();
+    await world.clock.advance(30_000);
+    await allEnded();
+    assert.deepEqual([rows(), running()], ["saved,saved,newer", ["db", "wiki"]]);
+    await dropLists();
+    await assert.rejects(undo(), errorWith({ reason: "cannot-undo", mentions: ["older version"] }));
   });
 
   it("has a backup that the next leader finishes", async () => {
