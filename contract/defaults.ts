@@ -30,8 +30,8 @@ export const DEFAULTS = {
   volumeBackupsKept: 7,
   /** The schedule of a swarm that has none of its own, in UTC. */
   backupSchedule: "0 3 * * *",
-  /** How long the default schedule may pause a service for one backup, over all replicas and attempts. */
-  defaultBackupPauseMs: 10_000,
+  /** Default backups of the swarm's state that each manager keeps. */
+  stateBackupsKept: 7,
   /** How old an off-site copy must be before it expires. */
   offsiteMinAgeMs: 7 * 24 * 3_600_000,
   /** How long a task may be paused for a backup. */

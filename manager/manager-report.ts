@@ -10,6 +10,7 @@ import type {
   ManagersApi,
   ReportRequest,
   ReportResponse,
+  StateBackupReport,
 } from "../proto/generated.ts";
 import type { RaftNode } from "../raft/index.ts";
 import type { NodeStreams } from "./node-streams.ts";
@@ -23,6 +24,8 @@ export interface OwnNode {
   readonly beginAnew: () => void;
   /** Applies the setting of the access port, and tells the result. @default there is none */
   readonly accessPort?: () => Promise<AccessPortReport | null>;
+  /** @default it makes no scheduled backups of the state */
+  readonly stateBackup?: () => StateBackupReport | null;
 }
 
 export interface ManagerReportModules extends OwnNode, WithFaults {
@@ -77,6 +80,7 @@ export class ManagerReport implements ManagersApi {
       disk,
       accessPort: (await this.#modules.accessPort?.()) ?? null,
       faults: this.#modules.faults?.list ?? [],
+      stateBackup: this.#modules.stateBackup?.() ?? null,
       changedAtMs: this.#changedAtMs(),
       answeredAtMs: clock.now(),
     });

@@ -1,19 +1,15 @@
 /** Which backup schedule applies to a service, and since when it counts. */
 import { DEFAULTS } from "../contract/defaults.ts";
 import { isAhead } from "../lib/schedule.ts";
-import { NS_PER_MS } from "../lib/units.ts";
 import { make } from "../proto/codec.ts";
 import type { Cluster, ClusterSpec, Service, VolumeBackup } from "../proto/generated.ts";
 import { withRuleChangeNoted } from "./backup-retention.ts";
 
-/** The rule of a swarm without a schedule of its own. Nobody has asked for its backups, so its pauses are short. */
-export const DEFAULT_RULE: VolumeBackup = make("VolumeBackup", {
-  cron: DEFAULTS.backupSchedule,
-  pauseLimitNs: DEFAULTS.defaultBackupPauseMs * NS_PER_MS,
-});
+/** The rule of a swarm without a schedule of its own. Nobody has asked for its backups, so their pauses and space are limited. */
+export const DEFAULT_RULE: VolumeBackup = make("VolumeBackup", { cron: DEFAULTS.backupSchedule });
 
-/** The rule of a backup that a user requests, if nobody has set a schedule for the service. */
-const REQUESTED_RULE: VolumeBackup = { ...DEFAULT_RULE, pauseLimitNs: 0 };
+/** For a backup that a user requests where nobody has set a schedule. It is not {@link DEFAULT_RULE}, whose limits do not apply. */
+const REQUESTED_RULE: VolumeBackup = { ...DEFAULT_RULE };
 
 /** The default schedule waits this long after it has come into force, so that it does not pause services during an upgrade. */
 const DEFAULT_DELAY_MS = 3_600_000;

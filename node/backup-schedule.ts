@@ -1,71 +1,127 @@
-import { mkdir, readdir, rm } from "node:fs/promises";
+/** The scheduled backups of the swarm's state (docs/backup.md). */
+import { createHash } from "node:crypto";
+import { mkdir, readdir, rm, stat, statfs } from "node:fs/promises";
 import { join } from "node:path";
-import type { BaseModules } from "../lib/base-modules.ts";
-import { lookIn, sleep } from "../lib/clock.ts";
-import { isSwarmError } from "../lib/errors.ts";
-import type { BackupSummary } from "../contract/backup-summary.ts";
-import { writeProved } from "../lib/proved-file.ts";
-import { dueAt } from "../lib/schedule.ts";
-import { sealed, unsealed } from "../contract/sealed-stream.ts";
 import type { SwarmNode } from "../api/swarm-node.ts";
-import { fileTime } from "../lib/units.ts";
+import type { BackupSummary } from "../contract/backup-summary.ts";
+import { DEFAULTS } from "../contract/defaults.ts";
+import { sealed, unsealed } from "../contract/sealed-stream.ts";
+import { unlockKeyText } from "../contract/unlock-key.ts";
+import { onAbort } from "../lib/abort.ts";
+import { AutoResetEvent } from "../lib/auto-reset-event.ts";
+import type { BaseModules } from "../lib/base-modules.ts";
+import { lookIn } from "../lib/clock.ts";
+import { onErrno } from "../lib/errno.ts";
+import { isSwarmError, messageOf, SwarmError } from "../lib/errors.ts";
+import { writeProved } from "../lib/proved-file.ts";
+import { dueAt, type Timetable } from "../lib/schedule.ts";
+import { fileTime, formatBytes } from "../lib/units.ts";
+import type { StateBackupReport } from "../proto/generated.ts";
+import { reserveOf } from "../worker/data/backup-directory.ts";
 import { readBackupPassphrase } from "./backup-passphrase.ts";
 
-/** How often backups are made, and how many are kept. */
+/** When backups are made, and how many are kept. */
 export interface BackupRule {
-  readonly everyMs: number;
+  readonly times: Timetable["rule"];
   /** Number of the newest backups to keep, 1 or more. */
   readonly keep: number;
 }
 
-const SUFFIX = ".backup";
-const NAME = /^swarm-(\w+)-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z\.backup$/;
-
-/** `swarm-CLUSTER-20261224T180000Z.backup` */
-export function backupName(clusterId: string, atMs: number): string {
-  return `swarm-${clusterId}-${fileTime(atMs)}${SUFFIX}`;
-}
-
-/** When the backup `name` was made; undefined if it is not a backup of this cluster. */
-function timeOf(clusterId: string, name: string): number | undefined {
-  const [, of, year, month, day, hour, minute, second] = NAME.exec(name) ?? [];
-  if (of !== clusterId) return undefined;
-  return Date.parse(`${year}-${month}-${day}T${hour}:${minute}:${second}Z`);
-}
-
-/**
- * Decides by the files in the directory, so a restart changes nothing, and managers that share a directory take
- * turns.
- * @returns when the next backup is due, in milliseconds since the epoch, and the backups to delete, oldest first
- */
-export function planBackups(
-  names: readonly string[],
-  clusterId: string,
-  { everyMs, keep }: BackupRule,
-  nowMs: number,
-): { readonly dueMs: number; readonly expired: readonly string[] } {
-  const found = names
-    .flatMap((name) => {
-      const atMs = timeOf(clusterId, name);
-      // A backup dated in the future (a clock was ahead) neither delays the next one nor counts among those kept.
-      return atMs === undefined || atMs > nowMs ? [] : [{ name, atMs }];
-    })
-    .toSorted((a, b) => a.atMs - b.atMs);
-  const dueMs = dueAt({ rule: { everyMs }, lastMs: found.at(-1)?.atMs }, nowMs);
-  return { dueMs, expired: found.slice(0, -keep).map(({ name }) => name) };
-}
+const DEFAULT_RULE: BackupRule = {
+  times: { cron: DEFAULTS.backupSchedule, timeZone: "" },
+  keep: DEFAULTS.stateBackupsKept,
+};
 
 /** Longest wait before a failed backup is retried. */
 const RETRY_MS = 600_000;
 
-export interface ScheduleOptions extends BackupRule {
+const NAME = /^swarm-(\w+)-(\d{4})(\d\d)(\d\d)T(\d\d)(\d\d)(\d\d)Z(\.key-\w+)?\.backup$/;
+
+/** The part of a file's name that says which unlock key encrypts it; empty for none. */
+function keyTag(unlockKey: Uint8Array | null): string {
+  if (!unlockKey) return "";
+  return `.key-${createHash("sha256").update(unlockKey).digest("hex").slice(0, 8)}`;
+}
+
+/** `swarm-CLUSTER-20261224T180000Z.backup`. With an unlock key, it ends in `.key-1a2b3c4d.backup`. */
+export function backupName(
+  clusterId: string,
+  atMs: number,
+  unlockKey: Uint8Array | null = null,
+): string {
+  return `swarm-${clusterId}-${fileTime(atMs)}${keyTag(unlockKey)}.backup`;
+}
+
+interface BackupFile {
+  readonly name: string;
+  readonly atMs: number;
+  readonly keyTag: string;
+}
+
+/** Undefined if `name` is not a backup of this cluster. */
+function parseName(clusterId: string, name: string): BackupFile | undefined {
+  const [, of, year, month, day, hour, minute, second, tag = ""] = NAME.exec(name) ?? [];
+  if (of !== clusterId) return undefined;
+  const atMs = Date.parse(`${year}-${month}-${day}T${hour}:${minute}:${second}Z`);
+  return { name, atMs, keyTag: tag };
+}
+
+export interface BackupPlan {
+  /** When the next backup is due, in milliseconds since the epoch. */
+  readonly dueMs: number;
+  /** The backups to delete, oldest first. */
+  readonly expired: readonly string[];
+  readonly newest: BackupFile | undefined;
+}
+
+/**
+ * Decides by the files in the directory, so a restart changes nothing, and managers that share a directory take
+ * turns. A backup is due at once if the newest one needs another key than `unlockKey`.
+ */
+export function planBackups(
+  names: readonly string[],
+  { clusterId, unlockKey }: Pick<ManagerSettings, "clusterId" | "unlockKey">,
+  { times, keep }: BackupRule,
+  nowMs: number,
+): BackupPlan {
+  const found = names
+    .flatMap((name) => parseName(clusterId, name) ?? [])
+    // A backup dated in the future (a clock was ahead) neither delays the next one nor counts among those kept.
+    .filter(({ atMs }) => atMs <= nowMs)
+    .toSorted((a, b) => a.atMs - b.atMs);
+  const lastMs = found.findLast((file) => file.keyTag === keyTag(unlockKey))?.atMs;
+  const expired = found.slice(0, -keep).map(({ name }) => name);
+  return { dueMs: dueAt({ rule: times, lastMs }, nowMs), expired, newest: found.at(-1) };
+}
+
+/** `--backup-dir` and the flags that need it. */
+export interface ScheduleOptions {
   readonly dir: string;
+  readonly everyMs: number;
+  readonly keep: number;
   /** File with the passphrase that encrypts the backups; undefined = no encryption. */
   readonly passphraseFile: string | undefined;
 }
 
+export interface BackupPlaces {
+  /** Where the default backups are. Nothing else is in that directory. */
+  readonly defaultDir: string;
+  /** Replaces the default backups. @default none */
+  readonly chosen?: ScheduleOptions | undefined;
+}
+
+export interface ManagerSettings {
+  readonly clusterId: string;
+  /** The key that locks this manager's state; null without autolock. */
+  readonly unlockKey: Uint8Array | null;
+  /** Whether the swarm's default backups are switched off. */
+  readonly isOff: boolean;
+}
+
 export interface ScheduleModules extends BaseModules {
-  readonly node: Pick<SwarmNode, "backup" | "localState">;
+  readonly node: Pick<SwarmNode, "backup">;
+  /** Undefined while the node is not a manager with a state. */
+  readonly settings: () => ManagerSettings | undefined;
   /** Restores an unencrypted backup in memory; throws if that fails. */
   readonly prove: (
     backup: AsyncIterable<Uint8Array>,
@@ -73,63 +129,152 @@ export interface ScheduleModules extends BaseModules {
   ) => Promise<BackupSummary>;
 }
 
+const namesIn = (dir: string): Promise<readonly string[]> =>
+  readdir(dir).catch(onErrno([], "ENOENT"));
+
+function settingsKey(settings: ManagerSettings | undefined): string {
+  return settings ? `${settings.clusterId} ${keyTag(settings.unlockKey)} ${settings.isOff}` : "";
+}
+
 /** Backs up the swarm's state on each manager, by the files in a directory: unlike the schedules of volumes, it needs no leader. */
 export class BackupSchedule {
-  readonly #options: ScheduleOptions;
+  readonly #places: BackupPlaces;
   readonly #modules: ScheduleModules;
+  readonly #dir: string;
+  readonly #rule: BackupRule;
+  readonly #wakeup = new AutoResetEvent();
   #made = 0;
   #failed = 0;
-  #lastMadeMs = 0;
+  #error = "";
+  /** Undefined while this node makes no backups. */
+  #plan: Omit<BackupPlan, "expired"> | undefined;
 
-  constructor(options: ScheduleOptions, modules: ScheduleModules) {
-    this.#options = options;
+  constructor(places: BackupPlaces, modules: ScheduleModules) {
+    const { chosen, defaultDir } = places;
+    this.#places = places;
     this.#modules = modules;
+    this.#dir = chosen?.dir ?? defaultDir;
+    this.#rule = chosen ? { times: { everyMs: chosen.everyMs }, keep: chosen.keep } : DEFAULT_RULE;
   }
 
-  /** Number of backups made and failed since the start, and the time of the last one (0 = none yet). */
-  get counts(): { readonly made: number; readonly failed: number; readonly lastMadeMs: number } {
-    return { made: this.#made, failed: this.#failed, lastMadeMs: this.#lastMadeMs };
+  /** Number of backups made and failed since the start, and the time of the newest (0 = none). Undefined if none are scheduled. */
+  get counts():
+    | { readonly made: number; readonly failed: number; readonly lastMadeMs: number }
+    | undefined {
+    if (!this.#plan && !this.#places.chosen) return undefined;
+    return { made: this.#made, failed: this.#failed, lastMadeMs: this.#plan?.newest?.atMs ?? 0 };
+  }
+
+  /** Null while this node makes no backups. */
+  report(): StateBackupReport | null {
+    if (!this.#plan) return null;
+    const { newest, dueMs } = this.#plan;
+    const path = newest ? join(this.#dir, newest.name) : "";
+    return { path, madeAtMs: newest?.atMs ?? 0, dueAtMs: dueMs, error: this.#error };
+  }
+
+  /** Applies changed settings now, instead of at the next look at the clock. */
+  wake(): void {
+    this.#wakeup.set();
   }
 
   /** Runs until `signal` aborts. A failed backup is logged, counted and retried. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#modules;
     while (!signal.aborted) {
+      const settings = this.#modules.settings();
       let nextMs: number;
       try {
-        nextMs = await this.#step(signal);
+        nextMs = await this.#step(settings, signal);
+        this.#error = "";
       } catch (error) {
         if (signal.aborted) return;
+        // The node was demoted or has left meanwhile, or has a new key.
+        if (this.#hasChanged(settings)) continue;
         this.#failed++;
-        log.error({ dir: this.#options.dir, err: error }, "backup failed");
-        nextMs = clock.now() + Math.min(RETRY_MS, this.#options.everyMs);
+        this.#error = messageOf(error);
+        this.#plan ??= { dueMs: clock.now(), newest: undefined };
+        log.error({ dir: this.#dir, err: error }, "backup failed");
+        nextMs = clock.now() + Math.min(RETRY_MS, this.#places.chosen?.everyMs ?? Infinity);
       }
-      // A clock that is set back does not prolong the wait.
-      const untilMs = clock.monotonic() + nextMs - clock.now();
-      do await sleep(clock, lookIn(clock, nextMs), signal).catch(() => {});
-      while (!signal.aborted && clock.now() < nextMs && clock.monotonic() < untilMs);
+      await this.#waitUntil(nextMs, settings, signal);
     }
   }
 
+  #hasChanged(settings: ManagerSettings | undefined): boolean {
+    return settingsKey(this.#modules.settings()) !== settingsKey(settings);
+  }
+
+  /** Ends early if the settings change. */
+  async #waitUntil(
+    nextMs: number,
+    settings: ManagerSettings | undefined,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { clock } = this.#modules;
+    // A clock that is set back does not prolong the wait.
+    const untilMs = clock.monotonic() + nextMs - clock.now();
+    const release = onAbort(signal, () => this.wake());
+    const isDue = (): boolean => clock.now() >= nextMs || clock.monotonic() >= untilMs;
+    while (!signal.aborted && !this.#hasChanged(settings)) {
+      const cancel = clock.after(lookIn(clock, nextMs), () => this.wake());
+      await this.#wakeup.wait();
+      cancel();
+      if (isDue()) break;
+    }
+    release();
+  }
+
   /** Makes a backup if one is due; returns the time of the next check. */
-  async #step(signal: AbortSignal): Promise<number> {
-    const { clock, node } = this.#modules;
-    const { dir } = this.#options;
-    const { controlAvailable, clusterId } = node.localState();
-    // The node may become a manager at any time.
-    if (!controlAvailable) return clock.now() + lookIn(clock, Number.POSITIVE_INFINITY);
-    await mkdir(dir, { recursive: true, mode: 0o700 });
-    const plan = planBackups(await readdir(dir), clusterId, this.#options, clock.now());
-    if (clock.now() < plan.dueMs) return plan.dueMs;
-    await this.#make(join(dir, backupName(clusterId, clock.now())), signal);
-    const after = planBackups(await readdir(dir), clusterId, this.#options, clock.now());
-    for (const name of after.expired) await rm(join(dir, name), { force: true });
+  async #step(settings: ManagerSettings | undefined, signal: AbortSignal): Promise<number> {
+    const { clock } = this.#modules;
+    const { chosen } = this.#places;
+    if (settings?.unlockKey) await this.#removeReadable(settings.clusterId, settings.unlockKey);
+    if (!settings || (settings.isOff && !chosen)) {
+      this.#plan = undefined;
+      return Infinity;
+    }
+    // The backups in a --backup-dir must open after the loss of all managers, so only their passphrase encrypts them.
+    const target = chosen ? { ...settings, unlockKey: null } : settings;
+    const replan = async (): Promise<BackupPlan> =>
+      (this.#plan = planBackups(await namesIn(this.#dir), target, this.#rule, clock.now()));
+    const { dueMs, newest } = await replan();
+    if (clock.now() < dueMs) return dueMs;
+    await mkdir(this.#dir, { recursive: true, mode: 0o700 });
+    if (!chosen) await this.#mustHaveRoom(newest);
+    await this.#make(target, signal);
+    const after = await replan();
+    for (const name of after.expired) await rm(join(this.#dir, name), { force: true });
     return after.dueMs;
   }
 
-  async #make(path: string, signal: AbortSignal): Promise<void> {
+  /**
+   * Deletes the default backups that open without `unlockKey`, also unfinished ones. They are not encrypted anew, because
+   * a swarm restored from one would be locked with the earlier key, or with none.
+   */
+  async #removeReadable(clusterId: string, unlockKey: Uint8Array): Promise<void> {
+    const { defaultDir } = this.#places;
+    for (const name of await namesIn(defaultDir))
+      if (parseName(clusterId, name)?.keyTag !== keyTag(unlockKey))
+        await rm(join(defaultDir, name), { force: true, recursive: true });
+  }
+
+  /** The Raft log is on the same disk, and needs the room more. */
+  async #mustHaveRoom(newest: BackupFile | undefined): Promise<void> {
+    const { bavail, bsize, blocks } = await statfs(this.#dir);
+    const lastBytes = newest ? (await stat(join(this.#dir, newest.name))).size : 0;
+    const neededBytes = lastBytes + reserveOf(blocks * bsize, false);
+    if (bavail * bsize >= neededBytes) return;
+    const text = `${this.#dir} has ${formatBytes(bavail * bsize)} free, and needs ${formatBytes(neededBytes)}. Free some space, or give swarmd a --backup-dir on another disk`;
+    throw new SwarmError("exhausted", text);
+  }
+
+  async #make({ clusterId, unlockKey }: ManagerSettings, signal: AbortSignal): Promise<void> {
     const { clock, random, log, node, prove } = this.#modules;
-    const passphrase = await readBackupPassphrase(this.#options.passphraseFile);
+    const path = join(this.#dir, backupName(clusterId, clock.now(), unlockKey));
+    const passphrase = unlockKey
+      ? unlockKeyText(unlockKey)
+      : await readBackupPassphrase(this.#places.chosen?.passphraseFile);
     const state = await node.backup(signal);
     const content = passphrase === undefined ? state : sealed(state, passphrase, random);
     try {
@@ -144,7 +289,6 @@ export class BackupSchedule {
         { clock, random },
       );
       this.#made++;
-      this.#lastMadeMs = clock.now();
       const { index, isCurrent } = proof;
       log.info({ path, size, index, isCurrent }, "backup written");
     } catch (error) {

@@ -22,6 +22,7 @@ export interface ManagerRoleModules
   /** See `OwnNode`. */
   readonly beginAnew: () => void;
   readonly accessPort?: ManagerModules["own"]["accessPort"];
+  readonly stateBackup?: ManagerModules["own"]["stateBackup"];
   readonly version: string;
 }
 

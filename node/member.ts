@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from "node:util";
 import { certifySelf } from "../ca/certify-self.ts";
 import { parseIdentity, selfCaller, tlsInfoOf } from "../ca/identity.ts";
 import type { KeyStore } from "../ca/key-store.ts";
@@ -51,6 +52,9 @@ export interface MemberModules extends WorkerHalfModules {
   readonly watchdog?: ManagerRoleModules["watchdog"];
   /** Called when the node has heard from the leader, or has become a manager. */
   readonly onNews?: () => void;
+  readonly stateBackup?: ManagerRoleModules["stateBackup"];
+  /** Called when the key that locks this manager's files has changed. */
+  readonly onNewUnlockKey?: () => void;
 }
 
 export interface MemberStart extends Pick<ManagerRoleStart, "saved" | "unlockKey" | "nodeGraceMs"> {
@@ -424,7 +428,9 @@ export class Member {
   }
 
   async #lockCertificate(unlockKey: Uint8Array | null): Promise<void> {
+    const before = this.#keys.unlockKey;
     const wasClear = await this.#keys.lock(unlockKey);
+    if (!isDeepStrictEqual(before, unlockKey)) this.#modules.onNewUnlockKey?.();
     if (wasClear) this.#renewal.renewNow(null);
   }
 

@@ -289,7 +289,7 @@ function unusedFlags(flags: SwarmdFlags, given: readonly string[]): Record<strin
     [
       [
         flags.backupDir === undefined,
-        "no backups are made without --backup-dir",
+        "it applies only to the backups in a --backup-dir",
         ["--backup-every", "--backup-keep"],
       ],
       [!flags.imageGc, "--no-image-gc keeps all images", imageGc],

@@ -110,6 +110,11 @@ export class StateDir {
     return this.join("disk-reserve");
   }
 
+  /** The directory with a manager's default backups of the swarm's state. */
+  get stateBackupsDir(): string {
+    return this.join("state-backups");
+  }
+
   join(...names: string[]): string {
     return path.join(this.path, ...names);
   }
@@ -166,8 +171,10 @@ export class StateDir {
     await removeEmpty(this.join(name));
   }
 
-  /** Removes the Raft state of a former manager, including the replaced ones. */
+  /** Removes the Raft state of a former manager, including the replaced ones and its default backups. */
   async removeRaft(): Promise<void> {
+    // A backup that is being written may add its file meanwhile.
+    await fs.rm(this.stateBackupsDir, { recursive: true, force: true, maxRetries: 3 });
     await removeStates(this.join("raft"));
     await fs.rm(this.reserveFile, { force: true });
   }

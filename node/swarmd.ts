@@ -18,7 +18,12 @@ import { Faults } from "../lib/faults.ts";
 import { readInput } from "../lib/read-input.ts";
 import { textOf } from "../lib/text-file.ts";
 import { AccessPortKeeper, type ManagerFacts } from "./access-port.ts";
-import type { BackupSchedule, ScheduleModules, ScheduleOptions } from "./backup-schedule.ts";
+import {
+  BackupSchedule,
+  type BackupPlaces,
+  type ManagerSettings,
+  type ScheduleModules,
+} from "./backup-schedule.ts";
 import { NodeDashboard } from "./dashboard.ts";
 import { Disk } from "./disk.ts";
 import { LateListeners } from "./late-listeners.ts";
@@ -37,8 +42,8 @@ export interface SwarmdModules extends BaseModules {
   /** @default no traces */
   readonly tracer?: TraceExporter | undefined;
   readonly watchdog?: MemberModules["watchdog"];
-  /** Checks an off-site copy of the state. @default in a separate process of this program */
-  readonly proveBackup?: MemberModules["proveBackup"];
+  /** Checks a backup of the state. @default in a separate process of this program */
+  readonly proveBackup?: ScheduleModules["prove"];
 }
 
 /** How long the start waits for the version of the local engine. */
@@ -92,13 +97,8 @@ const SELF = nodeCommand(...process.execArgv, process.argv[1] ?? "");
 const prove: ScheduleModules["prove"] = async (backup, signal) =>
   (await import("../programs/prove-backup.ts")).proveBackup(SELF, backup, signal);
 
-async function openSchedule(
-  options: ScheduleOptions,
-  modules: Omit<ScheduleModules, "prove">,
-): Promise<RunningSchedule> {
-  // Loaded on demand.
-  const { BackupSchedule: Schedule } = await import("./backup-schedule.ts");
-  const schedule = new Schedule(options, { ...modules, prove });
+function startSchedule(places: BackupPlaces, modules: ScheduleModules): RunningSchedule {
+  const schedule = new BackupSchedule(places, modules);
   const life = new AbortController();
   const running = schedule.run(life.signal);
   return {
@@ -108,6 +108,18 @@ async function openSchedule(
       return running;
     },
   };
+}
+
+function backupSettings(node: LocalNode): ManagerSettings | undefined {
+  const { member } = node;
+  const [cluster] = member?.manager?.store.view.cluster.all() ?? [];
+  const { controlAvailable, isReplaying } = node.localState();
+  // While the log is replayed, the store shows old settings.
+  if (!member || !cluster || !controlAvailable || isReplaying) return undefined;
+  // A manager that has just joined has the key in its state before it locks its files.
+  const unlockKey = member.unlockKey ?? (cluster.unlockKey.length > 0 ? cluster.unlockKey : null);
+  const isOff = cluster.spec?.makesNoBackups ?? false;
+  return { clusterId: cluster.id, unlockKey, isOff };
 }
 
 function managerFacts({ member }: LocalNode, hostname: string): ManagerFacts | undefined {
@@ -172,6 +184,7 @@ export class Swarmd {
     try {
       const saved = await state.load();
       const disk = new Disk(state.path, modules.clock);
+      const proveBackup = given.proveBackup ?? prove;
       const node = new LocalNode(
         {
           ...modules,
@@ -180,15 +193,20 @@ export class Swarmd {
           options,
           awaitedListeners,
           accessPort: async () => accessPort?.sync() ?? null,
-          proveBackup: given.proveBackup ?? prove,
+          proveBackup,
+          stateBackup: () => schedule?.schedule.report() ?? null,
+          onNewUnlockKey: () => schedule?.schedule.wake(),
           onNews: () => opened?.followEvents(),
         },
         saved,
         onFailure,
       );
       made = node;
-      if (options.backups) schedule = await openSchedule(options.backups, { ...modules, node });
-      const backups = schedule?.schedule;
+      schedule = startSchedule(
+        { defaultDir: state.stateBackupsDir, chosen: options.backups },
+        { ...modules, node, settings: () => backupSettings(node), prove: proveBackup },
+      );
+      const backups = schedule.schedule;
       const passthrough = await localEngine(options, modules);
       const tls = await readTls(options.tls);
       dashboard = new NodeDashboard(options.hostname, {

@@ -5393,6 +5393,10 @@ export const descriptor = JSON.parse(`{
          "keyType": "string",
          "type": "BackupKeepers",
          "id": 1330
+        },
+        "isOverDefaultLimit": {
+         "type": "bool",
+         "id": 1450
         }
        }
       },
@@ -10348,6 +10352,10 @@ export const descriptor = JSON.parse(`{
          "type": "int64",
          "id": 1041
         },
+        "isUnasked": {
+         "type": "bool",
+         "id": 1450
+        },
         "fullReason": {
          "type": "string",
          "id": 1042
@@ -12186,6 +12194,30 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "LoopFault",
          "id": 930
+        },
+        "stateBackup": {
+         "type": "StateBackupReport",
+         "id": 1450
+        }
+       }
+      },
+      "StateBackupReport": {
+       "fields": {
+        "path": {
+         "type": "string",
+         "id": 1
+        },
+        "madeAtMs": {
+         "type": "int64",
+         "id": 2
+        },
+        "dueAtMs": {
+         "type": "int64",
+         "id": 3
+        },
+        "error": {
+         "type": "string",
+         "id": 4
         }
        }
       },

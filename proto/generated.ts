@@ -2673,6 +2673,8 @@ export interface BackupStatus {
   readonly keptCounts: KeptCounts | null;
   /** For each replica: the nodes that have got its latest set. */
   readonly keepers: { readonly [key: string]: BackupKeepers };
+  /** With `error`: the default schedule has failed at its limit for a pause or for the disk. */
+  readonly isOverDefaultLimit: boolean;
 }
 
 export interface BackupKeepers {
@@ -4579,6 +4581,8 @@ export interface StoredBackup {
   readonly isIncremental: boolean;
   /** For a tree: the size of the files that it does not share with the set before it. */
   readonly addedBytes: number;
+  /** Whether the default schedule has made it. */
+  readonly isUnasked: boolean;
   /** For an archive: why it is not incremental, if that was recorded. */
   readonly fullReason: string;
   /** For a tree: the damage that its node has found in it. */
@@ -5293,6 +5297,18 @@ export interface ReportResponse {
   readonly isOutvoted: boolean;
   /** What keeps failing in its process. */
   readonly faults: readonly LoopFault[];
+  /** Null = it makes no scheduled backups of the state. */
+  readonly stateBackup: StateBackupReport | null;
+}
+
+export interface StateBackupReport {
+  /** The file of the newest backup, and when it was made; empty and 0 without one. */
+  readonly path: string;
+  readonly madeAtMs: number;
+  /** When the next one is or was due. */
+  readonly dueAtMs: number;
+  /** Why the latest attempt has failed; empty if it has not. */
+  readonly error: string;
 }
 
 export interface LoopFault {
@@ -6691,6 +6707,7 @@ export interface Messages {
   ReportRequest: ReportRequest;
   StateDigest: StateDigest;
   ReportResponse: ReportResponse;
+  StateBackupReport: StateBackupReport;
   LoopFault: LoopFault;
   AccessPortReport: AccessPortReport;
   BeginAnewRequest: BeginAnewRequest;

@@ -8,6 +8,7 @@ import {
   unsavedVolumes,
 } from "../../client/views/backups.ts";
 import type { DataOperation } from "../../contract/api/data-types.ts";
+import { DEFAULTS } from "../../contract/defaults.ts";
 import { localPathOf } from "../../contract/offsite/repository.ts";
 import { BACKUPS_ON_COMMAND } from "../../contract/options/backup-schedule.ts";
 import { groupBy } from "../../lib/group-by.ts";
@@ -27,6 +28,8 @@ import { isStopped } from "../../client/views/stopped.ts";
 const GRACE_MS = { min: 120_000, max: 3 * 3_600_000 };
 
 const LIST = "swarm backup ls";
+/** A schedule that a user has set may pause for longer, and take more of the disk. */
+const SET_SCHEDULE = `swarm update --backup-schedule '${DEFAULTS.backupSchedule}' --backup-pause-limit 5m`;
 const OPERATIONS = "swarm backup operations";
 
 /** A step is named when it has lasted this long. */
@@ -97,7 +100,13 @@ function findingsOf(
   facts: Facts,
 ): readonly KnownFinding[] {
   const { nowMs } = facts;
-  const { Error: error, LastSuccessAt, Warning, NotCopied } = service.BackupStatus ?? {};
+  const {
+    Error: error,
+    LastSuccessAt,
+    Warning,
+    NotCopied,
+    IsOverDefaultLimit,
+  } = service.BackupStatus ?? {};
   const { BackupDamage: damage } = service;
   const isGone = isLastBackupLost(service, facts.nodes, facts.offsiteContents);
   const name = serviceName(service);
@@ -108,6 +117,8 @@ function findingsOf(
     ({ Kind, Phase }) => Kind === "backup" && (Phase === "running" || Phase === "waiting"),
   );
   const state = open ? `. ${operationText(open, nowMs)}` : "";
+  // Nothing has gone wrong if the swarm has no other machine.
+  const isAlone = facts.nodes?.length === 1;
   const lowered = service.BackupCoverage?.Lowered;
   const late = schedule && lateness(service, schedule, open, nowMs);
   const found = (
@@ -115,16 +126,17 @@ function findingsOf(
     Cause: string,
     Evidence: string | undefined,
     Next: string,
+    Level: KnownFinding["Level"] = "warning",
   ): readonly KnownFinding[] =>
-    Evidence
-      ? [{ Code, Level: "warning", Subject: aboutService(service), Cause, Evidence, Next }]
-      : [];
+    Evidence ? [{ Code, Level, Subject: aboutService(service), Cause, Evidence, Next }] : [];
   return [
     ...found(
       "volume-backup-failed",
       `the volumes of service ${name} were not backed up; ${last}`,
       error && `${error}${state}`,
-      `swarm backup create ${shellWord(name)}`,
+      IsOverDefaultLimit && service.BackupCoverage?.IsDefault
+        ? SET_SCHEDULE
+        : `swarm backup create ${shellWord(name)}`,
     ),
     ...found(
       "volume-backup-overdue",
@@ -134,9 +146,10 @@ function findingsOf(
     ),
     ...found(
       "volume-backup-not-copied",
-      `the last backup of service ${name} is only on the same machine as its volume`,
+      `the last backup of service ${name} is only on the same machine as its volume, and would not survive it`,
       isGone || isOffsite(service, facts) ? undefined : NotCopied,
-      "swarm node ls",
+      isAlone ? "swarm backup offsite set --help" : "swarm node ls",
+      isAlone ? "note" : "warning",
     ),
     ...found(
       "volume-backup-lost",

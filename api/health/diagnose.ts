@@ -22,6 +22,7 @@ import { services } from "./service-checks.ts";
 import { maintenancePages, proxyPorts, proxyVersion } from "./proxy-checks.ts";
 import { sites } from "./site-checks.ts";
 import { databaseTwins, stackNotices } from "./stack-checks.ts";
+import { stateBackups } from "./state-backup-checks.ts";
 import { unchecked, whileLed, withoutCondition } from "./unchecked.ts";
 import { volumes } from "./volume-checks.ts";
 import { setAsideFiles, writtenFiles } from "./changed-file-checks.ts";
@@ -62,6 +63,7 @@ const CHECKS: readonly Check[] = [
   images,
   volumes,
   backups,
+  stateBackups,
   offsiteCopies,
   disasterLosses,
   drills,
@@ -96,7 +98,11 @@ export function diagnoseInFull(facts: Facts): Health {
   const checks = facts.swarm.CatchingUp ? [quorum] : CHECKS;
   const results = checks.flatMap((check) => resultOf(check, facts) ?? []);
   const Passed = results.flatMap(({ well, findings }) => (findings.length === 0 && well) || []);
+  const StateBackups = (facts.managers ?? []).flatMap(({ NodeID, Report }) =>
+    Report?.StateBackup ? { ...Report.StateBackup, NodeID } : [],
+  );
   return {
+    ...(StateBackups.length > 0 && { StateBackups }),
     Findings: results.flatMap(({ findings }) => findings).toSorted(byLevel),
     Passed,
     Unknown: unchecked(facts),

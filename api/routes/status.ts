@@ -10,6 +10,7 @@ import {
   type DiskReport,
   type LoopFault,
   type Node,
+  type StateBackupReport,
 } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { bodyOf, glanceLocal } from "../local/ask-local.ts";
@@ -42,6 +43,13 @@ async function engineJson(request: ApiRequest): Promise<Skep.Host["Engine"]> {
 function faultJson({ loop, kind, id, sinceMs, times, error }: LoopFault): Skep.LoopFault {
   const Since = new Date(sinceMs).toISOString();
   return { Loop: loop, Kind: some(kind), ID: some(id), Since, Times: times, Error: some(error) };
+}
+
+function stateBackupJson(report: StateBackupReport | null): Skep.StateBackup | undefined {
+  if (!report) return undefined;
+  const { path, madeAtMs, dueAtMs, error } = report;
+  const MadeAt = madeAtMs === 0 ? undefined : timeText(madeAtMs);
+  return { Path: some(path), MadeAt, DueAt: timeText(dueAtMs), Error: some(error) };
 }
 
 /** The object of a fault may be another team's, and its error may name or quote anything. */
@@ -86,6 +94,7 @@ export function answerJson(
       UnreachableFrom: some(report.unconnectedNodeIds),
       AccessPortError: some(report.accessPort?.failure ?? ""),
       Faults: some(report.faults.map(faultJson)),
+      StateBackup: stateBackupJson(report.stateBackup),
       Disk: diskJson(report.disk),
     },
   };

@@ -108,6 +108,7 @@ function backupStatusJson({ backupStatus: status }: Service): Docker.Service["Ba
     LastSuccessAt,
     Error: some(status.error),
     Warning: some(status.warning),
+    IsOverDefaultLimit: status.isOverDefaultLimit || undefined,
     NotCopied: some(status.notCopied),
     Keepers: some(Object.values(status.keepers).map(({ nodeIds }) => nodeIds)),
     LatestSets: some(Object.values(status.keepers).map(setOfKeepers)),

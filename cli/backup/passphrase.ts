@@ -31,7 +31,9 @@ export async function knownPassphrase(
   if (passphraseFile !== undefined) return fromFile(passphraseFile, context);
   if (file === "-")
     throw invalid("the backup comes from standard input and is encrypted: use --passphrase-file");
-  return checked(await context.ask(`Passphrase of ${file}: `, context.signal, true));
+  // A manager with autolock names its default backups of the state after the key that encrypts them.
+  const what = /\.key-\w+\.backup$/.test(file) ? "Unlock key" : "Passphrase";
+  return checked(await context.ask(`${what} of ${file}: `, context.signal, true));
 }
 
 /** The passphrase to encrypt with; undefined unless a flag asks for encryption. The prompt asks for it twice. */

@@ -4,7 +4,10 @@ import { undoAdvice } from "../../contract/advice.ts";
 import { send, type Api } from "../../client/api.ts";
 import { swarmScheduleText } from "../../client/views/backups.ts";
 import type { SwarmInfo } from "../../contract/api/types.ts";
-import { BACKUPS_OFF_COMMAND } from "../../contract/options/backup-schedule.ts";
+import {
+  BACKUPS_OFF_COMMAND,
+  SWARM_SCHEDULE_LABEL,
+} from "../../contract/options/backup-schedule.ts";
 import { readUnlockKey, unlockAdvice } from "../verbs/unlock-key.ts";
 import type { SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
@@ -67,9 +70,11 @@ async function runInit(flags: InitFlags, command: SwarmCommand, context: Context
 }
 
 function backupNotice(swarm: SwarmInfo): string {
-  if (!swarm.Cluster) return "";
-  if (!swarm.HasDefaultBackups) return `\nBackup schedule: ${swarmScheduleText(swarm)}\n`;
-  return `\nVolumes and the swarm's state are backed up ${swarmScheduleText(swarm)}. To switch that off: ${BACKUPS_OFF_COMMAND}\n`;
+  const text = swarmScheduleText(swarm);
+  if (swarm.HasDefaultBackups)
+    return `\nVolumes and the swarm's state are backed up ${text}. To switch that off: ${BACKUPS_OFF_COMMAND}\n`;
+  const isSet = swarm.Cluster?.Spec.Labels?.[SWARM_SCHEDULE_LABEL] !== undefined;
+  return isSet ? `\nBackup schedule: ${text}\n` : "";
 }
 
 export async function printWarnings(api: Api, context: Context): Promise<void> {

@@ -1,5 +1,6 @@
 /** The text of `swarm status`. Every list is bounded, and has the worst first. */
 import { lastBackupText } from "../../client/views/last-backup.ts";
+import { stateBackupLines } from "../../client/views/state-backup.ts";
 import {
   takenDownText,
   type ProjectStatus,
@@ -91,7 +92,7 @@ function attentionText({ Attention, Unknown, Summary }: Status, max: number, sty
 
 /** @param areProjectsKnown false if the services could not be read */
 export function overviewText(status: Status, areProjectsKnown: boolean, style: Style): string {
-  const { Projects, Services, TakenDown, Nodes } = status;
+  const { Projects, Services, TakenDown, Nodes, StateBackup } = status;
   const { nowMs } = style;
   const rest = (one: ProjectStatus): readonly string[] => [
     lastBackupText(one.Backup, nowMs),
@@ -121,6 +122,11 @@ export function overviewText(status: Status, areProjectsKnown: boolean, style: S
       ({ Role }) => [Role],
       style,
     ),
+    StateBackup
+      ? stateBackupLines(StateBackup, nowMs)
+          .map((line) => `${printable(line)}\n`)
+          .join("")
+      : "",
     attentionText(
       areProjectsKnown ? status : { ...status, Unknown: [] },
       SHOWN_MAX.findings,

@@ -2,7 +2,7 @@
 import type { OffsiteContents } from "../../contract/api/offsite-types.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Node } from "../../contract/api/types.ts";
-import { ago } from "../../lib/ago.ts";
+import { ago, humanDuration } from "../../lib/ago.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { isBackedUp, isLastBackupLost, volumesToSave } from "./backups.ts";
 import { byTime } from "./by-time.ts";
@@ -22,6 +22,8 @@ export interface LastBackup {
   readonly At?: string | undefined;
   /** Whether the last backups are all off-site. Absent without a backup, or if that could not be read. */
   readonly IsOffsite?: boolean | undefined;
+  /** With `none`: when the first scheduled backup is due, if none has been tried. */
+  readonly FirstDueAt?: string | undefined;
   /** With `none`: services that were removed or renamed may have left sets. */
   readonly MayHaveEarlier?: boolean | undefined;
   /** The data without a backup, such as `the volume shop_db`. */
@@ -60,6 +62,13 @@ function savedOf(
   return scheduled.some((user) => saversOf(user, named).length === 0) ? "unknown" : "none";
 }
 
+/** When all of `savers` will have made their first backup; nothing if one has tried already, or has a schedule of its own. */
+function firstDue(savers: readonly Service[]): Pick<LastBackup, "FirstDueAt"> {
+  const times = savers.flatMap(({ BackupCoverage }) => BackupCoverage?.FirstDueAt ?? []);
+  const isKnown = times.length > 0 && times.length === savers.length;
+  return isKnown ? { FirstDueAt: times.toSorted(byTime).at(-1) } : {};
+}
+
 /** Returns a function that judges some of `all` services. Volumes may be shared with the others. */
 export function lastBackups(
   all: readonly Service[],
@@ -91,7 +100,8 @@ export function lastBackups(
     const isLacking = savers.some(({ ID }) => offsite?.LackingServiceIDs?.includes(ID));
     const IsOffsite = At && offsite ? times.every(isCopied) && !isLacking : undefined;
     const last = { At, IsOffsite, Unsaved };
-    if (Unsaved.length > 0) return { State: At ? "partial" : "none", ...last };
+    if (Unsaved.length > 0 && At) return { State: "partial", ...last };
+    if (Unsaved.length > 0) return { State: "none", ...last, ...firstDue(savers) };
     if (volumes.some(({ saved }) => saved === "unknown")) return { State: "unknown", Unsaved };
     return { State: At ? "saved" : "not-needed", ...last };
   };
@@ -99,8 +109,10 @@ export function lastBackups(
 
 /** `3 hours ago, off-site`, `none`, `not needed`. */
 export function lastBackupText(backup: LastBackup, nowMs: number): string {
-  const { State, At, IsOffsite, MayHaveEarlier } = backup;
+  const { State, At, IsOffsite, MayHaveEarlier, FirstDueAt } = backup;
   if (MayHaveEarlier) return "none since redeployed";
+  const firstInMs = Date.parse(FirstDueAt ?? "") - nowMs;
+  if (firstInMs > 0) return `none yet, first in ${humanDuration(firstInMs).toLowerCase()}`;
   if (At === undefined) return State.replace("-", " ");
   const age = ago(At, nowMs).toLowerCase();
   if (State === "partial") return `none of some data, the rest ${age}`;

@@ -12,6 +12,7 @@ import { groupBy } from "../../lib/group-by.ts";
 import { completedOf } from "./completion.ts";
 import { byLevel, findingsBySubject, subjectsOf } from "./findings.ts";
 import { lastBackups, type LastBackup, type OffsiteReach } from "./last-backup.ts";
+import { lastStateBackup, type LastStateBackup } from "./state-backup.ts";
 import { leaderlessText } from "./quorum.ts";
 import { stackOf } from "./stacks.ts";
 import { unreported, withWayBack } from "./status-findings.ts";
@@ -84,6 +85,8 @@ export interface Status {
   /** The Compose projects without services that the swarm still remembers, because of their data, sites or team. */
   readonly TakenDown: readonly string[];
   readonly Nodes: readonly NodeStatus[];
+  /** Absent if no manager has reported a scheduled backup of the swarm's state. */
+  readonly StateBackup?: LastStateBackup | undefined;
   readonly Attention: readonly Finding[];
   /** What was not checked or could not be read. */
   readonly Unknown: readonly string[];
@@ -334,6 +337,7 @@ export function statusOf(facts: StatusFacts): Status {
           .toSorted(byName)
       : [],
     Nodes: worstFirst(nodes.map((node) => nodeStatus(node, known))),
+    StateBackup: lastStateBackup(facts.health, nodes),
     Attention,
     Unknown: unknownIn(facts),
   });

@@ -58,6 +58,8 @@ export type FindingCode =
   | "restore-unfinished"
   | "volume-operation-slow"
   | "volumes-without-backup"
+  | "state-backup-failed"
+  | "state-backup-overdue"
   | "stack-left-data"
   | "stack-ended-backups"
   | "stack-ended-site"

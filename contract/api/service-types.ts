@@ -88,6 +88,8 @@ export interface Service extends Stored {
     readonly LastSuccessAt?: string;
     readonly Error?: string;
     readonly Warning?: string;
+    /** With `Error`: the default schedule has failed at its limit for a pause or for the disk. */
+    readonly IsOverDefaultLimit?: true;
     /** Why a backup is only on the machine of its volume. */
     readonly NotCopied?: string;
     /** For each replica, the IDs of the nodes that have got its latest set. */

@@ -335,8 +335,21 @@ export interface Manager {
     readonly AccessPortError?: string;
     /** What keeps failing in its `swarmd`. */
     readonly Faults?: readonly LoopFault[];
+    /** Absent if it makes no scheduled backups of the state. */
+    readonly StateBackup?: StateBackup;
     readonly Disk: Disk;
   };
+}
+
+/** The scheduled backups of the swarm's state on one manager. */
+export interface StateBackup {
+  /** The file of the newest one, and when it was made. */
+  readonly Path?: string;
+  readonly MadeAt?: string;
+  /** When the next one is or was due. */
+  readonly DueAt: string;
+  /** Why the latest attempt has failed. */
+  readonly Error?: string;
 }
 
 /** A loop, or a kind of request, that keeps failing. Only an admin of the whole swarm gets the object and the error. */
@@ -441,6 +454,8 @@ export interface Health {
   readonly Passed: readonly string[];
   /** What was not checked, each with the reason. */
   readonly Unknown?: readonly string[];
+  /** The scheduled backups of the swarm's state, on each manager that reports some. */
+  readonly StateBackups?: readonly (StateBackup & { readonly NodeID: string })[];
 }
 
 /** An element of `GET /skep/v1/nodes/load`: the tasks that are to run on a node, and their reservations. */

@@ -40,7 +40,7 @@ export function BackupSets(props: {
   const sets = setsOf(answer.value?.Backups ?? [], services).filter(
     ({ service }) => service || !isOnlyTheirs,
   );
-  const scheduling = " An admin schedules them with swarm update --backup-schedule.";
+  const scheduling = " An admin schedules them with swarm update --backup-schedule default.";
   return (
     <>
       <SkippedNodes {...answer} />

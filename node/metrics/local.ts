@@ -103,7 +103,7 @@ export function usageFamilies({ measured, unmeasured }: MeasuredTasks): readonly
 export function backupFamilies(
   schedule: Pick<BackupSchedule, "counts"> | undefined,
 ): readonly Family[] {
-  if (!schedule) return [];
+  if (!schedule?.counts) return [];
   const { made, failed, lastMadeMs } = schedule.counts;
   return [
     counter("swarm_backups_total", "Scheduled backups since the start, by result", [
@@ -112,7 +112,7 @@ export function backupFamilies(
     ]),
     gauge(
       "swarm_backup_last_made_timestamp_seconds",
-      "When the last scheduled backup was made; 0 before the first since the start",
+      "When the newest scheduled backup of the state was made; 0 if there is none",
       lastMadeMs / 1000,
     ),
   ];

@@ -892,6 +892,7 @@ describe("an edit of a project", function () {
     });
 
     it("says that backups end for a volume that passes to a service without a schedule", async () => {
+      await rig.swarm("update --backup-schedule off");
       await rig.up(pg("db", 'volumes: ["./data:/data", "./dumps:/dumps"]') + web());
       await backUp();
       const passed = db() + web("web", 'volumes: ["./dumps:/dumps"]');
@@ -948,6 +949,7 @@ describe("an edit of a project", function () {
     });
 
     it("says that a shared volume loses its backups with the service that had the schedule", async () => {
+      await rig.swarm("update --backup-schedule off");
       const worker = web("worker", 'volumes: ["./data:/data"]');
       await rig.up(db() + worker);
       await backUp();

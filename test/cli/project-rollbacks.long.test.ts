@@ -65,6 +65,7 @@ describe("the rollback of a project", function () {
   const NIGHTLY = 'deploy: { labels: { skep.backup.schedule: "0 3 * * *" } }';
 
   it("ends the warning about backups that it has brought back under the earlier name", async () => {
+    await rig.swarm("update --backup-schedule off");
     await rig.up(pg("db", NIGHTLY));
     await rig.up(pg("pg"), "--prune");
     assert.deepEqual(await rig.findings(), ["warning stack-ended-backups"]);
@@ -73,6 +74,7 @@ describe("the rollback of a project", function () {
   });
 
   it("leaves no warning about a removed service whose volume has backups again", async () => {
+    await rig.swarm("update --backup-schedule off");
     await rig.up(pg("db", NIGHTLY) + worker("w1"));
     await rig.up(worker("w1"), "--prune");
     assert.deepEqual(await rig.findings(), ["warning stack-ended-backups"]);

@@ -141,7 +141,8 @@ describe("swarm status in a cluster", function () {
   it("leads from an empty swarm to a project with a backup schedule", async () => {
     assert.match((await ask("status")).out, /^No projects yet\. .*: swarm up$/m);
     await rig.up("  db: { image: db, volumes: [data:/data] }\nvolumes: { data: {} }");
-    await shows("status", /^shop +\D+ #1, .* ago by \S+ +none /m);
+    await shows("status", /^shop +\D+ #1, .* ago by \S+ +none yet, first in /m);
+    await rig.swarm("update --backup-schedule off");
     await follow(/some volumes have no backup schedule/);
     assert.doesNotMatch((await ask("status shop")).out, /no backup schedule/);
   });

@@ -115,7 +115,7 @@ describe("the configuration file of swarmd", () => {
     assert.deepEqual(options.unusedFlags, {
       "--timeout-factor": `${configFile}:1 is overridden by SKEP_TIMEOUT_FACTOR`,
       "--label": `${configFile}:2 is overridden by the command line`,
-      "--backup-keep": "no backups are made without --backup-dir",
+      "--backup-keep": "it applies only to the backups in a --backup-dir",
     });
   });
 

@@ -20,6 +20,7 @@ const FACTS = [
   "setVolumes",
   "wasStopped",
   "requestedBy",
+  "isUnasked",
   "sha256",
   "fullReason",
   "isSealed",

@@ -1,7 +1,13 @@
 /** One attempt at the backup of a service: a set for each replica, one after the other. */
 import { ID_PRECISION_MS } from "../../../contract/backup-id.ts";
 import { sleep } from "../../../lib/clock.ts";
-import { failedPrecondition, messageOf, SwarmError } from "../../../lib/errors.ts";
+import {
+  failedPrecondition,
+  hasReason,
+  isSwarmError,
+  messageOf,
+  SwarmError,
+} from "../../../lib/errors.ts";
 import { shellWord } from "../../../lib/words.ts";
 import { keptCountsOf } from "../../../model/backup-retention.ts";
 import { DEFAULT_RULE } from "../../../model/backup-schedule.ts";
@@ -71,6 +77,10 @@ function isBeingRestored(view: StoreView, { id }: Service): boolean {
   return [...view.dataOperation.all()].some(
     (one) => one.restore && (one.serviceId === id || isListed(one)) && !hasEnded(one),
   );
+}
+
+function isAtLimit(failure: unknown): boolean {
+  return hasReason(failure, "pause-too-long") || isSwarmError(failure, "exhausted");
 }
 
 /** Makes the sets that the operation lacks. A replica that fails does not keep the others from being saved. */
@@ -177,6 +187,7 @@ export async function backUpService(
       triedAtMs,
       madeAtMs,
       error,
+      isOverDefaultLimit: rule === DEFAULT_RULE && isAtLimit(failure),
       ...ofSets,
       failingSinceMs: failingSince(tx.view, now, { places, made: files }, clock.now()),
       keptCounts: keptCountsOf(now, rule, cluster, clock.now()),

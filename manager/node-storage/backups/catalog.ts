@@ -63,7 +63,7 @@ export function onFiles(nodeId: string, fields: Fields<BackupFileWork>): End {
   return { nodeId, work: { kind: "backupFile", backupFile: make("BackupFileWork", fields) } };
 }
 
-async function listNode(
+export async function listNode(
   { nodes, clock, team }: DataModules,
   node: Node,
   service: string,

@@ -11,6 +11,7 @@ import { type Client, warn } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import { Backup, holdsWritersFor, type Scheduled } from "./back-up.ts";
 import { removeFile, type Catalog, type BackupNode } from "./catalog.ts";
+import { makeRoomInShare } from "./disk-share.ts";
 import { existingCopy, type FoundVolume } from "./find-copy.ts";
 import { isTrusted, mayRead, rankKeepers } from "./keepers.ts";
 import { withdrawSets } from "./release.ts";
@@ -121,6 +122,8 @@ export class ScheduledSet {
       (keeper) => keeper !== first && (isTrusted(keeper) || needsEncrypted(keeper)),
     );
     await this.#firstTo(seconds, async (keeper) => {
+      if (this.#due.scheduled.isUnasked)
+        await makeRoomInShare(keeper.node, files, modules, client.signal);
       await using writer = new SetWriter(keeper.node.id, modules, client);
       await (getsAsIs(keeper) ? writer.copy(files) : writer.copyEncrypted(files));
       this.#damaged.push(...writer.damaged);
@@ -201,6 +204,7 @@ export class ScheduledSet {
     const prepare = async (): Promise<void> => {
       const planned = this.#describe(volumes, how.isEncrypted);
       const copyAhead = async ({ node }: BackupNode): Promise<void> => {
+        if (scheduled.isUnasked) await makeRoomInShare(node, planned, modules, client.signal);
         writer = new SetWriter(node.id, modules, client);
         await writer.prepare(planned, volumes, how);
       };
@@ -283,6 +287,7 @@ export class ScheduledSet {
         setVolumes: own.volumes.map(({ name }) => name),
         wasStopped,
         requestedBy: this.#due.requestedBy,
+        isUnasked: scheduled.isUnasked ?? false,
       });
     });
   }

@@ -57,9 +57,10 @@ describe("the findings about scheduled backups", () => {
       }),
       [
         "volume-backup-failed",
-        "volume-backup-not-copied",
         "volume-backup-damaged",
         "volume-backup-warning",
+        // In a swarm of one node it is a note, and notes come last.
+        "volume-backup-not-copied",
       ],
     );
   });

@@ -15,6 +15,7 @@ import { hasEnded as isOver } from "../../../../manager/node-storage/backups/ope
 import { recoverNode } from "../../../../manager/node-storage/backups/recover.ts";
 import { filesFor } from "../../../../manager/node-storage/backups/restore-service.ts";
 import { dueBackups } from "../../../../manager/node-storage/backups/schedule.ts";
+import { defaultBackups } from "../../../../manager/conversions/default-backups.ts";
 import { Coverage } from "../../../../manager/store/backup-coverage.ts";
 import { expiredCopies } from "../../../../manager/node-storage/offsite/plan.ts";
 import { backupId, parseBackupId } from "../../../../contract/backup-id.ts";
@@ -105,7 +106,8 @@ describe("the swarm's backup schedule", () => {
   }
 
   function setSchedule(cron: string): Promise<void> {
-    const volumeBackup = cron === "" ? null : make("VolumeBackup", { cron, keep: 2 });
+    const volumeBackup =
+      cron === "" || cron === "default" ? null : make("VolumeBackup", { cron, keep: 2 });
     const spec = make("ClusterSpec", { volumeBackup, makesNoBackups: cron === "" });
     return world.store.update((tx) => {
       const stored = tx.view.cluster.resolve("cluster");
@@ -465,6 +467,66 @@ describe("the swarm's backup schedule", () => {
     write("w1", "data", "row 2");
     await restore("db");
     assert.equal(world.rowsOn("w1")["data"], "row 1");
+  });
+
+  describe("by default", () => {
+    const HOUR_MS = 3_600_000;
+    const status = () => view().service.resolve("db").backupStatus;
+    const coverage = () => new Coverage(view()).of(view().service.resolve("db"), world.clock.now());
+
+    async function nights(count: number): Promise<void> {
+      for (let done = 0; done < count; done++) {
+        const before = status()?.triedAtMs;
+        await night();
+        await until(() => status()?.triedAtMs !== before && operations().every(isOver));
+      }
+    }
+
+    it("says when the first backup comes, and makes it then", async () => {
+      world.clock.set(DAY_MS - (world.clock.now() % DAY_MS) + 12 * HOUR_MS);
+      await setSchedule("default");
+      await run({ db: ["data"] });
+      const { isDefault, firstDueAtMs = 0 } = coverage() ?? {};
+      assert.deepEqual([isDefault, firstDueAtMs % DAY_MS, due()], [true, 3 * HOUR_MS, []]);
+      await nights(1);
+      assert.deepEqual([saved(), status()?.error], [["db.1/data"], ""]);
+      assert.equal(coverage()?.firstDueAtMs, 0);
+      const { backups } = await readCatalog(world.modules, "db", AbortSignal.timeout(60_000));
+      assert.ok(backups.every(({ isUnasked }) => isUnasked));
+    });
+
+    it("starts no backup in the first hour, although the night comes", async () => {
+      world.clock.set(DAY_MS - (world.clock.now() % DAY_MS) + 3 * HOUR_MS - 60_000);
+      await setSchedule("default");
+      await run({ db: ["data"] });
+      world.clock.set(HOUR_MS / 2);
+      assert.deepEqual(due(), []);
+      world.clock.set(HOUR_MS / 2 + 60_000);
+      assert.deepEqual(due(), ["db"]);
+    });
+
+    it("counts from the upgrade in a swarm that had no schedule", async () => {
+      await run({ db: ["data"] });
+      await world.store.update((tx) => {
+        const old = { spec: make("ClusterSpec"), backupScheduleSetAtMs: 0 };
+        tx.update("cluster", { ...tx.view.cluster.resolve("cluster"), ...old });
+      });
+      world.clock.set(30 * DAY_MS);
+      assert.deepEqual([due(), defaultBackups.pending(view())], [[], ["cluster"]]);
+      await world.store.update((tx) => defaultBackups.convert(tx, "cluster", world.clock.now()));
+      assert.deepEqual([due(), defaultBackups.pending(view())], [[], []]);
+      world.clock.set(DAY_MS + HOUR_MS);
+      assert.deepEqual(due(), ["db"]);
+    });
+
+    it("keeps seven sets, and deletes none that an earlier schedule has made", async () => {
+      await run({ db: ["data"] });
+      await nights(2);
+      world.clock.set(HOUR_MS);
+      await setSchedule("default");
+      await nights(9);
+      assert.equal(saved().length, 2 + 7);
+    });
   });
 
   const change = (name: string, edit: (service: Service) => Fields<Service>) =>
