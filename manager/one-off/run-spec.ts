@@ -21,7 +21,6 @@ import { accessOfRun, withVolumesOn } from "./run-volumes.ts";
 import { oneOffSpec } from "../node-work/one-off-service.ts";
 import { connect, createOneOff, untilReady } from "./run.ts";
 import { untilStored } from "../node-work/until-stored.ts";
-import { changedTargetsOf } from "../../model/data/file-volumes.ts";
 
 /** How long after the end of a command its node may take to report the files that it has changed. */
 const REPORT_WAIT_MS = 5_000;
@@ -68,7 +67,7 @@ function hasFilesElsewhere(service: Service, nodeId: string, view: StoreView): b
   return view.node.size > 1 && homeOf(service, view) !== nodeId && hasWritableFiles(service);
 }
 
-/** A line about the changed files that the service may never see, because it has no task on the run's node; empty if there are none. */
+/** A line about the changed files that the service may never see, because the run's node has made no volume of them; empty if there are none. */
 async function fileWarning(
   service: Service,
   { id, nodeId }: Task,
@@ -76,10 +75,8 @@ async function fileWarning(
   signal: AbortSignal,
 ): Promise<string> {
   if (!hasFilesElsewhere(service, nodeId, store.view)) return "";
-  const changedIn = (view: StoreView): readonly string[] => {
-    const task = view.task.get(id);
-    return task ? changedTargetsOf(task) : [];
-  };
+  const changedIn = (view: StoreView): readonly string[] =>
+    view.task.get(id)?.status?.container?.changedFiles ?? [];
   const isReported = (view: StoreView): true | undefined => {
     const task = view.task.get(id);
     return !task || hasEnded(task) || changedIn(view).length > 0 || undefined;

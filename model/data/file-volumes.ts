@@ -64,14 +64,6 @@ export function fileVolumesOf(task: Task): readonly string[] {
   return fileVolumeNames(task).filter((name) => reported.includes(name));
 }
 
-/** The targets of the task's changed files, also of those that its node has made no volumes of. */
-export function changedTargetsOf(task: Task): readonly string[] {
-  const volumes = fileVolumesOf(task);
-  const files = containersOf(task.spec).flatMap((one) => writableFilesOf(task, one));
-  const kept = files.flatMap(({ volume, target }) => (volumes.includes(volume) ? target : []));
-  return [...new Set([...kept, ...(task.status?.container?.changedFiles ?? [])])];
-}
-
 /** Those that the records should include, but do not yet. A stand-in counts once it has taken over, or never will. */
 export function unrecordedFileVolumes(task: Task): readonly string[] {
   const names = fileVolumesOf(task);

@@ -218,6 +218,23 @@ describe("the files of a project", function () {
       assert.equal(await volumeNow(), next);
     });
 
+    it("are not left by a rollback without an answer", async () => {
+      const runs = () =>
+        eventually("the release runs", async () =>
+          /^running[^\n]*\n$/i.test(
+            await rig.swarm(
+              "service ps --filter desired-state=running --format {{.CurrentState}} shop_web",
+            ),
+          ),
+        );
+      await runs();
+      await rig.up(WEB, `--data ${volume}=leave`);
+      const next = (await volumeNow())!;
+      await rig.fill(next, "shop_web");
+      assert.ok((await rig.swarm("stack rollback -d --force shop", 1)).includes(next));
+      assert.equal(await volumeNow(), next);
+    });
+
     it("follow the file within the project, and outlast down", async () => {
       rig.write("shop/etc/site.conf", "one");
       const moved = WEB.replace("./site.conf", "./etc/site.conf");

@@ -4,6 +4,7 @@ import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { RecordedVolume } from "../../../contract/api/stack-record-types.ts";
 import type { PlanEffect } from "../../../contract/api/stack-types.ts";
 import { databaseFilesOf } from "../../../contract/database.ts";
+import { writableIn } from "../../views/changed-files.ts";
 import { isStopped } from "../../views/stopped.ts";
 import { closedSites, effectsOf, sharedBy, switchedBy } from "./effects.ts";
 import { isDirectoryVolume, isInComposeMode } from "./mode.ts";
@@ -143,6 +144,21 @@ function deletedVolumes({ live, returning, volumes }: RollbackFacts): readonly s
   );
 }
 
+/** The files that tasks have changed, and that their services would no longer get. */
+function leftFiles({ live, returning, volumes }: RollbackFacts): readonly string[] {
+  const deployed = byName(live);
+  return returning.flatMap((spec) => {
+    const kept = writableIn(spec).map(({ volume }) => volume);
+    return writableIn(deployed.get(nameOf(spec)) ?? spec)
+      .filter(({ volume }) => volume !== "" && !kept.includes(volume))
+      .filter(({ volume }) => contentOf(volume, volumes) === "data")
+      .map(
+        ({ target, volume }) =>
+          `Service ${nameOf(spec)} would go on without what it has written to ${target}, which stays in the volume ${volume}.`,
+      );
+  });
+}
+
 export function planRollback(facts: RollbackFacts): RollbackPlan {
   const { live, lagging, returning, missing, removed, volumes } = facts;
   const wanted = specsAfter(facts);
@@ -192,6 +208,7 @@ export function planRollback(facts: RollbackFacts): RollbackPlan {
     obstacles,
     questions: [
       ...new Set([...[...switched, ...copies].map(questionText), ...deletedVolumes(facts)]),
+      ...leftFiles(facts),
     ],
     renames,
     effects: [

@@ -66,13 +66,14 @@ class MountUse {
 
   /** The task's node has reported that the file of this volume was changed, by this task or by another one there. */
   noteChangedFile(): void {
-    if (this.#isOneOff) return;
     const copy = this.#copy();
     // The service may have gone to another team since the task was created.
     const service = this.#draft.view.service.get(this.#task.serviceId);
     const teamId = copy.teamId || (service?.volumeAccess?.teamId ?? "");
     const dataId = isDeleted(copy) ? this.#moment.newId() : copy.dataId;
     const filled = { ...copy, teamId, dataId, isPresent: true, isEmpty: false };
+    // A service without a claim starts on the only copy.
+    if (this.#isOneOff) return this.#draft.put(filled);
     // The first change may come as the task stops, when its successor already runs on another node.
     if (isStandIn(this.#task) || this.#isOvertaken()) return this.#noteSide(filled);
     for (const other of this.#elsewhere().filter((one) => isUsedBy(one, this.#replica)))
