@@ -2,8 +2,11 @@ import assert from "node:assert/strict";
 import { Tally } from "./tally.ts";
 import { SEED } from "../seed.ts";
 import { BACKUP_OPERATIONS } from "./backups.ts";
+import { MOUNTS } from "./defaults/application.ts";
+import { DEFAULT_OPERATIONS } from "./defaults/operations.ts";
+import { WAYS } from "./defaults/ways.ts";
 import { EDITS } from "./edits.ts";
-import { explore, namesIn, play } from "./explore.ts";
+import { namesIn, play } from "./explore.ts";
 import { FOUND } from "./found.ts";
 import { GOING_BACK } from "./going-back.ts";
 import type { Step } from "./history.ts";
@@ -99,7 +102,7 @@ describe("shapes and operations", () => {
 
   it(`keep their promises in ${HISTORIES} random histories with faults`, async () => {
     const tally = new Tally();
-    await explore({ histories: HISTORIES, seed: SEED }, tally);
+    await KINDS.applications({ histories: HISTORIES, seed: SEED }, tally);
     assert.deepEqual(tally.rarerThan([["history", HISTORIES]]), []);
   });
 
@@ -116,7 +119,7 @@ describe("shapes and operations", () => {
       ] as const
     ).map(([name, pick, lastsMs, pauseMs]) => ({ name, pick, lastsMs, pauseMs }));
     const tally = new Tally();
-    await play({ shape: "project", policy: "start-empty", seed: 83811325 }, steps, tally);
+    await play({ shape: "project", policy: "wait", seed: 83811325 }, steps, tally);
     assert.match(String(tally), /edit, and roll back refused 1/);
   });
 
@@ -125,7 +128,7 @@ describe("shapes and operations", () => {
     const names = namesIn(EDITS);
     // Each edit is a person's, and comes while the last one is still being rolled out.
     const steps = names.map((name) => ({ ...calmStep(name), pick: 1, pauseMs: 6_000 }));
-    await play({ shape: "project", policy: "start-empty", seed: 1 }, steps, tally);
+    await play({ shape: "project", policy: "wait", seed: 1 }, steps, tally);
     const answers = ["data", "writer", "name"].map((one) => `answer: ${one}`);
     const expected = [...names.map((name) => `project: ${name}`), ...answers];
     assert.deepEqual(tally.rarerThan(expected.map((one) => [one, 1])), []);
@@ -133,8 +136,47 @@ describe("shapes and operations", () => {
 
   it(`keep them in ${HISTORIES_WITH_EDITS} random histories with edits and faults`, async () => {
     const tally = new Tally();
-    await explore({ histories: HISTORIES_WITH_EDITS, seed: SEED, shapes: ["project"] }, tally);
+    await KINDS.edits({ histories: HISTORIES_WITH_EDITS, seed: SEED }, tally);
     assert.deepEqual(tally.rarerThan([["history", HISTORIES_WITH_EDITS]]), []);
+  });
+});
+
+describe("a database with default settings", () => {
+  const setup = {
+    shape: "database",
+    policy: "wait",
+    constraint: "node.role==worker",
+    seed: 1,
+  } as const;
+  const ways = namesIn(WAYS);
+
+  for (const [at, mount] of namesIn(MOUNTS).entries()) {
+    const way = ways[(at + 2) % ways.length]!;
+    it(`keeps its rows through a restart, a cut and a reboot: ${way} with ${mount}`, async () => {
+      const tally = new Tally();
+      const cut = { ...calmStep("a node is silent"), lastsMs: 40_000 };
+      await play(
+        { ...setup, way, mount },
+        [calmStep("restart with --force"), cut, calmStep("reboot")],
+        tally,
+      );
+      assert.deepEqual(tally.rarerThan([["finding names a waiting replica", 1]]), []);
+    });
+  }
+
+  it("keeps them through every operation, if it saves them only when it stops", async () => {
+    const tally = new Tally();
+    const names = namesIn(DEFAULT_OPERATIONS);
+    const steps = ["reboot" as const, ...names].flatMap((name) =>
+      name.includes("drain") ? [name, "activate" as const] : name,
+    );
+    const shape = "database that saves when it stops";
+    await play(
+      { ...setup, shape, constraint: "", way: "docker stack deploy", mount: "volume of the image" },
+      steps.map(calmStep),
+      tally,
+    );
+    assert.deepEqual(tally.rarerThan(names.map((name) => [`${shape}: ${name}`, 1])), []);
   });
 });
 

@@ -3,6 +3,14 @@ import { setImmediate } from "node:timers/promises";
 import fc from "fast-check";
 import type { Tally } from "./tally.ts";
 import { BACKUP_FAULTS, BACKUP_OPERATIONS } from "./backups.ts";
+import { CONSTRAINTS, DATABASES, MOUNTS, type Database } from "./defaults/application.ts";
+import { DefaultsHistory, type DefaultsSetup } from "./defaults/history.ts";
+import {
+  BESIDE_DEFAULTS,
+  DEFAULT_OPERATIONS,
+  type DefaultOperation,
+} from "./defaults/operations.ts";
+import { WAYS } from "./defaults/ways.ts";
 import { EDITS, type EditName } from "./edits.ts";
 import { BESIDE_GOING_BACK, GOING_BACK } from "./going-back.ts";
 import { History, type Setup, type Step, type StepName } from "./history.ts";
@@ -15,8 +23,8 @@ const STEPS_MAX = 10;
 /** A step of a project changes several services, and takes about twice the time to simulate. */
 const PROJECT_STEPS_MAX = 7;
 
-export type AnySetup = Setup<ShapeName | "project">;
-export type AnyStep = Step<StepName | EditName>;
+export type AnySetup = Setup<ShapeName | "project"> | DefaultsSetup;
+export type AnyStep = Step<StepName | EditName | DefaultOperation>;
 
 /** The names in a table. */
 export function namesIn<T extends object>(table: T): (keyof T)[] {
@@ -72,7 +80,19 @@ const projectSteps: fc.Arbitrary<AnyStep> = fc.record({
   ...choices,
 });
 
-function listsFor({ shape }: AnySetup, onlyGoingBack: boolean): fc.Arbitrary<AnyStep[]> {
+const defaultSteps: fc.Arbitrary<AnyStep> = fc.record({
+  name: fc.oneof(
+    fc.constantFrom(...namesIn(DEFAULT_OPERATIONS)),
+    fc.constantFrom(...BESIDE_DEFAULTS),
+    fc.constantFrom(...namesIn(FAULTS)),
+  ),
+  ...choices,
+});
+
+function listsFor(setup: AnySetup, onlyGoingBack: boolean): fc.Arbitrary<AnyStep[]> {
+  if ("way" in setup)
+    return fc.array(defaultSteps, { minLength: 1, maxLength: STEPS_MAX, size: "max" });
+  const { shape } = setup;
   if (shape === "project")
     return fc
       .array(projectSteps, { minLength: 1, maxLength: PROJECT_STEPS_MAX, size: "max" })
@@ -86,17 +106,19 @@ function listsFor({ shape }: AnySetup, onlyGoingBack: boolean): fc.Arbitrary<Any
     : fc.oneof(listOf(usualSteps), listOf(goingBackSteps));
 }
 
+function historyOf(setup: AnySetup, tally: Tally): History {
+  if ("way" in setup) return new DefaultsHistory(setup, tally);
+  if (setup.shape === "project") return new ProjectHistory(setup, tally);
+  return new History(setup, SHAPES[setup.shape], tally);
+}
+
 /** Runs one history. @throws Violation with its log */
 export async function play(
   setup: AnySetup,
   list: readonly AnyStep[],
   tally: Tally,
 ): Promise<History> {
-  const { shape } = setup;
-  const history =
-    shape === "project"
-      ? new ProjectHistory(setup, tally)
-      : new History(setup, SHAPES[shape], tally);
+  const history = historyOf(setup, tally);
   await logged(
     () => history.run(list),
     () => [JSON.stringify([setup, list]), ...history.lines],
@@ -108,27 +130,40 @@ export async function play(
   return history;
 }
 
+/** Without its seed. */
+export type Unseeded = Omit<Setup<ShapeName | "project">, "seed"> | Omit<DefaultsSetup, "seed">;
+
+/** Every database of defaults/, with each way of creating it, each kind of mount and each constraint. */
+export const DATABASE_SETUPS: readonly Unseeded[] = namesIn(DATABASES).flatMap((shape) => {
+  const { fits = () => true }: Database = DATABASES[shape];
+  const mounts = namesIn(MOUNTS).filter((mount) => fits(MOUNTS[mount]));
+  return mounts.flatMap((mount) =>
+    namesIn(WAYS).flatMap((way) =>
+      Object.keys(CONSTRAINTS)
+        // On the manager, a database meets few faults. That constraint is about backups.
+        .filter((one) => !one.includes("manager") || "isVolume" in MOUNTS[mount])
+        .map((constraint) => ({ shape, policy: "wait" as const, way, mount, constraint })),
+    ),
+  );
+});
+
 export interface Exploration extends Search {
-  /** @default all but the project, whose histories have edits */
-  readonly shapes?: readonly AnySetup["shape"][];
+  /** Each history has one of them. */
+  readonly setups: readonly Unseeded[];
   /** Whether every history has steps of going-back.ts to choose from. @default half of those whose shape can */
   readonly onlyGoingBack?: boolean;
 }
 
 /** Runs random histories. @throws Violation with the log of the one that has failed */
 export async function explore(
-  { shapes = namesIn(SHAPES), onlyGoingBack = false, ...search }: Exploration,
+  { setups, onlyGoingBack = false, ...search }: Exploration,
   tally: Tally,
 ): Promise<void> {
-  const setups: fc.Arbitrary<AnySetup> = fc.record({
-    shape: fc.constantFrom(
-      ...shapes.filter((one) => !onlyGoingBack || (one !== "project" && goesBack(one))),
-    ),
-    policy: fc.constantFrom("wait", "start-empty"),
-    seed: fc.nat(),
-  });
+  const seeded = fc
+    .tuple(fc.constantFrom(...setups), fc.nat())
+    .map(([setup, seed]): AnySetup => ({ ...setup, seed }));
   const cases = fc
-    .noShrink(setups)
+    .noShrink(seeded)
     .chain((setup) => fc.tuple(fc.constant(setup), listsFor(setup, onlyGoingBack)));
   const property = fc.asyncProperty(cases, async ([setup, list]) => {
     await play(setup, list, tally);

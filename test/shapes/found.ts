@@ -13,7 +13,7 @@ interface Found {
 
 export const FOUND: Record<string, Found> = {
   "the leader steps down while it makes the proxy's temporary certificate": {
-    setup: { shape: "project", policy: "start-empty", seed: 294157916 },
+    setup: { shape: "project", policy: "wait", seed: 294157916 },
     steps: [["the leader steps down", 0, 40000, 30000]],
   },
   "a replica crashes after a failed migration, and the others are from an unfinished restart": {
@@ -31,7 +31,7 @@ export const FOUND: Record<string, Found> = {
     ],
   },
   "a service is renamed to the name of one that was left over, and that wrote to the same volume": {
-    setup: { shape: "project", policy: "start-empty", seed: 933097368 },
+    setup: { shape: "project", policy: "wait", seed: 933097368 },
     steps: [
       ["scale", 0, 40000, 30000],
       ["rename a service", 41, 40000, 30000],

@@ -117,6 +117,7 @@ export class History {
         this.#look();
         this.#onMoment?.();
       },
+      onRead: () => this.onRead(),
       onPropose: () => this.#onMoment?.(),
       commandHangs: () => this.hangs > 0,
       fateOf: (task, random) =>
@@ -186,6 +187,9 @@ export class History {
     this.sets.look();
     this.oracle.look();
   }
+
+  /** Called halfway through reading a volume for a backup. */
+  protected onRead(): void {}
 
   /** One of the programs that `fits`. */
   program(pick: number, fits: (program: Program) => boolean): Program | undefined {
@@ -260,11 +264,17 @@ export class History {
     while (!(await this.command(about, use))) await this.cluster.sleep(LOOK_MS);
   }
 
-  /** Deploys the shape with a new release. */
-  deploy(quality: Quality): Promise<boolean> {
+  /** Notes that the user deploys a new release, and returns its tag. */
+  nextRelease(quality: Quality): string {
     const release = `${this.releases.length + 1}-${quality}`;
     this.releases.push(release);
     this.#hadTrouble ||= quality !== "good";
+    return release;
+  }
+
+  /** Deploys the shape with a new release. */
+  deploy(quality: Quality): Promise<boolean> {
+    const release = this.nextRelease(quality);
     const variables = { TAG: release, REPLICAS: String(this.replicas) };
     return this.rewriting(release, deployment(STACK, this.shape.compose, variables));
   }

@@ -153,7 +153,7 @@ export class Machines {
     const { task } = body;
     const storages = mountsOf(task).map((mount): Storage => {
       const isShared = mount.kind === "shared";
-      const isVolume = mount.kind === "volume" || mount.kind === "kept";
+      const isVolume = ["volume", "kept", "file"].includes(mount.kind);
       const disk = isShared ? this.#share : node.disk[isVolume ? "volumes" : "paths"];
       return { ...mount, place: `${isShared ? SHARE : node.id}:${mount.source}`, isShared, disk };
     });

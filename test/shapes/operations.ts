@@ -259,15 +259,15 @@ export const FAULTS = {
     program?.node.worker.programs.end(program.body, { code: 139, error: "" });
     return program !== undefined;
   },
-  "a node loses power": outage(["off"], ({ worker }) => worker.crash(true)),
-  "a node loses power and is evicted": outage(["off"], async ({ id, worker }, history) => {
+  "a node loses power": outage(["off", "lost"], ({ worker }) => worker.crash(true)),
+  "a node loses power and is evicted": outage(["off", "lost"], async ({ id, worker }, history) => {
     worker.crash(true);
     await history.cluster.sleep(8_000);
     await history.command(`evict ${id}`, ({ api }) =>
       send(api, "POST /skep/v1/nodes/evict", { body: { Nodes: [id] } }),
     );
   }),
-  "a node is silent": outage(["silent"], ({ id }, { cluster }) => cluster.setCut(id, true)),
+  "a node is silent": outage(["silent", "lost"], ({ id }, { cluster }) => cluster.setCut(id, true)),
   "the leader steps down": changeLeader(false),
   "the leader is killed": changeLeader(true),
 } satisfies Record<string, Action>;

@@ -22,6 +22,8 @@ export type Event =
   /** The node runs its programs, but the manager cannot reach it. */
   | "silent"
   | "off"
+  /** The node is silent or off, and has not shut down in order. */
+  | "lost"
   /** The node is drained or shuts down, or a user moves a replica away from its directory there. */
   | "vacated"
   /** A priority service asks for the node's room. */
@@ -118,7 +120,7 @@ export class Oracle {
   /** Whether a node or the leader has been away since shortly before `sinceMs`. */
   hadOutageSince(sinceMs: number): boolean {
     return this.#events.some(({ subject }) =>
-      this.#since(sinceMs - NOTICE_MS, subject, "silent", "off", "leaderless"),
+      this.since(sinceMs - NOTICE_MS, subject, "silent", "off", "leaderless"),
     );
   }
 
@@ -217,7 +219,7 @@ export class Oracle {
   }
 
   /** Whether one of the events was under way at some time since `sinceMs`. */
-  #since(sinceMs: number, subject: string, ...events: readonly Event[]): boolean {
+  since(sinceMs: number, subject: string, ...events: readonly Event[]): boolean {
     return this.#events.some(
       (one) =>
         one.subject === subject &&
@@ -227,7 +229,7 @@ export class Oracle {
   }
 
   #lately(subject: string, ...events: readonly Event[]): boolean {
-    return this.#since(this.#nowMs() - NOTICE_MS, subject, ...events);
+    return this.since(this.#nowMs() - NOTICE_MS, subject, ...events);
   }
 
   #write(program: Program, { isReplaced = false, phase }: Life): void {
@@ -311,7 +313,7 @@ export class Oracle {
         copies.some(
           ([nodeId, rows]) =>
             rows.has(id) &&
-            this.#since(atMs - NOTICE_MS, nodeId, "silent", "off", "vacated", "claimed", "crowded"),
+            this.since(atMs - NOTICE_MS, nodeId, "silent", "off", "vacated", "claimed", "crowded"),
         );
       // Such rows are in a superseded copy, which must still not be deleted.
       if (!this.#waits && this.#lately("", "unseen"))
@@ -332,7 +334,7 @@ export class Oracle {
   #wasAwayUnannounced(nodeId: string): boolean {
     return this.#events.some(
       ({ events, fromMs }) =>
-        events.includes("unannounced") && this.#since(fromMs, nodeId, "silent", "off"),
+        events.includes("unannounced") && this.since(fromMs, nodeId, "silent", "off"),
     );
   }
 

@@ -6,7 +6,7 @@ interface Bug {
   readonly mutant: Mutant;
   /** The violations that show this bug, and not a side effect of the patch. */
   readonly invariants: readonly string[];
-  /** A word from the names of the shapes that are searched. */
+  /** The comma-separated words of the setups that are searched. */
   readonly shape?: string;
 }
 
@@ -105,7 +105,7 @@ const IN_VOLUMES: readonly Bug[] = [
 const RULE = "../model/stop-rule.ts";
 const UPDATE = "orchestrator/plan/update.ts";
 
-const IN_SHAPES: readonly Bug[] = [
+const IN_APPLICATIONS: readonly Bug[] = [
   {
     shape: "NFS",
     invariants: ["two-writers"],
@@ -252,14 +252,107 @@ const IN_EDITS: readonly Bug[] = [
     invariants: ["rows-hidden"],
     mutant: managerMutant(
       ["migration-starts-empty", "a migration gets a second, empty copy of a shared volume"],
-      [POLICY, " : !startsEmpty;", " : false;"],
+      [
+        POLICY,
+        "  return !cluster?.spec?.startsEmpty &&",
+        '  return spec?.mode === "replicated" &&',
+      ],
     ),
   },
   {
     invariants: ["rows-hidden"],
     mutant: managerMutant(
       ["empty-after-node-rm", "a service starts empty after its node was removed"],
-      [POLICY, "? Boolean(stickyVolumes || sharedDirectories) :", "? false :"],
+      [
+        "../model/data/binding.ts",
+        "if ((!target || isIncomplete) && needsData) return",
+        "if (false) return",
+      ],
+    ),
+  },
+];
+
+const WITH_DEFAULTS: readonly Bug[] = [
+  {
+    shape: "volume of the image",
+    invariants: ["rows-hidden"],
+    mutant: managerMutant(
+      ["image-volume-ends", "a restart empties the volume of an image"],
+      ["../model/data/image-volume-policy.ts", "return overlaps ||", "return true ||"],
+    ),
+  },
+  {
+    shape: "volume of the image,node.role==worker",
+    invariants: ["rows-hidden", "two-writers"],
+    mutant: managerMutant(
+      ["image-volume-left", "a replica leaves the volume of its image in an outage"],
+      [
+        "../model/data/locator.ts",
+        "    const volumes = this.volumesAt(slot, tasks);",
+        `    const last = lastStarted(tasks);
+    const host = last && this.#lookup.node(last.nodeId);
+    if (host?.status?.absence && tasks.some((one) => one.status?.container?.imageVolumes.length)) {
+      const none = { ...latestOf([], "none"), hasFiles: false, hasVolumes: false };
+      return { volumes: [], directories: none, imageVolumes: none, lastNode: none };
+    }
+    const volumes = this.volumesAt(slot, tasks);`,
+      ],
+    ),
+  },
+  {
+    shape: "volume of the image,saves when it stops",
+    invariants: ["rows-hidden"],
+    mutant: managerMutant(
+      ["save-at-stop-lost", "a reboot or a drain loses what a database saves when it stops"],
+      [
+        "../model/data/image-volumes.ts",
+        "task.status?.container?.filledImageVolumes ?? NONE;",
+        "(isWanted(task) && task.status?.container?.filledImageVolumes) || NONE;",
+      ],
+    ),
+  },
+  {
+    shape: "NFS",
+    invariants: ["two-writers"],
+    mutant: managerMutant(
+      [
+        "cut-off-writer-replaced",
+        "a database on shared storage runs twice while its node is cut off",
+      ],
+      [RULE, "return Boolean(isCareful) &&", "return false &&"],
+    ),
+  },
+  {
+    shape: "own schedule",
+    invariants: ["set-torn"],
+    mutant: managerMutant(
+      ["own-schedule-copies-live", "a service with its own schedule is copied while it writes"],
+      [
+        "node-storage/backups/back-up.ts",
+        "    if (holdsWriters || !hasDump) return",
+        `    const own = modules.store.view.service.get(this.#options.scheduled?.replica.serviceId);
+    if (!own?.spec.volumeBackup) return`,
+      ],
+    ),
+  },
+  {
+    shape: "named volume",
+    invariants: ["no-backup"],
+    mutant: managerMutant(
+      ["no-default-backup", "a new swarm makes no backup"],
+      [
+        "../model/backup-schedule.ts",
+        "(!spec || spec.makesNoBackups ? undefined : DEFAULT_RULE)",
+        "undefined",
+      ],
+    ),
+  },
+  {
+    shape: "named volume,node.role==manager",
+    invariants: ["set-readable"],
+    mutant: managerMutant(
+      ["worker-reads-set", "a worker can read the backup of a database that may not run there"],
+      ["node-storage/backups/keepers.ts", "  if (node.id === own.nodeId || ", "  if (true || "],
     ),
   },
 ];
@@ -267,6 +360,7 @@ const IN_EDITS: readonly Bug[] = [
 /** Each with the kind of histories that must find it. */
 export const PLANTED_BUGS: readonly (Bug & { readonly kind: Kind })[] = [
   ...IN_VOLUMES.map((bug) => ({ ...bug, kind: "volumes" as const })),
-  ...IN_SHAPES.map((bug) => ({ ...bug, kind: "shapes" as const })),
+  ...WITH_DEFAULTS.map((bug) => ({ ...bug, kind: "shapes" as const })),
+  ...IN_APPLICATIONS.map((bug) => ({ ...bug, kind: "applications" as const })),
   ...IN_EDITS.map((bug) => ({ ...bug, kind: "edits" as const })),
 ];

@@ -76,13 +76,6 @@ export class ProjectHistory extends History {
     return this.deployed().find((one) => one.role === role)?.name ?? "none";
   }
 
-  /** Gives the file a new release. */
-  nextRelease(quality: Quality): string {
-    const release = `${this.releases.length + 1}-${quality}`;
-    this.releases.push(release);
-    return release;
-  }
-
   override deploy(quality: Quality): Promise<boolean> {
     this.content = { ...this.content, release: this.nextRelease(quality) };
     return this.up(CAREFUL);

@@ -2,8 +2,12 @@ import assert from "node:assert/strict";
 import { Tally } from "./tally.ts";
 import { SEED } from "../seed.ts";
 import { BACKUP_FAULTS, BACKUP_OPERATIONS } from "./backups.ts";
+import { MOUNTS } from "./defaults/application.ts";
+import { BESIDE_DEFAULTS, DEFAULT_OPERATIONS } from "./defaults/operations.ts";
+import { WAYS } from "./defaults/ways.ts";
 import { EDITS } from "./edits.ts";
-import { explore, namesIn } from "./explore.ts";
+import { namesIn } from "./explore.ts";
+import { KINDS } from "./kinds.ts";
 import { interruptAt } from "./moments.ts";
 import { FAULTS, OPERATIONS } from "./operations.ts";
 import { hasBackups, SHAPES } from "./shapes.ts";
@@ -29,9 +33,30 @@ describe("shapes and operations, with faults", function () {
   // The limit only ends a hang. A history computes for about a second, and in the release tests gets a fraction of a core.
   this.timeout(120_000 + HISTORIES * 10_000);
 
+  it(`lose and hide no row with default settings, in ${HISTORIES} histories`, async () => {
+    const tally = new Tally();
+    await KINDS.shapes({ histories: HISTORIES, seed: SEED }, tally);
+    const least = Math.floor(HISTORIES / HISTORIES_PER_PAIR_MAX);
+    const pairs = namesIn(WAYS).flatMap((way) =>
+      namesIn(MOUNTS).map((mount) => `${way} with ${mount}`),
+    );
+    const steps = [...namesIn({ ...DEFAULT_OPERATIONS, ...FAULTS }), ...BESIDE_DEFAULTS];
+    const checks = [
+      "backup after a night",
+      "finding names a waiting replica",
+      "replacement",
+      "return",
+    ];
+    const expected = [...pairs, ...steps.map((name) => `database: ${name}`), ...checks];
+    assert.deepEqual(
+      tally.rarerThan([["history", HISTORIES], ...expected.map((one) => [one, least] as const)]),
+      [],
+    );
+  });
+
   it(`keep their promises in ${HISTORIES} histories`, async () => {
     const tally = new Tally();
-    await explore({ histories: HISTORIES, seed: SEED }, tally);
+    await KINDS.applications({ histories: HISTORIES, seed: SEED }, tally);
     const least = Math.floor(HISTORIES / HISTORIES_PER_PAIR_MAX);
     const pairs = namesIn(SHAPES).flatMap((shape) =>
       namesIn({
@@ -48,7 +73,7 @@ describe("shapes and operations, with faults", function () {
 
   it(`keep a project's data, backups and site in ${HISTORIES} histories with edits`, async () => {
     const tally = new Tally();
-    await explore({ histories: HISTORIES, seed: SEED, shapes: ["project"] }, tally);
+    await KINDS.edits({ histories: HISTORIES, seed: SEED }, tally);
     const least = Math.floor(HISTORIES / HISTORIES_PER_EDIT_MAX);
     const edits = namesIn(EDITS).map((name) => [`project: ${name}`, least] as const);
     assert.deepEqual(tally.rarerThan([["history", HISTORIES], ...edits]), []);

@@ -100,7 +100,7 @@ export function apiOf({ control, clock, leader, lane }: SimManager, signal: Abor
     takeover
       .run(far, link.signal)
       .catch((error: unknown) => link.signal.aborted || lane.guard(Promise.reject(error)))
-      .finally(() => far.destroy());
+      .finally(() => (far.destroy(), link[Symbol.dispose]()));
     return near;
   };
   const endpoint = { kind: "unix", url: "unix:///simulated.sock" };

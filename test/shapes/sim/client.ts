@@ -9,6 +9,7 @@ import { stepText } from "../../../client/views/work-progress.ts";
 import { Examiner } from "../../../api/health/examiner.ts";
 import type { Facts } from "../../../api/health/facts.ts";
 import { volumes as volumeCheck } from "../../../api/health/volume-checks.ts";
+import { linked } from "../../../lib/abort.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import type { Finding } from "../../../contract/api/skep-types.ts";
 import type { SwarmSpec } from "../../../contract/api/types.ts";
@@ -92,7 +93,8 @@ export class SimClient {
 
   /** All that the doctor finds. */
   async health(): Promise<readonly Finding[]> {
-    return (await new Examiner(this.clock).examine(this.api, {}, this.signal)).Findings;
+    using link = linked(this.signal);
+    return (await new Examiner(this.clock).examine(this.api, {}, link.signal)).Findings;
   }
 
   async #volumes(fields: Fields<ListVolumesWork>): Promise<readonly NodeVolume[]> {

@@ -1,5 +1,6 @@
 /** A manager and three workers in one thread and in virtual time. A run depends only on its seed and on what is done to it. */
-import { generateKeyPairSync } from "node:crypto";
+import crypto, { generateKeyPairSync } from "node:crypto";
+import { syncBuiltinESMExports } from "node:module";
 import { setImmediate } from "node:timers/promises";
 import { abortable, linked, onAbort } from "../../../lib/abort.ts";
 import { isSwarmError, messageOf, SwarmError } from "../../../lib/errors.ts";
@@ -40,20 +41,40 @@ export interface ClusterSetup {
   /** Makes the simulation's delays and ids differ. */
   readonly seed: number;
   readonly policy: "wait" | "start-empty";
+  /** Whether the swarm keeps its default schedule of backups. @default false */
+  readonly hasNights?: boolean;
 }
 
 function bootstrapOf(
-  policy: ClusterSetup["policy"],
+  { policy, hasNights }: ClusterSetup,
   random: SeededRandom,
 ): readonly BootstrapObject[] {
   const names = { managers: [MANAGER], workers: WORKERS, recruits: [], older: undefined };
   // Waiting is the default, so the histories test it without the setting.
   const startsEmpty = policy !== "wait";
   return firstObjects(names, ANY_POOL, { startsEmpty }, random).map((one) => {
+    if (one.kind === "cluster" && hasNights) {
+      const spec = make("ClusterSpec", { ...one.object.spec, makesNoBackups: false });
+      return { ...one, object: { ...one.object, spec, backupScheduleSetAtMs: EPOCH_MS } };
+    }
     if (one.kind !== "node") return one;
     const spec = make("NodeSpec", { ...one.object.spec, availability: NodeAvailability.ACTIVE });
     return { ...one, object: { ...one.object, spec } };
   });
+}
+
+/** The real scrypt runs in a thread, for which virtual time does not wait. */
+function deriveKeysAtOnce(): Disposable {
+  const { scrypt } = crypto;
+  type Done = (error: null, key: Buffer) => void;
+  const atOnce = (text: string, salt: Buffer, bytes: number, _: unknown, done: Done): void =>
+    done(null, crypto.scryptSync(text, salt, bytes, { N: 2 }));
+  const use = (one: unknown): void => {
+    Object.assign(crypto, { scrypt: one });
+    syncBuiltinESMExports();
+  };
+  use(atOnce);
+  return { [Symbol.dispose]: () => use(scrypt) };
 }
 
 export class SimCluster {
@@ -70,8 +91,8 @@ export class SimCluster {
   #connection = new AbortController();
   #failure: { readonly error: unknown } | undefined;
 
-  constructor({ seed, policy }: ClusterSetup, machines: Machines) {
-    const random = new SeededRandom(seed);
+  constructor(setup: ClusterSetup, machines: Machines) {
+    const random = new SeededRandom(setup.seed);
     const onViolation = (error: unknown): void => this.fail(error);
     this.#random = random;
     this.#shared = {
@@ -80,7 +101,7 @@ export class SimCluster {
       wire: new Wire(new Network(this.#scheduler, random.split("network")), onViolation),
       log: silentLog,
       epochMs: EPOCH_MS + random.int(60_000),
-      bootstrap: bootstrapOf(policy, random),
+      bootstrap: bootstrapOf(setup, random),
       raft: this.raft,
       manager: () => this.#manager,
       node: (id) => this.node(id),
@@ -108,6 +129,7 @@ export class SimCluster {
     // Each call that ends creates an error, and their stacks would take a tenth of the time.
     const { stackTraceLimit } = Error;
     Error.stackTraceLimit = 1;
+    using _ = deriveKeysAtOnce();
     let isOver = false;
     this.#manager.lead();
     this.sleep(3_000)
@@ -249,14 +271,12 @@ export class SimCluster {
   }
 
   /** The machine gives up its membership and its containers, and joins as a new node with the same disk. */
-  async joinAgain(old: SimNode): Promise<SimNode> {
+  async joinAgain(old: SimNode): Promise<void> {
     const name = await this.#admit(old, `again-${++this.#joined}`);
     const { worker, disk } = old;
     worker.crash(true);
     for (const taskId of worker.programs.bodies.keys()) worker.programs.forget(taskId);
-    const node = this.#newNode(name, disk);
-    this.nodes[this.nodes.indexOf(old)] = node;
-    return node;
+    this.nodes[this.nodes.indexOf(old)] = this.#newNode(name, disk);
   }
 
   async #admit({ hostname }: ClusterNode, suffix: number | string): Promise<ClusterNode> {

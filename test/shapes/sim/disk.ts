@@ -1,5 +1,7 @@
 /** A node's volumes and backups in memory, and its answers to the leader. It follows worker/data, without tar and rsync. */
 import { SwarmError } from "../../../lib/errors.ts";
+import { newId } from "../../../lib/ids.ts";
+import type { SeededRandom } from "../../../lib/random.ts";
 import { incomingName, replacedName } from "../../../contract/local-volume.ts";
 import { make } from "../../../proto/codec.ts";
 import {
@@ -60,6 +62,13 @@ export class SimDisk implements Disk {
   readonly notes = new Map<string, NodeVolume["generations"]>();
   /** How many faults leave no room for backups. */
   fillers = 0;
+  /** The id of each volume, by which a machine is recognised. */
+  readonly #ids = new Map<string, string>();
+  readonly #random: SeededRandom;
+
+  constructor(random: SeededRandom) {
+    this.#random = random;
+  }
 
   create(name: string): void {
     if (!this.volumes.has(name)) this.volumes.set(name, []);
@@ -72,12 +81,13 @@ export class SimDisk implements Disk {
 
   /** Returns the function that puts the volumes back to their present state. Backups are on another disk. */
   snapshot(): () => void {
-    return snapshotOf(this.volumes, this.notes);
+    return snapshotOf(this.volumes, this.notes, this.#ids);
   }
 
   clear(): void {
     this.volumes.clear();
     this.notes.clear();
+    this.#ids.clear();
   }
 
   digests(): Digests {
@@ -106,11 +116,21 @@ export class SimDisk implements Disk {
           volume: { runtime: RUNTIME, name },
           sizeBytes: length,
           isLocal: true,
+          instanceId: this.#idOf(name),
           isEmpty: length === 0,
           isMounted: isMounted(name),
           generations: this.notes.get(name) ?? {},
         }),
       );
+  }
+
+  #remove(name: string): void {
+    for (const map of [this.volumes, this.notes, this.#ids]) map.delete(name);
+  }
+
+  #idOf(name: string): string {
+    if (!this.#ids.has(name)) this.#ids.set(name, newId(this.#random));
+    return this.#ids.get(name)!;
   }
 
   #rowsOf(name: string): readonly number[] {
@@ -123,7 +143,7 @@ export class SimDisk implements Disk {
     const { step, requireUnmounted, overwrite } = request;
     const name = request.volume?.name ?? "";
     const incoming = incomingName(name);
-    const isWritten = step === Step.PREPARE || step === Step.COMMIT;
+    const isWritten = step === Step.PREPARE || step === Step.COMMIT || step === Step.PUT_BACK;
     const checksMounts = isWritten || step === Step.SEND || step === Step.EXPORT;
     if ((step === Step.REMOVE || (requireUnmounted && checksMounts)) && work.isMounted(name))
       throw new SwarmError("failed-precondition", `a container uses volume ${name}`);
@@ -131,10 +151,14 @@ export class SimDisk implements Disk {
     if (isWritten && !overwrite && old.length > 0)
       throw new SwarmError("exists", `volume ${name} contains data already`);
     if (step === Step.PREPARE) this.volumes.set(incoming, request.seed ? old : []);
-    else if (step === Step.REMOVE) [this.volumes, this.notes].forEach((map) => map.delete(name));
+    else if (step === Step.REMOVE) this.#remove(name);
     else if (step === Step.DISCARD) this.volumes.delete(incoming);
     else if (step === Step.COMMIT) yield await this.#commit(name, request, work);
-    else if (step === Step.FINGERPRINT) yield { kind: "stdout", stdout: Buffer.from(old.join()) };
+    else if (step === Step.PUT_BACK) {
+      this.volumes.set(incoming, this.#rowsOf(request.source));
+      this.#remove(request.source);
+      yield await this.#commit(name, request, work);
+    } else if (step === Step.FINGERPRINT) yield { kind: "stdout", stdout: Buffer.from(old.join()) };
     else if (step === Step.SEND || step === Step.EXPORT) {
       const read = step === Step.SEND ? this.#rowsOf(name) : this.#export(name, request, work);
       const rows = read.map(rowText).join("");

@@ -84,7 +84,9 @@ export class SimManager implements Process, Server {
   readonly #random: SeededRandom;
   readonly #proposals: { readonly data: Uint8Array; readonly done: (at: Proposed) => void }[] = [];
   readonly #watchers = new Set<AutoResetEvent>();
-  readonly #members: RaftStatus["members"] = [];
+  readonly #members: RaftStatus["members"] = [
+    { id: 1, nodeId: MANAGER, addr: "", controlAddr: "", learner: false, reachable: true },
+  ];
   #leading = 0;
 
   constructor(random: SeededRandom, world: ManagerWorld) {

@@ -25,7 +25,7 @@ import { Violation } from "../../sim/violation.ts";
 import type { ClusterNode } from "../observed.ts";
 import { SimDisk, type Work } from "./disk.ts";
 import { SimFreezes } from "./freezes.ts";
-import { mountsOf, volumesOf } from "./mounts.ts";
+import { volumesOf } from "./mounts.ts";
 
 /** The longest pause within a request, µs. */
 const PAUSE_MAX_US = 20_000;
@@ -59,7 +59,7 @@ export class SimNode implements ClusterNode {
     { id, hostname }: ClusterNode,
     random: SeededRandom,
     world: NodeWorld,
-    disk = new SimDisk(),
+    disk = new SimDisk(random.split("volumes")),
   ) {
     this.disk = disk;
     this.id = id;
@@ -79,9 +79,9 @@ export class SimNode implements ClusterNode {
       },
     };
     const onPrepare = (task: Task): void => {
-      for (const name of volumesOf(task, ["volume"]))
+      for (const name of volumesOf(task))
         mustBeCurrent(task, name, this.disk.notes.get(name) ?? {});
-      for (const name of volumesOf(task)) this.disk.create(name);
+      for (const name of volumesOf(task, ["volume", "kept"])) this.disk.create(name);
     };
     const onStart = (task: Task): void => {
       const version = this.worker.disk.versionOf(task.id);
@@ -91,7 +91,7 @@ export class SimNode implements ClusterNode {
     const onForget = (task: Task): void => {
       for (const source of volumesOf(task, ["scratch"])) this.disk.paths.delete(source);
     };
-    const factsOf = (body: Body): Partial<TaskFacts> => this.#factsOf(body);
+    const factsOf = (body: Body): Partial<TaskFacts> | undefined => this.#factsOf(body);
     this.worker = new SimWorker(options, random, {
       ...world,
       onPrepare,
@@ -101,11 +101,14 @@ export class SimNode implements ClusterNode {
     });
   }
 
-  #factsOf({ task }: Body): Partial<TaskFacts> {
-    const changedFiles = mountsOf(task)
-      .filter(({ kind, source }) => kind === "file" && this.disk.paths.has(source))
-      .map(({ target }) => target);
-    return { imageVolumes: volumesOf(task, ["kept"]), changedFiles };
+  #factsOf({ task }: Body): Partial<TaskFacts> | undefined {
+    const [kept, files] = [volumesOf(task, ["kept"]), volumesOf(task, ["file"])];
+    if (kept.length + files.length === 0) return undefined;
+    const { volumes } = this.disk;
+    return {
+      imageVolumes: [...kept, ...files.filter((name) => volumes.has(name))],
+      filledImageVolumes: kept.filter((name) => volumes.get(name)?.length),
+    };
   }
 
   /** What its next heartbeat says about its volumes. An agent looks at them when it starts. */

@@ -48,8 +48,8 @@ export interface MachineWorld {
   readonly onStart?: (task: Task) => void;
   /** Called when a machine removes the container of a task. */
   readonly onForget?: (task: Task) => void;
-  /** What a machine reports about the storage of a task that has started. */
-  readonly factsOf?: (body: Body) => Partial<TaskFacts>;
+  /** What a machine reports about the storage of a task that has started; undefined if there is nothing to watch. */
+  readonly factsOf?: (body: Body) => Partial<TaskFacts> | undefined;
   /** @default that of fate.ts */
   readonly fateOf?: typeof fateOf;
 }
@@ -113,6 +113,7 @@ export class Programs {
     body.running = true;
     this.#world.onChange();
     this.#flap(body);
+    if (this.factsOf(body)) this.#watch(body);
     const { ends, healthyMs } = body.fate;
     if (healthyMs > 0)
       this.#world.scheduler.after(healthyMs * 1000, [this.#name, "healthy", task.id], () => {
@@ -122,6 +123,14 @@ export class Programs {
     const label = [this.#name, "program ends", task.id] as const;
     const exit = this.isCalm ? { code: 0, error: "" } : ends.exit;
     this.#world.scheduler.after(ends.afterMs * 1000, label, () => this.end(body, exit));
+  }
+
+  #watch(body: Body): void {
+    const label = [this.#name, "looks at storage", body.task.id] as const;
+    this.#world.scheduler.after(STORAGE_LOOK_MS * 1000, label, () => {
+      body.changed.set();
+      if (body.running) this.#watch(body);
+    });
   }
 
   #flap(body: Body): void {
@@ -269,11 +278,13 @@ class SimController implements TaskController {
     const body = this.#body;
     const release = onAbort(signal, () => body.changed.set());
     try {
-      for (;;) {
+      for (let reported: string | undefined; ;) {
         if (body.exit) return body.exit;
         // The machine was restarted since, so the program has ended.
         if (!body.running) return { code: 137, error: "" };
-        const facts = body.fate.flapsMs > 0 && (await this.facts());
+        const storage = JSON.stringify(this.#programs.factsOf(body));
+        const facts = (body.fate.flapsMs > 0 || storage !== reported) && (await this.facts());
+        reported = storage;
         if (facts) await onFacts?.(facts);
         await body.changed.wait();
         signal.throwIfAborted();
@@ -324,6 +335,9 @@ class SimController implements TaskController {
 function isWork({ jobIteration }: Task): boolean {
   return jobIteration !== null;
 }
+
+/** Interval at which a machine looks whether the volumes of an image have got files. */
+const STORAGE_LOOK_MS = 500;
 
 /** Interval at which a hanging start checks whether the faults are over. */
 const HANG_LOOK_MS = 1_000;
