@@ -52,3 +52,9 @@ export function waitNotice(
   const optOut = mayOptOut ? `. If the data is disposable, add the label ${OPT_OUT}` : "";
   return `Each replica of ${services.join(", ")} ${WAIT_TEXTS[kind]}${optOut}`;
 }
+
+/** What to do if the volumes of a node that is down have turned up on another. That may be a clone, which only the user knows. */
+export function rejoinedAdvice(nodeId: string, isManager: boolean): string {
+  const demote = isManager ? `swarm node demote ${nodeId} && ` : "";
+  return `its machine has joined again with its volumes. Unless that is a clone, remove the old node: ${demote}swarm node rm --force ${nodeId}`;
+}

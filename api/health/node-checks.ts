@@ -6,7 +6,7 @@ import type { KnownFinding, Host } from "../../contract/api/skep-types.ts";
 import type { Node } from "../../contract/api/types.ts";
 import { BASELINE_RELEASE, isUnsupportedStatus } from "../../contract/baseline.ts";
 import { shellWord } from "../../lib/words.ts";
-import { recoveryAdvice, type LostData } from "../../contract/lost-data.ts";
+import { recoveryAdvice, rejoinedAdvice, type LostData } from "../../contract/lost-data.ts";
 import { CUT_OFF_MESSAGE } from "../../contract/node-conditions.ts";
 import { aboutNode, CLUSTER, on, type Check } from "./check.ts";
 import type { Facts } from "./facts.ts";
@@ -74,10 +74,12 @@ function nextFor(node: Node, isNameShared: boolean, facts: Facts): string {
   const name = isNameShared ? node.ID : nodeName(node);
   const word = shellWord(name);
   if (node.Status.State !== "down") return `swarm node ps ${word}`;
+  if (facts.volumes?.some(({ NodeID, RejoinedAs }) => NodeID === node.ID && RejoinedAs))
+    return rejoinedAdvice(node.ID, node.Spec.Role === "manager");
   const demote = node.Spec.Role === "manager" ? `swarm node demote ${word} && ` : "";
   const gone = isNameShared ? "gone for good, or has joined again" : "gone for good";
   const start = `start the machine and its swarmd. If it is ${gone}`;
-  // The removal would start sticky replicas without their data, so it is advised only once they have other data.
+  // The removal may start replicas without their data, so it is advised only once they have other data.
   const recovery = recoveryAdvice({ node: name, ...neededOn(node, facts) });
   if (recovery === "") return `${start}: ${demote}swarm node rm ${word}`;
   return `${start}, do not remove it yet. ${demote ? `Demote it: swarm node demote ${word}. Then` : "First"} ${recovery}`;

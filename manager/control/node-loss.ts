@@ -33,7 +33,14 @@ import { slotKey } from "../store/schema.ts";
 import type { StoreView } from "../store/tables.ts";
 import { tasksInSlot } from "../store/volume-lookup.ts";
 import type { ControlModules, Rpc } from "./context.ts";
-import { dataAt, isMovable, keepsImageFiles, replicasOn, wouldWait } from "./replica-data.ts";
+import {
+  dataAt,
+  hasRejoined,
+  isMovable,
+  keepsImageFiles,
+  replicasOn,
+  wouldWait,
+} from "./replica-data.ts";
 
 export function forecastOptions({ store, clock, random }: ControlModules): ForecastOptions {
   return {
@@ -65,8 +72,12 @@ interface Disruption {
   readonly refuses?: (service: Service) => boolean;
 }
 
-function endingTasks(view: StoreView, { nodeIds, stops }: Disruption): readonly Task[] {
-  return tasksOn(view, nodeIds).filter((task) => stops?.(view.service.get(task.serviceId)) ?? true);
+function endingTasks(view: StoreView, { nodeIds, kind, stops }: Disruption): readonly Task[] {
+  return tasksOn(view, nodeIds).filter(({ serviceId, slot, nodeId }) => {
+    const service = view.service.get(serviceId);
+    if (service && kind === "removal" && hasRejoined(view, { service, slot }, nodeId)) return false;
+    return stops?.(service) ?? true;
+  });
 }
 
 /**
@@ -175,6 +186,7 @@ function replicaFates(
     replicasOn(view, nodeId).flatMap((replica) => {
       const { service, slot } = replica;
       if (refuses?.(service) === false) return [];
+      if (kind === "removal" && hasRejoined(view, replica, nodeId)) return [];
       const data = dataAt(view, replica, nodeId);
       const names = [...data.volumes, ...data.directories];
       const waits = wouldWait(view, replica, nodeId, kind === "removal");

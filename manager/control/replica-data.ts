@@ -6,7 +6,7 @@ import { bindTask, type BindingContext } from "../../model/data/binding.ts";
 import { holdsData, isOutdated } from "../../model/data/copy-state.ts";
 import { imageVolumesOf, isAtDisposablePath } from "../../model/data/image-volumes.ts";
 import { Locator } from "../../model/data/locator.ts";
-import { isActive, isDisposableCopy, copyId, liveClaims } from "../../model/data/volume-copies.ts";
+import { copyId, isActive, isDisposableCopy, laterSelf, liveClaims } from "../../model/data/volume-copies.ts";
 import { replicaOf } from "../../model/data/volume-mounts.ts";
 import { hasWaitPolicy, mustWait } from "../../model/data/volume-policy.ts";
 import { slotCount } from "../../model/scale.ts";
@@ -67,6 +67,12 @@ export function copiesUsedBy(
 ): readonly VolumeCopy[] {
   const copies = dataOf(view, service, slot).volumes.flatMap(({ copy }) => copy ?? []);
   return copies.filter((copy) => isNeeded(view, copy));
+}
+
+/** Whether the replica's volumes on a lost node are all in the swarm again, so that it gets them back when that node is removed. */
+export function hasRejoined(view: StoreView, replica: StoredReplica, nodeId: string): boolean {
+  const copies = copiesUsedBy(view, replica).filter((copy) => copy.nodeId === nodeId);
+  return copies.length > 0 && copies.every((copy) => laterSelf(copy, volumeLookupOf(view)));
 }
 
 export function dataAt(view: StoreView, replica: StoredReplica, nodeId: string): NodeData {

@@ -1,7 +1,12 @@
 /** Why a replica waits because of its data, and what ends the wait. The doctor, `service ps` and `task why` all show this. */
 import { SLOTS_SHOWN_MAX } from "../../contract/api/extensions.ts";
 import { STACK_LABEL } from "../../contract/api/labels.ts";
-import { emptyStartAdvice, OPT_OUT, recoveryAdvice } from "../../contract/lost-data.ts";
+import {
+  emptyStartAdvice,
+  OPT_OUT,
+  recoveryAdvice,
+  rejoinedAdvice,
+} from "../../contract/lost-data.ts";
 import { shellWord } from "../../lib/words.ts";
 import { nodeFits } from "../../model/constraint.ts";
 import { directoriesBefore } from "../../model/data/task-notes.ts";
@@ -15,6 +20,7 @@ import { PREEMPTION } from "../../model/wait-reason.ts";
 import { make } from "../../proto/codec.ts";
 import {
   NodeAvailability,
+  NodeRole,
   VolumePolicy,
   VolumeWait,
   type Node,
@@ -31,6 +37,7 @@ import { tasksInSlot } from "../store/volume-lookup.ts";
 import {
   copiesUsedBy,
   dataAt,
+  hasRejoined,
   isMovable,
   wouldWait,
   type NodeData,
@@ -76,6 +83,10 @@ function pinnedRecovery({ view, service, hostname, volumes }: Awaiting): string 
 }
 
 function lostCause(awaiting: Awaiting, host: Node | undefined): Cause {
+  if (host && hasRejoined(awaiting.view, awaiting, host.id)) {
+    const next = rejoinedAdvice(host.id, host.spec?.desiredRole === NodeRole.MANAGER);
+    return { cause: "down", state: "is down", next, alternatives: [] };
+  }
   const data = { ...awaiting, node: awaiting.hostname };
   const hasData = data.volumes.length + data.directories.length > 0;
   const recovery =

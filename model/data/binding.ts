@@ -15,7 +15,7 @@ import { goesByRecords, type Locator, type ReplicaData, type VolumeLocation } fr
 import { mountsAny, sharedDataOf } from "./shared-data.ts";
 import { withNode } from "./slot-directories.ts";
 import { storageOf } from "./task-storage.ts";
-import { lastUsed } from "./volume-copies.ts";
+import { lastUsed, laterSelf } from "./volume-copies.ts";
 import {
   hasWaitPolicy,
   isSticky,
@@ -243,8 +243,12 @@ function byNeededVolumes(
   // 4. Without a target, even a deleted copy keeps the replica on its node. Data on any other node is noted as left, so
   // that a start without it is reported.
   const nodeId = (target ?? choices[0])?.nodeId ?? "";
+  // The records of a removed node are about to pass to its machine, if that has joined again.
+  const isThere = (copy: VolumeCopy): boolean =>
+    !ctx.node(copy.nodeId) && laterSelf(copy, ctx.volumes)?.nodeId === nodeId;
   const elsewhere = volumes
     .flatMap((one) => one.own ?? one.found)
+    .filter((copy) => !isThere(copy))
     .find((copy) => copy.nodeId !== nodeId && !isDeleted(copy));
   if (elsewhere && elsewhere !== own && waits) return waiting(VolumeWait.SPLIT);
   // A recovered copy has the lineage of the one that it replaces. One that was left for a newer copy has none.

@@ -10,6 +10,7 @@ import {
 } from "../../proto/generated.ts";
 import { nodeScopeOf, replicaOf, possibleSources, volumeAt } from "./volume-mounts.ts";
 import { isImageVolume, ownerInName, replicaInName } from "../../contract/image-volume.ts";
+import { isLost } from "../task-state.ts";
 import { storageOf } from "./task-storage.ts";
 import { imageOwnerOf, imageReplicaOf, isAtDisposablePath } from "./image-volumes.ts";
 
@@ -143,6 +144,21 @@ export function liveClaims(copy: VolumeCopy, lookup: VolumeLookup): readonly Vol
       mountsCopy(replicaOf(service, slot, spec), copy, lookup),
     );
   });
+}
+
+/** The other records of the very same volume, as after its machine has left the swarm and joined again. */
+export function sameVolumesAs(copy: VolumeCopy, lookup: VolumeLookup): readonly VolumeCopy[] {
+  const { instanceId, nodeId } = copy;
+  if (instanceId === "") return [];
+  return lookup
+    .copies(copy)
+    .filter((one) => one.instanceId === instanceId && one.nodeId !== nodeId);
+}
+
+/** The record of the same volume on a node that is not lost, if the copy's own node is. */
+export function laterSelf(copy: VolumeCopy, lookup: VolumeLookup): VolumeCopy | undefined {
+  if (!isLost(lookup.node(copy.nodeId))) return undefined;
+  return sameVolumesAs(copy, lookup).find(({ nodeId }) => !isLost(lookup.node(nodeId)));
 }
 
 export function lastUsed(copies: readonly VolumeCopy[]): VolumeCopy | undefined {

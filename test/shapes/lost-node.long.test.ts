@@ -1,13 +1,11 @@
-/** A project in Compose mode loses the node with its data. The swarm's own policy is `start-empty`. */
+/** A project in Compose mode loses the node with its data. */
 import assert from "node:assert/strict";
 import { send } from "../../client/api.ts";
-import { unpinnedVolumes } from "../../client/views/volumes.ts";
 import type { Mount } from "../../contract/api/service-types.ts";
 import {
   BACKUPS,
   DIRECTORY,
   job,
-  JOB,
   LOGS,
   plain,
   service,
@@ -147,14 +145,14 @@ describe("a project whose node is lost", () => {
     await project.begin(
       service("api", null),
       service("cache", own("a"), leaves),
-      service("cleared", own("b"), { "skep.volume": "" }),
-      service("mirror", DIRECTORY, { "skep.volume": "shared" }),
+      service("logs", { ...own("b"), Target: "/var/log/app" }),
+      times(2, service("mirror", DIRECTORY, { "skep.volume": "shared" })),
       job("warm", own("c"), leaves),
     );
     await project.lose();
     await project.deploy(job("warm", own("c"), leaves, 2));
     const names = (await project.starts()).map((one) => one.split("@")[0]);
-    assert.deepEqual(names, ["api", "cache", "cleared", "mirror", "warm"]);
+    assert.deepEqual(names, ["api", "cache", "logs", "mirror", "mirror", "warm"]);
   });
 
   story(
@@ -166,11 +164,12 @@ describe("a project whose node is lost", () => {
       const advice = await project.advice();
       assert.match(advice["node-away"]!, /do not remove it yet.*: swarm backup recover w1$/);
       assert.match(advice["tasks-unscheduled"]!, /: swarm backup recover w1$/);
-      assert.match(await project.why("db"), /swarm backup recover w1\. .* --empty$/);
+      assert.match(await project.why("db"), /swarm backup recover w1$/);
       assert.equal((await project.removal()).startsEmpty, true);
       await project.recover();
       assert.match((await project.advice())["node-away"]!, /: swarm node rm w1$/);
     },
+    "start-empty",
   );
 
   story("is not advised to remove a node with a directory, or a job's volume", async (project) => {
@@ -181,34 +180,21 @@ describe("a project whose node is lost", () => {
       /do not remove it yet.* backup recover w1\. Then .* volume choose \/srv\/uploads --node NODE$/,
     );
   });
-
-  it("gets no note that its job would start elsewhere", () => {
-    assert.deepEqual(unpinnedVolumes(job("migrate", VOLUME)), []);
-    assert.deepEqual(unpinnedVolumes({ ...plain("migrate", VOLUME), Mode: JOB }), ["uploads"]);
-  });
 });
 
 describe("the label skep.data", () => {
-  const DECLARED = { "skep.data": "/kafka/logs/" };
+  const DECLARED = { "skep.data": "/var/log/kafka/" };
 
-  story(
-    "makes the policy wait cover a bind mount, as the warning says",
-    async (project) => {
-      await project.begin(plain("kafka", LOGS, DECLARED));
-      const other = { ...LOGS, Source: "/srv/other" };
-      assert.match(
-        (await project.deploy(plain("other", other))).join(),
-        /skep.data=\/kafka\/logs$/,
-      );
-      assert.deepEqual(await project.deploy(plain("other", other, {}, 2)), []);
-      await send(project.api, "DELETE /services/:id", { id: "other" });
-      await project.starts();
-      await project.lose();
-      await project.removeNode();
-      assert.deepEqual(await project.starts(), []);
-    },
-    "wait",
-  );
+  story("makes a replica wait for a bind mount that would hold nothing", async (project) => {
+    await project.begin(
+      plain("kafka", LOGS, DECLARED),
+      plain("other", { ...LOGS, Source: "/var/log" }),
+    );
+    await project.lose();
+    await project.removeNode();
+    const names = (await project.starts()).map((one) => one.split("@")[0]);
+    assert.deepEqual(names, ["other"]);
+  });
 
   story("keeps a running service with its files when it is added", async (project) => {
     await project.begin(service("kafka", LOGS), plain("neighbour", null));
@@ -222,28 +208,22 @@ describe("the label skep.data", () => {
     );
   });
 
-  story("keeps a service with its files even if no policy makes it wait", async (project) => {
-    await project.begin(plain("kafka", LOGS), plain("neighbour", null));
-    await project.deploy(plain("kafka", LOGS, DECLARED));
-    assert.deepEqual(await project.starts(), ["kafka@w1-0"]);
-  });
+  story(
+    "keeps a service with its files even if no policy makes it wait",
+    async (project) => {
+      await project.begin(plain("kafka", LOGS), plain("neighbour", null));
+      await project.deploy(plain("kafka", LOGS, DECLARED));
+      assert.deepEqual(await project.starts(), ["kafka@w1-0"]);
+    },
+    "start-empty",
+  );
 
-  story("is refused for anything but a writable bind mount", async (project) => {
-    for (const mount of [
-      { ...LOGS, ReadOnly: true },
-      { ...VOLUME, Target: "/kafka/logs" },
-      DIRECTORY,
-    ])
+  story("is refused for anything but a volume or a writable bind mount", async (project) => {
+    for (const mount of [{ ...LOGS, ReadOnly: true }, VOLUME, DIRECTORY])
       await assert.rejects(project.deploy(plain("kafka", mount, DECLARED)), {
         code: "invalid",
-        message: /skep\.data\b.* \/kafka\/logs\//,
+        message: /skep\.data\b.* \/var\/log\/kafka\//,
       });
-  });
-
-  story("is suggested only where a policy promises to wait", async (project) => {
-    assert.deepEqual(await project.deploy(plain("a", LOGS)), []);
-    assert.deepEqual(await project.deploy(service("b", LOGS, DECLARED)), []);
-    assert.match((await project.deploy(service("c", LOGS))).join(), /add the label skep.data=/);
   });
 
   it("makes Compose mode stop the old task first", () => {

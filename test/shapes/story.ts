@@ -17,7 +17,7 @@ import { fateOf, Machines } from "./machines.ts";
 
 export const VOLUME = { Type: "volume", Source: "uploads", Target: "/uploads" };
 export const DIRECTORY = { Type: "bind", Source: "/srv/uploads", Target: "/uploads" };
-export const LOGS = { Type: "bind", Source: "/srv/kafka", Target: "/kafka/logs" };
+export const LOGS = { Type: "bind", Source: "/srv/kafka", Target: "/var/log/kafka" };
 export const BACKUPS = { "skep.backup.schedule": "0 3 1 1 *", "skep.backup.stop": "true" };
 export const JOB = { ReplicatedJob: { MaxConcurrent: 1, TotalCompletions: 1 } };
 
@@ -209,7 +209,7 @@ export class Project {
 export function story(
   title: string,
   run: (project: Project) => Promise<void>,
-  policy: "wait" | "start-empty" = "start-empty",
+  policy: "wait" | "start-empty" = "wait",
 ): void {
   it(title, async () => {
     const project = new Project(policy);

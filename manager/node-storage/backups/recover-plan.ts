@@ -19,6 +19,7 @@ import {
   replicaOfTask,
   volumeKey,
   type Replica,
+  laterSelf,
 } from "../../../model/data/volume-copies.ts";
 import {
   nodeScopeOf,
@@ -43,7 +44,6 @@ import { volumeLookupOf } from "../../store/volume-lookup.ts";
 import { hostnameOf } from "../../node-work/node-calls.ts";
 import type { PlacedVolume } from "../records/copy-draft.ts";
 import { inUseBy, isRetired, neededBy } from "../records/needs.ts";
-import { laterSelf } from "../records/node-report.ts";
 import { obstacleIn } from "../replicas.ts";
 import { IMAGE_PATH_LABEL, isImageVolume } from "../../../contract/image-volume.ts";
 import { STACK_LABEL, TEAM_LABEL } from "../../../contract/api/labels.ts";
@@ -100,7 +100,7 @@ export function mustLackAll(view: StoreView, nodeId: string, replica: Replica): 
 /** Throws if the lost node's disk is in the swarm again, under another node. */
 export function mustNotHaveRejoined(view: StoreView, nodeId: string): void {
   for (const copy of view.volumeCopy.by("node", nodeId)) {
-    const same = laterSelf(copy, view);
+    const same = laterSelf(copy, volumeLookupOf(view));
     if (same)
       throw failedPrecondition(
         `that machine has joined again as node ${same.hostname}, with volume ${copy.name}. Its replicas return there once you remove the old entry: swarm node rm --force ${nodeId}`,

@@ -3,7 +3,12 @@ import { failedPrecondition, SwarmError } from "../../../lib/errors.ts";
 import { newId } from "../../../lib/ids.ts";
 import { nodeScopeOf, volumeAt } from "../../../model/data/volume-mounts.ts";
 import { hasEnded, isLost, isWanted } from "../../../model/task-state.ts";
-import { isUsedBy, namesCopy, replicaOfTask } from "../../../model/data/volume-copies.ts";
+import {
+  isUsedBy,
+  namesCopy,
+  replicaOfTask,
+  laterSelf,
+} from "../../../model/data/volume-copies.ts";
 import { TaskState, type Task, type VolumeCopy } from "../../../proto/generated.ts";
 import { decidedBy } from "../../store/asker.ts";
 import type { StoreView } from "../../store/tables.ts";
@@ -15,7 +20,6 @@ import type { Client } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import { CopyDraft, type PlacedVolume, placeOf } from "../records/copy-draft.ts";
 import { handOver, noteGivenUp, noteSwitched, noteWithdrawn } from "../records/handover.ts";
-import { laterSelf } from "../records/node-report.ts";
 import { canBeHeld, leaseReplica, replicaName, untilMoved } from "../replicas.ts";
 import { untilStored } from "../../node-work/until-stored.ts";
 import { isImageVolume } from "../../../contract/image-volume.ts";
@@ -40,7 +44,7 @@ export interface Refilled {
 export function mustStillBeLost(view: StoreView, { copies }: Group): void {
   if (copies[0]) mustNotHaveRejoined(view, copies[0].nodeId);
   for (const copy of copies) {
-    const back = view.volumeCopy.get(copy.id) ? undefined : laterSelf(copy, view);
+    const back = view.volumeCopy.get(copy.id) ? undefined : laterSelf(copy, volumeLookupOf(view));
     if (back)
       throw failedPrecondition(
         `that machine has joined again as node ${back.hostname}, with volume ${copy.name}, so no backup is needed`,

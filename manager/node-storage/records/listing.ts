@@ -10,6 +10,7 @@ import {
   replicaKey,
   replicaOfTask,
   volumeKey,
+  laterSelf,
 } from "../../../model/data/volume-copies.ts";
 import { allVolumesOf } from "../../../model/data/image-volumes.ts";
 import { make } from "../../../proto/codec.ts";
@@ -23,7 +24,6 @@ import {
 import type { StoreView } from "../../store/tables.ts";
 import { copiesOf, volumeLookupOf } from "../../store/volume-lookup.ts";
 import { isProtected, neededBy } from "./needs.ts";
-import { laterSelf } from "./node-report.ts";
 import { troublesIn } from "./troubles.ts";
 import { runsWithout } from "./image-volume-use.ts";
 
@@ -104,7 +104,7 @@ export function described(view: StoreView, volumes: readonly NodeVolume[]): read
       users,
       isProtected: record ? isProtected(view, record) : users.length > 0,
       trouble: record ? troubleOf(record) : VolumeTrouble.NONE,
-      rejoinedNodeId: (record && laterSelf(record, view)?.nodeId) ?? "",
+      rejoinedNodeId: (record && laterSelf(record, volumeLookupOf(view))?.nodeId) ?? "",
     };
   });
 }

@@ -22,10 +22,11 @@ import {
   liveClaims,
   replicaKey,
   replicaOfTask,
+  sameVolumesAs,
 } from "../../../model/data/volume-copies.ts";
 import { highestOf } from "../../../model/data/volume-generations.ts";
 import { nodeScopeOf } from "../../../model/data/volume-mounts.ts";
-import { hasLeftSwarm, isLost } from "../../../model/task-state.ts";
+import { hasLeftSwarm } from "../../../model/task-state.ts";
 import {
   NodeState,
   VolumeCopyState as State,
@@ -136,26 +137,12 @@ function withGeneration(
   return older;
 }
 
-/** The other records of the very same volume, as after its machine has left the swarm and joined again. */
-function sameVolumesAs(copy: VolumeCopy, view: StoreView): readonly VolumeCopy[] {
-  return copiesOf(view, copy).filter(
-    ({ instanceId, nodeId }) =>
-      instanceId !== "" && instanceId === copy.instanceId && nodeId !== copy.nodeId,
-  );
-}
-
 /** The record of the same volume from before its machine has joined again. */
 export function earlierSelf(copy: VolumeCopy, view: StoreView): VolumeCopy | undefined {
   if (!view.node.get(copy.nodeId)) return undefined;
-  return sameVolumesAs(copy, view).find(
+  return sameVolumesAs(copy, volumeLookupOf(view)).find(
     ({ nodeId }) => view.node.get(nodeId)?.status?.state !== NodeState.READY,
   );
-}
-
-/** The record of the same volume on a node that is not lost, if the copy's own node is. */
-export function laterSelf(copy: VolumeCopy, view: StoreView): VolumeCopy | undefined {
-  if (!isLost(view.node.get(copy.nodeId))) return undefined;
-  return sameVolumesAs(copy, view).find(({ nodeId }) => !isLost(view.node.get(nodeId)));
 }
 
 /** Whether the node of `earlier` was removed, or had left the swarm before that of `copy` joined. */

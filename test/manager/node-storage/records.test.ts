@@ -4,6 +4,7 @@ import { copyFindings } from "../../../api/health/copy-findings.ts";
 import type { Facts } from "../../../api/health/facts.ts";
 import { dataAt, replicasOn } from "../../../manager/control/replica-data.ts";
 import { dataRulesOf } from "../../../manager/control/volume-forecast.ts";
+import { replicaWaitsOf } from "../../../manager/control/replica-waits.ts";
 import { mustNotHaveRejoined } from "../../../manager/node-storage/backups/recover-plan.ts";
 import { handOver } from "../../../manager/node-storage/records/handover.ts";
 import { withVolumesOf } from "../../../manager/one-off/run-volumes.ts";
@@ -658,12 +659,19 @@ describe("the records of local volumes", () => {
       cluster.listed(true).map(({ RejoinedAs }) => RejoinedAs),
       ["node4", undefined],
     );
+    const [wait] = replicaWaitsOf(store.view, cluster.service("db"), []);
+    assertMentions(wait?.next, "swarm node rm --force node3");
+    assert.deepEqual(
+      wait?.alternatives.filter((text) => text.includes("--empty")),
+      [],
+    );
     assert.throws(() => mustNotHaveRejoined(store.view, "node3"), /node rm --force node3/);
     const { dataId } = store.view.volumeCopy.resolve("node3/docker/data");
     await removeNode("node3");
     await cluster.settle();
     assert.deepEqual(cluster.copies(), ["data node4 current db.1"]);
     assert.equal(store.view.volumeCopy.resolve("node4/docker/data").dataId, dataId);
+    assert.deepEqual(cluster.harness.running(cluster.service("db").id).map(leftVolumesOf), [null]);
   });
 
   describe("of a machine that has left the swarm", () => {
