@@ -6,7 +6,13 @@ import { bindTask, type BindingContext } from "../../model/data/binding.ts";
 import { holdsData, isOutdated } from "../../model/data/copy-state.ts";
 import { imageVolumesOf, isAtDisposablePath } from "../../model/data/image-volumes.ts";
 import { Locator } from "../../model/data/locator.ts";
-import { copyId, isActive, isDisposableCopy, laterSelf, liveClaims } from "../../model/data/volume-copies.ts";
+import {
+  copyId,
+  isActive,
+  isDisposableCopy,
+  laterSelf,
+  liveClaims,
+} from "../../model/data/volume-copies.ts";
 import { replicaOf } from "../../model/data/volume-mounts.ts";
 import { hasWaitPolicy, mustWait } from "../../model/data/volume-policy.ts";
 import { slotCount } from "../../model/scale.ts";

@@ -2,8 +2,7 @@ import { deleteFrom } from "../../lib/multimap.ts";
 import type { PathLookup } from "../../model/data/bind-sources.ts";
 import { linkedServices } from "../../model/data/linked-services.ts";
 import { sharingOf, type Sharing } from "../../model/data/shared-data.ts";
-import { hasImageData } from "../../model/data/image-data.ts";
-import { hasWaitPolicy } from "../../model/data/volume-policy.ts";
+import { mustWait } from "../../model/data/volume-policy.ts";
 import type { RuleContext } from "../../model/stop-rule.ts";
 import { hasEnded, isCompleted, isWanted } from "../../model/task-state.ts";
 import {
@@ -32,10 +31,8 @@ export interface ClusterFacts extends PathLookup {
   readonly volume: (id: string) => Volume | undefined;
   /** The volumes that are published on the node, or being published or unpublished there. */
   readonly volumesOn: (nodeId: string) => Iterable<Volume>;
-  /** Whether the policy `wait` applies to the service. */
+  /** Whether a replica of the service must not start without its data. */
   readonly waitsForVolumes: (serviceId: string) => boolean;
-  /** Whether any replica of the service has files in an image volume. */
-  readonly hasImageData: (serviceId: string) => boolean;
   /** The record of a local volume on a node. */
   readonly volumeCopy: (id: string) => VolumeCopy | undefined;
   /** The tasks in the same slot of the same service, including the given one. */
@@ -61,7 +58,6 @@ export const NO_FACTS: ClusterFacts = {
   volume: () => undefined,
   volumesOn: () => [],
   waitsForVolumes: () => false,
-  hasImageData: () => false,
   volumeCopy: () => undefined,
   slotOf: (task) => [task],
   slotsAwaitedOn: () => new Set(),
@@ -91,11 +87,8 @@ export function factsOf(store: Pick<Store, "view">): ClusterFacts {
     volumesOn: (nodeId) => store.view.volume.by("node", nodeId),
     waitsForVolumes: (serviceId) => {
       const [cluster] = store.view.cluster.all();
-      return hasWaitPolicy(store.view.service.get(serviceId)?.spec, cluster);
-    },
-    hasImageData: (serviceId) => {
       const service = store.view.service.get(serviceId);
-      return service !== undefined && hasImageData(service, data);
+      return service !== undefined && mustWait({ service, cluster, volumes: data });
     },
     volumeCopy: (id) => store.view.volumeCopy.get(id),
     slotOf: (task) => store.view.task.by("slot", slotKey(task)),

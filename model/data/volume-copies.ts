@@ -114,7 +114,11 @@ export function mountsCopy(task: Task, copy: VolumeCopy, lookup: VolumeLookup): 
 }
 
 /** Whether the task mounts the copy only where files are temporary or logs. */
-export function isDisposableFor(task: Task, copy: VolumeCopy, lookup: VolumeLookup): boolean {
+export function isDisposableFor(
+  task: Task,
+  copy: VolumeCopy,
+  lookup: Pick<VolumeLookup, "node">,
+): boolean {
   return storageOf(task.spec).disposable.some((source) => namesCopy(source, task, copy, lookup));
 }
 

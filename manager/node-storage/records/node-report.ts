@@ -181,7 +181,9 @@ export function leftByFormerUsers(
   notes: NodeVolume["generations"],
   { view }: CopyDraft,
 ): VolumeCopy {
-  if (!isUntouched(copy) || copy.isEmpty || earlierSelf(copy, view)) return copy;
+  if (!isUntouched(copy) || copy.isEmpty) return copy;
+  // A machine may join again before its old node counts as down.
+  if (sameVolumesAs(copy, volumeLookupOf(view)).length > 0) return copy;
   // The start of a task that is there now may not have been recorded yet.
   const open = [...view.task.by("node", copy.nodeId)].filter(
     (task) => task.volumeUse < VolumeUse.ENDED,

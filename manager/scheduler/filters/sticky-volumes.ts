@@ -1,17 +1,12 @@
-import { storageOf } from "../../../model/data/task-storage.ts";
 import { hostnameOf } from "../../../model/task-state.ts";
 import type { Task } from "../../../proto/generated.ts";
 import type { NodeInfo } from "../node-info.ts";
 import { nameOf, nodes, type Filter } from "./filter.ts";
 
 /** Whether the volumes of a replica are on another node, which it has to wait for. */
-function isElsewhere({ volumeNodeId, serviceId, spec }: Task, { id, facts }: NodeInfo): boolean {
+function isElsewhere({ volumeNodeId, serviceId }: Task, { id, facts }: NodeInfo): boolean {
   if (volumeNodeId === "" || volumeNodeId === id) return false;
-  return (
-    facts.isMember(volumeNodeId) ||
-    (facts.waitsForVolumes(serviceId) &&
-      (storageOf(spec).kind === "node" || facts.hasImageData(serviceId)))
-  );
+  return facts.isMember(volumeNodeId) || facts.waitsForVolumes(serviceId);
 }
 
 /** Accepts only the node with a replica's volumes. Once that node is removed, the volume policy decides. */

@@ -1,5 +1,5 @@
-import { isOutdated } from "../../../model/data/copy-state.ts";
-import { copyId } from "../../../model/data/volume-copies.ts";
+import { isOutdated, roleOf } from "../../../model/data/copy-state.ts";
+import { copyId, isDisposableFor } from "../../../model/data/volume-copies.ts";
 import {
   volumeSources,
   volumesOf,
@@ -42,8 +42,13 @@ function copyFilter(
   };
 }
 
-/** No task starts on old or incomplete data, unless a user has chosen that copy. */
-export const outdatedCopyFilter: Filter = copyFilter("outdated-volume", isOutdated, {
+function isUnusable(copy: VolumeCopy, task: Task, node: Node): boolean {
+  if (!isOutdated(copy)) return false;
+  return roleOf(copy) !== "superseded" || !isDisposableFor(task, copy, { node: () => node });
+}
+
+/** No task starts on old or incomplete data, unless a user has chosen that copy, or the volume is disposable. */
+export const outdatedCopyFilter: Filter = copyFilter("outdated-volume", isUnusable, {
   available: "an outdated copy",
   change: ({ name }, node) =>
     `remove the old copy of volume ${name} from node ${node}, or use it: swarm volume choose ${name} --node ${node}`,

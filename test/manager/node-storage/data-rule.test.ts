@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { openControl } from "../../../manager/control/control.ts";
 import { rolledBackService } from "../../../manager/control/service-update.ts";
+import { superseded } from "../../../model/data/copy-state.ts";
 import { leftVolumesOf } from "../../../model/data/task-notes.ts";
+import { copyId } from "../../../model/data/volume-copies.ts";
 import { isWanted, stateOf } from "../../../model/task-state.ts";
 import { make } from "../../../proto/codec.ts";
 import {
@@ -261,6 +263,20 @@ describe("the rule for data, with default settings", () => {
       await comeBack();
       await pass();
       assert.deepEqual([cluster.copies().length, cluster.listed(true)], [2, []]);
+    });
+
+    it("heals in Compose mode, also on a node from which the volume was once moved", async () => {
+      await createAtHome("db", { mounts: [LOGS], spec: { annotations: compose } });
+      await cluster.harness.store.update((tx) => {
+        const copy = superseded(tx.view.volumeCopy.resolve(`${HOME}/docker/logs`));
+        for (const nodeId of OTHERS) {
+          cluster.disk(nodeId).add("logs");
+          tx.create("volumeCopy", { ...copy, id: copyId(nodeId, copy), nodeId, meta: null });
+        }
+      });
+      await cut();
+      await cluster.settle();
+      assert.equal(runningNodes("db").filter((id) => id !== HOME).length, 1);
     });
 
     it("waits if skep.data lists its target", async () => {

@@ -720,6 +720,19 @@ describe("the records of local volumes", () => {
       assert.deepEqual([tasks.map(leftVolumesOf), findings()], [[null], []]);
     });
 
+    it("raise no alarm if it joins again before its old node counts as down", async () => {
+      const join = machine();
+      await createOn("node3", "db");
+      await join();
+      await leave(Departure.NONE);
+      assert.deepEqual(findings(), []);
+      await removeNode("node3");
+      assert.deepEqual(
+        [cluster.places("db"), cluster.copies()],
+        [["node4"], ["data node4 current db.1"]],
+      );
+    });
+
     it("do not follow a clone that was there before", async () => {
       const join = machine();
       await createOn("node3", "db");
