@@ -210,6 +210,13 @@ describe("the table of skep. options", () => {
     assert.deepEqual(service(labels), service({}));
   });
 
+  it("accepts skep.backup.pause=false only where nothing would be paused", () => {
+    const labels = { "skep.backup.schedule": "0 3 * * *", "skep.backup.pause": "false" };
+    assert.throws(() => service(labels), /invalid skep\.backup\.pause/);
+    for (const other of [{ "skep.backup.command": "dump" }, { "skep.backup.stop": "true" }])
+      assert.equal(service({ ...labels, ...other }).volumeBackup?.pause, false);
+  });
+
   it("suggests the nearest name for a misspelled label", () => {
     const meant = {
       "skep.stategy": "skep.strategy",

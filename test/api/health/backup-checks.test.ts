@@ -3,7 +3,7 @@ import { diagnose } from "../../../api/health/diagnose.ts";
 import type { DataOperation } from "../../../contract/api/data-types.ts";
 import type { Finding } from "../../../contract/api/skep-types.ts";
 import type { Service } from "../../../contract/api/service-types.ts";
-import { at, findingsIn, MINUTE, NOW, SECOND, service, swarm } from "../../fakes/lists.ts";
+import { at, findingsIn, MINUTE, NOW, SECOND, service, swarm, task } from "../../fakes/lists.ts";
 
 const HOUR = 60 * MINUTE;
 
@@ -122,18 +122,19 @@ function operation(Kind: string, Phase: string, more: Partial<DataOperation> = {
   };
 }
 
+const SELF = {
+  NodeID: "n1",
+  NodeAddr: "",
+  LocalNodeState: "active",
+  ControlAvailable: true,
+  VolumePolicy: "wait",
+} as const;
+
 function findingsDuring(
   operations: readonly DataOperation[],
   ...services: readonly Service[]
 ): readonly Finding[] {
-  const self = {
-    NodeID: "n1",
-    NodeAddr: "",
-    LocalNodeState: "active",
-    ControlAvailable: true,
-    VolumePolicy: "wait",
-  } as const;
-  return diagnose({ ...swarm({ services }), operations, nowMs: NOW, swarm: self, failures: {} })
+  return diagnose({ ...swarm({ services }), operations, nowMs: NOW, swarm: SELF, failures: {} })
     .Findings;
 }
 
@@ -293,6 +294,21 @@ describe("a service whose replica a backup has stopped", () => {
   it("is not broken", () => {
     assert.deepEqual(levelsOf(0, 1, "db.1"), []);
     assert.deepEqual(levelsOf(0, 1), ["tasks-missing broken"]);
+  });
+
+  it("is broken once the stop has lasted for a minute", () => {
+    const db = service("db", {
+      ServiceStatus: { RunningTasks: 0, DesiredTasks: 1, CompletedTasks: 0 },
+    });
+    const operations = [operation("backup", "running", { Stopped: ["db.1"] })];
+    const isMissing = (agoMs: number): boolean => {
+      const tasks = [task("shutdown", agoMs, { ServiceID: "db", DesiredState: "shutdown" })];
+      const facts = { ...swarm({ services: [db], tasks }), operations, nowMs: NOW, failures: {} };
+      return diagnose({ ...facts, swarm: SELF }).Findings.some(
+        ({ Code }) => Code === "tasks-missing",
+      );
+    };
+    assert.deepEqual([50 * SECOND, 70 * SECOND].map(isMissing), [false, true]);
   });
 
   it("is reported if another replica is missing too", () => {

@@ -97,6 +97,8 @@ export class BackupWorld {
   readonly withRsync = new Set<string>();
   /** The engines of the nodes that have one. */
   readonly engines = new Map<string, ImageStore>();
+  /** Nodes work in real time. While they do, a minute of virtual time makes a backup seem to hang. */
+  openSessions = 0;
   /** Every pause so far. Its signal aborts when the tasks run again. */
   readonly pauses: { readonly work: FreezeWork; readonly signal: AbortSignal }[] = [];
   readonly #freezes = new Map<string, Freezes>();
@@ -112,7 +114,7 @@ export class BackupWorld {
 
   #newModules(): DataModules {
     const { store, clock } = this;
-    const nodes = new NodeCalls(store, (...args) => this.#open(...args));
+    const nodes = new NodeCalls(store, (...args) => this.#counted(this.#open(...args)));
     const parts = {
       store,
       clock,
@@ -374,6 +376,15 @@ export class BackupWorld {
       new Freezes(this.path(nodeId, "clones"), parts, new Scope(this.#signal));
     this.#freezes.set(nodeId, freezes);
     return freezes;
+  }
+
+  async *#counted(outputs: AsyncIterable<AccessOutput>): AsyncIterable<AccessOutput> {
+    this.openSessions++;
+    try {
+      yield* outputs;
+    } finally {
+      this.openSessions--;
+    }
   }
 
   async *#open(...[nodeId, ask, inputs, signal]: Parameters<OpenSession>): ReturnType<OpenSession> {

@@ -11,6 +11,7 @@ import { OFFSITE_RUN } from "../../../../manager/node-storage/offsite/schedule.t
 import { setOffsite } from "../../../../manager/node-storage/offsite/settings.ts";
 import type { Operations } from "../../../../manager/node-storage/backups/operations.ts";
 import { checkService } from "../../../../manager/control/validate/service.ts";
+import { NodeCalls } from "../../../../manager/node-work/node-calls.ts";
 import { make, type Fields } from "../../../../proto/codec.ts";
 import {
   DataOperationPhase as Phase,
@@ -64,6 +65,11 @@ describe("restore drills", () => {
     operations = await world.lead(true);
     const { nodes } = world.modules;
     const ask = nodes.ask.bind(nodes);
+    nodes.through = (wrap) =>
+      new NodeCalls(
+        world.store,
+        wrap((id, fields, inputs, signal) => nodes.ask(id, fields, signal, inputs)),
+      );
     nodes.ask = async function* (nodeId, fields, signal, inputs) {
       if (fields.kind !== "attach") {
         for await (const output of ask(

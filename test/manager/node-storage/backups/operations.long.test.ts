@@ -329,7 +329,7 @@ describe("operations on volumes", () => {
     const before = world.backupsOn("m1");
     world.beforeWork = (_, work) => void (world.raft.isFull ||= work.kind === "volume");
     await night();
-    await until(() => world.backupsOn("m1").length === 4);
+    await until(() => world.backupsOn("m1").length === 4 && world.openSessions === 0);
     for (let round = 0; round < 12; round++) await world.clock.advance(10_000);
     assert.deepEqual(
       world.backupsOn("m1").filter((file) => before.includes(file)),
