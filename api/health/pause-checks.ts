@@ -7,12 +7,15 @@ import { aboutNode, on, type Check } from "./check.ts";
 export const pauses: Check = (facts) => {
   const { tasks = [], services = [], operations = [] } = facts;
   const names = new Map(services.map((service) => [service.ID, serviceName(service)]));
+  // Only a backup pauses a process, and a download is not always among the operations.
+  const ofProcesses = new Set(
+    services.flatMap(({ ID, Spec }) => (Spec.Labels?.["skep.runtime"] === "process" ? ID : [])),
+  );
   const inBackup = new Set(
     operations.flatMap(({ Phase, Stopped = [] }) => (Phase === "running" ? Stopped : [])),
   );
   const findings = tasks
-    // Only a backup pauses a process, and a download is not always among the operations.
-    .filter(({ Paused, Status }) => Paused && Status.ContainerStatus?.ContainerID)
+    .filter(({ Paused, ServiceID = "" }) => Paused && !ofProcesses.has(ServiceID))
     .filter(
       ({ ServiceID = "", Slot, NodeID }) =>
         !inBackup.has(`${names.get(ServiceID)}.${Slot || NodeID}`),

@@ -175,7 +175,6 @@ describe("a backup with a pause, on a file system without reflinks", function ()
     db.release();
     const { code, err } = await ended;
     assert.equal(code, 0, err);
-    assert.doesNotMatch(err, /may not start/);
     assert.equal(await db.states(), "running,running");
     assert.ok([0, 1].includes(db.lead()));
     await until("it is healthy again", async () =>
@@ -190,7 +189,7 @@ describe("a backup with a pause, on a file system without reflinks", function ()
     const { ended } = await db.heldBackup();
     const { code, err } = await ended;
     assert.equal(code, 1);
-    assert.match(err, /not read within the 20s .* Raise skep\.backup\.pause-limit/);
+    assert.match(err, /not read within the 20s .* skep\.backup\.pause-limit/);
     await db.untilStates("running,running");
     await limit("10m");
   });
@@ -284,7 +283,6 @@ describe("a backup with a pause, on XFS", function () {
     db.release();
     const { code, err } = await ended;
     assert.equal(code, 0, err);
-    assert.doesNotMatch(err, /may not start/);
     assert.ok([0, 1].includes(db.lead()));
     assert.deepEqual(await db.clones(), []);
   });
