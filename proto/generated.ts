@@ -710,9 +710,9 @@ export interface ContainerStatus {
   readonly imageVolumes: readonly string[];
   /** Those of `image_volumes` that have files. The status of an ended task says what was there after it had stopped. */
   readonly filledImageVolumes: readonly string[];
-  /** The targets of writable secrets whose content on this node differs from the secret's. */
+  /** The targets of writable secrets that were changed on this node, but are in no volume. `image_volumes` also names those volumes. */
   readonly changedFiles: readonly string[];
-  /** The names of the files on this node with what the service had written to a secret, and did not get back. */
+  /** The names of the files and volumes on this node with changes to a writable secret that the task does not have. */
   readonly setAsideFiles: readonly string[];
 }
 

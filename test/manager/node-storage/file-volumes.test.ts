@@ -4,6 +4,7 @@ import type { Facts } from "../../../api/health/facts.ts";
 import { nodeVolumeJson } from "../../../api/translate/data.ts";
 import { COMPOSE_LABEL, STACK_LABEL } from "../../../contract/api/labels.ts";
 import { fileVolumeName } from "../../../contract/file-volume.ts";
+import { drillSpec } from "../../../manager/node-storage/backups/drill-spec.ts";
 import { planRecovery } from "../../../manager/node-storage/backups/recover-plan.ts";
 import { chooseVolume } from "../../../manager/node-storage/choose.ts";
 import { listVolumes, recordedVolumes } from "../../../manager/node-storage/inventory.ts";
@@ -167,6 +168,22 @@ describe("a file that is mounted without :ro", () => {
     assert.deepEqual(
       groups.flatMap(({ copies }) => copies.map(({ name }) => name)),
       [VOLUME],
+    );
+  });
+
+  it("comes from the backup in a restore drill", () => {
+    const volumes = new Map([[VOLUME, "scratch"]]);
+    const site = { id: "drill", nodeId: "node1", slot: 1, home: undefined, bridgeId: "", volumes };
+    const { task } = drillSpec(serviceOf("shop_web"), site);
+    assert.ok(task?.runtime === "container");
+    const { mounts, secrets, writableSecrets } = task.container;
+    assert.deepEqual(
+      [
+        mounts.map(({ source, target, volume }) => [source, volume?.subpath, target]),
+        secrets,
+        writableSecrets,
+      ],
+      [[["scratch", "file", "/users"]], [], []],
     );
   });
 
