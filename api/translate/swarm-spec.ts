@@ -118,8 +118,9 @@ export function readSwarmSpec(json: JsonObject): ClusterSpec {
   return withOptions("ClusterSpec", spec);
 }
 
-/** Clients send zeros for settings that the user has not given, except for the one that may be 0. */
+/** Clients send zeros for settings that the user has not given, except for those that may be 0 or empty. */
 function isGiven([key, value]: readonly [string, unknown]): boolean {
+  if (key === SWARM_SCHEDULE_LABEL) return true;
   if (key.toLowerCase() === "taskhistoryretentionlimit") return value !== null;
   return Array.isArray(value) ? value.length > 0 : Boolean(value);
 }

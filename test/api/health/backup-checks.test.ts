@@ -213,6 +213,25 @@ describe("the finding volume-operation-slow", () => {
   });
 });
 
+describe("a default backup that has failed", () => {
+  function nextAfter(IsOverDefaultLimit?: true): string | undefined {
+    const db = service("db", {
+      BackupCoverage: { Schedule: "0 3 * * *", IsDefault: true, SavedWith: ["db"] },
+      BackupStatus: {
+        TriedAt: at(0),
+        Error: "too long",
+        ...(IsOverDefaultLimit && { IsOverDefaultLimit }),
+      },
+    });
+    return findingsDuring([], db).find(({ Code }) => Code === "volume-backup-failed")?.Next;
+  }
+
+  it("leads to a schedule with higher limits only if it has failed at a limit", () => {
+    assert.match(nextAfter(true) ?? "", /^swarm update --backup-schedule .* --backup-pause-limit/);
+    assert.equal(nextAfter(), "swarm backup create db");
+  });
+});
+
 describe("the finding volumes-without-backup", () => {
   function mounting(name: string, Source: string, Labels: Record<string, string> = {}): Service {
     const plain = service(name);
