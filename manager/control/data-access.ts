@@ -4,10 +4,12 @@ import { SHARED_LABEL, STACK_LABEL, TEAM_LABEL } from "../../contract/api/labels
 import { SwarmError } from "../../lib/errors.ts";
 import { shellWord } from "../../lib/words.ts";
 import { isOutdated } from "../../model/data/copy-state.ts";
+import { imageOwnerOf } from "../../model/data/image-volumes.ts";
 import { isForeignImage } from "../../model/team-images.ts";
 import {
   foreignVolumeText,
   hasKnownOwner,
+  isOwnedBy,
   mayMountCluster,
   mountKey,
   mountRefusal,
@@ -114,6 +116,17 @@ function checkMount(
     if (team && teams.length > 0 && !teams.includes(team))
       throw denied(foreignVolumeText(volume.name, team));
   }
+}
+
+/** A service finds the image volumes of a former one by its name. Its node would refuse those that are not its team's. */
+function checkImageVolumes(view: StoreView, service: Service): void {
+  const { team = "", teamId = "" } = service.volumeAccess ?? {};
+  const copies = teamId === "" ? [] : volumeLookupOf(view).filledImageCopies(imageOwnerOf(service));
+  const foreign = [...copies].find((copy) => hasKnownOwner(copy) && !isOwnedBy(copy, teamId));
+  if (foreign)
+    throw denied(
+      `a former service of that name has left volume ${foreign.name}, which does not belong to team ${team}: use another name, or ask an admin to remove the volume`,
+    );
 }
 
 /** Warns of a service without a team whose stack has left it a team's volume, as after `stack rm`. */
@@ -254,6 +267,7 @@ export function withDataAccess(
     ...(rank ? [...added.keys()] : []).map((key) => ({ key, isByMember: team !== undefined })),
   ];
   const service = withTeam(view, withConfinedUsers(wanted, caller, { stored, isRollback }), guards);
+  if (!stored || imageOwnerOf(stored) !== imageOwnerOf(service)) checkImageVolumes(view, service);
   if (!rank) {
     if (stored && ownerOf(stored.spec) !== ownerOf(spec)) giveVolumes(tx, [stored], ownerOf(spec));
     return service;

@@ -90,6 +90,18 @@ describe("the volumes and images of teams", () => {
     );
   });
 
+  it("gives the image volumes of a removed service only to a new one of the same team", async () => {
+    await record("former.1.data-0.skep-image", { teamId: idOf("red"), claims: claims("former") });
+    const former = idle({ Name: "former", TaskTemplate: { ContainerSpec: { Image: "app" } } });
+    await assert.rejects(create(blue, former), FOREIGN);
+    await create(red, former);
+    await send(red, "DELETE /services/:id", { id: "former" });
+    await rig.cluster.store.update((tx) =>
+      tx.remove("volumeCopy", tx.view.volumeCopy.resolve("former.1.data-0.skep-image")),
+    );
+    await create(blue, former);
+  });
+
   it("gives a new name to one of two teams that ask at once", async () => {
     const both = await Promise.allSettled([
       create(red, spec("a", "race")),
