@@ -1,6 +1,14 @@
 /** Which image volumes hold their replica: those with files. Many images declare a volume that they never fill. */
+import { COMPOSE_LABEL } from "../../contract/api/labels.ts";
 import { isImageVolume } from "../../contract/image-volume.ts";
-import { TaskState, type Service, type Task, type VolumeCopy } from "../../proto/generated.ts";
+import {
+  TaskState,
+  type Node,
+  type Service,
+  type Task,
+  type VolumeCopy,
+} from "../../proto/generated.ts";
+import { keepsImageVolumes } from "../capability.ts";
 import { newestOf } from "../newest-task.ts";
 import {
   hasEnded,
@@ -64,4 +72,16 @@ export function mountsImageVolume(tasks: readonly Task[], name: string): boolean
     tasks.filter((task) => hasRun(task) || imageVolumesOf(task).includes(name)),
   );
   return last && mayMountImageVolume(last, name);
+}
+
+/** Why the task cannot get these copies on the node; empty if it can. Release 0.6.0 mounts image volumes only in Compose mode. */
+export function imageVolumeObstacle(
+  { description }: Node,
+  { serviceAnnotations }: Task,
+  copies: readonly VolumeCopy[],
+): string {
+  const copy = copies.find(({ name, isEmpty }) => isImageVolume(name) && !isEmpty);
+  const isCompose = serviceAnnotations?.labels[COMPOSE_LABEL] === "true";
+  if (!copy || isCompose || !description || keepsImageVolumes(description)) return "";
+  return `upgrade node ${description.hostname}, whose release would not mount volume ${copy.name}`;
 }

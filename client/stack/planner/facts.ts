@@ -4,7 +4,7 @@ import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { RecordedService, RecordedVolume } from "../../../contract/api/stack-record-types.ts";
 import type { PlanEffect } from "../../../contract/api/stack-types.ts";
 import type { Stack } from "../../compose/load.ts";
-import { isInComposeMode, mayMissVolumes } from "./mode.ts";
+import { mayMissVolumes } from "./mode.ts";
 import type { DataAnswer, DataQuestion } from "./questions.ts";
 import { programOf } from "./renames.ts";
 import { byName, nameOf, sourcesOf, usesOf, writesOf } from "./storage.ts";
@@ -91,15 +91,14 @@ export function needsVolumes({
   const isVolume = (source: string): boolean => !source.startsWith("/");
   const earlier = [...live, ...removed].flatMap(writesOf).map(({ source }) => source);
   if (earlier.some((source) => isVolume(source) && !after.has(source))) return true;
-  // The volumes of images show only in the list. A service loses them with its name or mode, or to a new mount.
+  // The volumes of images show only in the list. A service loses them with its name or program, or to a new mount.
   const has = byName(stack.services);
   const mayLoseImageVolumes = (spec: ServiceSpec): boolean => {
     const next = has.get(nameOf(spec));
-    if (!next || !stack.compose || programOf(next) !== programOf(spec)) return true;
+    if (!next || programOf(next) !== programOf(spec)) return true;
     return usesOf(next).some(({ target }) => !usesOf(spec).some((use) => use.target === target));
   };
-  if ((live.length > 0 ? live : removed).filter(isInComposeMode).some(mayLoseImageVolumes))
-    return true;
+  if ((live.length > 0 ? live : removed).some(mayLoseImageVolumes)) return true;
   if (!stack.compose) return mayMissVolumes(stack, live);
   return [...after].some((source) => isVolume(source) && !before.has(source));
 }

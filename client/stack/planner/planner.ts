@@ -120,7 +120,7 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan {
     {
       live: byName(live.filter((spec) => !cast.displaced.has(spec))),
       renames: renamed,
-      imageVolumes: (stack.compose && volumes) ?? [],
+      imageVolumes: volumes ?? [],
     },
   );
   const unanswered = writers.filter(

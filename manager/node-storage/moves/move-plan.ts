@@ -38,6 +38,7 @@ import {
 } from "../replicas.ts";
 import { mustOwnAlone, mustOwnServices } from "../team-scope.ts";
 import { isImageVolume } from "../../../contract/image-volume.ts";
+import { imageVolumeObstacle } from "../../../model/data/image-data.ts";
 import { fileVolumeObstacle } from "../../../model/data/file-volumes.ts";
 
 export interface MovePlan {
@@ -220,8 +221,13 @@ export function mustFit(store: Store, { group, source, target }: MovePlan): void
         `${name} ${tasks.length > 0 ? "runs" : "has its data"} on node ${there} already`,
       );
     const task = tasks[0] ?? replicaOf(service, slot);
+    const copies = group.copied.flatMap(
+      (one) => store.view.volumeCopy.get(copyId(source.id, one)) ?? [],
+    );
     const obstacle =
-      fileVolumeObstacle(target, group.copied) || obstacleOn(store, task, target, arrived);
+      fileVolumeObstacle(target, group.copied) ||
+      imageVolumeObstacle(target, task, copies) ||
+      obstacleOn(store, task, target, arrived);
     const [first] = group.members;
     const who = name === first?.name ? name : `${name}, which has to stay with ${first?.name},`;
     if (obstacle !== "")

@@ -1,7 +1,7 @@
 /** How tasks change the records of the volumes that only their images declare, and when such a copy is left behind. */
 import { STACK_LABEL } from "../../../contract/api/labels.ts";
 import { replicaInName } from "../../../contract/image-volume.ts";
-import { isOutdated, roleOf, withClaims } from "../../../model/data/copy-state.ts";
+import { hasLostData, isOutdated, roleOf, withClaims } from "../../../model/data/copy-state.ts";
 import { lastStarted } from "../../../model/data/image-data.ts";
 import {
   changedImageVolumes,
@@ -61,7 +61,8 @@ function noteContent(task: Task, name: string, isEmpty: boolean, draft: CopyDraf
   const copy = draft.get({ nodeId: task.nodeId, volume: { runtime: "docker", name } });
   // A later task may have filled it again.
   const isLast = lastStarted([task, ...tasksInSlot(draft.view, task)])?.id === task.id;
-  if (copy && (isLast || !isEmpty)) draft.put({ ...copy, isEmpty });
+  if (!copy || (isEmpty && (!isLast || hasLostData(copy)))) return;
+  draft.put({ ...copy, isEmpty });
 }
 
 /** Adds what the task has newly reported about its image volumes to the draft. Returns the task, marked as recorded. */

@@ -4,6 +4,7 @@ import { mkdtemp, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { make } from "../../../proto/codec.ts";
 import {
+  ImageVolumeUse,
   ContainerSpecSidecarStop,
   MountType,
   TaskState,
@@ -70,6 +71,7 @@ describe("a task with sidecars, init steps and hooks", function () {
     });
   const task = (script: string, extras: object, more = {}) =>
     taskOf(`t${++number}`, {
+      imageVolumeUse: ImageVolumeUse.ANONYMOUS,
       spec: make("TaskSpec", {
         runtime: "container",
         container: container(script, more),

@@ -373,6 +373,19 @@ describe("a volume that only the image declares", () => {
     assert.deepEqual([homeOf(), cluster.rows()[`node1/${VOLUME}`]], ["node1", "dump"]);
   });
 
+  it("is not moved to a node of 0.6.0, which would not mount it", async () => {
+    await start();
+    await cluster.harness.changeNode("node1", (node) => ({
+      ...node,
+      description: make("NodeDescription", { ...node.description, capabilityVersion: 1 }),
+    }));
+    await assert.rejects(cluster.move({ service: "shop_db", node: "node1" }), {
+      code: "failed-precondition",
+      message: /upgrade node/,
+    });
+    assert.equal(homeOf(), "node2");
+  });
+
   it("moves without a question if it stands for a mount without a source", async () => {
     const name = imageVolumeAt("shop_db.1", "", "/data");
     cluster.harness.agents.imageVolumes = ({ serviceId }) =>

@@ -198,7 +198,9 @@ function runTask(stage: Stage): void {
   const { name, task } = stage.world;
   const imageVolumes = name === IMAGE_VOLUME ? [name] : [];
   const container =
-    task.state === TaskState.REJECTED ? null : make("ContainerStatus", { imageVolumes });
+    task.state === TaskState.REJECTED
+      ? null
+      : make("ContainerStatus", { imageVolumes, filledImageVolumes: imageVolumes });
   const leftVolumes = task.hasLeft ? { nodeId: "n2", hostname: "n2" } : null;
   const neverRan = task.neverRan && task.state === TaskState.FAILED;
   const one = aTask("t1", services[0]!, {
