@@ -5742,6 +5742,10 @@ export const descriptor = JSON.parse(`{
         "replaced": {
          "type": "string",
          "id": 15
+        },
+        "imagePath": {
+         "type": "string",
+         "id": 16
         }
        }
       },
@@ -10387,6 +10391,10 @@ export const descriptor = JSON.parse(`{
         "stack": {
          "type": "string",
          "id": 1270
+        },
+        "imagePath": {
+         "type": "string",
+         "id": 1271
         },
         "isSealed": {
          "type": "bool",

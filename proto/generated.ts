@@ -2826,6 +2826,8 @@ export interface RestoredVolume {
   readonly isDone: boolean;
   /** Once it is done: the volume that has its previous data; empty = it had no files. */
   readonly replaced: string;
+  /** As in VolumeCopy. */
+  readonly imagePath: string;
 }
 
 /** Lets a further attempt find the previous data, if a node's answer to the exchange was lost. */
@@ -4598,6 +4600,8 @@ export interface StoredBackup {
   readonly isTreeCopy: boolean;
   /** The stack that has or had its service. Added by the leader to listings. */
   readonly stack: string;
+  /** As in VolumeCopy, whose record may be gone when the backup is restored. */
+  readonly imagePath: string;
   /** Whether this node has the archive encrypted with `Cluster.backup_key`. Other nodes may have the same ID in plain text. */
   readonly isSealed: boolean;
 }

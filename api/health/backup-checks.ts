@@ -11,6 +11,7 @@ import type { DataOperation } from "../../contract/api/data-types.ts";
 import { DEFAULTS } from "../../contract/defaults.ts";
 import { localPathOf } from "../../contract/offsite/repository.ts";
 import { BACKUPS_ON_COMMAND } from "../../contract/options/backup-schedule.ts";
+import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { shellWord } from "../../lib/words.ts";
 import type { Facts } from "./facts.ts";
@@ -193,6 +194,9 @@ function halfRestored(
   const [slot] = service.HalfRestoredSlots;
   const replica = slot === 0 ? name : `${name}.${slot}`;
   const last = restores.toSorted((a, b) => byTime(a.CreatedAt, b.CreatedAt)).at(-1);
+  const subject = shellWord(last?.Stack ? `project/${last.Stack}` : replica);
+  const time = last?.At ? ` --at ${last.At}` : "";
+  const options = last?.IsUndo ? `--undo ${subject}` : subject + time;
   return [
     {
       Code: "restore-unfinished",
@@ -200,7 +204,7 @@ function halfRestored(
       Subject: aboutService(service),
       Cause: `replica ${replica} stays stopped, because a restore has replaced only a part of its volumes`,
       Evidence: last?.Error ?? "it was interrupted",
-      Next: `swarm backup restore ${shellWord(replica)}${last?.At ? ` --at ${last.At}` : ""}`,
+      Next: `swarm backup restore ${options}`,
     },
   ];
 }
@@ -244,9 +248,11 @@ function unsaved({ services = [], swarm }: Facts): readonly KnownFinding[] {
 export const backups: Check = (facts) => {
   const { services = [], operations = [] } = facts;
   const byService = groupBy(operations, ({ ServiceID }) => ServiceID);
+  const byStack = groupBy(operations, ({ Stack }) => Stack);
   const ofServices = services.flatMap((service) => {
     const own = byService.get(service.ID) ?? [];
-    return [...findingsOf(service, own, facts), ...halfRestored(service, own)];
+    const ofStack = byStack.get(service.Spec.Labels?.[STACK_LABEL] ?? "") ?? [];
+    return [...findingsOf(service, own, facts), ...halfRestored(service, [...own, ...ofStack])];
   });
   return {
     well: "",

@@ -136,9 +136,7 @@ export function dataOperationJson(operation: DataOperation): Json.DataOperation 
     Attempts: operation.attempts,
     CreatedAt: timeText(operation.dueAtMs),
     Until: untilMs === 0 ? undefined : timeText(untilMs),
-    ServiceIDs: restore?.stack
-      ? [...new Set(restore.volumes.flatMap(({ serviceId }) => serviceId || []))]
-      : undefined,
+    Stack: restore?.stack || undefined,
     IsUndo: restore?.isUndo || undefined,
     At: operation.restore ? timeText(operation.restore.latestMs) : undefined,
     Step:

@@ -207,8 +207,8 @@ export interface DataOperation {
   readonly CreatedAt: string;
   /** While it runs: when the attempt is given up. While it waits: when the next begins. Otherwise: when it has ended. */
   readonly Until?: string;
-  /** For the restore of a stack: the services whose volumes it has begun to replace. */
-  readonly ServiceIDs?: readonly string[];
+  /** For the restore of a whole stack: its name. */
+  readonly Stack?: string;
   /** True for a restore that puts back what an earlier one has replaced. */
   readonly IsUndo?: boolean;
   /** For a restore: it uses the last set up to this time. */

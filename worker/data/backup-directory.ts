@@ -17,6 +17,7 @@ const FACTS = [
   "sourceNodeId",
   "sourceHostname",
   "isEmpty",
+  "imagePath",
   "setVolumes",
   "wasStopped",
   "requestedBy",

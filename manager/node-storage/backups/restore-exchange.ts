@@ -4,7 +4,7 @@
  */
 import { STACK_LABEL, TEAM_LABEL } from "../../../contract/api/labels.ts";
 import { parseBackupId } from "../../../contract/backup-id.ts";
-import { isImageVolume } from "../../../contract/image-volume.ts";
+import { IMAGE_PATH_LABEL, isImageVolume } from "../../../contract/image-volume.ts";
 import { isReplacedName, originalName } from "../../../contract/local-volume.ts";
 import { groupBy } from "../../../lib/group-by.ts";
 import { misfitOf } from "../../../model/backup-sets.ts";
@@ -168,6 +168,7 @@ function labelsFor(view: StoreView, entry: RestoredVolume): Readonly<Record<stri
   const group = { copies: [], tasks: service ? [replicaOf(service, entry.slot)] : [] };
   return {
     ...(stack !== "" && isImageVolume(entry.name) && { [STACK_LABEL]: stack }),
+    ...(entry.imagePath !== "" && { [IMAGE_PATH_LABEL]: entry.imagePath }),
     ...(copy && labelsOf(view, group, copy)),
     ...imageLabelsOf(view, lost),
     ...(team && { [TEAM_LABEL]: nameOf(team), [TEAM_ID_LABEL]: team.id }),

@@ -61,6 +61,7 @@ export function targetsOf(
       slot,
       backupId: file.id,
       dataId: file.dataId,
+      imagePath: file.imagePath,
       teamId: view.volumeCopy.get(copyId(to.nodeId, to.volume))?.teamId ?? file.teamId,
     });
     return { entry, files: candidates.get(to) ?? [] };

@@ -4,6 +4,7 @@ import { groupBy } from "../../../lib/group-by.ts";
 import { shellWord } from "../../../lib/words.ts";
 import { capabilityVersionOf } from "../../../model/capability.ts";
 import { isCurrent } from "../../../model/data/copy-state.ts";
+import { activeClaims } from "../../../model/data/volume-copies.ts";
 import { nameOf } from "../../../model/owner.ts";
 import { isLost } from "../../../model/task-state.ts";
 import type {
@@ -89,13 +90,15 @@ export async function planUndo(
 ): Promise<UndoPlan> {
   const { view } = modules.store;
   const byName = new Map(services.map((service) => [nameOf(service), service]));
+  const activeClaimsOn = (entry: RestoredVolume): readonly VolumeClaim[] => {
+    const copy = view.volumeCopy.get(copyIdOf(entry));
+    return copy ? activeClaims(copy) : [];
+  };
   // A stack's restore lists a shared volume under only one of its replicas.
   const isMeant = (entry: RestoredVolume): boolean =>
     [entry, ...activeClaimsOn(entry)].some(
       (user) => byName.has(user.service) && (slot === 0 || user.slot === slot),
     );
-  const activeClaimsOn = (entry: RestoredVolume): readonly VolumeClaim[] =>
-    view.volumeCopy.get(copyIdOf(entry))?.claims.filter(({ hasLeft }) => !hasLeft) ?? [];
   // Like a backup, the data from before a team got the volume is not the team's.
   const isVisible = ({ teamId }: RestoredVolume): boolean =>
     !modules.team || modules.team.id === teamId;

@@ -282,6 +282,7 @@ export class ScheduledSet {
         teamId: copy && !copy.isBound ? copy.teamId : "",
         dataId: copy?.dataId ?? "",
         isEmpty: copy?.isEmpty ?? false,
+        imagePath: copy?.imagePath ?? "",
         sourceNodeId: nodeId,
         sourceHostname: nodes.nameOf(nodeId),
         setVolumes: own.volumes.map(({ name }) => name),

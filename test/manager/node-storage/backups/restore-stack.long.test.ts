@@ -228,7 +228,7 @@ describe("the restore of a stack", function () {
     await world.store.update((tx) => tx.remove("volumeCopy", world.copy("w1", name)));
     await restore({ stack: "cache" });
     const [found] = new Locator(service, volumeLookupOf(world.store.view)).volumesAt(1);
-    assert.deepEqual([world.rowsOn("w1")[name], found?.own?.name], ["keys", name]);
+    assert.deepEqual([world.rowsOn("w1")[name], found?.own?.imagePath], ["keys", "/data"]);
   });
 
   it("is refused to a team that does not own the stack, as are its plan, its undo and its backup", async () => {
