@@ -7,9 +7,15 @@ import type { Mount } from "./api/service-types.ts";
 /** The kernel's and the runtime's own directories. Desktops mount disks below /run/media. */
 const NOT_FILES = /^\/(?:dev|proc|sys|(?:var\/)?run(?!\/media))(?:\/|$)/;
 
+/**
+ * Every node has these files for itself, and many Compose files mount them without `:ro`. As data that services share,
+ * they would put all those services on one node.
+ */
+const OF_EVERY_NODE = /^\/etc\/(?:localtime|timezone|machine-id)$/;
+
 /** Whether a task that may write to this bind mount needs the content later. Only the node can tell a socket or a device by its type. */
 export function mayHoldData(source: string, target: string): boolean {
-  return !holdsNothing(source) && !holdsNothing(target);
+  return !OF_EVERY_NODE.test(cleanPath(source)) && !holdsNothing(source) && !holdsNothing(target);
 }
 
 /** Whether the path is in one of the kernel's or the runtime's own directories. */

@@ -246,6 +246,13 @@ describe("the rule for data, with default settings", () => {
     await removeNode(false);
   });
 
+  it("does not hold a replica for the node's own /etc/localtime", async () => {
+    await createAtHome("web", { mounts: [bind("/etc/localtime", { target: "/etc/localtime" })] });
+    await cut();
+    await cluster.settle();
+    assert.equal(runningNodes("web").filter((id) => id !== HOME).length, 1);
+  });
+
   describe("for a volume with temporary files or logs", () => {
     const at = (source: string, target: string) =>
       make("Mount", { type: MountType.VOLUME, source, target });
