@@ -3,6 +3,7 @@ import { assert } from "../../../lib/assert.ts";
 import {
   hasFiles,
   isOutdated,
+  isUntouched,
   leftBy,
   superseded,
   usedBy,
@@ -167,7 +168,7 @@ export function noteRestoredFor(
 ): void {
   const draft = new CopyDraft(tx.view);
   const copy = draft.get(placed);
-  if (copy?.claims.length === 0)
+  if (copy && isUntouched(copy))
     draft.put(usedBy({ ...copy, owner: copy.owner || owner }, replica));
   draft.write(tx);
 }

@@ -11,6 +11,7 @@ import {
   noteIncoming,
   noteLocked,
   noteRestored,
+  noteRestoredFor,
   noteSwitched,
   noteWithdrawn,
 } from "../../../manager/node-storage/records/handover.ts";
@@ -269,7 +270,10 @@ export const WRITERS: Readonly<Record<Cause, readonly Writer[]>> = {
       );
     },
   ],
-  restore: [(stage) => noteRestored(stage.tx, stage.place(0), { dataId: "first", nowMs: 50 })],
+  restore: [
+    (stage) => noteRestored(stage.tx, stage.place(0), { dataId: "first", nowMs: 50 }),
+    (stage) => noteRestoredFor(stage.tx, stage.place(0), { service: "shop_db", slot: 1 }, "shop"),
+  ],
   recovery: [
     (stage) => noteWithdrawn(stage.tx, stage.place(0), "first"),
     (stage) => handOn(stage, State.SUPERSEDED, true),
