@@ -174,6 +174,11 @@ async function drilled(): Promise<readonly StoreObject[]> {
   await world.lead(true);
   const { nodes } = world.modules;
   const ask = nodes.ask.bind(nodes);
+  nodes.through = (wrap) =>
+    new NodeCalls(
+      store,
+      wrap((id, fields, inputs, signal) => nodes.ask(id, fields, signal, inputs)),
+    );
   nodes.ask = async function* (nodeId, fields, signal, inputs) {
     if (fields.kind !== "attach") {
       const asked = withRuntime(fields, "docker", "process");
