@@ -1017,6 +1017,7 @@ describe("an edit of a project", function () {
     });
 
     it("but ends what the file no longer has, with a yes on a terminal or a finding", async () => {
+      await rig.swarm("update --backup-schedule off");
       await rig.up(
         db("db", "./data", labelled(NIGHTLY)) + web("web", labelled(`${SITE}: "shop.test:80"`)),
       );
@@ -1044,6 +1045,7 @@ describe("an edit of a project", function () {
     });
 
     it("unless a command of it would run with more rights", async () => {
+      await rig.swarm("update --backup-schedule off");
       await rig.up(db());
       await backUp();
       await rig.swarm("service update -d --label-add skep.backup.command=id shop_db");

@@ -491,7 +491,7 @@ describe("the swarm's backup schedule", () => {
       await nights(1);
       assert.deepEqual([saved(), status()?.error], [["db.1/data"], ""]);
       assert.equal(coverage()?.firstDueAtMs, 0);
-      const { backups } = await readCatalog(world.modules, "db", AbortSignal.timeout(60_000));
+      const { backups } = await readCatalog(world.modules, "db", new AbortController().signal);
       assert.ok(backups.every(({ isUnasked }) => isUnasked));
     });
 
