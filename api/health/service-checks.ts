@@ -155,7 +155,9 @@ function awaiting({ service, name, slots }: Examined): Found | undefined {
   const data = [...wait.Volumes, ...wait.Directories].join(", ");
   const isShared = wait.Cause === "shared-storage";
   const evidence = [
-    isShared ? "two writers would damage its data" : `it does not start without ${data || "it"}`,
+    isShared
+      ? "two writers would damage its data"
+      : `it does not start without its files${data && ` in ${data}`}`,
     others.length > 0 && `So far, ${counted(others.length + 1)} replicas wait`,
     ...wait.Alternatives,
   ];

@@ -16,6 +16,11 @@ function state({ State, Message, Err, WaitsFor }: TaskVerdicts): string {
   return `${State}${Err || Message ? `: ${printable(Err || Message)}` : ""}\n${waits}`;
 }
 
+/** The API keeps the name that this filter had when it applied only to sticky volumes. */
+function filterName(filter: string): string {
+  return filter === "sticky-volumes" ? "data" : filter;
+}
+
 function lastChoiceText({ LastChoice }: NodeVerdict): string {
   return LastChoice ? ` as the last choice (${LastChoice.join(", ")})` : "";
 }
@@ -27,7 +32,7 @@ export function whyText(verdicts: TaskVerdicts): string {
     if (node.Lacks.length === 0) return [[here, `fits${lastChoiceText(node)}`]];
     const row = ({ Filter, What, Needed, Available }: Lack, at: number): readonly string[] => [
       at === 0 ? here : "",
-      Filter,
+      filterName(Filter),
       What,
       Needed,
       Available,
@@ -72,7 +77,7 @@ function nodeVerdict(verdicts: TaskVerdicts): string {
     );
   const lines = Lacks.map(
     (lack) =>
-      `  ${lack.Filter}: ${lack.What} ${lack.Needed} is needed, there is ${lack.Available}\n`,
+      `  ${filterName(lack.Filter)}: ${lack.What} ${lack.Needed} is needed, there is ${lack.Available}\n`,
   );
   const way = Lacks.map((lack) => lack.Change).join(", and ");
   return `The task does not fit on ${Hostname}:\n${lines.join("")}It would if you: ${way}\n`;

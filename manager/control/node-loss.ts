@@ -205,7 +205,7 @@ function replicaFates(
         stops: isStopped,
         waits,
         mayWait,
-        isMovable: isMovable(view, service, nodeId, data),
+        isMovable: isMovable(view, replica, nodeId, data),
       });
       return { serviceId: service.id, fate };
     }),

@@ -3,7 +3,7 @@ import { groupBy } from "../../lib/group-by.ts";
 import { nodeFits } from "../../model/constraint.ts";
 import { storageAt } from "../../model/data/bind-sources.ts";
 import { bindTask, type BindingContext } from "../../model/data/binding.ts";
-import { holdsData, isOutdated } from "../../model/data/copy-state.ts";
+import { hasFiles, holdsData, isOutdated } from "../../model/data/copy-state.ts";
 import { imageVolumesOf, isAtDisposablePath } from "../../model/data/image-volumes.ts";
 import { Locator } from "../../model/data/locator.ts";
 import {
@@ -26,6 +26,10 @@ import {
   type Task,
   type VolumeCopy,
 } from "../../proto/generated.ts";
+import { factsOf } from "../scheduler/cluster-facts.ts";
+import { FILTERS } from "../scheduler/filters/index.ts";
+import { NodeInfo } from "../scheduler/node-info.ts";
+import { judge, type Lack } from "../scheduler/verdict.ts";
 import { ruleContextOf } from "../store/rule-context.ts";
 import type { StoreView } from "../store/tables.ts";
 import { dataOf, tasksInSlot, volumeLookupOf } from "../store/volume-lookup.ts";
@@ -139,16 +143,40 @@ export function wouldWait(
   return bound.volumeNodeId === nodeId && (host !== undefined || mustWait(ctx));
 }
 
-/** Whether `swarm service move` can copy all of `data`, and another node meets the service's constraints. */
+/** What the node lacks for the task, which takes the place of the other tasks of its slot. */
+export function lacksOn(view: StoreView, task: Task, node: Node): readonly Lack[] {
+  const info = new NodeInfo(node, factsOf({ view }));
+  for (const other of view.task.by("node", node.id)) info.add(other);
+  for (const other of tasksInSlot(view, task)) info.remove(other);
+  return judge(task, info).lacks;
+}
+
+export function isLackOfRoom({ filter }: Lack): boolean {
+  return FILTERS.some(({ name, about }) => name === filter && about === "room");
+}
+
+/** Whether `swarm service move` can copy all of `data`, and another node could take the replica with it. */
 export function isMovable(
   view: StoreView,
-  { spec }: Service,
+  { service, slot }: StoredReplica,
   nodeId: string,
   data: NodeData,
 ): boolean {
   if (data.volumes.length === 0 || data.directories.length > 0) return false;
-  const constraints = spec?.task?.placement?.constraints ?? [];
+  const endpoint = make("Endpoint", { spec: service.spec?.endpoint ?? null });
+  const task = { ...replicaOf(service, slot), endpoint };
+  // Another replica may have its own data under the same name.
+  const isTaken = ({ id }: Node): boolean =>
+    data.volumes.some((name) =>
+      [...view.volumeCopy.named(name)].some(
+        (copy) => copy.nodeId === id && !isOutdated(copy) && hasFiles(copy),
+      ),
+    );
   const isTarget = (node: Node): boolean =>
-    node.id !== nodeId && isSchedulable(node) && nodeFits(node, constraints);
+    node.id !== nodeId &&
+    isSchedulable(node) &&
+    nodeFits(node, task.spec?.placement?.constraints ?? []) &&
+    !isTaken(node) &&
+    !lacksOn(view, task, node).some(isLackOfRoom);
   return !isSilent(view.node.get(nodeId)) && [...view.node.all()].some(isTarget);
 }

@@ -28,9 +28,6 @@ import {
   type Service,
   type Task,
 } from "../../proto/generated.ts";
-import { factsOf } from "../scheduler/cluster-facts.ts";
-import { isActive, NodeInfo } from "../scheduler/node-info.ts";
-import { judge, type Lack } from "../scheduler/verdict.ts";
 import { ruleContextOf } from "../store/rule-context.ts";
 import type { StoreView } from "../store/tables.ts";
 import { tasksInSlot } from "../store/volume-lookup.ts";
@@ -38,7 +35,9 @@ import {
   copiesUsedBy,
   dataAt,
   hasRejoined,
+  isLackOfRoom,
   isMovable,
+  lacksOn,
   wouldWait,
   type NodeData,
   type StoredReplica,
@@ -99,14 +98,6 @@ function lostCause(awaiting: Awaiting, host: Node | undefined): Cause {
   return { cause: "down", state, next, alternatives };
 }
 
-/** What the node lacks for the task, which takes the place of its predecessors. */
-function lacksOf({ view, task }: Awaiting, host: Node): readonly Lack[] {
-  const info = new NodeInfo(host, factsOf({ view }));
-  for (const other of view.task.by("node", host.id)) info.add(other);
-  for (const other of tasksInSlot(view, task).filter(isActive)) info.remove(other);
-  return judge(task, info).lacks;
-}
-
 /** The command after which the node meets the constraints: a label for the node if that suffices, or else fewer constraints. */
 function constraintCommand({ service, hostname }: Awaiting, unmet: readonly string[]): string {
   const labels = unmet.flatMap((text) => {
@@ -122,7 +113,7 @@ function constraintCommand({ service, hostname }: Awaiting, unmet: readonly stri
 function refusalCause(awaiting: Awaiting, host: Node): Cause | undefined {
   const { view, service, slot, task, hostname } = awaiting;
   const move = `swarm service move ${shellWord(`${nameOf(service)}.${slot}`)}`;
-  const canMove = isMovable(view, service, host.id, awaiting);
+  const canMove = isMovable(view, awaiting, host.id, awaiting);
   const unmet = constraintsOf(service).filter((text) => !nodeFits(host, [text]));
   const activate = `swarm node activate ${shellWord(hostname)}`;
   const isActivated = host.spec?.availability === NodeAvailability.ACTIVE;
@@ -143,16 +134,18 @@ function refusalCause(awaiting: Awaiting, host: Node): Cause | undefined {
   // The scheduler has not refused the task, or is making room for it.
   const { err = "", refusingFilter } = task.status ?? {};
   if (err === "" || isBlocked(task) || refusingFilter === PREEMPTION) return undefined;
-  const lacks = lacksOf(awaiting, host);
+  const lacks = lacksOn(view, task, host);
   // An operation on the volume ends by itself.
   if (lacks.length === 0 || lacks.some(({ filter }) => filter === "locked-volume"))
     return undefined;
   const change = lacks.map((lack) => lack.change).join(", and ");
+  // A node with another fault, such as a failed engine, may not be able to send its data.
+  const movesAway = canMove && lacks.every(isLackOfRoom);
   return {
     cause: "full",
     state: `cannot take it (${lacks.map(({ what }) => what).join(", ")})`,
-    next: canMove ? move : change,
-    alternatives: canMove ? [`To run it on ${hostname}, ${change}`] : [],
+    next: movesAway ? move : change,
+    alternatives: movesAway ? [`To run it on ${hostname}, ${change}`] : [],
   };
 }
 

@@ -10,7 +10,7 @@ import { OPT_OUT } from "../../contract/lost-data.ts";
 import { splitWords } from "../../lib/words.ts";
 import { assertMentions } from "../assert-error.ts";
 import { swarmCommand } from "./sim/swarm-command.ts";
-import { BACKUPS, DIRECTORY, plain, story, times, VOLUME, type Project } from "./story.ts";
+import { BACKUPS, DIRECTORY, plain, spread, story, times, VOLUME, type Project } from "./story.ts";
 
 const test = (title: string, run: (project: Project) => Promise<void>): void =>
   story(title, run, "wait");
@@ -58,7 +58,7 @@ async function shownWait(project: Project, cause: string): Promise<ReplicaWait> 
   assertMentions(await swarm(project, "service ps db"), wait.Reason, wait.Next);
   const why = await swarm(project, "task why db");
   assertMentions(why, wait.Next, ...wait.Alternatives);
-  assert.doesNotMatch(why, /w1-0/);
+  assert.doesNotMatch(why, /w1-0|sticky/);
   return wait;
 }
 
@@ -228,6 +228,20 @@ describe("a command that stops a replica with data", function () {
     );
     await assertRunsWithData(project, ELSEWHERE);
   });
+
+  for (const [obstacle, spec] of [
+    ["a copy with the same name", times(4, DB)],
+    ["no room", spread(times(4, plain("db", { ...VOLUME, Source: "db-{{.Task.Slot}}" })))],
+  ] as const)
+    test(`offers no move if each other node has ${obstacle}`, async (project) => {
+      await project.deploy(spec);
+      await project.starts();
+      assert.doesNotMatch(await swarm(project, "node drain w1"), /--with-data/);
+      await project.starts();
+      const [wait] = await waitsOf(project);
+      assert.equal(wait?.Cause, "drained");
+      assert.doesNotMatch(wait.Alternatives.join(), /service move/);
+    });
 
   test("offers no move of a directory", async (project) => {
     await project.begin(plain("db", DIRECTORY));

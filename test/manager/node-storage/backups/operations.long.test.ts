@@ -451,8 +451,10 @@ describe("operations on volumes", () => {
       await world.lose("w1");
       const steps =
         "swarm service update -d --replicas 0 --constraint-rm node.id==w1 wiki && swarm backup recover w1";
-      const whole = `bring node w1 back. If it is lost, and wiki has a backup: ${steps}. When its volumes are recovered, even if others are not: swarm service scale wiki=1`;
-      assert.equal(await advice(), whole);
+      const recovery = `restore wiki from its backup: ${steps}. When its volumes are recovered, even if others are not: swarm service scale wiki=1`;
+      const ifDown = `start node w1. If it is lost, ${recovery}`;
+      const whole = loss === "removed" ? recovery : ifDown;
+      assert.equal(await advice(), ifDown);
       await world.clock.advance(15 * 60_000);
       if (loss === "removed") {
         await world.store.update((tx) => {
