@@ -125,6 +125,12 @@ interface Parts {
   readonly directories?: readonly Directory[];
 }
 
+/**
+ * Files of databases are volumes from the start. Several services often write to one, and Redis first writes when it stops.
+ * By the time that a node reported the change, the other tasks would run elsewhere, on copies of their own.
+ */
+const DATABASE_FILE = /\.(?:db3?|s3db|sqlite3?|duckdb|rdb|aof|kdbx)$/i;
+
 /** Leaves room in a name for a digest and a version. */
 const STEM_CHARS_MAX = 48;
 const TOO_MUCH = "build it into an image, or mount an absolute path of the nodes";
@@ -264,6 +270,7 @@ class Relocation {
       names.some((_, up) => project.isLink?.(join(source, "../".repeat(up), ".")));
     const isData =
       isDeclaredData(target, declared) ||
+      DATABASE_FILE.test(source) ||
       this.#inVolumes.has(source) ||
       project.filesIn(source, [])[0]?.Size === "large";
     if (root && !isLinked()) this.#dataFiles.set(source, root);

@@ -17,7 +17,7 @@ import { writableIn } from "../../client/views/changed-files.ts";
 const FORMAT_3 = new URL("../golden/stack-files-3/shop.json", import.meta.url);
 
 const WEB = '  web: { image: "web:1", volumes: ["./site.conf:/site.conf", "./html:/html:ro"] }\n';
-const db = (more = "", path = "./db.sqlite3") =>
+const db = (more = "", path = "./store.json") =>
   `  db: { image: "db:1", volumes: ["${path}:/db"], ${more} }\n`;
 
 const DECLARED = "deploy: { labels: { skep.data: /db } }";
@@ -28,7 +28,7 @@ describe("the files of a project", function () {
 
   beforeEach(async () => {
     rig = await openProjectRig();
-    for (const name of ["site.conf", "html/index.html", "db.sqlite3"])
+    for (const name of ["site.conf", "html/index.html", "store.json"])
       rig.write(`shop/${name}`, "one");
   });
   afterEach(() => rig.close());
@@ -70,7 +70,7 @@ describe("the files of a project", function () {
       tx.update("node", { ...node, description });
     });
   }
-  /** Lets a node have the volume of `./db.sqlite3`, and returns its name. */
+  /** Lets a node have the volume of `./store.json`, and returns its name. */
   async function fillDatabase(): Promise<string> {
     const volume = /is the volume (\S+)/.exec(await rig.up(db(DECLARED), "--plan"))![1]!;
     await rig.fill(volume);
@@ -98,12 +98,12 @@ describe("the files of a project", function () {
     await edit(WEB + db());
     assert.deepEqual(await rig.specs(), before);
     const declared = db(DECLARED);
-    await assert.rejects(edit(WEB + declared), /changes what \S+\/db.sqlite3 becomes/);
+    await assert.rejects(edit(WEB + declared), /changes what \S+\/store.json becomes/);
     rig.write("shop/site.conf", "two");
     await rig.up(WEB + db());
     assert.equal(await rig.labels("skep.writable-secrets"), 'shop_web=["/site.conf"]');
     assert.equal(await rig.mounts(), "shop_web");
-    assert.match(await rig.up(WEB + declared, "--plan"), /db.sqlite3 is copied into the volume/);
+    assert.match(await rig.up(WEB + declared, "--plan"), /store.json is copied into the volume/);
   });
 
   it("stay plain copies where a Docker Engine is too old for a file of a volume", async () => {
@@ -155,10 +155,10 @@ describe("the files of a project", function () {
     });
 
   it("are volumes from the start only if they are declared to be data, or too large to send", async () => {
-    rig.write("shop/db.sqlite3", "");
+    rig.write("shop/store.json", "");
     assert.doesNotMatch(await rig.up(db(), "--plan"), /is the volume/);
-    rig.write("shop/db.sqlite3", "x".repeat(500 << 10));
-    assert.match(await rig.up(db(), "--plan"), /db.sqlite3 is the volume/);
+    rig.write("shop/store.json", "x".repeat(500 << 10));
+    assert.match(await rig.up(db(), "--plan"), /store.json is the volume/);
   });
 
   it("stay volumes once they are, as release 0.6.0 made them by their names", async () => {
@@ -178,8 +178,8 @@ describe("the files of a project", function () {
   it("are guarded if they are volumes", async () => {
     const volume = await fillDatabase();
     await rig.up(db(), `--data ${volume}=keep`);
-    rig.write("shop/other.sqlite3", "one");
-    const renamed = db("", "./other.sqlite3");
+    rig.write("shop/other.json", "one");
+    const renamed = db("", "./other.json");
     for (const changed of [renamed, db().replace(":/db", ":/db:ro")])
       await rig.up(changed, "", asking({ kind: "data", service: "shop_db", source: volume }));
     await rig.up(renamed, "--data keep");

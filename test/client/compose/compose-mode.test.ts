@@ -141,12 +141,12 @@ services:
     );
   });
 
-  it("gives a volume to a file that is declared to be data or too large to send, whatever its name", () => {
+  it("gives a volume to a file that is a database, is declared to be data, or is too large to send", () => {
     const { mounts, services } = load(
       `
 services:
-  named: { image: a, volumes: ["./var/db.sqlite3:/d"], deploy: { labels: { skep.data: /d } } }
-  empty: { image: a, volumes: ["./state:/d", "./app.db:/e"] }
+  named: { image: a, volumes: ["./var/db.sqlite3:/d"] }
+  empty: { image: a, volumes: ["./state:/d", "./acme.json:/e"] }
   large: { image: a, volumes: ["./large:/d"] }
   declared: { image: a, volumes: ["./users:/d"], deploy: { labels: { skep.data: /d } } }
   backup: { image: a, volumes: ["./var:/all:ro"] }
@@ -154,7 +154,7 @@ services:
       {
         "var/db.sqlite3": "1",
         state: "",
-        "app.db": "1",
+        "acme.json": "1",
         large: "x".repeat(1 << 20),
         users: "1",
         "nginx.conf": "1",
