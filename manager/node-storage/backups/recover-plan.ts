@@ -50,6 +50,7 @@ import { STACK_LABEL, TEAM_LABEL } from "../../../contract/api/labels.ts";
 import { TEAM_ID_LABEL } from "../../../model/data/volume-access.ts";
 import { nameOf } from "../../../model/owner.ts";
 import { mayHaveBackups } from "../../store/backup-coverage.ts";
+import { imageVolumeObstacle } from "../../../model/data/image-data.ts";
 import { fileVolumeObstacle } from "../../../model/data/file-volumes.ts";
 
 /** Volumes that must be recovered to the same node, because replicas share them. */
@@ -179,7 +180,7 @@ function whySkipped(view: StoreView, copy: VolumeCopy): string {
   const isSaved = tasks.some(({ serviceId }) => mayHaveBackups(view, view.service.get(serviceId)));
   if (isGlobal({ tasks }) && !isSaved) return "it is that node's own data of a global service";
   if (isImageVolume(copy.name) && !tasks.some((task) => sourceOf(view, task, copy))) {
-    if (!isSaved) return "only an image declares it, and its service has no backup schedule";
+    if (!isSaved && copy.isEmpty) return "only an image declares it, and it was empty";
     const isAway = isLost(view.node.get(copy.nodeId));
     if (isAway && tasks.some((task) => hasGoneOn(view, task, copy)))
       return "only an image declares it, and its replica has its other volumes on another node";
@@ -306,7 +307,9 @@ export function obstacleFor(store: Store, group: Group, node: Node): string {
     const endpoint = view.service.get(replica.serviceId)?.endpoint ?? null;
     const task = { ...replica, id: keyOf(replica), endpoint };
     const obstacle =
-      fileVolumeObstacle(node, group.copies) || obstacleIn(info, task, [outdatedCopyFilter]);
+      fileVolumeObstacle(node, group.copies) ||
+      imageVolumeObstacle(node, task, group.copies) ||
+      obstacleIn(info, task, [outdatedCopyFilter]);
     if (obstacle !== "") return obstacle;
     info.add({ ...task, nodeId: node.id, desiredState: TaskState.RUNNING });
   }
