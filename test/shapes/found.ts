@@ -12,6 +12,17 @@ interface Found {
 }
 
 export const FOUND: Record<string, Found> = {
+  "a machine leaves before it has listed a new volume, and joins again": {
+    setup: {
+      shape: "database",
+      policy: "wait",
+      way: "the API",
+      mount: "volume for each slot",
+      constraint: "node.role==worker",
+      seed: 1506448447,
+    },
+    steps: [["leave, and join again", 52, 70000, 1500]],
+  },
   "the leader steps down while it makes the proxy's temporary certificate": {
     setup: { shape: "project", policy: "wait", seed: 294157916 },
     steps: [["the leader steps down", 0, 40000, 30000]],

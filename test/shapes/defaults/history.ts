@@ -1,5 +1,6 @@
 /** A history of the application in application.ts, in a swarm that has no setting about data. */
 import { parseBackupId } from "../../../contract/backup-id.ts";
+import { copyId } from "../../../model/data/volume-copies.ts";
 import { NodeRole } from "../../../proto/generated.ts";
 import { demand } from "../../sim/violation.ts";
 import { History, type Setup } from "../history.ts";
@@ -37,7 +38,8 @@ export interface DefaultsSetup extends Setup<DatabaseName> {
 
 export class DefaultsHistory extends History {
   readonly rows: RowOracle;
-  readonly #chosen = new Set<SimNode>();
+  /** The programs for whose data the user has chosen a node. */
+  readonly #chosen = new Set<Program>();
   readonly #setup: DefaultsSetup;
   readonly #mount: MountKind;
   readonly #database: Database;
@@ -132,16 +134,23 @@ export class DefaultsHistory extends History {
     return DEFAULT_OPERATIONS[name as DefaultOperation](this, choices);
   }
 
-  /** A directory has no id by which its machine could be recognised, so the user says that it is back. */
+  /** Skep recognises a machine by the ids of its volumes. For a directory, or a volume that was never listed, the user says that it is back. */
   protected override async chooseData(): Promise<boolean> {
-    const { Type, Source: path = "" } = this.#mount.mount ?? {};
-    const last = this.rows.started.at(-1)?.node;
-    const home = this.cluster.nodes.find(({ hostname }) => hostname === last?.hostname);
-    if (Type !== "bind" || !home || home === last || this.#chosen.has(home)) return false;
-    const flags = [`--node=${home.id}`, ...(home.disk.paths.has(path) ? [] : ["--empty"])];
-    const isDone = await this.swarm("volume", "choose", path, ...flags);
-    if (isDone) this.#chosen.add(home);
-    return isDone;
+    const { nodes, view } = this.cluster;
+    const latest = new Map(this.rows.started.map((one) => [one.replica, one]));
+    for (const program of latest.values()) {
+      const { node, storages } = program;
+      const { kind, source, disk } = storages.find(({ target }) => target === this.#mount.target)!;
+      const home = nodes.find(({ hostname }) => hostname === node.hostname)!;
+      const record = view.volumeCopy.get(copyId(node.id, { runtime: "docker", name: source }));
+      const hasId = kind !== "directory" && record?.instanceId !== "";
+      if (home === node || hasId || this.#chosen.has(program)) continue;
+      const flags = [`--node=${home.id}`, ...(disk.get(source)?.length ? [] : ["--empty"])];
+      if (!(await this.swarm("volume", "choose", source, ...flags))) continue;
+      this.#chosen.add(program);
+      return true;
+    }
+    return false;
   }
 
   protected override look(): void {
