@@ -109,7 +109,12 @@ export class RowOracle {
   allowRestore(): () => void {
     const exported = (): readonly (readonly number[])[] =>
       this.#world.cluster.nodes.flatMap(({ disk }) => disk.exported);
-    const before = (this.#beforeRestore = this.owed);
+    // A replica that is stopped may not have started on the data of an earlier restore yet, so its disk tells.
+    const contents = this.started.map(({ replica, storages }) => {
+      const { disk, source } = storages.find(({ target }) => target === this.#world.target)!;
+      return [replica, disk.get(source) ?? []] as const;
+    });
+    const before = (this.#beforeRestore = new Map(contents));
     for (const replica of before.keys())
       this.#allow(replica, (rows) => exported().some((one) => areEqual([one, rows])));
     const isBack = (rows: readonly number[]): boolean =>
