@@ -285,7 +285,7 @@ export class History {
     this.#hadTrouble ||=
       this.#hasGoneBack ||
       step.name in ALL_FAULTS ||
-      ["reboot", "backup recover"].includes(step.name);
+      ["reboot", "backup recover", "promote", "demote"].includes(step.name);
     const isDone = await this.act(step.name, step);
     this.tally.add(`${this.#setup.shape}: ${step.name}${isDone ? "" : " refused"}`);
   }
