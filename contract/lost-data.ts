@@ -9,11 +9,18 @@ export interface LostData {
   readonly directories: readonly string[];
 }
 
+const choose = (name: string): string => `swarm volume choose ${shellWord(name)} --node NODE`;
+
+/** How the data returns from a machine that is no longer in the swarm. Only volumes let Skep recognise that machine. */
+export function joinAgainAdvice({ volumes, directories: [directory] }: LostData): string {
+  const then = directory && volumes.length === 0 ? `, and then run ${choose(directory)}` : "";
+  return `let its machine join again (swarm join-token worker)${then}`;
+}
+
 /** What to do if the node is gone for good. */
 export function recoveryAdvice({ node, volumes, directories }: LostData): string {
   const [volume] = volumes;
   const [directory] = directories;
-  const choose = (name: string): string => `swarm volume choose ${shellWord(name)} --node NODE`;
   const steps = [
     volume && `restore its volumes from their backups: swarm backup recover ${shellWord(node)}`,
     directory && `restore ${directory} on another node from your own backup: ${choose(directory)}`,
@@ -28,7 +35,7 @@ export function emptyStartAdvice({ volumes, directories }: LostData): string {
     ...volumes.filter((one) => !one.includes("{{")),
     ...(volumes.length > 0 ? [] : directories),
   ];
-  return `To start without that data: swarm volume choose ${shellWord(name)} --node NODE --empty`;
+  return `To start without that data: ${choose(name)} --empty`;
 }
 
 /** The label with which a service's replicas start without their data, instead of waiting for it. */

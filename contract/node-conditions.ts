@@ -225,3 +225,6 @@ export function conditionText(reason: string, subject: string = ""): string {
 
 /** The status message of a node that runs, but has no session. It gets the grace period of a restart. */
 export const CUT_OFF_MESSAGE = "it reaches another manager, but not the leader";
+
+/** The status message of a node that has said that it leaves. It never returns under its ID. */
+export const LEFT_MESSAGE = "the node has left the swarm";

@@ -6,8 +6,13 @@ import type { KnownFinding, Host } from "../../contract/api/skep-types.ts";
 import type { Node } from "../../contract/api/types.ts";
 import { BASELINE_RELEASE, isUnsupportedStatus } from "../../contract/baseline.ts";
 import { shellWord } from "../../lib/words.ts";
-import { recoveryAdvice, rejoinedAdvice, type LostData } from "../../contract/lost-data.ts";
-import { CUT_OFF_MESSAGE } from "../../contract/node-conditions.ts";
+import {
+  joinAgainAdvice,
+  recoveryAdvice,
+  rejoinedAdvice,
+  type LostData,
+} from "../../contract/lost-data.ts";
+import { CUT_OFF_MESSAGE, LEFT_MESSAGE } from "../../contract/node-conditions.ts";
 import { aboutNode, CLUSTER, on, type Check } from "./check.ts";
 import type { Facts } from "./facts.ts";
 import { probeCommand } from "./manager-checks.ts";
@@ -77,16 +82,19 @@ function nextFor(node: Node, isNameShared: boolean, facts: Facts): string {
   if (facts.volumes?.some(({ NodeID, RejoinedAs }) => NodeID === node.ID && RejoinedAs))
     return rejoinedAdvice(node.ID, node.Spec.Role === "manager");
   const demote = node.Spec.Role === "manager" ? `swarm node demote ${word} && ` : "";
-  const gone = isNameShared ? "gone for good, or has joined again" : "gone for good";
-  const start = `start the machine and its swarmd. If it is ${gone}`;
+  const data = { node: name, ...neededOn(node, facts) };
+  const hasLeft = node.Status.Message === LEFT_MESSAGE;
+  const gone = isNameShared && !hasLeft ? "gone for good, or has joined again" : "gone for good";
+  const start = `${hasLeft ? joinAgainAdvice(data) : "start the machine and its swarmd"}. If it is ${gone}`;
   // The removal may start replicas without their data, so it is advised only once they have other data.
-  const recovery = recoveryAdvice({ node: name, ...neededOn(node, facts) });
-  if (recovery === "") return `${start}: ${demote}swarm node rm ${word}`;
+  const recovery = recoveryAdvice(data);
+  if (recovery === "") return `${hasLeft ? "" : `${start}: `}${demote}swarm node rm ${word}`;
   return `${start}, do not remove it yet. ${demote ? `Demote it: swarm node demote ${word}. Then` : "First"} ${recovery}`;
 }
 
 /** For a worker that went silent before this manager moved, or soon after; otherwise empty. */
 function rejoinAdvice(node: Node, sinceMs: number, move: Host["Move"]): string {
+  if (node.Status.Message === LEFT_MESSAGE) return "";
   if (!move || node.Spec.Role === "manager" || sinceMs > Date.parse(move.At) + MOVE_NOTICED_MS)
     return "";
   return `on ${nodeName(node)}: swarm rejoin ${move.To} (this manager was at ${move.From}). Otherwise: `;

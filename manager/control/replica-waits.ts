@@ -3,6 +3,7 @@ import { SLOTS_SHOWN_MAX } from "../../contract/api/extensions.ts";
 import { STACK_LABEL } from "../../contract/api/labels.ts";
 import {
   emptyStartAdvice,
+  joinAgainAdvice,
   OPT_OUT,
   recoveryAdvice,
   rejoinedAdvice,
@@ -15,7 +16,14 @@ import { labelOf, nameOf } from "../../model/owner.ts";
 import { isBlocked } from "../../model/replacement-phase.ts";
 import { replicasOf } from "../../model/scale.ts";
 import { exclusiveShares, isSilentWriter } from "../../model/stop-rule.ts";
-import { isDrained, isLive, isLost, isShuttingDown, isSilent } from "../../model/task-state.ts";
+import {
+  hasLeftSwarm,
+  isDrained,
+  isLive,
+  isLost,
+  isShuttingDown,
+  isSilent,
+} from "../../model/task-state.ts";
 import { PREEMPTION } from "../../model/wait-reason.ts";
 import { make } from "../../proto/codec.ts";
 import {
@@ -92,7 +100,15 @@ function lostCause(awaiting: Awaiting, host: Node | undefined): Cause {
     pinnedRecovery(awaiting) ??
     (recoveryAdvice(data) || `remove it: swarm node rm ${shellWord(data.node)}`);
   const alternatives = hasData ? [emptyStartAdvice(data)] : [];
-  if (!host) return { cause: "removed", state: "was removed", next: recovery, alternatives };
+  if (!host) {
+    const back = hasData ? [`If the data is still on its disk, ${joinAgainAdvice(data)}`] : [];
+    const ways = [...back, ...alternatives];
+    return { cause: "removed", state: "was removed", next: recovery, alternatives: ways };
+  }
+  if (hasLeftSwarm(host)) {
+    const next = `${joinAgainAdvice(data)}. If it is lost, ${recovery}`;
+    return { cause: "down", state: "has left the swarm", next, alternatives };
+  }
   const state = isShuttingDown(host) ? "is shut down" : "is down";
   const next = `start node ${data.node}. If it is lost, ${recovery}`;
   return { cause: "down", state, next, alternatives };

@@ -22,6 +22,7 @@ import { isLeadershipLoss } from "../store/store.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import { Absences, type Cause, type Circumstances, type StatusVerdict } from "./absences.ts";
 import { connectAllMs } from "./admission.ts";
+import { LEFT_MESSAGE } from "../../contract/node-conditions.ts";
 import {
   CHANGES_PER_TRANSACTION_MAX,
   type DispatcherModules,
@@ -54,7 +55,7 @@ const CONNECTED: Readonly<Record<Departure, StatusVerdict>> = {
   },
   [Departure.LEAVE]: {
     state: NodeState.DOWN,
-    message: "the node has left the swarm",
+    message: LEFT_MESSAGE,
     absence: null,
   },
 };

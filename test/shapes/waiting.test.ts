@@ -8,6 +8,7 @@ import type { ReplicaWait, ServiceSpec } from "../../contract/api/service-types.
 import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { OPT_OUT } from "../../contract/lost-data.ts";
 import { splitWords } from "../../lib/words.ts";
+import { Departure } from "../../proto/generated.ts";
 import { assertMentions } from "../assert-error.ts";
 import { swarmCommand } from "./sim/swarm-command.ts";
 import { BACKUPS, DIRECTORY, plain, spread, story, times, VOLUME, type Project } from "./story.ts";
@@ -151,6 +152,18 @@ describe("a replica that waits for its data", function () {
       await follow(project, (await shownWait(project, cause)).Next);
       await assertRunsWithData(project, ELSEWHERE);
     });
+
+  test("on a node that has left runs again once its machine has joined again", async (project) => {
+    const { cluster } = project;
+    const machine = cluster.node("w1-0");
+    await project.begin(DB);
+    machine.worker.stop(Departure.LEAVE, () => machine.worker.crash(true));
+    assertMentions((await shownWait(project, "down")).Next, "swarm join-token");
+    assert.match((await project.advice())["node-away"] ?? "", /^[^.]*swarm join-token/);
+    await cluster.joinAgain(machine);
+    await assertRunsWithData(project, /^w1/);
+    assert.equal((await project.advice())["node-away"], "swarm node rm w1-0");
+  });
 
   test("is reported before the grace period of its node is over", async (project) => {
     await project.begin(plain("db", VOLUME, { "skep.replace-after": "1h" }));
