@@ -138,6 +138,9 @@ async function remove(work: Retirement, context: Context): Promise<void> {
   if ("Moves" in data && node.Spec.Availability !== "drain")
     throw failedPrecondition(`${name} was not removed, because it is not drained any more`);
   say(`Removing ${name}`, context);
+  // With --gone, the user has said that the machine is off, so its writers to shared storage are not waited for.
+  if (!("Moves" in data))
+    await send(work.api, "POST /skep/v1/nodes/evict", { body: { Nodes: [node.ID] } });
   await until(context, () =>
     send(work.api, "DELETE /nodes/:id", { id: node.ID, query: { force: 1 } }).then(
       () => true,
