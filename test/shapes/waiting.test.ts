@@ -153,6 +153,16 @@ describe("a replica that waits for its data", function () {
       await assertRunsWithData(project, ELSEWHERE);
     });
 
+  test("without a backup starts empty after the command that the recovery names", async (project) => {
+    await project.begin(DB);
+    await project.lose();
+    const { isDone, text } = await attempt(project, "backup recover w1");
+    assert.equal(isDone, false);
+    const [advice = ""] = /swarm volume choose .*--empty/.exec(text) ?? [];
+    await follow(project, advice.replace("NODE", "w2"));
+    assert.match((await project.starts()).join(), /^db@w2/);
+  });
+
   test("on a node that has left runs again once its machine has joined again", async (project) => {
     const { cluster } = project;
     const machine = cluster.node("w1-0");
@@ -176,6 +186,14 @@ describe("a replica that waits for its data", function () {
     assert.match(await swarm(project, "node what-if --down w1"), /db +after evict/);
     await project.lose();
     await follow(project, (await shownWait(project, "shared-storage")).Next);
+    assert.match((await project.starts()).join(), /^db@(?!w1)/);
+  });
+
+  test("on shared storage runs again after its node is retired as gone", async (project) => {
+    await project.begin(plain("db", DIRECTORY, { "skep.volume": "shared" }));
+    await project.lose();
+    assert.equal((await attempt(project, "node rm --force w1")).isDone, false);
+    await swarm(project, "node retire --yes --gone w1");
     assert.match((await project.starts()).join(), /^db@(?!w1)/);
   });
 

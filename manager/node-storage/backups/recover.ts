@@ -1,5 +1,7 @@
 /** Restores the volumes of a lost node from their latest backups on other nodes, and starts their replicas there. */
 import { humanDuration } from "../../../lib/ago.ts";
+import { emptyStartAdvice } from "../../../contract/lost-data.ts";
+import { namesText } from "../../../lib/counted.ts";
 import { failedPrecondition, isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { shellWord } from "../../../lib/words.ts";
 import { claimantsOf, isNodeOwn } from "../../../model/data/volume-copies.ts";
@@ -50,6 +52,8 @@ const OFFSITE_WAIT_MS = 10 * 60_000;
 
 /** One run of `swarm backup recover`. */
 class Recovery {
+  /** The volumes of the replicas for which no backup was found. */
+  readonly unsaved: string[] = [];
   readonly #request: RecoveryOperation;
   readonly #backups: readonly StoredBackup[];
   /** Why the list of off-site copies may be incomplete. */
@@ -82,6 +86,7 @@ class Recovery {
     const missed = lacking.filter(({ name, isEmpty }) => !(isEmpty && isImageVolume(name)));
     const lack = missed.map((copy) => this.#noBackup(copy)).join(", ");
     if (group.copies.length === 0 && lack === "") return;
+    if (group.copies.length === 0) this.unsaved.push(...missed.map(({ name }) => name));
     if (group.copies.length === 0) throw new SwarmError("not-found", lack);
     if (missed.length > 0 && !this.#request.partial) {
       const others = group.copies.map(({ name }) => name).join(", ");
@@ -306,5 +311,9 @@ export async function recoverNode(
     });
   if (failures.length === 0) return;
   const text = `not all volumes of node ${subject} are back:\n${failures.map((one) => `  ${one}\n`).join("")}"swarm backup ls" lists the backups. To try again: swarm backup recover ${shellWord(subject)}`;
-  throw failedPrecondition(text);
+  // Without a backup, no further attempt ends the wait. A place that could not be asked may still have one.
+  const volumes = catalog.unasked.every(({ nodeId }) => nodeId === lostId) ? recovery.unsaved : [];
+  const giveUp = emptyStartAdvice({ node: subject, volumes, directories: [] });
+  const rest = `\nOnly its machine has the data of ${namesText(volumes)}. ${giveUp}`;
+  throw failedPrecondition(volumes.length > 0 ? text + rest : text);
 }
