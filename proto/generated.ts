@@ -4838,7 +4838,7 @@ export interface RestorePlan {
   readonly warnings: readonly string[];
   /** For an undo: when the operation that it undoes was asked for. */
   readonly undoneAtMs: number;
-  /** False while a manager cannot store what an undo needs. */
+  /** False while a manager cannot store what an undo needs, or if a lost node has the previous data. */
   readonly isUndoable: boolean;
 }
 

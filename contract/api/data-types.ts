@@ -174,7 +174,7 @@ export interface RestorePlan {
   readonly Warnings: readonly string[];
   /** For an undo: the time of the restore. */
   readonly UndoneAt?: string;
-  /** False while a manager of an older version keeps it from being recorded. */
+  /** False while a manager of an older version keeps it from being recorded, or if it replaces the volumes of a lost node. `Warnings` says which. */
   readonly IsUndoable: boolean;
 }
 

@@ -54,7 +54,6 @@ function planText(name: string, plan: RestorePlan): string {
         ? `These replicas stop while their volumes are exchanged: ${namesText(Stopped, Infinity)}.`
         : "No replica runs on these volumes, so none stops.",
       "The present data is kept, until you prune it.",
-      ...(plan.IsUndoable ? [] : ["Until all managers are upgraded, --undo cannot put it back."]),
       ...(Uncovered.length > 0 ? ["This data is left out, and stays as it is:"] : []),
       ...Uncovered.map((text) => `  ${text}`),
       ...plan.Warnings,

@@ -99,12 +99,16 @@ export function mustLackAll(view: StoreView, nodeId: string, replica: Replica): 
 }
 
 /** Throws if the lost node's disk is in the swarm again, under another node. */
-export function mustNotHaveRejoined(view: StoreView, nodeId: string): void {
-  for (const copy of view.volumeCopy.by("node", nodeId)) {
+export function mustNotHaveRejoined(
+  view: StoreView,
+  nodeId: string,
+  copies: Iterable<VolumeCopy> = view.volumeCopy.by("node", nodeId),
+): void {
+  for (const copy of copies) {
     const same = laterSelf(copy, volumeLookupOf(view));
     if (same)
       throw failedPrecondition(
-        `that machine has joined again as node ${same.hostname}, with volume ${copy.name}. Its replicas return there once you remove the old entry: swarm node rm --force ${nodeId}`,
+        `the machine with volume ${copy.name} has joined again as node ${same.hostname}. Its replicas return there once you remove the old entry: swarm node rm --force ${nodeId}`,
       );
   }
 }

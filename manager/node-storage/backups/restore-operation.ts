@@ -122,6 +122,8 @@ export async function planRestore(
   } of plan.targets)
     if (file) warnOfDrill(file, modules, collecting);
   const volumes = plan.targets.map(({ entry }) => entry);
+  const isListed = canListVolumes(modules);
+  if (!isListed) warnings.add("Until all managers are upgraded, --undo cannot reverse a restore.");
   return {
     id: planId(plan),
     madeAtMs,
@@ -130,7 +132,7 @@ export async function planRestore(
     uncovered: plan.uncovered,
     warnings: [...warnings],
     undoneAtMs: plan.undoneAtMs ?? 0,
-    isUndoable: canListVolumes(modules),
+    isUndoable: isListed && volumes.every(({ lostNodeId }) => lostNodeId === ""),
   };
 }
 

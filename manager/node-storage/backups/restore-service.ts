@@ -31,6 +31,7 @@ import { inUseBy } from "../records/needs.ts";
 import { findBackups, hiddenFrom, type Catalog } from "./catalog.ts";
 import { underAllNames } from "./former-names.ts";
 import { liveAmong } from "./live-copies.ts";
+import { mustNotHaveRejoined } from "./recover-plan.ts";
 import { copyIdOf, targetsOf, type Candidates, type Plan, type Target } from "./restore-plan.ts";
 import { madeAtMs, newestFirst } from "./retention.ts";
 import { unsavedDataOf } from "./stack-services.ts";
@@ -38,14 +39,16 @@ import { isFileVolume } from "../../../contract/file-volume.ts";
 
 /** Throws if the node of a replica is down. The nodes of a global service are restored one by one, so they hold up no other. */
 export function mustNotBeLost(
-  { service, slot, nodeId }: PlannedSet,
+  { service, slot, nodeId, volumes }: PlannedSet,
   { store, nodes }: DataModules,
 ): void {
   if (slot === 0 || !isLost(store.view.node.get(nodeId))) return;
-  const [copy] = store.view.volumeCopy.by("node", nodeId);
-  const node = copy?.hostname || nodes.nameOf(nodeId);
+  const copies = volumes.flatMap((one) => store.view.volumeCopy.get(copyId(nodeId, one)) ?? []);
+  mustNotHaveRejoined(store.view, nodeId, copies);
+  const node = copies[0]?.hostname || nodes.nameOf(nodeId);
+  const state = store.view.node.get(nodeId) ? "is down" : "was removed";
   throw failedPrecondition(
-    `the volumes of ${nameOf(service)}.${slot} are on node ${node}, which is down. If it is lost: swarm backup recover ${shellWord(node)}`,
+    `the volumes of ${nameOf(service)}.${slot} are on node ${node}, which ${state}. If it is lost: swarm backup recover ${shellWord(node)}`,
   );
 }
 

@@ -36,6 +36,7 @@ import { usesClaimed } from "../../store/volume-uses.ts";
 import { type Client, warn } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import { findBackups, hiddenFrom } from "./catalog.ts";
+import { mustNotHaveRejoined } from "./recover-plan.ts";
 import { copyIdOf, targetsOf, type Plan, type Target } from "./restore-plan.ts";
 import { filesFor, mustNotBeLost } from "./restore-service.ts";
 import { madeAtMs, newestFirst } from "./retention.ts";
@@ -193,10 +194,13 @@ function onPresentNodes(
   targets: readonly Target[],
   services: readonly Service[],
   { store: { view }, nodes }: DataModules,
+  client: Client,
 ): readonly Target[] {
   const taken = new Set(targets.map(({ entry }) => copyIdOf(entry)));
   return [...groupBy(targets, ({ entry }) => entry.nodeId)].flatMap(([lostNodeId, own]) => {
     if (!isLost(view.node.get(lostNodeId))) return own;
+    const copies = own.flatMap(({ entry }) => view.volumeCopy.get(copyIdOf(entry)) ?? []);
+    mustNotHaveRejoined(view, lostNodeId, copies);
     const node = substituteFor(view, own, services, taken);
     if (!node) {
       const names = [...new Set(own.map(({ entry }) => entry.service))].join(", ");
@@ -207,6 +211,11 @@ function onPresentNodes(
     const place = { nodeId: node.id, hostname: nodes.nameOf(node.id), lostNodeId };
     const moved = own.map(({ entry, files }) => ({ entry: { ...entry, ...place }, files }));
     for (const { entry } of moved) taken.add(copyIdOf(entry));
+    const lost = copies[0]?.hostname || nodes.nameOf(lostNodeId);
+    warn(
+      client,
+      `Node ${lost} is down or was removed, so its volumes are restored on node ${place.hostname}. Its own data stays on its disk, and --undo cannot reverse this restore.`,
+    );
     return moved;
   });
 }
@@ -275,8 +284,9 @@ export async function planServices(
       .filter((volume) => !targets.has(copyId(nodeId, volume)) && !isTakenOver(volume))
       .filter((volume) => {
         const writer = foreignWriterOf(view, copyId(nodeId, volume), services);
+        const shown = modules.team ? "another service" : writer;
         if (writer)
-          warn(client, `Volume ${volume.name} stays as it is: it is the data of ${writer}.`);
+          warn(client, `Volume ${volume.name} stays as it is: it is the data of ${shown}.`);
         return !writer;
       });
     const isSaved = ({ name }: VolumeName): boolean => files.some((one) => volumeOf(one) === name);
@@ -324,5 +334,5 @@ export async function planServices(
       { details: { reason: "no-backup", name: stack } },
     );
   warnIfApart([...targets.values()], client);
-  return { targets: onPresentNodes([...targets.values()], services, modules), uncovered };
+  return { targets: onPresentNodes([...targets.values()], services, modules, client), uncovered };
 }

@@ -12,6 +12,7 @@ import { volumeLookupOf } from "../../../../manager/store/volume-lookup.ts";
 import { setOf } from "../../../../model/backup-sets.ts";
 import { ownCapabilities } from "../../../../model/capability.ts";
 import { Locator } from "../../../../model/data/locator.ts";
+import { copyId } from "../../../../model/data/volume-copies.ts";
 import { make, type Fields } from "../../../../proto/codec.ts";
 import {
   DataOperationPhase as Phase,
@@ -20,7 +21,7 @@ import {
   type RestoreOperation,
 } from "../../../../proto/generated.ts";
 import { Volumes } from "../../../../worker/runtime/process/volumes.ts";
-import { errorWith } from "../../../assert-error.ts";
+import { assertMentions, errorWith } from "../../../assert-error.ts";
 import { aService } from "../../../fakes/objects.ts";
 import { BackupWorld } from "./backup-world.ts";
 
@@ -229,6 +230,41 @@ describe("the restore of a stack", function () {
     await restore({ stack: "cache" });
     const [found] = new Locator(service, volumeLookupOf(world.store.view)).volumesAt(1);
     assert.deepEqual([world.rowsOn("w1")[name], found?.own?.imagePath], ["keys", "/data"]);
+  });
+
+  describe("whose node is lost", () => {
+    beforeEach(async () => {
+      await world.store.update((tx) => {
+        for (const service of tx.view.service.all()) {
+          const task = make("TaskSpec", { ...service.spec?.task, placement: null });
+          tx.update("service", { ...service, spec: { ...service.spec!, task } });
+        }
+        const node = tx.view.node.resolve("m1");
+        const description = { ...node.description!, runtimes: ["process"] };
+        tx.update("node", { ...node, description });
+      });
+      await takeDown();
+      await world.lose("w1");
+    });
+
+    it("says beforehand that it goes to another node, and cannot be undone", async () => {
+      const { isUndoable, warnings } = await plan();
+      assert.equal(isUndoable, false);
+      assertMentions(warnings.join(), "w1", "m1", "--undo");
+      await restore();
+      assert.deepEqual([world.rowsOn("m1").data, rows()], ["saved", all("newer")]);
+      await assert.rejects(undo(), errorWith({ reason: "cannot-undo" }));
+    });
+
+    it("is refused if that machine has joined again", async () => {
+      await world.addNodes("w2");
+      await world.store.update((tx) => {
+        const copy = { ...world.copy("w1", "data"), instanceId: "same" };
+        tx.update("volumeCopy", copy);
+        tx.create("volumeCopy", { ...copy, id: copyId("w2", copy), nodeId: "w2", claims: [] });
+      });
+      await assert.rejects(plan(), errorWith({ mentions: ["swarm node rm --force w1"] }));
+    });
   });
 
   it("is refused to a team that does not own the stack, as are its plan, its undo and its backup", async () => {
