@@ -220,13 +220,15 @@ describe("the volumes and images of teams", () => {
     await record("again_data", { teamId: idOf("red"), owner: "again" });
     const warningsOf = async (Name: string, stack: string) => {
       const Labels = { "com.docker.stack.namespace": stack };
-      return (await create(admin, idle({ ...spec(Name, "again_data"), Labels }))).Warnings;
+      const { Warnings } = await create(admin, idle({ ...spec(Name, "again_data"), Labels }));
+      // Every service with a volume is told that its replicas wait.
+      return Warnings?.filter((text) => !text.includes("skep.volume=start-empty"));
     };
     assert.match(String(await warningsOf("again_db", "again")), /team assign stack again red$/);
-    assert.equal(await warningsOf("backup_db", "backup"), null);
+    assert.deepEqual(await warningsOf("backup_db", "backup"), []);
     await send(admin, "POST /skep/v1/ownership", {
       body: { Kind: "stack", Name: "again", Team: "red" },
     });
-    assert.equal(await warningsOf("again_web", "again"), null);
+    assert.deepEqual(await warningsOf("again_web", "again"), []);
   });
 });

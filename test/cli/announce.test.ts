@@ -28,7 +28,8 @@ describe("a command that takes a replica from its data", () => {
       if (method !== "GET") return (changes++, { json: { Nodes: [] } });
       if (/\/(?:plan|what-if)$/.test(path)) return forecast(request);
       if (path === "/info") return { json: { Swarm: { NodeID: "n1", LocalNodeState: "active" } } };
-      return { json: path === "/nodes/n1" ? node : { Volumes: [], SkippedNodes: [] } };
+      if (path === "/nodes" || path === "/services") return { json: [] };
+      return { json: path === "/nodes/n1" ? node : { Volumes: [], Backups: [], SkippedNodes: [] } };
     });
   }
 

@@ -68,7 +68,7 @@ describe("a planner that stops a running task", () => {
     );
     assert.deepEqual(filesWith(/putHolds\(tx|isReleased: false/), [
       "node-storage/backups/recover-switch.ts",
-      "node-storage/backups/restore-service.ts",
+      "node-storage/backups/restore-exchange.ts",
       "node-storage/choose.ts",
       "node-storage/replicas.ts",
     ]);

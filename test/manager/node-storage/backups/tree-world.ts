@@ -8,7 +8,6 @@ import { verifyArchive } from "../../../../contract/volume-archive/archive.ts";
 import { readCatalog, readFile } from "../../../../manager/node-storage/backups/catalog.ts";
 import type { Fields } from "../../../../proto/codec.ts";
 import {
-  BackupFileWorkStep,
   VolumeWorkStep,
   type NodeWork,
   type StoredBackup,
@@ -24,11 +23,6 @@ export function pictureOf(dir: string): string {
   const script = `find . -printf '%p %y %m %U %G %T@ %l\\n' | LC_ALL=C sort; tar -c ${options} . | sha256sum`;
   return execFileSync("bash", ["-c", script], { cwd: dir, encoding: "latin1" });
 }
-
-export const isLastPass = (work: NodeWork): boolean =>
-  work.kind === "backupFile" &&
-  work.backupFile.step === BackupFileWorkStep.RECEIVE_TREE &&
-  work.backupFile.isLast;
 
 export class TreeWorld extends BackupWorld {
   /** Runs before a node does a piece of work. */
