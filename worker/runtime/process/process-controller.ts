@@ -82,7 +82,8 @@ export class ProcessController implements TaskController {
   readonly #modules: ProcessModules;
   /** The process ended while swarmd was down, perhaps on the signal of a shutdown. */
   readonly #hasEndedUnwatched: boolean;
-  #isReportedPaused = false;
+  /** An earlier swarmd may have reported a pause, but not its end. */
+  #isReportedPaused: boolean;
 
   constructor({ task, scope, files, networking }: ControlledTask, modules: ProcessModules) {
     this.#task = task;
@@ -91,6 +92,7 @@ export class ProcessController implements TaskController {
     this.#networking = networking;
     this.#modules = modules;
     this.#hasEndedUnwatched = modules.table.has(task.id) && modules.table.pid(task.id) === null;
+    this.#isReportedPaused = task.status?.container?.paused ?? false;
     const volumes = (): readonly string[] => this.#volumes().map(({ name }) => name);
     modules.pauses.register(task.id, { serviceId: task.serviceId, volumes });
   }

@@ -236,6 +236,26 @@ for (const sandbox of [true, false])
       assert.deepEqual(await linesOf(again, { follow: true }), ["stdout one", "stdout two"]);
     });
 
+    it("reports that a task runs again, if the last swarmd has reported it as paused", async () => {
+      await run("t1", "sleep", "1000");
+      await runtime.close();
+      runtime = await open();
+      await runtime.adopt(new Set(["t1"]), signal);
+      const container = make("ContainerStatus", { paused: true });
+      const status = make("TaskStatus", { state: TaskState.RUNNING, container });
+      const task = { ...processTask("t1", { command: ["sleep"] }), status };
+      const again = runtime.controller(task, noFiles);
+      started.splice(0, 1, again);
+      const reported: boolean[] = [];
+      const ended = again.wait(signal, undefined, async ({ isPaused = false }) => {
+        reported.push(isPaused);
+      });
+      await eventually(() => reported.length > 0);
+      await again.shutdown(signal, 0);
+      await ended;
+      assert.deepEqual(reported, [false]);
+    });
+
     it("does not take an exit with 0 that it has missed for the completion of a service", async () => {
       await (await run("t1", "true")).wait(signal);
       await runtime.close();
