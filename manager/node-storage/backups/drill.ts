@@ -30,6 +30,7 @@ import { underAllNames } from "./former-names.ts";
 import { runCheck } from "./drill-check.ts";
 import { isOffsiteTurn } from "./drill-source.ts";
 import { drillStatusOf, noteDrill } from "./drill-status.ts";
+import { mayRead } from "./keepers.ts";
 import { replicaVolumesOf, type ReplicaVolumes } from "../../store/backup-coverage.ts";
 import { isImageVolume, replicaInName } from "../../../contract/image-volume.ts";
 import { imageVolumeAt } from "../../../contract/image-volume-at.ts";
@@ -164,7 +165,7 @@ class Drill {
     });
   }
 
-  /** The replica's node, then those that store the set and could run the service. So no further node gets the data. */
+  /** The replica's node, then those that store the set, may read it and could run the service. So no further node gets the data. */
   #nodesFor(own: ReplicaVolumes, files: readonly StoredBackup[]): readonly string[] {
     const { store, nodes } = this.#modules;
     const constraints = this.#service.spec?.task?.placement?.constraints ?? [];
@@ -173,7 +174,8 @@ class Drill {
       return (
         isSchedulable(node) &&
         node?.description?.runtimes.includes("docker") &&
-        nodeFits(node, constraints)
+        nodeFits(node, constraints) &&
+        mayRead(store.view, node, this.#service.id, own)
       );
     });
     if (usable.length > 0) return usable;

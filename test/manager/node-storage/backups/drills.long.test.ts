@@ -16,6 +16,7 @@ import { make, type Fields } from "../../../../proto/codec.ts";
 import {
   DataOperationPhase as Phase,
   MountType,
+  NodeRole,
   VolumeWorkStep as Step,
   type Mount,
   type VolumeBackup,
@@ -326,6 +327,26 @@ describe("restore drills", () => {
     full.add("m1");
     await assert.rejects(drill(), /no node has room .* node w1: it is full; node m1: it is full/);
     assert.deepEqual([seen, scratch()], [["m1: 1,1"], []]);
+  });
+
+  it("go to no node that may not run another service of the volume", async () => {
+    await world.store.update((tx) =>
+      tx.update("node", { ...tx.view.node.resolve("m1"), role: NodeRole.WORKER }),
+    );
+    await backUp("1");
+    await world.addService("vault", [], ["node.id==w1"]);
+    await world.store.update((tx) => {
+      const vault = tx.view.service.resolve("vault");
+      const task = { ...db().spec!.task!, placement: vault.spec!.task!.placement };
+      tx.update("service", { ...vault, spec: { ...vault.spec!, task } });
+    });
+    await until(() => world.store.view.task.by("running", "vault").size === 1);
+    world.beforeWork = (nodeId, work) => {
+      if (nodeId === "w1" && work.kind === "volume" && work.volume.step === Step.PREPARE)
+        throw new SwarmError("exhausted", "it is full");
+    };
+    await assert.rejects(drill(), /node w1: it is full/);
+    assert.deepEqual([seen, scratch()], [[], []]);
   });
 
   it("are made again by a new leader, which removes what the last one has left, and nothing else", async () => {
