@@ -163,10 +163,10 @@ export async function backUpService(
     }
   }
   const failure = failures.find((error) => !(error instanceof Busy)) ?? failures[0];
+  const places = replicas.map(({ place }) => place);
   const noteStatus = (tx: Transaction): void => {
     const now = tx.view.service.get(service.id);
     if (!now) return;
-    const places = replicas.map(({ place }) => place);
     const latest = Object.entries({ ...now.backupStatus?.keepers, ...keepers });
     const ofSets = {
       keepers: Object.fromEntries(latest.filter(([place]) => places.includes(place))),
@@ -197,8 +197,13 @@ export async function backUpService(
   };
   // Old sets expire only now. If this write is refused, the attempt is repeated, and each repetition would displace one.
   await attempt.record(noteStatus, { backup: { doneSlots, requestedBy } });
-  // Without a schedule, nothing says how many sets to keep.
-  const mayExpire = ruleOf(store.view, service) && !isBeingRestored(store.view, service);
-  if (mayExpire) for (const set of made) await set.expireOlder();
+  for (const set of isBeingRestored(store.view, service) ? [] : made) {
+    // Without a schedule, nothing says how many sets to keep.
+    if (ruleOf(store.view, service)) await set.expireOlder();
+    // A replica that is gone gets no further set, so the first one takes care of its sets too.
+    await set.withdrawOlder(
+      (place) => place === set.place || (set === made[0] && !places.includes(place)),
+    );
+  }
   if (failure !== undefined) throw failure;
 }

@@ -67,6 +67,8 @@ export class ScheduledSet {
   readonly #stored: (readonly StoredBackup[])[] = [];
   /** Earlier backups that their keepers know to be damaged. */
   readonly #damaged: StoredBackup[] = [];
+  /** Each as its node and its ID. */
+  readonly #expired = new Set<string>();
   readonly #refusals: string[] = [];
   #backup: Backup | undefined;
 
@@ -74,6 +76,11 @@ export class ScheduledSet {
     this.#due = due;
     this.#modules = withStallWatch(modules, client);
     this.#client = client;
+  }
+
+  /** As in `ReplicaVolumes`. */
+  get place(): string {
+    return this.#due.own.place;
   }
 
   /** Whether a task was paused for the set, also in vain. */
@@ -140,22 +147,51 @@ export class ScheduledSet {
 
   /** Removes the sets that this one replaces. The caller has recorded that it exists. */
   async expireOlder(): Promise<void> {
-    const { rule, catalog, scheduled } = this.#due;
+    const { rule, scheduled } = this.#due;
     const { store, clock } = this.#modules;
     const service = store.view.service.get(scheduled.replica.serviceId);
     // The sets of a removed service stay.
     if (!service) return;
-    const names = ownNamesOf(store.view, service);
+    const retention = retentionOf(store.view, service, rule, this.files, clock.now());
+    for (const file of expired([...this.#older(), ...this.#stored.flat()], retention)) {
+      await discard(file, "an old backup", this.#modules, this.#client);
+      this.#expired.add(`${file.nodeId} ${file.id}`);
+    }
+  }
+
+  /**
+   * Moves older sets off the nodes that must not read them, unless only those would outlive the replica's machine.
+   * @param isMeant chooses the sets by the place of their replica
+   */
+  async withdrawOlder(isMeant: (place: string) => boolean): Promise<void> {
+    const { own, catalog } = this.#due;
+    const older = this.#older();
+    const barred = catalog.keepers.flatMap(({ node }) => (this.#mayRead(node) ? [] : node.id));
+    const exposed = older.filter(({ id, nodeId, isSealed }) => {
+      const name = parseBackupId(id);
+      return (
+        name && isMeant(name.slot) && !name.isEncrypted && !isSealed && barred.includes(nodeId)
+      );
+    });
+    if (exposed.length === 0 || !this.#isOnOtherNode) return;
+    // A set with a passphrase may itself be on such a node.
+    const toNodeId = this.keepers.nodeIds.find((id) => !barred.includes(id)) ?? own.nodeId;
+    const withdrawal = { exposed, catalog: { ...catalog, backups: older }, toNodeId };
+    await withdrawSets(withdrawal, this.#modules, this.#client);
+  }
+
+  /** The service's earlier backups that have not expired; none if it was removed. */
+  #older(): readonly StoredBackup[] {
+    const { catalog, scheduled } = this.#due;
+    const { view } = this.#modules.store;
+    const service = view.service.get(scheduled.replica.serviceId);
+    const names = service ? ownNamesOf(view, service) : [];
     const latestOf = (file: StoredBackup): StoredBackup =>
       this.#damaged.find(({ id, nodeId }) => id === file.id && nodeId === file.nodeId) ?? file;
-    const older = catalog.backups
+    return catalog.backups
       .filter(({ id }) => names.includes(parseBackupId(id)?.service ?? ""))
+      .filter(({ id, nodeId }) => !this.#expired.has(`${nodeId} ${id}`))
       .map(latestOf);
-    const retention = retentionOf(store.view, service, rule, this.files, clock.now());
-    const surplus = expired([...older, ...this.#stored.flat()], retention);
-    for (const file of surplus) await discard(file, "an old backup", this.#modules, this.#client);
-    const gone = new Set(surplus);
-    await this.#withdraw(older.filter((file) => !gone.has(file)));
   }
 
   get #isOnOtherNode(): boolean {
@@ -165,21 +201,6 @@ export class ScheduledSet {
   #mayRead(node: Node): boolean {
     const { own, scheduled } = this.#due;
     return mayRead(this.#modules.store.view, node, scheduled.replica.serviceId, own);
-  }
-
-  /** Moves the replica's `older` sets off the nodes that must not read them, unless only those would outlive its machine. */
-  async #withdraw(older: readonly StoredBackup[]): Promise<void> {
-    const { own, catalog } = this.#due;
-    const barred = catalog.keepers.flatMap(({ node }) => (this.#mayRead(node) ? [] : node.id));
-    const exposed = older.filter(({ id, nodeId, isSealed }) => {
-      const name = parseBackupId(id);
-      return name?.slot === own.place && !name.isEncrypted && !isSealed && barred.includes(nodeId);
-    });
-    if (exposed.length === 0 || !this.#isOnOtherNode) return;
-    // A set with a passphrase may itself be on such a node.
-    const toNodeId = this.keepers.nodeIds.find((id) => !barred.includes(id)) ?? own.nodeId;
-    const withdrawal = { exposed, catalog: { ...catalog, backups: older }, toNodeId };
-    await withdrawSets(withdrawal, this.#modules, this.#client);
   }
 
   /** Makes the set on the first of `keepers` that has room for it. */

@@ -317,6 +317,7 @@ export class BackupWorld {
     const set = new ScheduledSet(due, this.modules, this.client());
     const notCopied = await set.make();
     await set.expireOlder();
+    await set.withdrawOlder((place) => place === set.place);
     return notCopied;
   }
 

@@ -130,6 +130,23 @@ describe("who can read the sets of a service", () => {
     assert.deepEqual([shown("m1"), shown("w1")], [[true, true, true], [false]]);
   });
 
+  it("moves them also if the swarm's backups are switched off, and those of a replica that is gone", async () => {
+    const backUp = async (): Promise<void> => {
+      await world.clock.advance(5_000);
+      await world.ask({ kind: "backUpService", backUpService: { service: "db", force: false } });
+    };
+    await setCluster({ spec: { ...cluster().spec!, makesNoBackups: true } });
+    await database("m1", []);
+    await backUp();
+    for (const dir of ["volumes", "volume-index"])
+      fs.cpSync(world.path("w1/backups", dir, "db.1"), world.path("w1/backups", dir, "db.2"), {
+        recursive: true,
+      });
+    await constrain(ON_MANAGERS);
+    await backUp();
+    assert.deepEqual([shown("m1"), shown("w1")], [[true, true, true], [false]]);
+  });
+
   it("moves earlier sets off a manager that was demoted", async () => {
     await addNodes("m2");
     await database("m1", ON_MANAGERS);
