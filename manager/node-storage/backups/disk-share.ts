@@ -117,3 +117,17 @@ export async function makeRoomInShare(
     );
   }
 }
+
+/**
+ * What a tree adds is known only once it is stored. If that was more than its estimate, old sets give way now. If that is not
+ * enough, or fails, the next backup reports it.
+ */
+export async function returnToShare(
+  node: Node,
+  modules: DataModules,
+  signal: AbortSignal,
+): Promise<void> {
+  await makeRoomInShare(node, [], modules, signal).catch((error: unknown) => {
+    if (signal.aborted || !isSwarmError(error)) throw error;
+  });
+}

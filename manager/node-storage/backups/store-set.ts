@@ -11,7 +11,7 @@ import { type Client, warn } from "../../node-work/client.ts";
 import type { DataModules } from "../modules.ts";
 import { Backup, holdsWritersFor, type Scheduled } from "./back-up.ts";
 import { removeFile, type Catalog, type BackupNode } from "./catalog.ts";
-import { makeRoomInShare } from "./disk-share.ts";
+import { makeRoomInShare, returnToShare } from "./disk-share.ts";
 import { existingCopy, type FoundVolume } from "./find-copy.ts";
 import { isTrusted, mayRead, rankKeepers } from "./keepers.ts";
 import { withdrawSets } from "./release.ts";
@@ -156,6 +156,10 @@ export class ScheduledSet {
     for (const file of expired([...this.#older(), ...this.#stored.flat()], retention)) {
       await discard(file, "an old backup", this.#modules, this.#client);
       this.#expired.add(`${file.nodeId} ${file.id}`);
+    }
+    for (const [file] of scheduled.isUnasked ? this.#stored : []) {
+      const node = file?.isIncremental && store.view.node.get(file.nodeId);
+      if (node) await returnToShare(node, this.#modules, this.#client.signal);
     }
   }
 

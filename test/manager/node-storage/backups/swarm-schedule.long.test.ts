@@ -25,6 +25,7 @@ import { swarmScheduleSetAtMs, withScheduleNoted } from "../../../../model/backu
 import { imageVolumeAt } from "../../../../contract/image-volume-at.ts";
 import { make, type Fields } from "../../../../proto/codec.ts";
 import {
+  BackupFileWorkStep as FileStep,
   DataOperationPhase as Phase,
   MountType,
   TaskState,
@@ -517,6 +518,28 @@ describe("the swarm's backup schedule", () => {
       assert.deepEqual([due(), defaultBackups.pending(view())], [[], []]);
       world.clock.set(DAY_MS + HOUR_MS);
       assert.deepEqual(due(), ["db"]);
+    });
+
+    it("returns to its share of the disk if a set has added more than its estimate", async () => {
+      const MIB = 1 << 20;
+      world.clock.set(DAY_MS - (world.clock.now() % DAY_MS) + 12 * HOUR_MS);
+      await setSchedule("default");
+      for (const id of ["m1", "w1"]) world.withRsync.add(id);
+      await run({ db: ["data"] });
+      const sets = async () =>
+        (await readCatalog(world.modules, "db", world.client().signal)).backups;
+      // Without sets, the disk would have room for three times the volume.
+      world.beforeWork = async (_, work) => {
+        if (work.kind !== "backupFile" || work.backupFile.step !== FileStep.CHECK_ROOM) return;
+        if ((work.backupFile.backup?.sizeBytes ?? 0) > (3 - (await sets()).length) * MIB)
+          throw new SwarmError("exhausted", "no room");
+      };
+      for (const letter of ["a", "b"]) {
+        write("w1", "data", letter.repeat(MIB));
+        await nights(1);
+      }
+      const left = (await sets()).map(({ id }) => id);
+      assert.deepEqual([status()?.error, left], ["", [status()?.keepers["1"]?.backupId]]);
     });
 
     it("keeps seven sets, and deletes none that an earlier schedule has made", async () => {
