@@ -10399,6 +10399,10 @@ export const descriptor = JSON.parse(`{
         "isSealed": {
          "type": "bool",
          "id": 1290
+        },
+        "wasAtRest": {
+         "type": "bool",
+         "id": 1291
         }
        }
       },

@@ -4604,6 +4604,8 @@ export interface StoredBackup {
   readonly imagePath: string;
   /** Whether this node has the archive encrypted with `Cluster.backup_key`. Other nodes may have the same ID in plain text. */
   readonly isSealed: boolean;
+  /** Whether no task could write to the volume while it was read. Release 0.6.0 did not record that. */
+  readonly wasAtRest: boolean;
 }
 
 /** One request about the backups that a node keeps. */

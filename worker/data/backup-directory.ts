@@ -20,6 +20,7 @@ const FACTS = [
   "imagePath",
   "setVolumes",
   "wasStopped",
+  "wasAtRest",
   "requestedBy",
   "isUnasked",
   "sha256",

@@ -1,6 +1,6 @@
 /**
  * A reader's backups of a shared volume may be inconsistent: 0.6.0 paused no other service for them, and a dump command
- * pauses none. A set does not record how it was made. Changes nothing.
+ * pauses none. Changes nothing.
  */
 import { parseBackupId } from "../../../contract/backup-id.ts";
 import type { StoredBackup, VolumeCopy } from "../../../proto/generated.ts";
@@ -14,7 +14,11 @@ export function liveAmong(
   files: readonly StoredBackup[],
 ): ReadonlySet<StoredBackup> {
   const savers = copy && liveSaversOf(view, copy);
-  return new Set(files.filter(({ id }) => savers?.has(parseBackupId(id)?.service ?? "")));
+  return new Set(
+    files.filter(
+      ({ id, wasAtRest }) => !wasAtRest && savers?.has(parseBackupId(id)?.service ?? ""),
+    ),
+  );
 }
 
 /** The warning for whoever gets a live backup. */

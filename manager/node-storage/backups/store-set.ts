@@ -248,7 +248,7 @@ export class ScheduledSet {
       // A set is dated by the moment that it holds.
       set ??= this.#describe(volumes, how.isEncrypted);
       for (const file of set.filter((one) => volumeOf(one) === source.volume.name))
-        await writer?.read(source, file, how);
+        await writer?.read(source, { ...file, wasAtRest: !source.hasDump }, how);
     };
     try {
       const isArchive = (): boolean => writer?.isArchive ?? false;

@@ -111,6 +111,8 @@ const LABEL_FIELDS: readonly (keyof StoredBackup)[] = [
   "teamId",
   "setVolumes",
   "wasStopped",
+  "wasAtRest",
+  "imagePath",
   "requestedBy",
 ];
 

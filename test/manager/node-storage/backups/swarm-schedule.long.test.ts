@@ -371,7 +371,22 @@ describe("the swarm's backup schedule", () => {
       await world.clock.advance(5_000);
       write("w1", "data", "torn");
       await backUp("exporter");
+      // The reader's set is from 0.6.0, which did not pause the writer.
+      for (const file of world.backupsOn("m1").filter((one) => one.includes("/exporter.1/"))) {
+        const index = `${file.replace("/volumes/", "/volume-index/")}.json`;
+        fs.writeFileSync(index, fs.readFileSync(index, "utf8").replace('"wasAtRest":true,', ""));
+      }
       write("w1", "data", "damaged");
+    });
+
+    it("restores the reader's newer set without a warning, if nothing could write meanwhile", async () => {
+      await world.clock.advance(5_000);
+      write("w1", "data", "at rest");
+      await backUp("exporter");
+      write("w1", "data", "damaged");
+      await restore("exporter");
+      assert.equal(world.rowsOn("w1")["data"], "at rest");
+      assert.doesNotMatch(warnings(), /could write|one moment/);
     });
 
     async function recovered(): Promise<Readonly<Record<string, string>>> {
