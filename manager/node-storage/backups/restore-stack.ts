@@ -297,6 +297,15 @@ export async function planServices(
     };
     for (const volume of open) lack(volume, "has no such backup");
     if (volumes.length === 0) return;
+    // Placing its volumes on another node could fail, and would rule out the undo for the services that run.
+    if (isGone && !isDown && isLost(view.node.get(nodeId))) {
+      for (const volume of open) lacking.delete(copyId(nodeId, volume));
+      const name = nameOf(service);
+      return warn(
+        client,
+        `The removed service ${name} is left out, because its node is lost. To restore it: swarm backup restore service/${name}`,
+      );
+    }
     if (!isGone && replicaVolumesOf(view, service).length > 0) mustNotBeLost(own, modules);
     if (slot === 0 && isLost(view.node.get(nodeId))) {
       for (const volume of volumes) lack(volume, `is on a node that is down`);

@@ -232,6 +232,26 @@ describe("the restore of a stack", function () {
     assert.deepEqual([world.rowsOn("w1")[name], found?.own?.imagePath], ["keys", "/data"]);
   });
 
+  it("can be undone although a service that the stack once had was on a lost node", async () => {
+    const annotations = { name: "mail", labels: { [STACK_LABEL]: "shop" } };
+    const { spec } = world.store.view.service.resolve("wiki");
+    assert.ok(spec?.task?.runtime === "process");
+    const mounts = spec.task.process.mounts.map((one) => ({ ...one, source: "spool" }));
+    const task = { ...spec.task, placement: null, process: { ...spec.task.process, mounts } };
+    const removed = [{ ...spec, annotations, task }];
+    await world.addNodes("w2");
+    await world.store.update((tx) => tx.create("stack", make("Stack", { id: "shop", removed })));
+    await world.fill("w2", "spool", "letters", "mail");
+    await backUp();
+    write("unwanted");
+    await world.lose("w2");
+    assertMentions((await plan()).warnings.join(), "service/mail");
+    await restore();
+    assert.equal(rows(), all("newer"));
+    await undo();
+    assert.equal(rows(), all("unwanted"));
+  });
+
   describe("whose node is lost", () => {
     beforeEach(async () => {
       await world.store.update((tx) => {
