@@ -1,5 +1,6 @@
 /** `swarm volume choose PATH`: says which node has the current data of a bind mount. It copies and deletes nothing. */
 import { cleanPath } from "../../contract/bind-mount.ts";
+import { isImageVolume } from "../../contract/image-volume.ts";
 import { failedPrecondition, invalid, SwarmError } from "../../lib/errors.ts";
 import { askedPath, parentsOf, reportOn } from "../../model/data/bind-sources.ts";
 import { holdsData } from "../../model/data/copy-state.ts";
@@ -9,6 +10,7 @@ import { nameOf } from "../../model/owner.ts";
 import { intendedDataOf, separateCopiesOf, sharesData } from "../../model/data/shared-data.ts";
 import { hasEnded, hostnameOf, isLost, isWanted } from "../../model/task-state.ts";
 import { storageOf } from "../../model/data/task-storage.ts";
+import { isDisposableCopy } from "../../model/data/volume-copies.ts";
 import { hasStarted } from "../../model/data/volume-use.ts";
 import { isJob } from "../../model/workload.ts";
 import { make } from "../../proto/codec.ts";
@@ -137,9 +139,12 @@ function followersOf(
   return [...mounting].filter((one) => isSingle(one) && !writers.includes(one));
 }
 
-/** A replica that runs elsewhere on a local volume would start without that. */
+/** A replica that runs elsewhere on a local volume would start without that. An empty image volume and a disposable one hold nothing. */
 function mustHaveVolumes(view: StoreView, replica: ChosenReplica, node: Node): void {
-  const copies = [...view.volumeCopy.by("replica", chosenName(replica))].filter(holdsData);
+  const lookup = volumeLookupOf(view);
+  const copies = [...view.volumeCopy.by("replica", chosenName(replica))]
+    .filter((copy) => holdsData(copy) && !isDisposableCopy(copy, lookup))
+    .filter(({ name, isEmpty }) => !(isEmpty && isImageVolume(name)));
   const away = copies.find(
     ({ name, isBound, isRemote }) =>
       !isBound && !isRemote && !copies.some((one) => one.name === name && one.nodeId === node.id),

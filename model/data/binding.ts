@@ -2,13 +2,15 @@
 import {
   VolumeWait,
   type LeftVolumes,
+  type Node,
   type Task,
   type TaskOrigin,
   type VolumeCopy,
 } from "../../proto/generated.ts";
+import { refusingConditions } from "../conditions.ts";
 import { importedNode } from "../imported.ts";
 import { slotCount } from "../scale.ts";
-import { isWanted } from "../task-state.ts";
+import { isSchedulable, isWanted } from "../task-state.ts";
 import { isDeleted, isMissing, roleOf } from "./copy-state.ts";
 import { firstNodeOf, type PlacementContext } from "./first-node.ts";
 import { goesByRecords, type Locator, type ReplicaData, type VolumeLocation } from "./locator.ts";
@@ -115,8 +117,9 @@ function bindingOf(
 ): Binding {
   const hasRecords = goesByRecords(ctx.service, tasks);
   const home = directories.copy;
-  // A disposable volume never takes a replica away from its directories.
-  const volumes = home ? all.filter(({ isDisposable }) => !isDisposable) : all;
+  // A disposable volume never takes a replica away from its directories, or from files that are not recorded yet.
+  const hasOthers = home !== undefined || imageVolumes.hasFiles;
+  const volumes = hasOthers ? all.filter(({ isDisposable }) => !isDisposable) : all;
   const hasOwnCopy = hasRecords && volumes.some(({ why }) => why === "claim");
   // 1. A replica that has never run here goes where it was in the swarm that it was imported from.
   const isFirst = !hasOwnCopy && !mayLeave && !tasks.some(hasStarted);
@@ -147,7 +150,13 @@ function bindingOf(
   if (mayLeave) return UNBOUND;
   // 6. The services that it is linked with, and last its empty image volumes, which its predecessor may fill when it stops.
   const host = ctx.node(copy?.nodeId ?? "");
-  return boundTo(firstNodeOf(ctx)?.id ?? (host && mayReturnTo(ctx, host) ? host.id : ""));
+  return boundTo(firstNodeOf(ctx)?.id ?? (host && takesTaskNow(ctx, host) ? host.id : ""));
+}
+
+/** Empty volumes are worth no wait. If they get files before the task has started, the orchestrator binds it again. */
+function takesTaskNow(ctx: DataContext, host: Node): boolean {
+  const isRefusing = refusingConditions(host, ctx.service.spec?.task ?? null).length > 0;
+  return isSchedulable(host) && !isRefusing && mayReturnTo(ctx, host);
 }
 
 /** Whether the replica has files in its image volumes, and must not start without them. */

@@ -6,7 +6,6 @@ import { isAbandoned } from "../../../model/stop-rule.ts";
 import { isVacated, stateSince } from "../../../model/task-state.ts";
 import { Interruption, type Task } from "../../../proto/generated.ts";
 import type { ServiceContext } from "./service-context.ts";
-import { hasReportedVolumes } from "../../../model/data/image-volumes.ts";
 
 /** The minimum wait. It lets the node's conditions arrive, which are sent separately. */
 export const INTERRUPTION_WAIT_MS = 2_000;
@@ -21,8 +20,9 @@ export function replaceableAt(ctx: ServiceContext, task: Task): number {
   if (isVacated(host) || isAbandoned(ctx, task)) return 0;
   const after = (ms: number): number => ctx.timeline.deadline(stateSince(task), ms);
   if (!hasEngineFailed(host)) return after(INTERRUPTION_WAIT_MS);
+  const { hasFiles } = ctx.locator.locate(task.slot, [task]).imageVolumes;
   const graceMs = graceOf(
-    { service: ctx.service, spec: task.spec, hasImageData: hasReportedVolumes(task) },
+    { service: ctx.service, spec: task.spec, hasImageData: hasFiles },
     gracesOf(ctx.cluster),
   );
   const waitMs = Math.max(graceMs, ctx.engineHolds().get(task.nodeId) ?? 0);

@@ -6,6 +6,9 @@ import { FILES_OF_LABEL, FORMER_NAME_LABEL, STACK_LABEL } from "../../../contrac
 import type { KnownFinding } from "../../../contract/api/skep-types.ts";
 import { imageVolumeAt } from "../../../contract/image-volume-at.ts";
 import { imageVolumeName, imageVolumeOwner } from "../../../contract/image-volume.ts";
+import { CONDITIONS } from "../../../contract/node-conditions.ts";
+import { DEFAULTS } from "../../../contract/defaults.ts";
+import { chooseDirectory } from "../../../manager/node-storage/choose-directory.ts";
 import { chooseVolume } from "../../../manager/node-storage/choose.ts";
 import { listVolumes, recordedVolumes } from "../../../manager/node-storage/inventory.ts";
 import { planMoves } from "../../../manager/node-storage/moves/move-survey.ts";
@@ -15,8 +18,10 @@ import { imageVolumeUseOf } from "../../../model/data/image-volume-policy.ts";
 import { hasImageVolumes, imageReplicaOf } from "../../../model/data/image-volumes.ts";
 import { make } from "../../../proto/codec.ts";
 import {
+  BindSourceState,
   Departure,
   ImageVolumeUse,
+  Interruption,
   MountType,
   NodeAvailability,
   NodeState,
@@ -259,6 +264,65 @@ describe("a volume that only the image declares", () => {
     await startEmpty({ savesAtStop: false });
     await cluster.harness.setNodeState("node2", NodeState.DOWN);
     await pass();
+    assert.deepEqual([homeOf(), findings()], ["node1", []]);
+  });
+
+  for (const savesAtStop of [false, true])
+    it(`${savesAtStop ? "keeps its replica on" : "lets its replica leave"} a paused node in an update, if it is ${savesAtStop ? "filled at" : "empty after"} the stop`, async () => {
+      await startEmpty({ savesAtStop });
+      await cluster.harness.setAvailability("node2", NodeAvailability.PAUSE);
+      await cluster.harness.newImage("shop_db", "db:2");
+      await pass(savesAtStop ? 120_000 : 5_000);
+      assert.equal(homeOf(), savesAtStop ? undefined : "node1");
+    });
+
+  it("delays no replacement of a task whose engine has failed, while it is empty", async () => {
+    cluster.writesRows = false;
+    const { store, agents } = cluster.harness;
+    agents.filledImageVolumes = () => [];
+    await cluster.harness.add(serviceOf("shop_db", {}, 2));
+    await pass();
+    const conditions = [
+      make("NodeCondition", { reason: "engine-down", type: CONDITIONS["engine-down"].type }),
+    ];
+    await cluster.harness.changeNode("node2", (node) => ({
+      ...node,
+      description: make("NodeDescription", { ...node.description, conditions }),
+    }));
+    await store.update((tx) => {
+      const ended = { state: TaskState.SHUTDOWN, interruption: Interruption.NODE };
+      const appliedAtMs = cluster.harness.clock.now();
+      for (const task of tx.view.task.by("node", "node2"))
+        tx.update("task", {
+          ...task,
+          status: make("TaskStatus", { ...task.status, ...ended, appliedAtMs }),
+        });
+    });
+    await pass(DEFAULTS.statelessGraceMs + 3_000);
+    const homes = cluster.harness.running("shop_db").map(({ nodeId }) => nodeId);
+    assert.deepEqual(homes, ["node1", "node1"]);
+  });
+
+  it("does not keep its replica from following a directory, while it is empty", async () => {
+    const path = "/srv/data";
+    const binds = { sources: [{ path, state: BindSourceState.FILLED, isNetwork: false }] };
+    for (const id of ["node1", "node2"])
+      await cluster.harness.changeNode(id, (node) => ({
+        ...node,
+        description: make("NodeDescription", { ...node.description, binds }),
+      }));
+    cluster.writesRows = false;
+    cluster.disks.set(`node2/${VOLUME}`, { rows: [] });
+    cluster.harness.agents.filledImageVolumes = () => [];
+    const { spec, ...service } = serviceOf("shop_db");
+    const mounts = [make("Mount", { type: MountType.BIND, source: path, target: "/db" })];
+    const task = make("TaskSpec", {
+      runtime: "container",
+      container: make("ContainerSpec", { image: "db:1", mounts }),
+    });
+    await start({ ...service, spec: make("ServiceSpec", { ...spec, task }) });
+    const work = make("ChooseVolumeWork", { volume: { runtime: "", name: path }, node: "node1" });
+    await cluster.run((client) => chooseDirectory(work, cluster.modules, client));
     assert.deepEqual([homeOf(), findings()], ["node1", []]);
   });
 
