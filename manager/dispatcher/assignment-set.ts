@@ -13,6 +13,8 @@ import type { StoreView } from "../store/tables.ts";
 import { volumeLookupOf } from "../store/volume-lookup.ts";
 import { VolumeAssignments } from "./volume-assignments.ts";
 import { nativeNetworksOf } from "../../model/native-network.ts";
+import { STACK_LABEL } from "../../contract/api/labels.ts";
+import { labelOf } from "../../model/owner.ts";
 import { configIds, secretIds } from "../../model/workload.ts";
 import { stateOf } from "../../model/task-state.ts";
 import { hasKnownOwner } from "../../model/data/volume-access.ts";
@@ -74,7 +76,8 @@ function withImageVolumeUse(task: Task, view: StoreView): Task {
   const service = view.service.get(task.serviceId);
   if (!service || task.spec?.runtime !== "container") return task;
   const [cluster] = view.cluster.all();
-  return { ...task, imageVolumeUse: imageVolumeUseOf(service, cluster) };
+  const stack = view.stack.get(labelOf(service.spec, STACK_LABEL));
+  return { ...task, imageVolumeUse: imageVolumeUseOf(service, cluster, stack) };
 }
 
 function asSent(stored: Task, view: StoreView): Task {

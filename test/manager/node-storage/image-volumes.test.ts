@@ -2,7 +2,13 @@ import assert from "node:assert/strict";
 import { copyFindings } from "../../../api/health/copy-findings.ts";
 import type { Facts } from "../../../api/health/facts.ts";
 import { nodeVolumeJson } from "../../../api/translate/data.ts";
-import { FILES_OF_LABEL, FORMER_NAME_LABEL, STACK_LABEL } from "../../../contract/api/labels.ts";
+import {
+  COMPOSE_LABEL,
+  FILES_OF_LABEL,
+  FORMER_NAME_LABEL,
+  STACK_LABEL,
+} from "../../../contract/api/labels.ts";
+import { ORDER_FIELDS } from "../../../contract/api/stack-record-types.ts";
 import type { KnownFinding } from "../../../contract/api/skep-types.ts";
 import { imageVolumeAt } from "../../../contract/image-volume-at.ts";
 import { imageVolumeName, imageVolumeOwner } from "../../../contract/image-volume.ts";
@@ -30,6 +36,7 @@ import {
   UpdateConfigOrder,
   VolumePolicy,
   type Service,
+  type Stack,
 } from "../../../proto/generated.ts";
 import { generationsDigest, volumesDigest } from "../../../proto/volumes-digest.ts";
 import { aService } from "../../fakes/objects.ts";
@@ -169,9 +176,9 @@ describe("a volume that only the image declares", () => {
       spec: make("ServiceSpec", { ...startsEmpty().spec, update: null }),
     };
     const isKept = (one: Service): boolean =>
-      imageVolumeUseOf(one, undefined) === ImageVolumeUse.KEPT;
+      imageVolumeUseOf(one, undefined, undefined) === ImageVolumeUse.KEPT;
     assert.deepEqual([db, stopsFirst].map(isKept), [true, true]);
-    assert.equal(imageVolumeUseOf(startsEmpty(), waits), ImageVolumeUse.KEPT);
+    assert.equal(imageVolumeUseOf(startsEmpty(), waits, undefined), ImageVolumeUse.KEPT);
     const others = [
       startsEmpty(),
       { ...db, isOneOff: true },
@@ -180,6 +187,22 @@ describe("a volume that only the image declares", () => {
       serviceOf("skep-proxy"),
     ];
     assert.deepEqual(others.filter(isKept), []);
+  });
+
+  it("is kept by a project's service that may start empty, unless its files ask for start-first", () => {
+    const { spec, ...service } = startsEmpty();
+    const annotations = { name: "shop_db", labels: { ...LABELS, [COMPOSE_LABEL]: "true" } };
+    const db = { ...service, spec: make("ServiceSpec", { ...spec, annotations }) };
+    const stackWith = (...inferred: readonly string[]): Stack => {
+      const services = [make("StackService", { name: "shop_db", inferred })];
+      return make("Stack", { spec: make("StackSpec", { services }) });
+    };
+    assert.deepEqual(
+      [stackWith(ORDER_FIELDS.update), undefined, stackWith()].map((stack) =>
+        imageVolumeUseOf(db, undefined, stack),
+      ),
+      [ImageVolumeUse.KEPT, ImageVolumeUse.KEPT, ImageVolumeUse.ANONYMOUS],
+    );
   });
 
   it("goes to the successor of a crash and of a start-first update, which never runs beside its predecessor", async () => {
