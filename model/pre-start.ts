@@ -1,5 +1,6 @@
 /** The init steps that run once for a service (docs/decisions/0032-steps-for-a-service.md). */
-import { COMPOSE_LABEL, TEAM_LABEL } from "../contract/api/labels.ts";
+import { COMPOSE_LABEL, FILES_OF_LABEL, TEAM_LABEL } from "../contract/api/labels.ts";
+import { fileOwner } from "../contract/file-volume.ts";
 import { make } from "../proto/codec.ts";
 import {
   EndpointSpecMode,
@@ -11,7 +12,7 @@ import {
 } from "../proto/generated.ts";
 import { containersOf, type MaybeSpec, stepContainer } from "./containers.ts";
 import { plainEndpoint } from "./endpoint.ts";
-import { labelOf, ownerOf } from "./owner.ts";
+import { labelOf, nameOf, ownerOf } from "./owner.ts";
 import { registryAuthFor } from "./registry-logins.ts";
 import { replicasOf } from "./scale.ts";
 import { specDigest } from "./spec-digest.ts";
@@ -84,6 +85,10 @@ export function stepJob(service: Service, step: ExtraContainer, nowMs: number): 
       name: stepJobName(service, step.name, id),
       labels: {
         ...(team && { [TEAM_LABEL]: team }),
+        // The step reads and writes the mounted files of its service, and not copies of its own.
+        ...(own.writableSecrets.length > 0 && {
+          [FILES_OF_LABEL]: fileOwner(nameOf(service), service.spec?.annotations?.labels),
+        }),
         // A leader of release 0.6.0 lets a job wait for its data only in Compose mode.
         ...(placement?.stickyVolumes &&
           labelOf(service.spec, COMPOSE_LABEL) === "true" && { [COMPOSE_LABEL]: "true" }),

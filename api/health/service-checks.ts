@@ -214,7 +214,7 @@ function stranded(examined: Examined): Found | undefined {
     Code: "task-on-down-node",
     Cause: `${name}.${placeOf(task)} is on node ${node}, which is down`,
   } as const;
-  if (service.Spec.Labels?.[FILES_OF_LABEL] !== undefined)
+  if (isOneOffRun(service))
     return {
       ...found,
       Evidence: "a one-off run is not repeated elsewhere",
@@ -323,9 +323,14 @@ function update({ service, name, word, now }: Examined): Found | undefined {
   };
 }
 
+/** The job of an init step has the label too, if it shares its service's files. */
+function isOneOffRun({ Spec, StepOf }: Service): boolean {
+  return Spec.Labels?.[FILES_OF_LABEL] !== undefined && StepOf === undefined;
+}
+
 function findingsOf(examined: Examined): readonly KnownFinding[] {
   const { service, slots, now } = examined;
-  const isOneOff = service.Spec.Labels?.[FILES_OF_LABEL] !== undefined;
+  const isOneOff = isOneOffRun(service);
   const failure = isOneOff
     ? (failedCommand(examined) ?? cutOffCommand(examined))
     : (failedRun(examined) ?? failing(examined));

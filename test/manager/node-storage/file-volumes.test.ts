@@ -9,8 +9,10 @@ import { planRecovery } from "../../../manager/node-storage/backups/recover-plan
 import { chooseVolume } from "../../../manager/node-storage/choose.ts";
 import { listVolumes, recordedVolumes } from "../../../manager/node-storage/inventory.ts";
 import { planMoves } from "../../../manager/node-storage/moves/move-survey.ts";
+import { dataOf } from "../../../manager/store/volume-lookup.ts";
 import { usesOf } from "../../../manager/store/volume-uses.ts";
 import { ownCapabilities } from "../../../model/capability.ts";
+import { stepJob } from "../../../model/pre-start.ts";
 import { make } from "../../../proto/codec.ts";
 import {
   NodeAvailability,
@@ -168,6 +170,17 @@ describe("a file that is mounted without :ro", () => {
     assert.deepEqual(
       groups.flatMap(({ copies }) => copies.map(({ name }) => name)),
       [VOLUME],
+    );
+  });
+
+  it("is the same file for an init step that runs once for its service", async () => {
+    await startAndWrite();
+    const step = make("ExtraContainer", { name: "migrate" });
+    const job = stepJob(cluster.harness.service("shop_web"), step, 0);
+    const { volumes } = dataOf(cluster.harness.store.view, job, 1);
+    assert.deepEqual(
+      volumes.map(({ copy }) => copy?.id),
+      [`node2/docker/${VOLUME}`],
     );
   });
 
