@@ -12,10 +12,19 @@ import type { PlanEffect } from "../../contract/api/stack-types.ts";
 import { cleanPath } from "../../contract/bind-mount.ts";
 import { FILE_KEYS_LABEL, fileVolumeName } from "../../contract/file-volume.ts";
 import { onCode } from "../../lib/errors.ts";
+import { send } from "../api.ts";
 import { listVolumesIfAllowed } from "../calls/inventory.ts";
+import { listTasks } from "../calls/tasks.ts";
 import type { Stack } from "../compose/load.ts";
-import { originOf, writableIn, type MountedFile } from "../views/changed-files.ts";
+import {
+  changedFiles,
+  originOf,
+  WRITABLE_FILES_DIR,
+  writableIn,
+  type MountedFile,
+} from "../views/changed-files.ts";
 import { containerSpecs } from "../views/containers.ts";
+import { nodeName } from "../views/swarm.ts";
 import type { Work } from "../work.ts";
 import { hasContentOf, withVersions, type FileVersions } from "./file-versions.ts";
 import { answerFor } from "./planner/answers.ts";
@@ -151,6 +160,36 @@ function goesOn(Service: string, { target, volume }: MountedFile, isRoutine: boo
   return { Kind: "data", Action: "keep", Service, Subject: volume, Text, Weight };
 }
 
+/** Warns before an edit replaces changes that are in no volume, as on a node of release 0.6.0. No answer could keep those. */
+async function warnOfUnkeptChanges(
+  work: Work,
+  { services, secrets }: Stack,
+  { live, versions }: FileFacts,
+  inVolumes: ReadonlySet<string>,
+): Promise<void> {
+  const deployed = byName(live);
+  for (const spec of services) {
+    const before = deployed.get(nameOf(spec));
+    if (!before) continue;
+    const replaced: string[] = [];
+    for (const file of writableIn(before).filter(({ volume }) => !inVolumes.has(volume))) {
+      const stays = writableIn(spec).some((one) => isAt(one, file));
+      if (!stays || (await isEdited(work, { spec, before }, file.target, { secrets, versions })))
+        replaced.push(file.target);
+    }
+    if (replaced.length === 0) continue;
+    const tasks = await listTasks(work.api, { service: [nameOf(spec)] });
+    for (const { target, nodeId: id } of changedFiles(before, tasks)) {
+      if (!replaced.includes(target)) continue;
+      const node = (await send(work.api, "GET /nodes")).find(({ ID }) => ID === id);
+      work.onWarning(
+        `Service ${nameOf(spec)} has written to ${target}, and goes on without those changes. ` +
+          `Node ${node ? nodeName(node) : id} keeps them in ${WRITABLE_FILES_DIR} of its state directory.`,
+      );
+    }
+  }
+}
+
 /** Asks before an edit of a changed file is either ignored or replaces the changes. Gives a file that is left behind a new key. */
 export async function planChangedFiles(
   work: Work,
@@ -166,6 +205,7 @@ export async function planChangedFiles(
       State === "superseded" || IsEmpty || DeletedAt ? [] : Name,
     ),
   );
+  await warnOfUnkeptChanges(work, stack, { live, removed, versions }, changed);
   const taken = new Set([
     ...listed.map(({ Name }) => Name),
     ...[...earlier.values(), ...allOf(stack)].flatMap(writableIn).map(({ volume }) => volume),

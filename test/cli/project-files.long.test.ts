@@ -252,7 +252,7 @@ describe("the files of a project", function () {
     });
   });
 
-  it("are a finding if a node has made no volume of a changed one", async () => {
+  it("are named by the doctor, and by a deployment of an edit, if a node has made no volume of a changed one", async () => {
     const { store } = rig.cluster;
     await rig.up(WEB);
     await eventually("the task runs", async () =>
@@ -268,6 +268,9 @@ describe("the files of a project", function () {
       Findings.find(({ Code }) => Code === "file-changed")!.Cause,
       /shop_web.*\/site.conf/,
     );
+    assert.doesNotMatch(await rig.up(WEB), /writable-files/);
+    rig.write("shop/site.conf", "two");
+    assert.match(await rig.up(WEB), /shop_web.*\/site.conf.*writable-files/);
   });
 
   it("are a finding for as long as a node has set a written copy aside", async () => {
