@@ -48,7 +48,11 @@ export function originOf(spec: Pick<ServiceSpec, "TaskTemplate">, target: string
  */
 export function changedFiles(spec: ServiceSpec, tasks: readonly Task[]): readonly ChangedFile[] {
   const found = new Map<string, ChangedFile>();
-  for (const { Labels, NodeID: nodeId = "", Spec } of tasks)
+  // A running task says what the node has now: an upgrade may have made a volume of what an ended one has reported.
+  const isRunning = ({ Status }: Task): boolean => Status.State === "running";
+  const upToDate = new Set(tasks.filter(isRunning).map(({ NodeID }) => NodeID));
+  const telling = tasks.filter((task) => isRunning(task) || !upToDate.has(task.NodeID));
+  for (const { Labels, NodeID: nodeId = "", Spec } of telling)
     for (const target of TARGETS.parse(Labels?.[CHANGED_FILES_LABEL] ?? "[]")) {
       const origin = originOf({ ...spec, TaskTemplate: Spec }, target);
       if (origin !== "" && origin === originOf(spec, target))

@@ -70,6 +70,8 @@ describe(`the files that tasks have written under release ${LAST_RELEASE}`, func
     await up();
     await swarm("service exec db sh -c 'echo row >/data/rows'");
     await swarm("service exec shop_app sh -c 'echo written >/users.json'");
+    // Its ended task goes on saying that the file is in no volume.
+    await swarm("service restart shop_app");
   });
   after(() => cluster.remove());
 
@@ -83,6 +85,7 @@ describe(`the files that tasks have written under release ${LAST_RELEASE}`, func
     });
     await up();
     assert.deepEqual(await containers(), before);
+    await swarm("doctor");
   });
 
   it("are backed up while the adopted tasks run, and go to their successors", async () => {
