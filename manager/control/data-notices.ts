@@ -2,6 +2,8 @@
 import { waitNotice } from "../../contract/lost-data.ts";
 import { namesText } from "../../lib/counted.ts";
 import { storageAt } from "../../model/data/bind-sources.ts";
+import { hasFiles, isOutdated } from "../../model/data/copy-state.ts";
+import { fileVolumeNamesOf } from "../../model/data/file-volumes.ts";
 import { sharedDataOf } from "../../model/data/shared-data.ts";
 import { neededVolumes, storageOf } from "../../model/data/task-storage.ts";
 import { replicaOf } from "../../model/data/volume-mounts.ts";
@@ -69,6 +71,22 @@ function separateCopiesNotice(view: StoreView, { service, stored }: Written): re
     `service ${nameOf(service)}: replicas on different nodes get separate copies of ${namesText(sources)}, and do not see each other's files. ` +
       `To share one copy, add the constraint node.hostname==NODE, or use shared storage. To give each replica its own, mount ${first}-{{.Task.Slot}}`,
   ];
+}
+
+/** The changed files that the service no longer gets, as after a rollback. A stack's deployment asks about them by itself. */
+export function leftFileNotices(view: StoreView, { service, stored }: Written): readonly string[] {
+  const { copies } = volumeLookupOf(view);
+  const kept = fileVolumeNamesOf(service);
+  return (stored ? fileVolumeNamesOf(stored) : [])
+    .filter((name) => !kept.includes(name))
+    .filter((name) =>
+      copies({ runtime: "docker", name }).some((one) => hasFiles(one) && !isOutdated(one)),
+    )
+    .map(
+      (name) =>
+        `service ${nameOf(service)} goes on without the changes to a mounted file, which stay in the volume ${name}. ` +
+        `To get them back: swarm service rollback ${nameOf(service)}`,
+    );
 }
 
 /** The warnings of one request. Each kind of wait takes one line, however many services it concerns. */

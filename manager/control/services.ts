@@ -15,7 +15,7 @@ import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { readView, bindCalls, type ControlModules, type Rpc } from "./context.ts";
 import { formerTeamWarnings, splitOwnerWarnings, withDataAccess } from "./data-access.ts";
-import { dataNotices } from "./data-notices.ts";
+import { dataNotices, leftFileNotices } from "./data-notices.ts";
 import { withServiceDefaults } from "./defaults.ts";
 import { addressWarnings } from "./fixed-addresses.ts";
 import { listObjects } from "./list.ts";
@@ -81,6 +81,7 @@ async function writeOne(
       ...(draft.warnings ?? []),
       ...formerTeamWarnings(tx.view, draft.service, call.caller),
       ...dataNotices(tx.view, [draft]),
+      ...leftFileNotices(tx.view, draft),
     ];
     return writeDraft(tx, draft, { modules, call, view: tx.view });
   };

@@ -218,7 +218,7 @@ describe("the files of a project", function () {
       assert.equal(await volumeNow(), next);
     });
 
-    it("are not left by a rollback without an answer", async () => {
+    it("are not left by a stack's rollback without an answer, and are named by a service's", async () => {
       const runs = () =>
         eventually("the release runs", async () =>
           /^running[^\n]*\n$/i.test(
@@ -233,6 +233,7 @@ describe("the files of a project", function () {
       await rig.fill(next, "shop_web");
       assert.ok((await rig.swarm("stack rollback -d --force shop", 1)).includes(next));
       assert.equal(await volumeNow(), next);
+      assert.ok((await rig.swarm("service rollback -d shop_web")).includes(next));
     });
 
     it("follow the file within the project, and outlast down", async () => {
