@@ -72,7 +72,6 @@ function left(
   if (!old) return undefined;
   const isIt = ({ Service, Slot }: User): boolean => Service === user.Service && Slot === user.Slot;
   const now = all.find(({ Users }) => Users.some((one) => isIt(one) && !one.HasLeft));
-  if (isImageVolume(old.Name)) return leftImageVolume(old, user, now, facts);
   if (now && copies.every(({ DataID }) => !DataID))
     return {
       Code: "volumes-left-behind",
@@ -82,14 +81,18 @@ function left(
         `If its present data is right, this gives the rest up: ${choose(now)}`,
       Next: "swarm volume ls -o wide",
     };
+  if (isImageVolume(old.Name)) return leftImageVolume(old, user, now, facts);
   if (now && copies.every(({ DataID }) => DataID === now.DataID))
     return {
       Code: "volumes-left-behind",
       Cause: `${userName(user)} goes on from a backup of local volume ${old.Name}`,
       Evidence:
         `what it wrote after that backup is only on ${describeAll(copies, facts.nowMs)}. ` +
-        `If that node is back, this returns to its data: ${choose(old)}. The next command gives that data up`,
-      Next: choose(now),
+        `If that node is back, this returns to its data: ${choose(old)}. This gives that data up: ${choose(now)}`,
+      // Once the node is back, each copy has rows that the other lacks, and only the user knows which matter.
+      Next: facts.nodes?.some(({ ID, Status }) => ID === old.NodeID && Status.State === "ready")
+        ? "swarm volume ls -o wide"
+        : choose(now),
     };
   const accept = now ? ` To keep the new data instead: ${choose(now)}` : "";
   return {

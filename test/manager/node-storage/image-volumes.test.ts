@@ -439,6 +439,16 @@ describe("a volume that only the image declares", () => {
     assert.deepEqual([cluster.rows()[`node2/${VOLUME}`], findings()], ["shop_db,shop_db", []]);
   });
 
+  it("is not advised as the way back if nobody knows which copy is newer, as after a restore of the state", async () => {
+    await start(startsEmpty());
+    await drain("node2");
+    await cluster.harness.store.update((tx) => {
+      for (const copy of tx.view.volumeCopy.by("node", "node2"))
+        tx.update("volumeCopy", { ...copy, dataId: "" });
+    });
+    assert.deepEqual(nextCommands(), ["swarm volume ls -o wide"]);
+  });
+
   it("is not reported while it is empty, and refuses no drain", async () => {
     await startEmpty({ savesAtStop: false });
     await cluster.harness.setAvailability("node1", NodeAvailability.PAUSE);

@@ -77,8 +77,8 @@ describe("the records of local volumes", () => {
     await set("node3", NodeState.READY);
     await only(...NODES);
   };
-  const findings = () => {
-    const nodes = NODES.map((ID) => ({ ID, Status: { State: "ready" } }));
+  const findings = (down?: string) => {
+    const nodes = NODES.map((ID) => ({ ID, Status: { State: ID === down ? "down" : "ready" } }));
     return copyFindings(cluster.listed(true), {
       nowMs: cluster.harness.clock.now(),
       nodes,
@@ -537,13 +537,18 @@ describe("the records of local volumes", () => {
     await cluster.settle();
     assert.deepEqual(cluster.places("db"), ["node2"]);
     assert.deepEqual(
-      findings().map(({ Cause, Next }) => [Cause, Next]),
+      findings("node3").map(({ Cause, Next }) => [Cause, Next]),
       [
         [
           "db.1 goes on from a backup of local volume data",
           "swarm volume choose data --node node2",
         ],
       ],
+    );
+    // With the node back, either choice gives rows up, so neither is advised.
+    assert.deepEqual(
+      findings().map(({ Next }) => Next),
+      ["swarm volume ls -o wide"],
     );
     await cluster.choose("node2");
     assert.deepEqual(findings(), []);
