@@ -272,7 +272,7 @@ export class Member {
 
   /**
    * Leaves the swarm: leaves the Raft group on a manager, and removes all tasks. The caller wipes the state. With
-   * `force`, tasks get no time to stop.
+   * `force`, tasks without data get no time to stop.
    */
   async leave({ force }: { readonly force: boolean }, signal: AbortSignal): Promise<void> {
     // A clone would remove the original from the group.

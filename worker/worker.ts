@@ -322,8 +322,8 @@ export class Worker {
   }
 
   /**
-   * Removes every task of this node and all their resources, for a node that leaves. `graceNs` replaces the tasks' own
-   * grace periods.
+   * Removes every task of this node and all their resources, for a node that leaves. `graceNs` replaces the grace
+   * periods of those without data.
    */
   async clear(signal: AbortSignal, graceNs?: number): Promise<void> {
     const assignments = new Assignments();

@@ -51,4 +51,16 @@ describe("a worker that leaves its swarm", function () {
     await until("its successor writes", async () => log().length === 3);
     assert.deepEqual(log(), ["start", "stop", "start"]);
   });
+
+  it("lets a task with writable storage save its data, even by force", async () => {
+    const file = path.join(cluster.root, "saved");
+    await cluster.create("saver", {
+      script: `trap 'sleep 1; echo saved > ${file}; exit' TERM; echo > ${file}; while :; do sleep 0.1; done`,
+      container: { Mounts: [{ Type: "volume", Source: "saver", Target: "/mnt" }] },
+      template: { Placement: { Constraints: ["node.role==manager"] } },
+    });
+    await until("it runs", async () => fs.existsSync(file));
+    await cluster.node("m1").post("/swarm/leave?force=true", undefined, 60_000);
+    assert.equal(fs.readFileSync(file, "utf8"), "saved\n");
+  });
 });

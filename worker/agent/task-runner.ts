@@ -7,6 +7,8 @@ import { sleep } from "../../lib/clock.ts";
 import { deadline } from "../../lib/deadline.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import type { Tracer } from "../../lib/tracer.ts";
+import { hasReportedVolumes } from "../../model/data/image-volumes.ts";
+import { storageOf } from "../../model/data/task-storage.ts";
 import { stepSpan } from "../../model/service-trace.ts";
 import { isOnlySidecarNews } from "../../model/sidecar-news.ts";
 import { make } from "../../proto/codec.ts";
@@ -69,7 +71,7 @@ export interface RunnerModules extends Pick<BaseModules, "clock" | "log"> {
     NodeNetwork,
     "join" | "untilListening" | "settle" | "beforeStop" | "untilLost"
   >;
-  /** Stop grace period. @default the one in the task's spec */
+  /** Stop grace period of the tasks without data. @default the one in the task's spec */
   readonly graceNs?: number | undefined;
   /** @default no traces */
   readonly tracer?: Tracer | undefined;
@@ -116,9 +118,16 @@ export class TaskRunner {
     return this.#status;
   }
 
-  /** The task's stop grace period; undefined = the one in its spec. */
+  /** Whether the task can write data that outlasts it. */
+  get isWriter(): boolean {
+    const task = { ...this.#task, status: this.#status };
+    return storageOf(task.spec).isWritable || hasReportedVolumes(task);
+  }
+
+  /** The task's stop grace period; undefined = the one in its spec. A writer always gets its own, to save its data. */
   get graceNs(): number | undefined {
-    return this.#modules.graceNs ?? this.#task.stopGracePeriodNs?.value;
+    const own = this.#task.stopGracePeriodNs?.value;
+    return this.isWriter ? own : (this.#modules.graceNs ?? own);
   }
 
   /** The runtime's controller of the task. Throws if no runtime on this node can run the task. */

@@ -5,7 +5,6 @@ import { isSwarmError, SwarmError, unavailable } from "../../lib/errors.ts";
 import type { Random } from "../../lib/random.ts";
 import { retry, type RetryOptions } from "../../lib/retry.ts";
 import { Scope } from "../../lib/scope.ts";
-import { storageOf } from "../../model/data/task-storage.ts";
 import { isSameReplica, replicaOfTask } from "../../model/data/volume-copies.ts";
 import { configIds, secretIds } from "../../model/workload.ts";
 import { make } from "../../proto/codec.ts";
@@ -17,11 +16,6 @@ import type { Assignments, TaskChanges } from "./assignments.ts";
 import type { Reporter } from "./reporter.ts";
 import { TaskRunner, type RunnerModules } from "./task-runner.ts";
 import type { StoredTask, TaskChange, TaskStore } from "./task-store.ts";
-import { hasReportedVolumes } from "../../model/data/image-volumes.ts";
-
-function isWriter(task: Task, status: Task["status"]): boolean {
-  return storageOf(task.spec).isWritable || hasReportedVolumes({ ...task, status });
-}
 
 /** Retries while the runtime is not available yet: for about eight minutes. */
 const ADOPTION: RetryOptions = {
@@ -164,7 +158,7 @@ export class TaskSet {
   /** Whether a task with writable storage is running. */
   get hasWriters(): boolean {
     return this.runners().some(
-      ({ task, status }) => status.state === TaskState.RUNNING && isWriter(task, status),
+      ({ status, isWriter }) => status.state === TaskState.RUNNING && isWriter,
     );
   }
 
@@ -278,8 +272,8 @@ export class TaskSet {
     const entry = this.#entries.get(taskId);
     if (!entry) return;
     this.#entries.delete(taskId);
-    const { task, status } = entry.runner;
-    if (status.state <= TaskState.RUNNING && isWriter(task, status)) this.#leaving.add(task);
+    const { task, status, isWriter } = entry.runner;
+    if (status.state <= TaskState.RUNNING && isWriter) this.#leaving.add(task);
     this.#scope.run(async (signal) => {
       await entry.scope.close(cancelled("the task is no longer assigned"));
       await this.#remove(entry.runner, signal);
