@@ -23,7 +23,7 @@ export type ErrorReason =
   | "conflicting-options"
   /** A backup is damaged, and a reader has already tried to record that. */
   | "damage-seen"
-  /** With `name`, the volume in which the stack keeps the data that a mount is meant to have. */
+  /** With `name`, the volume that has the data that a mount is meant to have. */
   | "data-elsewhere"
   /** With `name`: a backup or a restore has covered only a part of its data. */
   | "data-left-out"

@@ -15,6 +15,7 @@ import { VolumePolicy, type Service } from "../../proto/generated.ts";
 import { ruleContextOf } from "../store/rule-context.ts";
 import type { StoreView } from "../store/tables.ts";
 import { volumeLookupOf } from "../store/volume-lookup.ts";
+import { hiddenVolumeNotices } from "./hidden-volumes.ts";
 import { keepsImageFiles } from "./replica-data.ts";
 
 /** A service as it is written, and as it was stored before. */
@@ -105,5 +106,6 @@ export function dataNotices(view: StoreView, all: readonly Written[]): readonly 
     waitNotice("node", namesOf(waiting), mayOptOut) + readOnly,
     waitNotice("shared-storage", namesOf(beginning(waitsForWriter)), mayOptOut),
     ...all.flatMap((written) => separateCopiesNotice(view, written)),
+    ...all.flatMap((written) => hiddenVolumeNotices(view, written)),
   ].filter(Boolean);
 }

@@ -18,6 +18,7 @@ import { formerTeamWarnings, splitOwnerWarnings, withDataAccess } from "./data-a
 import { dataNotices, leftFileNotices } from "./data-notices.ts";
 import { withServiceDefaults } from "./defaults.ts";
 import { addressWarnings } from "./fixed-addresses.ts";
+import { checkHiddenVolumes } from "./hidden-volumes.ts";
 import { listObjects } from "./list.ts";
 import { redactService } from "./redact.ts";
 import { withRevision } from "./revisions.ts";
@@ -76,6 +77,7 @@ async function writeOne(
   const write = (tx: Transaction): Service => {
     const draft = withFormerName(tx.view, withSafeOrder(tx.view, draftIn(tx.view)));
     checkKeptVolumes(tx.view, draft);
+    checkHiddenVolumes(tx.view, draft);
     checkProtectionStays(tx.view, [[draft.service.id, draft.service]]);
     notes = [
       ...(draft.warnings ?? []),

@@ -7,6 +7,7 @@ import { send } from "../../client/api.ts";
 import type { ReplicaWait, ServiceSpec } from "../../contract/api/service-types.ts";
 import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { OPT_OUT } from "../../contract/lost-data.ts";
+import { hasReason } from "../../lib/errors.ts";
 import { splitWords } from "../../lib/words.ts";
 import { Departure } from "../../proto/generated.ts";
 import { assertMentions } from "../assert-error.ts";
@@ -211,6 +212,51 @@ describe("a replica that waits for its data", function () {
     assert.equal((await attempt(project, "node evict w1", "n")).isDone, false);
     await follow(project, advice["task-on-down-node"]);
     assert.match((await project.starts()).join(), /^db@(?!w1)/);
+  });
+});
+
+describe("a mount over the volume of an image", function () {
+  this.timeout(60_000);
+  const ADD = "service update -d --mount-add source=uploads,target=/data/ db";
+
+  /** Starts the service, and returns the name of its volume, which then has files. */
+  async function filled(project: Project): Promise<string> {
+    await swarm(project, "service create -d --name db --no-resolve-image redis:1");
+    await project.starts();
+    const [{ name = "" } = {}] = project.cluster.view.volumeCopy.all();
+    return name;
+  }
+
+  test("is refused until the service opts out, and then names the volume", async (project) => {
+    const name = await filled(project);
+    const ContainerSpec = { Image: "redis:1", Mounts: [{ ...DIRECTORY, Target: "/data" }] };
+    await assert.rejects(project.deploy({ ...DB, TaskTemplate: { ContainerSpec } }), (error) =>
+      hasReason(error, "data-elsewhere"),
+    );
+    const { isDone, text } = await attempt(project, ADD);
+    assert.equal(isDone, false);
+    assertMentions(text, `save ${name}`, "restore uploads", OPT_OUT);
+    assert.deepEqual(await project.starts(), []);
+    assertMentions(await swarm(project, `${ADD} --label-add ${OPT_OUT}`), name, "rollback db");
+    assert.equal((await project.starts()).length, 1);
+    assert.ok(!(await swarm(project, `service update -d --env-add A=1 db`)).includes(name));
+  });
+
+  test("is refused at 0 replicas too, until the volume is deleted", async (project) => {
+    await filled(project);
+    await swarm(project, "service scale -d db=0");
+    await project.starts();
+    await follow(project, (await attempt(project, ADD)).text.split("\n")[0]);
+    await swarm(project, `${ADD} --replicas 1`);
+    assert.equal((await project.starts()).length, 1);
+  });
+
+  test("is accepted as a tmpfs, and is none at another path or without a source", async (project) => {
+    const name = await filled(project);
+    const add = (mount: string) => swarm(project, `service update -d --mount-add ${mount} db`);
+    for (const mount of ["source=uploads,target=/other", "type=volume,target=/data"])
+      assert.ok(!(await add(mount)).includes(name));
+    assertMentions(await add("type=tmpfs,target=/data"), name);
   });
 });
 
