@@ -123,7 +123,9 @@ export function whatIfText({ Services, KeepsQuorum, Unreached = [] }: NodeLoss):
       ? "after evict"
       : Moved > 0 && fate.Volumes
         ? "without data"
-        : "yes";
+        : fate.Replicas?.some(({ MayWait }) => MayWait)
+          ? "unless it saves"
+          : "yes";
     const why = [
       Lost > 0 && KeepsMinimum && "keeps its skep.min-available",
       Preempted && `${Preempted} preempted for a higher priority`,
@@ -143,9 +145,14 @@ export function whatIfText({ Services, KeepsQuorum, Unreached = [] }: NodeLoss):
       ? []
       : [`${printable(`${Name} ${effect} its data in ${Volumes.join(", ")}`)}.\n`];
   });
+  const unsaved = Services.flatMap(({ Name, Replicas = [] }) =>
+    Replicas.some(({ MayWait }) => MayWait)
+      ? `${printable(Name)} would wait for its node if it writes to its image's volume while it stops, as in a drain or a shutdown.\n`
+      : [],
+  );
   const limits = Services.flatMap(({ BelowMinimum }) =>
     BelowMinimum ? `A planned stop needs --force: ${printable(BelowMinimum)}.\n` : [],
   );
-  const notes = [...data, ...limits].join("");
+  const notes = [...data, ...unsaved, ...limits].join("");
   return `${quorum}${renderTable([head, ...rows])}${notes && `\n${notes}`}`;
 }

@@ -182,6 +182,16 @@ describe("forecasts", () => {
     );
   });
 
+  it("do not promise that a replica survives which may save when it stops", async () => {
+    const Replicas = [{ Slot: 1, Data: [], Stops: true, Waits: false, MayWait: true }];
+    const Services = [{ Name: "red", Untouched: 0, Moved: 1, Lost: 0, Explanation: "", Replicas }];
+    answering("/skep/v1/nodes/what-if", { KeepsQuorum: true, Services });
+    assert.match(
+      await print("node what-if --down aa"),
+      /red +unless it saves .*\n\nred would wait/,
+    );
+  });
+
   it("require the names of the failing nodes", async () => {
     const run = await runSwarm(words("node what-if"), api);
     assert.notEqual(run.status, 0);
