@@ -21,7 +21,7 @@ import { planQuota } from "../store/quota.ts";
 import { Transaction } from "../store/transaction.ts";
 import type { Rpc } from "./context.ts";
 import { withDataAccess } from "./data-access.ts";
-import { replicaWaitOf } from "./replica-waits.ts";
+import { bootWaitText, replicaWaitOf } from "./replica-waits.ts";
 import { forecastOptions, planNode, whatIf } from "./node-loss.ts";
 import { checkReferences } from "./service-references.ts";
 import { withUserScale } from "./user-scale.ts";
@@ -114,6 +114,7 @@ const explainTask: Rpc<"explainTask"> = async (modules, request, call) => {
     waitsFor:
       replacementText(store.view, task) ||
       wait?.reason ||
+      bootWaitText(store.view, task) ||
       waitText(task, store.view.node.get(task.nodeId)),
     nodes: verdicts.map((verdict) => verdictOf(task, verdict, cutOff.has(verdict.info.id))),
     smallestChange: waitReason(task) === PREEMPTION ? "" : change,

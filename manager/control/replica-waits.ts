@@ -12,6 +12,7 @@ import { shellWord } from "../../lib/words.ts";
 import { nodeFits } from "../../model/constraint.ts";
 import { directoriesBefore } from "../../model/data/task-notes.ts";
 import { isSticky } from "../../model/data/volume-policy.ts";
+import { isBootAwaited } from "../../model/graces.ts";
 import { labelOf, nameOf } from "../../model/owner.ts";
 import { isBlocked } from "../../model/replacement-phase.ts";
 import { replicasOf } from "../../model/scale.ts";
@@ -165,14 +166,32 @@ function refusalCause(awaiting: Awaiting, host: Node): Cause | undefined {
   };
 }
 
+/** What ends the wait of a replica that may start without its data; empty unless its node may be rebooting. */
+function bootAdvice(host: Node | undefined): string {
+  // Without an absence, the node was evicted or has left.
+  if (!host?.status?.absence || !isLost(host) || !isBootAwaited(host)) return "";
+  const name = host.description?.hostname || host.id;
+  return `if node ${name} is not back within the swarm's --reboot-grace, it starts elsewhere without its data. To do that now: swarm node evict ${shellWord(name)}`;
+}
+
+/** What a task waits for whose service has opted out, but whose node may be rebooting; empty for any other task. */
+export function bootWaitText(view: StoreView, task: Task): string {
+  const service = view.service.get(task.serviceId);
+  if (!service || task.nodeId !== "" || !isLive(task)) return "";
+  const advice = bootAdvice(view.node.get(task.volumeNodeId));
+  if (advice === "" || wouldWait(view, { service, slot: task.slot }, task.volumeNodeId)) return "";
+  return `the node with its data to boot: ${advice}`;
+}
+
 /** How a service opts out; empty if its own setting or that of the swarm leaves no such way. */
-function optOutAdvice({ view, service }: Awaiting): readonly string[] {
+function optOutAdvice({ view, service, nodeId }: Awaiting): readonly string[] {
   const [cluster] = view.cluster.all();
   const isSet = isSticky(service) || service.spec?.task?.placement?.startsEmpty;
   if (isSet || cluster?.spec?.volumePolicy === VolumePolicy.WAIT) return [];
   const inFile = labelOf(service.spec, STACK_LABEL) && " (and the same in its deploy.labels)";
   const command = `swarm service update --label-add ${OPT_OUT} ${shellWord(nameOf(service))}`;
-  return [`If its data is disposable${inFile}: ${command}`];
+  const then = bootAdvice(view.node.get(nodeId));
+  return [`If its data is disposable${inFile}: ${command}${then && `. Then, ${then}`}`];
 }
 
 /** The node that a task without one waits for; empty if it waits for none. */

@@ -176,6 +176,20 @@ describe("a replica that waits for its data", function () {
     assert.equal((await project.advice())["node-away"], "swarm node rm w1-0");
   });
 
+  test("on a node that is shut down is told that the opt-out takes an eviction", async (project) => {
+    const { worker } = project.cluster.node("w1-0");
+    await project.begin(DB);
+    worker.stop(Departure.SHUTDOWN, () => worker.crash(true));
+    await project.starts();
+    const [wait] = await waitsOf(project);
+    assertMentions(wait?.Alternatives[0] ?? "", OPT_OUT, "--reboot-grace", "swarm node evict w1");
+    await swarm(project, `service update -d --label-add ${OPT_OUT} db`);
+    assert.deepEqual(await project.starts(), []);
+    assertMentions(await swarm(project, "task why db"), "--reboot-grace", "swarm node evict w1");
+    await swarm(project, "node evict --yes w1");
+    assert.match((await project.starts()).join(), /^db@(?!w1)/);
+  });
+
   test("is reported before the grace period of its node is over", async (project) => {
     await project.begin(plain("db", VOLUME, { "skep.replace-after": "1h" }));
     await project.lose();
