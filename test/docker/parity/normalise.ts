@@ -55,6 +55,11 @@ function isAddressUse(name: string, value: unknown): boolean {
   return name === "Status" && typeof value === "object" && value !== null && "IPAM" in value;
 }
 
+/** Skep warns that a service's replicas will wait for their data, or get separate copies of it (docs/docker-parity.md). */
+function isAboutData(warning: unknown): boolean {
+  return typeof warning === "string" && /keeps its data on one node|separate cop/.test(warning);
+}
+
 /** Replaces ids, times and the like in `value`, and sorts lists. */
 export function normal(value: unknown, learned: Learned): unknown {
   if (typeof value === "string") return text(value, learned);
@@ -68,8 +73,13 @@ export function normal(value: unknown, learned: Learned): unknown {
     if (LEFT_OUT.has(name) || isAddressUse(name, item)) return [];
     // Skep adds why a task waits.
     if (name === "Waiting" && "DesiredState" in value) return [];
-    // Skep's managers add the volume policy in force to `/info`.
-    if (name === "VolumePolicy" && "LocalNodeState" in value) return [];
+    // Skep's managers add their defaults for data to `/info`.
+    if (["VolumePolicy", "HasDefaultBackups"].includes(name) && "LocalNodeState" in value)
+      return [];
+    if (name === "Warnings" && Array.isArray(item) && item.some(isAboutData)) {
+      const others = item.filter((one) => !isAboutData(one));
+      return [[name, others.length > 0 ? normal(others, learned) : null]];
+    }
     if (name === "Options" && isEmpty(normal(item, learned))) return [];
     if (name === "Labels" && isOurs(item)) return [];
     if (name === "Labels" && item === null) return [[name, {}]];

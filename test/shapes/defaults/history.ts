@@ -1,7 +1,8 @@
 /** A history of the application in application.ts, in a swarm that has no setting about data. */
 import { parseBackupId } from "../../../contract/backup-id.ts";
 import { copyId } from "../../../model/data/volume-copies.ts";
-import { NodeRole } from "../../../proto/generated.ts";
+import { stateOf } from "../../../model/task-state.ts";
+import { NodeRole, TaskState } from "../../../proto/generated.ts";
 import { demand } from "../../sim/violation.ts";
 import { History, type Setup } from "../history.ts";
 import type { Program, Quality } from "../machines.ts";
@@ -285,13 +286,21 @@ export class DefaultsHistory extends History {
   async #demandFinding(programs: readonly Program[]): Promise<void> {
     const { cluster, oracle } = this;
     const name = this.nameOf("db");
-    const [{ spec } = { spec: null }] = cluster.view.service.named(name);
+    const [{ id, spec } = { id: "", spec: null }] = cluster.view.service.named(name);
     const replicas = spec?.mode === "replicated" && !spec.stopped ? spec.replicated.replicas : 0;
     const up = programs.filter(
       ({ service, body, node }) =>
         service === "db" && body.running && !oracle.since(cluster.nowMs, node.id, "lost"),
     );
-    if (up.length >= replicas) return void (this.#downSinceMs = undefined);
+    // While a node's swarmd restarts, nobody can tell the managers that a task has ended there.
+    const unreported = [...cluster.view.task.by("service", id)].filter(
+      (task) =>
+        stateOf(task) === TaskState.RUNNING &&
+        oracle.since(cluster.nowMs, task.nodeId, "silent") &&
+        !oracle.since(cluster.nowMs, task.nodeId, "lost") &&
+        !up.some(({ node }) => node.id === task.nodeId),
+    );
+    if (up.length + unreported.length >= replicas) return void (this.#downSinceMs = undefined);
     const sinceMs = (this.#downSinceMs ??= cluster.nowMs);
     if (cluster.nowMs - sinceMs < FINDING_MAX_MS) return;
     const findings = (await cluster.client().health()).filter(({ Level }) => Level !== "note");
