@@ -103,8 +103,10 @@ describe("off-site copies with real restic", function () {
     assert.equal(lines.length, 1, lines.join("\n"));
     assert.match(
       lines[0]!,
-      /^note .*: all copies \(the repository is a directory on a manager's own disk\)\./,
+      /^note .*: all copies \(the repository is a directory on a manager's own disk\)/,
     );
+    // The default schedule covers these, but no night has passed.
+    assertMentions(lines[0]!, "bare-data", "bare-wal");
   });
 
   it("are not restored over a swarm", async () => {
