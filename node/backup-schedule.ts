@@ -146,7 +146,7 @@ export class BackupSchedule {
   #made = 0;
   #failed = 0;
   #error = "";
-  /** Undefined while this node makes no backups. */
+  /** Undefined while this node is not a manager. None is ever due while they are switched off. */
   #plan: Omit<BackupPlan, "expired"> | undefined;
 
   constructor(places: BackupPlaces, modules: ScheduleModules) {
@@ -161,16 +161,17 @@ export class BackupSchedule {
   get counts():
     | { readonly made: number; readonly failed: number; readonly lastMadeMs: number }
     | undefined {
-    if (!this.#plan && !this.#places.chosen) return undefined;
+    if ((this.#plan?.dueMs ?? Infinity) === Infinity && !this.#places.chosen) return undefined;
     return { made: this.#made, failed: this.#failed, lastMadeMs: this.#plan?.newest?.atMs ?? 0 };
   }
 
-  /** Null while this node makes no backups. */
+  /** Null while this node is not a manager. */
   report(): StateBackupReport | null {
     if (!this.#plan) return null;
     const { newest, dueMs } = this.#plan;
     const path = newest ? join(this.#dir, newest.name) : "";
-    return { path, madeAtMs: newest?.atMs ?? 0, dueAtMs: dueMs, error: this.#error };
+    const dueAtMs = dueMs === Infinity ? 0 : dueMs;
+    return { path, madeAtMs: newest?.atMs ?? 0, dueAtMs, error: this.#error };
   }
 
   /** Applies changed settings now, instead of at the next look at the clock. */
@@ -230,7 +231,7 @@ export class BackupSchedule {
     const { clock } = this.#modules;
     const { chosen } = this.#places;
     if (settings?.unlockKey) await this.#removeReadable(settings.clusterId, settings.unlockKey);
-    if (!settings || (settings.isOff && !chosen)) {
+    if (!settings) {
       this.#plan = undefined;
       return Infinity;
     }
@@ -238,6 +239,11 @@ export class BackupSchedule {
     const target = chosen ? { ...settings, unlockKey: null } : settings;
     const replan = async (): Promise<BackupPlan> =>
       (this.#plan = planBackups(await namesIn(this.#dir), target, this.#rule, clock.now()));
+    if (settings.isOff && !chosen) {
+      const { newest } = planBackups(await namesIn(this.#dir), target, this.#rule, clock.now());
+      this.#plan = { newest, dueMs: Infinity };
+      return Infinity;
+    }
     const { dueMs, newest } = await replan();
     if (clock.now() < dueMs) return dueMs;
     await mkdir(this.#dir, { recursive: true, mode: 0o700 });

@@ -5311,7 +5311,7 @@ export interface StateBackupReport {
   /** The file of the newest backup, and when it was made; empty and 0 without one. */
   readonly path: string;
   readonly madeAtMs: number;
-  /** When the next one is or was due. */
+  /** When the next one is or was due; 0 while they are switched off. */
   readonly dueAtMs: number;
   /** Why the latest attempt has failed; empty if it has not. */
   readonly error: string;

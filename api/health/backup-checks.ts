@@ -1,6 +1,7 @@
 import { byTime } from "../../client/views/by-time.ts";
 import { operationText } from "../../client/views/data-operation.ts";
 import {
+  isBackedUp,
   isLastBackupCopied,
   isLastBackupLost,
   storageText,
@@ -109,9 +110,11 @@ function findingsOf(
     IsOverDefaultLimit,
   } = service.BackupStatus ?? {};
   const { BackupDamage: damage } = service;
-  const isGone = isLastBackupLost(service, facts.nodes, facts.offsiteContents);
   const name = serviceName(service);
   const schedule = scheduleOf(service);
+  // A user who has ended a schedule may delete its sets too.
+  const isGone =
+    isBackedUp(service) && isLastBackupLost(service, facts.nodes, facts.offsiteContents);
   const last =
     LastSuccessAt === undefined ? "there is none yet" : `the last one is from ${LastSuccessAt}`;
   const open = operations.find(

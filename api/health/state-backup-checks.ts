@@ -17,6 +17,7 @@ function findingsOf(facts: Facts, { NodeID, Report }: Manager): readonly KnownFi
     const Cause = `manager ${Subject.Name} could not back up the swarm's state; ${last}`;
     return [{ ...common, Code: "state-backup-failed", Cause, Evidence: error }];
   }
+  if (DueAt === undefined) return [];
   const lateMs = facts.nowMs - Date.parse(DueAt);
   if (lateMs <= GRACE_MS) return [];
   const Cause = `the backup of the swarm's state on manager ${Subject.Name} is overdue; ${last}`;

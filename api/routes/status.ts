@@ -49,7 +49,8 @@ function stateBackupJson(report: StateBackupReport | null): Skep.StateBackup | u
   if (!report) return undefined;
   const { path, madeAtMs, dueAtMs, error } = report;
   const MadeAt = madeAtMs === 0 ? undefined : timeText(madeAtMs);
-  return { Path: some(path), MadeAt, DueAt: timeText(dueAtMs), Error: some(error) };
+  const DueAt = dueAtMs === 0 ? undefined : timeText(dueAtMs);
+  return { Path: some(path), MadeAt, DueAt, Error: some(error) };
 }
 
 /** The object of a fault may be another team's, and its error may name or quote anything. */

@@ -115,6 +115,18 @@ function backupStatusJson({ backupStatus: status }: Service): Docker.Service["Ba
   };
 }
 
+/** Without a schedule, the sets that were made still exist, but nothing is wrong with a schedule. */
+function unscheduledStatusJson(
+  service: Service,
+  coverage: BackupCoverage | null,
+): Docker.Service["BackupStatus"] {
+  const status = backupStatusJson(service);
+  if (!status?.LastSuccessAt || coverage?.swarmRule || service.spec?.needsNoBackup)
+    return undefined;
+  const { TriedAt, LastSuccessAt, Keepers, LatestSets } = status;
+  return { TriedAt, LastSuccessAt, Keepers, LatestSets };
+}
+
 /** A later backup ends the finding, because a restore then has a sound set. */
 function backupDamageText({ backupDamage: damage, backupStatus }: Service): string | undefined {
   return damage?.backupAtMs === (backupStatus?.madeAtMs ?? 0) ? damage.text : undefined;
@@ -204,7 +216,7 @@ export function serviceJson(
     StepOf: some(service.stepOf),
     BackupScheduleSetAt: setAtMs === 0 ? undefined : timeText(setAtMs),
     BackupCoverage: coverageJson(coverage),
-    BackupStatus: makesSets ? backupStatusJson(service) : undefined,
+    BackupStatus: makesSets ? backupStatusJson(service) : unscheduledStatusJson(service, coverage),
     BackupDamage: makesSets ? backupDamageText(service) : undefined,
     DrillStatus: drillStatusJson(service),
     HeldSlots: some(service.holds.map(({ slot }) => slot)),

@@ -58,9 +58,10 @@ export function addUpdate(command: SwarmCommand, context: Context): void {
       );
     context.out.write("Swarm updated.\n");
     const ended = before.filter(({ BackupCoverage }) => BackupCoverage?.Schedule).map(serviceName);
-    if (ended.length > 0)
+    const volumes = ended.length > 0 ? `the volumes of ${ended.join(", ")}, nor ` : "";
+    if (isEnding)
       context.err.write(
-        `Warning: the swarm no longer backs up the volumes of ${ended.join(", ")}. The backups that were made stay.\n`,
+        `Warning: the swarm no longer backs up ${volumes}its state (except on managers with a --backup-dir). The backups that were made stay.\n`,
       );
     if (replaced)
       context.err.write(await retentionNotice(api, applySwarmFlags(replaced, flags), replaced));

@@ -1,6 +1,7 @@
 /** The text of `swarm status`. Every list is bounded, and has the worst first. */
 import { lastBackupText } from "../../client/views/last-backup.ts";
 import { stateBackupLines } from "../../client/views/state-backup.ts";
+import { BACKUPS_ON_COMMAND } from "../../contract/options/backup-schedule.ts";
 import {
   takenDownText,
   type ProjectStatus,
@@ -126,6 +127,9 @@ export function overviewText(status: Status, areProjectsKnown: boolean, style: S
       ? stateBackupLines(StateBackup, nowMs)
           .map((line) => `${printable(line)}\n`)
           .join("")
+      : "",
+    status.AreBackupsOff
+      ? `The swarm's backups are switched off. To switch them on: ${BACKUPS_ON_COMMAND}\n`
       : "",
     attentionText(
       areProjectsKnown ? status : { ...status, Unknown: [] },

@@ -87,6 +87,8 @@ export interface Status {
   readonly Nodes: readonly NodeStatus[];
   /** Absent if no manager has reported a scheduled backup of the swarm's state. */
   readonly StateBackup?: LastStateBackup | undefined;
+  /** Set if the swarm's backup schedule is switched off. */
+  readonly AreBackupsOff?: boolean | undefined;
   readonly Attention: readonly Finding[];
   /** What was not checked or could not be read. */
   readonly Unknown: readonly string[];
@@ -338,6 +340,7 @@ export function statusOf(facts: StatusFacts): Status {
       : [],
     Nodes: worstFirst(nodes.map((node) => nodeStatus(node, known))),
     StateBackup: lastStateBackup(facts.health, nodes),
+    AreBackupsOff: facts.health?.StateBackups?.some(({ DueAt }) => !DueAt) || undefined,
     Attention,
     Unknown: unknownIn(facts),
   });

@@ -346,8 +346,8 @@ export interface StateBackup {
   /** The file of the newest one, and when it was made. */
   readonly Path?: string;
   readonly MadeAt?: string;
-  /** When the next one is or was due. */
-  readonly DueAt: string;
+  /** When the next one is or was due. Absent while they are switched off. */
+  readonly DueAt?: string;
   /** Why the latest attempt has failed. */
   readonly Error?: string;
 }

@@ -190,13 +190,19 @@ describe("scheduled backups", () => {
       settings = { ...settings, isOff: true };
       const schedule = startWith();
       await eventually("it waits", () => clock.pending > 0);
-      assert.deepEqual([await readdir(dir), schedule.report()], [[], null]);
+      assert.deepEqual([await readdir(dir), schedule.report()?.dueAtMs], [[], 0]);
       const first = running;
       const chosen = start();
       running = Promise.all([first, running]).then(() => {});
       await madeBy(chosen, 1);
       settings = { ...settings, isOff: false };
       await later("one was made", () => schedule.counts?.made === 1);
+      settings = { ...settings, isOff: true };
+      await later("none is due", () => schedule.report()?.dueAtMs === 0);
+      assert.equal(
+        schedule.report()?.path,
+        (await defaults()).map((one) => join(dir, "default", one)).at(-1),
+      );
     });
 
     it("all need the present unlock key, also while they are switched off", async () => {

@@ -40,6 +40,9 @@ describe("the default backups of a new swarm", function () {
       await swarm("update --task-history-limit 4");
       assert.match(await swarm("info"), /Backup Schedule: off$/m);
     }
+    const saysOff = async (): Promise<boolean> =>
+      /^State backup: [^]*switched off/m.test((await cluster.node("m1").swarm("status")).out);
+    await until("the status says so, and names the last one", saysOff);
     await swarm("update --backup-schedule default");
     assert.match(await swarm("info"), /Backup Schedule: .*\(default\)$/m);
   });

@@ -78,7 +78,7 @@ describe("the findings about scheduled backups", () => {
         ImageIDs: [],
         LackingServiceIDs,
       };
-      const services = [service("db", { BackupStatus })];
+      const services = [service("db", { BackupStatus, BackupCoverage: { Schedule: "0 3 * * *" } })];
       const facts = { ...swarm({ services }), offsiteContents };
       return findingsIn(facts).map(({ Code }) => Code);
     };
