@@ -19,6 +19,7 @@ import { Converter } from "./conversions/converter.ts";
 import { createObjects, type BootstrapObject } from "./control/bootstrap.ts";
 import type { SwarmState } from "./node-storage/backups/back-up-service.ts";
 import { Operations } from "./node-storage/backups/operations.ts";
+import { runKeeperSearch } from "./node-storage/backups/rejoined-keepers.ts";
 import { handlerOf } from "./node-storage/backups/requests.ts";
 import { runDrillSchedules } from "./node-storage/backups/drill-schedule.ts";
 import { runSchedule } from "./node-storage/backups/schedule-loop.ts";
@@ -258,6 +259,7 @@ export class Leader implements StandbyApi {
       volumeRecords: (inner) => runController(records, modules, inner),
       dataOperations: (inner) => operations.run(inner),
       volumeBackups: (inner) => runSchedule(dueBackups, operations, data, inner),
+      backupKeepers: (inner) => runKeeperSearch(data, inner),
       offsiteCopies: (inner) => runSchedule(dueCopies, operations, data, inner),
       drills: (inner) => runDrillSchedules(operations, data, inner),
       stackRecords: (inner) => runStackExpiry(data, inner),

@@ -23,6 +23,20 @@ async function stateOf({ api }: Project): Promise<string> {
 describe("the last backup of a service", function () {
   this.timeout(60_000);
 
+  story("counts again when a node with another ID than its keepers lists it", async (project) => {
+    const { cluster } = project;
+    await project.begin(plain("db", VOLUME));
+    await project.backUp("db");
+    await cluster.leader!.store.update((tx) => {
+      const db = tx.view.service.resolve("db");
+      const keepers = { 1: { ...db.backupStatus!.keepers["1"]!, nodeIds: ["removed"] } };
+      tx.update("service", { ...db, backupStatus: { ...db.backupStatus!, keepers } });
+    });
+    assert.equal(await stateOf(project), "lost");
+    await cluster.sleep(30_000);
+    assert.equal(await stateOf(project), "saved");
+  });
+
   story(
     "still counts after the swarm's backups were switched off",
     async (project) => {
