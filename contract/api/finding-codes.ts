@@ -73,6 +73,7 @@ export type FindingCode =
   | "volume-backup-not-copied"
   | "volume-backup-damaged"
   | "volume-backup-lost"
+  | "volume-backup-exposed"
   | "volume-backup-warning"
   | "volume-backups-lowered"
   | "volumes-left-behind"

@@ -352,7 +352,7 @@ const WITH_DEFAULTS: readonly Bug[] = [
     invariants: ["set-readable"],
     mutant: managerMutant(
       ["worker-reads-set", "a worker can read the backup of a database that may not run there"],
-      ["node-storage/backups/keepers.ts", "  if (node.id === own.nodeId || ", "  if (true || "],
+      ["store/backup-readers.ts", "  if (node.id === own.nodeId || ", "  if (true || "],
     ),
   },
 ];

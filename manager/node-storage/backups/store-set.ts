@@ -13,7 +13,8 @@ import { Backup, holdsWritersFor, type Scheduled } from "./back-up.ts";
 import { removeFile, type Catalog, type BackupNode } from "./catalog.ts";
 import { makeRoomInShare, returnToShare } from "./disk-share.ts";
 import { existingCopy, type FoundVolume } from "./find-copy.ts";
-import { isTrusted, mayRead, rankKeepers } from "./keepers.ts";
+import { mayRead } from "../../store/backup-readers.ts";
+import { isTrusted, rankKeepers } from "./keepers.ts";
 import { withdrawSets } from "./release.ts";
 import type { ReplicaVolumes } from "../../store/backup-coverage.ts";
 import { expired, retentionOf } from "./retention.ts";
@@ -96,7 +97,8 @@ export class ScheduledSet {
   /** The nodes that have the whole set. */
   get keepers(): BackupKeepers {
     const nodeIds = this.#stored.flatMap(([file]) => file?.nodeId ?? []);
-    return { nodeIds, backupId: this.files[0]?.id ?? "" };
+    const readerIds = this.#stored.flatMap(([file]) => (file && !file.isSealed ? file.nodeId : []));
+    return { nodeIds, readerIds, backupId: this.files[0]?.id ?? "" };
   }
 
   /** Returns why the set exists only on the volumes' own machine; empty if another machine has it. */

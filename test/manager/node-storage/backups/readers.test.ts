@@ -5,6 +5,7 @@ import { redactCluster } from "../../../../manager/control/redact.ts";
 import { readCatalog, readFile } from "../../../../manager/node-storage/backups/catalog.ts";
 import { substitutesIn } from "../../../../manager/node-storage/backups/keepers.ts";
 import { releaseBackups } from "../../../../manager/node-storage/backups/release.ts";
+import { Coverage } from "../../../../manager/store/backup-coverage.ts";
 import { ownCapabilities } from "../../../../model/capability.ts";
 import { make } from "../../../../proto/codec.ts";
 import { NodeRole, type Cluster, type Node } from "../../../../proto/generated.ts";
@@ -154,6 +155,29 @@ describe("who can read the sets of a service", () => {
     await setNode("m2", () => ({ role: NodeRole.WORKER }));
     await world.backUp("db", "m1", "data");
     assert.deepEqual([shown("m1"), shown("m2")], [[true, true], [false]]);
+  });
+
+  it("names a demoted manager that can read the latest set, until the next backup", async () => {
+    const backUp = async (): Promise<void> => {
+      await world.clock.advance(5_000);
+      await world.ask({ kind: "backUpService", backUpService: { service: "db", force: false } });
+    };
+    const exposed = (): readonly string[] => {
+      const { view } = world.store;
+      return new Coverage(view).of(view.service.resolve("db"), 0)?.exposedOn ?? [];
+    };
+    await setCluster({ spec: { ...cluster().spec!, makesNoBackups: true } });
+    await addNodes("m2");
+    await database("m1", ON_MANAGERS);
+    await backUp();
+    assert.deepEqual(exposed(), []);
+    await setNode("m2", (node) => ({
+      role: NodeRole.WORKER,
+      spec: { ...node.spec!, desiredRole: NodeRole.WORKER },
+    }));
+    assert.deepEqual(exposed(), ["m2"]);
+    await backUp();
+    assert.deepEqual([exposed(), shown("m2").includes(true)], [[], false]);
   });
 
   describe("a node that leaves", () => {
