@@ -11,6 +11,7 @@ import {
 import { shellWord } from "../../lib/words.ts";
 import { nodeFits } from "../../model/constraint.ts";
 import { directoriesBefore } from "../../model/data/task-notes.ts";
+import { claimantsOf } from "../../model/data/volume-copies.ts";
 import { isSticky } from "../../model/data/volume-policy.ts";
 import { isBootAwaited } from "../../model/graces.ts";
 import { labelOf, nameOf } from "../../model/owner.ts";
@@ -90,6 +91,17 @@ function pinnedRecovery({ view, service, hostname, volumes }: Awaiting): string 
   return `restore ${name} from its backup: ${recover}. When its volumes are recovered, even if others are not: ${start}`;
 }
 
+/** A set from before the service was created, or one that was uploaded, is not known. */
+function hasKnownBackup(awaiting: Awaiting): boolean {
+  const { view, service } = awaiting;
+  const users = copiesUsedBy(view, awaiting)
+    .flatMap(claimantsOf)
+    .flatMap((claim) => [...view.service.named(claim.service)]);
+  return [service, ...users].some(
+    ({ backupStatus: status }) => status && (status.madeAtMs > 0 || Object.keys(status.keepers).length > 0),
+  );
+}
+
 function lostCause(awaiting: Awaiting, host: Node | undefined): Cause {
   if (host && hasRejoined(awaiting.view, awaiting, host.id)) {
     const next = rejoinedAdvice(host.id, host.spec?.desiredRole === NodeRole.MANAGER);
@@ -101,6 +113,11 @@ function lostCause(awaiting: Awaiting, host: Node | undefined): Cause {
     pinnedRecovery(awaiting) ??
     (recoveryAdvice(data) || `remove it: swarm node rm ${shellWord(data.node)}`);
   const alternatives = hasData ? [emptyStartAdvice(data)] : [];
+  if (!host && data.volumes.length > 0 && !hasKnownBackup(awaiting)) {
+    const next = `no backup of its volumes is known, so ${joinAgainAdvice(data)}`;
+    const ways = [`If "swarm backup ls" lists an earlier backup, ${recovery}`, ...alternatives];
+    return { cause: "removed", state: "was removed", next, alternatives: ways };
+  }
   if (!host) {
     const back = hasData ? [`If the data is still on its disk, ${joinAgainAdvice(data)}`] : [];
     const ways = [...back, ...alternatives];

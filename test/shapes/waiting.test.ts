@@ -164,6 +164,17 @@ describe("a replica that waits for its data", function () {
     assert.match((await project.starts()).join(), /^db@w2/);
   });
 
+  test("without a backup is not advised a recovery first, once its node is removed", async (project) => {
+    await project.begin(DB);
+    await project.lose();
+    await project.removeNode();
+    const { Next, Alternatives } = await shownWait(project, "removed");
+    assert.doesNotMatch(Next, /backup recover/);
+    assertMentions(Next, "swarm join-token");
+    await follow(project, Alternatives.at(-1)?.replace("NODE", "w2"));
+    assert.match((await project.starts()).join(), /^db@w2/);
+  });
+
   test("on a node that has left runs again once its machine has joined again", async (project) => {
     const { cluster } = project;
     const machine = cluster.node("w1-0");
