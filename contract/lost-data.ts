@@ -9,12 +9,17 @@ export interface LostData {
   readonly directories: readonly string[];
 }
 
-const choose = (name: string): string => `swarm volume choose ${shellWord(name)} --node NODE`;
+const choose = (name: string, node: string = "NODE"): string => `swarm volume choose ${shellWord(name)} --node ${node}`;
 
 /** How the data returns from a machine that is no longer in the swarm. Only volumes let Skep recognise that machine. */
 export function joinAgainAdvice({ volumes, directories: [directory] }: LostData): string {
   const then = directory && volumes.length === 0 ? `, and then run ${choose(directory)}` : "";
   return `let its machine join again (swarm join-token worker)${then}`;
+}
+
+/** What to do if `node` has the host name of the lost one. Only the user knows whether it is the same machine. */
+export function sameNameAdvice(directory: string, node: string): string {
+  return `if its machine has joined again as node ${node}: ${choose(directory, shellWord(node))}`;
 }
 
 /** What to do if the node is gone for good. */

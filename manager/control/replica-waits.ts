@@ -7,6 +7,7 @@ import {
   OPT_OUT,
   recoveryAdvice,
   rejoinedAdvice,
+  sameNameAdvice,
 } from "../../contract/lost-data.ts";
 import { shellWord } from "../../lib/words.ts";
 import { nodeFits } from "../../model/constraint.ts";
@@ -113,6 +114,15 @@ function lostCause(awaiting: Awaiting, host: Node | undefined): Cause {
     pinnedRecovery(awaiting) ??
     (recoveryAdvice(data) || `remove it: swarm node rm ${shellWord(data.node)}`);
   const alternatives = hasData ? [emptyStartAdvice(data)] : [];
+  const [directory] = host || data.volumes.length > 0 ? [] : data.directories;
+  const isNamesake = (node: Node): boolean => node.description?.hostname === data.node;
+  const namesakes = directory ? [...awaiting.view.node.all()].filter(isNamesake) : [];
+  const again = namesakes.find((node) => !isLost(node));
+  if (directory && again) {
+    const next = sameNameAdvice(directory, namesakes.length > 1 ? again.id : data.node);
+    const ways = [`If that is another machine, ${recovery}`, ...alternatives];
+    return { cause: "removed", state: "was removed", next, alternatives: ways };
+  }
   if (!host && data.volumes.length > 0 && !hasKnownBackup(awaiting)) {
     const next = `no backup of its volumes is known, so ${joinAgainAdvice(data)}`;
     const ways = [`If "swarm backup ls" lists an earlier backup, ${recovery}`, ...alternatives];

@@ -175,6 +175,19 @@ describe("a replica that waits for its data", function () {
     assert.match((await project.starts()).join(), /^db@w2/);
   });
 
+  test("for a directory runs again on the removed machine that has joined again", async (project) => {
+    const machine = project.cluster.node("w1-0");
+    await project.begin(plain("db", DIRECTORY));
+    await project.lose();
+    await project.removeNode();
+    await project.cluster.joinAgain(machine);
+    await project.starts();
+    const { Next } = await shownWait(project, "removed");
+    assertMentions(Next, "swarm volume choose /srv/uploads --node w1");
+    await follow(project, Next);
+    assert.match((await project.starts()).join(), /^db@w1-again/);
+  });
+
   test("on a node that has left runs again once its machine has joined again", async (project) => {
     const { cluster } = project;
     const machine = cluster.node("w1-0");
