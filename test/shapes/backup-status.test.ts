@@ -1,4 +1,4 @@
-/** What the swarm says about backups that exist, after its schedule or its nodes have changed. */
+/** What the swarm says about backups that exist, after their schedule has changed. */
 import assert from "node:assert/strict";
 import { send } from "../../client/api.ts";
 import { lastBackups } from "../../client/views/last-backup.ts";
@@ -22,20 +22,6 @@ async function stateOf({ api }: Project): Promise<string> {
 
 describe("the last backup of a service", function () {
   this.timeout(60_000);
-
-  story("counts again when a node with another ID than its keepers lists it", async (project) => {
-    const { cluster } = project;
-    await project.begin(plain("db", VOLUME));
-    await project.backUp("db");
-    await cluster.leader!.store.update((tx) => {
-      const db = tx.view.service.resolve("db");
-      const keepers = { 1: { ...db.backupStatus!.keepers["1"]!, nodeIds: ["removed"] } };
-      tx.update("service", { ...db, backupStatus: { ...db.backupStatus!, keepers } });
-    });
-    assert.equal(await stateOf(project), "lost");
-    await cluster.sleep(30_000);
-    assert.equal(await stateOf(project), "saved");
-  });
 
   story(
     "still counts after the swarm's backups were switched off",

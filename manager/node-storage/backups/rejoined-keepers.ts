@@ -1,6 +1,7 @@
 /** Keeps `BackupStatus.keepers` true when a removed machine joins again, with its sets, as a new node. */
 import { CLOCK_LOOK_MS, sleep } from "../../../lib/clock.ts";
 import { NodeState, type BackupKeepers, type StoredBackup } from "../../../proto/generated.ts";
+import { decidedBy } from "../../store/asker.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
 import type { DataModules } from "../modules.ts";
@@ -46,7 +47,7 @@ export async function runKeeperSearch(modules: DataModules, signal: AbortSignal)
       for (const file of backups) {
         const serviceId = missed.get(file.id);
         if (!serviceId || file.damage !== "") continue;
-        await store.update((tx) => note(tx, serviceId, file), { signal });
+        await store.update((tx) => note(tx, serviceId, file), decidedBy("a set on a new node", signal));
         missed.delete(file.id);
       }
       for (const ids of lists) ids.add(node.id);

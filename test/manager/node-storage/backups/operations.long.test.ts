@@ -447,6 +447,10 @@ describe("operations on volumes", () => {
       };
       await world.store.update((tx) => tx.remove("service", tx.view.service.resolve("db")));
       await world.backUp("wiki", "w1", "pages");
+      await world.store.update((tx) => {
+        const backupStatus = make("BackupStatus", { madeAtMs: world.clock.now() });
+        tx.update("service", { ...tx.view.service.resolve("wiki"), backupStatus });
+      });
       assert.equal(await advice(), "");
       await world.lose("w1");
       const steps =
