@@ -9,7 +9,8 @@ export interface LostData {
   readonly directories: readonly string[];
 }
 
-const choose = (name: string, node: string = "NODE"): string => `swarm volume choose ${shellWord(name)} --node ${node}`;
+const choose = (name: string, node: string = "NODE"): string =>
+  `swarm volume choose ${shellWord(name)} --node ${node}`;
 
 /** How the data returns from a machine that is no longer in the swarm. Only volumes let Skep recognise that machine. */
 export function joinAgainAdvice({ volumes, directories: [directory] }: LostData): string {

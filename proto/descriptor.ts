@@ -1727,6 +1727,11 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "string",
          "id": 1452
+        },
+        "exposedOn": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1453
         }
        }
       },
@@ -5410,6 +5415,11 @@ export const descriptor = JSON.parse(`{
         "backupId": {
          "type": "string",
          "id": 2
+        },
+        "readerIds": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1450
         }
        }
       },

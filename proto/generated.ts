@@ -1209,6 +1209,8 @@ export interface BackupCoverage {
   readonly firstDueAtMs: number;
   /** The volumes that no schedule saves, and that the service can start without. */
   readonly disposableVolumes: readonly string[];
+  /** The host names of the nodes that can read a latest set, although they may no longer run the service. */
+  readonly exposedOn: readonly string[];
 }
 
 export interface LoweredCounts {
@@ -2681,6 +2683,8 @@ export interface BackupKeepers {
   readonly nodeIds: readonly string[];
   /** The ID of one backup of that set. */
   readonly backupId: string;
+  /** Those of `node_ids` whose copy is not encrypted with the swarm's key. */
+  readonly readerIds: readonly string[];
 }
 
 /** A backup on a node that a reader has found damaged. */

@@ -99,7 +99,8 @@ function hasKnownBackup(awaiting: Awaiting): boolean {
     .flatMap(claimantsOf)
     .flatMap((claim) => [...view.service.named(claim.service)]);
   return [service, ...users].some(
-    ({ backupStatus: status }) => status && (status.madeAtMs > 0 || Object.keys(status.keepers).length > 0),
+    ({ backupStatus: status }) =>
+      status && (status.madeAtMs > 0 || Object.keys(status.keepers).length > 0),
   );
 }
 

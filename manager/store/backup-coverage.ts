@@ -217,7 +217,9 @@ export class Coverage {
       (copy) => isUnsaved && isDisposableCopy(copy, volumeLookupOf(view)),
     );
     const count = sets.length + imageVolumes.length + remote.length + disposable.length;
-    const exposed = service.backupStatus ? exposedOn(view, service, replicaVolumesOf(view, service)) : [];
+    const exposed = service.backupStatus
+      ? exposedOn(view, service, replicaVolumesOf(view, service))
+      : [];
     if (count + exposed.length === 0 && !lowered) return null;
     const shown = sets.filter((set) => !isForMember || ownerOf(set.service.spec) === ownerOf(spec));
     const isFirst = sets.length > 0 && !service.backupStatus;

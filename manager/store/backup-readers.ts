@@ -14,12 +14,7 @@ interface Volumes {
  * Whether the node may have the files of `own` in plain text: it is a manager, or may run every service that uses them.
  * A `--backup-dir` does not count, because any worker can claim to have one.
  */
-export function mayRead(
-  view: StoreView,
-  node: Node,
-  serviceId: string,
-  own: Volumes,
-): boolean {
+export function mayRead(view: StoreView, node: Node, serviceId: string, own: Volumes): boolean {
   if (node.id === own.nodeId || node.role === NodeRole.MANAGER) return true;
   const users = own.volumes
     .flatMap((volume) => view.volumeCopy.get(copyId(own.nodeId, volume)) ?? [])

@@ -1,10 +1,6 @@
 /** Which nodes should store backups. Changes nothing. */
 import { groupBy } from "../../../lib/group-by.ts";
-import {
-  NodeAvailability,
-  NodeRole,
-  type StoredBackup,
-} from "../../../proto/generated.ts";
+import { NodeAvailability, NodeRole, type StoredBackup } from "../../../proto/generated.ts";
 import type { BackupNode, Catalog } from "./catalog.ts";
 
 /** Whether an operator intended the node to hold other nodes' data. */

@@ -47,7 +47,10 @@ export async function runKeeperSearch(modules: DataModules, signal: AbortSignal)
       for (const file of backups) {
         const serviceId = missed.get(file.id);
         if (!serviceId || file.damage !== "") continue;
-        await store.update((tx) => note(tx, serviceId, file), decidedBy("a set on a new node", signal));
+        await store.update(
+          (tx) => note(tx, serviceId, file),
+          decidedBy("a set on a new node", signal),
+        );
         missed.delete(file.id);
       }
       for (const ids of lists) ids.add(node.id);

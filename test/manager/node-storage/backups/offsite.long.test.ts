@@ -400,7 +400,9 @@ describe("off-site copies", () => {
   it("name a service whose latest set is neither on a node nor off-site", async () => {
     const lackingWith = async (backupId = "") => {
       await world.store.update((tx) => {
-        const backupStatus = make("BackupStatus", { keepers: { 1: { nodeIds: [], readerIds: [], backupId } } });
+        const backupStatus = make("BackupStatus", {
+          keepers: { 1: { nodeIds: [], readerIds: [], backupId } },
+        });
         tx.update("service", { ...tx.view.service.resolve("db"), backupStatus });
       });
       await copy();

@@ -12,7 +12,8 @@ describe("the keepers of a latest set", () => {
   afterEach(() => world.close());
 
   it("become the new node of a removed machine that has joined again with the set", async () => {
-    const keepers = () => world.store.view.service.resolve("db").backupStatus?.keepers["1"]?.nodeIds;
+    const keepers = () =>
+      world.store.view.service.resolve("db").backupStatus?.keepers["1"]?.nodeIds;
     await world.addNodes("m1", "w1");
     await world.addService("db", ["data"]);
     await world.fill("m1", "data", "row", "db");
