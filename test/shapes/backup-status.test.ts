@@ -26,6 +26,7 @@ describe("the last backup of a service", function () {
   story(
     "still counts after the swarm's backups were switched off",
     async (project) => {
+      await swarm(project, "update --backup-schedule default");
       await project.begin(plain("db", VOLUME));
       await project.backUp("db");
       assert.match(await swarm(project, "update --backup-schedule off"), /db, nor its state/);

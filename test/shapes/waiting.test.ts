@@ -182,7 +182,7 @@ describe("a replica that waits for its data", function () {
     await project.removeNode();
     await project.cluster.joinAgain(machine);
     await project.starts();
-    const { Next } = await shownWait(project, "removed");
+    const Next = (await waitsOf(project))[0]?.Next ?? "";
     assertMentions(Next, "swarm volume choose /srv/uploads --node w1");
     await follow(project, Next);
     assert.match((await project.starts()).join(), /^db@w1-again/);
