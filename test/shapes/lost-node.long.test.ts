@@ -16,6 +16,9 @@ import {
   withStep,
 } from "./story.ts";
 
+/** The advice for the volume of a removed node, if it has no backup. */
+const JOIN_AGAIN = /swarm join-token worker/;
+
 describe("a project whose node is lost", () => {
   for (const mount of [VOLUME, DIRECTORY]) {
     story(`holds its migration until the node with the ${mount.Type} returns`, async (project) => {
@@ -39,8 +42,7 @@ describe("a project whose node is lost", () => {
         await project.deploy(job("nightly", mount, { "skep.schedule": "* * * * *" }));
         await project.deploy(service("worker", mount));
         assert.deepEqual([await project.starts(), await project.starts()], [[], []]);
-        const way =
-          mount === VOLUME ? /backup recover w1\b/ : /volume choose \/srv\/uploads --node/;
+        const way = mount === VOLUME ? JOIN_AGAIN : /volume choose \/srv\/uploads --node/;
         for (const name of ["web", "worker", "nightly"]) assert.match(await project.why(name), way);
         assert.match(Object.values(await project.advice()).join("\n"), way);
         await project.startEmpty(mount.Source);
@@ -123,7 +125,7 @@ describe("a project whose node is lost", () => {
       await project.removeNode();
       await project.deploy(spread(times(2, service("cache", VOLUME))));
       assert.equal((await project.starts()).length, 1);
-      assert.match(await project.why("cache"), /backup recover w1\b/);
+      assert.match(await project.why("cache"), JOIN_AGAIN);
     },
   );
 
