@@ -29,7 +29,9 @@ export function upgrade(story: Story): void {
 
     it("upgrades without a failed request, after which swarm up changes nothing", async () => {
       const { site, laptop } = story.team;
-      const before = [await story.tasks(), await specs()];
+      // The first deployment drops this label, which the default has made unnecessary.
+      const unlabelled = (await specs()).replaceAll(',"skep.volume":"sticky"', "");
+      const before = [await story.tasks(), unlabelled];
       await laptop.copy([buildServerPackage(site.dir, "deb")]);
       const upgrade = async (): Promise<void> => {
         await story.type("dpkg -i ~/skep_*.deb && swarm upgrade --package ~/skep_*.deb");
