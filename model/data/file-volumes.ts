@@ -71,7 +71,7 @@ export function unrecordedFileVolumes(task: Task): readonly string[] {
   return names.filter((name) => !task.recordedImageVolumes.includes(name));
 }
 
-/** What would have to change for tasks on the node to get these volumes; empty if nothing. An older node would ignore a file's. */
+/** What would have to change for tasks on the node to get these volumes; empty if nothing. A node with 0.6.0 cannot mount the volume of a file. */
 export function fileVolumeObstacle({ description }: Node, volumes: readonly VolumeName[]): string {
   const file = volumes.find(({ name }) => isFileVolume(name));
   if (!file || (description && mountsFileVolumes(description))) return "";

@@ -61,6 +61,7 @@ class StallWatch {
       this.#sessions.delete(watched);
       this.#restart();
       const closed = iterator.return?.();
+      // A stalled node may never answer the close, and the stall is the error to report.
       if (stalled.signal.aborted) closed?.catch(() => {});
       else await closed;
     }
