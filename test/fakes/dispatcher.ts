@@ -152,6 +152,12 @@ export class FakeDispatcher implements DispatcherApi, LogBrokerApi, ReachBrokerA
     this.#sequence++;
   }
 
+  /** Tells the agent that its latest description is stored. */
+  confirmDescription(): void {
+    const node = make("Node", { description: this.descriptions.at(-1) });
+    this.#session?.push(make("SessionMessage", { sessionId: `session${this.sessions}`, node }));
+  }
+
   /** Breaks the agent's session. */
   breakSession(error: SwarmError): void {
     this.#session?.fail(error);

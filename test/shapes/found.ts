@@ -23,6 +23,20 @@ export const FOUND: Record<string, Found> = {
     },
     steps: [["leave, and join again", 52, 70000, 1500]],
   },
+  "a machine is switched off while its node stores that a database has stopped": {
+    setup: {
+      shape: "database that saves when it stops",
+      policy: "wait",
+      way: "swarm up",
+      mount: "volume of the image",
+      constraint: "node.role==worker",
+      seed: 1640494245,
+    },
+    steps: [
+      ["a node loses power", 21, 2000, 30000],
+      ["leave, and join again", 11, 70000, 6000],
+    ],
+  },
   "the leader steps down while it makes the proxy's temporary certificate": {
     setup: { shape: "project", policy: "wait", seed: 294157916 },
     steps: [["the leader steps down", 0, 40000, 30000]],

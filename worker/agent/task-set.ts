@@ -101,6 +101,8 @@ export class TaskSet {
   readonly #leaving = new Set<Task>();
   readonly #hasLeft = new Condition();
   readonly #listeners = new Set<(runner: TaskRunner) => void>();
+  /** The number of statuses that are being stored. The reporter gets each one afterwards. */
+  #storing = 0;
 
   constructor(modules: TaskSetModules, signal: AbortSignal) {
     this.#modules = modules;
@@ -152,7 +154,8 @@ export class TaskSet {
   get isVacated(): boolean {
     const isOver = ({ task, status }: TaskRunner): boolean =>
       task.serviceId === "" || status.state > TaskState.RUNNING;
-    return this.runners().every(isOver) && this.#modules.reporter.isAcknowledged;
+    const isReported = this.#storing === 0 && this.#modules.reporter.isAcknowledged;
+    return isReported && this.runners().every(isOver);
   }
 
   /** Whether a task with writable storage is running. */
@@ -258,6 +261,7 @@ export class TaskSet {
   async #record(task: Task, status: TaskStatus): Promise<void> {
     const { store, reporter, log } = this.#modules;
     const { id: taskId } = task;
+    this.#storing++;
     try {
       await store.save([{ kind: "status", taskId, status }]);
     } catch (error) {
@@ -265,6 +269,7 @@ export class TaskSet {
       // steps.
       log.error({ taskId, err: error }, "task status could not be stored");
     }
+    this.#storing--;
     reporter.report(task, status);
   }
 
