@@ -1,7 +1,8 @@
 import { deadline } from "../../lib/deadline.ts";
 import { failedPrecondition, isSwarmError } from "../../lib/errors.ts";
+import { orphaned } from "../../model/data/image-data.ts";
 import type { Call } from "../../proto/call.ts";
-import { codec, make } from "../../proto/codec.ts";
+import { codec } from "../../proto/codec.ts";
 import { NodeState, TaskState, type Node, type Task } from "../../proto/generated.ts";
 import { retireNode } from "../store/retire-node.ts";
 import type { Transaction } from "../store/transaction.ts";
@@ -14,17 +15,6 @@ import { isDrained, stateOf } from "../../model/task-state.ts";
 const ORPHANS_BYTES_MAX = 2 << 20;
 /** Well below the time that clients wait for the removal. */
 const RELEASE_WAIT_MS = 10_000;
-
-function orphaned(task: Task, nowMs: number): Task {
-  const status = make("TaskStatus", {
-    ...task.status,
-    timestampMs: nowMs,
-    state: TaskState.ORPHANED,
-    message: "orphaned",
-    err: "the node of the task was removed from the cluster",
-  });
-  return { ...task, status };
-}
 
 /** The node's tasks that have not ended, as many as fit in one transaction. */
 function orphanSlice(tx: Transaction, nodeId: string): { tasks: Task[]; all: boolean } {
@@ -92,7 +82,16 @@ export async function removeNode(
       checkRemovable(modules, node, request);
       const nowMs = clock.now();
       const { tasks, all } = orphanSlice(tx, node.id);
-      for (const task of tasks) tx.update("task", orphaned(task, nowMs));
+      const why = {
+        timestampMs: nowMs,
+        message: "orphaned",
+        err: "the node of the task was removed from the cluster",
+      };
+      for (const task of tasks)
+        tx.update(
+          "task",
+          orphaned(task, () => node, why),
+        );
       if (!all) return false;
       retireNode(tx, node, nowMs);
       return true;

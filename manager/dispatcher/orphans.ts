@@ -1,3 +1,4 @@
+import { orphaned } from "../../model/data/image-data.ts";
 import { isSilentWriter } from "../../model/stop-rule.ts";
 import { stateOf } from "../../model/task-state.ts";
 import { ChangeKind, NodeRole, NodeState, TaskState, type Node } from "../../proto/generated.ts";
@@ -106,8 +107,11 @@ export class Orphans implements Controller {
           const service = tx.view.service.get(task.serviceId);
           if (service && isSilentWriter(ruleContextOf(service, tx.view), task)) continue;
           const message = "orphaned: the node has been down for too long";
-          const status = { ...task.status, state: TaskState.ORPHANED, message, timestampMs: now };
-          tx.update("task", { ...task, status });
+          const why = { message, timestampMs: now };
+          tx.update(
+            "task",
+            orphaned(task, (id) => tx.view.node.get(id), why),
+          );
           if (tx.size >= CHANGES_PER_TRANSACTION_MAX) return true;
         }
         return false;

@@ -1,11 +1,13 @@
 /** Which image volumes hold their replica: those with files. Many images declare a volume that they never fill. */
 import { COMPOSE_LABEL } from "../../contract/api/labels.ts";
 import { isImageVolume } from "../../contract/image-volume.ts";
+import { make } from "../../proto/codec.ts";
 import {
   TaskState,
   type Node,
   type Service,
   type Task,
+  type TaskStatus,
   type VolumeCopy,
 } from "../../proto/generated.ts";
 import { keepsImageVolumes } from "../capability.ts";
@@ -62,6 +64,21 @@ export function writtenImageVolumesOf(task: Task, node: NodeLookup): readonly st
   const host = node(task.nodeId);
   const isUnreported = !hasEnded(task) && isLost(host) && isShuttingDown(host);
   return isUnreported ? imageVolumesOf(task) : filledImageVolumesOf(task);
+}
+
+/**
+ * The task in the state ORPHANED: its node is no longer expected to report on it. The status takes over what
+ * {@link writtenImageVolumesOf} concludes from the node, whose record may be removed next.
+ */
+export function orphaned(
+  task: Task,
+  node: NodeLookup,
+  why: Pick<TaskStatus, "timestampMs" | "message"> & Partial<Pick<TaskStatus, "err">>,
+): Task {
+  const status = make("TaskStatus", { ...task.status, ...why, state: TaskState.ORPHANED });
+  if (!status.container) return { ...task, status };
+  const filledImageVolumes = writtenImageVolumesOf(task, node);
+  return { ...task, status: { ...status, container: { ...status.container, filledImageVolumes } } };
 }
 
 /** Whether the replica with these tasks mounts the volume; undefined if none shows it. One that has failed may not have got that far. */

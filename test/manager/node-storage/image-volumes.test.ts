@@ -14,6 +14,7 @@ import { imageVolumeAt } from "../../../contract/image-volume-at.ts";
 import { imageVolumeName, imageVolumeOwner } from "../../../contract/image-volume.ts";
 import { CONDITIONS } from "../../../contract/node-conditions.ts";
 import { DEFAULTS } from "../../../contract/defaults.ts";
+import { removeNode } from "../../../manager/control/node-removal.ts";
 import { chooseDirectory } from "../../../manager/node-storage/choose-directory.ts";
 import { chooseVolume } from "../../../manager/node-storage/choose.ts";
 import { listVolumes, recordedVolumes } from "../../../manager/node-storage/inventory.ts";
@@ -381,6 +382,20 @@ describe("a volume that only the image declares", () => {
       await pass();
       assert.equal(homeOf(), "node2");
     });
+
+  it("keeps its replica waiting after the removal of a node that has not reported the stop", async () => {
+    await startEmpty({ savesAtStop: true });
+    cluster.stopMs = 600_000;
+    await announceShutdown(NodeState.READY);
+    await pass(5_000);
+    await announceShutdown(NodeState.DOWN);
+    const { store, clock } = cluster.harness;
+    const modules = { store, clock, raft: { status: () => ({ members: [] }) } };
+    await removeNode(modules as never, { ref: "node2", force: false }, { signal } as never);
+    await pass(60_000);
+    assert.equal(homeOf(), undefined);
+    assert.equal(store.view.volumeCopy.get(`node2/docker/${VOLUME}`)?.isEmpty, false);
+  });
 
   it("lets its replica leave a drained node if the program empties it when it stops", async () => {
     cluster.harness.agents.filledImageVolumes = (_, state) =>
