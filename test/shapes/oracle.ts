@@ -228,6 +228,13 @@ export class Oracle {
     );
   }
 
+  /** When the latest of these events began; Infinity if none has. */
+  beganAt(subject: string, ...events: readonly Event[]): number {
+    const isOne = (event: Event): boolean => events.includes(event);
+    const last = this.#events.findLast((one) => one.subject === subject && one.events.some(isOne));
+    return last?.fromMs ?? Infinity;
+  }
+
   #lately(subject: string, ...events: readonly Event[]): boolean {
     return this.since(this.#nowMs() - NOTICE_MS, subject, ...events);
   }

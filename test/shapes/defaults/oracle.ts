@@ -19,7 +19,7 @@ export interface Surroundings {
   readonly cluster: SimCluster;
   readonly machines: Machines;
   /** Knows when nodes and the leader were away. */
-  readonly events: Pick<Oracle, "since">;
+  readonly events: Pick<Oracle, "since" | "beganAt">;
   /** Where the database writes. */
   readonly target: string;
   readonly savesAtStop: boolean;
@@ -196,15 +196,17 @@ export class RowOracle {
 
   /**
    * The one accepted loss: the copy's node was lost, and the copy was empty or unchanged at that node's last report
-   * before `successor` was assigned. A node that shuts down is not lost, unless no leader can hear its last report.
+   * before `successor` was assigned. A node whose machine or `swarmd` stops is not lost, unless no leader can hear that.
    */
   #mayBeLeft({ nodeId, kind, filledAtMs, reportedAtMs }: Copy, successor: Program): boolean {
     const { events } = this.#world;
     const assignedAtMs = this.#createdAtMs.get(successor)! - ASSIGNMENT_MS;
     const sinceMs = Math.min(filledAtMs, assignedAtMs) - RECONNECT_MS;
-    const wasLost =
-      events.since(sinceMs, nodeId, "lost") ||
-      (events.since(sinceMs, nodeId, "off") && events.since(sinceMs, "", "leaderless"));
+    const leftAtMs = events.beganAt(nodeId, "off", "silent");
+    const wasUnheard =
+      events.since(sinceMs, nodeId, "off", "silent") &&
+      events.since(Math.min(sinceMs, leftAtMs - RECONNECT_MS), "", "leaderless");
+    const wasLost = wasUnheard || events.since(sinceMs, nodeId, "lost");
     // Of these kinds, only the reports of their node tell that they have data.
     const needsReport = kind === "kept" || kind === "file";
     return needsReport && nodeId !== successor.node.id && wasLost && reportedAtMs > assignedAtMs;
@@ -221,7 +223,10 @@ export class RowOracle {
       filledAtMs: Infinity,
       reportedAtMs: Infinity,
     };
-    const copy = this.#copies.get(place) ?? fresh;
+    const known = this.#copies.get(place);
+    // The restore of a backup without rows empties a copy again.
+    const isEmptied = storage.disk.get(source)?.length === 0 && this.#returns.has(program.replica);
+    const copy = known && !isEmptied ? known : fresh;
     this.#copies.set(place, copy);
     note("", `${nameOf(program)} starts on ${place}`);
     demand(
