@@ -7,13 +7,13 @@ SAFETY_TESTS=(
   test/shapes/volumes.long.test.ts
   test/system/{volume-story,kept-sets}.long.test.ts
   test/system/offsite.long.test.ts
-  test/manager/node-storage/backups/offsite-trees.long.test.ts
+  test/manager/backups/offsite-trees.long.test.ts
   test/programs/restic.long.test.ts
   test/system/going-back.long.test.ts
   test/system/rolled-back-manager.long.test.ts
   test/raft/core/chaos.long.test.ts
   test/shapes/{every-operation,lost-node,shared-data}.long.test.ts
-  test/manager/node-storage/backups/{tree-sets,offsite,operations,drills,swarm-schedule,files,transfer}.long.test.ts
+  test/manager/backups/{tree-sets,offsite,operations,drills,swarm-schedule,files,transfer}.long.test.ts
   test/raft/shell/{raft-node,transport/grpc-transport,log/level-log-store,offline/offline,going-back}.long.test.ts
   test/compliance/process.long.test.ts
   test/cli/{node-retire,invite}.long.test.ts

@@ -1,7 +1,7 @@
 import type { Duplex } from "node:stream";
 import type { Api } from "../client/api.ts";
-import type { Examiner, HealthQuery } from "./health/examiner.ts";
-import type { Facts } from "./health/facts.ts";
+import type { Examiner, HealthQuery } from "./examiner.ts";
+import type { Facts } from "../manager/health/facts.ts";
 import { linked } from "../lib/abort.ts";
 import type { Clock } from "../lib/clock.ts";
 import type { Health } from "../contract/api/skep-types.ts";
@@ -58,7 +58,7 @@ export class Loopback {
     signal: AbortSignal,
     use: (examiner: Examiner, api: Api, signal: AbortSignal) => Promise<T>,
   ): Promise<T> {
-    const { Examiner: Loaded } = await import("./health/examiner.ts");
+    const { Examiner: Loaded } = await import("./examiner.ts");
     const examiner = this.#examiners.get(isWholeAdmin(person)) ?? new Loaded(this.#clock);
     this.#examiners.set(isWholeAdmin(person), examiner);
     // Node warns of many listeners on an ordinary signal.

@@ -2,7 +2,7 @@ import { createServer, type ServerResponse } from "node:http";
 import type { AddressInfo } from "node:net";
 import type { Browser, Page } from "playwright-core";
 import { readPage } from "../dashboard/server/page-files.ts";
-import type { Swarm } from "../client/views/swarm.ts";
+import type { Swarm } from "../contract/views/swarm.ts";
 import { sleep } from "../lib/clock.ts";
 import { splitSessionPath } from "../contract/dashboard-login.ts";
 import { DASHBOARD_PATH } from "../contract/api/extensions.ts";

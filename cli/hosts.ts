@@ -8,7 +8,7 @@ import { swarmInfo } from "../client/hosts/membership.ts";
 import type { NodeAccess } from "../client/hosts/node-hosts.ts";
 import { packageOfBundle, packagesAt, type Package } from "../client/hosts/package-choice.ts";
 import type { HostWork } from "../client/hosts/until.ts";
-import { nodeName } from "../client/views/swarm.ts";
+import { nodeName } from "../contract/views/swarm.ts";
 import { packageRoot } from "../lib/package-root.ts";
 import { apiOf, type SwarmCommand } from "./command.ts";
 import type { Context } from "./context.ts";

@@ -2,8 +2,8 @@
 import { join, resolve } from "node:path";
 import type { Option } from "commander";
 import { send, type Api } from "../client/api.ts";
-import { FILE_NAMES } from "../client/compose/file-names.ts";
-import type { Outline } from "../client/compose/outline.ts";
+import { FILE_NAMES } from "../compose/file-names.ts";
+import type { Outline } from "../compose/outline.ts";
 import { STACK_LABEL } from "../contract/api/labels.ts";
 import { invalid, isSwarmError, onCode, SwarmError } from "../lib/errors.ts";
 import { isProject, serviceOrProject } from "./backup/project-name.ts";
@@ -159,7 +159,7 @@ async function resolved(word: string, { nouns }: Input, resolution: Resolution):
   const service = names.map((name) => serviceCalled(outline.services, name)).find(Boolean);
   if (!service) return word;
   const { key, owner } = service;
-  const full = (await import("../client/compose/objects.ts")).serviceNameOf(outline.name, owner);
+  const full = (await import("../compose/objects.ts")).serviceNameOf(outline.name, owner);
   if (nouns.includes("VOLUME") && (await isSavedVolume(await api(), word))) return word;
   if (nouns.includes("PROJECT") && (word === outline.name || (await isProject(await api(), word))))
     throw serviceOrProject(word, full);

@@ -1,5 +1,5 @@
 import type { KeptFile, StackPlan, StackStep, Deployed } from "../contract/api/stack-types.ts";
-import type { Stack } from "./compose/load.ts";
+import type { Stack } from "../compose/load.ts";
 import { linked } from "../lib/abort.ts";
 import { systemClock } from "../lib/clock.ts";
 import { currentUser } from "../lib/current-user.ts";

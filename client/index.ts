@@ -1,5 +1,5 @@
 /** What the package exports (docs/client.md). */
-export type { Stack } from "./compose/load.ts";
+export type { Stack } from "../compose/load.ts";
 export type { Service, ServiceSpec } from "../contract/api/service-types.ts";
 export type { Finding, Health } from "../contract/api/skep-types.ts";
 export type { Node, Task } from "../contract/api/types.ts";
@@ -11,4 +11,4 @@ export type { Filters } from "./api.ts";
 export type { FindingCode } from "../contract/api/finding-codes.ts";
 export type { Deployed, KeptFile, StackPlan, StackStep } from "../contract/api/stack-types.ts";
 export type { ServiceProgress } from "./stack/verdicts.ts";
-export type { Swarm } from "./views/swarm.ts";
+export type { Swarm } from "../contract/views/swarm.ts";

@@ -1,6 +1,6 @@
 import type { Call } from "../client/api.ts";
 import { linesOf } from "../client/transport/lines.ts";
-import { sentText, stepText } from "../client/views/work-progress.ts";
+import { sentText, stepText } from "../contract/views/work-progress.ts";
 import { SwarmError, unavailable } from "../lib/errors.ts";
 import type { ActionWork } from "./actions/action.ts";
 import { chunksOf, ENDED, fetchCall } from "./api.ts";

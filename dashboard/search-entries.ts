@@ -1,7 +1,7 @@
 /** The search entries: screens, objects and their actions. */
-import { swarmImages } from "../client/views/inventory.ts";
-import { stackOf } from "../client/views/stacks.ts";
-import { nodeName, serviceName, type Swarm } from "../client/views/swarm.ts";
+import { swarmImages } from "../contract/views/inventory.ts";
+import { stackOf } from "../contract/views/stacks.ts";
+import { nodeName, serviceName, type Swarm } from "../contract/views/swarm.ts";
 import type { NodeImage, NodeVolume } from "../contract/api/data-types.ts";
 import type { Network, SecretOrConfig } from "../contract/api/types.ts";
 import { CREATE_TEAM } from "./actions/access.ts";

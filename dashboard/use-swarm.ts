@@ -1,7 +1,7 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import { followSwarm, type Followed } from "../client/follow/follow.ts";
 import type { Focus } from "../client/follow/large-swarm.ts";
-import { serviceName } from "../client/views/swarm.ts";
+import { serviceName } from "../contract/views/swarm.ts";
 import { taskIdOf } from "../contract/api/extra-containers.ts";
 import { pageApi } from "./api.ts";
 import { browserClock } from "./browser-clock.ts";

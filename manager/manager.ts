@@ -31,7 +31,7 @@ import type { NodeTls } from "../proto/node-tls.ts";
 import { RpcConnection } from "../proto/rpc-client.ts";
 import { hostOf } from "../proto/rpc-server.ts";
 import type { RaftNode, StateMachine } from "../raft/index.ts";
-import { decodeBackup, encodeBackup } from "./backup/backup-file.ts";
+import { decodeBackup, encodeBackup } from "./state-backup/backup-file.ts";
 import { ReplicatedCaStore } from "./ca-store.ts";
 import { ClusterCounts } from "./cluster-counts.ts";
 import { ChangeRecord } from "./changes/change-record.ts";

@@ -123,7 +123,7 @@ export function verifyBackupCommand(clock: Clock): Command {
   return new Command("verify-backup")
     .description("Restores a backup from standard input in memory and prints a summary as JSON.")
     .action(async () => {
-      const { decodeBackup, summaryOf } = await import("../manager/backup/backup-file.ts");
+      const { decodeBackup, summaryOf } = await import("../manager/state-backup/backup-file.ts");
       const backup = await decodeBackup(process.stdin, clock);
       process.stdout.write(`${JSON.stringify(summaryOf(backup))}\n`);
     });

@@ -2602,9 +2602,9 @@ export interface Service {
   readonly loadScale: LoadScale | null;
   /** Null unless the service has run in another swarm before. Written only by control, when it creates the service. */
   readonly imported: Imported | null;
-  /** Added and released by manager/node-storage; the orchestrator removes a released one when it starts the replica again. */
+  /** Added and released by manager/volumes; the orchestrator removes a released one when it starts the replica again. */
   readonly holds: readonly SlotHold[];
-  /** Null until a backup was first due. Written only by manager/node-storage. */
+  /** Null until a backup was first due. Written only by manager/volumes. */
   readonly backupStatus: BackupStatus | null;
   /** Whether `swarm run` created the service for one task. It is removed when its client disconnects. */
   readonly isOneOff: boolean;
@@ -2618,9 +2618,9 @@ export interface Service {
   readonly preStart: PreStartStatus | null;
   /** The service for which the orchestrator has created this job, to run one such step. */
   readonly stepOf: string;
-  /** Null until a drill is due. Written only by manager/node-storage/backups/drill-status.ts. */
+  /** Null until a drill is due. Written only by manager/backups/drill-status.ts. */
   readonly drillStatus: DrillStatus | null;
-  /** Null until a backup is found damaged. Written only by manager/node-storage/backups/found-damage.ts. */
+  /** Null until a backup is found damaged. Written only by manager/backups/found-damage.ts. */
   readonly backupDamage: BackupDamage | null;
   /** The sites that a rollback has ended, with their password and ranges; null once the service has sites again. Written with the spec. */
   readonly endedProtection: Https | null;
@@ -2738,7 +2738,7 @@ export interface DrillFailure {
   readonly output: string;
 }
 
-/** A backup, restore or recovery of volumes. It is written before it has any effect, and run by the leader. Written only by manager/node-storage. */
+/** A backup, restore or recovery of volumes. It is written before it has any effect, and run by the leader. Written only by manager/volumes. */
 export interface DataOperation {
   readonly id: string;
   readonly meta: Meta | null;
@@ -2957,7 +2957,7 @@ export interface Task {
   readonly volumeGenerations: { readonly [key: string]: number };
   /** What becomes of its anonymous volumes. Not stored either. */
   readonly imageVolumeUse: ImageVolumeUse;
-  /** How much of the task's life cycle its volume records include. Written only by manager/node-storage, with those records. */
+  /** How much of the task's life cycle its volume records include. Written only by manager/volumes, with those records. */
   readonly volumeUse: VolumeUse;
   /** Why no node may take it. Written only by the orchestrator, when it creates the task. */
   readonly volumeWait: VolumeWait;
@@ -2975,7 +2975,7 @@ export interface Task {
   readonly lacksRoom: boolean;
   /** A job's task that has ended, and whose directories a user has since said to be on the node in `origin.written_nodes`. Written only by `swarm volume choose`. */
   readonly hasOutdatedDirectories: boolean;
-  /** Those of `ContainerStatus.image_volumes` that the volume records include. Written only by manager/node-storage, with those records. */
+  /** Those of `ContainerStatus.image_volumes` that the volume records include. Written only by manager/volumes, with those records. */
   readonly recordedImageVolumes: readonly string[];
   /** `Service.starts` when the task was created. */
   readonly starts: number;
@@ -3036,7 +3036,7 @@ export interface ReplicaDirectory {
   readonly hostname: string;
 }
 
-/** The record of a local volume on one node. It outlives tasks, services and the node. Written only by manager/node-storage. */
+/** The record of a local volume on one node. It outlives tasks, services and the node. Written only by manager/volumes. */
 export interface VolumeCopy {
   /** `NODE/RUNTIME/NAME` */
   readonly id: string;
@@ -4039,7 +4039,7 @@ export interface OffsiteStatus {
   /** Whether the repository has refused to delete, and when that was last tried; 0 = never. */
   readonly isAppendOnly: boolean;
   readonly deletionTriedAtMs: number;
-  /** For each part of the data, when a check last read it. See manager/node-storage/offsite/rotation.ts. */
+  /** For each part of the data, when a check last read it. See manager/backups/offsite/rotation.ts. */
   readonly readAtMs: readonly number[];
   /** Null unless damage was found, and no check of all data has passed since. */
   readonly damage: OffsiteDamage | null;
@@ -4075,7 +4075,7 @@ export interface OffsiteInheritance {
   readonly names: readonly string[];
 }
 
-/** A swarm has at most one. Written by manager/node-storage, and by a restore of the swarm's state. */
+/** A swarm has at most one. Written by manager/volumes, and by a restore of the swarm's state. */
 export interface Offsite {
   readonly id: string;
   readonly meta: Meta | null;
@@ -4326,7 +4326,7 @@ export interface StackRelease {
   readonly images: readonly string[];
 }
 
-/** Written by control. manager/node-storage removes it once nothing is left of the stack. */
+/** Written by control. manager/volumes removes it once nothing is left of the stack. */
 export interface Stack {
   /** Its name. */
   readonly id: string;

@@ -1,4 +1,4 @@
-/** Images and local volumes of all nodes. The leader does the work (`manager/node-storage`). */
+/** Images and local volumes of all nodes. The leader does the work (`manager/volumes`). */
 import type { MovesPlan } from "../../contract/api/data-types.ts";
 import type { VolumeQuery } from "../../contract/api/request-types.ts";
 import { make, type Fields } from "../../proto/codec.ts";

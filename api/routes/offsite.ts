@@ -1,4 +1,4 @@
-/** The off-site copies of backups. The leader does the work (`manager/node-storage/offsite`). */
+/** The off-site copies of backups. The leader does the work (`manager/backups/offsite`). */
 import type { Offsite, OffsiteRequest } from "../../contract/api/offsite-types.ts";
 import { checkAccess, localPathOf } from "../../contract/offsite/repository.ts";
 import { isOnNetwork, readMounts, type MountedFileSystem } from "../../lib/mount-table.ts";

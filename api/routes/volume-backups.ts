@@ -1,4 +1,4 @@
-/** The scheduled backups of volumes on all nodes, and recovery from them. The leader does the work (`manager/node-storage/backups`). */
+/** The scheduled backups of volumes on all nodes, and recovery from them. The leader does the work (`manager/backups`). */
 import { parseBackupId, parseSetId, setIdOf } from "../../contract/backup-id.ts";
 import type {
   BackupPlace,

@@ -1,8 +1,8 @@
-import { nodeName } from "../../client/views/swarm.ts";
+import { nodeName } from "../../contract/views/swarm.ts";
 import type { NodeLoss } from "../../contract/api/skep-types.ts";
 import { deadline } from "../../lib/deadline.ts";
 import type { ApiRequest } from "../api-request.ts";
-import { cutOffFrom, isQuorumLinked } from "../health/manager-checks.ts";
+import { cutOffFrom, isQuorumLinked } from "../../manager/health/manager-checks.ts";
 import { some } from "../translate/common.ts";
 import { whatIfJson } from "../translate/forecast.ts";
 import { JsonObject } from "../json-object.ts";

@@ -7,8 +7,8 @@ import { deployStack } from "../../client/stack/deploy.ts";
 import { planStack } from "../../client/stack/plan.ts";
 import type { StackWork } from "../../client/stack/steps.ts";
 import { apiOver } from "../../client/transport/open-api.ts";
-import { describePlaceholders } from "../../client/compose/placeholder.ts";
-import { ProblemsError, problemText, type Problem } from "../../client/compose/problems.ts";
+import { describePlaceholders } from "../../compose/placeholder.ts";
+import { ProblemsError, problemText, type Problem } from "../../compose/problems.ts";
 import { systemClock } from "../../lib/clock.ts";
 import type {
   FileProblem,

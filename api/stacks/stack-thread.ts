@@ -14,7 +14,7 @@ const THREADS_MAX = 4;
 const WAITING_MAX = 32;
 /** The heap of one thread. */
 const HEAP_MIB_MAX = 512;
-/** Time for reading the files. The limits of `client/compose/` keep it to seconds. */
+/** Time for reading the files. The limits of `compose/` keep it to seconds. */
 const READ_MS_MAX = 120_000;
 
 const ADVICE = `deploy it from the command line, or ${SPLIT_ADVICE}`;

@@ -1,5 +1,5 @@
-import { readDotEnv } from "../../client/compose/dot-env.ts";
-import { Problems } from "../../client/compose/problems.ts";
+import { readDotEnv } from "../../compose/dot-env.ts";
+import { Problems } from "../../compose/problems.ts";
 import type { OffsiteRequest } from "../../contract/api/offsite-types.ts";
 import { invalid } from "../../lib/errors.ts";
 import { checkAccess, type RepositoryAccess } from "../../contract/offsite/repository.ts";

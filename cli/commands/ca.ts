@@ -1,7 +1,7 @@
 import { sleep } from "../../lib/clock.ts";
 import { invalid } from "../../lib/errors.ts";
 import { ifFound, send, type Api } from "../../client/api.ts";
-import { nodeName } from "../../client/views/swarm.ts";
+import { nodeName } from "../../contract/views/swarm.ts";
 import { updateSwarm } from "../../client/calls/swarm.ts";
 import type { ExternalCa, Node, SwarmSpec, TlsInfo } from "../../contract/api/types.ts";
 import { apiOf, givenFlags, type SwarmCommand } from "../command.ts";

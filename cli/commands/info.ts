@@ -1,5 +1,5 @@
-import { swarmScheduleText } from "../../client/views/backups.ts";
-import { waitsForVolumes } from "../../client/views/volumes.ts";
+import { swarmScheduleText } from "../../contract/views/backups.ts";
+import { waitsForVolumes } from "../../contract/views/volumes.ts";
 import { formatDuration } from "../../lib/units.ts";
 import type { Cluster, Info, Labels, SwarmInfo } from "../../contract/api/types.ts";
 import { apiOf, type SwarmCommand } from "../command.ts";

@@ -2,7 +2,7 @@ import { DEFAULTS } from "../../contract/defaults.ts";
 import { updateSwarm } from "../../client/calls/swarm.ts";
 import { undoAdvice } from "../../contract/advice.ts";
 import { send, type Api } from "../../client/api.ts";
-import { swarmScheduleText } from "../../client/views/backups.ts";
+import { swarmScheduleText } from "../../contract/views/backups.ts";
 import type { SwarmInfo } from "../../contract/api/types.ts";
 import {
   BACKUPS_OFF_COMMAND,

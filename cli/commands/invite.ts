@@ -6,7 +6,7 @@ import {
   type InviteRequest,
 } from "../../client/access/invite-plan.ts";
 import { send, type Api } from "../../client/api.ts";
-import { stackOf } from "../../client/views/stacks.ts";
+import { stackOf } from "../../contract/views/stacks.ts";
 import type { AccessPort } from "../../contract/api/access-types.ts";
 import { COMPOSE_LABEL } from "../../contract/api/labels.ts";
 import { ACCESS_PORT } from "../../contract/defaults.ts";

@@ -6,7 +6,7 @@ import { formatDuration, NS_PER_MS } from "../../lib/units.ts";
 import { send, type Api } from "../../client/api.ts";
 import { listVolumes } from "../../client/calls/inventory.ts";
 import { restoreSwarm } from "../../client/calls/restore-swarm.ts";
-import { userName } from "../../client/views/inventory.ts";
+import { userName } from "../../contract/views/inventory.ts";
 import { openBackup } from "../backup/open-backup.ts";
 import { addPassphraseFlag, type PassphraseFlags } from "../backup/passphrase.ts";
 import type { SwarmCommand } from "../command.ts";

@@ -9,7 +9,7 @@ import { DEFAULTS } from "../../contract/defaults.ts";
 import { countsText, deletionNotice } from "../../contract/kept-backups.ts";
 import { SCHEDULE_WORDS, SWARM_SCHEDULE_LABEL } from "../../contract/options/backup-schedule.ts";
 import type { Counts } from "../../lib/keep-by-age.ts";
-import { serviceName } from "../../client/views/swarm.ts";
+import { serviceName } from "../../contract/views/swarm.ts";
 
 const DEFAULT_COUNTS: Counts = {
   last: DEFAULTS.volumeBackupsKept,

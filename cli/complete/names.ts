@@ -3,7 +3,7 @@ import { listVolumes } from "../../client/calls/inventory.ts";
 import type { Candidate, NameKind } from "./target.ts";
 import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
-import { nodeName } from "../../client/views/swarm.ts";
+import { nodeName } from "../../contract/views/swarm.ts";
 
 export async function readCandidates(
   api: Api,

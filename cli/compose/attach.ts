@@ -2,7 +2,7 @@
 import type { Option } from "commander";
 import { listServices } from "../../client/calls/services.ts";
 import { polls } from "../../client/progress/poll.ts";
-import { hasEnded } from "../../client/progress/snapshot.ts";
+import { hasEnded } from "../../contract/views/snapshot.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
 import { stopServices } from "../../client/stack/stopping.ts";
 import { Verdicts } from "../../client/stack/verdicts.ts";

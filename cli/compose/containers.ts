@@ -2,12 +2,12 @@
 import { ifFound, send, type Api } from "../../client/api.ts";
 import { listServices } from "../../client/calls/services.ts";
 import { tasksOf } from "../../client/calls/tasks.ts";
-import { hasEnded, isOfThisRun } from "../../client/progress/snapshot.ts";
+import { hasEnded, isOfThisRun } from "../../contract/views/snapshot.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
-import { byTime } from "../../client/views/by-time.ts";
-import { isStopped } from "../../client/views/stopped.ts";
-import { currentTask, isLive, nodeName, withLostTasks } from "../../client/views/swarm.ts";
-import { slotOf } from "../../client/views/task-place.ts";
+import { byTime } from "../../contract/views/by-time.ts";
+import { isStopped } from "../../contract/views/stopped.ts";
+import { currentTask, isLive, nodeName, withLostTasks } from "../../contract/views/swarm.ts";
+import { slotOf } from "../../contract/views/task-place.ts";
 import { containersIn, MAIN_CONTAINER } from "../../contract/api/extra-containers.ts";
 import type { ContainerSpec, Service } from "../../contract/api/service-types.ts";
 import type { Port, Task } from "../../contract/api/types.ts";

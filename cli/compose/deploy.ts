@@ -1,5 +1,5 @@
 /** Deploys a project, or some of its services. */
-import type { Stack } from "../../client/compose/load.ts";
+import type { Stack } from "../../compose/load.ts";
 import { selectServices } from "../../client/stack/select.ts";
 import type { SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";

@@ -1,9 +1,10 @@
 /** Prepares what a one-off task of a project needs. The service itself is neither deployed nor changed. */
 import type { Api } from "../../client/api.ts";
-import { isJobSpec, listServices, withRemovals } from "../../client/calls/services.ts";
+import { listServices, withRemovals } from "../../client/calls/services.ts";
+import { isJobSpec } from "../../contract/views/mode.ts";
 import { tasksOf } from "../../client/calls/tasks.ts";
-import type { Stack } from "../../client/compose/load.ts";
-import { isOfThisRun } from "../../client/progress/snapshot.ts";
+import type { Stack } from "../../compose/load.ts";
+import { isOfThisRun } from "../../contract/views/snapshot.ts";
 import { announceEffects } from "../../client/stack/announce.ts";
 import { createNetworks } from "../../client/stack/deploy.ts";
 import { withVersions, writeVersions } from "../../client/stack/file-versions.ts";
@@ -13,7 +14,7 @@ import { folderOf } from "../../client/stack/same-folder.ts";
 import { mustRunNoSecondServer } from "../../client/stack/second-server.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
 import { isRunning } from "../../client/views/choose-task.ts";
-import { isStopped } from "../../client/views/stopped.ts";
+import { isStopped } from "../../contract/views/stopped.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import type { RecordedVolume } from "../../contract/api/stack-record-types.ts";
 import { assert } from "../../lib/assert.ts";

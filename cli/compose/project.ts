@@ -2,9 +2,9 @@
 import { resolve } from "node:path";
 import type { Api } from "../../client/api.ts";
 import { listServices } from "../../client/calls/services.ts";
-import { serviceNameOf } from "../../client/compose/objects.ts";
-import type { OutlinedService } from "../../client/compose/outline.ts";
-import { neededBy } from "../../client/stack/order.ts";
+import { serviceNameOf } from "../../compose/objects.ts";
+import type { OutlinedService } from "../../compose/outline.ts";
+import { neededBy } from "../../contract/views/dependencies.ts";
 import { folderAt, mustHaveNoFormerName } from "../../client/stack/same-folder.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
 import { containersIn, MAIN_CONTAINER, stepName } from "../../contract/api/extra-containers.ts";

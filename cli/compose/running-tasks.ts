@@ -1,7 +1,7 @@
 import { send } from "../../client/api.ts";
 import { tasksOf } from "../../client/calls/tasks.ts";
 import { isRunning } from "../../client/views/choose-task.ts";
-import { withLostTasks } from "../../client/views/swarm.ts";
+import { withLostTasks } from "../../contract/views/swarm.ts";
 import type { Task } from "../../contract/api/types.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
 import type { Project, ProjectService } from "./project.ts";

@@ -1,4 +1,4 @@
-import type { OutlinedService } from "../../client/compose/outline.ts";
+import type { OutlinedService } from "../../compose/outline.ts";
 
 /** The service of a project that a short name means. In the swarm's names, and so in hints, a key has dashes for its dots. */
 export function serviceCalled<T extends OutlinedService>(

@@ -2,7 +2,7 @@
 import { constants } from "node:os";
 import { send, type Api } from "../../client/api.ts";
 import { tasksOf } from "../../client/calls/tasks.ts";
-import { serviceName } from "../../client/views/swarm.ts";
+import { serviceName } from "../../contract/views/swarm.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import { invalid } from "../../lib/errors.ts";
 import type { Context } from "../context.ts";

@@ -1,7 +1,7 @@
 /** Hands the secrets of a build to `docker build`, without putting their values into arguments. */
 import { isUtf8 } from "node:buffer";
 import { existsSync, readFileSync, statSync } from "node:fs";
-import type { Build, BuildSecret } from "../../client/compose/build.ts";
+import type { Build, BuildSecret } from "../../compose/build.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
 
 /** Linux allows 128 KiB for a variable. */

@@ -1,6 +1,6 @@
 import type { Api } from "../../client/api.ts";
 import type { DataWork } from "../../client/calls/operation.ts";
-import { sentText, stepText } from "../../client/views/work-progress.ts";
+import { sentText, stepText } from "../../contract/views/work-progress.ts";
 import type { WorkProgress } from "../../contract/api/data-types.ts";
 import type { Context } from "../context.ts";
 import { bar } from "../progress/render.ts";

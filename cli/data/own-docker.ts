@@ -1,7 +1,7 @@
 /** The user's own `docker` command, with its context, logins and builders. */
 import { Readable } from "node:stream";
 import type { ImagePush } from "../../client/calls/images.ts";
-import type { Build } from "../../client/compose/build.ts";
+import type { Build } from "../../compose/build.ts";
 import { withoutLayers } from "../../contract/api/image-archive.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
 import { startProgram, tryProgram } from "../../lib/run-program.ts";

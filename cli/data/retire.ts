@@ -9,7 +9,7 @@ import {
 } from "../../client/hosts/retire-facts.ts";
 import { isManager, movesOf, retireObstacles } from "../../client/hosts/retire-plan.ts";
 import { until } from "../../client/hosts/until.ts";
-import { nodeName, serviceName } from "../../client/views/swarm.ts";
+import { nodeName, serviceName } from "../../contract/views/swarm.ts";
 import { namesText } from "../../lib/counted.ts";
 import { deadline } from "../../lib/deadline.ts";
 import { failedPrecondition, hasReason, isSwarmError } from "../../lib/errors.ts";

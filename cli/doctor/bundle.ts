@@ -5,7 +5,7 @@
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { send, type Api } from "../../client/api.ts";
-import { nodeVersion } from "../../client/views/node-versions.ts";
+import { nodeVersion } from "../../contract/views/node-versions.ts";
 import { abortable } from "../../lib/abort.ts";
 import { deadline } from "../../lib/deadline.ts";
 import type { Health } from "../../contract/api/skep-types.ts";

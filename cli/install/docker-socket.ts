@@ -3,8 +3,8 @@
  * its hard links, and systemd keeps a unit's socket open when its new path is the same file as the old one. So the
  * engine's socket has both paths while systemd reloads. Each step can be repeated after an interruption.
  */
-import { Problems } from "../../client/compose/problems.ts";
-import { parseYaml } from "../../client/compose/syntax.ts";
+import { Problems } from "../../compose/problems.ts";
+import { parseYaml } from "../../compose/syntax.ts";
 import { DOCKER_SOCKET, ENGINE_SOCKET, SYSTEM_CONFIG } from "../../contract/default-paths.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
 import { readIfThere } from "../../lib/read-if-there.ts";

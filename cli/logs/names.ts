@@ -1,7 +1,7 @@
 import { shortId } from "../../lib/ids.ts";
 import { send, ifFound, type Api } from "../../client/api.ts";
 import { REQUESTS_CONTAINER } from "../../contract/sites/site-option.ts";
-import { slotOf } from "../../client/views/task-place.ts";
+import { slotOf } from "../../contract/views/task-place.ts";
 import type { LogLine } from "../../client/logs/line.ts";
 
 export interface LogNameFlags {

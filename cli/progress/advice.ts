@@ -1,13 +1,13 @@
 import { send, callTo, type Api } from "../../client/api.ts";
 import { tasksOf } from "../../client/calls/tasks.ts";
-import { failedContainer } from "../../client/views/task-containers.ts";
+import { failedContainer } from "../../contract/views/task-containers.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { TaskVerdicts } from "../../contract/api/skep-types.ts";
 import type { Task } from "../../contract/api/types.ts";
 import { messageOf } from "../../lib/errors.ts";
 import { FrameReader } from "../logs/frames.ts";
 import { portLines } from "../render/forecast-text.ts";
-import type { Snapshot } from "../../client/progress/snapshot.ts";
+import type { Snapshot } from "../../contract/views/snapshot.ts";
 import type { Trouble } from "../../client/progress/trouble.ts";
 
 const OUTPUT_LINES = 5;

@@ -3,16 +3,16 @@ import { WAITS_FOR_LABEL } from "../../contract/api/labels.ts";
 import type { Node, Task } from "../../contract/api/types.ts";
 import type { Api } from "../../client/api.ts";
 import { readNames, type Names } from "../../client/calls/names.ts";
-import { nodeName } from "../../client/views/swarm.ts";
-import { placeOf } from "../../client/views/task-place.ts";
+import { nodeName } from "../../contract/views/swarm.ts";
+import { placeOf } from "../../contract/views/task-place.ts";
 import type { Context } from "../context.ts";
 import { byName } from "../../lib/by-name.ts";
 import { taskName } from "../render/task-rows.ts";
 import { openDisplay } from "./display.ts";
-import { createdAt } from "../../client/progress/failures.ts";
+import { createdAt } from "../../contract/views/failures.ts";
 import { polls } from "../../client/progress/poll.ts";
 import { workOf } from "../work.ts";
-import { hasEnded, stateRank, type ProgressLine } from "../../client/progress/snapshot.ts";
+import { hasEnded, stateRank, type ProgressLine } from "../../contract/views/snapshot.ts";
 import { listTasks } from "../../client/calls/tasks.ts";
 
 /** With more tasks than this, only the first are shown. */

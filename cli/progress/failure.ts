@@ -1,15 +1,16 @@
 /** Explains a failed update: its cause, whether the service still answers, and how to go back. */
 import { ifFound, type Api } from "../../client/api.ts";
 import { isSameRelease } from "../../client/calls/rollback-target.ts";
-import { isJobSpec, readService, revisionsIfKept } from "../../client/calls/services.ts";
+import { readService, revisionsIfKept } from "../../client/calls/services.ts";
+import { isJobSpec } from "../../contract/views/mode.ts";
 import { tasksOf } from "../../client/calls/tasks.ts";
-import { createdAt } from "../../client/progress/failures.ts";
-import { isOfThisRun, isOnActiveNode, type Snapshot } from "../../client/progress/snapshot.ts";
+import { createdAt } from "../../contract/views/failures.ts";
+import { isOfThisRun, isOnActiveNode, type Snapshot } from "../../contract/views/snapshot.ts";
 import { isRunningAsWanted } from "../../client/progress/tally.ts";
-import { neededBy } from "../../client/stack/order.ts";
+import { neededBy } from "../../contract/views/dependencies.ts";
 import { readSnapshots } from "../../client/stack/watch.ts";
-import { serviceName } from "../../client/views/swarm.ts";
-import { placeOf } from "../../client/views/task-place.ts";
+import { serviceName } from "../../contract/views/swarm.ts";
+import { placeOf } from "../../contract/views/task-place.ts";
 import { STACK_LABEL } from "../../contract/api/labels.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Task } from "../../contract/api/types.ts";

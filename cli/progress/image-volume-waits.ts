@@ -1,6 +1,6 @@
 import { send, type Api } from "../../client/api.ts";
 import { listServices } from "../../client/calls/services.ts";
-import { serviceName } from "../../client/views/swarm.ts";
+import { serviceName } from "../../contract/views/swarm.ts";
 import { VOLUME_POLICY_LABEL } from "../../contract/api/labels.ts";
 import { waitNotice } from "../../contract/lost-data.ts";
 import { isSwarmError } from "../../lib/errors.ts";

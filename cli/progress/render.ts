@@ -1,4 +1,4 @@
-import { STEPS_TOTAL, type ProgressLine } from "../../client/progress/snapshot.ts";
+import { STEPS_TOTAL, type ProgressLine } from "../../contract/views/snapshot.ts";
 import type { ProgressView } from "../../client/progress/step.ts";
 import { printable } from "../render/printable.ts";
 

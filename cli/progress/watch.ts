@@ -2,19 +2,19 @@ import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
 import { send, type Api } from "../../client/api.ts";
 import { tasksOf, listTasks } from "../../client/calls/tasks.ts";
 import type { Context } from "../context.ts";
-import { outdatedVolumes, outdatedWarning } from "../../client/views/outdated-volumes.ts";
+import { outdatedVolumes, outdatedWarning } from "../../contract/views/outdated-volumes.ts";
 import { printable } from "../render/printable.ts";
 import { adviceOn, portAdvice } from "./advice.ts";
 import { openDisplay } from "./display.ts";
 import { failureAdvice } from "./failure.ts";
 import { polls } from "../../client/progress/poll.ts";
 import { workOf } from "../work.ts";
-import { needsOtherSpecs, ofAllSpecs, type Snapshot } from "../../client/progress/snapshot.ts";
+import { needsOtherSpecs, ofAllSpecs, type Snapshot } from "../../contract/views/snapshot.ts";
 import { PROGRESS_START, stepProgress, type ProgressState } from "../../client/progress/step.ts";
 import { findTrouble, isUnplaced, type Trouble } from "../../client/progress/trouble.ts";
 import { Verdicts } from "../../client/stack/verdicts.ts";
-import { nodeName, serviceName } from "../../client/views/swarm.ts";
-import { sidecarFailure } from "../../client/views/task-containers.ts";
+import { nodeName, serviceName } from "../../contract/views/swarm.ts";
+import { sidecarFailure } from "../../contract/views/task-containers.ts";
 import { UP_TO_DATE_FILTER } from "../../contract/api/extensions.ts";
 
 export interface WatchOptions {

@@ -1,5 +1,5 @@
 /** The rows of `swarm compose ps`, with the fields of `docker compose ps`. */
-import { inStateSince, reasonOf } from "../../client/views/swarm.ts";
+import { inStateSince, reasonOf } from "../../contract/views/swarm.ts";
 import { WAITS_FOR_LABEL } from "../../contract/api/labels.ts";
 import { ago, humanDuration } from "../../lib/ago.ts";
 import type { ProjectContainer } from "../compose/containers.ts";

@@ -1,4 +1,4 @@
-import { isUnused, swarmImages, userName } from "../../client/views/inventory.ts";
+import { isUnused, swarmImages, userName } from "../../contract/views/inventory.ts";
 import { ago } from "../../lib/ago.ts";
 import { byName } from "../../lib/by-name.ts";
 import type { NodeImage, NodeVolume } from "../../contract/api/data-types.ts";

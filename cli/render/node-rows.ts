@@ -1,7 +1,7 @@
 import { formatBytes } from "../../lib/units.ts";
 import type { Node, SwarmInfo } from "../../contract/api/types.ts";
-import { reportsConditions } from "../../client/views/conditions.ts";
-import { nodeVersion } from "../../client/views/node-versions.ts";
+import { reportsConditions } from "../../contract/views/conditions.ts";
+import { nodeVersion } from "../../contract/views/node-versions.ts";
 import { capitalize } from "../../lib/ago.ts";
 import { byName } from "../../lib/by-name.ts";
 import { labelText } from "./labels.ts";

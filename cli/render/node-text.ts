@@ -1,5 +1,5 @@
 import { groupBy } from "../../lib/group-by.ts";
-import { conditionLine } from "../../client/views/conditions.ts";
+import { conditionLine } from "../../contract/views/conditions.ts";
 import { formatBytes } from "../../lib/units.ts";
 import type { Node } from "../../contract/api/types.ts";
 import { capitalize } from "../../lib/ago.ts";

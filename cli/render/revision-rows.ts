@@ -2,8 +2,8 @@ import type { Revision } from "../../contract/api/skep-types.ts";
 import { ago } from "../../lib/ago.ts";
 import { originText } from "./change-rows.ts";
 import { OBJECT, type Listing, type Row } from "./listing.ts";
-import { serviceChanges } from "../../client/views/service-changes.ts";
-import { changeText } from "../../client/views/spec-changes.ts";
+import { serviceChanges } from "../../contract/views/service-changes.ts";
+import { changeText } from "../../contract/views/spec-changes.ts";
 
 export const REVISION_LISTING: Listing<Revision> = {
   table: "{{.Revision}}{{if .Current}} *{{end}}\t{{.When}}\t{{.Who}}\t{{.Changes}}",

@@ -1,4 +1,4 @@
-import { plainLabels } from "../../client/views/containers.ts";
+import { plainLabels } from "../../contract/views/containers.ts";
 import { shortId } from "../../lib/ids.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import { byName } from "../../lib/by-name.ts";
@@ -6,7 +6,7 @@ import { familiarImage } from "./image.ts";
 import { labelText } from "./labels.ts";
 import { OBJECT, type Listing, type Row } from "./listing.ts";
 import { formatPorts } from "../../client/views/ports.ts";
-import { isStopped } from "../../client/views/stopped.ts";
+import { isStopped } from "../../contract/views/stopped.ts";
 
 export const SERVICE_LISTING: Listing<Service> = {
   table: "{{.ID}}\t{{.Name}}\t{{.Mode}}\t{{.Replicas}}\t{{.Image}}\t{{.Ports}}",

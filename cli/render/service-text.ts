@@ -1,4 +1,4 @@
-import { commandText, extrasIn, hooksIn, plainLabels } from "../../client/views/containers.ts";
+import { commandText, extrasIn, hooksIn, plainLabels } from "../../contract/views/containers.ts";
 import type { ExtraContainer } from "../../contract/api/extra-containers.ts";
 import { formatBytes, formatDuration } from "../../lib/units.ts";
 import type {

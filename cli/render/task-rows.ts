@@ -1,9 +1,9 @@
 import type { Names } from "../../client/calls/names.ts";
-import { isLive, isWanted } from "../../client/views/swarm.ts";
-import { containerRemarks } from "../../client/views/task-containers.ts";
+import { isLive, isWanted } from "../../contract/views/swarm.ts";
+import { containerRemarks } from "../../contract/views/task-containers.ts";
 import { shortId } from "../../lib/ids.ts";
-import { byTime } from "../../client/views/by-time.ts";
-import { placeOf } from "../../client/views/task-place.ts";
+import { byTime } from "../../contract/views/by-time.ts";
+import { placeOf } from "../../contract/views/task-place.ts";
 import type { Task } from "../../contract/api/types.ts";
 import { ago, capitalize } from "../../lib/ago.ts";
 import { byName } from "../../lib/by-name.ts";

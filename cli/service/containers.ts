@@ -1,6 +1,6 @@
 /** Applies the flags for sidecars, init steps and hooks to a spec. */
 import type { Api } from "../../client/api.ts";
-import { HOOK_LABELS, sidecarsIn } from "../../client/views/containers.ts";
+import { HOOK_LABELS, sidecarsIn } from "../../contract/views/containers.ts";
 import {
   INIT_STEPS,
   MAIN_CONTAINER,

@@ -7,7 +7,7 @@ import { HTTPS_LABEL } from "../../contract/sites/site-option.ts";
 import type { Context } from "../context.ts";
 import { QuietExit } from "../exit.ts";
 import { printable } from "../render/printable.ts";
-import { wantsNoTasks } from "../../client/views/stopped.ts";
+import { wantsNoTasks } from "../../contract/views/stopped.ts";
 
 const POLL_MS = 250;
 

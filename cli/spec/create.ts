@@ -1,4 +1,4 @@
-import { isJobSpec } from "../../client/calls/services.ts";
+import { isJobSpec } from "../../contract/views/mode.ts";
 import { PROCESS_IMAGE, withDefaultTag } from "../../contract/api/image.ts";
 import { withPortLabels } from "../../contract/api/port-labels.ts";
 import { invalid, type SwarmError } from "../../lib/errors.ts";

@@ -1,5 +1,5 @@
 /** `--secret-rm`, `--secret-add` and their like for configs, in all containers of a service. */
-import { containerSpecs } from "../../client/views/containers.ts";
+import { containerSpecs } from "../../contract/views/containers.ts";
 import { MAIN_CONTAINER, mapContainers, withTask } from "../../contract/api/extra-containers.ts";
 import type {
   ConfigReference,

@@ -1,6 +1,6 @@
 import { namesText } from "../../lib/counted.ts";
 import { splitPair } from "../../lib/split-pair.ts";
-import { containerSpecs, sidecarsIn } from "../../client/views/containers.ts";
+import { containerSpecs, sidecarsIn } from "../../contract/views/containers.ts";
 import { entriesOf } from "../../contract/api/host-access.ts";
 import { SECRET_ENV_LABEL } from "../../contract/api/labels.ts";
 import type { NetworkAttachment, ServiceSpec } from "../../contract/api/service-types.ts";

@@ -13,8 +13,8 @@ import {
   STICKY,
   unpinnedVolumes,
   waitsForVolumes,
-} from "../../client/views/volumes.ts";
-import type { Stack } from "../../client/compose/load.ts";
+} from "../../contract/views/volumes.ts";
+import type { Stack } from "../../compose/load.ts";
 import type { Deployed, StackPlan } from "../../contract/api/stack-types.ts";
 import { onCode } from "../../lib/errors.ts";
 import { confirm as askToConfirm } from "../confirm.ts";

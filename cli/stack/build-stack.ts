@@ -2,10 +2,10 @@
 import { send, type Api } from "../../client/api.ts";
 import { imageOf, withImages, type Pin } from "../../client/calls/pin-image.ts";
 import { listServices } from "../../client/calls/services.ts";
-import { recipeOf } from "../../client/compose/build-plan.ts";
-import type { Build } from "../../client/compose/build.ts";
-import type { Stack } from "../../client/compose/load.ts";
-import { withImageLabels } from "../../client/compose/service.ts";
+import { recipeOf } from "../../compose/build-plan.ts";
+import type { Build } from "../../compose/build.ts";
+import type { Stack } from "../../compose/load.ts";
+import { withImageLabels } from "../../compose/service.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
 import { containersIn } from "../../contract/api/extra-containers.ts";
 import { nameIn } from "../../contract/api/image.ts";

@@ -4,7 +4,7 @@ import { listImages } from "../../client/calls/inventory.ts";
 import { imageOf, type Pin } from "../../client/calls/pin-image.ts";
 import { revisionsIfKept } from "../../client/calls/services.ts";
 import { digestOf } from "../../contract/name-digest.ts";
-import { imageLabel } from "../../client/compose/service.ts";
+import { imageLabel } from "../../compose/service.ts";
 import { containersIn } from "../../contract/api/extra-containers.ts";
 import { buildTag, nameIn } from "../../contract/api/image.ts";
 import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";

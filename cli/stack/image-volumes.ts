@@ -16,7 +16,7 @@ import { holdsNothing } from "../../contract/bind-mount.ts";
 import { IMAGE_PATH_LABEL, imageVolumeOwner, ownerInName } from "../../contract/image-volume.ts";
 import type { NodeVolume } from "../../contract/api/data-types.ts";
 import type { Service } from "../../contract/api/service-types.ts";
-import { isBackedUp } from "../../client/views/backups.ts";
+import { isBackedUp } from "../../contract/views/backups.ts";
 
 interface ImageVolume {
   readonly serviceId: string;

@@ -1,10 +1,10 @@
 import { isInComposeMode } from "../../client/stack/planner/mode.ts";
 import { sitesIn } from "../../client/stack/planner/settings.ts";
-import { localVolumes } from "../../client/views/volumes.ts";
+import { localVolumes } from "../../contract/views/volumes.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Context } from "../context.ts";
-import { isBackedUp } from "../../client/views/backups.ts";
-import { serviceName } from "../../client/views/swarm.ts";
+import { isBackedUp } from "../../contract/views/backups.ts";
+import { serviceName } from "../../contract/views/swarm.ts";
 
 /** Says what stays of services that have been removed, and what rests until they are deployed again. */
 export function noteRemoval(

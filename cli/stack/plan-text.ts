@@ -1,8 +1,8 @@
 import { hostAccessLines } from "../../client/stack/host-access.ts";
-import { sidecarsIn } from "../../client/views/containers.ts";
-import { extraChanges, shortImage } from "../../client/views/service-changes.ts";
+import { sidecarsIn } from "../../contract/views/containers.ts";
+import { extraChanges, shortImage } from "../../contract/views/service-changes.ts";
 import { effectLines } from "../../client/views/plan-effects.ts";
-import { changeText } from "../../client/views/spec-changes.ts";
+import { changeText } from "../../contract/views/spec-changes.ts";
 import { PROCESS_IMAGE } from "../../contract/api/image.ts";
 import { quotaLines } from "../../contract/api/quotas.ts";
 import type { Resources, ServiceSpec } from "../../contract/api/service-types.ts";
@@ -11,7 +11,7 @@ import type { ObjectChange, ServiceChange, StackPlan } from "../../contract/api/
 import { counted } from "../../lib/counted.ts";
 import { formatBytes } from "../../lib/units.ts";
 import { printable } from "../render/printable.ts";
-import { isStopChange, isStopped } from "../../client/views/stopped.ts";
+import { isStopChange, isStopped } from "../../contract/views/stopped.ts";
 
 interface Needs {
   readonly tasks: number;

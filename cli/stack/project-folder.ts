@@ -6,7 +6,7 @@ import {
   type PathKind,
   type Project,
   type ProjectFile,
-} from "../../client/compose/project-paths.ts";
+} from "../../compose/project-paths.ts";
 import { BYTES_LIMITS } from "../../contract/api/object-rules.ts";
 import { invalid, messageOf } from "../../lib/errors.ts";
 

@@ -1,12 +1,12 @@
 import { basename, dirname, join, resolve } from "node:path";
 import { ifFound } from "../../client/api.ts";
 import { readFilesWith } from "../../client/stack/load.ts";
-import { loadStack, type LoadOptions, type Stack } from "../../client/compose/load.ts";
-import { loadOutline, type Outline } from "../../client/compose/outline.ts";
-import { readDotEnv } from "../../client/compose/dot-env.ts";
-import { Problems, problemText } from "../../client/compose/problems.ts";
-import { FILE_NAMES } from "../../client/compose/file-names.ts";
-import { projectName, type ComposeFile } from "../../client/compose/source-files.ts";
+import { loadStack, type LoadOptions, type Stack } from "../../compose/load.ts";
+import { loadOutline, type Outline } from "../../compose/outline.ts";
+import { readDotEnv } from "../../compose/dot-env.ts";
+import { Problems, problemText } from "../../compose/problems.ts";
+import { FILE_NAMES } from "../../compose/file-names.ts";
+import { projectName, type ComposeFile } from "../../compose/source-files.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { textOf } from "../../lib/text-file.ts";
 import type { Context } from "../context.ts";

@@ -1,6 +1,6 @@
 /** Runs the jobs of a plan side by side, and decides what the user sees of them. */
-import type { BuildJob } from "../../client/compose/build-plan.ts";
-import { optionValues } from "../../client/compose/build.ts";
+import type { BuildJob } from "../../compose/build-plan.ts";
+import { optionValues } from "../../compose/build.ts";
 import { linked } from "../../lib/abort.ts";
 import { Limit } from "../../lib/limit.ts";
 import { quietly } from "../compose/quietly.ts";

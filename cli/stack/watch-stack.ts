@@ -1,11 +1,11 @@
 import { send, type Api } from "../../client/api.ts";
-import { isJobSpec } from "../../client/calls/services.ts";
-import { STEPS_TOTAL, type ProgressLine } from "../../client/progress/snapshot.ts";
+import { isJobSpec } from "../../contract/views/mode.ts";
+import { STEPS_TOTAL, type ProgressLine } from "../../contract/views/snapshot.ts";
 import type { ProgressView } from "../../client/progress/step.ts";
 import type { ServiceProgress } from "../../client/stack/verdicts.ts";
 import { waitForStack } from "../../client/stack/watch.ts";
-import { outdatedWarning } from "../../client/views/outdated-volumes.ts";
-import { releaseText } from "../../client/views/rollout.ts";
+import { outdatedWarning } from "../../contract/views/outdated-volumes.ts";
+import { releaseText } from "../../contract/views/rollout.ts";
 import { byName } from "../../lib/by-name.ts";
 import { deadline } from "../../lib/deadline.ts";
 import { failedPrecondition, onCode } from "../../lib/errors.ts";
@@ -20,7 +20,7 @@ import { failureAdvice } from "../progress/failure.ts";
 import { EXIT_UNPLACEABLE } from "../progress/watch.ts";
 import { printable } from "../render/printable.ts";
 import { workOf } from "../work.ts";
-import { isStopped } from "../../client/views/stopped.ts";
+import { isStopped } from "../../contract/views/stopped.ts";
 
 const EXIT_FAILED = 1;
 

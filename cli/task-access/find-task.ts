@@ -4,7 +4,7 @@ import { send, ifFound, type Api } from "../../client/api.ts";
 import { readNode } from "../../client/calls/nodes.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import { readTask, tasksOf } from "../../client/calls/tasks.ts";
-import { withLostTasks } from "../../client/views/swarm.ts";
+import { withLostTasks } from "../../contract/views/swarm.ts";
 import type { Task } from "../../contract/api/types.ts";
 import { textFlag, uintFlag } from "../flags/option.ts";
 import { chooseTask } from "../../client/views/choose-task.ts";

@@ -4,7 +4,7 @@ import { shortId } from "../../lib/ids.ts";
 import { shellWord } from "../../lib/words.ts";
 import { callTo, type Api } from "../../client/api.ts";
 import { LogReader, merge, type Line } from "../../client/logs/log-lines.ts";
-import { serviceName, type Swarm } from "../../client/views/swarm.ts";
+import { serviceName, type Swarm } from "../../contract/views/swarm.ts";
 import { printable } from "../render/printable.ts";
 import { taskName } from "../render/task-rows.ts";
 import type { Subject } from "./core/lists.ts";

@@ -6,7 +6,7 @@ import { Mirror } from "../../client/follow/mirror.ts";
 import type { Api } from "../../client/api.ts";
 import type { Focus } from "../../client/follow/large-swarm.ts";
 import { leaderlessText } from "../../client/views/quorum.ts";
-import type { Swarm } from "../../client/views/swarm.ts";
+import type { Swarm } from "../../contract/views/swarm.ts";
 import type { Finding } from "../../contract/api/skep-types.ts";
 import type { Task } from "../../contract/api/types.ts";
 import type { Context } from "../context.ts";

@@ -9,13 +9,17 @@ import type { SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { addListFlags, groupFilters, type ListFlags } from "../flags/list.ts";
 import { boolFlag } from "../flags/option.ts";
-import { isWanted } from "../../client/views/swarm.ts";
-import { leftDirectoriesText, leftVolumesText, volumesLeftOn } from "../../client/views/volumes.ts";
+import { isWanted } from "../../contract/views/swarm.ts";
+import {
+  leftDirectoriesText,
+  leftVolumesText,
+  volumesLeftOn,
+} from "../../contract/views/volumes.ts";
 import { WAITS_FOR_LABEL } from "../../contract/api/labels.ts";
 import { printable } from "../render/printable.ts";
 import { isTableFormat, renderListing } from "../render/listing.ts";
 import { TASK_LISTING, taskName, taskRows, withContainerRows } from "../render/task-rows.ts";
-import { releaseText } from "../../client/views/rollout.ts";
+import { releaseText } from "../../contract/views/rollout.ts";
 import { QuietExit } from "../exit.ts";
 
 export interface TaskListFlags extends ListFlags {

@@ -1,5 +1,5 @@
 import { send, type Api } from "../../client/api.ts";
-import { nodeName } from "../../client/views/swarm.ts";
+import { nodeName } from "../../contract/views/swarm.ts";
 
 /** Reads the key that managers of an autolocked swarm need to start; empty when autolock is off. */
 export async function readUnlockKey(api: Api): Promise<string> {

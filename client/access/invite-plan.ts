@@ -12,10 +12,10 @@ import type { Role } from "../../contract/routes/route.ts";
 import { CERTIFICATE_LABEL, PASSWORD_LABEL } from "../../contract/sites/site-option.ts";
 import { namesText } from "../../lib/counted.ts";
 import { shellWord } from "../../lib/words.ts";
-import { containerSpecs } from "../views/containers.ts";
-import { stackOf } from "../views/stacks.ts";
-import { serviceName } from "../views/swarm.ts";
-import { localVolumes } from "../views/volumes.ts";
+import { containerSpecs } from "../../contract/views/containers.ts";
+import { stackOf } from "../../contract/views/stacks.ts";
+import { serviceName } from "../../contract/views/swarm.ts";
+import { localVolumes } from "../../contract/views/volumes.ts";
 import type { InviteFacts } from "./invite-facts.ts";
 
 const TEAM_CHARS_MAX = 32;

@@ -1,6 +1,6 @@
 import type { Health } from "../../contract/api/skep-types.ts";
 import { send, ifFound, type Api } from "../api.ts";
-import { withOneNext } from "../views/findings.ts";
+import { withOneNext } from "../../contract/views/findings.ts";
 
 const NOT_SKEP: Health = {
   Findings: [

@@ -1,7 +1,7 @@
 import { send, ifFound, type Api } from "../api.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Node, Task } from "../../contract/api/types.ts";
-import { isStopped } from "../views/stopped.ts";
+import { isStopped } from "../../contract/views/stopped.ts";
 
 /** Names of services and nodes by ID. An object that no longer exists is shown by its ID. */
 export interface Names {

@@ -2,7 +2,7 @@ import { isSwarmError, onCode } from "../../lib/errors.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import type { Network } from "../../contract/api/types.ts";
 import { send, ifFound, type Api, type Filters } from "../api.ts";
-import { scarcities } from "../views/scarcity.ts";
+import { scarcities } from "../../contract/views/scarcity.ts";
 
 export interface NetworkList {
   readonly networks: readonly Network[];

@@ -3,7 +3,7 @@ import type { NodeVolume } from "../../contract/api/data-types.ts";
 import { isReplacedName } from "../../contract/local-volume.ts";
 import { messageOf, unavailable } from "../../lib/errors.ts";
 import type { Requests } from "../api.ts";
-import { userText } from "../views/inventory.ts";
+import { userText } from "../../contract/views/inventory.ts";
 import { listVolumes } from "./inventory.ts";
 
 /** Maximum number of volumes to list per node; the rest are counted. */

@@ -1,6 +1,6 @@
 import { send, type Requests } from "../api.ts";
 import type { Node, NodeSpec } from "../../contract/api/types.ts";
-import { nodeName } from "../views/swarm.ts";
+import { nodeName } from "../../contract/views/swarm.ts";
 
 /** Reads the node that `name` refers to: an ID, a host name, a prefix of an ID, or `self`. */
 export async function readNode(api: Requests, name: string): Promise<Node> {

@@ -14,7 +14,7 @@ import { send, type Requests } from "../api.ts";
 import type { Work } from "../work.ts";
 import { listImages } from "./inventory.ts";
 import { readNode } from "./nodes.ts";
-import { nodeName } from "../views/swarm.ts";
+import { nodeName } from "../../contract/views/swarm.ts";
 import type { Distribution } from "../../contract/api/engine-types.ts";
 
 /** Finds the login for a registry: a host, or `https://index.docker.io/v1/`. Undefined if there is none. */

@@ -1,9 +1,9 @@
 import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
 import type { Requests } from "../api.ts";
-import { serviceChanges } from "../views/service-changes.ts";
-import { specChanges } from "../views/spec-changes.ts";
+import { serviceChanges } from "../../contract/views/service-changes.ts";
+import { specChanges } from "../../contract/views/spec-changes.ts";
 import { revisionsIfKept, type WriteOptions } from "./services.ts";
-import { startedSpec } from "../views/stopped.ts";
+import { startedSpec } from "../../contract/views/stopped.ts";
 
 /**
  * The default rollback target: the previous specification or, if that was only restarted since, the latest revision

@@ -19,10 +19,6 @@ export async function revisionsIfKept(api: Requests, name: string): Promise<read
   return (await ifFound(readRevisions(api, name))) ?? [];
 }
 
-export function isJobSpec({ Mode }: ServiceSpec): boolean {
-  return Boolean(Mode?.ReplicatedJob ?? Mode?.GlobalJob);
-}
-
 export interface WriteOptions {
   /** `previous` swaps the spec with the previous one; a number restores that revision. */
   readonly rollback?: "previous" | number | undefined;

@@ -1,9 +1,9 @@
 import { isSwarmError } from "../../lib/errors.ts";
-import { byTime } from "../views/by-time.ts";
+import { byTime } from "../../contract/views/by-time.ts";
 import { notFound } from "../transport/errors.ts";
 import { send, ifFound, type Api, type Filters, type Requests } from "../api.ts";
-import { currentTask } from "../views/swarm.ts";
-import { placeOf } from "../views/task-place.ts";
+import { currentTask } from "../../contract/views/swarm.ts";
+import { placeOf } from "../../contract/views/task-place.ts";
 import type { Task } from "../../contract/api/types.ts";
 
 export function listTasks(api: Requests, filters: Filters): Promise<readonly Task[]> {

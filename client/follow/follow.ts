@@ -4,7 +4,7 @@ import { callTo, send, type Api, type Call } from "../api.ts";
 import { readHealth } from "../calls/health.ts";
 import { linesOf } from "../transport/lines.ts";
 import { leaderlessText, managersKey } from "../views/quorum.ts";
-import type { Swarm } from "../views/swarm.ts";
+import type { Swarm } from "../../contract/views/swarm.ts";
 import { LOCAL, type Focus } from "./large-swarm.ts";
 import { Mirror } from "./mirror.ts";
 import { Pacer, type PaceModules } from "./pacer.ts";

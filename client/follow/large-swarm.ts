@@ -3,7 +3,7 @@ import type { Service } from "../../contract/api/service-types.ts";
 import type { NodeLoad } from "../../contract/api/skep-types.ts";
 import type { Task } from "../../contract/api/types.ts";
 import { send, type Requests } from "../api.ts";
-import { isJob } from "../views/swarm.ts";
+import { isJob } from "../../contract/views/swarm.ts";
 
 /** A swarm with more tasks than this is large: a screen reads only those that it shows. */
 const ALL_TASKS_MAX = 10_000;

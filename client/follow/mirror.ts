@@ -1,6 +1,6 @@
 import type { Node, Task, SwarmEvent } from "../../contract/api/types.ts";
 import { send, type Requests } from "../api.ts";
-import { withLostTasks, type Swarm } from "../views/swarm.ts";
+import { withLostTasks, type Swarm } from "../../contract/views/swarm.ts";
 import { OutdatedTasks, TASK_IDS_MAX } from "./outdated.ts";
 import { isLarge, LOCAL, readShown, type Focus } from "./large-swarm.ts";
 

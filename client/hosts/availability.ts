@@ -1,6 +1,6 @@
 /** How available a swarm's services are, and what the reboot of a node would cost. Pure. */
-import { conditionLine, troublesOf } from "../views/conditions.ts";
-import { containerSpecs } from "../views/containers.ts";
+import { conditionLine, troublesOf } from "../../contract/views/conditions.ts";
+import { containerSpecs } from "../../contract/views/containers.ts";
 import { quorumNow } from "../views/quorum.ts";
 import {
   countOf,
@@ -11,13 +11,13 @@ import {
   serviceName,
   tasksByService,
   type Swarm,
-} from "../views/swarm.ts";
-import { placeOf } from "../views/task-place.ts";
+} from "../../contract/views/swarm.ts";
+import { placeOf } from "../../contract/views/task-place.ts";
 import { cleanPath } from "../../contract/bind-mount.ts";
 import type { NodeLoss } from "../../contract/api/skep-types.ts";
 import type { Node, Task } from "../../contract/api/types.ts";
 import { namesText } from "../../lib/counted.ts";
-import { directoriesLeftOn, volumesLeftOn } from "../views/volumes.ts";
+import { directoriesLeftOn, volumesLeftOn } from "../../contract/views/volumes.ts";
 import { readiness } from "./membership.ts";
 
 /** With fewer managers, none can be off without ending the quorum. */

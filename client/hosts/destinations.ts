@@ -1,6 +1,6 @@
 /** How the nodes of a swarm are reached. */
 import { parseSshHost, sshHostText, type SshHost } from "../transport/endpoint.ts";
-import { nodeName } from "../views/swarm.ts";
+import { nodeName } from "../../contract/views/swarm.ts";
 import type { Node } from "../../contract/api/types.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { splitHostPort } from "../../lib/host-port.ts";

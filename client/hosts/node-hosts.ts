@@ -1,6 +1,6 @@
 /** What the commands share that restart the nodes of a swarm, one at a time. */
 import { send, type Api } from "../api.ts";
-import { nodeName } from "../views/swarm.ts";
+import { nodeName } from "../../contract/views/swarm.ts";
 import type { Node } from "../../contract/api/types.ts";
 import type { Logins } from "./destinations.ts";
 import { readFacts } from "./facts.ts";

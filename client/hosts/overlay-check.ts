@@ -3,7 +3,7 @@ import { send, type Api } from "../api.ts";
 import { removeIfThere, removeWhenUnused } from "../calls/remove.ts";
 import { tasksOf } from "../calls/tasks.ts";
 import { diagnosisOf } from "../views/network-diagnosis.ts";
-import { nodeName } from "../views/swarm.ts";
+import { nodeName } from "../../contract/views/swarm.ts";
 import { PROCESS_IMAGE } from "../../contract/api/image.ts";
 import type { NetworkReport } from "../../contract/api/skep-types.ts";
 import type { Node } from "../../contract/api/types.ts";

@@ -3,7 +3,7 @@ import { createHash } from "node:crypto";
 import { send, type Api } from "../api.ts";
 import { forecastLoss } from "../calls/node-forecast.ts";
 import { readNode } from "../calls/nodes.ts";
-import { nodeName, type Swarm } from "../views/swarm.ts";
+import { nodeName, type Swarm } from "../../contract/views/swarm.ts";
 import { sleep } from "../../lib/clock.ts";
 import type { NodeLoss } from "../../contract/api/skep-types.ts";
 import type { Node } from "../../contract/api/types.ts";

@@ -5,7 +5,7 @@ import {
   isUnsupportedVersion,
   unsupportedRelease,
 } from "../../contract/baseline.ts";
-import { nodeVersion, someNames } from "../views/node-versions.ts";
+import { nodeVersion, someNames } from "../../contract/views/node-versions.ts";
 import type { Obstacle, RemoteHostFacts } from "./prerequisites.ts";
 
 /** @throws SwarmError `failed-precondition` with the names of the nodes that last reported an unsupported version */

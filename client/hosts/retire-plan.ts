@@ -9,7 +9,7 @@ import { quorumOf } from "../../lib/quorum.ts";
 import { shellWord } from "../../lib/words.ts";
 import { copyLines } from "../calls/node-data.ts";
 import { quorumNow } from "../views/quorum.ts";
-import { nodeName } from "../views/swarm.ts";
+import { nodeName } from "../../contract/views/swarm.ts";
 import { nodeAddress } from "./destinations.ts";
 import type { Obstacle } from "./prerequisites.ts";
 import type { RecordedData, RetireFacts } from "./retire-facts.ts";

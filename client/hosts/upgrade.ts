@@ -2,8 +2,8 @@
 import type { Api } from "../api.ts";
 import { readHealth } from "../calls/health.ts";
 import { readNode } from "../calls/nodes.ts";
-import { nodeVersion } from "../views/node-versions.ts";
-import { nodeName } from "../views/swarm.ts";
+import { nodeVersion } from "../../contract/views/node-versions.ts";
+import { nodeName } from "../../contract/views/swarm.ts";
 import type { Finding } from "../../contract/api/skep-types.ts";
 import type { Node } from "../../contract/api/types.ts";
 import { destinationsOf } from "./destinations.ts";

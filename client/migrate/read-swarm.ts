@@ -4,7 +4,7 @@ import { groupBy } from "../../lib/group-by.ts";
 import { send, ifFound, type Api } from "../api.ts";
 import { listVolumes } from "../calls/inventory.ts";
 import { networkNames } from "../calls/networks.ts";
-import { nodeName } from "../views/swarm.ts";
+import { nodeName } from "../../contract/views/swarm.ts";
 import { nodeAddress } from "../hosts/destinations.ts";
 import { forEach } from "../hosts/each.ts";
 import { listNodes, swarmInfo } from "../hosts/membership.ts";

@@ -1,13 +1,13 @@
 import { NS_PER_MS } from "../../lib/units.ts";
 import { DEFAULTS } from "../../contract/defaults.ts";
 import type { ServiceMode } from "../../contract/api/service-types.ts";
-import { isJobSpec } from "../calls/services.ts";
+import { isJobSpec } from "../../contract/views/mode.ts";
 import { isRunning } from "../views/choose-task.ts";
-import { releaseText, waitsForUser } from "../views/rollout.ts";
-import { currentTask, slotsOf } from "../views/swarm.ts";
-import { placeOf } from "../views/task-place.ts";
+import { releaseText, waitsForUser } from "../../contract/views/rollout.ts";
+import { currentTask, slotsOf } from "../../contract/views/swarm.ts";
+import { placeOf } from "../../contract/views/task-place.ts";
 import type { Task } from "../../contract/api/types.ts";
-import { countFailures, type Failures } from "./failures.ts";
+import { countFailures, type Failures } from "../../contract/views/failures.ts";
 import {
   type ProgressLine,
   type Snapshot,
@@ -15,10 +15,10 @@ import {
   isOnActiveNode,
   isUpdating,
   stateRank,
-} from "./snapshot.ts";
+} from "../../contract/views/snapshot.ts";
 import { tally, jobTotal } from "./tally.ts";
 import { findTrouble, type Trouble } from "./trouble.ts";
-import { isStopped, wantsNoTasks } from "../views/stopped.ts";
+import { isStopped, wantsNoTasks } from "../../contract/views/stopped.ts";
 
 const MS_PER_SECOND = 1000;
 

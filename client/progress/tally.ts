@@ -1,8 +1,8 @@
 import type { ServiceMode } from "../../contract/api/service-types.ts";
-import { slotOf } from "../views/task-place.ts";
+import { slotOf } from "../../contract/views/task-place.ts";
 import type { Task } from "../../contract/api/types.ts";
 import { byName } from "../../lib/by-name.ts";
-import type { Failures } from "./failures.ts";
+import type { Failures } from "../../contract/views/failures.ts";
 import {
   hasEnded,
   isHalfUpdated,
@@ -13,8 +13,8 @@ import {
   taskLine,
   type Snapshot,
   type Tally,
-} from "./snapshot.ts";
-import { wantsNoTasks } from "../views/stopped.ts";
+} from "../../contract/views/snapshot.ts";
+import { wantsNoTasks } from "../../contract/views/stopped.ts";
 
 export function tally(snapshot: Snapshot, failures: Failures): Tally {
   const mode = snapshot.service.Spec.Mode;

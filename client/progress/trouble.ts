@@ -1,8 +1,8 @@
 import { WAITS_FOR_LABEL } from "../../contract/api/labels.ts";
-import { placeOf } from "../views/task-place.ts";
+import { placeOf } from "../../contract/views/task-place.ts";
 import type { Task } from "../../contract/api/types.ts";
-import { failureText, type Failure, type Failures } from "./failures.ts";
-import { stateRank, type Snapshot } from "./snapshot.ts";
+import { failureText, type Failure, type Failures } from "../../contract/views/failures.ts";
+import { stateRank, type Snapshot } from "../../contract/views/snapshot.ts";
 
 /** Number of failures in one place at which the service is reported as failing. */
 const FAILURES_MIN = 2;

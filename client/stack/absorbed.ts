@@ -1,9 +1,9 @@
 /** Deployed services that become sidecars. */
 import { STACK_LABEL } from "../../contract/api/labels.ts";
 import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
-import { sidecarsIn } from "../views/containers.ts";
-import { serviceName } from "../views/swarm.ts";
-import { localVolumes } from "../views/volumes.ts";
+import { sidecarsIn } from "../../contract/views/containers.ts";
+import { serviceName } from "../../contract/views/swarm.ts";
+import { localVolumes } from "../../contract/views/volumes.ts";
 
 /** A service that is removed because a sidecar of `owner` replaces it. */
 export interface Absorbed<S = Service> {

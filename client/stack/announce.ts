@@ -1,7 +1,7 @@
 import type { Service } from "../../contract/api/service-types.ts";
 import type { PlanEffect } from "../../contract/api/stack-types.ts";
-import { serviceName } from "../views/swarm.ts";
-import { inOrder } from "./order.ts";
+import { serviceName } from "../../contract/views/swarm.ts";
+import { inOrder } from "../../contract/views/dependencies.ts";
 import type { StackWork } from "./steps.ts";
 
 /** Reports the services that a deployment or rollback has removed, each before those that it depends on. */

@@ -15,16 +15,16 @@ import { onCode } from "../../lib/errors.ts";
 import { send } from "../api.ts";
 import { listVolumesIfAllowed } from "../calls/inventory.ts";
 import { listTasks } from "../calls/tasks.ts";
-import type { Stack } from "../compose/load.ts";
+import type { Stack } from "../../compose/load.ts";
 import {
   changedFiles,
   originOf,
   WRITABLE_FILES_DIR,
   writableIn,
   type MountedFile,
-} from "../views/changed-files.ts";
-import { containerSpecs } from "../views/containers.ts";
-import { nodeName } from "../views/swarm.ts";
+} from "../../contract/views/changed-files.ts";
+import { containerSpecs } from "../../contract/views/containers.ts";
+import { nodeName } from "../../contract/views/swarm.ts";
 import type { Work } from "../work.ts";
 import { hasContentOf, withVersions, type FileVersions } from "./file-versions.ts";
 import { answerFor } from "./planner/answers.ts";

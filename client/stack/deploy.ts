@@ -3,8 +3,8 @@ import type { StackFolder, StackRecordSpec } from "../../contract/api/stack-reco
 import type { Deployed } from "../../contract/api/stack-types.ts";
 import { failedPrecondition, isSwarmError } from "../../lib/errors.ts";
 import { send } from "../api.ts";
-import { isJobSpec } from "../calls/services.ts";
-import type { Stack } from "../compose/load.ts";
+import { isJobSpec } from "../../contract/views/mode.ts";
+import type { Stack } from "../../compose/load.ts";
 import { announceEffects, announceRemovals } from "./announce.ts";
 import { checkSize, commitStack, deploymentConflict, type Commit } from "./commit.ts";
 import {
@@ -24,7 +24,7 @@ import { prepare, type DeployOptions } from "./prepare.ts";
 import { removedBy, type Prepared, type PreparedService } from "./prepared.ts";
 import { editConflict } from "./read-kept.ts";
 import type { StackWork } from "./steps.ts";
-import { isStopChange } from "../views/stopped.ts";
+import { isStopChange } from "../../contract/views/stopped.ts";
 
 const FOLDERS_MAX = 10;
 

@@ -1,15 +1,15 @@
 /** Applies an edit of a stack's kept files to what is deployed (docs/stacks.md, "Editing kept files"). */
 import { isDeepStrictEqual } from "node:util";
-import type { Stack } from "../compose/load.ts";
-import type { StackFile } from "../compose/objects.ts";
-import { describePlaceholders, placeholdersIn } from "../compose/placeholder.ts";
-import { Problems } from "../compose/problems.ts";
-import { imageLabel } from "../compose/service.ts";
+import type { Stack } from "../../compose/load.ts";
+import type { StackFile } from "../../compose/objects.ts";
+import { describePlaceholders, placeholdersIn } from "../../compose/placeholder.ts";
+import { Problems } from "../../compose/problems.ts";
+import { imageLabel } from "../../compose/service.ts";
 import { containersIn } from "../../contract/api/extra-containers.ts";
 import { withDefaultTag } from "../../contract/api/image.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { imageOf, withImages, type Pin } from "../calls/pin-image.ts";
-import { serviceChanges } from "../views/service-changes.ts";
+import { serviceChanges } from "../../contract/views/service-changes.ts";
 import type { Work } from "../work.ts";
 import {
   findVersions,
@@ -27,7 +27,7 @@ import { CREATE_PATHS_LABEL, FORMER_NAME_LABEL, TEAM_LABEL } from "../../contrac
 import { withKeptSettings } from "./planner/settings.ts";
 import { hasSiteAndData } from "./planner/update-order.ts";
 import { ORDER_FIELDS } from "../../contract/api/stack-record-types.ts";
-import { keepingStop, startedSpec } from "../views/stopped.ts";
+import { keepingStop, startedSpec } from "../../contract/views/stopped.ts";
 
 /** Where an edit began. */
 export interface StackEdit {

@@ -6,8 +6,8 @@ import { containersIn, mapContainers, withContainer } from "../../contract/api/e
 import { DIRECTORIES_LABEL } from "../../contract/api/labels.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { DIRECTORIES, type Directory } from "../../contract/options/files.ts";
-import type { Stack } from "../compose/load.ts";
-import { containerSpecs } from "../views/containers.ts";
+import type { Stack } from "../../compose/load.ts";
+import { containerSpecs } from "../../contract/views/containers.ts";
 import type { FileVersions } from "./file-versions.ts";
 
 const OWNER_BITS = 0o700;

@@ -1,12 +1,12 @@
 import { mapContainers, withContainer } from "../../contract/api/extra-containers.ts";
-import type { Stack } from "../compose/load.ts";
+import type { Stack } from "../../compose/load.ts";
 import { STACK_LABEL } from "../../contract/api/labels.ts";
-import type { StackFile } from "../compose/objects.ts";
+import type { StackFile } from "../../compose/objects.ts";
 import { isSwarmError, onCode } from "../../lib/errors.ts";
 import { send, type Api } from "../api.ts";
 import { revisionsIfKept } from "../calls/services.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
-import { containerSpecs } from "../views/containers.ts";
+import { containerSpecs } from "../../contract/views/containers.ts";
 import { siteSecrets, withSiteSecrets } from "../../contract/sites/site-secrets.ts";
 import type { StackWork } from "./steps.ts";
 import type { SecretOrConfig } from "../../contract/api/types.ts";

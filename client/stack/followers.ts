@@ -1,9 +1,9 @@
 /** The unchanged services that get new tasks because of what a deployment does to their dependencies. */
 import { withTask } from "../../contract/api/extra-containers.ts";
 import { SCHEDULE_LABEL } from "../../contract/api/labels.ts";
-import { isJobSpec } from "../calls/services.ts";
-import type { Stack } from "../compose/load.ts";
-import { neededBy } from "./order.ts";
+import { isJobSpec } from "../../contract/views/mode.ts";
+import type { Stack } from "../../compose/load.ts";
+import { neededBy } from "../../contract/views/dependencies.ts";
 import type { PreparedService } from "./prepared.ts";
 
 /**

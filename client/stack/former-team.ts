@@ -4,8 +4,8 @@ import type { StackFolder } from "../../contract/api/stack-record-types.ts";
 import type { Labels } from "../../contract/api/types.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
 import { shellWord } from "../../lib/words.ts";
-import type { Stack } from "../compose/load.ts";
-import type { StackFile } from "../compose/objects.ts";
+import type { Stack } from "../../compose/load.ts";
+import type { StackFile } from "../../compose/objects.ts";
 import type { Recorded } from "./record.ts";
 import type { StackObjects } from "./stack-objects.ts";
 

@@ -7,7 +7,7 @@ import { SERVICE_OPTIONS } from "../../contract/options/table.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import type { HostAccessChange } from "../../contract/api/stack-types.ts";
 import { isHarmlessTmpfsOption } from "../../contract/api/tmpfs.ts";
-import { extrasIn, hooksIn } from "../views/containers.ts";
+import { extrasIn, hooksIn } from "../../contract/views/containers.ts";
 
 function ownAccess(
   spec: ServiceSpec | undefined,

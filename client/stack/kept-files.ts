@@ -1,7 +1,7 @@
 /** The Compose files that a stack was deployed from, as JSON in its record. This is a stored format. */
 import type { KeptFile } from "../../contract/api/stack-types.ts";
-import type { StackInputs } from "../compose/inputs.ts";
-import type { Stack } from "../compose/load.ts";
+import type { StackInputs } from "../../compose/inputs.ts";
+import type { Stack } from "../../compose/load.ts";
 import type { VersionNames } from "./file-versions.ts";
 
 export interface Kept {

@@ -1,12 +1,12 @@
 /** Deployment support for the Compose keys that `docker stack` ignores. */
 import { mapContainers } from "../../contract/api/extra-containers.ts";
-import type { Stack } from "../compose/load.ts";
+import type { Stack } from "../../compose/load.ts";
 import { GPU_KIND, isGpuKind, reservedGpus } from "../../contract/api/host-access.ts";
 import type { GenericResource, ServiceSpec } from "../../contract/api/service-types.ts";
 import { send, type Api } from "../api.ts";
-import { isJobSpec } from "../calls/services.ts";
-import { serviceChanges } from "../views/service-changes.ts";
-import { changeText } from "../views/spec-changes.ts";
+import { isJobSpec } from "../../contract/views/mode.ts";
+import { serviceChanges } from "../../contract/views/service-changes.ts";
+import { changeText } from "../../contract/views/spec-changes.ts";
 import { absorbedWarning } from "./absorbed.ts";
 import type { Prepared } from "./prepared.ts";
 

@@ -1,7 +1,7 @@
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import type { Api } from "../api.ts";
 import { listTasks } from "../calls/tasks.ts";
-import { hasEnded } from "../progress/snapshot.ts";
+import { hasEnded } from "../../contract/views/snapshot.ts";
 import { mayPassStorage } from "./planner/replacements.ts";
 import type { StackObjects } from "./stack-objects.ts";
 

@@ -1,7 +1,7 @@
 /** Volumes that have to be on one node, because a service mounts them together, directly or through others. */
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
-import { keepsToOneMachine } from "../compose/compose-mode.ts";
-import { hasSeveralCopies, localVolumes } from "../views/volumes.ts";
+import { keepsToOneMachine } from "../../compose/compose-mode.ts";
+import { hasSeveralCopies, localVolumes } from "../../contract/views/volumes.ts";
 import { usesOf } from "./planner/storage.ts";
 
 /** `volume` and those that `services` link to it. */

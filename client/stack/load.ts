@@ -1,6 +1,6 @@
 import { dirname, join, resolve } from "node:path";
-import { loadStack, type LoadOptions, type Stack } from "../compose/load.ts";
-import type { ComposeFile } from "../compose/source-files.ts";
+import { loadStack, type LoadOptions, type Stack } from "../../compose/load.ts";
+import type { ComposeFile } from "../../compose/source-files.ts";
 import { ifFound } from "../api.ts";
 
 /** Reads a file; `-` is standard input. Throws `not-found` if there is none. */

@@ -1,6 +1,6 @@
 /** A three-way merge of service specs. */
 import { isDeepStrictEqual } from "node:util";
-import { placeholdersIn } from "../compose/placeholder.ts";
+import { placeholdersIn } from "../../compose/placeholder.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import {
   INIT_STEPS,
@@ -10,7 +10,7 @@ import {
   type ExtraContainer,
 } from "../../contract/api/extra-containers.ts";
 import { isTree } from "../../lib/json-tree.ts";
-import { extrasIn } from "../views/containers.ts";
+import { extrasIn } from "../../contract/views/containers.ts";
 
 type KeyOf = (item: unknown) => string;
 

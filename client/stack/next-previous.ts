@@ -1,10 +1,10 @@
 /** Determines what a rollback of a deployment returns to. */
 import type { Api } from "../api.ts";
 import { differs, isSameRelease } from "../calls/rollback-target.ts";
-import { isJobSpec } from "../calls/services.ts";
-import { isPaused } from "../progress/snapshot.ts";
+import { isJobSpec } from "../../contract/views/mode.ts";
+import { isPaused } from "../../contract/views/snapshot.ts";
 import { tally } from "../progress/tally.ts";
-import { serviceName } from "../views/swarm.ts";
+import { serviceName } from "../../contract/views/swarm.ts";
 import { removedBy, type Prepared } from "./prepared.ts";
 import {
   isTouched,
@@ -18,7 +18,7 @@ import {
   type Previous,
 } from "./previous.ts";
 import { SCHEDULE_LABEL } from "../../contract/api/labels.ts";
-import { isStopChange, isStopped, keepingStop } from "../views/stopped.ts";
+import { isStopChange, isStopped, keepingStop } from "../../contract/views/stopped.ts";
 
 type Action = "write" | "remove";
 

@@ -2,7 +2,12 @@
 import { COMPOSE_LABEL } from "../../contract/api/labels.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { send, type Requests } from "../api.ts";
-import { localDirectories, localVolumes, mayLackDefaultPolicy, STICKY } from "../views/volumes.ts";
+import {
+  localDirectories,
+  localVolumes,
+  mayLackDefaultPolicy,
+  STICKY,
+} from "../../contract/views/volumes.ts";
 
 function reliesOnDefaultPolicy(spec: ServiceSpec): boolean {
   const { Labels, Mode } = spec;

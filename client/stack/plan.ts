@@ -1,11 +1,11 @@
 import { createHash } from "node:crypto";
 import type { ObjectChange, ServiceChange, StackPlan } from "../../contract/api/stack-types.ts";
-import type { Stack } from "../compose/load.ts";
+import type { Stack } from "../../compose/load.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { ServicePlan } from "../../contract/api/skep-types.ts";
 import type { Task } from "../../contract/api/types.ts";
 import { send, type Api } from "../api.ts";
-import { nodeName, serviceName, tasksByService } from "../views/swarm.ts";
+import { nodeName, serviceName, tasksByService } from "../../contract/views/swarm.ts";
 import type { Work } from "../work.ts";
 import { withVersions } from "./file-versions.ts";
 import { newKeyWarnings } from "./keys.ts";

@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
 import { containersIn, mapContainers, withContainer } from "../../contract/api/extra-containers.ts";
 import type { FieldChange } from "../../contract/api/stack-types.ts";
-import type { Stack } from "../compose/load.ts";
-import { imageLabel } from "../compose/service.ts";
+import type { Stack } from "../../compose/load.ts";
+import { imageLabel } from "../../compose/service.ts";
 import { PROCESS_IMAGE, withDefaultTag } from "../../contract/api/image.ts";
 import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
 import { Limit } from "../../lib/limit.ts";
@@ -14,7 +14,7 @@ import {
   type RegistryLogins,
 } from "../calls/pin-image.ts";
 import { listVolumesIfAllowed } from "../calls/inventory.ts";
-import { serviceChanges } from "../views/service-changes.ts";
+import { serviceChanges } from "../../contract/views/service-changes.ts";
 import type { Work } from "../work.ts";
 import type { StackFolder } from "../../contract/api/stack-record-types.ts";
 import { findAbsorbed } from "./absorbed.ts";
@@ -30,7 +30,7 @@ import { readLagging } from "./lagging.ts";
 import { withFollowers } from "./followers.ts";
 import { tellNew, withEarlier } from "./notes.ts";
 import { withWaitForOldLeader } from "./old-leader.ts";
-import { inOrder } from "./order.ts";
+import { inOrder } from "../../contract/views/dependencies.ts";
 import { keptAccessWarnings, withDeployedAccess } from "./file-access.ts";
 import { checkRefusedAddresses, withoutRefusedAddresses } from "./refused-addresses.ts";
 import { checkFilled, findPlainCopies, withPlainCopies } from "./plain-copies.ts";

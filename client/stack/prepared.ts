@@ -1,7 +1,7 @@
 import { mapContainers, withContainer } from "../../contract/api/extra-containers.ts";
 import { FIXED_ADDRESSES_LABEL } from "../../contract/fixed-address.ts";
 import type { FieldChange, HostAccessChange } from "../../contract/api/stack-types.ts";
-import type { Stack } from "../compose/load.ts";
+import type { Stack } from "../../compose/load.ts";
 import { entriesOf, NODE_NETWORKS } from "../../contract/api/host-access.ts";
 import { TARGETS } from "../../contract/options/files.ts";
 import { DEPENDS_LABEL, WRITABLE_SECRETS_LABEL } from "../../contract/api/labels.ts";
@@ -12,10 +12,10 @@ import {
   isWildcardName,
   PASSWORD_LABEL,
 } from "../../contract/sites/site-option.ts";
-import { containerSpecs } from "../views/containers.ts";
+import { containerSpecs } from "../../contract/views/containers.ts";
 import type { Absorbed } from "./absorbed.ts";
 import { withVersions, type FileVersions } from "./file-versions.ts";
-import { neededBy } from "./order.ts";
+import { neededBy } from "../../contract/views/dependencies.ts";
 import type { Plan } from "./planner/planner.ts";
 import { sitesIn } from "./planner/settings.ts";
 import type { Recorded } from "./record.ts";

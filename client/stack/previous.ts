@@ -8,8 +8,8 @@ import type { RecordedService, StackWriter } from "../../contract/api/stack-reco
 import { onCode } from "../../lib/errors.ts";
 import { send, type Api } from "../api.ts";
 import { revisionsIfKept } from "../calls/services.ts";
-import type { Snapshot } from "../progress/snapshot.ts";
-import { serviceName } from "../views/swarm.ts";
+import type { Snapshot } from "../../contract/views/snapshot.ts";
+import { serviceName } from "../../contract/views/swarm.ts";
 import { readJson } from "./kept-files.ts";
 import { readSnapshots } from "./watch.ts";
 

@@ -2,7 +2,7 @@
 import { NO_REVISION, type KeptFile, type KeptStack } from "../../contract/api/stack-types.ts";
 import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
 import type { Api } from "../api.ts";
-import { placeholdersIn } from "../compose/placeholder.ts";
+import { placeholdersIn } from "../../compose/placeholder.ts";
 import { parseKept, type Kept } from "./kept-files.ts";
 import { readDeployed } from "./record.ts";
 

@@ -7,8 +7,8 @@ import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { FIXED_ADDRESSES_LABEL } from "../../contract/fixed-address.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { planService } from "../calls/services.ts";
-import type { Stack } from "../compose/load.ts";
-import { ProblemsError, problemText } from "../compose/problems.ts";
+import type { Stack } from "../../compose/load.ts";
+import { ProblemsError, problemText } from "../../compose/problems.ts";
 import type { Work } from "../work.ts";
 import { judgeable, type Prepared, type PreparedService } from "./prepared.ts";
 

@@ -1,4 +1,4 @@
-import { containerSpecs } from "../views/containers.ts";
+import { containerSpecs } from "../../contract/views/containers.ts";
 import { DETACHED_LABEL, FILES_OF_LABEL } from "../../contract/api/labels.ts";
 import type { StackStep } from "../../contract/api/stack-types.ts";
 import { failedPrecondition, unavailable } from "../../lib/errors.ts";
@@ -8,10 +8,10 @@ import type { Node, Task } from "../../contract/api/types.ts";
 import { DEFAULTS } from "../../contract/defaults.ts";
 import { ifFound, send, type Filters, type Requests } from "../api.ts";
 import { polls } from "../progress/poll.ts";
-import { hasEnded } from "../progress/snapshot.ts";
+import { hasEnded } from "../../contract/views/snapshot.ts";
 import { announceRemovals } from "./announce.ts";
 import { removeWithPaths } from "./remove-service.ts";
-import { inOrder, neededBy } from "./order.ts";
+import { inOrder, neededBy } from "../../contract/views/dependencies.ts";
 import { readKnownStack, stackFilters, type StackObjects } from "./stack-objects.ts";
 import type { StackWork } from "./steps.ts";
 import { isProtection, sitesIn } from "./planner/settings.ts";

@@ -2,11 +2,11 @@
 import { SCHEDULE_LABEL } from "../../contract/api/labels.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import { ifFound, type Api } from "../api.ts";
-import { isJobSpec } from "../calls/services.ts";
+import { isJobSpec } from "../../contract/views/mode.ts";
 import { tasksOf } from "../calls/tasks.ts";
-import { hasEnded, isOfThisRun, isPaused, type Snapshot } from "../progress/snapshot.ts";
+import { hasEnded, isOfThisRun, isPaused, type Snapshot } from "../../contract/views/snapshot.ts";
 import { endedTasks } from "../progress/step.ts";
-import { neededBy } from "./order.ts";
+import { neededBy } from "../../contract/views/dependencies.ts";
 import type { PreparedService } from "./prepared.ts";
 import { readSnapshots } from "./watch.ts";
 

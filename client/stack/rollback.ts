@@ -14,16 +14,17 @@ import {
 import type { Api } from "../api.ts";
 import { listVolumesIfAllowed } from "../calls/inventory.ts";
 import { differs, isSameRelease } from "../calls/rollback-target.ts";
-import { isJobSpec, planService } from "../calls/services.ts";
-import { isPaused } from "../progress/snapshot.ts";
+import { planService } from "../calls/services.ts";
+import { isJobSpec } from "../../contract/views/mode.ts";
+import { isPaused } from "../../contract/views/snapshot.ts";
 import { jobTotal } from "../progress/tally.ts";
-import { extrasIn } from "../views/containers.ts";
-import { serviceChanges } from "../views/service-changes.ts";
+import { extrasIn } from "../../contract/views/containers.ts";
+import { serviceChanges } from "../../contract/views/service-changes.ts";
 import { announceRemovals } from "./announce.ts";
 import { checkServiceCount, commitStack, deploymentConflict } from "./commit.ts";
 import { hostAccessChange } from "./host-access.ts";
 import { readLagging } from "./lagging.ts";
-import { inOrder, neededBy } from "./order.ts";
+import { inOrder, neededBy } from "../../contract/views/dependencies.ts";
 import { readPlaces } from "./plan.ts";
 import { isInComposeMode } from "./planner/mode.ts";
 import { formerNamesOf, noticesAfter } from "./planner/next-record.ts";
@@ -44,7 +45,7 @@ import {
 import { readDeployed, type Recorded } from "./record.ts";
 import { mustExist, type StackObjects } from "./stack-objects.ts";
 import type { StackWork } from "./steps.ts";
-import { keepingStop } from "../views/stopped.ts";
+import { keepingStop } from "../../contract/views/stopped.ts";
 
 /** A service that goes back to a revision, or without `service` is created again. */
 interface Return {

@@ -13,8 +13,8 @@ import { failedPrecondition } from "../../lib/errors.ts";
 import { ifFound, type Api, type Requests } from "../api.ts";
 import { listServices } from "../calls/services.ts";
 import { tasksOf } from "../calls/tasks.ts";
-import { hasEnded } from "../progress/snapshot.ts";
-import { isStopped, wantsNoTasks } from "../views/stopped.ts";
+import { hasEnded } from "../../contract/views/snapshot.ts";
+import { isStopped, wantsNoTasks } from "../../contract/views/stopped.ts";
 
 /**
  * A second server on a database's files may have been stopped for that very reason. Only a deployment asks about it.

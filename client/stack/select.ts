@@ -4,7 +4,7 @@ import { entriesOf } from "../../contract/api/host-access.ts";
 import { containersIn } from "../../contract/api/extra-containers.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { imageOf } from "../calls/pin-image.ts";
-import type { Stack } from "../compose/load.ts";
+import type { Stack } from "../../compose/load.ts";
 import { nameOf, sourcesOf } from "./planner/storage.ts";
 
 /** The spec without its dependencies on services that will not exist, for which it would wait for ever. */

@@ -1,7 +1,7 @@
 import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
 import { send, type Api } from "../api.ts";
-import { swarmSchedule } from "../views/backups.ts";
-import { serviceName } from "../views/swarm.ts";
+import { swarmSchedule } from "../../contract/views/backups.ts";
+import { serviceName } from "../../contract/views/swarm.ts";
 import type { SwarmBackups } from "./planner/facts.ts";
 import { BACKUP_LABEL } from "./planner/settings.ts";
 

@@ -1,11 +1,11 @@
 import { checkQuota } from "../../contract/api/quotas.ts";
 import { HTTPS_LABEL } from "../../contract/sites/site-option.ts";
-import { Problems } from "../compose/problems.ts";
+import { Problems } from "../../compose/problems.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import type { Limit } from "../../lib/limit.ts";
 import { readNetwork } from "../calls/networks.ts";
 import type { Work } from "../work.ts";
-import { serviceName } from "../views/swarm.ts";
+import { serviceName } from "../../contract/views/swarm.ts";
 import { whyNotAbsorbed } from "./absorbed.ts";
 import { claimsOf, judgeable, namesakeOf, type Prepared } from "./prepared.ts";
 import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";

@@ -4,18 +4,18 @@ import { SCHEDULE_LABEL } from "../../contract/api/labels.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Deployed } from "../../contract/api/stack-types.ts";
 import type { Task } from "../../contract/api/types.ts";
-import { countFailures, failureText, type Failure } from "../progress/failures.ts";
-import { hasEnded, isPaused, isUpdating, type Snapshot } from "../progress/snapshot.ts";
+import { countFailures, failureText, type Failure } from "../../contract/views/failures.ts";
+import { hasEnded, isPaused, isUpdating, type Snapshot } from "../../contract/views/snapshot.ts";
 import { PROGRESS_START, stepProgress, type ProgressState } from "../progress/step.ts";
 import { tally } from "../progress/tally.ts";
 import { isUnplaced, PLACEMENT_PATIENCE_MS, type Trouble } from "../progress/trouble.ts";
-import { outdatedVolumes, type OutdatedVolume } from "../views/outdated-volumes.ts";
-import { waitsForUser } from "../views/rollout.ts";
-import { sidecarFailure } from "../views/task-containers.ts";
-import { neededBy } from "./order.ts";
-import { isJobSpec } from "../calls/services.ts";
-import { entranceOf } from "../views/completion.ts";
-import { placeOf } from "../views/task-place.ts";
+import { outdatedVolumes, type OutdatedVolume } from "../../contract/views/outdated-volumes.ts";
+import { waitsForUser } from "../../contract/views/rollout.ts";
+import { sidecarFailure } from "../../contract/views/task-containers.ts";
+import { neededBy } from "../../contract/views/dependencies.ts";
+import { isJobSpec } from "../../contract/views/mode.ts";
+import { entranceOf } from "../../contract/views/completion.ts";
+import { placeOf } from "../../contract/views/task-place.ts";
 import { isInComposeMode } from "./planner/mode.ts";
 
 /** How long tasks may keep failing after the other services have started. The next failure is the verdict. */

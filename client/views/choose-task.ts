@@ -1,5 +1,5 @@
 import { failedPrecondition } from "../../lib/errors.ts";
-import { slotOf } from "./task-place.ts";
+import { slotOf } from "../../contract/views/task-place.ts";
 import type { Task } from "../../contract/api/types.ts";
 
 export interface TaskChoice {

@@ -4,11 +4,11 @@ import type { Service } from "../../contract/api/service-types.ts";
 import type { Node } from "../../contract/api/types.ts";
 import { ago, humanDuration } from "../../lib/ago.ts";
 import { groupBy } from "../../lib/group-by.ts";
-import { isBackedUp, isLastBackupLost, volumesToSave } from "./backups.ts";
-import { byTime } from "./by-time.ts";
-import { serviceName } from "./swarm.ts";
-import { needsNoBackup, outsideBackups } from "./unsaved-data.ts";
-import { localVolumes } from "./volumes.ts";
+import { isBackedUp, isLastBackupLost, volumesToSave } from "../../contract/views/backups.ts";
+import { byTime } from "../../contract/views/by-time.ts";
+import { serviceName } from "../../contract/views/swarm.ts";
+import { needsNoBackup, outsideBackups } from "../../contract/views/unsaved-data.ts";
+import { localVolumes } from "../../contract/views/volumes.ts";
 
 export type OffsiteReach = Pick<
   OffsiteContents,

@@ -1,7 +1,7 @@
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Node, Task } from "../../contract/api/types.ts";
-import { sidecarsIn } from "./containers.ts";
-import { tasksByNode, type Swarm } from "./swarm.ts";
+import { sidecarsIn } from "../../contract/views/containers.ts";
+import { tasksByNode, type Swarm } from "../../contract/views/swarm.ts";
 
 /** CPUs and memory, in the units of the API. */
 export interface Room {

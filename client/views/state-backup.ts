@@ -4,8 +4,8 @@ import type { Node } from "../../contract/api/types.ts";
 import { ago } from "../../lib/ago.ts";
 import { byName } from "../../lib/by-name.ts";
 import { namesText } from "../../lib/counted.ts";
-import { byTime } from "./by-time.ts";
-import { nodeName } from "./swarm.ts";
+import { byTime } from "../../contract/views/by-time.ts";
+import { nodeName } from "../../contract/views/swarm.ts";
 
 export interface LastStateBackup {
   /** When the newest backup was made, the name of its manager, and its file there. */

@@ -6,8 +6,8 @@ import type { Site } from "../../contract/sites/site-types.ts";
 import { namesText } from "../../lib/counted.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { shellWord } from "../../lib/words.ts";
-import { stackOf } from "./stacks.ts";
-import { serviceName } from "./swarm.ts";
+import { stackOf } from "../../contract/views/stacks.ts";
+import { serviceName } from "../../contract/views/swarm.ts";
 
 /** The doctor reports a rollback for an hour. One at night must still be seen in the morning, so it stays until the next release. */
 function failedUpdate(service: Service, record: StackRecord | undefined): Finding | undefined {

@@ -9,16 +9,16 @@ import type { Site } from "../../contract/sites/site-types.ts";
 import { byName } from "../../lib/by-name.ts";
 import { counted, namesText } from "../../lib/counted.ts";
 import { groupBy } from "../../lib/group-by.ts";
-import { completedOf } from "./completion.ts";
-import { byLevel, findingsBySubject, subjectsOf } from "./findings.ts";
+import { completedOf } from "../../contract/views/completion.ts";
+import { byLevel, findingsBySubject, subjectsOf } from "../../contract/views/findings.ts";
 import { lastBackups, type LastBackup, type OffsiteReach } from "./last-backup.ts";
 import { lastStateBackup, type LastStateBackup } from "./state-backup.ts";
 import { leaderlessText } from "./quorum.ts";
-import { stackOf } from "./stacks.ts";
+import { stackOf } from "../../contract/views/stacks.ts";
 import { unreported, withWayBack } from "./status-findings.ts";
-import { wantsNoTasks } from "./stopped.ts";
-import { isJob, isLive, nodeName, serviceName } from "./swarm.ts";
-import { localVolumes } from "./volumes.ts";
+import { wantsNoTasks } from "../../contract/views/stopped.ts";
+import { isJob, isLive, nodeName, serviceName } from "../../contract/views/swarm.ts";
+import { localVolumes } from "../../contract/views/volumes.ts";
 
 /** What the API has answered. Undefined means that it could not be read. */
 export interface StatusFacts {

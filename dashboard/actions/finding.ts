@@ -1,7 +1,7 @@
-import { neededBy } from "../../client/stack/order.ts";
-import { isStopped } from "../../client/views/stopped.ts";
-import { serviceName, type Swarm } from "../../client/views/swarm.ts";
-import { localVolumes } from "../../client/views/volumes.ts";
+import { neededBy } from "../../contract/views/dependencies.ts";
+import { isStopped } from "../../contract/views/stopped.ts";
+import { serviceName, type Swarm } from "../../contract/views/swarm.ts";
+import { localVolumes } from "../../contract/views/volumes.ts";
 import type { FindingCode } from "../../contract/api/finding-codes.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Finding } from "../../contract/api/skep-types.ts";

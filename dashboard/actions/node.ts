@@ -3,7 +3,7 @@ import { forecastChange, type NodeChange } from "../../client/calls/node-forecas
 import { readNode, writeNode } from "../../client/calls/nodes.ts";
 import { readModifyWrite } from "../../client/calls/read-modify-write.ts";
 import { movableReplicas, outageLines } from "../../client/views/node-forecast.ts";
-import { nodeName, type Swarm } from "../../client/views/swarm.ts";
+import { nodeName, type Swarm } from "../../contract/views/swarm.ts";
 import { capitalize } from "../../lib/ago.ts";
 import { counted } from "../../lib/counted.ts";
 import type { JoinToken } from "../../contract/api/skep-types.ts";

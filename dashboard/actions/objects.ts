@@ -1,10 +1,10 @@
 import { namesText } from "../../lib/counted.ts";
-import { containerSpecs } from "../../client/views/containers.ts";
+import { containerSpecs } from "../../contract/views/containers.ts";
 import { withReplaced } from "../../client/calls/edit-service.ts";
-import { usesObject } from "../../client/views/inventory.ts";
+import { usesObject } from "../../contract/views/inventory.ts";
 import { siteSecrets, withSiteSecrets } from "../../contract/sites/site-secrets.ts";
-import { stackOf } from "../../client/views/stacks.ts";
-import { serviceName, type Swarm } from "../../client/views/swarm.ts";
+import { stackOf } from "../../contract/views/stacks.ts";
+import { serviceName, type Swarm } from "../../contract/views/swarm.ts";
 import { SHARED_LABEL, TEAM_LABEL } from "../../contract/api/labels.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Network, SecretOrConfig } from "../../contract/api/types.ts";

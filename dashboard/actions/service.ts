@@ -8,11 +8,11 @@ import { differs, revisionBefore } from "../../client/calls/rollback-target.ts";
 import { readService, revisionsIfKept, writeService } from "../../client/calls/services.ts";
 import { hostAccessLines } from "../../client/stack/host-access.ts";
 import { formatPorts } from "../../client/views/ports.ts";
-import { steering } from "../../client/views/rollout.ts";
-import { serviceChanges } from "../../client/views/service-changes.ts";
-import { changeText } from "../../client/views/spec-changes.ts";
-import { stackOf } from "../../client/views/stacks.ts";
-import { isJob, serviceName } from "../../client/views/swarm.ts";
+import { steering } from "../../contract/views/rollout.ts";
+import { serviceChanges } from "../../contract/views/service-changes.ts";
+import { changeText } from "../../contract/views/spec-changes.ts";
+import { stackOf } from "../../contract/views/stacks.ts";
+import { isJob, serviceName } from "../../contract/views/swarm.ts";
 import { capitalize } from "../../lib/ago.ts";
 import { PROCESS_IMAGE } from "../../contract/api/image.ts";
 import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
@@ -20,7 +20,7 @@ import { failedPrecondition } from "../../lib/errors.ts";
 import { changedEntries, changesOf, editable, linesText, pairOf } from "../core/pairs.ts";
 import { clockText, jsonWithoutBidi } from "../core/text.ts";
 import { pairFlags, swarmLine, type Action, type ActionWork } from "./action.ts";
-import { isStopped, startedSpec } from "../../client/views/stopped.ts";
+import { isStopped, startedSpec } from "../../contract/views/stopped.ts";
 
 const UPDATE = "POST /services/:id/update";
 

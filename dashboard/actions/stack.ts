@@ -1,8 +1,8 @@
 /** Stop, Start and Restart for all services of a stack, by the code of the commands with these names. */
 import { listServices } from "../../client/calls/services.ts";
 import type { StopWork } from "../../client/stack/stopping.ts";
-import { isStopped } from "../../client/views/stopped.ts";
-import { isJob, serviceName } from "../../client/views/swarm.ts";
+import { isStopped } from "../../contract/views/stopped.ts";
+import { isJob, serviceName } from "../../contract/views/swarm.ts";
 import { SCHEDULE_LABEL, STACK_LABEL } from "../../contract/api/labels.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import { counted, namesText } from "../../lib/counted.ts";

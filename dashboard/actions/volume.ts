@@ -1,7 +1,7 @@
 import { callTo } from "../../client/api.ts";
 import { removeVolume, type VolumeRef } from "../../client/calls/inventory.ts";
-import { isUnused, userName } from "../../client/views/inventory.ts";
-import { nodeName, serviceName, type Swarm } from "../../client/views/swarm.ts";
+import { isUnused, userName } from "../../contract/views/inventory.ts";
+import { nodeName, serviceName, type Swarm } from "../../contract/views/swarm.ts";
 import type { NodeVolume } from "../../contract/api/data-types.ts";
 import { isAnonymousName } from "../../contract/local-volume.ts";
 import { namesText } from "../../lib/counted.ts";

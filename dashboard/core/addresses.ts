@@ -1,6 +1,6 @@
-import { slotOf } from "../../client/views/task-place.ts";
-import { nodeName, serviceName, type Swarm } from "../../client/views/swarm.ts";
-import { hasEnded } from "../../client/progress/snapshot.ts";
+import { slotOf } from "../../contract/views/task-place.ts";
+import { nodeName, serviceName, type Swarm } from "../../contract/views/swarm.ts";
+import { hasEnded } from "../../contract/views/snapshot.ts";
 
 export interface Address {
   readonly network: string;

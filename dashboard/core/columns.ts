@@ -1,8 +1,8 @@
-import { placeOf } from "../../client/views/task-place.ts";
+import { placeOf } from "../../contract/views/task-place.ts";
 import { byName } from "../../lib/by-name.ts";
 import type { Node, Task } from "../../contract/api/types.ts";
 import { capacityOf, loadsOf, NO_LOAD, type Load, type Room } from "../../client/views/room.ts";
-import { nodeName, reasonOf, tasksByNode, type Swarm } from "../../client/views/swarm.ts";
+import { nodeName, reasonOf, tasksByNode, type Swarm } from "../../contract/views/swarm.ts";
 
 /** Maximum number of tiles per node; the rest are shown as a count. */
 export const TILES_MAX = 120;

@@ -1,5 +1,5 @@
-import { runsOf, type Run } from "../../client/views/job-runs.ts";
-import { isJob, serviceName, tasksByService, type Swarm } from "../../client/views/swarm.ts";
+import { runsOf, type Run } from "../../contract/views/job-runs.ts";
+import { isJob, serviceName, tasksByService, type Swarm } from "../../contract/views/swarm.ts";
 import { byName } from "../../lib/by-name.ts";
 import { SCHEDULE_LABEL } from "../../contract/api/labels.ts";
 import { nextRunAt, type Schedule } from "../../lib/cron.ts";

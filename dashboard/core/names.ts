@@ -1,5 +1,5 @@
 /** Words for objects whose names a program has chosen. */
-import { nodeName, serviceName, type Swarm } from "../../client/views/swarm.ts";
+import { nodeName, serviceName, type Swarm } from "../../contract/views/swarm.ts";
 import type { NodeVolume } from "../../contract/api/data-types.ts";
 import type { Change } from "../../contract/api/skep-types.ts";
 import { isAnonymousName } from "../../contract/local-volume.ts";

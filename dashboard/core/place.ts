@@ -1,6 +1,6 @@
-import { placeOf } from "../../client/views/task-place.ts";
+import { placeOf } from "../../contract/views/task-place.ts";
 import { isRunning } from "../../client/views/choose-task.ts";
-import type { Slot } from "../../client/views/swarm.ts";
+import type { Slot } from "../../contract/views/swarm.ts";
 import type { Task } from "../../contract/api/types.ts";
 
 /** The running task of a service that comes first in the order of its slots. */

@@ -1,7 +1,7 @@
-import { currentRun, type Run } from "../../client/views/job-runs.ts";
-import { ROLLBACK_NEWS_MS } from "../../client/views/rollout.ts";
-import { shortName, type Stack } from "../../client/views/stacks.ts";
-import { shortImage } from "../../client/views/service-changes.ts";
+import { currentRun, type Run } from "../../contract/views/job-runs.ts";
+import { ROLLBACK_NEWS_MS } from "../../contract/views/rollout.ts";
+import { shortName, type Stack } from "../../contract/views/stacks.ts";
+import { shortImage } from "../../contract/views/service-changes.ts";
 import {
   countOf,
   isJob,
@@ -9,7 +9,7 @@ import {
   tasksByService,
   type Count,
   type Swarm,
-} from "../../client/views/swarm.ts";
+} from "../../contract/views/swarm.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Finding } from "../../contract/api/skep-types.ts";
 import { levelsOf, serviceState, type State } from "./states.ts";

@@ -1,16 +1,16 @@
 /** The states that have a colour. Colour is used only for states. */
-import { effectsOf } from "../../client/views/findings.ts";
-import { troublesOf } from "../../client/views/conditions.ts";
-import type { Run } from "../../client/views/job-runs.ts";
+import { effectsOf } from "../../contract/views/findings.ts";
+import { troublesOf } from "../../contract/views/conditions.ts";
+import type { Run } from "../../contract/views/job-runs.ts";
 import { quorumNow, type Quorum } from "../../client/views/quorum.ts";
 import type { Verdict } from "../../client/views/status.ts";
-import { hasFailed, isJob, type Count } from "../../client/views/swarm.ts";
+import { hasFailed, isJob, type Count } from "../../contract/views/swarm.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Finding, NodeLoss } from "../../contract/api/skep-types.ts";
 import type { NodeVolume } from "../../contract/api/data-types.ts";
 import type { Receiver } from "../../contract/api/notify-types.ts";
 import type { Node, Task } from "../../contract/api/types.ts";
-import { isStopped } from "../../client/views/stopped.ts";
+import { isStopped } from "../../contract/views/stopped.ts";
 
 export type Tone = "good" | "busy" | "warn" | "bad" | "idle";
 

@@ -1,8 +1,8 @@
 import type { JSX } from "preact";
 import { hostAccessLines } from "../../client/stack/host-access.ts";
 import { effectLines } from "../../client/views/plan-effects.ts";
-import { extraChanges, shortImage } from "../../client/views/service-changes.ts";
-import { withUnits } from "../../client/views/spec-changes.ts";
+import { extraChanges, shortImage } from "../../contract/views/service-changes.ts";
+import { withUnits } from "../../contract/views/spec-changes.ts";
 import { counted } from "../../lib/counted.ts";
 import { quotaLines } from "../../contract/api/quotas.ts";
 import type { ServiceChange, StackPlan } from "../../contract/api/stack-types.ts";

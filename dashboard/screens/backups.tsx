@@ -1,8 +1,8 @@
 import type { JSX } from "preact";
-import { isBackedUp } from "../../client/views/backups.ts";
+import { isBackedUp } from "../../contract/views/backups.ts";
 import { lastBackups, lastBackupText, type LastBackup } from "../../client/views/last-backup.ts";
-import { serviceName } from "../../client/views/swarm.ts";
-import { localVolumes } from "../../client/views/volumes.ts";
+import { serviceName } from "../../contract/views/swarm.ts";
+import { localVolumes } from "../../contract/views/volumes.ts";
 import type { VolumeBackups } from "../../contract/api/data-types.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Node } from "../../contract/api/types.ts";

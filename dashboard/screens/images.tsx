@@ -1,7 +1,7 @@
 import type { JSX } from "preact";
 import { namesText } from "../../lib/counted.ts";
-import { swarmImages, usesImage, type SwarmImage } from "../../client/views/inventory.ts";
-import { nodeName } from "../../client/views/swarm.ts";
+import { swarmImages, usesImage, type SwarmImage } from "../../contract/views/inventory.ts";
+import { nodeName } from "../../contract/views/swarm.ts";
 import { sizeText } from "../core/text.ts";
 import { Title } from "../ui/layout.tsx";
 import { ageColumn, Table, type Column } from "../ui/table.tsx";

@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
-import type { Run } from "../../client/views/job-runs.ts";
+import type { Run } from "../../contract/views/job-runs.ts";
 import { ago, capitalize } from "../../lib/ago.ts";
 import { browserClock } from "../browser-clock.ts";
 import { jobsOf, PLANNED_MAX, plannedRuns, type Job } from "../core/jobs.ts";

@@ -1,9 +1,9 @@
 import type { JSX } from "preact";
 import { useEffect, useMemo, useRef, useState } from "preact/hooks";
 import { merge, type Line } from "../../client/logs/log-lines.ts";
-import { shortName } from "../../client/views/stacks.ts";
-import type { Slot, Swarm } from "../../client/views/swarm.ts";
-import { slotOf } from "../../client/views/task-place.ts";
+import { shortName } from "../../contract/views/stacks.ts";
+import type { Slot, Swarm } from "../../contract/views/swarm.ts";
+import { slotOf } from "../../contract/views/task-place.ts";
 import { byName } from "../../lib/by-name.ts";
 import { counted } from "../../lib/counted.ts";
 import { messageOf } from "../../lib/errors.ts";

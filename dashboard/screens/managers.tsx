@@ -3,7 +3,7 @@ import { useState } from "preact/hooks";
 import type { Manager } from "../../contract/api/skep-types.ts";
 import { byName } from "../../lib/by-name.ts";
 import { formatBytes, NS_PER_MS } from "../../lib/units.ts";
-import { nodeName, type Swarm } from "../../client/views/swarm.ts";
+import { nodeName, type Swarm } from "../../contract/views/swarm.ts";
 import { managersKey, quorumNow } from "../../client/views/quorum.ts";
 import { useAnswer } from "../use-answer.ts";
 

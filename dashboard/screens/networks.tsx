@@ -2,7 +2,7 @@ import type { JSX } from "preact";
 import { useEffect, useMemo, useState } from "preact/hooks";
 import type { SubnetUsage } from "../../contract/api/skep-types.ts";
 import { diagnosisOf, lost, type NodeDiagnosis } from "../../client/views/network-diagnosis.ts";
-import { nodeName, type Swarm } from "../../client/views/swarm.ts";
+import { nodeName, type Swarm } from "../../contract/views/swarm.ts";
 import { capitalize } from "../../lib/ago.ts";
 import type { Network, Node } from "../../contract/api/types.ts";
 import { addressesOf } from "../core/addresses.ts";

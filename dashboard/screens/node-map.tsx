@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
 import { useMemo, useRef } from "preact/hooks";
-import { serviceName, type Swarm } from "../../client/views/swarm.ts";
+import { serviceName, type Swarm } from "../../contract/views/swarm.ts";
 import type { Usage, UsagePoint } from "../../contract/api/skep-types.ts";
 import { columnsOf, tilesOf, TILES_MAX, type Column } from "../core/columns.ts";
 import { nodeState, roleOf } from "../core/states.ts";

@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
-import { serviceName } from "../../client/views/swarm.ts";
+import { serviceName } from "../../contract/views/swarm.ts";
 import { counted } from "../../lib/counted.ts";
 import type { JoinToken } from "../../contract/api/skep-types.ts";
 import type { Task } from "../../contract/api/types.ts";

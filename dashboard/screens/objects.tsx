@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import { usesObject } from "../../client/views/inventory.ts";
+import { usesObject } from "../../contract/views/inventory.ts";
 import { capitalize } from "../../lib/ago.ts";
 import type { SecretOrConfig } from "../../contract/api/types.ts";
 import { createObject, objectActions, type ObjectKind } from "../actions/objects.ts";

@@ -2,7 +2,7 @@ import type { JSX } from "preact";
 import type { Followed } from "../../client/follow/follow.ts";
 import { managersKey } from "../../client/views/quorum.ts";
 import { fullestNode } from "../../client/views/room.ts";
-import { nodeName, type Swarm } from "../../client/views/swarm.ts";
+import { nodeName, type Swarm } from "../../contract/views/swarm.ts";
 import type { Node } from "../../contract/api/types.ts";
 import { fitsQuorum, lossText } from "../core/states.ts";
 import { usePage } from "../page-context.ts";

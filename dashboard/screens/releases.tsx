@@ -1,7 +1,7 @@
 import type { JSX } from "preact";
 import { ago } from "../../lib/ago.ts";
 import { clockText } from "../core/text.ts";
-import { shortImage } from "../../client/views/service-changes.ts";
+import { shortImage } from "../../contract/views/service-changes.ts";
 import type { StackRecord } from "../../contract/api/stack-record-types.ts";
 import type { Answer } from "../use-answer.ts";
 

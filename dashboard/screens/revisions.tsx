@@ -1,7 +1,7 @@
 import type { JSX } from "preact";
 import { ago } from "../../lib/ago.ts";
-import { serviceChanges } from "../../client/views/service-changes.ts";
-import { changeText } from "../../client/views/spec-changes.ts";
+import { serviceChanges } from "../../contract/views/service-changes.ts";
+import { changeText } from "../../contract/views/spec-changes.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import { rollBack } from "../actions/service.ts";
 import { clockText } from "../core/text.ts";

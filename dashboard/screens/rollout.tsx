@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
 import { isRunning } from "../../client/views/choose-task.ts";
-import { serviceName, type Swarm } from "../../client/views/swarm.ts";
+import { serviceName, type Swarm } from "../../contract/views/swarm.ts";
 import { ago } from "../../lib/ago.ts";
 import type { ReleaseStatus, Service } from "../../contract/api/service-types.ts";
 import { rolloutActions } from "../actions/service.ts";

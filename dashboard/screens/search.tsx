@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
 import { useEffect, useLayoutEffect, useState } from "preact/hooks";
-import type { Swarm } from "../../client/views/swarm.ts";
+import type { Swarm } from "../../contract/views/swarm.ts";
 import { read } from "../api.ts";
 import { usePage } from "../page-context.ts";
 import { search, type Entry, type Others } from "../search-entries.ts";

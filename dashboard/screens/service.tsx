@@ -1,8 +1,8 @@
 import type { JSX } from "preact";
 import { SHOWN_TASKS_MAX } from "../../client/follow/large-swarm.ts";
-import { subjectsOf } from "../../client/views/findings.ts";
-import { stackOf } from "../../client/views/stacks.ts";
-import { nodeName, serviceName, slotsOf } from "../../client/views/swarm.ts";
+import { subjectsOf } from "../../contract/views/findings.ts";
+import { stackOf } from "../../contract/views/stacks.ts";
+import { nodeName, serviceName, slotsOf } from "../../contract/views/swarm.ts";
 import { serviceActions } from "../actions/service.ts";
 import { serviceRows } from "../core/service-rows.ts";
 import { stackLink } from "../route.ts";

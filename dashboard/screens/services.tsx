@@ -1,8 +1,8 @@
 import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
 import { formatPorts } from "../../client/views/ports.ts";
-import { stackOf } from "../../client/views/stacks.ts";
-import { isJob, serviceName } from "../../client/views/swarm.ts";
+import { stackOf } from "../../contract/views/stacks.ts";
+import { isJob, serviceName } from "../../contract/views/swarm.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Usage } from "../../contract/api/skep-types.ts";
 import { serviceRows, whatRuns, type ServiceRow } from "../core/service-rows.ts";

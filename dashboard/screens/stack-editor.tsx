@@ -1,7 +1,7 @@
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import { stackOf } from "../../client/views/stacks.ts";
-import type { Swarm } from "../../client/views/swarm.ts";
+import { stackOf } from "../../contract/views/stacks.ts";
+import type { Swarm } from "../../contract/views/swarm.ts";
 import { COMPOSE_LABEL } from "../../contract/api/labels.ts";
 import type { KeptStack, StackPlan } from "../../contract/api/stack-types.ts";
 import { isSwarmError, messageOf } from "../../lib/errors.ts";

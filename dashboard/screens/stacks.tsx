@@ -9,8 +9,8 @@ import {
   stacksOf,
   type Member,
   type Stack,
-} from "../../client/views/stacks.ts";
-import { isStopped } from "../../client/views/stopped.ts";
+} from "../../contract/views/stacks.ts";
+import { isStopped } from "../../contract/views/stopped.ts";
 import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { stackActions } from "../actions/stack.ts";
 import { serviceRows, stackTroubles, type ServiceRow } from "../core/service-rows.ts";

@@ -1,6 +1,12 @@
 import type { JSX } from "preact";
-import { currentTask, hasFailed, isWanted, reasonOf, type Slot } from "../../client/views/swarm.ts";
-import { containerRemarks } from "../../client/views/task-containers.ts";
+import {
+  currentTask,
+  hasFailed,
+  isWanted,
+  reasonOf,
+  type Slot,
+} from "../../contract/views/swarm.ts";
+import { containerRemarks } from "../../contract/views/task-containers.ts";
 import { ago } from "../../lib/ago.ts";
 import type { Task } from "../../contract/api/types.ts";
 import { taskState } from "../core/states.ts";

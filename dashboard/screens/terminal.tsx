@@ -1,9 +1,9 @@
 import type { JSX } from "preact";
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import { placeOf } from "../../client/views/task-place.ts";
+import { placeOf } from "../../contract/views/task-place.ts";
 import { containerKey, containerNameOf, taskIdOf } from "../../contract/api/extra-containers.ts";
 import { SHELLS, type EndMessage } from "../server/terminal-messages.ts";
-import { nodeName, serviceName, type Slot, type Swarm } from "../../client/views/swarm.ts";
+import { nodeName, serviceName, type Slot, type Swarm } from "../../contract/views/swarm.ts";
 import type { Task } from "../../contract/api/types.ts";
 import { firstRunning, successorOf } from "../core/place.ts";
 import { ENDED } from "../api.ts";

@@ -1,4 +1,4 @@
-import type { Swarm } from "../../client/views/swarm.ts";
+import type { Swarm } from "../../contract/views/swarm.ts";
 import type { Finding } from "../../contract/api/skep-types.ts";
 
 export interface View {

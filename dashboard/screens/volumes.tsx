@@ -1,6 +1,6 @@
 import type { JSX } from "preact";
-import { isUnused, userName, userText } from "../../client/views/inventory.ts";
-import { nodeName, type Swarm } from "../../client/views/swarm.ts";
+import { isUnused, userName, userText } from "../../contract/views/inventory.ts";
+import { nodeName, type Swarm } from "../../contract/views/swarm.ts";
 import { ago } from "../../lib/ago.ts";
 import type { NodeVolume } from "../../contract/api/data-types.ts";
 import { isAnonymousName } from "../../contract/local-volume.ts";

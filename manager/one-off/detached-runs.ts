@@ -15,7 +15,7 @@ import type { Store } from "../store/store.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import { isDetachedRun } from "../node-work/leases.ts";
 import type { Client } from "../node-work/client.ts";
-import type { DataModules } from "../node-storage/modules.ts";
+import type { DataModules } from "../volumes/modules.ts";
 
 export interface Detaching {
   readonly task: Task;

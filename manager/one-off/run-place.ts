@@ -18,7 +18,7 @@ import type { LeftVolumes, Service, Task } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { dataOf, volumeLookupOf } from "../store/volume-lookup.ts";
-import { CopyDraft } from "../node-storage/records/copy-draft.ts";
+import { CopyDraft } from "../volumes/records/copy-draft.ts";
 
 /** The slot whose data a run gets. The tasks of a global service have none. */
 export function firstSlotOf({ spec }: Service): number {

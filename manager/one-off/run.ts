@@ -14,7 +14,7 @@ import {
 import { chargeQuota } from "../store/quota.ts";
 import type { Transaction } from "../store/transaction.ts";
 import type { Client } from "../node-work/client.ts";
-import type { DataModules } from "../node-storage/modules.ts";
+import type { DataModules } from "../volumes/modules.ts";
 import { withVolumesOf, accessOfRun } from "./run-volumes.ts";
 import { oneOffSpec, untilPlaced, untilTask } from "../node-work/one-off-service.ts";
 

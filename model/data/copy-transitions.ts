@@ -1,5 +1,5 @@
 /**
- * Every change of a copy's role or trust, by its cause. A property test shows that the writers in `manager/node-storage/records`
+ * Every change of a copy's role or trust, by its cause. A property test shows that the writers in `manager/volumes/records`
  * make no other, whatever the records are before. Two rules follow from the table:
  * - Only a user's command supersedes a known copy. No task and no report of a node does.
  * - Only a user's command, or a comparison with the disks, makes a copy `confirmed` again.

@@ -1,4 +1,4 @@
-import { EMPTY_LEDGER, type Ledger } from "../../api/health/notices/tracker.ts";
+import { EMPTY_LEDGER, type Ledger } from "../../manager/health/notices/tracker.ts";
 import { replaceFile } from "../../lib/durable-file.ts";
 import { messageOf } from "../../lib/errors.ts";
 import { FIRST_FORMAT } from "../../lib/file-format.ts";

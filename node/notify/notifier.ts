@@ -1,11 +1,11 @@
-import type { Facts } from "../../api/health/facts.ts";
+import type { Facts } from "../../manager/health/facts.ts";
 import {
   failedSurvey,
   leaderlessSurvey,
   leaderSurvey,
   QUORUM_HOLDS,
   type Survey,
-} from "../../api/health/notices/survey.ts";
+} from "../../manager/health/notices/survey.ts";
 import { linked } from "../../lib/abort.ts";
 import { messageOf } from "../../lib/errors.ts";
 import type { Store } from "../../manager/store/store.ts";

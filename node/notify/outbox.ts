@@ -1,5 +1,10 @@
-import type { Survey } from "../../api/health/notices/survey.ts";
-import { OPEN_MAX, Tracker, withoutOpen, type Ledger } from "../../api/health/notices/tracker.ts";
+import type { Survey } from "../../manager/health/notices/survey.ts";
+import {
+  OPEN_MAX,
+  Tracker,
+  withoutOpen,
+  type Ledger,
+} from "../../manager/health/notices/tracker.ts";
 import type { BaseModules } from "../../lib/base-modules.ts";
 import type { Notice } from "../../contract/api/notify-types.ts";
 import type { Finding } from "../../contract/api/skep-types.ts";

@@ -1,4 +1,4 @@
-import type { Ledger } from "../../api/health/notices/tracker.ts";
+import type { Ledger } from "../../manager/health/notices/tracker.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { deadline } from "../../lib/deadline.ts";
 import type { Notice } from "../../contract/api/notify-types.ts";

@@ -19,7 +19,7 @@ import { noFiles } from "../worker/runtime/tasks.ts";
 import { errorWith } from "../assert-error.ts";
 import { openTeamCluster, type TeamCluster } from "./team-cluster.ts";
 import { ImageCopies } from "../../manager/images/images.ts";
-import type { DataModules } from "../../manager/node-storage/modules.ts";
+import type { DataModules } from "../../manager/volumes/modules.ts";
 
 const template = (container = {}, task = {}) => ({
   ContainerSpec: { Image: "app", ...container },

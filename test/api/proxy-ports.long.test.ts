@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import type { Facts } from "../../api/health/facts.ts";
-import { proxyPorts } from "../../api/health/proxy-checks.ts";
+import type { Facts } from "../../manager/health/facts.ts";
+import { proxyPorts } from "../../manager/health/proxy-checks.ts";
 import { send } from "../../client/api.ts";
 import { readService } from "../../client/calls/services.ts";
 import { make } from "../../proto/codec.ts";

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { send, type Api, type Call } from "../../client/api.ts";
 import { listServices } from "../../client/calls/services.ts";
-import { loadStack } from "../../client/compose/load.ts";
+import { loadStack } from "../../compose/load.ts";
 import { deployStack, type PlannedOptions } from "../../client/stack/deploy.ts";
 import { readKeptFiles } from "../../client/stack/read-kept.ts";
 import { removeStack } from "../../client/stack/remove.ts";

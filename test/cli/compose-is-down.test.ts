@@ -3,7 +3,7 @@ import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { checkComposeIsDown } from "../../cli/stack/data-directories.ts";
-import type { Stack } from "../../client/compose/load.ts";
+import type { Stack } from "../../compose/load.ts";
 import { assertMentions } from "../assert-error.ts";
 import { contextOf } from "./harness.ts";
 

@@ -10,7 +10,7 @@ import { systemRandom } from "../../lib/random.ts";
 import { runChecks } from "../../manager/control/one-off.ts";
 import { DetachedRuns } from "../../manager/one-off/detached-runs.ts";
 import { Leases } from "../../manager/node-work/leases.ts";
-import type { DataModules } from "../../manager/node-storage/modules.ts";
+import type { DataModules } from "../../manager/volumes/modules.ts";
 import { operate } from "../../manager/node-work/operation.ts";
 import { runSpec } from "../../manager/one-off/run-spec.ts";
 import { runController } from "../../manager/store/controller.ts";

@@ -14,7 +14,7 @@ import { systemClock } from "../../lib/clock.ts";
 import { loginCertificate, newLoginKey } from "../../contract/login-certificate.ts";
 import { systemRandom } from "../../lib/random.ts";
 import { parseTokenText, tokenText } from "../../contract/token-text.ts";
-import { decodeBackup } from "../../manager/backup/backup-file.ts";
+import { decodeBackup } from "../../manager/state-backup/backup-file.ts";
 import type { Swarmd } from "../../node/swarmd.ts";
 import { make } from "../../proto/codec.ts";
 import { openLocalSwarmd } from "../fakes/local-swarmd.ts";

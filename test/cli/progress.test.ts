@@ -7,7 +7,7 @@ import {
   newestTasks,
   ofAllSpecs,
   type Snapshot,
-} from "../../client/progress/snapshot.ts";
+} from "../../contract/views/snapshot.ts";
 import {
   PROGRESS_START,
   stepProgress as stepWith,

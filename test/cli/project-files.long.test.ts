@@ -3,7 +3,7 @@ import fs from "node:fs";
 import { join } from "node:path";
 import { PROJECT_FOLDER } from "../../cli/stack/project-folder.ts";
 import { send } from "../../client/api.ts";
-import { loadStack } from "../../client/compose/load.ts";
+import { loadStack } from "../../compose/load.ts";
 import { deployStack } from "../../client/stack/deploy.ts";
 import { keptText, parseKept } from "../../client/stack/kept-files.ts";
 import { systemClock } from "../../lib/clock.ts";
@@ -12,7 +12,7 @@ import type { EngineDescription } from "../../proto/generated.ts";
 import { eventually } from "../fakes/eventually.ts";
 import { asking } from "./questions.ts";
 import { openProjectRig, type ProjectRig } from "./project-rig.ts";
-import { writableIn } from "../../client/views/changed-files.ts";
+import { writableIn } from "../../contract/views/changed-files.ts";
 
 const FORMAT_3 = new URL("../golden/stack-files-3/shop.json", import.meta.url);
 

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
 import { progressLines } from "../../cli/progress/render.ts";
-import { STEPS_TOTAL } from "../../client/progress/snapshot.ts";
+import { STEPS_TOTAL } from "../../contract/views/snapshot.ts";
 import type { Call } from "../../client/api.ts";
 import { openApi } from "../../client/transport/open-api.ts";
 import { cancelled } from "../../lib/abort.ts";

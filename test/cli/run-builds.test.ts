@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { setImmediate as turn } from "node:timers/promises";
 import { runBuilds } from "../../cli/stack/run-builds.ts";
-import type { BuildJob } from "../../client/compose/build-plan.ts";
+import type { BuildJob } from "../../compose/build-plan.ts";
 import { contextOf } from "./harness.ts";
 
 function job(key: string, ...after: BuildJob[]): BuildJob {

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { systemClock, type Clock } from "../../lib/clock.ts";
 import { revisionRows } from "../../cli/render/revision-rows.ts";
-import { changeText, specChanges } from "../../client/views/spec-changes.ts";
+import { changeText, specChanges } from "../../contract/views/spec-changes.ts";
 import { FakeDockerApi } from "../fakes/docker-api.ts";
 import { runSwarm, words } from "./harness.ts";
 import { fillSwarm, NOW, service } from "./objects.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { readService } from "../../client/calls/services.ts";
-import { containerSpecs, hooksIn } from "../../client/views/containers.ts";
+import { containerSpecs, hooksIn } from "../../contract/views/containers.ts";
 import { containersIn } from "../../contract/api/extra-containers.ts";
 import { splitWords } from "../../lib/words.ts";
 import { openTeamCluster, type TeamCluster } from "../api/team-cluster.ts";

@@ -10,7 +10,7 @@ import { OWN_ADDRESS } from "../fakes/loopback.ts";
 import { reservePort } from "../fakes/reserve-port.ts";
 import { SWARM } from "../system/swarm-process.ts";
 import { assertMentions } from "../assert-error.ts";
-import { problemsWith } from "../client/compose/load-text.ts";
+import { problemsWith } from "../compose/load-text.ts";
 import { runSwarm, type Run } from "./harness.ts";
 
 const APP = `services:

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { containerSpecs } from "../../client/views/containers.ts";
+import { containerSpecs } from "../../contract/views/containers.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { runSwarm } from "../cli/harness.ts";
 import { FakeDockerApi } from "../fakes/docker-api.ts";

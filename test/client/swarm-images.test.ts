@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { swarmImages } from "../../client/views/inventory.ts";
+import { swarmImages } from "../../contract/views/inventory.ts";
 import type { NodeImage } from "../../contract/api/data-types.ts";
 
 describe("the images of a swarm", () => {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { ofAllSpecs, type Snapshot } from "../../client/progress/snapshot.ts";
+import { ofAllSpecs, type Snapshot } from "../../contract/views/snapshot.ts";
 import { Verdicts } from "../../client/stack/verdicts.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Task } from "../../contract/api/types.ts";

@@ -3,8 +3,8 @@ import { PassThrough } from "node:stream";
 import { followSwarm } from "../../client/follow/follow.ts";
 import { BURST_MS, waitMs } from "../../client/follow/pacer.ts";
 import { fullestNode } from "../../client/views/room.ts";
-import { steering } from "../../client/views/rollout.ts";
-import { dependencyText, stacksOf } from "../../client/views/stacks.ts";
+import { steering } from "../../contract/views/rollout.ts";
+import { dependencyText, stacksOf } from "../../contract/views/stacks.ts";
 import type {
   DependencyStatus,
   ReleaseStatus,

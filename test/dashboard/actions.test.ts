@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { send, type Call, type Requests } from "../../client/api.ts";
-import type { Swarm } from "../../client/views/swarm.ts";
+import type { Swarm } from "../../contract/views/swarm.ts";
 import type { Finding } from "../../contract/api/skep-types.ts";
 import {
   bindingActions,

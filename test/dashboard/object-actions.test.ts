@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import type { Swarm } from "../../client/views/swarm.ts";
+import type { Swarm } from "../../contract/views/swarm.ts";
 import { objectActions } from "../../dashboard/actions/objects.ts";
 import type { SecretOrConfig } from "../../contract/api/types.ts";
 

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { serviceJson } from "../../api/translate/service.ts";
-import { dependencyText, stacksOf } from "../../client/views/stacks.ts";
+import { dependencyText, stacksOf } from "../../contract/views/stacks.ts";
 import { STACK_LABEL } from "../../contract/api/labels.ts";
 import type { Service, ServiceMode } from "../../contract/api/service-types.ts";
 import type { Task } from "../../contract/api/types.ts";

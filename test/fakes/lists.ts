@@ -1,6 +1,6 @@
-import { diagnoseInFull } from "../../api/health/diagnose.ts";
+import { diagnoseInFull } from "../../manager/health/diagnose.ts";
 import type { Finding } from "../../contract/api/skep-types.ts";
-import type { Swarm } from "../../client/views/swarm.ts";
+import type { Swarm } from "../../contract/views/swarm.ts";
 import type { ReplicaWait, Service, ServiceSpec } from "../../contract/api/service-types.ts";
 import type { Node, Task } from "../../contract/api/types.ts";
 

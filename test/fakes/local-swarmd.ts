@@ -3,7 +3,7 @@ import { join } from "node:path";
 import { systemClock, type Clock } from "../../lib/clock.ts";
 import { silentLog, type Logger } from "../../lib/log.ts";
 import { SeededRandom } from "../../lib/random.ts";
-import { decodeBackup, summaryOf } from "../../manager/backup/backup-file.ts";
+import { decodeBackup, summaryOf } from "../../manager/state-backup/backup-file.ts";
 import type { SwarmdOptions } from "../../node/options.ts";
 import { Swarmd, type SwarmdModules } from "../../node/swarmd.ts";
 import { TIMEOUT_FACTOR } from "./timeouts.ts";

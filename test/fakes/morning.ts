@@ -1,6 +1,6 @@
 /** What the API answers about the swarm of docs/status.md. */
-import { diagnose } from "../../api/health/diagnose.ts";
-import type { Facts } from "../../api/health/facts.ts";
+import { diagnose } from "../../manager/health/diagnose.ts";
+import type { Facts } from "../../manager/health/facts.ts";
 import type { StatusFacts } from "../../client/views/status.ts";
 import { STACK_LABEL } from "../../contract/api/labels.ts";
 import type { Service } from "../../contract/api/service-types.ts";

@@ -198,7 +198,7 @@ describe("a parser, given generated input, accepts it or refuses it with its own
   this.timeout(Math.max(this.timeout(), RUNS * 50));
 
   it("Compose files with wrong syntax", async () => {
-    const directory = join(import.meta.dirname, "../client/compose/stacks");
+    const directory = join(import.meta.dirname, "../compose/stacks");
     const samples = readdirSync(directory)
       .filter((name) => name.endsWith(".yml"))
       .map((name) => readFileSync(join(directory, name), "utf8"));

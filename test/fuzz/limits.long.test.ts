@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
-import { inOrder } from "../../client/stack/order.ts";
+import { inOrder } from "../../contract/views/dependencies.ts";
 import { nameless } from "../../contract/api/image-archive.ts";
 import { END, tarMember } from "../../contract/volume-archive/tar-blocks.ts";
 import { errorWith } from "../assert-error.ts";

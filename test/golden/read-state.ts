@@ -14,7 +14,7 @@ import { openLog } from "../../lib/log.ts";
 import { systemRandom } from "../../lib/random.ts";
 import { unsealed } from "../../contract/sealed-stream.ts";
 import { verifyArchive } from "../../contract/volume-archive/archive.ts";
-import { decodeBackup } from "../../manager/backup/backup-file.ts";
+import { decodeBackup } from "../../manager/state-backup/backup-file.ts";
 import { ChangeRecord } from "../../manager/changes/change-record.ts";
 import { KINDS } from "../../manager/store/schema.ts";
 import { Store } from "../../manager/store/store.ts";

@@ -29,7 +29,7 @@ import {
 import { eventually } from "../fakes/eventually.ts";
 import { LocalRaft } from "../fakes/local-raft.ts";
 import { aNode, aService } from "../fakes/objects.ts";
-import { BackupWorld } from "../manager/node-storage/backups/backup-world.ts";
+import { BackupWorld } from "../manager/backups/backup-world.ts";
 
 const life = new AbortController();
 const base = { clock: systemClock, random: systemRandom, log: silentLog };

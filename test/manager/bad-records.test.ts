@@ -3,8 +3,8 @@ import { InvariantError } from "../../lib/assert.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { silentLog } from "../../lib/log.ts";
 import { runAllocator } from "../../manager/allocator/allocator.ts";
-import { shownVolumes } from "../../manager/node-storage/inventory.ts";
-import { salvagedList } from "../../manager/node-storage/salvaged-list.ts";
+import { shownVolumes } from "../../manager/volumes/inventory.ts";
+import { salvagedList } from "../../manager/volumes/salvaged-list.ts";
 import { runReplicated } from "../../manager/orchestrator/service-modes.ts";
 import { WorkQueue } from "../../manager/orchestrator/work-queue.ts";
 import { runScheduler } from "../../manager/scheduler/scheduler.ts";
@@ -15,7 +15,7 @@ import type { Transaction } from "../../manager/store/transaction.ts";
 import { make } from "../../proto/codec.ts";
 import { PruneClass, TaskState } from "../../proto/generated.ts";
 import { aConfig, aService, aTask } from "../fakes/objects.ts";
-import { RecordCluster } from "./node-storage/record-cluster.ts";
+import { RecordCluster } from "./volumes/record-cluster.ts";
 import { Harness, type Loop } from "./orchestrator/harness.ts";
 
 /** Makes a field of a stored object throw, as a damaged record makes its readers. Returns the repair. */

@@ -8,7 +8,7 @@ import { Readable } from "node:stream";
 import { text } from "node:stream/consumers";
 import { listEntries } from "../../contract/offsite/entries.ts";
 import { statesAmong } from "../../contract/offsite/snapshots.ts";
-import { backupsAmong } from "../../manager/node-storage/offsite/copies.ts";
+import { backupsAmong } from "../../manager/backups/offsite/copies.ts";
 import { Restic } from "../../programs/restic.ts";
 import { until } from "../system/until.ts";
 

@@ -5,7 +5,7 @@ import { editService, scaled } from "../../client/calls/edit-service.ts";
 import type { Retrying } from "../../client/calls/read-modify-write.ts";
 import { revisionBefore } from "../../client/calls/rollback-target.ts";
 import { readService, writeService } from "../../client/calls/services.ts";
-import { loadStack } from "../../client/compose/load.ts";
+import { loadStack } from "../../compose/load.ts";
 import { deployStack } from "../../client/stack/deploy.ts";
 import { prepareRollback, rollBackStack } from "../../client/stack/rollback.ts";
 import type { StackWork } from "../../client/stack/steps.ts";
@@ -20,7 +20,7 @@ import type { History, StepName } from "./history.ts";
 import { qualityOf, serves, type Quality } from "./machines.ts";
 import type { Event } from "./oracle.ts";
 import { PROJECT, STACK } from "./shapes.ts";
-import { startedSpec, stoppedSpec } from "../../client/views/stopped.ts";
+import { startedSpec, stoppedSpec } from "../../contract/views/stopped.ts";
 
 export interface Choices {
   /** Chooses the node or the replica. */

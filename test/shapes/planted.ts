@@ -19,17 +19,17 @@ const IN_VOLUMES: readonly Bug[] = [
         "the volume of a stopped replica or of a late node is listed as unused",
       ],
       [
-        "node-storage/records/listing.ts",
+        "volumes/records/listing.ts",
         "record ? neededBy(view, record) : []",
         "record && troubleOf(record) ? neededBy(view, record) : []",
       ],
       [
-        "node-storage/records/listing.ts",
+        "volumes/records/listing.ts",
         "  const users = new Map<string, VolumeUser>();",
         "  const users = new Map<string, VolumeUser>();\n  const troubleOf = (copy) => copy.claims.some(({ hasLeft }) => hasLeft);",
       ],
       [
-        "node-storage/records/listing.ts",
+        "volumes/records/listing.ts",
         "isProtected: record ? isProtected(view, record) : users.length > 0",
         "isProtected: users.length > 0",
       ],
@@ -64,7 +64,7 @@ const IN_VOLUMES: readonly Bug[] = [
     mutant: managerMutant(
       ["retention-by-age", "backups of a new, empty volume push out those of the lost one"],
       [
-        "node-storage/backups/retention.ts",
+        "backups/retention.ts",
         '  return own.map((one) => [one, kept.get(one.id) ?? (isSafeguard(one) ? "safeguard" : "")]);',
         `  const ids = new Set(newestFirst(beside, retention.nowMs).map(({ id }) => id));
   const newest = [...ids].slice(0, retention.counts.last);
@@ -77,7 +77,7 @@ const IN_VOLUMES: readonly Bug[] = [
     mutant: managerMutant(
       ["zeros-restored", "a file of zeros is restored over good data"],
       [
-        "node-storage/backups/restore.ts",
+        "backups/restore.ts",
         "    verified(content(signal), (found) => (manifest = found));",
         `    (async function* () {
       const chunks = [];
@@ -94,7 +94,7 @@ const IN_VOLUMES: readonly Bug[] = [
     mutant: managerMutant(
       ["command-in-any-task", "the command of a schedule runs in a task of another service"],
       [
-        "node-storage/backups/command.ts",
+        "backups/command.ts",
         "running.find(({ serviceId, slot }) => serviceId === own.serviceId && slot === own.slot)",
         "running[0]",
       ],
@@ -181,7 +181,7 @@ const IN_APPLICATIONS: readonly Bug[] = [
     mutant: managerMutant(
       ["restart-between-volumes", "a replica runs again between the backups of its two volumes"],
       [
-        "node-storage/backups/back-up.ts",
+        "backups/back-up.ts",
         "for (const source of sources) await read({ ...source, freezeId });",
         `for (const [at, source] of sources.entries()) {
       if (at > 0) await stopped.start().then(() => stopped.stop(this.#users()));
@@ -195,11 +195,7 @@ const IN_APPLICATIONS: readonly Bug[] = [
     invariants: ["expired-early"],
     mutant: managerMutant(
       ["expiry-before-record", "old sets expire before the new one is recorded"],
-      [
-        "node-storage/backups/back-up-service.ts",
-        "      made.push(set);",
-        "      await set.expireOlder();",
-      ],
+      ["backups/back-up-service.ts", "      made.push(set);", "      await set.expireOlder();"],
     ),
   },
 ];
@@ -328,7 +324,7 @@ const WITH_DEFAULTS: readonly Bug[] = [
     mutant: managerMutant(
       ["own-schedule-copies-live", "a service with its own schedule is copied while it writes"],
       [
-        "node-storage/backups/back-up.ts",
+        "backups/back-up.ts",
         "    if (holdsWriters || !hasDump) return",
         `    const own = modules.store.view.service.get(this.#options.scheduled?.replica.serviceId);
     if (!own?.spec.volumeBackup) return`,

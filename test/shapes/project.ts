@@ -1,6 +1,6 @@
 /** A project in Compose mode, as its user has it on disk. The edits in edits.ts change it. */
 import { dirname } from "node:path/posix";
-import { loadStack, type Stack } from "../../client/compose/load.ts";
+import { loadStack, type Stack } from "../../compose/load.ts";
 import { STACK, type Shape } from "./shapes.ts";
 
 /** What a service does, whatever its name. */

@@ -7,7 +7,7 @@ import { readDeployed } from "../../client/stack/record.ts";
 import { STACK_LABEL } from "../../contract/api/labels.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { systemClock } from "../../lib/clock.ts";
-import { troublesIn } from "../../manager/node-storage/records/troubles.ts";
+import { troublesIn } from "../../manager/volumes/records/troubles.ts";
 import type { StoreView } from "../../manager/store/tables.ts";
 import { isRunning, isWanted } from "../../model/task-state.ts";
 import { make } from "../../proto/codec.ts";

@@ -1,12 +1,12 @@
 /** A project in Compose mode on a simulated swarm, for stories about its data. */
 import assert from "node:assert/strict";
-import { diagnoseInFull } from "../../api/health/diagnose.ts";
-import type { Facts } from "../../api/health/facts.ts";
+import { diagnoseInFull } from "../../manager/health/diagnose.ts";
+import type { Facts } from "../../manager/health/facts.ts";
 import { nodeVolumeJson } from "../../api/translate/data.ts";
 import { send, type Api } from "../../client/api.ts";
 import { forecastChange } from "../../client/calls/node-forecast.ts";
 import { outageLines } from "../../client/views/node-forecast.ts";
-import { withComposeDefaults } from "../../client/compose/compose-mode.ts";
+import { withComposeDefaults } from "../../compose/compose-mode.ts";
 import type { Mount, ServiceSpec } from "../../contract/api/service-types.ts";
 import { SeededRandom } from "../../lib/random.ts";
 import { hasStarted } from "../../model/data/volume-use.ts";

@@ -1,8 +1,8 @@
 /** What the commands say about replicas that wait for their data. Each advised command is run, and has to end the wait. */
 import assert from "node:assert/strict";
-import { leaderSurvey } from "../../api/health/notices/survey.ts";
-import { EMPTY_LEDGER, Tracker } from "../../api/health/notices/tracker.ts";
-import type { Facts } from "../../api/health/facts.ts";
+import { leaderSurvey } from "../../manager/health/notices/survey.ts";
+import { EMPTY_LEDGER, Tracker } from "../../manager/health/notices/tracker.ts";
+import type { Facts } from "../../manager/health/facts.ts";
 import { send } from "../../client/api.ts";
 import type { ReplicaWait, ServiceSpec } from "../../contract/api/service-types.ts";
 import { STACK_LABEL } from "../../contract/api/labels.ts";

@@ -1,4 +1,4 @@
-import { withArguments, type Build } from "../../../client/compose/build.ts";
+import { withArguments, type Build } from "../../../compose/build.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
 import type { SwarmCommand } from "../../command.ts";
 import { selectImages } from "../../compose/selected-images.ts";

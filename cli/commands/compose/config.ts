@@ -1,8 +1,8 @@
 import { writeFile } from "node:fs/promises";
 import { stringify } from "yaml";
-import type { ConfigSteps } from "../../../client/compose/config.ts";
-import { loadConfig } from "../../../client/compose/config.ts";
-import { problemText } from "../../../client/compose/problems.ts";
+import type { ConfigSteps } from "../../../compose/config.ts";
+import { loadConfig } from "../../../compose/config.ts";
+import { problemText } from "../../../compose/problems.ts";
 import { invalid, messageOf } from "../../../lib/errors.ts";
 import type { SwarmCommand } from "../../command.ts";
 import { projectSourceOf } from "../../compose/project-flags.ts";

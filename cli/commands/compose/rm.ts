@@ -1,5 +1,5 @@
 import { detachedRunsOf, removeServices } from "../../../client/stack/remove.ts";
-import { serviceName } from "../../../client/views/swarm.ts";
+import { serviceName } from "../../../contract/views/swarm.ts";
 import { cancelled } from "../../../lib/abort.ts";
 import type { SwarmCommand } from "../../command.ts";
 import { readContainers } from "../../compose/containers.ts";
@@ -12,7 +12,7 @@ import type { Context } from "../../context.ts";
 import { boolFlag } from "../../flags/option.ts";
 import { noteRemoval } from "../../stack/note-removal.ts";
 import { stackWorkOf } from "../../stack/stack-work.ts";
-import { isStopped } from "../../../client/views/stopped.ts";
+import { isStopped } from "../../../contract/views/stopped.ts";
 import { DETACHED_LABEL, SCHEDULE_LABEL } from "../../../contract/api/labels.ts";
 import type { Service } from "../../../contract/api/service-types.ts";
 

@@ -1,6 +1,6 @@
 import { startSpecRun, type Command } from "../../../client/calls/exec.ts";
-import { readDotEnv } from "../../../client/compose/dot-env.ts";
-import { Problems } from "../../../client/compose/problems.ts";
+import { readDotEnv } from "../../../compose/dot-env.ts";
+import { Problems } from "../../../compose/problems.ts";
 import type { ResolveImage } from "../../../client/stack/prepare.ts";
 import { removeServices } from "../../../client/stack/remove.ts";
 import { withContainer } from "../../../contract/api/extra-containers.ts";

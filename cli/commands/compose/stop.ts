@@ -6,8 +6,8 @@ import {
   restartServices,
   stopServices,
 } from "../../../client/stack/stopping.ts";
-import { isStopped } from "../../../client/views/stopped.ts";
-import { serviceName } from "../../../client/views/swarm.ts";
+import { isStopped } from "../../../contract/views/stopped.ts";
+import { serviceName } from "../../../contract/views/swarm.ts";
 import type { Service } from "../../../contract/api/service-types.ts";
 import { depthFirst } from "../../../lib/depth-first.ts";
 import { failedPrecondition, invalid, isSwarmError, SwarmError } from "../../../lib/errors.ts";

@@ -1,11 +1,11 @@
 /** `swarm compose up`, `swarm up` and `swarm compose create`: `stack deploy --compose` with the flags of Compose. */
 import type { Option } from "commander";
 import { editService, scaled } from "../../../client/calls/edit-service.ts";
-import { hasEnded } from "../../../client/progress/snapshot.ts";
-import { isStopped, wantsNoTasks } from "../../../client/views/stopped.ts";
+import { hasEnded } from "../../../contract/views/snapshot.ts";
+import { isStopped, wantsNoTasks } from "../../../contract/views/stopped.ts";
 import { SCHEDULE_LABEL } from "../../../contract/api/labels.ts";
 import type { Service } from "../../../contract/api/service-types.ts";
-import type { Stack } from "../../../client/compose/load.ts";
+import type { Stack } from "../../../compose/load.ts";
 import type { ResolveImage } from "../../../client/stack/prepare.ts";
 import { invalid } from "../../../lib/errors.ts";
 import type { SwarmCommand } from "../../command.ts";

@@ -3,7 +3,7 @@ import { deadline } from "../../../lib/deadline.ts";
 import type { Node } from "../../../contract/api/types.ts";
 import { invalid } from "../../../lib/errors.ts";
 import { send, type Api } from "../../../client/api.ts";
-import { serviceName } from "../../../client/views/swarm.ts";
+import { serviceName } from "../../../contract/views/swarm.ts";
 import { setAvailability } from "../../../client/calls/availability.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";

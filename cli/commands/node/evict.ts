@@ -5,7 +5,7 @@ import { forEachName } from "../../verbs/each.ts";
 import { send, type Api } from "../../../client/api.ts";
 import { forecastLoss } from "../../../client/calls/node-forecast.ts";
 import { readNode } from "../../../client/calls/nodes.ts";
-import { nodeName } from "../../../client/views/swarm.ts";
+import { nodeName } from "../../../contract/views/swarm.ts";
 import type { NodeLoss } from "../../../contract/api/skep-types.ts";
 import { announce, yesFlag, type AnnounceFlags } from "./announce.ts";
 

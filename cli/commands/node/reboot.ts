@@ -3,7 +3,7 @@ import { rebootNodes, type RebootForecast } from "../../../client/hosts/reboot.t
 import type { Api } from "../../../client/api.ts";
 import { forecastLoss } from "../../../client/calls/node-forecast.ts";
 import { movableReplicas } from "../../../client/views/node-forecast.ts";
-import { nodeName } from "../../../client/views/swarm.ts";
+import { nodeName } from "../../../contract/views/swarm.ts";
 import type { NodeLoss } from "../../../contract/api/skep-types.ts";
 import { failedPrecondition, invalid } from "../../../lib/errors.ts";
 import { NS_PER_MS } from "../../../lib/units.ts";

@@ -12,7 +12,7 @@ import {
   type Waiver,
 } from "../../../client/hosts/retire-plan.ts";
 import { quorumNow } from "../../../client/views/quorum.ts";
-import { nodeName } from "../../../client/views/swarm.ts";
+import { nodeName } from "../../../contract/views/swarm.ts";
 import type { Node } from "../../../contract/api/types.ts";
 import { abortable } from "../../../lib/abort.ts";
 import { counted, namesText } from "../../../lib/counted.ts";

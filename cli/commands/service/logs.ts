@@ -1,7 +1,7 @@
 import type { Readable } from "node:stream";
 import { invalid } from "../../../lib/errors.ts";
 import { callTo, type Api } from "../../../client/api.ts";
-import { slotOf } from "../../../client/views/task-place.ts";
+import { slotOf } from "../../../contract/views/task-place.ts";
 import { readTask } from "../../../client/calls/tasks.ts";
 import type { Task } from "../../../contract/api/types.ts";
 import { LOG_LABEL } from "../../../contract/sites/site-option.ts";

@@ -4,7 +4,7 @@ import { failedPrecondition } from "../../../lib/errors.ts";
 import { send, callTo, type Api } from "../../../client/api.ts";
 import { CLIENT_HEADER } from "../../../contract/api/extensions.ts";
 import { readNames } from "../../../client/calls/names.ts";
-import { slotOf } from "../../../client/views/task-place.ts";
+import { slotOf } from "../../../contract/views/task-place.ts";
 import { tasksOf } from "../../../client/calls/tasks.ts";
 import type { Task } from "../../../contract/api/types.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";

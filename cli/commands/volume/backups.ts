@@ -30,7 +30,7 @@ import { actionOnEach } from "../../verbs/each.ts";
 import { send, callTo, type Api } from "../../../client/api.ts";
 import { listServices } from "../../../client/calls/services.ts";
 import { stackFilters } from "../../../client/stack/stack-objects.ts";
-import { localVolumes } from "../../../client/views/volumes.ts";
+import { localVolumes } from "../../../contract/views/volumes.ts";
 import { operation } from "../../../client/calls/operation.ts";
 
 interface FileFlags {

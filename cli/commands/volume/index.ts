@@ -1,5 +1,5 @@
 import { listVolumes, removeVolume } from "../../../client/calls/inventory.ts";
-import { isUnused } from "../../../client/views/inventory.ts";
+import { isUnused } from "../../../contract/views/inventory.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { warnOfSkipped } from "../../data/inventory.ts";

@@ -1,6 +1,6 @@
 import { send } from "../../../client/api.ts";
-import { byTime } from "../../../client/views/by-time.ts";
-import { operationText } from "../../../client/views/data-operation.ts";
+import { byTime } from "../../../contract/views/by-time.ts";
+import { operationText } from "../../../contract/views/data-operation.ts";
 import { ago } from "../../../lib/ago.ts";
 import type { DataOperation } from "../../../contract/api/data-types.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";

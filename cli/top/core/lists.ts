@@ -1,5 +1,5 @@
-import { findingsBySubject } from "../../../client/views/findings.ts";
-import { troublesOf } from "../../../client/views/conditions.ts";
+import { findingsBySubject } from "../../../contract/views/findings.ts";
+import { troublesOf } from "../../../contract/views/conditions.ts";
 import { counted } from "../../../lib/counted.ts";
 import type { Service } from "../../../contract/api/service-types.ts";
 import type { Node, Task } from "../../../contract/api/types.ts";
@@ -18,7 +18,7 @@ import {
   tasksByService,
   inStateSince,
   type Swarm,
-} from "../../../client/views/swarm.ts";
+} from "../../../contract/views/swarm.ts";
 import type { Finding } from "../../../contract/api/skep-types.ts";
 import { humanDuration } from "../../../lib/ago.ts";
 import { byName } from "../../../lib/by-name.ts";

@@ -1,10 +1,10 @@
 /** Turns the answers of Docker's API into the parts of a snapshot. */
 import { groupBy } from "../../../lib/group-by.ts";
-import { byTime } from "../../views/by-time.ts";
-import { currentTask, isWanted } from "../../views/swarm.ts";
+import { byTime } from "../../../contract/views/by-time.ts";
+import { currentTask, isWanted } from "../../../contract/views/swarm.ts";
 import type { Service, ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { Network, Port, Task } from "../../../contract/api/types.ts";
-import { isJobSpec } from "../../calls/services.ts";
+import { isJobSpec } from "../../../contract/views/mode.ts";
 import type { MovedNetwork, MovedService } from "./snapshot.ts";
 import { copiesOfSlot, onlyHost, recordedHost, type KnownCopies } from "./volumes.ts";
 

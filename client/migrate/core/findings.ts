@@ -1,12 +1,12 @@
 /** Obstacles to a migration, and warnings about it. */
 import { PRE_START_LABEL, SIDECARS_LABEL } from "../../../contract/api/extra-containers.ts";
-import { extrasIn } from "../../views/containers.ts";
+import { extrasIn } from "../../../contract/views/containers.ts";
 import { isDockersTmpfsOption } from "../../../contract/api/tmpfs.ts";
-import { unpinnedVolumes } from "../../views/volumes.ts";
+import { unpinnedVolumes } from "../../../contract/views/volumes.ts";
 import type { Obstacle } from "../../hosts/prerequisites.ts";
 import { isSkepLabel, optionOf } from "../../../contract/options/labels.ts";
 import { SERVICE_OPTIONS } from "../../../contract/options/table.ts";
-import { isJobSpec } from "../../calls/services.ts";
+import { isJobSpec } from "../../../contract/views/mode.ts";
 import {
   constraintsOf,
   dataOf,

@@ -1,7 +1,7 @@
 /** Turns the parts of a snapshot into requests to the new swarm. */
 import { isDeepStrictEqual } from "node:util";
 import { withContainer, withTask } from "../../../contract/api/extra-containers.ts";
-import { changeText, specChanges } from "../../views/spec-changes.ts";
+import { changeText, specChanges } from "../../../contract/views/spec-changes.ts";
 import { TEAM_LABEL } from "../../../contract/api/labels.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import {

@@ -1,5 +1,5 @@
 /** Which hosts have the local volumes of a service, and which of them has the data of a replica. */
-import { localVolumes } from "../../views/volumes.ts";
+import { localVolumes } from "../../../contract/views/volumes.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { MovedService, VolumeCopy } from "./snapshot.ts";
 

@@ -3,7 +3,7 @@ import { readNode, writeNode } from "../../calls/nodes.ts";
 import { removeIfThere } from "../../calls/remove.ts";
 import { createService } from "../../calls/services.ts";
 import { tasksOf } from "../../calls/tasks.ts";
-import { nodeName } from "../../views/swarm.ts";
+import { nodeName } from "../../../contract/views/swarm.ts";
 import type { Host } from "../../hosts/host.ts";
 import { listNodes } from "../../hosts/membership.ts";
 import { until } from "../../hosts/until.ts";

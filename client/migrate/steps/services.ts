@@ -3,7 +3,7 @@ import { send, type Api } from "../../api.ts";
 import { registryHeaders } from "../../calls/pin-image.ts";
 import { removeIfThere } from "../../calls/remove.ts";
 import { createService, listServices } from "../../calls/services.ts";
-import { isWanted } from "../../views/swarm.ts";
+import { isWanted } from "../../../contract/views/swarm.ts";
 import { forEach } from "../../hosts/each.ts";
 import { about, SETTLE_MS, until } from "../../hosts/until.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";

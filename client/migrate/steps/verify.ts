@@ -1,7 +1,7 @@
 /** Compares the new swarm with the snapshot. What differs is reported, and does not hold up the move. */
 import { send, type Api } from "../../api.ts";
 import { readHealth } from "../../calls/health.ts";
-import { isWanted } from "../../views/swarm.ts";
+import { isWanted } from "../../../contract/views/swarm.ts";
 import { listNodes, readiness } from "../../hosts/membership.ts";
 import { until } from "../../hosts/until.ts";
 import type { Task } from "../../../contract/api/types.ts";

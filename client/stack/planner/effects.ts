@@ -8,7 +8,11 @@ import { entriesOf } from "../../../contract/api/host-access.ts";
 import { mostReplicas } from "../../../contract/database.ts";
 import { isSpread } from "../../../contract/spread.ts";
 import { shellWord } from "../../../lib/words.ts";
-import { hasSeveralCopies, localDirectories, localVolumes } from "../../views/volumes.ts";
+import {
+  hasSeveralCopies,
+  localDirectories,
+  localVolumes,
+} from "../../../contract/views/volumes.ts";
 import { questionText, type DataQuestion } from "./questions.ts";
 import { BACKUP_LABEL, NO_BACKUP_LABEL, protectionOf, sitesIn } from "./settings.ts";
 import {

@@ -3,7 +3,7 @@ import type { NodeVolume } from "../../../contract/api/data-types.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { RecordedService, RecordedVolume } from "../../../contract/api/stack-record-types.ts";
 import type { PlanEffect } from "../../../contract/api/stack-types.ts";
-import type { Stack } from "../../compose/load.ts";
+import type { Stack } from "../../../compose/load.ts";
 import { mayMissVolumes } from "./mode.ts";
 import type { DataAnswer, DataQuestion } from "./questions.ts";
 import { programOf } from "./renames.ts";

@@ -1,7 +1,7 @@
 /** What a service gets from its predecessor, although the files do not say it. */
 import { FORMER_NAME_LABEL } from "../../../contract/api/labels.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
-import type { Stack } from "../../compose/load.ts";
+import type { Stack } from "../../../compose/load.ts";
 import type { Cast } from "./cast.ts";
 import type { Facts } from "./facts.ts";
 import {

@@ -3,8 +3,8 @@ import type { NodeVolume } from "../../../contract/api/data-types.ts";
 import { COMPOSE_LABEL } from "../../../contract/api/labels.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
-import { mountsIn } from "../../compose/keys/edit.ts";
-import type { Stack } from "../../compose/load.ts";
+import { mountsIn } from "../../../compose/keys/edit.ts";
+import type { Stack } from "../../../compose/load.ts";
 import { nameOf } from "./storage.ts";
 
 export const isInComposeMode = ({ Labels }: ServiceSpec): boolean =>

@@ -6,7 +6,7 @@ import type {
   StackNotice,
 } from "../../../contract/api/stack-record-types.ts";
 import type { PlanEffect } from "../../../contract/api/stack-types.ts";
-import type { Stack } from "../../compose/load.ts";
+import type { Stack } from "../../../compose/load.ts";
 import { nameOf, writesOf } from "./storage.ts";
 import type { VolumeNames } from "./volume-names.ts";
 

@@ -2,8 +2,8 @@
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { RecordedService, RecordedVolume } from "../../../contract/api/stack-record-types.ts";
 import type { PlanEffect } from "../../../contract/api/stack-types.ts";
-import type { Stack } from "../../compose/load.ts";
-import { isStopped } from "../../views/stopped.ts";
+import type { Stack } from "../../../compose/load.ts";
+import { isStopped } from "../../../contract/views/stopped.ts";
 import { answerData, answerFor, checkAnswers } from "./answers.ts";
 import { castOf, settledRenames, unfinishedRenames } from "./cast.ts";
 import { copyIn, effectsOf, keptUnder, movedTo, sharedBy } from "./effects.ts";

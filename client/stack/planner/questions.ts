@@ -5,8 +5,8 @@ import { areKeptApart, databaseFilesOf, keepsRunning } from "../../../contract/d
 import { groupBy } from "../../../lib/group-by.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import { shellWord } from "../../../lib/words.ts";
-import { isJobSpec } from "../../calls/services.ts";
-import type { Stack } from "../../compose/load.ts";
+import { isJobSpec } from "../../../contract/views/mode.ts";
+import type { Stack } from "../../../compose/load.ts";
 import { mountPairs, type MountPair, type Predecessors } from "./mount-pairs.ts";
 import { BACKUP_LABEL } from "./settings.ts";
 import {
@@ -18,7 +18,7 @@ import {
   writesOf,
   type Use,
 } from "./storage.ts";
-import { isStopped } from "../../views/stopped.ts";
+import { isStopped } from "../../../contract/views/stopped.ts";
 import { isInComposeMode } from "./mode.ts";
 import type { Twins } from "./twins.ts";
 import { isOwnVolume, type Location } from "./volume-names.ts";

@@ -6,7 +6,7 @@
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { PlanEffect } from "../../../contract/api/stack-types.ts";
 import { groupBy } from "../../../lib/group-by.ts";
-import { isJobSpec } from "../../calls/services.ts";
+import { isJobSpec } from "../../../contract/views/mode.ts";
 import { nameOf, storageText, writesOf } from "./storage.ts";
 
 interface Writer {

@@ -1,7 +1,7 @@
 /** Refuses to deploy only a part of an edit, if that part alone would give storage a second writer, or hide a question. */
 import { keepsRunning } from "../../../contract/database.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
-import type { Stack } from "../../compose/load.ts";
+import type { Stack } from "../../../compose/load.ts";
 import { answerData } from "./answers.ts";
 import { castOf, type Cast } from "./cast.ts";
 import type { Facts, Wishes } from "./facts.ts";

@@ -15,11 +15,11 @@ import {
 import { SERVICE_OPTIONS } from "../../../contract/options/table.ts";
 import { GIVEN_SITES_LABEL, isBackupLabel, isSiteLabel } from "../../../contract/stack-settings.ts";
 import { failedPrecondition, invalid, messageOf } from "../../../lib/errors.ts";
-import { isJobSpec } from "../../calls/services.ts";
-import type { Stack } from "../../compose/load.ts";
-import { serviceNameOf } from "../../compose/objects.ts";
+import { isJobSpec } from "../../../contract/views/mode.ts";
+import type { Stack } from "../../../compose/load.ts";
+import { serviceNameOf } from "../../../compose/objects.ts";
 import { withSiteSecrets } from "../../../contract/sites/site-secrets.ts";
-import { localVolumes } from "../../views/volumes.ts";
+import { localVolumes } from "../../../contract/views/volumes.ts";
 import { versionOf } from "../file-versions.ts";
 import { hostAccessChange } from "../host-access.ts";
 import { nameOf, usesOf } from "./storage.ts";

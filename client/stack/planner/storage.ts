@@ -5,8 +5,8 @@ import type { Mount, ServiceSpec } from "../../../contract/api/service-types.ts"
 import { cleanPath, writesData } from "../../../contract/bind-mount.ts";
 import { IMAGE_PATH_LABEL, imageVolumeOwner, ownerInName } from "../../../contract/image-volume.ts";
 import { isLocalVolumeMount } from "../../../contract/local-volume.ts";
-import { mountsIn } from "../../compose/keys/edit.ts";
-import type { Stack } from "../../compose/load.ts";
+import { mountsIn } from "../../../compose/keys/edit.ts";
+import type { Stack } from "../../../compose/load.ts";
 
 /** A mount of a named volume, or of a path of the node. */
 export interface Use {

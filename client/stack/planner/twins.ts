@@ -8,7 +8,7 @@ import {
   multipliedDatabase,
 } from "../../../contract/database.ts";
 import { groupBy } from "../../../lib/group-by.ts";
-import { isStopped } from "../../views/stopped.ts";
+import { isStopped } from "../../../contract/views/stopped.ts";
 import { isInComposeMode } from "./mode.ts";
 import { programOf, repositoryOf } from "./renames.ts";
 import { nameOf, writesOf } from "./storage.ts";

@@ -6,7 +6,7 @@ import { join } from "node:path/posix";
 import { mapContainers, withContainer } from "../../../contract/api/extra-containers.ts";
 import type { Mount, ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { RecordedVolume } from "../../../contract/api/stack-record-types.ts";
-import type { Stack } from "../../compose/load.ts";
+import type { Stack } from "../../../compose/load.ts";
 import { nameOf, sourceOf, sourcesOf, usesOf } from "./storage.ts";
 
 export type Location = Pick<RecordedVolume, "Volume" | "Subpath">;

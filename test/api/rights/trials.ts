@@ -43,7 +43,7 @@ const ANYONE = view();
 const UNLIMITED = view({ limited: "none" });
 /** These consist of other requests. ownership.long.test.ts tries them on foreign stacks. */
 const STACK = operate();
-/** The leader limits these to what the team owns: see test/manager/node-storage/team-scope.test.ts. */
+/** The leader limits these to what the team owns: see test/manager/volumes/team-scope.test.ts. */
 const DATA_LIST = view({ limited: "teams" });
 const DATA_WORK = operate({ needsTeam: true });
 /** receivers.test.ts tries them on those of others. */

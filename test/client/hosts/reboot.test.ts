@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { recoveredText } from "../../../client/hosts/availability.ts";
-import type { Swarm } from "../../../client/views/swarm.ts";
+import type { Swarm } from "../../../contract/views/swarm.ts";
 import { LEFT_VOLUMES_LABEL } from "../../../contract/api/labels.ts";
 import type { Task } from "../../../contract/api/types.ts";
 import { node as upNode, service as listed, task as listedTask } from "../../fakes/lists.ts";

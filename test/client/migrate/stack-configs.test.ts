@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { send, type Api, type Call } from "../../../client/api.ts";
-import { loadStack } from "../../../client/compose/load.ts";
+import { loadStack } from "../../../compose/load.ts";
 import { describeNetwork } from "../../../client/migrate/core/describe.ts";
 import type { MovedFile, Snapshot } from "../../../client/migrate/core/snapshot.ts";
 import type { Journal, Route } from "../../../client/migrate/journal.ts";

@@ -16,7 +16,7 @@ import { runDocker } from "../docker-cli.ts";
 const run = promisify(execFile);
 const ROOT = path.join(import.meta.dirname, "..", "..", "..");
 const SWARM = path.join(ROOT, "dist", "cli", "main.js");
-const STACKS = path.join(ROOT, "test", "client", "compose", "stacks");
+const STACKS = path.join(ROOT, "test", "compose", "stacks");
 const FILES = readdirSync(STACKS).filter((name) => name.endsWith(".yml"));
 /** Files that are merged into one stack. */
 const MERGED = [["shop-base.yml", "shop-production.yml"]];

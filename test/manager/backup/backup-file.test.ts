@@ -9,7 +9,7 @@ import {
   encodeBackup,
   summaryOf,
   type Backup,
-} from "../../../manager/backup/backup-file.ts";
+} from "../../../manager/state-backup/backup-file.ts";
 import { encodeSnapshot } from "../../../manager/store/snapshot.ts";
 import { Tables } from "../../../manager/store/tables.ts";
 import { make } from "../../../proto/codec.ts";

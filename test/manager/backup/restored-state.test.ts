@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { originNode, restoreTables } from "../../../manager/backup/restored-state.ts";
+import { originNode, restoreTables } from "../../../manager/state-backup/restored-state.ts";
 import { Tables } from "../../../manager/store/tables.ts";
 import { make } from "../../../proto/codec.ts";
 import {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { countOf, withLostTasks } from "../../../client/views/swarm.ts";
+import { countOf, withLostTasks } from "../../../contract/views/swarm.ts";
 import { SeededRandom } from "../../../lib/random.ts";
 import { countTasks } from "../../../manager/control/service-counts.ts";
 import { Store } from "../../../manager/store/store.ts";

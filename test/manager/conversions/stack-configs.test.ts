@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { send, type Api } from "../../../client/api.ts";
-import { loadStack } from "../../../client/compose/load.ts";
+import { loadStack } from "../../../compose/load.ts";
 import { deployStack } from "../../../client/stack/deploy.ts";
 import { readKeptFiles } from "../../../client/stack/read-kept.ts";
 import { removeStack } from "../../../client/stack/remove.ts";

@@ -4,7 +4,7 @@ import { SwarmError } from "../../../lib/errors.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { SeededRandom } from "../../../lib/random.ts";
 import { ImageKeeper } from "../../../manager/images/keep-images.ts";
-import type { DataModules } from "../../../manager/node-storage/modules.ts";
+import type { DataModules } from "../../../manager/volumes/modules.ts";
 import { NodeCalls, type OpenSession } from "../../../manager/node-work/node-calls.ts";
 import { Store } from "../../../manager/store/store.ts";
 import { make, type Fields } from "../../../proto/codec.ts";

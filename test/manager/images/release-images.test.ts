@@ -7,7 +7,7 @@ import { SeededRandom } from "../../../lib/random.ts";
 import { buildImage } from "../../../manager/images/build-image.ts";
 import { ImageCopies } from "../../../manager/images/images.ts";
 import type { Client } from "../../../manager/node-work/client.ts";
-import type { DataModules } from "../../../manager/node-storage/modules.ts";
+import type { DataModules } from "../../../manager/volumes/modules.ts";
 import { NodeCalls, type OpenSession } from "../../../manager/node-work/node-calls.ts";
 import { sendImagesAhead } from "../../../manager/images/send-ahead.ts";
 import { ARCHIVE_BYTES_MAX, UNKNOWN_ID } from "../../../manager/images/uploads.ts";

@@ -8,7 +8,7 @@ import { silentLog } from "../../../lib/log.ts";
 import { SeededRandom } from "../../../lib/random.ts";
 import { ImageCopies } from "../../../manager/images/images.ts";
 import type { Client } from "../../../manager/node-work/client.ts";
-import type { DataModules } from "../../../manager/node-storage/modules.ts";
+import type { DataModules } from "../../../manager/volumes/modules.ts";
 import { NodeCalls, type OpenSession } from "../../../manager/node-work/node-calls.ts";
 import { Store } from "../../../manager/store/store.ts";
 import { checkAsk } from "../../../manager/task-access/ask.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import type { Facts } from "../../../api/health/facts.ts";
-import { proxyVersion } from "../../../api/health/proxy-checks.ts";
+import type { Facts } from "../../../manager/health/facts.ts";
+import { proxyVersion } from "../../../manager/health/proxy-checks.ts";
 import { send } from "../../../client/api.ts";
 import { systemClock } from "../../../lib/clock.ts";
 import { silentLog } from "../../../lib/log.ts";

@@ -6,7 +6,7 @@ import {
   MAY_CREATE_LABEL,
   STACK_LABEL,
 } from "../../../contract/api/labels.ts";
-import { obstacleOn } from "../../../manager/node-storage/replicas.ts";
+import { obstacleOn } from "../../../manager/volumes/replicas.ts";
 import { leftDirectoriesOf } from "../../../model/data/task-notes.ts";
 import { storageOf } from "../../../model/data/task-storage.ts";
 import { make } from "../../../proto/codec.ts";

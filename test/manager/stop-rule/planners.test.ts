@@ -46,7 +46,7 @@ describe("a planner that stops a running task", () => {
     assert.throws(() => new Draft().replace(slot(), task!, ended), /only `end` stops a task/);
     // A restored state ends tasks that did not run in it, or whose machine it replaces.
     assert.deepEqual(filesWith(/desiredState: TaskState\.(?:SHUTDOWN|REMOVE)/), [
-      "backup/restored-state.ts",
+      "state-backup/restored-state.ts",
     ]);
   });
 
@@ -67,10 +67,10 @@ describe("a planner that stops a running task", () => {
       plans("enforce"),
     );
     assert.deepEqual(filesWith(/putHolds\(tx|isReleased: false/), [
-      "node-storage/backups/recover-switch.ts",
-      "node-storage/backups/restore-exchange.ts",
-      "node-storage/choose.ts",
-      "node-storage/replicas.ts",
+      "backups/recover-switch.ts",
+      "backups/restore-exchange.ts",
+      "volumes/choose.ts",
+      "volumes/replicas.ts",
     ]);
   });
 });

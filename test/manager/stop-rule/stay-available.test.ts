@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { checkMinAvailable } from "../../../manager/control/validate/min-available.ts";
-import type { DataModules } from "../../../manager/node-storage/modules.ts";
-import { mustBeHoldable } from "../../../manager/node-storage/replicas.ts";
+import type { DataModules } from "../../../manager/volumes/modules.ts";
+import { mustBeHoldable } from "../../../manager/volumes/replicas.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import {
   NodeAvailability,

@@ -2,8 +2,8 @@
 import fc from "fast-check";
 import { imageVolumeName } from "../../../contract/image-volume.ts";
 import { isSwarmError } from "../../../lib/errors.ts";
-import { noteChoice } from "../../../manager/node-storage/records/choice.ts";
-import { CopyDraft } from "../../../manager/node-storage/records/copy-draft.ts";
+import { noteChoice } from "../../../manager/volumes/records/choice.ts";
+import { CopyDraft } from "../../../manager/volumes/records/copy-draft.ts";
 import {
   forget,
   handOver,
@@ -14,10 +14,10 @@ import {
   noteRestoredFor,
   noteSwitched,
   noteWithdrawn,
-} from "../../../manager/node-storage/records/handover.ts";
-import { noteReport, rejoined } from "../../../manager/node-storage/records/node-report.ts";
-import { RestoredRecords } from "../../../manager/node-storage/records/restored-records.ts";
-import { noteUse } from "../../../manager/node-storage/records/task-use.ts";
+} from "../../../manager/volumes/records/handover.ts";
+import { noteReport, rejoined } from "../../../manager/volumes/records/node-report.ts";
+import { RestoredRecords } from "../../../manager/volumes/records/restored-records.ts";
+import { noteUse } from "../../../manager/volumes/records/task-use.ts";
 import { SCHEMAS } from "../../../manager/store/schema.ts";
 import { Table } from "../../../manager/store/table.ts";
 import { Tables, type StoreView } from "../../../manager/store/tables.ts";

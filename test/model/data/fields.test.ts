@@ -23,8 +23,8 @@ const DEALS_WITH_COPIES =
 /** Besides the lookup, those who write the fields, index them or show them. */
 const ALLOWED = [
   "model/data/",
-  "manager/node-storage/records/",
-  "manager/node-storage/choose-directory.ts",
+  "manager/volumes/records/",
+  "manager/volumes/choose-directory.ts",
   "manager/orchestrator/directory-records.ts",
   "manager/store/directory-record.ts",
   "manager/store/volume-lookup.ts",

@@ -1,8 +1,8 @@
 /** The ways to create a service, and to give it a new release. Each goes through the product's own translation. */
 import { relative } from "node:path/posix";
 import { send, type Api } from "../../../client/api.ts";
-import { loadStack } from "../../../client/compose/load.ts";
-import type { Project } from "../../../client/compose/project-paths.ts";
+import { loadStack } from "../../../compose/load.ts";
+import type { Project } from "../../../compose/project-paths.ts";
 import { deployStack } from "../../../client/stack/deploy.ts";
 import { STACK_LABEL } from "../../../contract/api/labels.ts";
 import type { Mount, ServiceSpec } from "../../../contract/api/service-types.ts";

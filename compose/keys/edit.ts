@@ -1,0 +1,69 @@
+import { containersIn } from "../../contract/api/extra-containers.ts";
+import { entriesOf } from "../../contract/api/host-access.ts";
+import type { Mount, ServiceSpec } from "../../contract/api/service-types.ts";
+import type { Section } from "../section.ts";
+import type { ServiceContext } from "../service-context.ts";
+import { deployCommand } from "../../contract/deploy-command.ts";
+
+/** Applies some keys of `service` to its spec. */
+export type KeyReader = (
+  spec: ServiceSpec,
+  service: Section,
+  context: ServiceContext,
+) => ServiceSpec;
+
+/** The spec with entries appended to a comma-separated label. */
+export function withEntries(
+  spec: ServiceSpec,
+  label: string,
+  more: readonly string[],
+): ServiceSpec {
+  if (more.length === 0) return spec;
+  const entries = new Set([...entriesOf(spec.Labels?.[label]), ...more]);
+  return { ...spec, Labels: { ...spec.Labels, [label]: [...entries].join(",") } };
+}
+
+/** Whether the service runs as a process, not in a container. */
+export function isProcess({ Labels }: ServiceSpec): boolean {
+  return Labels?.["skep.runtime"] === "process";
+}
+
+/** Warns that another setting in the file overrides `key`, as it does for `docker stack`. */
+export function warnOverruled(service: Section, key: string, winner: string): void {
+  service.warn(
+    key,
+    `has no effect, because ${winner} says otherwise: remove one of them`,
+    "conflicting-options",
+  );
+}
+
+/** Whether a key that gives access to the node takes effect. If not, a warning names the flag. */
+export function isAllowed(
+  section: Section,
+  key: string,
+  { allowPrivileged, isCompose }: ServiceContext,
+  entry = "",
+): boolean {
+  if (!allowPrivileged)
+    section.warn(
+      key,
+      `${entry && `"${entry}" `}has no effect without ${deployCommand(isCompose)} --allow-privileged, because it gives access to the node`,
+    );
+  return allowPrivileged;
+}
+
+/** A normalised absolute container path, without empty components, `.` and `..`. */
+export function normalPath(path: string): string {
+  const parts: string[] = [];
+  for (const part of path.split("/"))
+    if (part === "..") parts.pop();
+    else if (part !== "" && part !== ".") parts.push(part);
+  return `/${parts.join("/")}`;
+}
+
+/** The mounts of all containers of a service. */
+export function mountsIn(spec: ServiceSpec): readonly Mount[] {
+  return [...containersIn(spec).values()].flatMap(
+    (one) => one.TaskTemplate.ContainerSpec?.Mounts ?? [],
+  );
+}

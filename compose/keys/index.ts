@@ -1,0 +1,69 @@
+/** The keys of a service that `docker stack deploy` ignores. */
+import { reservedGpus } from "../../contract/api/host-access.ts";
+import type { ServiceSpec } from "../../contract/api/service-types.ts";
+import type { Section } from "../section.ts";
+import type { ServiceContext } from "../service-context.ts";
+import { withDnsOptions, withGroups, withLabelFiles } from "./container.ts";
+import { withDevices, withGpus } from "./devices.ts";
+import type { KeyReader } from "./edit.ts";
+import { withHooks } from "./hooks.ts";
+import { withNamespaces, withNetworkMode, withPrivileged } from "./host.ts";
+import { withLimits } from "./limits.ts";
+import { withPlatform, withRestart, withScale } from "./scheduling.ts";
+import { withSecretVariables } from "./secret-env.ts";
+import { withLessProtection, withMoreProtection } from "./security.ts";
+import { withTmpfs } from "./tmpfs.ts";
+
+/** The keys of these readers take effect only with `--allow-privileged`. */
+const PRIVILEGED: readonly KeyReader[] = [
+  withPrivileged,
+  withNamespaces,
+  withNetworkMode,
+  withDevices,
+  withGpus,
+  withLessProtection,
+];
+
+const ORDINARY: readonly KeyReader[] = [
+  withLimits,
+  withTmpfs,
+  withMoreProtection,
+  withGroups,
+  withDnsOptions,
+  withLabelFiles,
+  withPlatform,
+  withScale,
+  withRestart,
+];
+
+/** What a deployment needs to know about these keys of a service. */
+export interface KeyFacts {
+  /** The spec without the keys that need no flag, if they change it. */
+  readonly without?: ServiceSpec;
+  /** Whether the keys reserve GPUs, under whatever kind the nodes offer them. */
+  readonly reservesGpus: boolean;
+  /** It is a job only because another service waits for its completion. */
+  readonly isImpliedJob?: boolean;
+}
+
+/**
+ * Adds the keys to `base`. An invalid value is only a warning, because such files could be deployed while the key was
+ * ignored. With `--allow-privileged`, it is an error in the keys that need that flag. It always is in hooks and init
+ * steps, because a service must not start without its migration.
+ */
+export function withKeys(
+  base: ServiceSpec,
+  service: Section,
+  context: ServiceContext,
+): { readonly spec: ServiceSpec; readonly facts: KeyFacts } {
+  const tolerant = service.tolerant();
+  const strict = context.allowPrivileged ? service : tolerant;
+  const without = PRIVILEGED.reduce((spec, read) => read(spec, strict, context), base);
+  const plain = ORDINARY.reduce((before, read) => read(before, tolerant, context), without);
+  const spec = withHooks(withSecretVariables(plain, service, context), service, context);
+  const isChanged = JSON.stringify(spec) !== JSON.stringify(without);
+  return {
+    spec,
+    facts: { ...(isChanged && { without }), reservesGpus: reservedGpus(spec) > reservedGpus(base) },
+  };
+}

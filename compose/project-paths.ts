@@ -1,0 +1,498 @@
+/**
+ * In Compose mode, relative paths do not refer to the nodes. Files and read-only directories travel with the release, as
+ * secrets, because viewers can read configs and such files often have passwords. Writable directories become volumes,
+ * and so do files that cannot travel or are declared to be data. Any other file gets its volume from the node on which a task
+ * changes it (contract/file-volume.ts).
+ */
+import { basename, join, relative } from "node:path/posix";
+import { mapContainers, withContainer } from "../contract/api/extra-containers.ts";
+import { BYTES_LIMITS } from "../contract/api/object-rules.ts";
+import type { Mount, ServiceSpec } from "../contract/api/service-types.ts";
+import { isProcess, mountsIn } from "./keys/edit.ts";
+import { digestOf } from "../contract/name-digest.ts";
+import { entriesOf } from "../contract/api/host-access.ts";
+import { cleanPath, isDeclaredData } from "../contract/bind-mount.ts";
+import {
+  DATA_LABEL,
+  DIRECTORIES_LABEL,
+  STACK_LABEL,
+  WRITABLE_SECRETS_LABEL,
+} from "../contract/api/labels.ts";
+import {
+  DIRECTORIES,
+  DIRECTORIES_MAX,
+  TARGETS,
+  type Directory,
+} from "../contract/options/files.ts";
+import { volumeNameOf } from "../contract/directory-volume.ts";
+import { FILE_SUBPATH } from "../contract/file-volume.ts";
+import { isSpread } from "../contract/spread.ts";
+import type { StackFile } from "./objects.ts";
+import type { Place, Problems } from "./problems.ts";
+
+/** The most files that one directory may send along. Each becomes an object of the swarm, and a mount. */
+export const PROJECT_FILES_MAX = 200;
+
+/** A file or a directory, by its path below the one that is mounted; empty if that is the file itself. This is a stored format. */
+export interface ProjectFile {
+  readonly Path: string;
+  readonly Mode: number;
+  readonly UID: number;
+  readonly GID: number;
+  /** Set for a file that is empty, or too large for a secret. Absent before format 4. */
+  readonly Size?: "empty" | "large";
+}
+
+/** What is at a path of the project. `other` is a socket, a pipe or a device. This is a stored format. */
+export type PathKind = "file" | "directory" | "missing" | "other";
+
+/** The project's folder. Paths are absolute. */
+export interface Project {
+  /** Undefined if it is not known. */
+  readonly kindOf: (path: string) => PathKind | undefined;
+  /** The files at or below `path` but not below `except`, sorted. It may stop after more than {@link PROJECT_FILES_MAX}. */
+  readonly filesIn: (path: string, except: readonly string[]) => readonly ProjectFile[];
+  /** The same for directories. Undefined for a path that was kept before format 4, which therefore gets plain copies. */
+  readonly directoriesIn?: (
+    path: string,
+    except: readonly string[],
+  ) => readonly ProjectFile[] | undefined;
+  /** @default no path is a symbolic link */
+  readonly isLink?: (path: string) => boolean;
+}
+
+/** A directory or a file of the project that has become a volume. */
+export interface DataDirectory {
+  readonly path: string;
+  /** The path as the files would write it. */
+  readonly shown: string;
+  readonly volume: string;
+  /** The paths in it that are mounted by themselves. */
+  readonly subpaths: readonly string[];
+  /** The volume has only this file, as {@link FILE_SUBPATH}. @default false */
+  readonly isFile?: boolean;
+}
+
+/** A file that is sent along, and that tasks may write to. */
+export interface SentFile extends Pick<DataDirectory, "path" | "shown"> {
+  readonly secret: string;
+  /** The volume that it would be as a {@link DataDirectory}. */
+  readonly volume: string;
+}
+
+export interface PathContext {
+  readonly stack: string;
+  readonly directory: string;
+  readonly project: Project;
+  /** The sources of bind mounts that were written as relative paths. */
+  readonly relativePaths: ReadonlyMap<string, Place>;
+  /** Those of services whose profiles are off. They count, so that a directory is the same thing with any profiles. */
+  readonly inactiveMounts: readonly Mount[];
+  readonly readFile: (path: string, at: Place) => Uint8Array | undefined;
+  readonly problems: Pick<Problems, "error">;
+}
+
+/** The services without their relative bind mounts, and what has taken their place. */
+export interface Relocated {
+  readonly services: readonly ServiceSpec[];
+  readonly secrets: readonly StackFile[];
+  readonly directories: readonly DataDirectory[];
+  /** A sentence about each path that is sent along. */
+  readonly notes: readonly string[];
+  readonly plain: PlainCopies;
+  readonly writable: readonly SentFile[];
+  /** The same, if those of `writable` with these paths are volumes instead. Only the swarm knows which have one already. */
+  readonly withVolumes: (paths: ReadonlySet<string>) => Relocated;
+}
+
+/** The services with plain copies, where that is possible: each file is a read-only copy, and each read-only directory a tmpfs. */
+export interface PlainCopies {
+  readonly services: readonly ServiceSpec[];
+  readonly secrets: readonly StackFile[];
+}
+
+/** A file as a container gets it. */
+interface Sent {
+  readonly name: string;
+  readonly File: { Name: string; UID: string; GID: string; Mode: number };
+  readonly isWritable: boolean;
+}
+
+/** What takes the place of a mount. */
+interface Parts {
+  readonly mounts?: readonly Mount[];
+  readonly sent?: readonly Sent[];
+  readonly directories?: readonly Directory[];
+}
+
+/**
+ * Files of databases are volumes from the start. Several services often write to one, and Redis first writes when it stops.
+ * By the time that a node reported the change, the other tasks would run elsewhere, on copies of their own.
+ */
+const DATABASE_FILE = /\.(?:db3?|s3db|sqlite3?|duckdb|rdb|aof|kdbx)$/i;
+
+/** Leaves room in a name for a digest and a version. */
+const STEM_CHARS_MAX = 48;
+const TOO_MUCH = "build it into an image, or mount an absolute path of the nodes";
+/** A swarm stores no empty secret, but a template can yield one. */
+const EMPTY_FILE = { data: Buffer.from('{{""}}'), templating: { Name: "golang" } };
+
+/** As the engine creates it for Compose. */
+const MISSING_DIRECTORY: ProjectFile = { Path: "", Mode: 0o755, UID: 0, GID: 0 };
+
+const isWithin = (path: string, dir: string): boolean => !/^\.\.(\/|$)/.test(relative(dir, path));
+
+const declaredIn = ({ Labels }: ServiceSpec): readonly string[] =>
+  entriesOf(Labels?.[DATA_LABEL] ?? "");
+
+/** Whether the service has several tasks, and no constraint keeps them on one node. */
+function hasLooseReplicas({ Mode, TaskTemplate }: ServiceSpec): boolean {
+  const count = Mode?.Replicated?.Replicas ?? Mode?.ReplicatedJob?.TotalCompletions ?? 1;
+  const isPinned = TaskTemplate.Placement?.Constraints?.some((one) =>
+    /^node\.(id|hostname) *==/.test(one),
+  );
+  return !isPinned && (count > 1 || Boolean(Mode?.Global || Mode?.GlobalJob));
+}
+
+/** Whether the tasks of the service may be on several nodes, each with volumes of its own. */
+const hasSeveralNodes = (spec: ServiceSpec): boolean => hasLooseReplicas(spec) && isSpread(spec);
+
+class Relocation {
+  readonly files = new Map<string, StackFile>();
+  readonly notes = new Set<string>();
+  readonly writable = new Map<string, SentFile>();
+  /** The outermost writable directories, with their subpaths. Whatever is mounted from within one shares its volume. */
+  readonly #roots: ReadonlyMap<string, Set<string>>;
+  /** The files that are in a volume, each with its root. A file outside the writable directories is its own. */
+  readonly #dataFiles = new Map<string, string>();
+  readonly #used = new Set<string>();
+  readonly #context: PathContext;
+  readonly #inVolumes: ReadonlySet<string>;
+
+  /** @param inVolumes the paths of the files that are volumes, although they could be sent along */
+  constructor(
+    services: readonly ServiceSpec[],
+    context: PathContext,
+    inVolumes: ReadonlySet<string> = new Set(),
+  ) {
+    this.#context = context;
+    this.#inVolumes = inVolumes;
+    const writable = [...services.flatMap(mountsIn), ...context.inactiveMounts]
+      .filter((mount) => !mount.ReadOnly && this.#isDirectory(mount))
+      .map(({ Source = "" }) => Source);
+    const isOuter = (path: string): boolean =>
+      writable.every((other) => other === path || !isWithin(path, other));
+    this.#roots = new Map(writable.filter(isOuter).map((path) => [path, new Set()]));
+    for (const spec of services)
+      for (const mount of mountsIn(spec)) this.#judgeFile(mount, declaredIn(spec));
+    for (const mount of context.inactiveMounts) this.#judgeFile(mount, []);
+  }
+
+  get directories(): readonly DataDirectory[] {
+    const files = [...this.#dataFiles].filter(([path, root]) => path === root);
+    return [...this.#roots.keys(), ...files.map(([path]) => path)]
+      .filter((path) => this.#used.has(path))
+      .map((path) => ({
+        path,
+        shown: this.#shown(path),
+        volume: this.#volumeOf(path),
+        subpaths: [...(this.#roots.get(path) ?? [])],
+        ...(this.#dataFiles.has(path) && { isFile: true }),
+      }));
+  }
+
+  service(spec: ServiceSpec): ServiceSpec {
+    this.#checkReplicas(spec);
+    return withoutRelocatedData(
+      spec,
+      mapContainers(spec, (one) => this.#container(one, spec)),
+    );
+  }
+
+  #container(spec: ServiceSpec, service: ServiceSpec): ServiceSpec {
+    const { Mounts: given = [], Secrets = [] } = spec.TaskTemplate.ContainerSpec ?? {};
+    if (!given.some((mount) => this.#placeOf(mount))) return spec;
+    const parts = given.map((mount) => this.#mount(mount, service));
+    // A mount inside a directory hides the directory's own files there.
+    const isHidden = (path: string, at: number): boolean =>
+      given.some(
+        ({ Target = "" }, other) =>
+          other !== at && isWithin(path, Target) && isWithin(Target, given[at]?.Target ?? ""),
+      );
+    const sent = parts.flatMap(({ sent: own = [] }, at) =>
+      own.filter(({ File }) => !isHidden(File.Name, at)),
+    );
+    const mounts = parts.flatMap(({ mounts: own = [] }, at) =>
+      own.filter(({ Target = "" }) => !isHidden(Target, at)),
+    );
+    const directories = parts.flatMap(({ directories: own = [] }, at) =>
+      own.filter(({ name }) => !isHidden(name, at)),
+    );
+    const files = sent.map(({ File, name }) => ({ File, SecretID: "", SecretName: name }));
+    const writable = sent.filter(({ isWritable }) => isWritable).map(({ File }) => File.Name);
+    const labels = {
+      ...(writable.length > 0 && { [WRITABLE_SECRETS_LABEL]: TARGETS.format(writable) }),
+      ...(directories.length > 0 && { [DIRECTORIES_LABEL]: DIRECTORIES.format(directories) }),
+    };
+    const labelled =
+      Object.keys(labels).length > 0 ? { ...spec, Labels: { ...spec.Labels, ...labels } } : spec;
+    return withContainer(labelled, { Mounts: mounts, Secrets: [...Secrets, ...files] });
+  }
+
+  /** In Compose, replicas share a directory. Here each node would get a volume of its own. */
+  #checkReplicas(spec: ServiceSpec): void {
+    if (!hasSeveralNodes(spec)) return;
+    for (const mount of mountsIn(spec)) {
+      const { Source: source = "", Target: target = "" } = mount;
+      const at = this.#placeOf(mount);
+      const hasData = this.#isDirectory(mount)
+        ? [...this.#roots.keys()].some((root) => isWithin(source, root) || isWithin(root, source))
+        : isDeclaredData(target, declaredIn(spec));
+      if (at && hasData)
+        this.#context.problems.error(
+          at,
+          `the replicas of ${spec.Name} cannot share ${this.#shown(source)} across nodes: ` +
+            "mount it read-only everywhere, or do not set the service to spread",
+        );
+    }
+  }
+
+  /** Notes a writable file that is in a volume from the start. Any other one is sent along. */
+  #judgeFile(mount: Mount, declared: readonly string[]): void {
+    const { Source: source = "", Target: target = "", ReadOnly } = mount;
+    const { project } = this.#context;
+    if (ReadOnly || !this.#placeOf(mount) || project.kindOf(source) !== "file") return;
+    if (!project.directoriesIn?.(source, [])) return;
+    const root = [...this.#roots.keys()].find((one) => isWithin(source, one));
+    // A link is copied into the volume as it is, and may lead out of it.
+    const names = relative(root ?? source, source).split("/");
+    const isLinked = (): boolean =>
+      names.some((_, up) => project.isLink?.(join(source, "../".repeat(up), ".")));
+    const isData =
+      isDeclaredData(target, declared) ||
+      DATABASE_FILE.test(source) ||
+      this.#inVolumes.has(source) ||
+      project.filesIn(source, [])[0]?.Size === "large";
+    if (root && !isLinked()) this.#dataFiles.set(source, root);
+    else if (isData) this.#dataFiles.set(source, source);
+  }
+
+  #placeOf({ Type, Source = "" }: Mount): Place | undefined {
+    return Type === "bind" ? this.#context.relativePaths.get(Source) : undefined;
+  }
+
+  /** As in Compose, a path that is missing counts as a directory. */
+  #isDirectory(mount: Mount): boolean {
+    const kind = this.#placeOf(mount) && this.#context.project.kindOf(mount.Source ?? "");
+    return kind === "directory" || kind === "missing";
+  }
+
+  #shown(path: string): string {
+    const inner = relative(this.#context.directory, path);
+    return inner.startsWith("../") ? inner : `./${inner}`;
+  }
+
+  #volumeOf(root: string, isFile: boolean = this.#dataFiles.has(root)): string {
+    const name = volumeNameOf(this.#context.stack, relative(this.#context.directory, root));
+    // While the file was missing, its path may have got the volume of a directory.
+    return isFile ? `${name}.file` : name;
+  }
+
+  #mount(mount: Mount, service: ServiceSpec): Parts {
+    const { Source: source = "", Target: target = "", ReadOnly } = mount;
+    const { project, problems } = this.#context;
+    const at = this.#placeOf(mount);
+    const kind = at && project.kindOf(source);
+    if (at && !kind)
+      problems.error(
+        at,
+        `${this.#shown(source)} is new: deploy it from the project's folder with swarm up`,
+      );
+    if (!at || !kind || kind === "other") return { mounts: [mount] };
+    if (kind === "file") return this.#file(mount, service, at);
+    const root = [...this.#roots.keys()].find((one) => isWithin(source, one));
+    if (root) return { mounts: [this.#volumeMount(root, source, target, ReadOnly)] };
+    return this.#readOnlyDirectory(source, target, service, at);
+  }
+
+  #file(mount: Mount, service: ServiceSpec, at: Place): Parts {
+    const { Source: source = "", Target: target = "", ReadOnly } = mount;
+    const { project, problems, readFile } = this.#context;
+    const root = this.#dataFiles.get(source);
+    if (root && !hasSeveralNodes(service))
+      return { mounts: [this.#volumeMount(root, source, target, ReadOnly)] };
+    const isExact = project.directoriesIn?.(source, []) !== undefined;
+    const isWritable = isExact && !ReadOnly && !root;
+    const shown = this.#shown(source);
+    const files = project.filesIn(source, []);
+    const sent = files.map((file) => ({
+      ...this.#sendFile(source, join(target), file, isExact, at),
+      isWritable,
+    }));
+    const isEmpty = files[0]?.Size !== "large" && readFile(source, at)?.length === 0;
+    if (!ReadOnly && !isWritable && (isEmpty || isDeclaredData(target, declaredIn(service))))
+      problems.error(
+        at,
+        root
+          ? `the replicas of ${service.Name} cannot share ${shown} across nodes: ` +
+              "mount it read-only everywhere, or do not set the service to spread"
+          : `a task could not write to ${shown}: deploy it from the project's folder with swarm up`,
+      );
+    const around = [...this.#roots.keys()].find((one) => isWithin(source, one));
+    const volume = this.#volumeOf(source, true);
+    for (const { name: secret } of isWritable ? sent : [])
+      this.writable.set(source, { path: source, shown, secret, volume });
+    if (isWritable)
+      this.notes.add(`${shown} is sent along. If a task changes it, it becomes that task's data`);
+    else if (root)
+      this.notes.add(
+        `${shown} is a read-only copy in ${service.Name}, whose replicas cannot share a volume across nodes`,
+      );
+    else if (around)
+      this.notes.add(
+        `${shown} is sent along, and is read-only. What is written to ${this.#shown(around)} does not reach that copy`,
+      );
+    else this.notes.add(`${shown} is sent along, and is read-only`);
+    return { sent };
+  }
+
+  #readOnlyDirectory(source: string, target: string, service: ServiceSpec, at: Place): Parts {
+    const { project, problems } = this.#context;
+    const shown = this.#shown(source);
+    const inner = [...this.#roots.keys()].filter((one) => isWithin(one, source));
+    const data = [...this.#dataFiles.keys()].filter(
+      (path) =>
+        isWithin(path, source) &&
+        !hasSeveralNodes(service) &&
+        !inner.some((one) => isWithin(path, one)),
+    );
+    // Like the directory in Compose, the tmpfs hides what the image has there.
+    const cover = { Type: "tmpfs", Target: target, TmpfsOptions: { Mode: 0o755 } };
+    const volumes = [...inner, ...data].map((one) =>
+      this.#volumeMount(one, one, join(target, relative(source, one)), true),
+    );
+    const mounts = [cover, ...volumes];
+    const files = project.filesIn(source, inner);
+    if (files.length > PROJECT_FILES_MAX) {
+      problems.error(at, `${shown} has more than ${PROJECT_FILES_MAX} files: ${TOO_MUCH}`);
+      return { mounts };
+    }
+    const found = project.directoriesIn?.(source, inner);
+    if (found && found.length > DIRECTORIES_MAX)
+      this.notes.add(
+        `${shown} has more than ${DIRECTORIES_MAX} directories, so those without files are left out, and the others get the usual owner and mode`,
+      );
+    const listed = found && found.length > DIRECTORIES_MAX ? found.slice(0, 1) : found;
+    const directories = (listed?.length === 0 ? [MISSING_DIRECTORY] : (listed ?? [])).map(
+      ({ Path, UID, GID, Mode }): Directory => {
+        const name = cleanPath(join(target, Path));
+        return { name, uid: String(UID), gid: String(GID), mode: Mode };
+      },
+    );
+    this.notes.add(
+      project.kindOf(source) === "missing"
+        ? `${shown} does not exist, so ${target} is an empty directory`
+        : `${shown} is sent along (${files.length} file${files.length === 1 ? "" : "s"}), and is read-only`,
+    );
+    const sent = files
+      .filter(({ Path }) => !data.includes(join(source, Path)))
+      .map((file) =>
+        this.#sendFile(join(source, file.Path), join(target, file.Path), file, Boolean(found), at),
+      );
+    return { mounts, sent, directories };
+  }
+
+  #volumeMount(root: string, source: string, Target: string, isReadOnly?: boolean): Mount {
+    const Source = this.#volumeOf(root);
+    const Subpath = this.#dataFiles.has(root) ? FILE_SUBPATH : relative(root, source);
+    this.#used.add(root);
+    if (Subpath !== "") this.#roots.get(root)?.add(Subpath);
+    // An image's files do not appear in a directory that Compose mounts.
+    const VolumeOptions = {
+      NoCopy: true,
+      Labels: { [STACK_LABEL]: this.#context.stack },
+      ...(Subpath !== "" && { Subpath }),
+    };
+    return { Type: "volume", Source, Target, ...(isReadOnly && { ReadOnly: true }), VolumeOptions };
+  }
+
+  #sendFile(path: string, Name: string, file: ProjectFile, isExact: boolean, at: Place): Sent {
+    const { stack, directory, problems, readFile } = this.#context;
+    const stem = `${stack}_${basename(path).replaceAll(/[^\w-]/g, "-")}`.slice(0, STEM_CHARS_MAX);
+    const name = `${stem}-${digestOf(relative(directory, path))}`;
+    const read = file.Size === "large" ? undefined : readFile(path, at);
+    if (file.Size === "large" || (read && read.length >= BYTES_LIMITS.secrets))
+      problems.error(
+        at,
+        `${this.#shown(path)} has ${BYTES_LIMITS.secrets >> 10} KiB or more: ${TOO_MUCH}`,
+      );
+    const content = read?.length ? { data: read } : EMPTY_FILE;
+    const labels = { [STACK_LABEL]: stack };
+    this.files.set(name, { key: name, name, isExternal: false, labels, ...content });
+    const { UID, GID, Mode } = isExact ? file : plainAccess(file);
+    return { name, File: { Name, UID: String(UID), GID: String(GID), Mode }, isWritable: false };
+  }
+}
+
+/** A plain copy keeps its owner only if not everybody may read it. */
+function plainAccess(file: ProjectFile): ProjectFile {
+  if ((file.Mode & 0o004) === 0) return { ...file, Mode: file.Mode & 0o555 };
+  return { ...file, UID: 0, GID: 0, Mode: file.Mode & 0o111 ? 0o555 : 0o444 };
+}
+
+/** A path that was declared to be data and has become a volume needs no declaration, which only bind mounts may have. */
+function withoutRelocatedData(given: ServiceSpec, spec: ServiceSpec): ServiceSpec {
+  const { [DATA_LABEL]: declared, ...others } = spec.Labels ?? {};
+  if (!declared) return spec;
+  const has = (one: ServiceSpec, type: string, target: string): boolean =>
+    mountsIn(one).some(
+      ({ Type, Target = "" }) => Type === type && isDeclaredData(Target, [target]),
+    );
+  const kept = entriesOf(declared).filter(
+    (one) => !(has(given, "bind", one) && has(spec, "volume", one)),
+  );
+  return {
+    ...spec,
+    Labels: kept.length > 0 ? { ...others, [DATA_LABEL]: kept.join(",") } : others,
+  };
+}
+
+function plainCopies(specs: readonly ServiceSpec[], context: PathContext): PlainCopies {
+  let errors = 0;
+  const { kindOf, filesIn } = context.project;
+  const problems = { error: (): void => void errors++ };
+  const relocation = new Relocation(specs, { ...context, project: { kindOf, filesIn }, problems });
+  const services = specs.flatMap((spec) => {
+    const before = errors;
+    const plain = relocation.service(spec);
+    return errors === before ? plain : [];
+  });
+  return { services, secrets: [...relocation.files.values()] };
+}
+
+/** Replaces the relative bind mounts of containers. A process runs among its node's files, so it keeps them. */
+export function relocatePaths(specs: readonly ServiceSpec[], given: PathContext): Relocated {
+  // Each reading counts against the budget.
+  const contents = new Map<string, Uint8Array | undefined>();
+  const readFile: PathContext["readFile"] = (path, at) => {
+    if (!contents.has(path)) contents.set(path, given.readFile(path, at));
+    return contents.get(path);
+  };
+  const context = { ...given, readFile };
+  const containers = specs.filter((spec) => !isProcess(spec));
+  let plain: PlainCopies | undefined;
+  const withVolumes = (paths: ReadonlySet<string>): Relocated => {
+    const relocation = new Relocation(containers, context, paths);
+    const services = specs.map((spec) => (isProcess(spec) ? spec : relocation.service(spec)));
+    return {
+      services,
+      secrets: [...relocation.files.values()],
+      directories: relocation.directories,
+      notes: [...relocation.notes],
+      plain: (plain ??= plainCopies(containers, context)),
+      writable: [...relocation.writable.values()],
+      withVolumes,
+    };
+  };
+  return withVolumes(new Set());
+}

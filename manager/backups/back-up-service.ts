@@ -1,0 +1,209 @@
+/** One attempt at the backup of a service: a set for each replica, one after the other. */
+import { ID_PRECISION_MS } from "../../contract/backup-id.ts";
+import { sleep } from "../../lib/clock.ts";
+import {
+  failedPrecondition,
+  hasReason,
+  isSwarmError,
+  messageOf,
+  SwarmError,
+} from "../../lib/errors.ts";
+import { shellWord } from "../../lib/words.ts";
+import { keptCountsOf } from "../../model/backup-retention.ts";
+import { DEFAULT_RULE } from "../../model/backup-schedule.ts";
+import { nameOf } from "../../model/owner.ts";
+import { copyId } from "../../model/data/volume-copies.ts";
+import { make } from "../../proto/codec.ts";
+import type {
+  AccessInput,
+  BackupKeepers,
+  DataOperation,
+  ReachApi,
+  Service,
+} from "../../proto/generated.ts";
+import type { StoreView } from "../store/tables.ts";
+import type { Transaction } from "../store/transaction.ts";
+import { Busy } from "../node-work/leases.ts";
+import { warn } from "../node-work/client.ts";
+import type { DataModules } from "../volumes/modules.ts";
+import { untilConfirmed } from "../volumes/records/until-confirmed.ts";
+import { FinalFailure, TEXT_CHARS_MAX, withWarning, type Attempt } from "./attempt.ts";
+import { StillStarting, type Scheduled } from "./back-up.ts";
+import { readCatalog } from "./catalog.ts";
+import { failingSince } from "./doubted-sets.ts";
+import { underAllNames } from "./former-names.ts";
+import { hasEnded } from "./operation-table.ts";
+import { Coverage, ruleOf, type ReplicaVolumes } from "../store/backup-coverage.ts";
+import { ScheduledSet } from "./store-set.ts";
+
+/** For this long, a backup waits for a replica that is starting. After that, each try counts as a failed attempt. */
+const STARTING_WAIT_MS = 15 * 60_000;
+
+export interface SwarmState {
+  readonly backUp: (signal: AbortSignal) => Promise<AsyncIterable<Uint8Array>>;
+  /** Throws unless a backup can be restored. */
+  readonly prove: (backup: AsyncIterable<Uint8Array>, signal: AbortSignal) => Promise<unknown>;
+}
+
+export interface LeaderParts {
+  /** This manager. */
+  readonly nodeId: string;
+  /** Runs commands in tasks, and records them in the audit log. */
+  readonly taskAccess: Pick<ReachApi, "open">;
+  readonly state: SwarmState;
+}
+
+export function execFor(service: Service, { nodeId, taskAccess }: LeaderParts): Scheduled["exec"] {
+  const caller = { nodeId, role: "manager", clusterId: "", addr: "" } as const;
+  return (ask, signal) => {
+    async function* inputs(): AsyncIterable<AccessInput> {
+      yield { kind: "ask", ask: { ...ask, client: `backup schedule of ${nameOf(service)}` } };
+    }
+    return taskAccess.open(inputs(), { caller, signal });
+  };
+}
+
+function mustHaveNode(view: StoreView, { nodeId, volumes: [volume] }: ReplicaVolumes): void {
+  if (!volume || view.node.get(nodeId)) return;
+  const hostname = view.volumeCopy.get(copyId(nodeId, volume))?.hostname || nodeId;
+  const text = `volume ${volume.name} is on node ${hostname}, which was removed. Next: swarm backup recover ${shellWord(hostname)}`;
+  throw failedPrecondition(text);
+}
+
+/** Whether a restore of the service may make another attempt, which needs the set that it began with. */
+function isBeingRestored(view: StoreView, { id }: Service): boolean {
+  const isListed = ({ restore }: DataOperation): boolean =>
+    restore?.volumes.some(({ serviceId }) => serviceId === id) ?? false;
+  return [...view.dataOperation.all()].some(
+    (one) => one.restore && (one.serviceId === id || isListed(one)) && !hasEnded(one),
+  );
+}
+
+function isAtLimit(failure: unknown): boolean {
+  return hasReason(failure, "pause-too-long") || isSwarmError(failure, "exhausted");
+}
+
+/** Makes the sets that the operation lacks. A replica that fails does not keep the others from being saved. */
+export async function backUpService(
+  operation: DataOperation,
+  modules: DataModules & LeaderParts,
+  attempt: Attempt,
+): Promise<void> {
+  const { store, clock } = modules;
+  const service = store.view.service.get(operation.serviceId);
+  const requestedBy = operation.backup?.requestedBy ?? "";
+  const coverageNow = (): Coverage => new Coverage(store.view, { isRequested: requestedBy !== "" });
+  const rule = service && coverageNow().ruleOf(service);
+  if (!service || !rule)
+    throw new SwarmError(
+      "cancelled",
+      `service ${operation.subject} or its backup schedule was removed`,
+    );
+  const triedAtMs = clock.now();
+  // A user may have made the backup while this one waited for another attempt.
+  const lastMs = service.backupStatus?.madeAtMs ?? 0;
+  if (operation.attempts > 0 && operation.dueAtMs < lastMs && lastMs <= triedAtMs) return;
+  await untilConfirmed(service, modules, attempt.signal);
+  const replicas = coverageNow().setsOf(service);
+  const catalog = await underAllNames(modules, service, (name) =>
+    readCatalog(modules, name, attempt.signal),
+  );
+  const doneBefore = operation.backup?.doneSlots ?? [];
+  const doneSlots = [...doneBefore];
+  const made: ScheduledSet[] = [];
+  const keepers: Record<string, BackupKeepers> = {};
+  const failures: unknown[] = [];
+  // What an earlier attempt has said about its sets still holds.
+  const earlier = doneBefore.length > 0 ? service.backupStatus : null;
+  let notCopied = earlier?.notCopied ?? "";
+  if (replicas.length === 0)
+    failures.push(failedPrecondition("none of its replicas has a volume yet"));
+  for (const own of replicas.filter(({ place }) => !doneBefore.includes(place))) {
+    const scheduled: Scheduled = {
+      replica: { serviceId: service.id, slot: own.slot },
+      exec: execFor(service, modules),
+      isOfSwarm: !service.spec?.volumeBackup,
+      isUnasked: rule === DEFAULT_RULE,
+    };
+    const set = new ScheduledSet(
+      {
+        service: nameOf(service),
+        own,
+        rule,
+        scheduled,
+        catalog,
+        leaderId: modules.nodeId,
+        requestedBy,
+      },
+      modules,
+      attempt,
+    );
+    try {
+      mustHaveNode(store.view, own);
+      // While a stand-in runs, a replica has data on two nodes. Their sets must not get the same ID.
+      if (doneSlots.includes(own.place)) await sleep(clock, ID_PRECISION_MS, attempt.signal);
+      const why = await set.make();
+      notCopied ||= why;
+      made.push(set);
+      keepers[own.place] = set.keepers;
+      doneSlots.push(own.place);
+      if (set.startError) {
+        failures.push(set.startError);
+        // Unlike the error, this outlasts the next attempt, which has nothing left to do.
+        const message = `${nameOf(service)}.${own.place} did not start again, so its set may hold damaged data`;
+        warn(attempt, message);
+      }
+    } catch (error) {
+      attempt.signal.throwIfAborted();
+      const isStuck =
+        error instanceof StillStarting && triedAtMs - operation.dueAtMs > STARTING_WAIT_MS;
+      // Another attempt would pause the replica again.
+      if (scheduled.isUnasked && set.hasPaused) failures.unshift(new FinalFailure(error));
+      else failures.push(isStuck ? failedPrecondition(error.message) : error);
+    }
+  }
+  const failure = failures.find((error) => !(error instanceof Busy)) ?? failures[0];
+  const places = replicas.map(({ place }) => place);
+  const noteStatus = (tx: Transaction): void => {
+    const now = tx.view.service.get(service.id);
+    if (!now) return;
+    const latest = Object.entries({ ...now.backupStatus?.keepers, ...keepers });
+    const ofSets = {
+      keepers: Object.fromEntries(latest.filter(([place]) => places.includes(place))),
+      notCopied,
+    };
+    // A volume that another operation has in use is tried again in a moment. That attempt skips the sets of this one.
+    if (failure instanceof Busy) {
+      const backupStatus = make("BackupStatus", { triedAtMs, ...now.backupStatus, ...ofSets });
+      if (made.length > 0) tx.update("service", { ...now, backupStatus });
+      return;
+    }
+    const error = failure === undefined ? "" : messageOf(failure).slice(0, TEXT_CHARS_MAX);
+    const madeAtMs = error === "" ? triedAtMs : (now.backupStatus?.madeAtMs ?? 0);
+    const [cluster] = tx.view.cluster.all();
+    const files = made.flatMap((set) => set.files);
+    const status = {
+      ...now.backupStatus,
+      triedAtMs,
+      madeAtMs,
+      error,
+      isOverDefaultLimit: rule === DEFAULT_RULE && isAtLimit(failure),
+      ...ofSets,
+      failingSinceMs: failingSince(tx.view, now, { places, made: files }, clock.now()),
+      keptCounts: keptCountsOf(now, rule, cluster, clock.now()),
+      warning: withWarning(earlier?.warning ?? "", attempt.warning),
+    };
+    tx.update("service", { ...now, backupStatus: make("BackupStatus", status) });
+  };
+  // Old sets expire only now. If this write is refused, the attempt is repeated, and each repetition would displace one.
+  await attempt.record(noteStatus, { backup: { doneSlots, requestedBy } });
+  for (const set of isBeingRestored(store.view, service) ? [] : made) {
+    // Without a schedule, nothing says how many sets to keep.
+    if (ruleOf(store.view, service)) await set.expireOlder();
+    // A replica that is gone gets no further set, so the first one takes care of its sets too.
+    await set.withdrawOlder(
+      (place) => place === set.place || (set === made[0] && !places.includes(place)),
+    );
+  }
+  if (failure !== undefined) throw failure;
+}

@@ -1,0 +1,337 @@
+/** Brings volumes to one moment, at which they are read. */
+import { abortable } from "../../lib/abort.ts";
+import { deadline } from "../../lib/deadline.ts";
+import { DEFAULTS } from "../../contract/defaults.ts";
+import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
+import { briefDuration, NS_PER_MS } from "../../lib/units.ts";
+import { capabilityVersionOf } from "../../model/capability.ts";
+import { ownerOf } from "../../model/owner.ts";
+import { stateOf } from "../../model/task-state.ts";
+import {
+  TaskState,
+  VolumeWorkStep,
+  type AccessOutput,
+  type AccessRequest,
+  type Task,
+  type UserVolumeWork,
+  type VolumeBackup,
+} from "../../proto/generated.ts";
+import { leaseVolume } from "../volumes/incoming.ts";
+import { Busy, LeaseSet } from "../node-work/leases.ts";
+import { type Client, warn } from "../node-work/client.ts";
+import type { DataModules } from "../volumes/modules.ts";
+import { volumeWork } from "../node-work/node-calls.ts";
+import { canBeHeld, replicaName } from "../volumes/replicas.ts";
+import { mustOwnAlone, mustOwnServices } from "../volumes/team-scope.ts";
+import { withConfinement } from "../store/confined-commands.ts";
+import {
+  containerForCommand,
+  runBackupCommand,
+  taskForCommand,
+  type Exec,
+  type ServiceSlot,
+} from "./command.ts";
+import { existingCopy, type FoundVolume } from "./find-copy.ts";
+import { PausedReplicas } from "./paused-replicas.ts";
+import { STALL_MS, withStallWatch } from "./stall-watch.ts";
+import { StoppedReplicas, tasksOn } from "./stopped-replicas.ts";
+import { archiveOf, changedMeanwhile, tarOf, type Source } from "./transfer.ts";
+import { storageOf } from "../../model/data/task-storage.ts";
+import { LateWriters } from "./late-writers.ts";
+import { writersOf } from "./writers.ts";
+
+/** The node resumes the tasks at this limit, so that they run again within 10 s. */
+const UNASKED_PAUSE_NS_MAX = 9_500 * NS_PER_MS;
+/** From this capability version on, a node can pause processes. */
+const PAUSES_PROCESSES = 2;
+
+/** The schedule that requests a backup. */
+export interface Scheduled {
+  readonly replica: ServiceSlot;
+  /** Runs the command, and records it in the audit log. */
+  readonly exec: (ask: AccessRequest, signal: AbortSignal) => AsyncIterable<AccessOutput>;
+  /** The swarm's schedule has rights over all services. That of a team's service has them only over the team's. */
+  readonly isOfSwarm?: boolean;
+  /** No user has set the schedule. Its backup never stops a task, and pauses it once, for at most 10 s. */
+  readonly isUnasked?: boolean;
+}
+
+export interface BackupOptions
+  extends
+    Pick<UserVolumeWork, "command" | "stop">,
+    Partial<Pick<VolumeBackup, "pause" | "pauseLimitNs" | "timeoutNs">> {
+  readonly scheduled?: Scheduled;
+  /** Whether the volumes are read whole, which takes so long that their node should copy them aside. @default false */
+  readonly isArchive?: () => boolean;
+  readonly commandTaskIds?: UserVolumeWork["commandTaskIds"];
+}
+
+/** A replica is not ready, which unlike other causes of {@link Busy} may never end. */
+export class StillStarting extends Busy {}
+
+/**
+ * The backup of volumes on one node, with one command and one stop or pause for all of them. Unless a command has made a dump,
+ * no task writes to the volumes while they are read, and the backup fails if anything else does.
+ */
+export class Backup {
+  /** Whether all volumes have been read, and checked for changes where that is needed. */
+  isRead = false;
+  /** Whether a node was asked to pause a task. */
+  hasPaused = false;
+  readonly #volumes: readonly FoundVolume[];
+  readonly #options: BackupOptions;
+  readonly #modules: DataModules;
+  readonly #client: Client;
+
+  constructor(
+    volumes: readonly FoundVolume[],
+    options: BackupOptions,
+    modules: DataModules,
+    client: Client,
+  ) {
+    this.#volumes = volumes;
+    this.#options = options;
+    this.#modules = modules;
+    this.#client = client;
+  }
+
+  /**
+   * Calls `read` for each volume. Replicas that were stopped or paused for the backup run again when this resolves.
+   * @param prepare runs while the volumes are leased, before the command
+   */
+  async make(
+    read: (source: Source) => Promise<void>,
+    prepare: () => Promise<void> = () => Promise.resolve(),
+  ): Promise<void> {
+    const { command } = this.#options;
+    const modules = this.#modules;
+    const holdsWriters = holdsWritersFor(this.#options);
+    // Check first, so that no replica is disturbed for a backup that cannot be made.
+    using leases = new LeaseSet();
+    for (const found of this.#volumes) leases.add(leaseVolume(modules, found));
+    if (holdsWriters) this.#mustBeAbleToHold();
+    for (const found of this.#volumes) await this.#mustBeReadable(found);
+    await prepare();
+    // That may have taken hours.
+    if (holdsWriters) this.#mustBeAbleToHold();
+    const hasDump = command !== "" && (await this.#runCommand());
+    if (holdsWriters || !hasDump) return await this.#readAtOneMoment(read);
+    for (const found of this.#volumes) await read({ ...found, requireUnmounted: false, hasDump });
+    this.isRead = true;
+  }
+
+  /** Stops or pauses once for all volumes. If a step throws, the disposal of `paused` and `stopped` lets the replicas run again. */
+  async #readAtOneMoment(read: (source: Source) => Promise<void>): Promise<void> {
+    const { pauseLimitNs = 0, scheduled } = this.#options;
+    const modules = this.#modules;
+    // Another service may have started on the volumes during the command.
+    this.#mustHaveRights();
+    using stopped = new StoppedReplicas(modules, this.#client);
+    using paused = new PausedReplicas(modules, this.#client);
+    const writers = writersOf(modules, this.#volumes);
+    const toStop = writers.filter((task) => this.#stops(task));
+    const toPause = writers.filter(
+      (task) => !toStop.includes(task) && stateOf(task) >= TaskState.STARTING,
+    );
+    const sources = this.#volumes.map((found) => {
+      const stopsAll = tasksOn(modules, found).every(({ id }) =>
+        toStop.some((one) => one.id === id),
+      );
+      return { ...found, requireUnmounted: stopsAll && toStop.length > 0 };
+    });
+    using late = new LateWriters(modules, this.#volumes, [...toStop, ...toPause]);
+    this.#mustBePausable(toPause);
+    await stopped.stop(toStop);
+    const limitNs = scheduled?.isUnasked ? UNASKED_PAUSE_NS_MAX : pauseLimitNs;
+    const freezeId = await paused.pause(toPause, this.#volumes, {
+      limitNs,
+      mayCopy: this.#options.isArchive?.() ?? false,
+      onPause: () => (this.hasPaused = true),
+    });
+    // Where no task had to be held, the writer may be a standalone container or a program of the node.
+    const unheld = freezeId ? [] : sources.filter((one) => !one.requireUnmounted);
+    const before = await this.#fingerprints(unheld);
+    // Nothing writes to a clone once it is made.
+    const isCloned = freezeId !== undefined && !paused.isPaused;
+    if (isCloned) late.mustBeNone();
+    for (const source of sources) await read({ ...source, freezeId });
+    if (!isCloned) late.mustBeNone();
+    const after = await this.#fingerprints(unheld);
+    const changed = unheld.find((_, at) => before[at] !== after[at]);
+    if (changed) throw changedMeanwhile(changed);
+    this.isRead = true;
+    await paused.resume();
+    await stopped.start();
+  }
+
+  /** A job or a one-off run cannot begin again, so it is paused instead. */
+  #stops(task: Task): boolean {
+    const { stop, scheduled } = this.#options;
+    if (scheduled?.isUnasked || !canBeHeld(this.#modules.store, task)) return false;
+    // Whoever has set the swarm's schedule for a node of 0.6.0 was told that it stops processes.
+    return stop || (Boolean(scheduled?.isOfSwarm) && !this.#canBePaused(task));
+  }
+
+  #canBePaused({ spec, nodeId }: Task): boolean {
+    const description = this.#modules.store.view.node.get(nodeId)?.description;
+    if (spec?.runtime !== "process" || !description) return true;
+    return capabilityVersionOf(description) >= PAUSES_PROCESSES;
+  }
+
+  #mustBePausable(tasks: readonly Task[]): void {
+    const task = tasks.find((one) => !this.#canBePaused(one));
+    if (!task) return;
+    const node = this.#modules.nodes.nameOf(task.nodeId);
+    const remedy = this.#options.scheduled ? "skep.backup.stop=true" : "--stop";
+    throw failedPrecondition(
+      `${replicaName(task)} is a process, which the swarmd of node ${node} is too old to pause. Upgrade that node, or use ${remedy}`,
+      { details: { reason: "not-supported", kind: "node", name: node } },
+    );
+  }
+
+  #mustBeAbleToHold(): void {
+    this.#mustHaveRights();
+    if (this.#options.scheduled) this.#mustHaveStarted();
+  }
+
+  /** A team must not be able to interrupt another's service by mounting its volume. */
+  #mustHaveRights(): void {
+    const { stop, scheduled } = this.#options;
+    const modules = this.#modules;
+    const { service } = modules.store.view;
+    for (const found of stop ? this.#volumes : []) mustOwnAlone(modules, found);
+    if (scheduled?.isOfSwarm) return;
+    const services = writersOf(modules, this.#volumes).map((task) => service.get(task.serviceId));
+    if (!scheduled) return mustOwnServices(modules, services);
+    const team = ownerOf(service.get(scheduled.replica.serviceId)?.spec);
+    if (team === "" || services.every((one) => ownerOf(one?.spec) === team)) return;
+    const text = `a service outside team ${team} writes to volume ${namesOf(this.#volumes).join(", ")}, and this schedule may not pause it. Make a dump with skep.backup.command, or remove skep.backup.schedule and rely on the swarm's schedule`;
+    throw new SwarmError("denied", text);
+  }
+
+  /** A database that is interrupted while it sets itself up may stay broken for good. */
+  #mustHaveStarted(): void {
+    const writers = writersOf(this.#modules, this.#volumes);
+    const starting = writers.find((task) => stateOf(task) === TaskState.STARTING);
+    if (!starting) return;
+    const text = `${replicaName(starting)} is still starting: try again when it is ready`;
+    throw new StillStarting("failed-precondition", text);
+  }
+
+  /** One for each volume. tar and rsync notice only a file that changes while that one file is read. */
+  async #fingerprints(volumes: readonly FoundVolume[]): Promise<readonly string[]> {
+    const { nodes } = this.#modules;
+    const all: string[] = [];
+    for (const { nodeId, volume } of volumes) {
+      const work = volumeWork({ step: VolumeWorkStep.FINGERPRINT, volume });
+      let text = "";
+      for await (const output of nodes.outputs({ nodeId, work }, this.#client.signal))
+        if (output.kind === "stdout") text += Buffer.from(output.stdout).toString();
+      all.push(text);
+    }
+    return all;
+  }
+
+  #users(): readonly Task[] {
+    return [...new Set(this.#volumes.flatMap((found) => tasksOn(this.#modules, found)))];
+  }
+
+  #warn(volumes: readonly FoundVolume[], what: string): void {
+    warn(this.#client, `volume ${namesOf(volumes).join(", ")}: ${what}`);
+  }
+
+  /** Starts reading the volume, so that any error of its node is known before a replica is stopped. */
+  async #mustBeReadable(found: FoundVolume): Promise<void> {
+    const source = { ...found, requireUnmounted: false };
+    for await (const _ of tarOf(source, this.#modules, this.#client)) return;
+    const text = `tar on node ${this.#modules.nodes.nameOf(found.nodeId)} writes nothing: install GNU tar there`;
+    throw failedPrecondition(text);
+  }
+
+  /** Returns whether there was a task to run it in. */
+  async #runCommand(): Promise<boolean> {
+    const { command, scheduled, commandTaskIds, timeoutNs } = this.#options;
+    const { nodes, store, clock, team } = this.#modules;
+    const client = this.#client;
+    const names = namesOf(this.#volumes);
+    const users = this.#users().filter(
+      ({ id }) => !team || scheduled || commandTaskIds?.includes(id),
+    );
+    const task = taskForCommand(users, scheduled?.replica);
+    if (!task && scheduled) {
+      // The files of a stopped service are at rest, and need no dump. Its directories are in no set, though.
+      const spec = store.view.service.get(scheduled.replica.serviceId)?.spec;
+      if (spec?.stopped && storageOf(spec.task).directories.length === 0) return false;
+      this.#warn(this.#volumes, "its replica does not run, so the command was not run");
+      return false;
+    }
+    const text = `no running task uses volume ${names.join(", ")}, so the command cannot be run`;
+    if (!task) throw failedPrecondition(text);
+    client.report({ step: "command", subject: replicaName(task), node: nodes.nameOf(task.nodeId) });
+    const container = containerForCommand(task, store.view.node.get(task.nodeId), names);
+    if (!scheduled) {
+      // Outside teams, only admins may name a command.
+      const role = team ? "operator" : "admin";
+      const exec: Exec = (ask) =>
+        nodes.ask(task.nodeId, withConfinement(store.view, ask, role), client.signal);
+      await runBackupCommand(command, task, exec, container);
+      return true;
+    }
+    const limitNs = timeoutNs || DEFAULTS.backupCommandMs * NS_PER_MS;
+    const late = `the command in ${replicaName(task)} has not ended within ${briefDuration(limitNs)} (skep.backup.timeout), so no backup was made`;
+    using limit = deadline(
+      clock,
+      limitNs / NS_PER_MS,
+      client.signal,
+      new SwarmError("deadline", late),
+    );
+    const exec: Exec = (ask) =>
+      scheduled.exec(withConfinement(store.view, ask, "service"), limit.signal);
+    await runBackupCommand(command, task, exec, container).catch((error: unknown) => {
+      limit.signal.throwIfAborted();
+      throw error;
+    });
+    return true;
+  }
+}
+
+/** Whether the writers are stopped or paused even if the command can be run. */
+export function holdsWritersFor({ command, stop, pause }: BackupOptions): boolean {
+  return command === "" || stop || Boolean(pause);
+}
+
+function namesOf(volumes: readonly FoundVolume[]): readonly string[] {
+  return volumes.map(({ volume }) => volume.name);
+}
+
+export async function backUpVolume(
+  request: UserVolumeWork,
+  unwatched: DataModules,
+  client: Client,
+): Promise<void> {
+  const modules = withStallWatch(unwatched, client);
+  const found = await existingCopy(request, modules, client.signal);
+  const backup = new Backup([found], { ...request, isArchive: () => true }, modules, client);
+  const send = async (stdout: Uint8Array): Promise<void> => {
+    const text = "the client has read nothing of the backup for a minute, so it was given up";
+    using limit = deadline(
+      modules.clock,
+      STALL_MS,
+      client.signal,
+      new SwarmError("deadline", text),
+    );
+    await abortable(client.send({ kind: "stdout", stdout }), limit.signal);
+  };
+  // The manifest is sent last of all, so the archive of a failed backup never passes for complete.
+  let last: Uint8Array | undefined;
+  try {
+    await backup.make(async (source) => {
+      for await (const chunk of archiveOf(source, modules, client)) {
+        if (last) await send(last);
+        last = chunk;
+      }
+    });
+  } finally {
+    if (last && backup.isRead) await send(last);
+  }
+}

@@ -1,0 +1,330 @@
+/** The scheduled backups on all nodes. The files are the only record of them, so they outlive the cluster's state. */
+import { parseBackupId, parseSetId } from "../../contract/backup-id.ts";
+import { APPEND_ONLY } from "../../contract/offsite/repository.ts";
+import { deadline } from "../../lib/deadline.ts";
+import {
+  failedPrecondition,
+  hasReason,
+  invalid,
+  isSwarmError,
+  SwarmError,
+} from "../../lib/errors.ts";
+import { Limit } from "../../lib/limit.ts";
+import { setOf } from "../../model/backup-sets.ts";
+import { make, type Fields } from "../../proto/codec.ts";
+import {
+  BackupFileWorkStep as Step,
+  NodeState,
+  type BackupFileWork,
+  type Node,
+  type StoredBackup,
+  type StoredBackupWork,
+  type Team,
+  type UnaskedNode,
+} from "../../proto/generated.ts";
+import { type Client, warn } from "../node-work/client.ts";
+import type { DataModules } from "../volumes/modules.ts";
+import { hostnameOf, type End } from "../node-work/node-calls.ts";
+import { listCopies, OFFSITE, readCopy, requireSite, siteOf } from "./offsite/copies.ts";
+import { minAgeMsIn } from "./offsite/plan.ts";
+import { madeAtMs } from "./retention.ts";
+import { stacksByService } from "./stack-services.ts";
+import { withReasons } from "./standing.ts";
+import { noteDeletion } from "./deleted-sets.ts";
+import { noteDamage } from "./found-damage.ts";
+import { openedBySwarm } from "./swarm-key.ts";
+
+const ASKED_AT_ONCE = 32;
+const LIST_WAIT_MS = 60_000;
+const NODE_BACKUPS_MAX = 200_000;
+/** Maximum number of backups in one message. */
+const LISTED_AT_ONCE = 1_000;
+
+export interface BackupNode {
+  readonly node: Node;
+  readonly hasBackupDir: boolean;
+}
+
+export interface Catalog {
+  /** One entry for each node that has the file. */
+  readonly backups: readonly StoredBackup[];
+  readonly keepers: readonly BackupNode[];
+  readonly unasked: readonly UnaskedNode[];
+}
+
+/** What a member is told who misses a backup. It does not reveal whether others have any. */
+export function hiddenFrom(team: Team | undefined): string {
+  return team
+    ? ". Your team does not see backups from before it got the volume. An admin can list and restore those"
+    : "";
+}
+
+export function onFiles(nodeId: string, fields: Fields<BackupFileWork>): End {
+  return { nodeId, work: { kind: "backupFile", backupFile: make("BackupFileWork", fields) } };
+}
+
+export async function listNode(
+  { nodes, clock, team }: DataModules,
+  node: Node,
+  service: string,
+  signal: AbortSignal,
+): Promise<Partial<Catalog>> {
+  const nodeId = node.id;
+  const hostname = hostnameOf(node);
+  const unasked = (reason: string): Partial<Catalog> => ({ unasked: [{ nodeId, reason }] });
+  if (node.status?.state !== NodeState.READY) return unasked(`node ${hostname} is not ready`);
+  using limit = deadline(clock, LIST_WAIT_MS, signal);
+  const backups: StoredBackup[] = [];
+  let hasBackupDir = false;
+  try {
+    const end = onFiles(nodeId, { step: Step.LIST, service });
+    for await (const output of nodes.outputs(end, limit.signal)) {
+      if (output.kind !== "inventory") continue;
+      hasBackupDir = output.inventory.hasBackupDir;
+      for (const backup of output.inventory.backups)
+        if (parseBackupId(backup.id) && (!team || backup.teamId === team.id))
+          backups.push({ ...backup, nodeId, hostname });
+      if (backups.length > NODE_BACKUPS_MAX)
+        return unasked(`node ${hostname} has more than ${NODE_BACKUPS_MAX} backups`);
+    }
+  } catch (error) {
+    if (signal.aborted || !isSwarmError(error)) throw error;
+    return unasked(limit.signal.aborted ? `node ${hostname}: ${error.message}` : error.message);
+  }
+  return { backups, keepers: [{ node, hasBackupDir }] };
+}
+
+function joined(parts: readonly Partial<Catalog>[]): Catalog {
+  return {
+    backups: parts.flatMap(({ backups = [] }) => backups),
+    keepers: parts.flatMap(({ keepers = [] }) => keepers),
+    unasked: parts.flatMap(({ unasked = [] }) => unasked),
+  };
+}
+
+/** Asks all nodes for their backups of one service; empty = all services. */
+export async function readCatalog(
+  modules: DataModules,
+  service: string,
+  signal: AbortSignal,
+): Promise<Catalog> {
+  const limit = new Limit(ASKED_AT_ONCE);
+  const all = await Promise.all(
+    [...modules.store.view.node.all()].map((node) =>
+      limit.run(() => listNode(modules, node, service, signal), signal),
+    ),
+  );
+  const catalog = joined(all);
+  // Readers take the first copy, and an encrypted one has to pass through the leader.
+  const backups = catalog.backups.toSorted((a, b) => Number(a.isSealed) - Number(b.isSealed));
+  return { ...catalog, backups };
+}
+
+async function listOffsite(
+  modules: DataModules,
+  service: string,
+  signal: AbortSignal,
+  waitMs: number,
+): Promise<Partial<Catalog>> {
+  const { clock, team } = modules;
+  const site = siteOf(modules);
+  if (!site) return {};
+  using limit = deadline(clock, waitMs, signal);
+  const isWanted = ({ id, teamId }: StoredBackup): boolean =>
+    (service === "" || parseBackupId(id)?.service === service) && (!team || teamId === team.id);
+  const list = async (isStrict: boolean): Promise<readonly StoredBackup[]> => {
+    const copies = (await listCopies(site, limit.signal, isStrict)).filter(isWanted);
+    // A backup that was copied again is read from its intact copy.
+    return copies.toSorted((a, b) => Number(a.isDamaged) - Number(b.isDamaged));
+  };
+  const unaskedFor = (error: unknown, what: string): readonly UnaskedNode[] => {
+    if (signal.aborted || !isSwarmError(error)) throw error;
+    // Restic's messages name the repository, which only admins may know.
+    const reason = `${what} cannot be read${team ? "" : `: ${error.message}`}`;
+    return [{ nodeId: OFFSITE, reason }];
+  };
+  try {
+    return await list(true).then(
+      (backups) => ({ backups }),
+      async (error: unknown) => {
+        if (limit.signal.aborted) throw error;
+        // One snapshot that restic cannot load must not hide the others.
+        const unasked = unaskedFor(error, "a part of the off-site repository");
+        return { backups: await list(false), unasked };
+      },
+    );
+  } catch (error) {
+    return { unasked: unaskedFor(error, "the off-site repository") };
+  }
+}
+
+/** Like {@link readCatalog}, with the off-site copies after the nodes' files. Making a backup never waits for that repository. */
+export async function findBackups(
+  modules: DataModules,
+  service: string,
+  signal: AbortSignal,
+  offsiteWaitMs: number = LIST_WAIT_MS,
+): Promise<Catalog> {
+  const parts = [
+    readCatalog(modules, service, signal),
+    listOffsite(modules, service, signal, offsiteWaitMs),
+  ];
+  return joined(await Promise.all(parts));
+}
+
+/** Reads the file of a backup. Throws at the end if it has changed. */
+export async function* readFile(
+  modules: DataModules,
+  backup: StoredBackup,
+  signal: AbortSignal,
+): AsyncIterable<Uint8Array> {
+  if (backup.nodeId === OFFSITE) return yield* readCopy(modules, backup, signal);
+  const end = onFiles(backup.nodeId, { step: Step.READ, backup });
+  async function* stored(): AsyncGenerator<Uint8Array> {
+    for await (const output of modules.nodes.outputs(end, signal))
+      if (output.kind === "stdout") yield output.stdout;
+  }
+  try {
+    // The content decides, not `isSealed`, which is lost with the file's index entry.
+    const hasPassphrase = parseBackupId(backup.id)?.isEncrypted;
+    yield* hasPassphrase ? stored() : openedBySwarm(stored(), modules);
+  } catch (error) {
+    throw isSwarmError(error, "invalid") ? await noteDamage(backup, error, modules, signal) : error;
+  }
+}
+
+/** Deletes the file of a backup on one node, or its off-site copy. */
+export async function removeFile(
+  modules: DataModules,
+  backup: StoredBackup,
+  signal: AbortSignal,
+): Promise<void> {
+  if (backup.nodeId === OFFSITE)
+    await requireSite(modules).repository.forget([backup.snapshotId], signal);
+  else await modules.nodes.call(onFiles(backup.nodeId, { step: Step.REMOVE, backup }), signal);
+}
+
+/** Sends the client the backups of one volume; empty = all volumes. */
+export async function listBackups(
+  volume: string,
+  modules: DataModules,
+  client: Client,
+): Promise<void> {
+  const { backups, unasked } = await findBackups(modules, "", client.signal);
+  const found = backups.filter(({ isDamaged }) => !isDamaged);
+  const isMeant = ({ id }: StoredBackup): boolean =>
+    volume === "" || parseBackupId(id)?.volume === volume;
+  const { store, clock } = modules;
+  const all = [
+    { files: found.filter(({ nodeId }) => nodeId !== OFFSITE), minAgeMs: 0 },
+    { files: found.filter(({ nodeId }) => nodeId === OFFSITE), minAgeMs: minAgeMsIn(store.view) },
+  ].flatMap((place) => withReasons(store.view, place, clock.now()));
+  const stacks = stacksByService(store.view);
+  const wanted = all
+    .filter(isMeant)
+    .map((file) => ({ ...file, stack: stacks.get(parseBackupId(file.id)?.service ?? "") ?? "" }));
+  const damaged = backups
+    .filter((one) => one.isDamaged && isMeant(one))
+    .slice(0, LISTED_AT_ONCE)
+    .map(({ id }) => ({
+      nodeId: OFFSITE,
+      reason: `the off-site copy of ${id} is damaged`,
+    }));
+  await client.send({
+    kind: "inventory",
+    inventory: make("Inventory", { unasked: [...unasked, ...damaged] }),
+  });
+  for (let at = 0; at < wanted.length; at += LISTED_AT_ONCE) {
+    const backups = wanted.slice(at, at + LISTED_AT_ONCE);
+    await client.send({ kind: "inventory", inventory: make("Inventory", { backups }) });
+  }
+}
+
+async function filesOf(
+  { id, node }: StoredBackupWork,
+  modules: DataModules,
+  { signal }: Client,
+): Promise<{
+  readonly files: readonly [StoredBackup, ...StoredBackup[]];
+  readonly silent: readonly UnaskedNode[];
+}> {
+  const name = parseBackupId(id) ?? parseSetId(id);
+  if (!name) throw invalid(`"${id}" is not the ID of a backup. Next: swarm backup ls`);
+  const only = node === "" || node === OFFSITE ? node : modules.store.view.node.resolve(node).id;
+  const isMeant = ({ nodeId }: { readonly nodeId: string }): boolean =>
+    only === "" || nodeId === only;
+  const { backups, unasked } = await findBackups(modules, name.service, signal);
+  const [first, ...others] = backups.filter(
+    (backup) => [backup.id, setOf(backup)].includes(id) && isMeant(backup),
+  );
+  const silent = unasked.filter(isMeant);
+  if (first) return { files: [first, ...others], silent };
+  const but = silent[0] ? `, but ${silent[0].reason}` : "";
+  const text = `no backup ${id} was found${but}${hiddenFrom(modules.team)}. Next: swarm backup ls`;
+  throw new SwarmError("not-found", text);
+}
+
+export function warnOfDrill(file: StoredBackup, { store }: DataModules, client: Client): void {
+  const [service] = store.view.service.named(parseBackupId(file.id)?.service ?? "");
+  const message = `${setOf(file)} has failed its drill. For other sets: swarm backup ls`;
+  if (service?.drillStatus?.failedSets.includes(setOf(file))) warn(client, message);
+}
+
+export async function sendBackup(
+  request: StoredBackupWork,
+  modules: DataModules,
+  client: Client,
+): Promise<void> {
+  if (parseSetId(request.id))
+    throw invalid(`${request.id} is a set: name one of its backups. Next: swarm backup ls`);
+  const [file, other] = (await filesOf(request, modules, client)).files;
+  if (file.nodeId === OFFSITE && parseBackupId(file.id)?.isEncrypted)
+    warn(client, "This archive comes from the off-site repository, so it is not encrypted.");
+  warnOfDrill(file, modules, client);
+  try {
+    for await (const stdout of readFile(modules, file, client.signal))
+      await client.send({ kind: "stdout", stdout });
+  } catch (cause) {
+    if (!other || !isSwarmError(cause, "invalid")) throw cause;
+    throw invalid(`${cause.message}. Try --node ${other.hostname}`, { cause });
+  }
+}
+
+/** Deletes a backup on all nodes that answer, and sends the client the nodes that do not. */
+export async function removeBackup(
+  request: StoredBackupWork,
+  modules: DataModules,
+  client: Client,
+): Promise<void> {
+  const { files, silent } = await filesOf(request, modules, client);
+  // After a rehearsal of a restore, the original swarm still relies on the copies from before it.
+  const isInherited = (file: StoredBackup): boolean => file.isInherited && request.node !== OFFSITE;
+  // One wrong command must not delete a set everywhere.
+  const minAgeMs = minAgeMsIn(modules.store.view);
+  const isYoung = (file: StoredBackup): boolean =>
+    file.nodeId === OFFSITE &&
+    request.node !== OFFSITE &&
+    minAgeMs > 0 &&
+    modules.clock.now() - madeAtMs(file) < minAgeMs;
+  const going = files.filter((file) => !isInherited(file) && !isYoung(file));
+  for (const file of going) await noteDeletion(file, modules, client.signal);
+  for (const file of going)
+    await removeFile(modules, file, client.signal).catch((cause: unknown) => {
+      if (!hasReason(cause, APPEND_ONLY)) throw cause;
+      // The nodes' files come first.
+      const done = going.some(({ nodeId }) => nodeId !== OFFSITE)
+        ? "is deleted on the nodes, but "
+        : "";
+      const text = `${request.id} ${done}stays off-site, because the repository is append-only. Only a machine that may delete there can remove it`;
+      throw failedPrecondition(text, { cause, details: { reason: APPEND_ONLY } });
+    });
+  const reason = `its off-site copy is from before this swarm was restored, and another swarm may need it. To delete it, add --node ${OFFSITE}`;
+  const kept = files.some(isInherited) ? [{ nodeId: OFFSITE, reason }] : [];
+  if (files.some(isYoung))
+    kept.push({
+      nodeId: OFFSITE,
+      reason: `its off-site copy has not reached the minimum age. To delete it, add --node ${OFFSITE}`,
+    });
+  const inventory = make("Inventory", { unasked: [...silent, ...kept] });
+  await client.send({ kind: "inventory", inventory });
+}

@@ -1,0 +1,129 @@
+/**
+ * The share of a node's disk for the sets of the default schedule: together they take no more than they leave free, apart from
+ * the node's reserve. So they use at most half of the space that would be free without them.
+ */
+import { isSwarmError, SwarmError } from "../../lib/errors.ts";
+import { groupBy } from "../../lib/group-by.ts";
+import { formatBytes } from "../../lib/units.ts";
+import { parseBackupId } from "../../contract/backup-id.ts";
+import { completeAmong, setOf, volumeOf } from "../../model/backup-sets.ts";
+import { make } from "../../proto/codec.ts";
+import { BackupFileWorkStep as Step, type Node, type StoredBackup } from "../../proto/generated.ts";
+import type { StoreView } from "../store/tables.ts";
+import type { DataModules } from "../volumes/modules.ts";
+import { listNode, onFiles, removeFile } from "./catalog.ts";
+import { mayBeLastSound } from "./doubted-sets.ts";
+import { hasEnded } from "./operation-table.ts";
+import { directoryOf, madeAtMs, newestFirst } from "./retention.ts";
+
+/** The last set of a removed service stays at least this long, however full the disk is. */
+const REMOVED_SERVICE_MS = 30 * 86_400_000;
+
+/** Estimates the space of `files`. A tree shares the files that it has not added with the next older one. */
+export function spaceOf(files: readonly StoredBackup[]): number {
+  let bytes = 0;
+  for (const ofVolume of groupBy(files, directoryOf).values()) {
+    const oldestTree = ofVolume
+      .filter(({ isIncremental }) => isIncremental)
+      .toSorted((a, b) => madeAtMs(a) - madeAtMs(b))[0];
+    for (const file of ofVolume)
+      bytes += file.isIncremental && file !== oldestTree ? file.addedBytes : file.sizeBytes;
+  }
+  return bytes;
+}
+
+/** Estimates what `set` adds to a node that has `stored`: a tree adds what its volume has grown, or as much as the last one. */
+function growthOf(set: readonly StoredBackup[], stored: readonly StoredBackup[]): number {
+  const growths = set.map((file) => {
+    const earlier = stored.filter((one) => directoryOf(one) === directoryOf(file));
+    const [last, beforeLast] = newestFirst(earlier, Infinity);
+    if (!last?.isIncremental) return file.sizeBytes;
+    return Math.max(0, file.sizeBytes - last.sizeBytes, beforeLast ? last.addedBytes : 0);
+  });
+  return growths.reduce((sum, bytes) => sum + bytes, 0);
+}
+
+/** The sets of the default schedule among a node's files that may give way to a new one, the oldest first. */
+export function evictableSets(
+  view: StoreView,
+  stored: readonly StoredBackup[],
+  nowMs: number,
+): readonly (readonly StoredBackup[])[] {
+  // A further attempt at a restore needs the set that it began with.
+  const operations = [...view.dataOperation.all()];
+  if (operations.some((one) => (one.restore || one.recovery) && !hasEnded(one))) return [];
+  const sound = completeAmong(stored).filter(({ damage, isEmpty }) => !damage && !isEmpty);
+  const soundByVolume = groupBy(sound, directoryOf);
+  const mayGo = (file: StoredBackup): boolean => {
+    if (!file.isUnasked) return false;
+    const [service] = view.service.named(parseBackupId(file.id)?.service ?? "");
+    if (!service && nowMs - madeAtMs(file) > REMOVED_SERVICE_MS) return true;
+    if (service && mayBeLastSound(view, service, file, nowMs)) return false;
+    const isLater = (other: StoredBackup): boolean =>
+      other.dataId === file.dataId && madeAtMs(other) > madeAtMs(file) && madeAtMs(other) <= nowMs;
+    return soundByVolume.get(directoryOf(file))?.some(isLater) ?? false;
+  };
+  const sets = [...groupBy(newestFirst(stored, nowMs).toReversed(), setOf).values()];
+  // An empty volume must not keep its set, nor go without a later set to replace it.
+  const isReplaced = (set: readonly StoredBackup[]): boolean =>
+    set.some(mayGo) && set.every((file) => mayGo(file) || file.isEmpty);
+  return sets.filter(isReplaced);
+}
+
+/**
+ * Makes room for `set` within the share on `node`, by deleting old sets of the default schedule. It deletes none if that would
+ * not be enough.
+ * @throws SwarmError `exhausted` if the set does not fit
+ */
+export async function makeRoomInShare(
+  node: Node,
+  set: readonly StoredBackup[],
+  modules: DataModules,
+  signal: AbortSignal,
+): Promise<void> {
+  const { store, nodes, clock, log } = modules;
+  const { backups: stored, unasked = [] } = await listNode(modules, node, "", signal);
+  if (!stored) throw new SwarmError("unavailable", unasked[0]?.reason ?? "");
+  const own = stored.filter(({ isUnasked }) => isUnasked);
+  const growth = growthOf(set, stored);
+  const fitsWithout = (gone: readonly StoredBackup[]): Promise<boolean> => {
+    const left = spaceOf(own.filter((file) => !gone.includes(file)));
+    const freed = spaceOf(own) - left;
+    // Afterwards, the sets take `left + growth`, and the free space has changed by `freed - growth`.
+    const backup = make("StoredBackup", { sizeBytes: Math.max(0, left + 2 * growth - freed) });
+    return nodes.call(onFiles(node.id, { step: Step.CHECK_ROOM, backup }), signal).then(
+      () => true,
+      (error: unknown) => (isSwarmError(error, "exhausted") ? false : Promise.reject(error)),
+    );
+  };
+  if (await fitsWithout([])) return;
+  const evictable = evictableSets(store.view, stored, clock.now());
+  if (!(await fitsWithout(evictable.flat()))) {
+    const text = `volume ${set.map(volumeOf).join(", ")} does not fit on node ${nodes.nameOf(node.id)}: it needs ${formatBytes(growth)} beside ${formatBytes(spaceOf(own))} of other default backups, which may take only half of the free disk. Free some space there, or set a schedule, whose backups may take more`;
+    throw new SwarmError("exhausted", text);
+  }
+  let count = 1;
+  while (count < evictable.length && !(await fitsWithout(evictable.slice(0, count).flat())))
+    count++;
+  for (const file of evictable.slice(0, count).flat()) {
+    await removeFile(modules, file, signal);
+    log.warn(
+      { backup: file.id, nodeId: node.id },
+      "deleted an old backup to make room for a new one",
+    );
+  }
+}
+
+/**
+ * What a tree adds is known only once it is stored. If that was more than its estimate, old sets give way now. If that is not
+ * enough, or fails, the next backup reports it.
+ */
+export async function returnToShare(
+  node: Node,
+  modules: DataModules,
+  signal: AbortSignal,
+): Promise<void> {
+  await makeRoomInShare(node, [], modules, signal).catch((error: unknown) => {
+    if (signal.aborted || !isSwarmError(error)) throw error;
+  });
+}

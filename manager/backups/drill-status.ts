@@ -1,0 +1,39 @@
+/** When a restore drill is due, and the only writer of `Service.drill_status`. */
+import { isDue } from "../../lib/schedule.ts";
+import { make } from "../../proto/codec.ts";
+import type { DrillStatus, Service } from "../../proto/generated.ts";
+import type { Transaction } from "../store/transaction.ts";
+
+const HOUR_MS = 3_600_000;
+/** The shortest time between two scheduled drills: after one that has passed, and after one that could not be made. */
+const PAUSE_MS = { passed: 24 * HOUR_MS, notMade: HOUR_MS };
+
+/** The results of the service's present check. Another check does not make a failed set sound, so those stay. */
+export function drillStatusOf({ spec, drillStatus }: Service): DrillStatus {
+  const check = spec?.volumeBackup?.check ?? "";
+  if (drillStatus?.check === check) return drillStatus;
+  return make("DrillStatus", { check, failedSets: drillStatus?.failedSets ?? [] });
+}
+
+/** Whether the schedule wants a drill. A set that has a result is not tested again. */
+export function isDrillDue(service: Service, nowMs: number): boolean {
+  const { check, triedAtMs, backupAtMs, error, failure } = drillStatusOf(service);
+  const madeAtMs = service.backupStatus?.madeAtMs ?? 0;
+  const hasNewerSet = madeAtMs !== backupAtMs;
+  if (check === "" || madeAtMs === 0 || (error === "" && !hasNewerSet)) return false;
+  const hasPassed = error === "" && backupAtMs !== 0 && failure === null;
+  if (hasNewerSet && !hasPassed) return true;
+  const everyMs = hasPassed ? PAUSE_MS.passed : PAUSE_MS.notMade;
+  return isDue({ rule: { everyMs }, lastMs: triedAtMs }, nowMs);
+}
+
+/** Changes the status, unless the service was removed or has got another check since it was `seen`. */
+export function noteDrill(
+  tx: Transaction,
+  seen: Service,
+  change: (status: DrillStatus) => DrillStatus,
+): void {
+  const service = tx.view.service.get(seen.id);
+  if (!service || drillStatusOf(service).check !== drillStatusOf(seen).check) return;
+  tx.update("service", { ...service, drillStatus: change(drillStatusOf(service)) });
+}

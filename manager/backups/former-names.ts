@@ -1,0 +1,24 @@
+/** Backups are stored under the name of their service, so those of a renamed service are under several. */
+import { STACK_LABEL } from "../../contract/api/labels.ts";
+import { namesOf } from "../../model/former-names.ts";
+import { labelOf } from "../../model/owner.ts";
+import type { Service } from "../../proto/generated.ts";
+import type { DataModules } from "../volumes/modules.ts";
+import type { Catalog } from "./catalog.ts";
+
+/** The backups under all names that the service has had. Any operator can claim a former name, so callers must check the lineage. */
+export async function underAllNames(
+  { store }: DataModules,
+  service: Service,
+  read: (name: string) => Promise<Catalog>,
+): Promise<Catalog> {
+  const names = namesOf(service, store.view.stack.get(labelOf(service.spec, STACK_LABEL)));
+  const catalogs: Catalog[] = [];
+  for (const name of names) catalogs.push(await read(name));
+  const unasked = new Map(catalogs.flatMap((one) => one.unasked).map((one) => [one.nodeId, one]));
+  return {
+    backups: catalogs.flatMap(({ backups }) => backups),
+    keepers: catalogs[0]?.keepers ?? [],
+    unasked: [...unasked.values()],
+  };
+}

@@ -1,0 +1,44 @@
+/** Which nodes should store backups. Changes nothing. */
+import { groupBy } from "../../lib/group-by.ts";
+import { NodeAvailability, NodeRole, type StoredBackup } from "../../proto/generated.ts";
+import type { BackupNode, Catalog } from "./catalog.ts";
+
+/** Whether an operator intended the node to hold other nodes' data. */
+export function isTrusted({ node, hasBackupDir }: BackupNode): boolean {
+  return hasBackupDir || node.role === NodeRole.MANAGER;
+}
+
+/**
+ * Ranks the nodes for storing backups: those with a `--backup-dir`, the leader first; then managers; then workers. A
+ * drained node may be about to leave, so it comes last in its class.
+ */
+export function rankKeepers(
+  keepers: readonly BackupNode[],
+  leaderId: string,
+): readonly BackupNode[] {
+  const rank = (keeper: BackupNode): number => {
+    if (keeper.hasBackupDir) return keeper.node.id === leaderId ? 0 : 1;
+    const isDrained = keeper.node.spec?.availability === NodeAvailability.DRAIN;
+    return (isTrusted(keeper) ? 2 : 4) + Number(isDrained);
+  };
+  return keepers.toSorted((a, b) => rank(a) - rank(b) || (a.node.id < b.node.id ? -1 : 1));
+}
+
+/** Finds, for a file on one node, the sound copies on other nodes that could take its place. */
+export function substitutesIn({
+  backups,
+  keepers,
+}: Catalog): (file: StoredBackup) => readonly StoredBackup[] {
+  const withDir = new Set(keepers.flatMap((one) => (one.hasBackupDir ? one.node.id : [])));
+  const byId = groupBy(backups, ({ id }) => id);
+  return (file) =>
+    (byId.get(file.id) ?? []).filter(
+      (other) =>
+        other.nodeId !== file.nodeId &&
+        other.damage === "" &&
+        // An encrypted copy is lost with the swarm's state.
+        (file.isSealed || !other.isSealed) &&
+        // Two nodes with a `--backup-dir` may list one file on a file server.
+        !(withDir.has(file.nodeId) && withDir.has(other.nodeId)),
+    );
+}

@@ -1,0 +1,342 @@
+/** One attempt to bring the off-site repository up to date. */
+import { ID_PRECISION_MS, parseBackupId } from "../../../contract/backup-id.ts";
+import {
+  failedPrecondition,
+  hasReason,
+  isSwarmError,
+  messageOf,
+  SwarmError,
+} from "../../../lib/errors.ts";
+import { markWhole, saveNote } from "../../../contract/offsite/entries.ts";
+import {
+  aboutImages,
+  expiredImages,
+  imagesAmong,
+} from "../../../contract/offsite/image-snapshots.ts";
+import { APPEND_ONLY, type Saved } from "../../../contract/offsite/repository.ts";
+import type { Entry } from "../../../contract/offsite/entry.ts";
+import {
+  entriesOf,
+  expiredStates,
+  hostOf,
+  labelOf,
+  stateLabel,
+  statesAmong,
+} from "../../../contract/offsite/snapshots.ts";
+import { completeAmong, volumeOf } from "../../../model/backup-sets.ts";
+import { nameOf } from "../../../model/owner.ts";
+import type { StoredBackup } from "../../../proto/generated.ts";
+import { TEXT_CHARS_MAX, type Attempt } from "../attempt.ts";
+import type { LeaderParts } from "../back-up-service.ts";
+import { readCatalog, type Catalog } from "../catalog.ts";
+import { directoryOf, madeAtMs } from "../retention.ts";
+import { openFile } from "../transfer.ts";
+import { warn, withProgress } from "../../node-work/client.ts";
+import type { DataModules } from "../../volumes/modules.ts";
+import {
+  backupLabel,
+  backupsAmong,
+  listSnapshots,
+  OFFSITE,
+  requireSite,
+  settleInheritance,
+  type Site,
+} from "./copies.ts";
+import { copyImages, neededImageIds } from "./copy-images.ts";
+import { DirectCopies, type Detour } from "./direct-copy.ts";
+import { expiredCopies, lackingLatestSets, minAgeMsIn, setsToCopy } from "./plan.ts";
+import { tryOnManagers } from "./settings.ts";
+import { RunStatus } from "./status.ts";
+import { unmarkedToKeep } from "./unmarked.ts";
+import { Upkeep } from "./upkeep.ts";
+
+const CHECK_EVERY_MS = 24 * 3_600_000;
+
+/** A time in the future is from a clock that was wrong. */
+function isDayAgo(timeMs: number, nowMs: number): boolean {
+  return Math.abs(nowMs - timeMs) >= CHECK_EVERY_MS;
+}
+
+/** A file on a node cannot be read. That does not keep other files from being copied. */
+class Unreadable extends Error {}
+
+class CopyRun {
+  readonly #site: Site;
+  readonly #modules: DataModules & LeaderParts;
+  readonly #attempt: Attempt;
+
+  /** @param ignored the IDs of snapshots whose content is copied again */
+  constructor(
+    modules: DataModules & LeaderParts,
+    attempt: Attempt,
+    ignored: ReadonlySet<string> = new Set(),
+  ) {
+    this.#site = { ...requireSite(modules), ignored };
+    this.#modules = modules;
+    this.#attempt = attempt;
+  }
+
+  /** Copies the state, its images and the new sets. Returns why something is not off-site; empty if all is. */
+  async copy(status: RunStatus): Promise<string> {
+    const { store, clock } = this.#modules;
+    const { signal } = this.#attempt;
+    await this.#site.repository.open(signal);
+    await settleInheritance(this.#site, signal);
+    // The state goes before the sets. It is small, and no volume can be brought back without it.
+    const imageProblems = await this.#copyStateWithImages(status);
+    const entries = await listSnapshots(this.#site, signal);
+    const copies = backupsAmong(entries);
+    const direct = new DirectCopies(this.#site, entries, this.#modules, this.#attempt);
+    // A set that is made from here on may not be in the catalog.
+    const before = [...store.view.service.all()];
+    const catalog = await readCatalog(this.#modules, "", signal);
+    const problems = [...imageProblems, ...this.#outOfReach(catalog, copies)];
+    for (const set of setsToCopy(store.view, catalog.backups, copies, clock.now()))
+      try {
+        const saved: Saved[] = [];
+        for (const files of set) {
+          const result = await direct.copy(files);
+          saved.push("detour" in result ? await this.#copyArchive(files, result) : result);
+        }
+        direct.add(await markWhole(this.#site, saved, signal));
+      } catch (error) {
+        if (!(error instanceof Unreadable)) throw error;
+        // A set may have expired since it was listed.
+        if (!isSwarmError(error.cause, "not-found")) problems.push(error.message);
+      }
+    const fullCopies = direct.detours(catalog.backups);
+    const lackingServiceIds = lackingLatestSets(before, [...catalog.backups, ...copies]);
+    await status.note({ fullCopies, snapshotCount: entries.length, lackingServiceIds });
+    return problems.join("; ");
+  }
+
+  /** Forgets what this swarm has written and no longer keeps, and what its failed attempts have left. */
+  async expire(status: RunStatus): Promise<void> {
+    const { store, clock } = this.#modules;
+    const { signal, hasClient } = this.#attempt;
+    const { isAppendOnly, deletionTriedAtMs } = status.now;
+    if (isAppendOnly && !hasClient && !isDayAgo(deletionTriedAtMs, clock.now())) return;
+    const { repository, writer } = this.#site;
+    // If a marker were missing from the list, its snapshots would pass for debris.
+    const all = await listSnapshots(this.#site, signal, true);
+    const own = all.filter(({ host }) => host === hostOf(writer));
+    const expiredAmong = (entries: readonly Entry[]): readonly string[] => [
+      ...expiredCopies(store.view, backupsAmong(entries), clock.now()).map(
+        ({ snapshotId }) => snapshotId,
+      ),
+      ...expiredStates(
+        statesAmong(entries.filter(({ host }) => host === hostOf(writer))),
+        clock.now() - minAgeMsIn(store.view),
+      ).map(({ id }) => id),
+    ];
+    // An unreadable snapshot replaces none. If it has a backup, it expires only once a readable one is at least as new.
+    const { unreadable } = status;
+    const good = all.filter(({ id }) => !unreadable.has(id));
+    const usable = completeAmong(backupsAmong(good));
+    const irreplaceable = backupsAmong(all.filter(({ id }) => unreadable.has(id))).filter(
+      (bad) =>
+        !usable.some(
+          (one) => directoryOf(one) === directoryOf(bad) && madeAtMs(one) >= madeAtMs(bad),
+        ),
+    );
+    const surplus = new Set([
+      ...expiredAmong(good),
+      ...expiredAmong(all).filter((id) => unreadable.has(id)),
+    ]);
+    for (const { snapshotId } of irreplaceable) surplus.delete(snapshotId);
+    const states = statesAmong(own).filter(({ id }) => !surplus.has(id));
+    for (const { id } of expiredImages(imagesAmong(own), states, neededImageIds(store.view)))
+      surplus.add(id);
+    const kept = entriesOf(own.filter(({ id }) => !surplus.has(id)));
+    // Judged without the surplus, so that its markers go with it.
+    const spared = new Set(
+      unmarkedToKeep(store.view, all, unreadable, clock.now()).map(({ id }) => id),
+    );
+    const debris = kept.filter(({ kind, id }) => kind === "debris" && !spared.has(id));
+    const [unmarked, ...more] = own.filter((one) => spared.has(one.id));
+    if (unmarked)
+      warn(
+        this.#attempt,
+        `Snapshot ${unmarked.id.slice(0, 8)} has no marker, so it may be cut off, and is not used. It is kept, because the repository has no other copy of its content.` +
+          (more.length > 0 ? ` The same holds for ${more.length} more: restic snapshots` : ""),
+      );
+    const ids = [...own.filter(({ id }) => surplus.has(id)), ...debris].map(({ id }) => id);
+    // A user who asks for a copy may just have changed the storage, and is shown what holds now.
+    if (ids.length === 0 && deletionTriedAtMs !== 0 && !hasClient) return;
+    // Pruning an append-only repository would upload data and free none, so that must be known beforehand.
+    if (ids.length === 0)
+      ids.push(
+        (await saveNote(repository, labelOf(writer, "probe", {}), "Can this be deleted?", signal))
+          .id,
+      );
+    try {
+      await repository.forget(ids, signal);
+      await status.note({ isAppendOnly: false, deletionTriedAtMs: clock.now() });
+    } catch (error) {
+      if (!hasReason(error, APPEND_ONLY)) throw error;
+      await status.note({ isAppendOnly: true, deletionTriedAtMs: clock.now() });
+    }
+  }
+
+  /** The images go first, so that the latest state can run. Returns why some are missing. */
+  async #copyStateWithImages(status: RunStatus): Promise<readonly string[]> {
+    const needed = (): string => neededImageIds(this.#modules.store.view).join();
+    const before = needed();
+    let images = await copyImages(this.#site, this.#modules, this.#attempt);
+    await this.#copyState();
+    // The state may have a release that came meanwhile.
+    if (needed() !== before) images = await copyImages(this.#site, this.#modules, this.#attempt);
+    await status.note({ imageIds: images.imageIds });
+    return images.problems;
+  }
+
+  /** The copy counts only when it has been read back, and restored in memory. */
+  async #copyState(): Promise<void> {
+    const { store, clock, state } = this.#modules;
+    const { repository, writer } = this.#site;
+    const { signal, report } = this.#attempt;
+    report({ step: "offsite-state" });
+    const before = neededImageIds(store.view);
+    const content = await state.backUp(signal);
+    const images = aboutImages([...before, ...neededImageIds(store.view)]);
+    const saved = await repository.save(stateLabel(writer, clock.now(), images), content, signal);
+    await state.prove(repository.read(saved, signal), signal);
+    await markWhole(this.#site, [saved], signal);
+  }
+
+  /** Copies the first of a backup's files that can be read. */
+  async #copyArchive(files: readonly StoredBackup[], detour: Detour): Promise<Saved> {
+    const { repository, writer } = this.#site;
+    let failure: unknown;
+    for (const file of files)
+      try {
+        return await repository.save(
+          backupLabel(writer, file, detour),
+          this.#archiveIn(file),
+          this.#attempt.signal,
+        );
+      } catch (error) {
+        if (!(error instanceof Unreadable)) throw error;
+        failure = error;
+      }
+    throw failure;
+  }
+
+  /** Decrypted, so that the repository's password is all that a restore needs, and restic stores unchanged files once. */
+  async *#archiveIn(file: StoredBackup): AsyncIterable<Uint8Array> {
+    const { signal } = this.#attempt;
+    const progress = {
+      step: "copy",
+      subject: volumeOf(file),
+      node: OFFSITE,
+      totalBytes: file.sizeBytes,
+    };
+    try {
+      yield* withProgress(openFile(file, this.#modules, signal), progress, this.#attempt);
+    } catch (cause) {
+      if (signal.aborted || !isSwarmError(cause)) throw cause;
+      throw new Unreadable(`backup ${file.id} cannot be read: ${cause.message}`, { cause });
+    }
+  }
+
+  /** Names the services whose latest backup can only be on a node that does not answer. */
+  #outOfReach(
+    { backups, unasked: [silent] }: Catalog,
+    copies: readonly StoredBackup[],
+  ): readonly string[] {
+    if (!silent) return [];
+    const latestMs = new Map<string, number>();
+    for (const { id } of [...backups, ...copies]) {
+      const { service = "", madeAtMs = 0 } = parseBackupId(id) ?? {};
+      latestMs.set(service, Math.max(madeAtMs, latestMs.get(service) ?? 0));
+    }
+    return [...this.#modules.store.view.service.all()]
+      .filter(
+        (one) =>
+          (one.backupStatus?.madeAtMs ?? 0) > (latestMs.get(nameOf(one)) ?? 0) + ID_PRECISION_MS,
+      )
+      .map(
+        (one) =>
+          `the latest backup of service ${nameOf(one)} cannot be found, and ${silent.reason}`,
+      );
+  }
+}
+
+/** Copies, expires and checks. Returns why some backups are not off-site; empty if all are. */
+async function bringUpToDate(
+  status: RunStatus,
+  isCheckDue: boolean,
+  modules: DataModules & LeaderParts,
+  attempt: Attempt,
+): Promise<string> {
+  const upkeep = new Upkeep(status, modules, attempt);
+  const beganMs = modules.clock.now();
+  let problem: string | undefined;
+  const noteCopied = async (): Promise<void> => {
+    const { damage, copiedAtMs } = status.now;
+    // A copy may rely on damaged data until that is out of the repository.
+    const isDoubtful = damage && (!damage.isSurveyed || damage.packs.length > 0);
+    if (problem === "" && !isDoubtful && copiedAtMs !== beganMs)
+      await status.note({ copiedAtMs: beganMs });
+  };
+  let isSuspect = false;
+  try {
+    const run = new CopyRun(modules, attempt);
+    problem = await run.copy(status);
+    await noteCopied();
+    await upkeep.readNewSnapshots();
+    // Until the damage is located, a damaged set could replace a good one.
+    if (status.now.damage?.isSurveyed !== false) await run.expire(status);
+  } catch (error) {
+    // Damage can make a copy fail, and only the check leads to its repair.
+    if (!isSwarmError(error, "invalid")) throw error;
+    // A failure that lasts must not have all data read at every retry.
+    isSuspect = attempt.hasClient || isDayAgo(Math.min(...status.now.readAtMs), beganMs);
+    problem = error.message;
+  }
+  const { damage } = status.now;
+  if (isCheckDue || (damage ? attempt.hasClient || !damage.isSurveyed : isSuspect)) {
+    const copyAgain = async (): Promise<void> => {
+      problem = await new CopyRun(modules, attempt, status.unreadable).copy(status);
+    };
+    await upkeep.check(copyAgain, isSuspect);
+    await noteCopied();
+  }
+  return problem;
+}
+
+/** Copies what is new, lets old copies expire, and once a day checks and prunes the repository. */
+export async function copyOffsite(
+  modules: DataModules & LeaderParts,
+  attempt: Attempt,
+): Promise<void> {
+  const { store, clock, nodes, nodeId } = modules;
+  requireSite(modules);
+  const [offsite] = store.view.offsite.all();
+  if (!offsite?.spec || offsite.isRestoring)
+    throw new SwarmError(
+      "cancelled",
+      "the swarm is being restored from the repository. Next: swarm doctor",
+    );
+  const status = new RunStatus(offsite, attempt);
+  try {
+    const isCheckDue = isDayAgo(status.now.checkedAtMs, clock.now());
+    const problem = await bringUpToDate(status, isCheckDue, modules, attempt);
+    if (isCheckDue || status.now.warning) {
+      const warning = await tryOnManagers(offsite.spec, modules, nodeId, attempt.signal);
+      await status.note({ warning: warning.slice(0, TEXT_CHARS_MAX) });
+    }
+    const { damage } = status.now;
+    const problems = [
+      problem,
+      damage && `the repository is still damaged (${damage.cause}). Next: swarm doctor`,
+    ];
+    if (problem !== "" || damage) throw failedPrecondition(problems.filter(Boolean).join("; "));
+    await status.note({ error: "" });
+  } catch (cause) {
+    attempt.signal.throwIfAborted();
+    const error = `node ${nodes.nameOf(nodeId)}: ${messageOf(cause)}`.slice(0, TEXT_CHARS_MAX);
+    await status.note({ error });
+    throw failedPrecondition(error, { cause });
+  }
+}

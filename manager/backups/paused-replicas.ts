@@ -1,0 +1,136 @@
+import { linked, type Linked } from "../../lib/abort.ts";
+import { DEFAULTS } from "../../contract/defaults.ts";
+import { messageOf, SwarmError } from "../../lib/errors.ts";
+import { newId } from "../../lib/ids.ts";
+import { NS_PER_MS } from "../../lib/units.ts";
+import { serves } from "../../model/task-state.ts";
+import { make } from "../../proto/codec.ts";
+import type { AccessOutput, Task } from "../../proto/generated.ts";
+import { type Client, warn } from "../node-work/client.ts";
+import type { DataModules } from "../volumes/modules.ts";
+import { Feed } from "../node-work/node-calls.ts";
+import type { PlacedVolume } from "../volumes/records/copy-draft.ts";
+import { mustStayAvailable, replicaName } from "../volumes/replicas.ts";
+
+/** How long the leader waits for the node to resume the tasks and to remove its clones. */
+const END_MS_MAX = 300_000;
+
+export interface PauseOptions {
+  /** 0 = the default. */
+  readonly limitNs: number;
+  /** See `FreezeWork`. */
+  readonly mayCopy: boolean;
+  /** Is called when the node may have paused the tasks. */
+  readonly onPause: () => void;
+}
+
+/** Replicas on one node that are paused for a backup. Their node resumes them on disposal at the latest. */
+export class PausedReplicas implements Disposable {
+  readonly #modules: DataModules;
+  readonly #client: Client;
+  readonly #session: Linked;
+  readonly #feed = new Feed();
+  #outputs: AsyncIterator<AccessOutput> | undefined;
+  /** Those that are paused now. */
+  #tasks: readonly Task[] = [];
+
+  constructor(modules: DataModules, client: Client) {
+    this.#modules = modules;
+    this.#client = client;
+    this.#session = linked(client.signal);
+  }
+
+  get isPaused(): boolean {
+    return this.#tasks.length > 0;
+  }
+
+  /** Fixes `volumes` at one moment. Returns the id under which they are read; undefined without `tasks`. */
+  async pause(
+    tasks: readonly Task[],
+    volumes: readonly PlacedVolume[],
+    { limitNs, mayCopy, onPause }: PauseOptions,
+  ): Promise<string | undefined> {
+    const { store, nodes, random } = this.#modules;
+    const [first] = tasks;
+    if (!first) return undefined;
+    mustStayAvailable(this.#modules, tasks);
+    const serviceIds = [...new Set(tasks.map(({ serviceId }) => serviceId))];
+    const isServedElsewhere = (serviceId: string): boolean =>
+      [...store.view.task.by("service", serviceId)]
+        .filter((other) => !tasks.some(({ id }) => id === other.id))
+        .some((other) => serves(other, (id) => store.view.node.get(id)));
+    const freeze = make("FreezeWork", {
+      id: newId(random),
+      serviceId: first.serviceId,
+      otherServiceIds: serviceIds.slice(1),
+      runtime: volumes[0]?.volume.runtime ?? "",
+      volumes: volumes.map(({ volume }) => volume.name),
+      mayCopy,
+      limitNs: limitNs || DEFAULTS.backupPauseMs * NS_PER_MS,
+      // If no other replica can answer, waiting is better for clients than being refused.
+      keepsTraffic: !serviceIds.every(isServedElsewhere),
+    });
+    const begin = (): void => {
+      this.#tasks = tasks;
+      this.#report("pause");
+      onPause();
+    };
+    const node = nodes.nameOf(first.nodeId);
+    if (!mayCopy) begin();
+    else this.#client.report({ step: "backup", subject: freeze.volumes.join(", "), node });
+    const { signal } = this.#session;
+    const end = { nodeId: first.nodeId, work: { kind: "freeze", freeze } } as const;
+    this.#outputs = nodes.outputs(end, signal, this.#feed.inputs(signal))[Symbol.asyncIterator]();
+    let answer = await this.#outputs.next();
+    const isPrepared =
+      answer.value?.kind === "progress" && answer.value.progress.step === "prepared";
+    // Other replicas may have failed during the copy.
+    if (isPrepared) mustStayAvailable(this.#modules, tasks);
+    if (mayCopy) begin();
+    if (isPrepared) {
+      await this.#feed.put(Buffer.from("pause"), signal);
+      answer = await this.#outputs.next();
+    }
+    if (answer.done || answer.value.kind !== "progress")
+      throw new SwarmError("internal", `node ${node} has paused nothing`);
+    if (answer.value.progress.step === "resume") this.#reportResume();
+    return freeze.id;
+  }
+
+  /** Waits until they run again. A failure is only a warning: the backup is complete, and the node keeps trying. */
+  async resume(): Promise<void> {
+    if (!this.#outputs) return;
+    const cancel = this.#modules.clock.after(END_MS_MAX, () =>
+      this.#session.abort(new SwarmError("deadline", "its node does not answer")),
+    );
+    try {
+      this.#reportResume();
+      this.#feed.end();
+      while (!(await this.#outputs.next()).done);
+    } catch (error) {
+      this.#client.signal.throwIfAborted();
+      warn(this.#client, `the end of the pause was not confirmed: ${messageOf(error)}`);
+    } finally {
+      cancel();
+    }
+  }
+
+  [Symbol.dispose](): void {
+    this.#reportResume();
+    this.#session.abort();
+    this.#session[Symbol.dispose]();
+    this.#outputs?.return?.().catch(() => {});
+  }
+
+  #reportResume(): void {
+    this.#report("resume");
+    this.#tasks = [];
+  }
+
+  #report(step: "pause" | "resume"): void {
+    for (const task of this.#tasks) {
+      const node = this.#modules.nodes.nameOf(task.nodeId);
+      this.#client.report({ step, subject: replicaName(task), node });
+    }
+  }
+}

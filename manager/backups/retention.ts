@@ -1,0 +1,198 @@
+/** How long backups are kept, and which ones belong to a copy of a volume. Changes nothing. */
+import { ID_PRECISION_MS, parseBackupId } from "../../contract/backup-id.ts";
+import { groupBy } from "../../lib/group-by.ts";
+import { countsOf, ruleChangedAtMs } from "../../model/backup-retention.ts";
+import { DEFAULT_RULE } from "../../model/backup-schedule.ts";
+import { completeAmong, setOf, volumeOf } from "../../model/backup-sets.ts";
+import { hasLostData } from "../../model/data/copy-state.ts";
+import {
+  claimantsOf,
+  leftClaims,
+  volumeKey,
+  type Replica,
+} from "../../model/data/volume-copies.ts";
+import type { Service, StoredBackup, VolumeBackup, VolumeCopy } from "../../proto/generated.ts";
+import type { StoreView } from "../store/tables.ts";
+import { mayBeLastSound } from "./doubted-sets.ts";
+import { keptOf, type Dated, type Policy } from "./kept-sets.ts";
+import { ruleOf } from "../store/backup-coverage.ts";
+
+/** When the backup was made, by the leader's clock at that time. */
+export function madeAtMs({ id }: StoredBackup): number {
+  return parseBackupId(id)?.madeAtMs ?? 0;
+}
+
+/** A backup that is dated in the future was made by a clock that was ahead, so it is older than those made since. */
+export function newestFirst(
+  backups: readonly StoredBackup[],
+  nowMs: number,
+): readonly StoredBackup[] {
+  const isAhead = (backup: StoredBackup): number => Number(madeAtMs(backup) > nowMs);
+  return backups.toSorted((a, b) => isAhead(a) - isAhead(b) || madeAtMs(b) - madeAtMs(a));
+}
+
+/**
+ * The time beyond which a backup of these services counts as old and wrongly dated. There is none if the last scheduled
+ * backup is itself dated in the future: this clock is behind the one that made it, and none was made since.
+ */
+export function latestPlausibleMs(
+  view: StoreView,
+  services: readonly Service[],
+  nowMs: number,
+): number {
+  const isBehind = services.some(
+    (service) => ruleOf(view, service) && (service.backupStatus?.madeAtMs ?? 0) > nowMs,
+  );
+  return isBehind ? Infinity : nowMs;
+}
+
+export interface Retention extends Policy {
+  /** A file for each volume of the set that has just been made. They are included in the list of backups. */
+  readonly made: readonly StoredBackup[];
+  /** The nodes with a copy of the file's volume that was left behind, lost or deleted. */
+  readonly lostOn: (made: StoredBackup) => ReadonlySet<string>;
+  /** The files that stay, however many are newer. @default none */
+  readonly isKept?: (file: StoredBackup) => boolean;
+  /** Dates beyond this are wrong; see {@link latestPlausibleMs}. @default `nowMs` */
+  readonly latestMs?: number;
+}
+
+/** The retention of a service with this rule, when `made` is its latest set. */
+export function retentionOf(
+  view: StoreView,
+  service: Service,
+  rule: VolumeBackup,
+  made: readonly StoredBackup[],
+  nowMs: number,
+): Retention {
+  const lostOn = (file: StoredBackup): ReadonlySet<string> => {
+    const copies = view.volumeCopy.by(
+      "volume",
+      volumeKey({ runtime: file.runtime, name: volumeOf(file) }),
+    );
+    const lost = [...copies].filter((copy) => hasLostData(copy) || leftClaims(copy).length > 0);
+    return new Set(lost.map(({ nodeId }) => nodeId));
+  };
+  const [cluster] = view.cluster.all();
+  // Nobody has asked for the default schedule, so it deletes no set from before its start.
+  const isDefault = ruleOf(view, service) === DEFAULT_RULE;
+  const startMs = isDefault ? cluster?.backupScheduleSetAtMs || Infinity : 0;
+  const isKept = (file: StoredBackup): boolean =>
+    madeAtMs(file) < startMs - ID_PRECISION_MS || mayBeLastSound(view, service, file, nowMs);
+  const policy = { counts: countsOf(rule), timeZone: rule.timeZone, minAgeMs: 0, nowMs };
+  return { ...policy, changedAtMs: ruleChangedAtMs(service, cluster, nowMs), made, lostOn, isKept };
+}
+
+/** The replica and the volume of a backup. */
+export const directoryOf = ({ id }: StoredBackup): string => id.slice(0, id.lastIndexOf("/"));
+
+/** Without a lineage, copies can be distinguished only by their node. A backup that names neither may be of any data. */
+function isSameLineage(a: StoredBackup, b: StoredBackup): boolean {
+  if (a.runtime !== b.runtime) return false;
+  return a.dataId !== "" && b.dataId !== ""
+    ? a.dataId === b.dataId
+    : a.sourceNodeId !== "" && a.sourceNodeId === b.sourceNodeId;
+}
+
+/** Whether the file was made of the same data and replica as `made`, while its service had another name. */
+function isBeforeRename(file: StoredBackup, made: StoredBackup): boolean {
+  const [old, name] = [parseBackupId(file.id), parseBackupId(made.id)];
+  const isSameData = file.dataId !== "" && file.dataId === made.dataId;
+  const isSamePlace = old?.slot === name?.slot && old?.volume === name?.volume;
+  return isSameData && isSamePlace && file.teamId === made.teamId;
+}
+
+/** A backup on several nodes counts once. Its kind counts if any of them has recorded it. */
+function datedAmong(files: readonly StoredBackup[]): readonly Dated[] {
+  return [...groupBy(files, ({ id }) => id)].map(([id, same]) => ({
+    id,
+    atMs: madeAtMs(same[0]),
+    requestedBy: same.find(({ requestedBy }) => requestedBy)?.requestedBy ?? "",
+    wasStopped: same.some(({ wasStopped }) => wasStopped),
+  }));
+}
+
+/**
+ * The files of one volume that compete with its new backup, each with the reason why it stays; empty if it expires. The new one
+ * replaces only backups of its own lineage.
+ */
+function judgeVolume(
+  all: readonly StoredBackup[],
+  made: StoredBackup,
+  retention: Retention,
+): readonly (readonly [StoredBackup, string])[] {
+  const lostOn = retention.lostOn(made);
+  // Only backups of the same replica and volume compete: an id is `service.slot/volume/time`.
+  const beside = all.filter(
+    (one) => directoryOf(one) === directoryOf(made) || isBeforeRename(one, made),
+  );
+  const own = newestFirst(beside, retention.latestMs ?? retention.nowMs).filter((one) =>
+    isSameLineage(one, made),
+  );
+  // The new one comes first whatever the dates say, since clocks can be wrong.
+  const keptAmong = (files: readonly StoredBackup[]): ReadonlyMap<string, string> =>
+    keptOf(datedAmong([made, ...files]), retention);
+  // A damaged backup displaces no sound one. It stays for its usual time, since most of its files are of use.
+  const kept = new Map([...keptAmong(own.filter(({ damage }) => !damage)), ...keptAmong(own)]);
+  // Beyond that, the newest of each kind stays that later backups may not replace: with any files,
+  // stored away from the volume's node, and from each node where data was lost or left.
+  const lasts = [
+    own.find((one) => !one.isEmpty),
+    own.find((one) => one.nodeId !== made.sourceNodeId),
+    ...[...lostOn].map((nodeId) => own.find((one) => one.sourceNodeId === nodeId)),
+  ];
+  const isSafeguard = (one: StoredBackup): boolean =>
+    lasts.some((last) => last?.id === one.id) || (retention.isKept?.(one) ?? false);
+  return own.map((one) => [one, kept.get(one.id) ?? (isSafeguard(one) ? "safeguard" : "")]);
+}
+
+/** Each volume is judged alone, and only among complete sets: failed attempts must not push out a usable backup. */
+export function judged(
+  all: readonly StoredBackup[],
+  retention: Retention,
+): ReadonlyMap<StoredBackup, string> {
+  const complete = completeAmong(all);
+  return new Map(retention.made.flatMap((made) => judgeVolume(complete, made, retention)));
+}
+
+/** The files that expire because of a new set. A set goes whole or not at all, and an incomplete one does not count. */
+export function expired(
+  all: readonly StoredBackup[],
+  retention: Retention,
+): readonly StoredBackup[] {
+  const complete = new Set(completeAmong(all));
+  const surplus = new Set(
+    [...judged(all, retention)].flatMap(([file, reason]) => (reason === "" ? file : [])),
+  );
+  // A restore needs the volumes of one moment, so one file that stays keeps its whole set.
+  const kept = new Set([...complete].filter((file) => !surplus.has(file)).map(setOf));
+  // A part of a set may be all there is of a volume. It goes only once the same data has a complete set.
+  const isRemnant = (file: StoredBackup): boolean =>
+    !complete.has(file) &&
+    retention.made.some(
+      (made) => directoryOf(made) === directoryOf(file) && isSameLineage(made, file),
+    );
+  return all.filter((file) => (surplus.has(file) && !kept.has(setOf(file))) || isRemnant(file));
+}
+
+/** The files from which the data of `copy` can be recovered, the best first. */
+export function backupsOf(
+  copy: VolumeCopy,
+  all: readonly StoredBackup[],
+  nowMs: number,
+): readonly StoredBackup[] {
+  const sorted = newestFirst(all, nowMs);
+  const isNamed = ({ id }: StoredBackup): boolean => {
+    const name = parseBackupId(id);
+    const isOwn = ({ service, slot }: Replica): boolean =>
+      service === name?.service && String(slot) === name.slot;
+    return name?.volume === copy.name && claimantsOf(copy).some(isOwn);
+  };
+  const known = sorted.filter((one) =>
+    one.dataId === ""
+      ? one.sourceNodeId === copy.nodeId && isNamed(one)
+      : one.dataId === copy.dataId,
+  );
+  // A backup that names no node may be of another copy with that name, so it is the last resort.
+  return [...known, ...sorted.filter((one) => one.sourceNodeId === "" && isNamed(one))];
+}

@@ -1,0 +1,169 @@
+/** Writes one set to one keeper: as trees, or where that cannot be done, as archives. */
+import { failedPrecondition, isSwarmError, SwarmError } from "../../lib/errors.ts";
+import { volumeOf } from "../../model/backup-sets.ts";
+import { keepsSealedSets } from "../../model/capability.ts";
+import { make } from "../../proto/codec.ts";
+import { BackupFileWorkStep as Step, type StoredBackup } from "../../proto/generated.ts";
+import type { Client } from "../node-work/client.ts";
+import type { DataModules } from "../volumes/modules.ts";
+import { onFiles, readFile } from "./catalog.ts";
+import type { FoundVolume } from "./find-copy.ts";
+import { storedKey } from "./swarm-key.ts";
+import { copyFile, copySealed, storeArchive, type Source } from "./transfer.ts";
+import { TreeTransfer } from "./tree-transfer.ts";
+
+const REASON_CHARS_MAX = 300;
+
+export class SetWriter implements AsyncDisposable {
+  /** The files that the keeper has stored. */
+  readonly written: StoredBackup[] = [];
+  /** The keeper's earlier backups of these volumes that it knows to be damaged. */
+  readonly damaged: StoredBackup[] = [];
+  /** Whether {@link prepare} has failed while it copied, for which the sender or the network may be to blame. */
+  wasInterrupted = false;
+  readonly #nodeId: string;
+  readonly #modules: DataModules;
+  readonly #client: Client;
+  /** By the name of the volume; empty for archives. */
+  readonly #trees = new Map<string, TreeTransfer>();
+  readonly #read: StoredBackup[] = [];
+  #fullReason = "";
+
+  constructor(nodeId: string, modules: DataModules, client: Client) {
+    this.#nodeId = nodeId;
+    this.#modules = modules;
+    this.#client = client;
+  }
+
+  /** Whether {@link read} sends whole volumes. Known after {@link prepare}. */
+  get isArchive(): boolean {
+    return this.#fullReason !== "";
+  }
+
+  /** Does all that needs no stop or pause. Throws `exhausted` if the set would not fit. */
+  async prepare(
+    set: readonly StoredBackup[],
+    volumes: readonly FoundVolume[],
+    { isEncrypted, isBrief }: { readonly isEncrypted: boolean; readonly isBrief: boolean },
+  ): Promise<void> {
+    const reason = isEncrypted ? "it is encrypted" : "";
+    await this.#tryTrees(set, reason, async (tree, file) => {
+      for (const found of volumes.filter(({ volume }) => volume.name === volumeOf(file)))
+        await tree.copyAhead(found, isBrief).catch((error: unknown) => {
+          this.wasInterrupted =
+            !isSwarmError(error, "exhausted") && !isSwarmError(error, "unimplemented");
+          throw error;
+        });
+    });
+  }
+
+  /** Returns when the volume is no longer read. */
+  async read(
+    source: Source,
+    file: StoredBackup,
+    { passphrase, isBrief }: { readonly passphrase: string | undefined; readonly isBrief: boolean },
+  ): Promise<void> {
+    const own = this.#own(file);
+    const tree = this.#trees.get(volumeOf(file));
+    if (tree) await tree.readRest(source, isBrief);
+    else {
+      await storeArchive(source, own, passphrase, this.#modules, this.#client);
+      this.written.push(own);
+    }
+    this.#read.push(own);
+  }
+
+  /** Stores what has been read. */
+  async finish(): Promise<void> {
+    // A pass that ended during the check of another volume would seem to have stalled.
+    for (const tree of this.#trees.values()) await tree.sent();
+    for (const file of this.#read.filter(({ isIncremental }) => isIncremental)) {
+      await this.#trees.get(volumeOf(file))?.finish(file);
+      this.written.push(file);
+    }
+  }
+
+  /**
+   * Copies the set that another keeper has.
+   * @throws SwarmError `invalid` if that is damaged
+   */
+  async copy(files: readonly StoredBackup[]): Promise<void> {
+    const [first] = files;
+    try {
+      await this.#tryTrees(files, first?.fullReason ?? "", (tree, file) => tree.copyFrom(file));
+      if (this.#trees.size > 0) this.#read.push(...files.map((file) => this.#own(file)));
+      await this.finish();
+    } catch (error) {
+      // Reading makes the other keeper note which of its sets have the damage, so that it is not shared again.
+      if (isSwarmError(error, "invalid"))
+        for (const file of files)
+          for await (const _ of readFile(this.#modules, file, this.#client.signal));
+      // They are sound, so the fault is on the way or on this keeper.
+      throw isSwarmError(error, "invalid")
+        ? new SwarmError("aborted", error.message, { cause: error })
+        : error;
+    }
+    for (const file of this.#trees.size > 0 ? [] : files) {
+      await copyFile(file, this.#own(file), this.#modules, this.#client);
+      this.written.push(this.#own(file));
+    }
+  }
+
+  /** Like {@link copy}, for a keeper that must not read the set. It gets archives that the swarm's key encrypts. */
+  async copyEncrypted(files: readonly StoredBackup[]): Promise<void> {
+    const modules = this.#modules;
+    const description = modules.store.view.node.get(this.#nodeId)?.description;
+    if (!description || !keepsSealedSets(description))
+      throw failedPrecondition(
+        `node ${modules.nodes.nameOf(this.#nodeId)} may not run the service, and cannot store an encrypted copy until it is upgraded`,
+      );
+    const key = await storedKey(modules, this.#client.signal);
+    this.#fullReason = "its node may not run the service, so it is encrypted";
+    await this.#mustHaveRoom(files);
+    for (const file of files) {
+      const copy = { ...this.#own(file), isSealed: true };
+      await copySealed(file, copy, key, modules, this.#client);
+      this.written.push(copy);
+    }
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    for (const tree of this.#trees.values()) await tree[Symbol.asyncDispose]();
+    this.#trees.clear();
+  }
+
+  #own(file: StoredBackup): StoredBackup {
+    const fullReason = this.#fullReason;
+    return { ...file, nodeId: this.#nodeId, isIncremental: fullReason === "", fullReason };
+  }
+
+  /** Begins a tree for each file and calls `fill` for it, unless there is a `reason` for archives, or one turns up. */
+  async #tryTrees(
+    set: readonly StoredBackup[],
+    reason: string,
+    fill: (tree: TreeTransfer, file: StoredBackup) => Promise<void>,
+  ): Promise<void> {
+    this.#fullReason = reason;
+    try {
+      for (const file of this.#fullReason === "" ? set : []) {
+        const tree = new TreeTransfer(this.#own(file), this.#modules, this.#client);
+        this.#trees.set(volumeOf(file), tree);
+        this.damaged.push(...(await tree.begin()));
+        await fill(tree, file);
+      }
+    } catch (error) {
+      await this[Symbol.asyncDispose]();
+      if (!isSwarmError(error, "unimplemented")) throw error;
+      this.#fullReason = error.message.slice(0, REASON_CHARS_MAX);
+    }
+    // Of a tree, the keeper learns in each pass how much it needs.
+    if (this.#fullReason !== "") await this.#mustHaveRoom(set);
+  }
+
+  async #mustHaveRoom(set: readonly StoredBackup[]): Promise<void> {
+    const { nodes } = this.#modules;
+    const sizeBytes = set.reduce((sum, file) => sum + file.sizeBytes, 0);
+    const backup = make("StoredBackup", { sizeBytes });
+    await nodes.call(onFiles(this.#nodeId, { step: Step.CHECK_ROOM, backup }), this.#client.signal);
+  }
+}

@@ -1,0 +1,97 @@
+/** Ends the work of nodes on a backup when none of them advances, as when the disk that receives it hangs. */
+import { abortable, linked } from "../../lib/abort.ts";
+import type { Cancel } from "../../lib/clock.ts";
+import { SwarmError } from "../../lib/errors.ts";
+import { capabilityVersionOf } from "../../model/capability.ts";
+import type { AccessOutput, AccessRequest } from "../../proto/generated.ts";
+import type { Client } from "../node-work/client.ts";
+import type { OpenSession } from "../node-work/node-calls.ts";
+import type { DataModules } from "../volumes/modules.ts";
+
+export const STALL_MS = 60_000;
+/** From this capability version on, a node reports work that sends nothing. */
+const REPORTS_ACTIVITY = 2;
+
+interface Session {
+  readonly nodeId: string;
+  readonly stall: (reason: SwarmError) => void;
+}
+
+/** Commands and listings of volumes have their own time limits. */
+function isWatched(ask: AccessRequest): boolean {
+  return ask.kind === "direct" || (ask.kind === "nodeWork" && ask.nodeWork.kind !== "listVolumes");
+}
+
+class StallWatch {
+  readonly #modules: DataModules;
+  readonly #client: Client;
+  readonly #sessions = new Set<Session>();
+  #cancel: Cancel = () => {};
+
+  constructor(modules: DataModules, client: Client) {
+    this.#modules = modules;
+    this.#client = client;
+  }
+
+  async *session(
+    open: OpenSession,
+    ...[nodeId, ask, inputs, signal]: Parameters<OpenSession>
+  ): AsyncIterable<AccessOutput> {
+    if (!isWatched(ask)) return yield* open(nodeId, ask, inputs, signal);
+    using link = linked(signal);
+    const outputs = open(nodeId, { ...ask, reportsActivity: true }, inputs, link.signal);
+    const iterator = outputs[Symbol.asyncIterator]();
+    // A node that hangs may not even end its session.
+    const stalled = new AbortController();
+    const stall = (reason: SwarmError): void => {
+      stalled.abort(reason);
+      link.abort(reason);
+    };
+    const watched = { nodeId, stall };
+    this.#sessions.add(watched);
+    try {
+      for (;;) {
+        this.#restart();
+        const { done, value } = await abortable(iterator.next(), stalled.signal);
+        if (done) return;
+        if (value.kind === "active") this.#client.onActivity?.();
+        else yield value;
+      }
+    } finally {
+      this.#sessions.delete(watched);
+      this.#restart();
+      const closed = iterator.return?.();
+      // A stalled node may never answer the close, and the stall is the error to report.
+      if (stalled.signal.aborted) closed?.catch(() => {});
+      else await closed;
+    }
+  }
+
+  #restart(): void {
+    this.#cancel();
+    if (this.#sessions.size > 0)
+      this.#cancel = this.#modules.clock.after(STALL_MS, () => this.#end());
+  }
+
+  #end(): void {
+    const { store, nodes } = this.#modules;
+    const nodeIds = [...new Set([...this.#sessions].map(({ nodeId }) => nodeId))];
+    const descriptions = nodeIds.flatMap((id) => store.view.node.get(id)?.description ?? []);
+    // A node of 0.6.0 may compare files for hours without a word. The attempt's own limit applies then.
+    if (descriptions.some((one) => capabilityVersionOf(one) < REPORTS_ACTIVITY)) return;
+    const names = nodeIds.map((id) => nodes.nameOf(id)).join(" and ");
+    const text = `the backup has made no progress for a minute, so it was given up. Check the disks of ${names}, including the backup directory`;
+    for (const { stall } of this.#sessions) stall(new SwarmError("deadline", text));
+  }
+}
+
+/** `modules` for one backup. If its nodes make no progress for a minute, their open requests fail with `deadline`. */
+export function withStallWatch(modules: DataModules, client: Client): DataModules {
+  const watch = new StallWatch(modules, client);
+  const nodes = modules.nodes.through(
+    (open) =>
+      (...args) =>
+        watch.session(open, ...args),
+  );
+  return { ...modules, nodes };
+}

@@ -1,0 +1,66 @@
+/** How the backups in one place stand when no set has just been made: on the nodes, or off-site. Changes nothing. */
+import { STACK_LABEL } from "../../contract/api/labels.ts";
+import { ID_PRECISION_MS, parseBackupId } from "../../contract/backup-id.ts";
+import { groupBy } from "../../lib/group-by.ts";
+import { completeAmong } from "../../model/backup-sets.ts";
+import { namesOf } from "../../model/former-names.ts";
+import { labelOf, nameOf } from "../../model/owner.ts";
+import type { Service, StoredBackup } from "../../proto/generated.ts";
+import type { StoreView } from "../store/tables.ts";
+import {
+  directoryOf,
+  expired,
+  judged,
+  latestPlausibleMs,
+  madeAtMs,
+  newestFirst,
+  retentionOf,
+  type Retention,
+} from "./retention.ts";
+import { ruleOf } from "../store/backup-coverage.ts";
+
+/** The names whose backups expire by the service's rule. A former name that another service has taken is that one's. */
+export function ownNamesOf(view: StoreView, service: Service): readonly string[] {
+  return namesOf(service, view.stack.get(labelOf(service.spec, STACK_LABEL))).filter(
+    (name) => name === nameOf(service) || [...view.service.named(name)].length === 0,
+  );
+}
+
+export interface Place {
+  readonly files: readonly StoredBackup[];
+  readonly minAgeMs: number;
+}
+
+/** The files of each service with a schedule, and their retention. Those of other services stay. */
+export function* retentionsIn(
+  view: StoreView,
+  { files, minAgeMs }: Place,
+  nowMs: number,
+): Iterable<readonly [readonly StoredBackup[], Retention]> {
+  const byName = groupBy(files, ({ id }) => parseBackupId(id)?.service ?? "");
+  for (const [name, current] of byName) {
+    const [service] = view.service.named(name);
+    const rule = ruleOf(view, service);
+    if (!service || !rule) continue;
+    // A clock that is behind must not take the latest set for the oldest.
+    const latestMs = latestPlausibleMs(view, [service], nowMs);
+    // Only a set that this service has made replaces others. Earlier ones are of a removed service, perhaps another team's.
+    const sinceMs = (service.meta?.createdAtMs ?? 0) - ID_PRECISION_MS;
+    const itsOwn = completeAmong(current).filter((file) => madeAtMs(file) > sinceMs);
+    const byVolume = groupBy(newestFirst(itsOwn, latestMs), directoryOf);
+    const made = [...byVolume.values()].map(([newest]) => newest);
+    const own = ownNamesOf(view, service).flatMap((one) => byName.get(one) ?? []);
+    yield [own, { ...retentionOf(view, service, rule, made, nowMs), minAgeMs, latestMs }];
+  }
+}
+
+/** The files, each with the reason why it is kept. */
+export function withReasons(view: StoreView, place: Place, nowMs: number): readonly StoredBackup[] {
+  const reasons = new Map<StoredBackup, string>();
+  for (const [files, retention] of retentionsIn(view, place, nowMs)) {
+    for (const [file, reason] of judged(files, retention))
+      reasons.set(file, reason || "with its set");
+    for (const file of expired(files, retention)) reasons.set(file, "");
+  }
+  return place.files.map((file) => ({ ...file, keptFor: reasons.get(file) ?? "until removed" }));
+}

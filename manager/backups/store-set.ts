@@ -1,0 +1,348 @@
+/** One set of a replica's backups: it is made, stored on other nodes, and replaces older ones. */
+import { backupId, parseBackupId } from "../../contract/backup-id.ts";
+import { assert } from "../../lib/assert.ts";
+import { invalid, isSwarmError, SwarmError } from "../../lib/errors.ts";
+import { shellWord } from "../../lib/words.ts";
+import { copyId } from "../../model/data/volume-copies.ts";
+import { make } from "../../proto/codec.ts";
+import type { BackupKeepers, Node, StoredBackup, VolumeBackup } from "../../proto/generated.ts";
+import { mustNotBeHalfRestored } from "../volumes/holds.ts";
+import { type Client, warn } from "../node-work/client.ts";
+import type { DataModules } from "../volumes/modules.ts";
+import { Backup, holdsWritersFor, type Scheduled } from "./back-up.ts";
+import { removeFile, type Catalog, type BackupNode } from "./catalog.ts";
+import { makeRoomInShare, returnToShare } from "./disk-share.ts";
+import { existingCopy, type FoundVolume } from "./find-copy.ts";
+import { mayRead } from "../store/backup-readers.ts";
+import { isTrusted, rankKeepers } from "./keepers.ts";
+import { withdrawSets } from "./release.ts";
+import type { ReplicaVolumes } from "../store/backup-coverage.ts";
+import { expired, retentionOf } from "./retention.ts";
+import { withStallWatch } from "./stall-watch.ts";
+import { ownNamesOf } from "./standing.ts";
+import { volumeOf } from "../../model/backup-sets.ts";
+import { SetWriter } from "./set-writer.ts";
+import type { Source } from "./transfer.ts";
+import { replicasOn } from "./writers.ts";
+
+export interface DueSet {
+  readonly service: string;
+  readonly own: ReplicaVolumes;
+  readonly rule: VolumeBackup;
+  readonly scheduled: Scheduled;
+  /** The service's backups so far. */
+  readonly catalog: Catalog;
+  readonly leaderId: string;
+  /** As in `StoredBackup`. */
+  readonly requestedBy: string;
+}
+
+/** Of the nodes with a `--backup-dir`, those with trees come first, whichever leads: another would need everything. */
+function keepersFor({ keepers, backups }: Catalog, leaderId: string): readonly BackupNode[] {
+  const withTrees = new Set(backups.flatMap((one) => (one.isIncremental ? one.nodeId : [])));
+  const isSettled = ({ node, hasBackupDir }: BackupNode): number =>
+    Number(hasBackupDir && withTrees.has(node.id));
+  return rankKeepers(keepers, leaderId).toSorted((a, b) => isSettled(b) - isSettled(a));
+}
+
+/** Deletes a file that is not needed. A failure is only a warning. */
+async function discard(
+  file: StoredBackup,
+  what: string,
+  modules: DataModules,
+  client: Client,
+): Promise<void> {
+  await removeFile(modules, file, client.signal).catch((error: unknown) => {
+    if (client.signal.aborted || !isSwarmError(error)) throw error;
+    warn(client, `${what} was not removed: ${error.message}`);
+  });
+}
+
+export class ScheduledSet {
+  /** Why the replica does not run again. The set counts all the same: repeating it would displace older ones. */
+  startError: SwarmError | undefined;
+  readonly #due: DueSet;
+  readonly #modules: DataModules;
+  readonly #client: Client;
+  /** The files on each node that has the whole set. */
+  readonly #stored: (readonly StoredBackup[])[] = [];
+  /** Earlier backups that their keepers know to be damaged. */
+  readonly #damaged: StoredBackup[] = [];
+  /** Each as its node and its ID. */
+  readonly #expired = new Set<string>();
+  readonly #refusals: string[] = [];
+  #backup: Backup | undefined;
+
+  constructor(due: DueSet, modules: DataModules, client: Client) {
+    this.#due = due;
+    this.#modules = withStallWatch(modules, client);
+    this.#client = client;
+  }
+
+  /** As in `ReplicaVolumes`. */
+  get place(): string {
+    return this.#due.own.place;
+  }
+
+  /** Whether a task was paused for the set, also in vain. */
+  get hasPaused(): boolean {
+    return this.#backup?.hasPaused ?? false;
+  }
+
+  /** A file for each volume, once the set is made. */
+  get files(): readonly StoredBackup[] {
+    return this.#stored[0] ?? [];
+  }
+
+  /** The nodes that have the whole set. */
+  get keepers(): BackupKeepers {
+    const nodeIds = this.#stored.flatMap(([file]) => file?.nodeId ?? []);
+    const readerIds = this.#stored.flatMap(([file]) => (file && !file.isSealed ? file.nodeId : []));
+    return { nodeIds, readerIds, backupId: this.files[0]?.id ?? "" };
+  }
+
+  /** Returns why the set exists only on the volumes' own machine; empty if another machine has it. */
+  async make(): Promise<string> {
+    const { own, catalog, leaderId } = this.#due;
+    const modules = this.#modules;
+    const client = this.#client;
+    const volumes: FoundVolume[] = [];
+    for (const volume of own.volumes)
+      volumes.push(await existingCopy({ volume, node: own.nodeId }, modules, client.signal));
+    const ranked = keepersFor(catalog, leaderId);
+    const isAway = ({ node }: BackupNode): boolean => node.id !== own.nodeId;
+    // Another machine is preferred, because the set should outlive this one.
+    const awayFirst = [...ranked.filter(isAway), ...ranked.filter((keeper) => !isAway(keeper))];
+    const passphrase = await modules.backupPassphrase?.();
+    const getsAsIs = ({ node }: BackupNode): boolean =>
+      passphrase !== undefined || this.#mayRead(node);
+    const { first, files } = await this.#writeFirst(
+      volumes,
+      awayFirst.filter(getsAsIs),
+      passphrase,
+    );
+    this.#stored.push(files);
+    // A second copy is needed in case the replica moves to the node with the first, or both nodes are lost.
+    // A worker that must not read the set gets that copy only if it has a --backup-dir, or no other machine has the first.
+    // The volumes' own node comes last, unless it has the only --backup-dir: users make their own copies from there.
+    const lacksDir = !first.hasBackupDir && ranked.some(({ hasBackupDir }) => hasBackupDir);
+    const needsEncrypted = (keeper: BackupNode): boolean => !isAway(first) && !getsAsIs(keeper);
+    const seconds = (lacksDir ? ranked : awayFirst).filter(
+      (keeper) => keeper !== first && (isTrusted(keeper) || needsEncrypted(keeper)),
+    );
+    await this.#firstTo(seconds, async (keeper) => {
+      if (this.#due.scheduled.isUnasked)
+        await makeRoomInShare(keeper.node, files, modules, client.signal);
+      await using writer = new SetWriter(keeper.node.id, modules, client);
+      await (getsAsIs(keeper) ? writer.copy(files) : writer.copyEncrypted(files));
+      this.#damaged.push(...writer.damaged);
+      this.#stored.push(writer.written);
+    }).catch(async (error: unknown) => {
+      // Copying has shown that the first set is damaged. It must not count as a backup.
+      if (isSwarmError(error, "invalid"))
+        for (const file of files) await discard(file, "a damaged backup", modules, client);
+      throw error;
+    });
+    this.#warnOfDamage();
+    return this.#isOnOtherNode ? "" : this.#whyNot();
+  }
+
+  /** Removes the sets that this one replaces. The caller has recorded that it exists. */
+  async expireOlder(): Promise<void> {
+    const { rule, scheduled } = this.#due;
+    const { store, clock } = this.#modules;
+    const service = store.view.service.get(scheduled.replica.serviceId);
+    // The sets of a removed service stay.
+    if (!service) return;
+    const retention = retentionOf(store.view, service, rule, this.files, clock.now());
+    for (const file of expired([...this.#older(), ...this.#stored.flat()], retention)) {
+      await discard(file, "an old backup", this.#modules, this.#client);
+      this.#expired.add(`${file.nodeId} ${file.id}`);
+    }
+    for (const [file] of scheduled.isUnasked ? this.#stored : []) {
+      const node = file?.isIncremental && store.view.node.get(file.nodeId);
+      if (node) await returnToShare(node, this.#modules, this.#client.signal);
+    }
+  }
+
+  /**
+   * Moves older sets off the nodes that must not read them, unless only those would outlive the replica's machine.
+   * @param isMeant chooses the sets by the place of their replica
+   */
+  async withdrawOlder(isMeant: (place: string) => boolean): Promise<void> {
+    const { own, catalog } = this.#due;
+    const older = this.#older();
+    const barred = catalog.keepers.flatMap(({ node }) => (this.#mayRead(node) ? [] : node.id));
+    const exposed = older.filter(({ id, nodeId, isSealed }) => {
+      const name = parseBackupId(id);
+      return (
+        name && isMeant(name.slot) && !name.isEncrypted && !isSealed && barred.includes(nodeId)
+      );
+    });
+    if (exposed.length === 0 || !this.#isOnOtherNode) return;
+    // A set with a passphrase may itself be on such a node.
+    const toNodeId = this.keepers.nodeIds.find((id) => !barred.includes(id)) ?? own.nodeId;
+    const withdrawal = { exposed, catalog: { ...catalog, backups: older }, toNodeId };
+    await withdrawSets(withdrawal, this.#modules, this.#client);
+  }
+
+  /** The service's earlier backups that have not expired; none if it was removed. */
+  #older(): readonly StoredBackup[] {
+    const { catalog, scheduled } = this.#due;
+    const { view } = this.#modules.store;
+    const service = view.service.get(scheduled.replica.serviceId);
+    const names = service ? ownNamesOf(view, service) : [];
+    const latestOf = (file: StoredBackup): StoredBackup =>
+      this.#damaged.find(({ id, nodeId }) => id === file.id && nodeId === file.nodeId) ?? file;
+    return catalog.backups
+      .filter(({ id }) => names.includes(parseBackupId(id)?.service ?? ""))
+      .filter(({ id, nodeId }) => !this.#expired.has(`${nodeId} ${id}`))
+      .map(latestOf);
+  }
+
+  get #isOnOtherNode(): boolean {
+    return this.#stored.flat().some(({ nodeId }) => nodeId !== this.#due.own.nodeId);
+  }
+
+  #mayRead(node: Node): boolean {
+    const { own, scheduled } = this.#due;
+    return mayRead(this.#modules.store.view, node, scheduled.replica.serviceId, own);
+  }
+
+  /** Makes the set on the first of `keepers` that has room for it. */
+  async #writeFirst(
+    volumes: readonly FoundVolume[],
+    keepers: readonly BackupNode[],
+    passphrase: string | undefined,
+  ): Promise<{ readonly first: BackupNode; readonly files: readonly StoredBackup[] }> {
+    const { rule, scheduled } = this.#due;
+    const modules = this.#modules;
+    const client = this.#client;
+    const how = {
+      passphrase,
+      isEncrypted: passphrase !== undefined,
+      isBrief: holdsWritersFor(rule),
+    };
+    let first: BackupNode | undefined;
+    let writer: SetWriter | undefined;
+    let set: readonly StoredBackup[] | undefined;
+    await using _ = { [Symbol.asyncDispose]: async () => await writer?.[Symbol.asyncDispose]() };
+    // Room is found, and most files are copied, before any replica stops.
+    const prepare = async (): Promise<void> => {
+      const planned = this.#describe(volumes, how.isEncrypted);
+      const copyAhead = async ({ node }: BackupNode): Promise<void> => {
+        if (scheduled.isUnasked) await makeRoomInShare(node, planned, modules, client.signal);
+        writer = new SetWriter(node.id, modules, client);
+        await writer.prepare(planned, volumes, how);
+      };
+      // Another keeper would need the whole volume, while the next attempt on this one needs only the changes.
+      // A keeper that fails again may have a bad disk, and must not end the backups.
+      const status = modules.store.view.service.get(scheduled.replica.serviceId)?.backupStatus;
+      const mayTryNext = (): boolean => Boolean(status?.error) || !writer?.wasInterrupted;
+      first = await this.#firstTo(keepers, copyAhead, mayTryNext);
+      if (!first)
+        throw new SwarmError("exhausted", `no node can store the backup: ${this.#whyNot()}`);
+    };
+    const read = async (source: Source): Promise<void> => {
+      // The volumes are leased by now, so no restore is changing them.
+      const sharers = replicasOn(modules.store.view, volumes);
+      mustNotBeHalfRestored(modules.store.view, [scheduled.replica, ...sharers]);
+      // A set is dated by the moment that it holds.
+      set ??= this.#describe(volumes, how.isEncrypted);
+      for (const file of set.filter((one) => volumeOf(one) === source.volume.name))
+        await writer?.read(source, { ...file, wasAtRest: !source.hasDump }, how);
+    };
+    try {
+      const isArchive = (): boolean => writer?.isArchive ?? false;
+      const backup = new Backup(volumes, { ...rule, scheduled, isArchive }, modules, client);
+      this.#backup = backup;
+      await backup.make(read, prepare).catch((error: unknown) => {
+        if (client.signal.aborted || !backup.isRead || !isSwarmError(error)) throw error;
+        // With all volumes read, only a later step has failed, such as the start of the replica. The set counts.
+        this.startError = new SwarmError(error.code, `the set was stored, but ${error.message}`);
+      });
+      assert(first && writer, "a backup was made without a keeper");
+      await writer.finish();
+      this.#damaged.push(...writer.damaged);
+      return { first, files: writer.written };
+    } catch (error) {
+      // A part of a set is of no use, and further attempts would fill the disk with such parts.
+      for (const file of client.signal.aborted ? [] : (writer?.written ?? []))
+        await discard(file, "a part of a failed backup", modules, client);
+      throw error;
+    }
+  }
+
+  /** The doctor shows this until the next backup. Nothing repairs a set: that would have to replace files which other sets share. */
+  #warnOfDamage(): void {
+    const [file, ...more] = this.#damaged;
+    if (!file) return;
+    const others = more.length > 0 ? `, as are ${more.length} more` : "";
+    const { nodes } = this.#modules;
+    const node = nodes.nameOf(file.nodeId);
+    const twin = this.#due.catalog.backups.find(
+      ({ id, nodeId, damage }) =>
+        id === file.id &&
+        damage === "" &&
+        !this.#damaged.some((one) => one.id === id && one.nodeId === nodeId),
+    );
+    const advice = twin
+      ? `At this backup, node ${nodes.nameOf(twin.nodeId)} had a copy without known damage. The damaged one is not repaired: let it expire. Or prove the other with "swarm backup save --node ${shellWord(nodes.nameOf(twin.nodeId))} ${shellWord(file.id)} copy.tar", and only if that succeeds, run "swarm backup rm --node ${shellWord(node)} ${shellWord(file.id)}"`
+      : `No other node that answers has a sound copy, so keep it until it expires: "swarm backup files" can restore its other files`;
+    const text = `backup ${file.id} on node ${node} is damaged (${file.damage})${others}. The new set does not share the damage. Check that node's disk. ${advice}`;
+    warn(this.#client, text);
+  }
+
+  #describe(volumes: readonly FoundVolume[], isEncrypted: boolean): readonly StoredBackup[] {
+    const { service, own, scheduled } = this.#due;
+    const { store, clock, nodes } = this.#modules;
+    const madeAtMs = clock.now();
+    const wasStopped = store.view.service.get(scheduled.replica.serviceId)?.spec?.stopped ?? false;
+    return volumes.map(({ nodeId, volume, sizeBytes }) => {
+      const id = backupId({ service, slot: own.place, volume: volume.name, madeAtMs, isEncrypted });
+      if (!parseBackupId(id)) throw invalid(`"${volume.name}" is not a valid name for a volume`);
+      const copy = store.view.volumeCopy.get(copyId(nodeId, volume));
+      return make("StoredBackup", {
+        id,
+        sizeBytes: Math.max(0, sizeBytes),
+        runtime: volume.runtime,
+        teamId: copy && !copy.isBound ? copy.teamId : "",
+        dataId: copy?.dataId ?? "",
+        isEmpty: copy?.isEmpty ?? false,
+        imagePath: copy?.imagePath ?? "",
+        sourceNodeId: nodeId,
+        sourceHostname: nodes.nameOf(nodeId),
+        setVolumes: own.volumes.map(({ name }) => name),
+        wasStopped,
+        requestedBy: this.#due.requestedBy,
+        isUnasked: scheduled.isUnasked ?? false,
+      });
+    });
+  }
+
+  #whyNot(): string {
+    const silent = this.#due.catalog.unasked.map(({ reason }) => reason);
+    return this.#refusals[0] ?? silent[0] ?? "the swarm has no other node";
+  }
+
+  /** The first of `keepers` for which `work` succeeds. */
+  async #firstTo(
+    keepers: readonly BackupNode[],
+    work: (keeper: BackupNode) => Promise<void>,
+    mayTryNext: () => boolean = () => true,
+  ): Promise<BackupNode | undefined> {
+    for (const keeper of keepers)
+      try {
+        await work(keeper);
+        return keeper;
+      } catch (error) {
+        // A file that is already damaged does not count as a backup.
+        if (this.#client.signal.aborted || !isSwarmError(error) || error.code === "invalid")
+          throw error;
+        if (!mayTryNext()) throw error;
+        this.#refusals.push(error.message);
+        if (isTrusted(keeper)) warn(this.#client, error.message);
+      }
+    return undefined;
+  }
+}

@@ -1,0 +1,222 @@
+/** The leader's side of an incremental set: the passes that bring one volume to one keeper (decision 39). */
+import { deadline } from "../../lib/deadline.ts";
+import { deferred } from "../../lib/deferred.ts";
+import { invalid, SwarmError } from "../../lib/errors.ts";
+import { newId } from "../../lib/ids.ts";
+import { Scope } from "../../lib/scope.ts";
+import { volumeOf } from "../../model/backup-sets.ts";
+import type { Fields } from "../../proto/codec.ts";
+import {
+  BackupFileWorkStep as Step,
+  VolumeWorkStep,
+  type BackupFileWork,
+  type Inventory,
+  type StoredBackup,
+  type TreePass,
+  type WorkProgress,
+} from "../../proto/generated.ts";
+import { type Client, warn } from "../node-work/client.ts";
+import { transferDirectly } from "../node-work/direct-transfer.ts";
+import { volumeWork, type End } from "../node-work/node-calls.ts";
+import type { DataModules } from "../volumes/modules.ts";
+import { onFiles } from "./catalog.ts";
+import type { FoundVolume } from "./find-copy.ts";
+import { onChangedFiles, type Source } from "./transfer.ts";
+
+/** Passes while the replica runs. Another follows one that was large, and had at most half of the one before. */
+const EARLY_PASSES_MAX = 3;
+const LARGE_BYTES = 64 << 20;
+/** A pass without traffic for this long is comparing files, which may take hours. */
+const QUIET_MS = 60_000;
+/** The wait for the removal of a draft, which goes on without it. After an abort, this manager may want to stop. */
+const DISCARD_MS_MAX = { usual: 60_000, aborted: 2_000 };
+
+/** Each method throws `unimplemented` if a node cannot take part, so that an archive has to be made instead. */
+export class TreeTransfer implements AsyncDisposable {
+  readonly #file: StoredBackup;
+  readonly #modules: DataModules;
+  readonly #client: Client;
+  readonly #treeId: string;
+  /** Runs the last pass, which may go on after the replica has started again. */
+  readonly #scope: Scope;
+  #mark = "";
+  #isRelayed = false;
+  #hasDraft = false;
+
+  /** @param file names the keeper, the replica, the volume and its lineage */
+  constructor(file: StoredBackup, modules: DataModules, client: Client) {
+    this.#file = file;
+    this.#modules = modules;
+    this.#client = client;
+    this.#treeId = newId(modules.random);
+    this.#scope = new Scope(client.signal);
+  }
+
+  /** Returns the keeper's backups of this volume that are known to be damaged. */
+  async begin(): Promise<readonly StoredBackup[]> {
+    this.#hasDraft = true;
+    this.#reportCheck();
+    const { backups } = await this.#call({ step: Step.BEGIN_TREE });
+    return backups.map((backup) => ({ ...backup, nodeId: this.#file.nodeId }));
+  }
+
+  /** Copies the volume while it is in use. With `isBrief`, the last pass should have as little left as possible. */
+  async copyAhead(found: FoundVolume, isBrief: boolean): Promise<void> {
+    const { nodeId, volume } = found;
+    const { signal } = this.#client;
+    let hasSucceeded = false;
+    for (let count = 1, beforeBytes = Infinity; ; count++) {
+      const marking = { nodeId, work: volumeWork({ step: VolumeWorkStep.MARK, volume }) };
+      for await (const output of this.#modules.nodes.outputs(marking, signal))
+        if (output.kind === "stdout") this.#mark = Buffer.from(output.stdout).toString();
+      const work = volumeWork({ step: VolumeWorkStep.SEND_TREE, volume, mark: this.#mark });
+      const { wantedBytes, failure } = await this.#patientPass(
+        { nodeId, work },
+        false,
+        this.#progress(found),
+      );
+      const isExhausted = count === EARLY_PASSES_MAX;
+      // With a keeper of 0.6.0, a file that shrinks while it is read makes a pass fail.
+      hasSucceeded ||= failure === "";
+      if (isExhausted && !hasSucceeded)
+        throw new SwarmError("unimplemented", `rsync cannot copy everything: ${failure}`);
+      const pays = isBrief && wantedBytes > LARGE_BYTES && wantedBytes <= beforeBytes / 2;
+      if (isExhausted || (failure === "" && !pays)) return;
+      beforeBytes = wantedBytes;
+    }
+  }
+
+  /** Begins the last pass, and returns as soon as the volume is no longer read. */
+  async readRest(source: Source, mayStage: boolean): Promise<void> {
+    const { nodeId, volume, requireUnmounted, freezeId } = source;
+    // A new mark would need a sync during the stop. The old one only gives fewer stamps.
+    const fields = { volume, requireUnmounted, freezeId, mayStage, mark: this.#mark };
+    const sender = { nodeId, work: volumeWork({ step: VolumeWorkStep.SEND_TREE, ...fields }) };
+    const released = deferred<void>();
+    this.#scope.run(async (signal) => {
+      const progress = this.#progress(source);
+      const { changed, vanished, failure } = await this.#pass(sender, true, progress, signal, {
+        onReleased: released.resolve,
+      });
+      if (changed + vanished > 0) onChangedFiles(source);
+      if (failure !== "")
+        warn(
+          this.#client,
+          `volume ${volume.name}: ${failure} was rewritten whenever it was read, so the set has an earlier version of it, or none. Rely only on the dump`,
+        );
+    });
+    await Promise.race([released.promise, this.#scope.join()]);
+    this.#client.signal.throwIfAborted();
+  }
+
+  /**
+   * The only pass of a copy of the tree `from`.
+   * @throws SwarmError `invalid` if that is damaged, as does {@link finish}
+   */
+  async copyFrom(from: StoredBackup): Promise<void> {
+    const node = this.#modules.nodes.nameOf(this.#file.nodeId);
+    const sender = onFiles(from.nodeId, { step: Step.SEND_TREE, backup: from });
+    const progress = { step: "copy", subject: volumeOf(from), node };
+    const { changed, vanished } = await this.#patientPass(sender, true, progress);
+    if (changed + vanished > 0)
+      throw invalid(`backup ${from.id} is damaged: it differs from its index`);
+  }
+
+  /** Waits for the last pass. */
+  async sent(): Promise<void> {
+    await this.#scope.join();
+  }
+
+  /** Stores the result of the last pass as `file`. */
+  async finish(file: StoredBackup): Promise<void> {
+    await this.sent();
+    this.#reportCheck();
+    await this.#call({ step: Step.FINISH_TREE, backup: file });
+    this.#hasDraft = false;
+  }
+
+  /** Frees the keeper's room, also after the backup was cancelled. Whoever waited for a pass has got its error. */
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#scope.close().catch(() => {});
+    if (!this.#hasDraft) return;
+    this.#hasDraft = false;
+    const { clock, log, nodes } = this.#modules;
+    const waitMs = DISCARD_MS_MAX[this.#client.signal.aborted ? "aborted" : "usual"];
+    using limit = deadline(clock, waitMs, new AbortController().signal);
+    await nodes
+      .call(this.#onKeeper({ step: Step.DISCARD_TREE }), limit.signal)
+      .catch((err: unknown) => log.debug({ err }, "an unfinished backup was not removed"));
+  }
+
+  #onKeeper(fields: Fields<BackupFileWork>): End {
+    return onFiles(this.#file.nodeId, { backup: this.#file, treeId: this.#treeId, ...fields });
+  }
+
+  #call(fields: Fields<BackupFileWork>): Promise<Inventory> {
+    return this.#modules.nodes.call(this.#onKeeper(fields), this.#client.signal);
+  }
+
+  /** How much will be sent is not known beforehand. */
+  #progress({ nodeId, volume }: FoundVolume): Fields<WorkProgress> {
+    return { step: "backup", subject: volume.name, node: this.#modules.nodes.nameOf(nodeId) };
+  }
+
+  /** The keeper reads files and sends nothing. That must not count as a transfer that has stalled. */
+  #reportCheck(): void {
+    const node = this.#modules.nodes.nameOf(this.#file.nodeId);
+    this.#client.report({ step: "check-files", subject: volumeOf(this.#file), node });
+  }
+
+  /** A pass for which no replica waits, and which may therefore be quiet for long. */
+  async #patientPass(
+    sender: End,
+    isLast: boolean,
+    progress: Fields<WorkProgress>,
+  ): Promise<TreePass> {
+    let cancel = (): void => {};
+    const onTraffic = (): void => {
+      cancel();
+      cancel = this.#modules.clock.after(QUIET_MS, () => this.#reportCheck());
+    };
+    try {
+      return await this.#pass(sender, isLast, progress, this.#client.signal, { onTraffic });
+    } finally {
+      cancel();
+    }
+  }
+
+  async #pass(
+    sender: End,
+    isLast: boolean,
+    progress: Fields<WorkProgress>,
+    signal: AbortSignal,
+    {
+      onTraffic,
+      onReleased,
+    }: { readonly onTraffic?: () => void; readonly onReleased?: () => void },
+  ): Promise<TreePass> {
+    const modules = this.#modules;
+    const receiver = this.#onKeeper({ step: Step.RECEIVE_TREE, isLast });
+    const onSent = (doneBytes: number): void => {
+      this.#client.report({ ...progress, doneBytes });
+      onTraffic?.();
+    };
+    const onProgress = ({ step }: WorkProgress): void =>
+      void (step === "released" && onReleased?.());
+    const subject = progress.subject ?? "";
+    const send = (): End["work"] => sender.work;
+    const transfer = { subject, senderId: sender.nodeId, send, receiver, onSent, onProgress };
+    const direct = this.#isRelayed
+      ? undefined
+      : await transferDirectly(transfer, modules, { signal, report: () => {} });
+    // The last pass must not wait for a firewall again.
+    this.#isRelayed = !direct;
+    const { treePass } =
+      direct ?? (await modules.nodes.relay({ sender, receiver, onProgress }, onSent, signal));
+    if (treePass) return treePass;
+    throw new SwarmError(
+      "internal",
+      `node ${modules.nodes.nameOf(receiver.nodeId)} has not ended its pass`,
+    );
+  }
+}

@@ -1,0 +1,180 @@
+/** Which finding only follows from which other. In doubt there is no cause, so both are shown. */
+import {
+  hasFailed,
+  isWanted,
+  serviceName,
+  slotsOf,
+  tasksByService,
+} from "../../contract/views/swarm.ts";
+import { dataNodeOf, localDirectories, localVolumes } from "../../contract/views/volumes.ts";
+import type { FindingCode } from "../../contract/api/finding-codes.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import type { Finding } from "../../contract/api/skep-types.ts";
+import type { Task } from "../../contract/api/types.ts";
+import { ruleOf } from "../../contract/node-conditions.ts";
+import { groupBy } from "../../lib/group-by.ts";
+import type { Facts } from "./facts.ts";
+
+/** What keeps a service from running, the most specific first. */
+export const OUTAGES: readonly FindingCode[] = [
+  "restore-unfinished",
+  "job-failed",
+  "tasks-failing",
+  "tasks-unscheduled",
+  "task-on-down-node",
+  "dependency-unmet",
+  "update-paused",
+  "service-exited",
+  "task-not-ready",
+  "tasks-missing",
+];
+
+/** For a finding about a service, the findings about the same service that explain it. */
+const WITHIN_SERVICE: Readonly<Record<string, readonly FindingCode[]>> = {
+  "tasks-missing": ["update-paused"],
+  "task-not-ready": ["tasks-failing", "update-paused"],
+  "update-rolled-back": ["tasks-failing"],
+  "site-unanswered": ["tasks-failing", "update-paused"],
+  "site-redirect-late": ["tasks-failing", "update-paused"],
+  "site-handover": OUTAGES,
+  "volume-backup-overdue": ["volume-backup-failed"],
+};
+
+/** The node on which a slot with these tasks was last, or for whose data it waits. */
+export function lastNodeOf(tasks: readonly Task[]): string | undefined {
+  return tasks.map((task) => task.NodeID || dataNodeOf(task)).findLast(Boolean);
+}
+
+const imageOf = ({ Spec }: Task): string => Spec.ContainerSpec?.Image ?? "";
+
+/** Returns a function that names the direct cause of one of `findings`. */
+export function causesAmong(
+  findings: readonly Finding[],
+  facts: Facts,
+): (finding: Finding) => Finding | undefined {
+  const { services = [], tasks = [], nodes = [], times = [] } = facts;
+  const about = groupBy(findings, ({ Subject }) => Subject.ID);
+  const byId = new Map(services.map((service) => [service.ID, service]));
+  const named = new Map(services.map((service) => [serviceName(service), service]));
+  const tasksOf = tasksByService(tasks);
+  const taskOf = new Map(tasks.map((task) => [task.ID, task]));
+  const shownBy = ({ TaskID = "" }: Finding): Task | undefined => taskOf.get(TaskID);
+
+  function found(id: string | undefined, codes: readonly FindingCode[]): Finding | undefined {
+    const all = (id && about.get(id)) || [];
+    return codes.flatMap((code) => all.filter(({ Code }) => Code === code))[0];
+  }
+  /** A full disk or a failed engine. Of several, the last is the node's own report. */
+  function blockerOn(nodeId: string | undefined): Finding | undefined {
+    return ((nodeId && about.get(nodeId)) || []).findLast(
+      ({ Code, Level }) => Level === "broken" && ruleOf(Code)?.effect.startsWith("no-"),
+    );
+  }
+  const usable = nodes.filter(
+    ({ Spec, Status }) => Spec.Availability === "active" && Status.State === "ready",
+  );
+  const blockerOfAll = usable.every(({ ID }) => blockerOn(ID))
+    ? blockerOn(usable[0]?.ID)
+    : undefined;
+
+  /** Whether the node's advice is not enough for the service's data: it may start without it, or cannot go elsewhere with it. */
+  function needsOwnAdvice({ Spec, ServiceStatus }: Service): boolean {
+    if (ServiceStatus?.Waits) return Boolean(Spec.TaskTemplate.Placement?.Constraints?.length);
+    return localVolumes(Spec).length + localDirectories(Spec).length > 0;
+  }
+
+  function ofNode(finding: Finding, service: Service): Finding | undefined {
+    const own = tasksOf.get(service.ID) ?? [];
+    const homes = own.filter(isWanted).map(dataNodeOf);
+    const away = homes.map((id) => found(id, ["node-away"])).find(Boolean);
+    const task = shownBy(finding);
+    switch (finding.Code) {
+      case "task-on-down-node":
+        return needsOwnAdvice(service) ? undefined : away;
+      case "tasks-unscheduled": {
+        const isPinned = service.Spec.TaskTemplate.Placement?.Constraints?.length;
+        const slot = slotsOf(own).find((one) => task && one.tasks.includes(task));
+        const home = isPinned ? lastNodeOf(slot?.tasks ?? []) : task && dataNodeOf(task);
+        const down = needsOwnAdvice(service) ? undefined : found(home, ["node-away"]);
+        return down ?? blockerOn(home) ?? blockerOfAll;
+      }
+      case "tasks-failing": {
+        const isOnlyThere = own.filter(hasFailed).every(({ NodeID }) => NodeID === task?.NodeID);
+        return isOnlyThere ? blockerOn(task?.NodeID) : undefined;
+      }
+      case "image-unreachable": {
+        const image = service.Spec.TaskTemplate.ContainerSpec?.Image;
+        const holders = facts.keptImages?.find(({ Image }) => Image === image)?.NodeIDs ?? [];
+        const causes = holders.map((id) => found(id, ["node-away"]));
+        return causes.every(Boolean) ? causes[0] : undefined;
+      }
+      case "volume-backup-failed": {
+        // A backup that had failed before has a cause of its own.
+        const since = times.find(({ ID }) => ID === away?.Subject.ID)?.StateSince ?? "";
+        if (Date.parse(service.BackupStatus?.TriedAt ?? "") >= Date.parse(since)) return away;
+        return homes.map(blockerOn).find(Boolean) ?? blockerOfAll;
+      }
+      default:
+        return undefined;
+    }
+  }
+
+  function ofDependency(finding: Finding, service: Service): Finding | undefined {
+    const { Code } = finding;
+    const isHeld =
+      Code === "dependency-unmet" ||
+      (Code === "update-paused" && service.UpdateStatus?.HeldByDependency);
+    // A program fails without its database, but is not rejected because of it, and no longer needs a job that has run.
+    const isFailing =
+      Code === "task-not-ready" ||
+      (Code === "tasks-failing" && shownBy(finding)?.Status.State === "failed");
+    return (service.ServiceStatus?.Dependencies ?? [])
+      .filter(({ Met, Condition }) => !Met && (isHeld || (isFailing && Condition !== "completed")))
+      .map(({ Service: name }) => found(named.get(name)?.ID, OUTAGES))
+      .find((cause) => cause && (isHeld || cause.Level === "broken"));
+  }
+
+  /** The services of a project often share an image, and are all rejected for one reason. */
+  const rejections = groupBy(findings, (finding) => {
+    const task = finding.Code === "update-rolled-back" ? undefined : shownBy(finding);
+    return task?.Status.State === "rejected" && `${imageOf(task)} ${task.Status.Err}`;
+  });
+  rejections.delete(false);
+  const firstRejection = new Map(
+    [...rejections.values()].flatMap((all) => all.map((one) => [one, all[0]] as const)),
+  );
+  function ofImage(finding: Finding): Finding | undefined {
+    const first = firstRejection.get(finding);
+    if (first !== finding) return first;
+    const lacking = found(finding.Subject.ID, ["image-missing", "image-unreachable"]);
+    // As a note, it is about the image of a rollback.
+    return lacking?.Level === "note" ? undefined : lacking;
+  }
+
+  /** Replicas that share a volume leave it together, and one choice settles them all. */
+  const adviceOf = ({ Evidence, Next }: Finding): string => `${Evidence}\n${Next}`;
+  const leavers = groupBy(
+    findings.filter(({ Code }) => Code === "volumes-left-behind"),
+    adviceOf,
+  );
+
+  return (finding) => {
+    const { Code, Subject } = finding;
+    const first = Code === "volumes-left-behind" && leavers.get(adviceOf(finding))?.[0];
+    if (first && first !== finding) return first;
+    if (Code === "disk-full" || Code === "disk-pressure") {
+      const disks = about.get(Subject.ID)?.filter((one) => one.Code === "disk-full") ?? [];
+      const full = disks.findLast(({ Level }) => Level === "broken");
+      return full === finding ? undefined : full;
+    }
+    const service = byId.get(Subject.ID);
+    if (!service) return undefined;
+    if (Code === "proxy-failing") return found(facts.proxy?.ServiceID, OUTAGES);
+    return (
+      ofNode(finding, service) ??
+      ofDependency(finding, service) ??
+      ofImage(finding) ??
+      found(service.ID, WITHIN_SERVICE[Code] ?? [])
+    );
+  };
+}

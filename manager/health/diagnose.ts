@@ -1,0 +1,117 @@
+import { byLevel } from "../../contract/views/findings.ts";
+import type { Health, KnownFinding } from "../../contract/api/skep-types.ts";
+import { accessPort, knownManagers, ownAddresses } from "./address-checks.ts";
+import { foldIntoAwayNodes } from "./away-nodes.ts";
+import { backups } from "./backup-checks.ts";
+import { offsiteCopies } from "./offsite-checks.ts";
+import { CLUSTER, type Check, type Checked } from "./check.ts";
+import { conditions } from "./condition-checks.ts";
+import { foldConsequences } from "./consequences.ts";
+import { disasterLosses } from "./disaster-checks.ts";
+import { drills } from "./drill-checks.ts";
+import type { Facts } from "./facts.ts";
+import { answers, dataTools, disks, dockerEngine, dockerSwarm, membership } from "./host-checks.ts";
+import { images } from "./image-checks.ts";
+import { clocks, lag, ports, quorum, state, versions } from "./manager-checks.ts";
+import { addresses, fixedAddresses, overlays } from "./network-checks.ts";
+import { certificates, nodesUp } from "./node-checks.ts";
+import { beyondOperators } from "./operator-checks.ts";
+import { receivers } from "./receiver-checks.ts";
+import { pauses } from "./pause-checks.ts";
+import { services } from "./service-checks.ts";
+import { maintenancePages, proxyPorts, proxyVersion } from "./proxy-checks.ts";
+import { sites } from "./site-checks.ts";
+import { databaseTwins, stackNotices } from "./stack-checks.ts";
+import { stateBackups } from "./state-backup-checks.ts";
+import { unchecked, whileLed, withoutCondition } from "./unchecked.ts";
+import { volumes } from "./volume-checks.ts";
+import { setAsideFiles, writtenFiles } from "./changed-file-checks.ts";
+import { faults } from "./fault-checks.ts";
+import { volumeOptions } from "./volume-option-checks.ts";
+import { errorText } from "../../lib/error-text.ts";
+
+const CHECKS: readonly Check[] = [
+  ownAddresses,
+  membership,
+  quorum,
+  ports,
+  knownManagers,
+  accessPort,
+  lag,
+  withoutCondition("Clock", clocks),
+  state,
+  faults,
+  withoutCondition("Disk", disks),
+  versions,
+  withoutCondition("Runtime", dockerEngine),
+  dockerSwarm,
+  dataTools,
+  whileLed(certificates),
+  whileLed(nodesUp),
+  whileLed(conditions),
+  whileLed(withoutCondition("Network", overlays)),
+  whileLed(services),
+  whileLed(pauses),
+  whileLed(addresses),
+  whileLed(fixedAddresses),
+  whileLed(proxyPorts),
+  whileLed(proxyVersion),
+  whileLed(sites),
+  whileLed(maintenancePages),
+  stackNotices,
+  databaseTwins,
+  images,
+  volumes,
+  backups,
+  stateBackups,
+  offsiteCopies,
+  disasterLosses,
+  drills,
+  volumeOptions,
+  writtenFiles,
+  setAsideFiles,
+  beyondOperators,
+  receivers,
+  answers,
+];
+
+/** A check that throws must neither pass nor hide the others. */
+function resultOf(check: Check, facts: Facts): Checked | undefined {
+  try {
+    return check(facts);
+  } catch (error) {
+    const finding: KnownFinding = {
+      Code: "check-failed",
+      Level: "broken",
+      Subject: CLUSTER,
+      Cause: `a check of the doctor has failed (${check.name}), so its findings are missing`,
+      Evidence: errorText(error),
+      Next: "swarm doctor --bundle report.json, and report this as a bug",
+    };
+    return { well: "", findings: [finding] };
+  }
+}
+
+/** With each effect of a cause as a finding of its own. Notifications follow each one until it is resolved. */
+export function diagnoseInFull(facts: Facts): Health {
+  // The other checks would report faults of the past.
+  const checks = facts.swarm.CatchingUp ? [quorum] : CHECKS;
+  const results = checks.flatMap((check) => resultOf(check, facts) ?? []);
+  const Passed = results.flatMap(({ well, findings }) => (findings.length === 0 && well) || []);
+  const StateBackups = (facts.managers ?? []).flatMap(({ NodeID, Report }) =>
+    Report?.StateBackup ? { ...Report.StateBackup, NodeID } : [],
+  );
+  return {
+    ...(StateBackups.length > 0 && { StateBackups }),
+    Findings: results.flatMap(({ findings }) => findings).toSorted(byLevel),
+    Passed,
+    Unknown: unchecked(facts),
+  };
+}
+
+/** For people: one finding for each cause. */
+export function diagnose(facts: Facts): Health {
+  const health = diagnoseInFull(facts);
+  const folded = foldIntoAwayNodes(foldConsequences(health.Findings, facts), facts);
+  return { ...health, Findings: folded.toSorted(byLevel) };
+}

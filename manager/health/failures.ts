@@ -1,0 +1,89 @@
+/** Which failures of tasks are worth reporting. */
+import { isDeepStrictEqual } from "node:util";
+import { hasEnded, isOfThisRun } from "../../contract/views/snapshot.ts";
+import { hasFailed, isLive, isWanted, restartsOf, type Slot } from "../../contract/views/swarm.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import type { Task } from "../../contract/api/types.ts";
+
+/** A slot whose last failure is older has recovered. */
+const FAILURE_RECENT_MS = 5 * 60_000;
+
+/** A task that has run this long has recovered, whatever its predecessors did. */
+const RECOVERED_MS = 60_000;
+
+/** A failed task that has had no successor for this long will get none. */
+const GIVEN_UP_MS = 30_000;
+
+/** A time may be this far in the future because clocks differ a little, or because it was read later. */
+const AHEAD_MS_MAX = 30_000;
+
+/** How long a new task may take to run before that is a fault. */
+export const STARTING_MS = 3 * 60_000;
+
+/** Findings that are only notes while new tasks start. */
+export const OF_STARTS = new Set(["tasks-missing", "dependency-unmet", "task-not-ready"]);
+
+/** How long ago something happened. A future time means that the clock was set back, and counts as old. */
+export function ageOf(atMs: number, now: number): number {
+  return atMs > now + AHEAD_MS_MAX ? Infinity : now - atMs;
+}
+
+/** When the task changed last, by the leader's clock. The time in its status comes from the clock of its node. */
+export function changedAt({ UpdatedAt }: Task): number {
+  return Date.parse(UpdatedAt);
+}
+
+/** Whether the slot's first task is on its way. The history may have dropped failed ones, but they are counted. */
+export function isFirstStart({ tasks: [task, ...later] }: Slot, now: number): boolean {
+  if (!task || later.length > 0 || restartsOf(task) > 0) return false;
+  const isOnWay = isWanted(task) && !hasEnded(task) && task.Status.State !== "running";
+  return isOnWay && ageOf(Date.parse(task.CreatedAt), now) < STARTING_MS;
+}
+
+/** The failures of a slot, as many as are known. */
+export interface Failures {
+  readonly times: number;
+  readonly last: Task;
+}
+
+function failuresIn(service: Service, tasks: readonly Task[], now: number): Failures | undefined {
+  const newest = tasks.at(-1);
+  const failed = tasks.filter(hasFailed);
+  const last = failed.at(-1);
+  if (!newest || !last) return undefined;
+  const found = { times: Math.max(failed.length, restartsOf(newest)), last };
+  if (newest === last) {
+    // The task that a start-first update was to replace has kept running. A later change, such as scaling, clears the status.
+    const isNoUpdateLeft =
+      !service.UpdateStatus || service.UpdateStatus.State === "rollback_completed";
+    if (isNoUpdateLeft && tasks.some(isLive)) return undefined;
+    const isOver = ageOf(changedAt(last), now) > GIVEN_UP_MS;
+    return found.times > 1 || isOver ? found : undefined;
+  }
+  const isWell =
+    newest.Status.State === "running" &&
+    (ageOf(changedAt(newest), now) > RECOVERED_MS || !isDeepStrictEqual(newest.Spec, last.Spec));
+  const isRecent = ageOf(changedAt(last), now) < FAILURE_RECENT_MS;
+  return found.times > 1 && isRecent && !isWell && isWanted(newest) ? found : undefined;
+}
+
+/** The slots of a service that keep failing or are not restarted, the worst first. A job's earlier runs do not count. */
+export function failingSlots(
+  service: Service,
+  slots: readonly Slot[],
+  now: number,
+): readonly Failures[] {
+  const replicas = service.Spec.Mode?.Replicated?.Replicas ?? Number.POSITIVE_INFINITY;
+  return slots
+    .filter(({ place }) => !(Number(place) > replicas))
+    .map(({ tasks }) => tasks.filter((task) => isOfThisRun(task, { service })))
+    .flatMap((tasks) => failuresIn(service, tasks, now) ?? [])
+    .toSorted((a, b) => b.times - a.times);
+}
+
+/** A task of the job's current run that has failed, and has no successor. */
+export function failedInRun(service: Service, slots: readonly Slot[]): Task | undefined {
+  return slots
+    .flatMap(({ tasks }) => tasks.at(-1) ?? [])
+    .find((task) => hasFailed(task) && isOfThisRun(task, { service }));
+}

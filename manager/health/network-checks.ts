@@ -1,0 +1,52 @@
+import { scarcities } from "../../contract/views/scarcity.ts";
+import { nodeName } from "../../contract/views/swarm.ts";
+import { entriesOf } from "../../contract/api/host-access.ts";
+import { FIXED_ADDRESSES_LABEL } from "../../contract/fixed-address.ts";
+import type { KnownFinding } from "../../contract/api/skep-types.ts";
+import { shellWord } from "../../lib/words.ts";
+import type { Check } from "./check.ts";
+
+/** Finds nodes that other nodes do not reach, although the managers do. */
+export const overlays: Check = ({ nodes = [], services = [] }) => {
+  const ready = nodes.filter(({ Status }) => Status.State === "ready");
+  if (ready.length < 2) return undefined;
+  const findings = ready
+    .filter(({ Status }) => Status.UnreachableFrom !== undefined)
+    .map((node): KnownFinding => ({
+      Code: "node-unreachable",
+      Level: "broken",
+      Subject: { Kind: "node", ID: node.ID, Name: nodeName(node) },
+      Cause: `other nodes cannot reach node ${nodeName(node)}`,
+      Evidence: node.Status.Message ?? "",
+      Next: `swarm network doctor ${shellWord(nodeName(node))}`,
+    }));
+  // Nodes probe each other only on overlays that are in use.
+  const isInUse = services.some(({ Endpoint }) => Endpoint?.VirtualIPs?.length);
+  return { well: isInUse ? "overlays" : "", findings };
+};
+
+/** Checks that networks have addresses left, and the pools subnets for new ones. */
+export const addresses: Check = ({ addressUsage }) =>
+  addressUsage && {
+    well: `networks (${addressUsage.Networks.length})`,
+    findings: scarcities(addressUsage),
+  };
+
+/** Finds services that run without an address which others may be configured with. */
+export const fixedAddresses: Check = ({ services = [] }) => ({
+  well: "",
+  findings: services.flatMap(({ ID, Spec: { Name = "", Labels }, Endpoint }) => {
+    const given = Endpoint?.VirtualIPs?.map(({ Addr = "" }) => Addr.split("/")[0]) ?? [];
+    return entriesOf(Labels?.[FIXED_ADDRESSES_LABEL])
+      .filter((address) => !given.includes(address))
+      .map((address): KnownFinding => ({
+        Code: "fixed-address-missing",
+        Level: "warning",
+        Subject: { Kind: "service", ID, Name },
+        Cause: `service ${Name} does not answer at its fixed address ${address}`,
+        Evidence:
+          "the address is in use, or on none of its overlays. An update without changes says which",
+        Next: `swarm service update ${shellWord(Name)}`,
+      }));
+  }),
+});

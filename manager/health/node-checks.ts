@@ -1,0 +1,155 @@
+import { someNames } from "../../contract/views/node-versions.ts";
+import { nodeName } from "../../contract/views/swarm.ts";
+import { humanDuration } from "../../lib/ago.ts";
+import { SLOTS_SHOWN_MAX } from "../../contract/api/extensions.ts";
+import type { KnownFinding, Host } from "../../contract/api/skep-types.ts";
+import type { Node } from "../../contract/api/types.ts";
+import { BASELINE_RELEASE, isUnsupportedStatus } from "../../contract/baseline.ts";
+import { shellWord } from "../../lib/words.ts";
+import {
+  joinAgainAdvice,
+  recoveryAdvice,
+  rejoinedAdvice,
+  type LostData,
+} from "../../contract/lost-data.ts";
+import { CUT_OFF_MESSAGE, LEFT_MESSAGE } from "../../contract/node-conditions.ts";
+import { aboutNode, CLUSTER, on, type Check } from "./check.ts";
+import type { Facts } from "./facts.ts";
+import { probeCommand } from "./manager-checks.ts";
+import { isImageVolume } from "../../contract/image-volume.ts";
+
+/** A certificate with less than this fraction of its lifetime left should have been renewed already. */
+const CERTIFICATE_LEFT_MIN = 0.1;
+
+/** A worker that has not found a moved manager is down after this time, milliseconds. */
+const MOVE_NOTICED_MS = 600_000;
+
+export const certificates: Check = (facts) => {
+  const { nodes, times, nowMs } = facts;
+  if (!nodes || !times) return undefined;
+  // An unreachable node renews its certificate when it comes back.
+  const ready = new Set(nodes.filter(({ Status }) => Status.State === "ready").map(({ ID }) => ID));
+  const findings = times.flatMap(({ ID, Certificate }): KnownFinding[] => {
+    const [begins, ends] = [Certificate.NotBefore, Certificate.NotAfter].map((time) =>
+      Date.parse(time ?? ""),
+    );
+    if (!ready.has(ID) || begins === undefined || ends === undefined || Number.isNaN(ends))
+      return [];
+    const leftMs = ends - nowMs;
+    if (leftMs > (ends - begins) * CERTIFICATE_LEFT_MIN) return [];
+    const isOver = leftMs <= 0;
+    const span = humanDuration(Math.abs(leftMs)).toLowerCase();
+    const Subject = aboutNode(facts, ID);
+    return [
+      {
+        Code: "certificate-expires",
+        Level: isOver ? "broken" : "warning",
+        Subject,
+        Cause: `the certificate of node ${Subject.Name} ${isOver ? "has expired" : "is not renewed"}`,
+        Evidence: isOver ? `${span} ago` : `it expires in ${span}`,
+        Next: on(facts, Subject, "systemctl restart swarmd"),
+      },
+    ];
+  });
+  return { well: "certificates", findings };
+};
+
+/** The data that replicas still have on the node. That of global services is the node's own. */
+function neededOn({ ID }: Node, facts: Facts): Omit<LostData, "node"> {
+  const { services = [], volumes = [] } = facts;
+  const waits = services.flatMap(({ ServiceStatus: { Waits = [] } = {} }) =>
+    // A list that was cut short may lack this node.
+    Waits.filter(({ NodeID }) => NodeID === ID || Waits.length >= SLOTS_SHOWN_MAX),
+  );
+  // A job that has ended, or a service that is stopped, does not wait yet.
+  const copies = volumes.filter(
+    ({ Name, NodeID, IsLocal, IsEmpty, Users }) =>
+      NodeID === ID &&
+      IsLocal &&
+      !(IsEmpty && isImageVolume(Name)) &&
+      Users.some(({ Slot, HasLeft, TaskID }) => Slot && !HasLeft && !TaskID),
+  );
+  return {
+    volumes: [...copies.map(({ Name }) => Name), ...waits.flatMap(({ Volumes }) => Volumes)],
+    directories: waits.flatMap(({ Directories }) => Directories),
+  };
+}
+
+function nextFor(node: Node, isNameShared: boolean, facts: Facts): string {
+  const name = isNameShared ? node.ID : nodeName(node);
+  const word = shellWord(name);
+  if (node.Status.State !== "down") return `swarm node ps ${word}`;
+  if (facts.volumes?.some(({ NodeID, RejoinedAs }) => NodeID === node.ID && RejoinedAs))
+    return rejoinedAdvice(node.ID, node.Spec.Role === "manager");
+  const demote = node.Spec.Role === "manager" ? `swarm node demote ${word} && ` : "";
+  const data = { node: name, ...neededOn(node, facts) };
+  const hasLeft = node.Status.Message === LEFT_MESSAGE;
+  const gone = isNameShared && !hasLeft ? "gone for good, or has joined again" : "gone for good";
+  const start = `${hasLeft ? joinAgainAdvice(data) : "start the machine and its swarmd"}. If it is ${gone}`;
+  // The removal may start replicas without their data, so it is advised only once they have other data.
+  const recovery = recoveryAdvice(data);
+  if (recovery === "") return `${hasLeft ? "" : `${start}: `}${demote}swarm node rm ${word}`;
+  return `${start}, do not remove it yet. ${demote ? `Demote it: swarm node demote ${word}. Then` : "First"} ${recovery}`;
+}
+
+/** For a worker that went silent before this manager moved, or soon after; otherwise empty. */
+function rejoinAdvice(node: Node, sinceMs: number, move: Host["Move"]): string {
+  if (node.Status.Message === LEFT_MESSAGE) return "";
+  if (!move || node.Spec.Role === "manager" || sinceMs > Date.parse(move.At) + MOVE_NOTICED_MS)
+    return "";
+  return `on ${nodeName(node)}: swarm rejoin ${move.To} (this manager was at ${move.From}). Otherwise: `;
+}
+
+export const nodesUp: Check = (facts) => {
+  const { nodes, managers, times = [], nowMs, host } = facts;
+  if (!nodes) return undefined;
+  const leaderId = nodes.find(({ ManagerStatus }) => ManagerStatus?.Leader)?.ID;
+  const leader = managers?.find(({ NodeID }) => NodeID === leaderId);
+  const nameCounts = new Map<string, number>();
+  for (const name of nodes.map(nodeName)) nameCounts.set(name, (nameCounts.get(name) ?? 0) + 1);
+  const timesOf = new Map(times.map((one) => [one.ID, one]));
+  const held = nodes.filter(({ ID }) => timesOf.get(ID)?.Held);
+  const away = nodes.filter(({ ID, Status }) => Status.State !== "ready" && !timesOf.get(ID)?.Held);
+  const findings = away.map((node): KnownFinding => {
+    const { ID, Status } = node;
+    const since = Date.parse(timesOf.get(ID)?.StateSince ?? "");
+    const span = since > 0 ? humanDuration(nowMs - since).toLowerCase() : "a long time";
+    const Subject = { Kind: "node", ID, Name: nodeName(node) } as const;
+    if (isUnsupportedStatus(Status.Message ?? ""))
+      return {
+        Code: "node-unsupported",
+        Level: "broken",
+        Subject,
+        Cause: `node ${Subject.Name} is refused: its containers keep running, but the swarm neither manages nor replaces them`,
+        Evidence: `"${Status.Message}"`,
+        Next: `install Skep ${BASELINE_RELEASE} there, and then this release`,
+      };
+    if (leader && Status.Message === CUT_OFF_MESSAGE)
+      return {
+        Code: "node-cut-off",
+        Level: "warning",
+        Subject,
+        Cause: `node ${Subject.Name} runs, but cannot reach the leader ${aboutNode(facts, leader.NodeID).Name} at ${leader.Addr}`,
+        Evidence: `it answers another manager, and is ${Status.State} for ${span}`,
+        Next: on(facts, Subject, probeCommand(leader.Addr)),
+      };
+    return {
+      Code: "node-away",
+      Level: "warning",
+      Subject,
+      Cause: `node ${nodeName(node)} is ${Status.State}`,
+      Evidence: `for ${span}${Status.Message ? `, "${Status.Message}"` : ""}`,
+      Next: `${rejoinAdvice(node, since, host?.Move)}${nextFor(node, (nameCounts.get(Subject.Name) ?? 0) > 1, facts)}`,
+    };
+  });
+  if (held.length > 0)
+    findings.unshift({
+      Code: "many-nodes-silent",
+      Level: "broken",
+      Subject: CLUSTER,
+      Cause: `${held.length} of ${nodes.length} nodes went silent together, so their tasks are replaced only slowly`,
+      Evidence: `the network or the leader may be at fault (${someNames(held)})`,
+      Next: "if the nodes are really gone: swarm node evict --held",
+    });
+  return { well: `nodes (${nodes.length})`, findings };
+};

@@ -1,0 +1,405 @@
+import { ROLLBACK_NEWS_MS, waitsForUser } from "../../contract/views/rollout.ts";
+import { dependencyText } from "../../contract/views/stacks.ts";
+import {
+  hasFailed,
+  isJob,
+  isUnplaced,
+  isWanted,
+  nodeName,
+  reasonOf,
+  serviceName,
+  slotsOf,
+  tasksByService,
+  type Slot,
+} from "../../contract/views/swarm.ts";
+import { failedSidecar } from "../../contract/views/task-containers.ts";
+import { placeOf } from "../../contract/views/task-place.ts";
+import { humanDuration } from "../../lib/ago.ts";
+import { SLOTS_SHOWN_MAX } from "../../contract/api/extensions.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import type { KnownFinding } from "../../contract/api/skep-types.ts";
+import type { Task } from "../../contract/api/types.ts";
+import { localDirectories, localVolumes } from "../../contract/views/volumes.ts";
+import { DETACHED_LABEL, FILES_OF_LABEL, WAITS_FOR_LABEL } from "../../contract/api/labels.ts";
+import { shellWord } from "../../lib/words.ts";
+import { aboutService, type Check } from "./check.ts";
+import {
+  ageOf,
+  changedAt,
+  failedInRun,
+  failingSlots,
+  isFirstStart,
+  OF_STARTS,
+} from "./failures.ts";
+import { neededBy } from "../../contract/views/dependencies.ts";
+import { completedOf, entranceOf } from "../../contract/views/completion.ts";
+import { isStopped } from "../../contract/views/stopped.ts";
+
+/** A service that exits with 0 after a longer time was probably a server. */
+const ONE_SHOT_MS_MAX = 3_600_000;
+
+/** For this long, a replica that a backup or restore has stopped does not count as missing. */
+const BRIEF_STOP_MS = 60_000;
+
+/** A service with the slots that need attention. */
+interface Examined {
+  /** How many of its replicas an operation on volumes has stopped, and only briefly so far. */
+  readonly stopped: number;
+  readonly service: Service;
+  readonly name: string;
+  /** The name, quoted for a shell. */
+  readonly word: string;
+  readonly slots: readonly Slot[];
+  /** Names of the nodes that are down, by id. */
+  readonly down: ReadonlyMap<string, string>;
+  /** The names of all services. */
+  readonly names: ReadonlySet<string>;
+  /** The names of those that another one depends on. */
+  readonly needed: ReadonlySet<string>;
+  readonly now: number;
+}
+
+/** A finding about a service. Without a level, it is broken if none of the service's tasks runs. */
+type Found = Omit<KnownFinding, "Subject" | "Level"> & Partial<Pick<KnownFinding, "Level">>;
+
+const counted = (count: number): string => (count >= SLOTS_SHOWN_MAX ? "many" : String(count));
+
+function since(task: Task, now: number): string {
+  return `${humanDuration(Math.max(0, now - changedAt(task))).toLowerCase()} ago`;
+}
+
+function failedRun({ service, name, word, slots, now }: Examined): Found | undefined {
+  const task = isJob(service) ? failedInRun(service, slots) : undefined;
+  return (
+    task && {
+      Code: "job-failed",
+      Cause: `the last run of job ${name} failed`,
+      Evidence: `${reasonOf(task) || "no reason was reported"} (${since(task, now)})`,
+      Next: causeCommand(task, word),
+      TaskID: task.ID,
+    }
+  );
+}
+
+/** The command of `compose run`, which is never repeated. A detached one stays for its logs. */
+function failedCommand({ name, word, slots, now }: Examined): Found | undefined {
+  const task = slots.flatMap(({ tasks }) => tasks).find(hasFailed);
+  return (
+    task && {
+      Code: "run-failed",
+      Cause: `the one-off run ${name} has failed`,
+      Evidence: `${reasonOf(task) || "no reason was reported"} (${since(task, now)}). It stays until you remove it with swarm service rm ${word}`,
+      Next: causeCommand(task, word),
+      TaskID: task.ID,
+    }
+  );
+}
+
+/** A detached run whose task was stopped, as by a drain, or lost with its node. That task may have left the history. */
+function cutOffCommand({ service, name, word, slots, now }: Examined): Found | undefined {
+  if (!service.Spec.Labels?.[DETACHED_LABEL] || service.ServiceStatus?.RunningTasks)
+    return undefined;
+  const isWell = (slot: Slot): boolean =>
+    isFirstStart(slot, now) ||
+    slot.tasks.some(({ Status }) => Status.State === "running" || Status.State === "complete");
+  if (slots.some(isWell)) return undefined;
+  return {
+    Code: "run-failed",
+    Cause: `the one-off run ${name} was stopped before it ended`,
+    Evidence: `its work may be half done, and it is not repeated. It stays until you remove it with swarm service rm ${word}`,
+    Next: `swarm service ps ${word}`,
+  };
+}
+
+/** A rejected task has never run, so it has no log. */
+function causeCommand({ ID, Status }: Task, word: string): string {
+  return Status.State === "rejected" ? `swarm task why ${ID}` : `swarm logs --tail 20 ${word}`;
+}
+
+function failing({ service, name, word, slots, now }: Examined): Found | undefined {
+  const found = failingSlots(service, slots, now);
+  const [worst] = found;
+  if (!worst) return undefined;
+  const times = worst.times === 1 ? "once" : `${worst.times} times`;
+  return {
+    Code: "tasks-failing",
+    Cause: `service ${name} keeps failing${found.length === 1 ? "" : ` in ${counted(found.length)} slots`}`,
+    Evidence: `${reasonOf(worst.last) || "no reason was reported"} (${times}, last ${since(worst.last, now)})`,
+    Next: causeCommand(worst.last, word),
+    TaskID: worst.last.ID,
+  };
+}
+
+function unplaced({ name, word, slots }: Examined): Found | undefined {
+  const waiting = slots
+    .flatMap(({ tasks }) => tasks.at(-1) ?? [])
+    .filter((task) => isUnplaced(task) && reasonOf(task) !== "");
+  const [first] = waiting;
+  const count = waiting.length === 1 ? "1 task" : `${counted(waiting.length)} tasks`;
+  return (
+    first && {
+      Code: "tasks-unscheduled",
+      Cause: `${count} of service ${name} cannot be scheduled`,
+      Evidence: reasonOf(first),
+      Next: `swarm task why ${word}`,
+      TaskID: first.ID,
+    }
+  );
+}
+
+/** A replica that waits because of its data. The managers know why, and what ends the wait. */
+function awaiting({ service, name, slots }: Examined): Found | undefined {
+  const [wait, ...others] = service.ServiceStatus?.Waits ?? [];
+  if (!wait) return undefined;
+  const task = slots.flatMap(({ tasks }) => tasks).find(({ ID }) => ID === wait.TaskID);
+  const data = [...wait.Volumes, ...wait.Directories].join(", ");
+  const isShared = wait.Cause === "shared-storage";
+  const evidence = [
+    isShared
+      ? "two writers would damage its data"
+      : `it does not start without its files${data && ` in ${data}`}`,
+    others.length > 0 && `So far, ${counted(others.length + 1)} replicas wait`,
+    ...wait.Alternatives,
+  ];
+  const ofData = task?.NodeID ? "task-on-down-node" : "tasks-unscheduled";
+  return {
+    Code: isShared ? "task-held" : ofData,
+    Cause: `${name}.${wait.Slot} waits for ${wait.Reason}`,
+    Evidence: evidence.filter(Boolean).join(". "),
+    Next: wait.Next,
+    TaskID: wait.TaskID,
+  };
+}
+
+function held({ service, name, slots, names }: Examined): Found | undefined {
+  const unmet = service.ServiceStatus?.Dependencies?.find(({ Met }) => !Met);
+  const isHeld = slots.some(({ tasks }) => tasks.some(({ Waiting }) => Waiting === "dependency"));
+  if (!unmet || !isHeld) return undefined;
+  return {
+    Code: "dependency-unmet",
+    // No start ends that wait.
+    ...(!names.has(unmet.Service) && { Level: "broken" }),
+    Cause: `service ${name} cannot start`,
+    Evidence: `it ${dependencyText(unmet)}`,
+    Next: `swarm service ps ${shellWord(unmet.Service)}`,
+  };
+}
+
+/** A drain, an update or a failover that the stop rule holds up. Its reason has the command, if one helps. */
+function ruled({ name, word, slots }: Examined): Found | undefined {
+  const task = slots
+    .flatMap(({ tasks }) => tasks)
+    .find((one) => isWanted(one) && one.Labels?.[WAITS_FOR_LABEL]);
+  return (
+    task && {
+      Code: "task-held",
+      Cause: `the replacement of ${name}.${placeOf(task)} waits`,
+      Evidence: task.Labels?.[WAITS_FOR_LABEL] ?? "",
+      Next: `swarm service ps ${word}`,
+      TaskID: task.ID,
+    }
+  );
+}
+
+function stranded(examined: Examined): Found | undefined {
+  const { service, name, slots, down } = examined;
+  // A global service's task cannot run on another node.
+  if (service.Spec.Mode?.Global) return undefined;
+  const task = slots
+    .flatMap(({ tasks }) => tasks)
+    .find((one) => isWanted(one) && down.has(one.NodeID ?? ""));
+  if (!task) return undefined;
+  const node = down.get(task.NodeID ?? "") ?? "";
+  const found = {
+    Code: "task-on-down-node",
+    Cause: `${name}.${placeOf(task)} is on node ${node}, which is down`,
+  } as const;
+  if (isOneOffRun(service))
+    return {
+      ...found,
+      Evidence: "a one-off run is not repeated elsewhere",
+      Next: "start that node",
+    };
+  const data = [...localVolumes(service.Spec), ...localDirectories(service.Spec)].join(", ");
+  const Evidence = `it is replaced when its grace period is over${data && `, without its data in ${data}`}`;
+  return { ...found, Evidence, Next: `to replace it now: swarm node evict ${shellWord(node)}` };
+}
+
+function unready({ name, slots, down }: Examined): Found | undefined {
+  const [task, ...others] = slots
+    .flatMap(({ tasks }) => tasks)
+    .filter((one) => one.NotReady && isWanted(one) && !down.has(one.NodeID ?? ""));
+  if (!task?.NotReady) return undefined;
+  const many = `${counted(others.length + 1)} tasks of service ${name} are not ready, and get`;
+  const subject = others.length > 0 ? many : `${name}.${placeOf(task)} is not ready, and gets`;
+  return {
+    Code: "task-not-ready",
+    Cause: `${subject} no new connections`,
+    Evidence: task.NotReady,
+    Next: `swarm task logs ${task.ID}`,
+    TaskID: task.ID,
+  };
+}
+
+/** A sidecar that is not essential leaves its task ready, so no other finding shows its failures. */
+function failingSidecar({ name, slots, down }: Examined): Found | undefined {
+  for (const task of slots.flatMap(({ tasks }) => tasks)) {
+    const sidecar = failedSidecar(task);
+    if (!sidecar?.Err || !isWanted(task) || down.has(task.NodeID ?? "")) continue;
+    return {
+      Code: "sidecar-failing",
+      Level: "warning",
+      Cause: `${name}.${placeOf(task)} runs without its sidecar ${sidecar.Name}`,
+      Evidence: sidecar.Err,
+      Next: `swarm task logs --container ${shellWord(sidecar.Name)} ${task.ID}`,
+      TaskID: task.ID,
+    };
+  }
+  return undefined;
+}
+
+/** A service that was meant to keep running, and has exited with 0. Its restart policy leaves it so. */
+function exited({ service, name, word, slots, now, needed }: Examined): Found | undefined {
+  if (completedOf(service) === 0) return undefined;
+  const entrance = entranceOf(service.Spec);
+  const ranMs = (task: Task): number => changedAt(task) - Date.parse(task.CreatedAt);
+  const task = slots
+    .flatMap(({ tasks }) => tasks.at(-1) ?? [])
+    .find((one) => one.Status.State === "complete" && ranMs(one) > ONE_SHOT_MS_MAX);
+  const ran =
+    task && `it ran for ${humanDuration(ranMs(task)).toLowerCase()}, until ${since(task, now)}`;
+  const sign = entrance ? `it has ${entrance}` : ran;
+  if (!sign) return undefined;
+  return {
+    Code: "service-exited",
+    ...(!entrance && { Level: needed.has(name) ? "warning" : "note" }),
+    Cause: `service ${name} has exited with 0, and is not started again`,
+    Evidence: `${sign}. To keep it running, give it "restart: always" in its Compose file`,
+    Next: `swarm restart ${word}`,
+    ...(task && { TaskID: task.ID }),
+  };
+}
+
+function short({ service, name, word, stopped }: Examined, isStarting: boolean): Found | undefined {
+  const { RunningTasks: running = 0, DesiredTasks: wanted = 0 } = service.ServiceStatus ?? {};
+  // Jobs do not run all the time, and a backup or restore stops replicas on purpose.
+  if (isJob(service) || running + stopped + completedOf(service) >= wanted) return undefined;
+  const { State } = service.UpdateStatus ?? {};
+  return {
+    Code: "tasks-missing",
+    Cause: `service ${name} ${isStarting ? "is starting" : "has too few running tasks"}`,
+    Evidence: `${running} of ${wanted} run${State ? `, its last update is ${State}` : ""}`,
+    Next: `swarm task why ${word}`,
+  };
+}
+
+/** An update that needs a decision, or was rolled back. */
+function update({ service, name, word, now }: Examined): Found | undefined {
+  const { State, Message: Evidence = "", CompletedAt = "" } = service.UpdateStatus ?? {};
+  const goOn = `swarm service update --continue ${word}`;
+  if (waitsForUser(service)) {
+    const Cause = `the update of service ${name} waits for you`;
+    return { Code: "update-waits", Level: "note", Cause, Evidence, Next: goOn };
+  }
+  if (State === "paused") {
+    const Cause = `the update of service ${name} is paused`;
+    return { Code: "update-paused", Cause, Evidence, Next: `swarm service update --abort ${word}` };
+  }
+  if (State === "rollback_paused") {
+    const Cause = `the rollback of service ${name} is paused`;
+    return { Code: "update-paused", Cause, Evidence, Next: goOn };
+  }
+  if (State !== "rollback_completed" || !(ageOf(Date.parse(CompletedAt), now) < ROLLBACK_NEWS_MS))
+    return undefined;
+  const { Failure, FailedTaskID: TaskID } = service.UpdateStatus ?? {};
+  return {
+    Code: "update-rolled-back",
+    // The previous release serves, so nothing is broken now.
+    Level: "note",
+    Cause: `the update of service ${name} ${Failure ? "failed, and " : ""}was rolled back`,
+    Evidence: Failure ?? Evidence,
+    Next: TaskID ? `swarm task logs ${TaskID}` : `swarm service history ${word}`,
+    ...(TaskID && { TaskID }),
+  };
+}
+
+/** The job of an init step has the label too, if it shares its service's files. */
+function isOneOffRun({ Spec, StepOf }: Service): boolean {
+  return Spec.Labels?.[FILES_OF_LABEL] !== undefined && StepOf === undefined;
+}
+
+function findingsOf(examined: Examined): readonly KnownFinding[] {
+  const { service, slots, now } = examined;
+  const isOneOff = isOneOffRun(service);
+  const failure = isOneOff
+    ? (failedCommand(examined) ?? cutOffCommand(examined))
+    : (failedRun(examined) ?? failing(examined));
+  const waits =
+    awaiting(examined) ??
+    ruled(examined) ??
+    unplaced(examined) ??
+    held(examined) ??
+    stranded(examined);
+  const ofUpdate = update(examined);
+  // The update's own message has only the id of a task, which may be gone.
+  const explained: readonly (typeof failure)[] =
+    failure && ofUpdate?.Code === "update-paused"
+      ? [{ ...failure, ...ofUpdate, Evidence: `its tasks keep failing: ${failure.Evidence}` }]
+      : [failure, ofUpdate];
+  const { RunningTasks = 0, NotReadyTasks = 0, DesiredTasks = 0 } = service.ServiceStatus ?? {};
+  const isDown = !isOneOff && !isJob(service) && RunningTasks === NotReadyTasks && DesiredTasks > 0;
+  const starts = slots.filter((slot) => isFirstStart(slot, now)).length;
+  // Only some slots of a large service are listed.
+  const isStarting = starts > 0 && starts >= Math.min(DesiredTasks - RunningTasks, SLOTS_SHOWN_MAX);
+  const missing = waits ?? (failure || isOneOff ? undefined : short(examined, isStarting));
+  return [
+    ...explained,
+    missing,
+    exited(examined),
+    unready(examined),
+    failingSidecar(examined),
+  ].flatMap((found) => {
+    if (!found) return [];
+    const isExpected = isStarting && NotReadyTasks === 0 && OF_STARTS.has(found.Code);
+    const Level = isExpected ? "note" : isDown ? "broken" : "warning";
+    return [{ Level, Subject: aboutService(service), ...found }];
+  });
+}
+
+/** Finds services whose tasks fail, wait or are missing, and updates that need a user. */
+export const services: Check = (facts) => {
+  const { services: all, tasks, nodes = [], operations = [], nowMs: now } = facts;
+  if (!all) return undefined;
+  const byService = tasksByService(tasks ?? []);
+  const down = new Map(
+    nodes.filter(({ Status }) => Status.State === "down").map((node) => [node.ID, nodeName(node)]),
+  );
+  const names = new Set(all.map(serviceName));
+  const needed = new Set(all.flatMap(({ Spec }) => neededBy(Spec)));
+  const replicas = operations.flatMap(({ Stopped = [] }) => Stopped);
+  const findings = all.flatMap((service) => {
+    if (isStopped(service.Spec)) return [];
+    const name = serviceName(service);
+    const slots = slotsOf(byService.get(service.ID) ?? []);
+    const hasEndedLongAgo = ({ tasks: own }: Slot): boolean => {
+      const last = own.findLast(({ DesiredState }) => DesiredState === "shutdown");
+      return last !== undefined && now - changedAt(last) > BRIEF_STOP_MS;
+    };
+    const long = slots.filter(hasEndedLongAgo).map(({ place }) => `${name}.${place}`);
+    const stopped = replicas.filter(
+      (one) => one.slice(0, one.lastIndexOf(".")) === name && !long.includes(one),
+    ).length;
+    return findingsOf({
+      service,
+      name,
+      word: shellWord(name),
+      slots,
+      down,
+      names,
+      needed,
+      stopped,
+      now,
+    });
+  });
+  return { well: tasks ? `services (${all.length})` : "", findings };
+};

@@ -1,0 +1,109 @@
+import { serviceName } from "../../contract/views/swarm.ts";
+import { COMPOSE_LABEL } from "../../contract/api/labels.ts";
+import type { KnownFinding } from "../../contract/api/skep-types.ts";
+import type { StackNotice } from "../../contract/api/stack-record-types.ts";
+import { areKeptApart, databaseFilesOf, keepsRunning } from "../../contract/database.ts";
+import { groupBy } from "../../lib/group-by.ts";
+import { shellWord } from "../../lib/words.ts";
+import { aboutNode, aboutService, CLUSTER, type Check } from "./check.ts";
+import { isStopped } from "../../contract/views/stopped.ts";
+
+type Words = Pick<KnownFinding, "Code" | "Cause" | "Evidence" | "Next">;
+
+function wordsFor(stack: string, { Kind, Subject = "", Service }: StackNotice): Words {
+  const service = shellWord(Service);
+  switch (Kind) {
+    case "data": {
+      const isPath = Subject.startsWith("/");
+      return {
+        Code: "stack-left-data",
+        Cause: `stack ${stack} has left the data of ${Service} behind`,
+        Evidence: `no service of the stack mounts ${isPath ? "" : "the volume "}${Subject} any more. To use it again, undo that edit and deploy${isPath ? "" : '. If it is not needed, "swarm volume rm" deletes it'}`,
+        Next: isPath ? `swarm stack inspect ${shellWord(stack)}` : "swarm volume ls",
+      };
+    }
+    case "backups":
+      return {
+        Code: "stack-ended-backups",
+        Cause: `a deployment of stack ${stack} has ended the backups of ${Service}`,
+        Evidence: `their schedule was ${Subject}. To go on, set skep.backup.schedule in the service's deploy.labels, and deploy`,
+        Next: "swarm backup ls",
+      };
+    case "site":
+      return {
+        Code: "stack-ended-site",
+        Cause: `a deployment of stack ${stack} has ended the site ${Subject}`,
+        Evidence: `${Service} had it. To serve it again, set skep.https in a service's deploy.labels, and deploy`,
+        Next: "swarm proxy ls",
+      };
+    case "service":
+      return {
+        Code: "service-not-in-files",
+        Cause: `service ${Service} is not in the files of stack ${stack}`,
+        Evidence: "it keeps running as it was last deployed. A deployment with --prune removes it",
+        Next: `swarm service ps ${service}`,
+      };
+  }
+}
+
+/** Repeats what deployments have left behind or ended. What nobody has agreed to is a warning. */
+export const stackNotices: Check = ({ stacks = [], services = [] }) => {
+  const findings = stacks.flatMap(({ Name, Notices = [] }) =>
+    Notices.flatMap((notice): readonly KnownFinding[] => {
+      const { Kind, IsConfirmed, Service } = notice;
+      if (IsConfirmed && (Kind === "backups" || Kind === "site")) return [];
+      const words = wordsFor(Name, notice);
+      const service = services.find(({ Spec }) => Spec.Name === Service);
+      // Stacks that are deployed from several files in turn always have such services.
+      const isWarning = !IsConfirmed && Kind !== "service";
+      const Evidence = isWarning
+        ? `${words.Evidence}. If that is intended, deploy once with --yes`
+        : words.Evidence;
+      const Subject = service ? aboutService(service) : CLUSTER;
+      return [{ ...words, Evidence, Level: isWarning ? "warning" : "note", Subject }];
+    }),
+  );
+  return { well: "", findings };
+};
+
+/** Two servers of a database on one directory, even if a user has agreed to that. */
+export const databaseTwins: Check = (facts) => {
+  const { services = [] } = facts;
+  // Outside Compose mode, services with one volume name may have a copy each, on different nodes.
+  const entries = services
+    .filter(({ Spec }) => Spec.Labels?.[COMPOSE_LABEL] && keepsRunning(Spec) && !isStopped(Spec))
+    .flatMap((service) => databaseFilesOf(service.Spec).map((files) => ({ ...files, service })));
+  const findings = [...groupBy(entries, ({ key }) => key).values()].flatMap(
+    ([first, ...rest]): readonly KnownFinding[] =>
+      rest
+        .filter(
+          ({ service }) =>
+            service !== first.service && !areKeptApart(service.Spec, first.service.Spec),
+        )
+        .map(({ service, source }) => ({
+          Code: "databases-share-data",
+          Level: "warning",
+          Subject: aboutService(service),
+          Cause: `services ${serviceName(first.service)} and ${serviceName(service)} run two database servers on ${source}`,
+          Evidence:
+            "neither sees the other's lock, so they overwrite each other's data. Stop one, take it out of the files, and check the data",
+          Next: `swarm stop ${shellWord(serviceName(service))}`,
+        })),
+  );
+  const replicas = entries.flatMap(({ service, source }): readonly KnownFinding[] => {
+    const [name, nodeId] = [serviceName(service), service.ServiceStatus?.SharedNodeID];
+    if (!nodeId) return [];
+    return [
+      {
+        Code: "databases-share-data",
+        Level: "warning",
+        Subject: aboutService(service),
+        Cause: `replicas of ${name} run two database servers on ${source} on node ${aboutNode(facts, nodeId).Name}`,
+        Evidence:
+          "neither sees the other's lock, so they overwrite each other's data. Give it one replica, also in the files and without autoscaling, and check the data",
+        Next: `swarm service scale ${shellWord(`${name}=1`)}`,
+      },
+    ];
+  });
+  return { well: "", findings: [...findings, ...replicas] };
+};

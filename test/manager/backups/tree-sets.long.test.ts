@@ -1,0 +1,270 @@
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import path from "node:path";
+import { Readable } from "node:stream";
+import { systemClock } from "../../../lib/clock.ts";
+import { systemRandom } from "../../../lib/random.ts";
+import { removeBackup } from "../../../manager/backups/catalog.ts";
+import { make } from "../../../proto/codec.ts";
+import { NodeRole, type StoredBackup } from "../../../proto/generated.ts";
+import { BackupFiles } from "../../../worker/data/backup-files.ts";
+import { copyConfined } from "../../../worker/data/trees/named-files.ts";
+import { scan } from "../../../worker/data/trees/scan.ts";
+import { framed } from "../../../worker/data/trees/listing.ts";
+import { RELEASED, sendVolume } from "../../../worker/data/trees/send.ts";
+import { skipWhere } from "../../skip-where.ts";
+import { pictureOf, TreeWorld } from "./tree-world.ts";
+import { assertMentions } from "../../assert-error.ts";
+
+/** Changes a file's content, and leaves its size and mtime. */
+const rewrite = (name: string, text: string): string =>
+  `t=$(stat -c %y ${name}); printf ${text} | dd of=${name} conv=notrunc status=none; touch -d "$t" ${name}`;
+
+describe("incremental sets", function () {
+  this.timeout(60_000);
+  before(function () {
+    skipWhere(this, process.getuid?.() === 0 ? "" : "only root can keep the owners of files");
+  });
+  let world: TreeWorld;
+  const inode = (file: StoredBackup, name: string) => fs.lstatSync(world.dataOf(file, name)).ino;
+  const drafts = (nodeId = "m1") =>
+    fs.readdirSync(world.path(nodeId, "backups/volume-trees/.unfinished"));
+  const open = async (...keepers: readonly string[]) =>
+    (world = await new TreeWorld().open(...keepers));
+  afterEach(() => world.close());
+
+  it("move whole from a demoted manager to one that has newer sets", async () => {
+    await open("m2");
+    const before = pictureOf(world.volume);
+    await world.backUp("db", "w1", "data", { keep: 100, stop: true });
+    await world.addNodes("m1");
+    world.withRsync.add("m1");
+    await world.store.update((tx) => {
+      tx.update("node", { ...tx.view.node.resolve("m2"), role: NodeRole.WORKER });
+      const service = tx.view.service.resolve("db");
+      const placement = make("Placement", { constraints: ["node.id==w1"] });
+      const task = { ...service.spec!.task!, placement };
+      tx.update("service", { ...service, spec: { ...service.spec!, task } });
+    });
+    world.sh("echo row 2 >rows; echo x >new");
+    await world.save();
+    world.sh("echo row 3 >rows");
+    const latest = await world.save();
+    const [oldest, ...later] = await world.sets();
+    assert.deepEqual([await world.sets("m2"), later.length], [[], 2]);
+    await world.mustRestore(oldest!, before);
+    await world.mustRestore(latest, pictureOf(world.volume));
+  });
+
+  it("keep every kind of file and name on two nodes, share what is unchanged, and outlive each other", async () => {
+    await open("m1", "m2");
+    await world.connect("m1", "w1");
+    world.sh(String.raw`
+      mkdir -p 'd/e f' empty ./-x; head -c 300000 /dev/urandom >d/big; ln d/big hard; ln -s /etc out
+      for name in $'new\nline' $'\xff\xfe' '#a' ';b' '*' '[a]' 'a\b' '\101' ./--help "$(printf 'x%.0s' {1..200})"; do echo "$name" >"$name"; done
+      mkfifo pipe; mknod null c 1 3; echo x >suid; chown 7:8 suid d .; chmod 4755 suid; chmod 0 empty; chmod 751 .
+      truncate -s 3M holes; echo x >>holes; truncate -s 5M holes; cp -p rows twin`);
+    const before = pictureOf(world.volume);
+    const first = await world.save();
+    assert.equal(first.fullReason, "");
+    assert.ok(first.isIncremental);
+    world.sh(
+      "mv d moved; echo new >moved/new; chmod 600 suid; rm pipe out; mkdir out; echo x >out/passwd",
+    );
+    const second = await world.save();
+    assert.ok(second.addedBytes < 100, `${second.addedBytes}`);
+    for (const nodeId of ["m1", "m2"]) {
+      const [old, latest] = await world.sets(nodeId);
+      assert.equal(inode(old!, "d/big"), inode(latest!, "moved/big"));
+      await world.mustRestore(old!, before);
+      assert.equal(fs.statSync(world.path(nodeId, "backups/volume-trees")).mode & 0o777, 0o700);
+      assert.deepEqual(drafts(nodeId), []);
+    }
+    const third = await world.save({ keep: 1 });
+    assert.deepEqual(await world.sets(), [third]);
+    for (const nodeId of ["m1", "m2"]) await world.mustRestore((await world.sets(nodeId))[0]!);
+    assert.equal(world.warnings(), "");
+  });
+
+  for (const when of ["between sets", "between the passes"])
+    it(`miss no change that keeps sizes and times, ${when}`, async () => {
+      await open("m1");
+      world.sh(`mkdir a b; for f in one two a/f b/f same linked; do printf %-9s $f >$f; done
+        touch -d @1000 one two a/f b/f; ln linked link; cp -p same twin`);
+      const before = pictureOf(world.volume);
+      const first = await world.save();
+      const change = () =>
+        world.sh(`${rewrite("rows", "ROW")}; mv one x; mv two one; mv x two; mv a x; mv b a; mv x b
+          cp -p link x; mv x link; ln -f same twin; chown 5 same`);
+      if (when === "between sets") change();
+      else world.beforeLastPass = change;
+      await world.mustRestore(await world.save());
+      await world.mustRestore(first, before);
+    });
+
+  it("of format 1 are still read", async () => {
+    await open("m1");
+    const golden = path.join(import.meta.dirname, "../../golden/volume-tree-1/backups.tar.gz");
+    world.sh(`tar -xpf ${golden} --numeric-owner --xattrs`, world.path("m1"));
+    const [old, latest] = await world.sets();
+    assert.deepEqual(
+      [old?.sourceHostname, old?.setVolumes, latest?.addedBytes],
+      ["w1", ["data"], 6],
+    );
+    assert.equal(world.sh("cat rows d/link", await world.extract(old!)), "row 1same\n");
+    assert.equal(world.sh("cat rows d/link", await world.extract(latest!)), "row 2\nsame\n");
+  });
+
+  it("copy nothing aside from beyond a link that has replaced a directory", async () => {
+    await open("m1");
+    const { signal } = new AbortController();
+    const [outside, to, list] = [world.path("outside"), world.path("stage"), world.path("list")];
+    world.sh(`mkdir d ${outside}; echo own >d/f; echo foreign >${outside}/f`);
+    const files = await scan(world.volume, signal);
+    world.sh(`rm -r d; ln -s ${outside} d`);
+    await copyConfined(files, { from: world.volume, to, list }, signal);
+    assert.equal(world.sh("find . -type f", to), "./rows\n");
+  });
+
+  /** Calls `act` when the last pass has copied its files aside. */
+  function onceStaged(act: () => void): void {
+    world.beforeLastPass = () => world.sh("head -c 9M /dev/urandom >big");
+    const nodes = world.modules.nodes.through(
+      (open) =>
+        async function* (nodeId, ask, ...rest) {
+          const work = ask.kind === "nodeWork" ? ask.nodeWork : undefined;
+          const mayStage = work?.kind === "volume" && work.volume.mayStage;
+          for await (const output of open(nodeId, ask, ...rest)) {
+            if (mayStage && output.kind === "progress") act();
+            yield output;
+          }
+        },
+    );
+    world.modules = { ...world.modules, nodes };
+  }
+
+  it("are not made from a copy aside that has lost files", async () => {
+    await open("m1");
+    onceStaged(() => world.sh("rm ../skep-stage/data/big"));
+    await assert.rejects(world.save(), /files were removed from .*skep-stage/);
+    assert.deepEqual(await world.sets(), []);
+  });
+
+  it("leave the copy aside of another backup alone", async () => {
+    await open("m1");
+    const { signal } = new AbortController();
+    world.sh("head -c 9M /dev/zero >big");
+    const stage = path.join(world.volume, "../skep-stage");
+    const source = { path: world.volume, clone: undefined, stage, mayStage: true, mark: "" };
+    const pass = (wanted: readonly number[]) =>
+      sendVolume(source, Readable.from(framed(wanted)), world.clock, signal);
+    for await (const output of pass([0, 1, 2]))
+      if (output === RELEASED) {
+        for await (const _ of pass([]));
+        assert.deepEqual(fs.readdirSync(path.join(stage, "data")).toSorted(), ["big", "rows"]);
+        return;
+      }
+    assert.fail("the volume was not released");
+  });
+
+  it("send large changes from a copy, after the volume was released", async () => {
+    await open("m1");
+    await world.start("db", "w1");
+    let picture = "";
+    onceStaged(() => {
+      picture = pictureOf(world.volume);
+      world.sh("test -s ../skep-stage/data/big; echo later >big");
+    });
+    await world.mustRestore(await world.save({ stop: false }), picture);
+    world.sh("test ! -e ../skep-stage");
+  });
+
+  it("do not displace a sound one if they are damaged", async () => {
+    await open("m1");
+    await world.save({ keep: 2 });
+    world.sh("echo x >new");
+    world.sh("rm new", world.dataOf(await world.save({ keep: 2 })));
+    await world.save({ keep: 2 });
+    assert.deepEqual(
+      (await world.sets()).map(({ damage }) => damage !== ""),
+      [false, true, false],
+    );
+    assertMentions(world.warnings(), "keep it", "swarm backup files");
+  });
+
+  it("that are damaged on one node come with advice that keeps the other's copy", async () => {
+    await open("m1", "m2");
+    const set = await world.save();
+    const picture = pictureOf(world.volume);
+    world.sh("rm rows", world.dataOf(set));
+    await world.save();
+    const [, node = "", id = ""] =
+      /node m2 had a copy .* rm --node (\S+) (\S+)"/.exec(world.warnings()) ?? [];
+    await removeBackup({ id, node }, world.modules, world.client());
+    assert.deepEqual(
+      (await world.sets()).map(({ damage }) => damage),
+      [""],
+    );
+    await world.mustRestore({ ...set, nodeId: "m2" }, picture);
+  });
+
+  it("count as damaged while the disk refuses the mark, and get it later", async () => {
+    await open("m1");
+    const set = await world.save();
+    const dir = world.dataOf(set, "..");
+    world.sh("rm data/rows; mkdir damage.new", dir);
+    await assert.rejects(world.archiveOf(set), { code: "invalid" });
+    assert.match((await world.sets())[0]?.damage ?? "", /from what was stored/);
+    world.sh("test ! -e damage; rmdir damage.new", dir);
+    await world.sets();
+    assert.match(world.sh("cat damage", dir), /from what was stored/);
+  });
+
+  it("stay damaged over a restart while the disk refuses the mark", async () => {
+    await open("m1");
+    const set = await world.save();
+    const dir = world.dataOf(set, "..");
+    const standIns = () =>
+      fs.readdirSync(world.path("m1")).filter((one) => one.startsWith("damaged"));
+    world.sh("rm data/rows; mkdir damage.new", dir);
+    const modules = { clock: systemClock, random: systemRandom };
+    const restarted = () => new BackupFiles({ stateDir: world.path("m1") }, modules);
+    const { signal } = new AbortController();
+    await assert.rejects(Readable.from(restarted().read(set.id, signal)).toArray(), /is damaged/);
+    assert.match((await restarted().list(""))[0]?.damage ?? "", /could not be written/);
+    assert.equal(standIns().length, 1);
+    world.sh("rmdir damage.new", dir);
+    await restarted().list("");
+    assert.deepEqual([fs.existsSync(path.join(dir, "damage")), standIns()], [true, []]);
+  });
+
+  it("are all marked if a file that they share cannot be examined", async () => {
+    await open("m1");
+    world.sh("mkdir d; echo x >d/f");
+    const sets = [await world.save(), await world.save()];
+    // Like a bad sector, a loop makes lstat fail for a file that may still exist.
+    for (const set of sets) world.sh("rm -r d; ln -s d d", world.dataOf(set));
+    await assert.rejects(world.archiveOf(sets[1]!), { code: "invalid" });
+    assert.deepEqual(
+      (await world.sets()).map(({ damage }) => damage !== ""),
+      [true, true],
+    );
+  });
+
+  it("cannot be read with a file too few or too many, or without their index", async () => {
+    await open("m1");
+    const set = await world.save();
+    const dir = world.dataOf(set, "..");
+    world.sh(`cp -a ${dir} sound`, world.path());
+    for (const damage of [
+      "rm data/rows",
+      "touch data/more",
+      "truncate -s -9 index.gz",
+      "rm -r data",
+    ]) {
+      world.sh(`rm -rf ./*; cp -a ${world.path("sound")}/. .; ${damage}`, dir);
+      await assert.rejects(world.archiveOf(set), { code: "invalid" }, damage);
+    }
+    await world.mustRestore(await world.save());
+  });
+});
