@@ -39,7 +39,7 @@ export const stackRoutes = {
   },
 
   "GET /skep/v1/stacks/:name/files": async (request, { name }) => {
-    const { readKeptStack } = await import("../../client/stack/read-kept.ts");
+    const { readKeptStack } = await import("../../manager/stacks/planner/read-kept.ts");
     return run(request, ({ api }) => readKeptStack(api, name));
   },
 

@@ -1,7 +1,7 @@
 import { isAbsolute, resolve } from "node:path/posix";
-import type { PlannedOptions } from "../../client/stack/deploy.ts";
-import type { StackEdit } from "../../client/stack/edit.ts";
-import { dataWishes } from "../../client/stack/planner/answers.ts";
+import type { PlannedOptions } from "../../manager/stacks/planner/deploy.ts";
+import type { StackEdit } from "../../manager/stacks/planner/edit.ts";
+import { dataWishes } from "../../manager/stacks/planner/answers.ts";
 import { readDotEnv } from "../../compose/dot-env.ts";
 import { MAIN_SCOPE } from "../../compose/inputs.ts";
 import { Problems } from "../../compose/problems.ts";

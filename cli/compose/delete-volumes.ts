@@ -1,8 +1,8 @@
 /** The second half of `down --volumes` and `rm --volumes`. */
 import { listVolumes, removeVolume } from "../../client/calls/inventory.ts";
 import { planVolumeRemoval, type VolumePlan } from "../../client/stack/own-volumes.ts";
-import { nameOf } from "../../client/stack/planner/storage.ts";
-import { volumeNamesOf, withVolumeNames } from "../../client/stack/planner/volume-names.ts";
+import { nameOf } from "../../contract/views/storage.ts";
+import { volumeNamesOf, withVolumeNames } from "../../compose/volume-names.ts";
 import { readDeployed } from "../../client/stack/record.ts";
 import type { NodeVolume } from "../../contract/api/data-types.ts";
 import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";

@@ -1,6 +1,6 @@
 /** The user's answers to what a deployment cannot know: from flags, or asked on a terminal. */
-import { dataWishes } from "../../client/stack/planner/answers.ts";
-import type { Wishes } from "../../client/stack/planner/facts.ts";
+import { dataWishes } from "../../manager/stacks/planner/answers.ts";
+import type { Wishes } from "../../manager/stacks/planner/facts.ts";
 import {
   ALL_VOLUMES,
   isRetargeted,
@@ -8,7 +8,7 @@ import {
   questionText,
   type DataAnswer,
   type DataQuestion,
-} from "../../client/stack/planner/questions.ts";
+} from "../../manager/stacks/planner/questions.ts";
 import type { PlanEffect } from "../../contract/api/stack-types.ts";
 import { cancelled } from "../../lib/abort.ts";
 import { invalid } from "../../lib/errors.ts";

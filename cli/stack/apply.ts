@@ -1,10 +1,10 @@
 import { send, type Api } from "../../client/api.ts";
 import { listServices } from "../../client/calls/services.ts";
 import { announceEffects } from "../../client/stack/announce.ts";
-import { deployStack } from "../../client/stack/deploy.ts";
-import { planStack } from "../../client/stack/plan.ts";
-import { changesMode } from "../../client/stack/planner/mode.ts";
-import type { DeployOptions, ResolveImage } from "../../client/stack/prepare.ts";
+import { deployStack } from "../../manager/stacks/planner/deploy.ts";
+import { planStack } from "../../manager/stacks/planner/plan.ts";
+import { changesMode } from "../../manager/stacks/planner/mode.ts";
+import type { DeployOptions, ResolveImage } from "../../manager/stacks/planner/prepare.ts";
 import { prepareRollback } from "../../client/stack/rollback.ts";
 import { folderOf } from "../../client/stack/same-folder.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";

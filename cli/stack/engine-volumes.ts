@@ -1,7 +1,7 @@
 /** Copies the named volumes that Compose has left on a machine that is no node. They are only read. */
 import { Readable } from "node:stream";
 import type { Api } from "../../client/api.ts";
-import type { Prepared } from "../../client/stack/prepared.ts";
+import type { Prepared } from "../../manager/stacks/planner/prepared.ts";
 import { failedPrecondition, onCode } from "../../lib/errors.ts";
 import { runProgram, startProgram, tryProgram } from "../../lib/run-program.ts";
 import type { Context } from "../context.ts";

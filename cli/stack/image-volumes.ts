@@ -4,9 +4,9 @@
  */
 import { send, type Api } from "../../client/api.ts";
 import { listTasks } from "../../client/calls/tasks.ts";
-import { interruptionNote } from "../../client/stack/interruptions.ts";
-import { startsFirst } from "../../client/stack/planner/update-order.ts";
-import type { Prepared } from "../../client/stack/prepared.ts";
+import { interruptionNote } from "../../manager/stacks/planner/interruptions.ts";
+import { startsFirst } from "../../manager/stacks/planner/update-order.ts";
+import type { Prepared } from "../../manager/stacks/planner/prepared.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
 import { cancelled } from "../../lib/abort.ts";
 import { confirm } from "../confirm.ts";

@@ -1,5 +1,5 @@
-import { isInComposeMode } from "../../client/stack/planner/mode.ts";
-import { sitesIn } from "../../client/stack/planner/settings.ts";
+import { isInComposeMode } from "../../manager/stacks/planner/mode.ts";
+import { sitesIn } from "../../manager/stacks/planner/settings.ts";
 import { localVolumes } from "../../contract/views/volumes.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Context } from "../context.ts";

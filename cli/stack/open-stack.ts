@@ -1,7 +1,7 @@
 import type { Api } from "../../client/api.ts";
 import { listServices } from "../../client/calls/services.ts";
 import type { Stack } from "../../compose/load.ts";
-import { isInComposeMode } from "../../client/stack/planner/mode.ts";
+import { isInComposeMode } from "../../manager/stacks/planner/mode.ts";
 import { folderOf, mustBeNewProject } from "../../client/stack/same-folder.ts";
 import { COMPOSE_LABEL, STACK_LABEL } from "../../contract/api/labels.ts";
 import { apiOf, type SwarmCommand } from "../command.ts";

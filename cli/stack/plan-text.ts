@@ -1,4 +1,4 @@
-import { hostAccessLines } from "../../client/stack/host-access.ts";
+import { hostAccessLines } from "../../contract/views/host-access.ts";
 import { sidecarsIn } from "../../contract/views/containers.ts";
 import { extraChanges, shortImage } from "../../contract/views/service-changes.ts";
 import { effectLines } from "../../client/views/plan-effects.ts";

@@ -13,7 +13,7 @@ import { hasReason, isSwarmError, messageOf, SwarmError } from "../../lib/errors
 import { send } from "../api.ts";
 import { listServices, withRemovals } from "../calls/services.ts";
 import type { Work } from "../work.ts";
-import { nameOf } from "./planner/storage.ts";
+import { nameOf } from "../../contract/views/storage.ts";
 import type { Recorded } from "./record.ts";
 import { stackFilters } from "./stack-objects.ts";
 

@@ -2,7 +2,7 @@
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { keepsToOneMachine } from "../../compose/compose-mode.ts";
 import { hasSeveralCopies, localVolumes } from "../../contract/views/volumes.ts";
-import { usesOf } from "./planner/storage.ts";
+import { usesOf } from "../../contract/views/storage.ts";
 
 /** `volume` and those that `services` link to it. */
 export function linkedVolumes(

@@ -6,8 +6,8 @@ import type { RecordedVolume } from "../../contract/api/stack-record-types.ts";
 import { ownerInName } from "../../contract/image-volume.ts";
 import { mountsIn } from "../../compose/keys/edit.ts";
 import { unnamedSuffix } from "../../compose/mounts.ts";
-import { isDirectoryVolume } from "./planner/mode.ts";
-import { imageOwnerOf, isNamedBy, nameOf, sourceOf, usesOf } from "./planner/storage.ts";
+import { isDirectoryVolume } from "../../manager/stacks/planner/mode.ts";
+import { imageOwnerOf, isNamedBy, nameOf, sourceOf, usesOf } from "../../contract/views/storage.ts";
 import { writableIn } from "../../contract/views/changed-files.ts";
 
 export interface VolumeFacts {

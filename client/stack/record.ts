@@ -12,8 +12,8 @@ import { NO_REVISION } from "../../contract/api/stack-types.ts";
 import { stackConfigOf, unconvertedStack } from "../../contract/stack-configs.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
 import { ifFound, send, type Api } from "../api.ts";
-import { isInComposeMode } from "./planner/mode.ts";
-import { nameOf } from "./planner/storage.ts";
+import { isInComposeMode } from "../../manager/stacks/planner/mode.ts";
+import { nameOf } from "../../contract/views/storage.ts";
 import { readStackObjects, type StackObjects } from "./stack-objects.ts";
 
 export interface Recorded {

@@ -22,16 +22,21 @@ import { extrasIn } from "../../contract/views/containers.ts";
 import { serviceChanges } from "../../contract/views/service-changes.ts";
 import { announceRemovals } from "./announce.ts";
 import { checkServiceCount, commitStack, deploymentConflict } from "./commit.ts";
-import { hostAccessChange } from "./host-access.ts";
-import { readLagging } from "./lagging.ts";
+import { hostAccessChange } from "../../contract/views/host-access.ts";
+import { readLagging } from "../../manager/stacks/planner/lagging.ts";
 import { inOrder, neededBy } from "../../contract/views/dependencies.ts";
-import { readPlaces } from "./plan.ts";
-import { isInComposeMode } from "./planner/mode.ts";
-import { formerNamesOf, noticesAfter } from "./planner/next-record.ts";
-import { planRollback, specsAfter, type RollbackPlan, type Obstacle } from "./planner/rollback.ts";
-import { keepingProtection, sharesSite } from "./planner/settings.ts";
-import { nameOf, sourcesOf } from "./planner/storage.ts";
-import { withoutHeldClaims } from "./prepared.ts";
+import { readPlaces } from "../../manager/stacks/planner/plan.ts";
+import { isInComposeMode } from "../../manager/stacks/planner/mode.ts";
+import { formerNamesOf, noticesAfter } from "../../manager/stacks/planner/next-record.ts";
+import {
+  planRollback,
+  specsAfter,
+  type RollbackPlan,
+  type Obstacle,
+} from "../../manager/stacks/planner/rollback.ts";
+import { keepingProtection, sharesSite } from "../../manager/stacks/planner/settings.ts";
+import { nameOf, sourcesOf } from "../../contract/views/storage.ts";
+import { withoutHeldClaims } from "../../manager/stacks/planner/prepared.ts";
 import {
   isTouched,
   isTrusted,
@@ -41,7 +46,7 @@ import {
   type Earlier,
   type Live,
   type Previous,
-} from "./previous.ts";
+} from "../../manager/stacks/planner/previous.ts";
 import { readDeployed, type Recorded } from "./record.ts";
 import { mustExist, type StackObjects } from "./stack-objects.ts";
 import type { StackWork } from "./steps.ts";

@@ -13,7 +13,7 @@ import type { StackFolder, StackRecord } from "../../contract/api/stack-record-t
 import { failedPrecondition, onCode } from "../../lib/errors.ts";
 import { shellWord } from "../../lib/words.ts";
 import type { Work } from "../work.ts";
-import { imageUsesOf, writesOf } from "./planner/storage.ts";
+import { imageUsesOf, writesOf } from "../../contract/views/storage.ts";
 import { stackFilters } from "./stack-objects.ts";
 
 /** What identifies the folder or file at a path, also after it is renamed. Empty if there is none, or that cannot be told. */

@@ -5,7 +5,7 @@ import { containersIn } from "../../contract/api/extra-containers.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { imageOf } from "../calls/pin-image.ts";
 import type { Stack } from "../../compose/load.ts";
-import { nameOf, sourcesOf } from "./planner/storage.ts";
+import { nameOf, sourcesOf } from "../../contract/views/storage.ts";
 
 /** The spec without its dependencies on services that will not exist, for which it would wait for ever. */
 function withDependenciesAmong(spec: ServiceSpec, names: ReadonlySet<string>): ServiceSpec {

@@ -6,8 +6,13 @@ import type { Limit } from "../../lib/limit.ts";
 import { readNetwork } from "../calls/networks.ts";
 import type { Work } from "../work.ts";
 import { serviceName } from "../../contract/views/swarm.ts";
-import { whyNotAbsorbed } from "./absorbed.ts";
-import { claimsOf, judgeable, namesakeOf, type Prepared } from "./prepared.ts";
+import { whyNotAbsorbed } from "../../manager/stacks/planner/absorbed.ts";
+import {
+  claimsOf,
+  judgeable,
+  namesakeOf,
+  type Prepared,
+} from "../../manager/stacks/planner/prepared.ts";
 import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
 import { send, ifFound } from "../api.ts";
 import { planService } from "../calls/services.ts";

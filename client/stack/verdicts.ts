@@ -16,7 +16,7 @@ import { neededBy } from "../../contract/views/dependencies.ts";
 import { isJobSpec } from "../../contract/views/mode.ts";
 import { entranceOf } from "../../contract/views/completion.ts";
 import { placeOf } from "../../contract/views/task-place.ts";
-import { isInComposeMode } from "./planner/mode.ts";
+import { isInComposeMode } from "../../manager/stacks/planner/mode.ts";
 
 /** How long tasks may keep failing after the other services have started. The next failure is the verdict. */
 const CRASH_PATIENCE_MS = 120_000;

@@ -6,7 +6,7 @@ import { pinImages } from "../../client/calls/pin-image.ts";
 import { readModifyWrite } from "../../client/calls/read-modify-write.ts";
 import { differs, revisionBefore } from "../../client/calls/rollback-target.ts";
 import { readService, revisionsIfKept, writeService } from "../../client/calls/services.ts";
-import { hostAccessLines } from "../../client/stack/host-access.ts";
+import { hostAccessLines } from "../../contract/views/host-access.ts";
 import { formatPorts } from "../../client/views/ports.ts";
 import { steering } from "../../contract/views/rollout.ts";
 import { serviceChanges } from "../../contract/views/service-changes.ts";

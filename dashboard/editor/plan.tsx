@@ -1,5 +1,5 @@
 import type { JSX } from "preact";
-import { hostAccessLines } from "../../client/stack/host-access.ts";
+import { hostAccessLines } from "../../contract/views/host-access.ts";
 import { effectLines } from "../../client/views/plan-effects.ts";
 import { extraChanges, shortImage } from "../../contract/views/service-changes.ts";
 import { withUnits } from "../../contract/views/spec-changes.ts";

@@ -10,7 +10,7 @@ import type { StoreView } from "../store/tables.ts";
 import type { Conversion } from "./conversion.ts";
 import { labelled, serviceEntries, type LabelledService } from "./kept-files.ts";
 
-/** The fields of format 1 that are read here. client/stack/previous.ts describes them. */
+/** The fields of format 1 that are read here. manager/stacks/planner/previous.ts describes them. */
 interface Previous {
   readonly Format?: number;
   readonly Services: readonly {

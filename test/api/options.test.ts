@@ -5,7 +5,7 @@ import { privilegesIn } from "../../api/access/operator-rules.ts";
 import { JsonObject } from "../../api/json-object.ts";
 import { readServiceSpec, serviceSpecJson } from "../../api/translate/service-spec.ts";
 import { readSwarmSpec, swarmSpecJson } from "../../api/translate/swarm-spec.ts";
-import { hostAccessChange } from "../../client/stack/host-access.ts";
+import { hostAccessChange } from "../../contract/views/host-access.ts";
 import { SERVICE_OPTIONS, SWARM_OPTIONS, type SkepOption } from "../../contract/options/table.ts";
 import { mustBeStorable } from "../../manager/store/unstorable.ts";
 import { BASELINE_FIELDS } from "../../proto/baseline-fields.ts";

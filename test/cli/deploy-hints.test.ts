@@ -22,7 +22,7 @@ describe("hints, errors and examples", () => {
       "cli/commands/apply.ts",
       "cli/commands/invite.ts",
       "cli/examples.ts",
-      "client/stack/planner/mode.ts",
+      "manager/stacks/planner/mode.ts",
       "contract/deploy-command.ts",
       "dashboard/editor/draft-options.tsx",
       "dashboard/editor/draft.ts",

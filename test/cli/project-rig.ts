@@ -8,7 +8,7 @@ import { stackWorkOf } from "../../cli/stack/stack-work.ts";
 import { send, type Api } from "../../client/api.ts";
 import { listServices } from "../../client/calls/services.ts";
 import { mountsIn } from "../../compose/keys/edit.ts";
-import { planStack } from "../../client/stack/plan.ts";
+import { planStack } from "../../manager/stacks/planner/plan.ts";
 import type { PlanEffect } from "../../contract/api/stack-types.ts";
 import { splitWords } from "../../lib/words.ts";
 import { make } from "../../proto/codec.ts";

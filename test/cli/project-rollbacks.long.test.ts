@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { planRollback } from "../../client/stack/planner/rollback.ts";
+import { planRollback } from "../../manager/stacks/planner/rollback.ts";
 import type { NodeVolume } from "../../contract/api/data-types.ts";
 import { COMPOSE_LABEL } from "../../contract/api/labels.ts";
 import { IMAGE_PATH_LABEL, imageVolumeName } from "../../contract/image-volume.ts";

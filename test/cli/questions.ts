@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { OpenQuestions, type Question } from "../../client/stack/planner/questions.ts";
+import { OpenQuestions, type Question } from "../../manager/stacks/planner/questions.ts";
 import { assertMentions } from "../assert-error.ts";
 
 /** A question of the planner, in a form that does not depend on the planner's own types. */

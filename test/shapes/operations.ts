@@ -6,7 +6,7 @@ import type { Retrying } from "../../client/calls/read-modify-write.ts";
 import { revisionBefore } from "../../client/calls/rollback-target.ts";
 import { readService, writeService } from "../../client/calls/services.ts";
 import { loadStack } from "../../compose/load.ts";
-import { deployStack } from "../../client/stack/deploy.ts";
+import { deployStack } from "../../manager/stacks/planner/deploy.ts";
 import { prepareRollback, rollBackStack } from "../../client/stack/rollback.ts";
 import type { StackWork } from "../../client/stack/steps.ts";
 import { isSwarmError } from "../../lib/errors.ts";

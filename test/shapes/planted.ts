@@ -200,8 +200,8 @@ const IN_APPLICATIONS: readonly Bug[] = [
   },
 ];
 
-const PLANNER = "../client/stack/planner/planner.ts";
-const SETTINGS = "../client/stack/planner/settings.ts";
+const PLANNER = "../manager/stacks/planner/planner.ts";
+const SETTINGS = "../manager/stacks/planner/settings.ts";
 const POLICY = "../model/data/volume-policy.ts";
 
 const IN_EDITS: readonly Bug[] = [
@@ -216,7 +216,7 @@ const IN_EDITS: readonly Bug[] = [
     invariants: ["rows-hidden"],
     mutant: managerMutant(
       ["directory-switched", "a service starts empty after its directory or volume was renamed"],
-      ["../client/stack/planner/answers.ts", "(!answer && !mustAnswer)", "!answer"],
+      ["../manager/stacks/planner/answers.ts", "(!answer && !mustAnswer)", "!answer"],
     ),
   },
   {
@@ -238,7 +238,7 @@ const IN_EDITS: readonly Bug[] = [
     mutant: managerMutant(
       ["site-dropped", "a site ends with a rename or with stack rm"],
       [
-        "../client/stack/planner/inherit.ts",
+        "../manager/stacks/planner/inherit.ts",
         "withKeptSettings(spec, sources, given.has(name), around)",
         "withKeptSettings(spec, sources, given.has(name) || !facts.live.includes(own!), around)",
       ],

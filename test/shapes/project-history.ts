@@ -1,9 +1,9 @@
 /** A history of the project in project.ts, whose user edits it between the operations and faults. */
 import { send, type Api } from "../../client/api.ts";
 import { editService } from "../../client/calls/edit-service.ts";
-import { deployStack } from "../../client/stack/deploy.ts";
-import type { Wishes } from "../../client/stack/planner/facts.ts";
-import { OpenQuestions } from "../../client/stack/planner/questions.ts";
+import { deployStack } from "../../manager/stacks/planner/deploy.ts";
+import type { Wishes } from "../../manager/stacks/planner/facts.ts";
+import { OpenQuestions } from "../../manager/stacks/planner/questions.ts";
 import { folderOf, mustBeNewProject } from "../../client/stack/same-folder.ts";
 import type { StackWork } from "../../client/stack/steps.ts";
 import { isSwarmError } from "../../lib/errors.ts";

@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { send } from "../../client/api.ts";
 import { commitStack, deploymentConflict } from "../../client/stack/commit.ts";
-import { effectsOf } from "../../client/stack/planner/effects.ts";
+import { effectsOf } from "../../manager/stacks/planner/effects.ts";
 import { readDeployed } from "../../client/stack/record.ts";
 import { STACK_LABEL } from "../../contract/api/labels.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";

@@ -1,7 +1,7 @@
 /** The small commands that print one kind of fact about a project's containers. */
 import { send } from "../../../client/api.ts";
 import { listImages, listVolumes } from "../../../client/calls/inventory.ts";
-import { isNamedBy, usesOf } from "../../../client/stack/planner/storage.ts";
+import { isNamedBy, usesOf } from "../../../contract/views/storage.ts";
 import { CLIENT_HEADER } from "../../../contract/api/extensions.ts";
 import { MAIN_CONTAINER } from "../../../contract/api/extra-containers.ts";
 import { STACK_LABEL } from "../../../contract/api/labels.ts";

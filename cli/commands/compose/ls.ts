@@ -1,5 +1,5 @@
 import { listServices } from "../../../client/calls/services.ts";
-import { readKeptFiles } from "../../../client/stack/read-kept.ts";
+import { readKeptFiles } from "../../../manager/stacks/planner/read-kept.ts";
 import { stackFilters } from "../../../client/stack/stack-objects.ts";
 import { STACK_LABEL } from "../../../contract/api/labels.ts";
 import { byName } from "../../../lib/by-name.ts";

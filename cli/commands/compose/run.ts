@@ -1,7 +1,7 @@
 import { startSpecRun, type Command } from "../../../client/calls/exec.ts";
 import { readDotEnv } from "../../../compose/dot-env.ts";
 import { Problems } from "../../../compose/problems.ts";
-import type { ResolveImage } from "../../../client/stack/prepare.ts";
+import type { ResolveImage } from "../../../manager/stacks/planner/prepare.ts";
 import { removeServices } from "../../../client/stack/remove.ts";
 import { withContainer } from "../../../contract/api/extra-containers.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";

@@ -6,7 +6,7 @@ import { isStopped, wantsNoTasks } from "../../../contract/views/stopped.ts";
 import { SCHEDULE_LABEL } from "../../../contract/api/labels.ts";
 import type { Service } from "../../../contract/api/service-types.ts";
 import type { Stack } from "../../../compose/load.ts";
-import type { ResolveImage } from "../../../client/stack/prepare.ts";
+import type { ResolveImage } from "../../../manager/stacks/planner/prepare.ts";
 import { invalid } from "../../../lib/errors.ts";
 import type { SwarmCommand } from "../../command.ts";
 import {

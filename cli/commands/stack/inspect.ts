@@ -1,6 +1,6 @@
-import { readJson } from "../../../client/stack/kept-files.ts";
+import { readJson } from "../../../compose/kept-files.ts";
 import { isSetting } from "../../../contract/stack-settings.ts";
-import { nameOf, usesOf } from "../../../client/stack/planner/storage.ts";
+import { nameOf, usesOf } from "../../../contract/views/storage.ts";
 import { readDeployed } from "../../../client/stack/record.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { SwarmError } from "../../../lib/errors.ts";

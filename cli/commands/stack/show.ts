@@ -1,6 +1,6 @@
 /** The commands that show a part of a deployed stack. */
 import { listServices } from "../../../client/calls/services.ts";
-import { readKeptFiles } from "../../../client/stack/read-kept.ts";
+import { readKeptFiles } from "../../../manager/stacks/planner/read-kept.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { stackOrProject } from "../../short-names.ts";

@@ -6,7 +6,7 @@ import { dirname, join } from "node:path";
 import type { Context } from "../../../cli/context.ts";
 import { readStack } from "../../../cli/stack/read-stack.ts";
 import type { Stack } from "../../../compose/load.ts";
-import { checkRefusedAddresses } from "../../../client/stack/refused-addresses.ts";
+import { checkRefusedAddresses } from "../../../manager/stacks/planner/refused-addresses.ts";
 import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { composeMeaning } from "./compose-meaning.ts";
 import { isAnnounced, isKnownRefusal } from "./limits.ts";

@@ -3,7 +3,7 @@ import { relative } from "node:path/posix";
 import { send, type Api } from "../../../client/api.ts";
 import { loadStack } from "../../../compose/load.ts";
 import type { Project } from "../../../compose/project-paths.ts";
-import { deployStack } from "../../../client/stack/deploy.ts";
+import { deployStack } from "../../../manager/stacks/planner/deploy.ts";
 import { STACK_LABEL } from "../../../contract/api/labels.ts";
 import type { Mount, ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { Command } from "../operations.ts";

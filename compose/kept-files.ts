@@ -1,0 +1,52 @@
+/** The Compose files that a stack was deployed from, as JSON in its record. This is a stored format. */
+import type { KeptFile } from "../contract/api/stack-types.ts";
+import type { StackInputs } from "./inputs.ts";
+import type { Stack } from "./load.ts";
+import type { VersionNames } from "../manager/stacks/planner/file-versions.ts";
+
+export interface Kept {
+  readonly Format: number;
+  readonly Files: readonly KeptFile[];
+  readonly Inputs?: StackInputs | undefined;
+  /** Absent if the stack has no files of secrets or configs, or their versions were not recorded. */
+  readonly Versions?: VersionNames;
+}
+
+/** Format 1 has no inputs, format 3 is for Compose mode, and format 4 for its files that are more than plain copies. A version that ignored one of these would deploy something else. */
+function formatOf(inputs: StackInputs | undefined): number {
+  if (!inputs) return 1;
+  if (!inputs.Paths) return 2;
+  return Object.values(inputs.Paths).some((path) => path?.Directories) ? 4 : 3;
+}
+
+/** Empty for files that are not kept. */
+export function keptText({ files, inputs: Inputs }: Stack, Versions: VersionNames): string {
+  if (files.length === 0) return "";
+  const Files = files.map(({ path, bytes }): KeptFile => {
+    return { Path: path, Data: Buffer.from(bytes).toString("base64") };
+  });
+  const kept: Kept = {
+    Format: formatOf(Inputs),
+    Files,
+    Inputs,
+    ...(Object.keys(Versions).length > 0 && { Versions }),
+  };
+  return JSON.stringify(kept);
+}
+
+/** The value of a JSON text; null if it is none. */
+export function readJson<T>(text: string): T | null {
+  try {
+    return JSON.parse(text) as T | null;
+  } catch {
+    return null;
+  }
+}
+
+/** Undefined if the text is damaged, or has a newer format. */
+export function parseKept(text: string): Kept | undefined {
+  const kept = readJson<Kept>(text);
+  return kept && kept.Format === formatOf(kept.Inputs) && Array.isArray(kept.Files)
+    ? kept
+    : undefined;
+}

@@ -1,0 +1,82 @@
+/** Applies the user's answers to the questions about data. */
+import { invalid } from "../../../lib/errors.ts";
+import type { Cast } from "./matching.ts";
+import type { Facts, Wishes } from "./facts.ts";
+import { isInComposeMode } from "./mode.ts";
+import {
+  ALL_VOLUMES,
+  dataQuestions,
+  isRetargeted,
+  type DataAnswer,
+  type DataQuestion,
+} from "./questions.ts";
+import { writesOf } from "../../../contract/views/storage.ts";
+import { displacedNames, type Location, type VolumeNames } from "../../../compose/volume-names.ts";
+
+interface Answered {
+  readonly open: readonly DataQuestion[];
+  /** The volumes whose data is kept, by the volumes that the files lead to. */
+  readonly kept: VolumeNames;
+  /** The volumes that take the place of those, for other mounts whose names lead there. */
+  readonly displaced: VolumeNames;
+  /** The nodes' directories that the user has moved. */
+  readonly moved: readonly DataQuestion[];
+  /** The services whose data is left behind on purpose. */
+  readonly fresh: ReadonlySet<string>;
+  /** The volumes that were asked about. */
+  readonly asked: ReadonlySet<string>;
+}
+
+export function answerFor(source: string, { data = {} }: Wishes): DataAnswer | undefined {
+  return Object.hasOwn(data, source) ? data[source] : data[ALL_VOLUMES];
+}
+
+export function answerData(facts: Facts, cast: Cast, wishes: Wishes): Answered {
+  const { stack, volumes } = facts;
+  const { live, namesakes, renames, unpaired } = cast;
+  const predecessors = new Map([...namesakes, ...renames]);
+  const usedBefore = new Set([
+    ...facts.recordedVolumes.map(({ Volume }) => Volume),
+    ...[...cast.earlier.values()].flatMap(writesOf).map(({ source }) => source),
+  ]);
+  const directories = new Set(stack.compose?.directories.map(({ volume }) => volume));
+  const questions = dataQuestions(
+    { ...stack, directories },
+    { predecessors, unpaired, live, volumes, usedBefore },
+  );
+  // Other stacks switch volumes as they do with Docker. So does a removed one that was told to return outside Compose mode.
+  const mustAnswer = Boolean(stack.compose) || facts.live.some(isInComposeMode);
+  const open: DataQuestion[] = [];
+  const kept = new Map<string, Location>();
+  const moved: DataQuestion[] = [];
+  const fresh = new Set<string>();
+  for (const question of questions) {
+    const answer = answerFor(question.from.source, wishes);
+    if (answer === "keep" && (isRetargeted(question) || question.isWithin)) continue;
+    if (answer === "keep" && question.kept && question.to.isBind) moved.push(question);
+    else if (answer === "keep" && question.kept) kept.set(question.to.source, question.kept);
+    else if (answer === "leave" || (!answer && !mustAnswer)) fresh.add(question.service);
+    else open.push(question);
+  }
+  const displaced = displacedNames(stack, kept, predecessors, facts.recordedVolumes);
+  const asked = new Set(questions.map(({ from }) => from.source));
+  return { open, kept, displaced, moved, fresh, asked };
+}
+
+/** Sorts answers as users give them, by volume. `share` answers another question than `keep` and `leave`, so both may apply to one volume. */
+export function dataWishes(
+  answers: readonly (readonly [string, string])[],
+): Pick<Wishes, "data" | "shared"> {
+  const others = answers.filter(([, answer]) => answer !== "share");
+  return {
+    // `checkAnswers` refuses the rest.
+    data: Object.fromEntries(others) as Wishes["data"],
+    shared: answers.flatMap(([volume, answer]) => (answer === "share" ? volume : [])),
+  };
+}
+
+export function checkAnswers({ data = {} }: Wishes): void {
+  for (const [volume, answer] of Object.entries<string>(data))
+    if (answer !== "keep" && answer !== "leave")
+      throw invalid(`"${answer}" is no answer for the data in ${volume}: use keep, leave or share`);
+}

@@ -1,0 +1,242 @@
+/**
+ * What a deployment does to the mounted files that tasks have changed (contract/file-volume.ts). Nodes prefer such a file to any
+ * version of its secret, so a deployment loses nothing unless it changes the file's key, or no longer sends the file along.
+ */
+import {
+  MAIN_CONTAINER,
+  mapContainers,
+  withContainer,
+} from "../../../contract/api/extra-containers.ts";
+import type { ServiceSpec } from "../../../contract/api/service-types.ts";
+import type { PlanEffect } from "../../../contract/api/stack-types.ts";
+import { cleanPath } from "../../../contract/bind-mount.ts";
+import { FILE_KEYS_LABEL, fileVolumeName } from "../../../contract/file-volume.ts";
+import { onCode } from "../../../lib/errors.ts";
+import { send } from "../../../client/api.ts";
+import { listVolumesIfAllowed } from "../../../client/calls/inventory.ts";
+import { listTasks } from "../../../client/calls/tasks.ts";
+import type { Stack } from "../../../compose/load.ts";
+import {
+  changedFiles,
+  originOf,
+  WRITABLE_FILES_DIR,
+  writableIn,
+  type MountedFile,
+} from "../../../contract/views/changed-files.ts";
+import { containerSpecs } from "../../../contract/views/containers.ts";
+import { nodeName } from "../../../contract/views/swarm.ts";
+import type { Work } from "../../../client/work.ts";
+import { hasContentOf, withVersions, type FileVersions } from "./file-versions.ts";
+import { answerFor } from "./answers.ts";
+import type { FilePlan, Wishes } from "./facts.ts";
+import type { DataQuestion } from "./questions.ts";
+import { byName, nameOf, type Use } from "../../../contract/views/storage.ts";
+
+/** The keys of files, by the stems of their secrets. */
+type Keys = ReadonlyMap<string, string>;
+
+const allOf = ({ services, unselected = [] }: Stack): readonly ServiceSpec[] => [
+  ...services,
+  ...unselected,
+];
+
+/** A key that the volumes with these names do not have. */
+function freeKey(stack: string, stem: string, taken: ReadonlySet<string>): string {
+  for (let number = 1; ; number++) {
+    const key = number === 1 ? stem : `${stem}-${number}`;
+    if (!taken.has(fileVolumeName(stack, key))) return key;
+  }
+}
+
+/** Init steps have no labels of their own, and go by those of the main container. */
+function withKeys(spec: ServiceSpec, keys: Keys): ServiceSpec {
+  const files = writableIn(spec);
+  const entries = files
+    .map(({ stem, key }) => [stem, keys.get(stem) ?? key] as const)
+    .filter(([stem, key]) => stem !== key);
+  if (files.every(({ stem, key }) => (keys.get(stem) ?? key) === key)) return spec;
+  const text = JSON.stringify(Object.fromEntries(entries));
+  return mapContainers(spec, (one, name) => {
+    if (name !== MAIN_CONTAINER && !files.some(({ container }) => container === name)) return one;
+    const Labels = { ...one.TaskTemplate.ContainerSpec?.Labels, [FILE_KEYS_LABEL]: text };
+    return withContainer(one, { Labels });
+  });
+}
+
+function withAllKeys(stack: Stack, keys: Keys): Stack {
+  const keyed = (spec: ServiceSpec): ServiceSpec => withKeys(spec, keys);
+  const { services, unselected } = stack;
+  return {
+    ...stack,
+    services: services.map(keyed),
+    ...(unselected && { unselected: unselected.map(keyed) }),
+  };
+}
+
+const isAt = (one: MountedFile, { container, target }: MountedFile): boolean =>
+  one.container === container && one.target === target;
+
+/**
+ * The stack whose files have the keys that they were deployed with. One that was moved in the project has the key of the file that
+ * was at its target. That does not depend on whether a task has changed it, because one may do so as it stops.
+ * @param earlier the deployed services, and then the removed ones
+ */
+export function withDeployedKeys(stack: Stack, earlier: readonly ServiceSpec[]): Stack {
+  const wanted = allOf(stack).flatMap((spec) => writableIn(spec).map((file) => ({ spec, file })));
+  if (wanted.length === 0) return stack;
+  const had = earlier.flatMap(writableIn);
+  const keys = new Map<string, string>();
+  const take = (stem: string, key: string | undefined): void => {
+    if (key && !keys.has(stem) && ![...keys.values()].includes(key)) keys.set(stem, key);
+  };
+  for (const { file } of wanted) take(file.stem, had.find(({ stem }) => stem === file.stem)?.key);
+  for (const { spec, file } of wanted) {
+    const before = earlier.find((one) => nameOf(one) === nameOf(spec));
+    take(file.stem, before && writableIn(before).find((one) => isAt(one, file))?.key);
+  }
+  for (const { file } of wanted) {
+    const taken = new Set([...keys.values()].map((key) => fileVolumeName(stack.name, key)));
+    take(file.stem, freeKey(stack.name, file.stem, taken));
+  }
+  return withAllKeys(stack, keys);
+}
+
+export interface FileFacts {
+  readonly live: readonly ServiceSpec[];
+  readonly removed: readonly ServiceSpec[];
+  readonly versions: FileVersions;
+}
+
+/** Whether the file gets other content than `before` had at that target; undefined if that secret is gone. */
+async function isEdited(
+  { api }: Work,
+  { spec, before }: { readonly spec: ServiceSpec; readonly before: ServiceSpec },
+  target: string,
+  { secrets, versions }: Pick<Stack, "secrets"> & Pick<FileFacts, "versions">,
+): Promise<boolean | undefined> {
+  const had = originOf(before, target);
+  const version = versions.get(`secrets/${originOf(spec, target)}`);
+  if (version?.ID && version.name === had) return false;
+  const file = secrets.find(({ name }) => name === originOf(spec, target));
+  if (!file || file.isExternal) return originOf(withVersions(spec, versions), target) !== had;
+  const isSame = await hasContentOf(api, had, file).catch(onCode(undefined, "not-found"));
+  return isSame === undefined ? undefined : !isSame;
+}
+
+/** Whether a container of the service has anything mounted there. */
+function mountsAt(spec: ServiceSpec, target: string): boolean {
+  return containerSpecs(spec).some(({ Mounts = [], Secrets = [] }) =>
+    [...Mounts.map(({ Target }) => Target), ...Secrets.map(({ File }) => File?.Name)].some(
+      (other = "") => cleanPath(other) === cleanPath(target),
+    ),
+  );
+}
+
+function questionAbout(service: string, file: MountedFile, canKeep: boolean): DataQuestion {
+  const { container, target, volume: source } = file;
+  const place = `${container} ${target}`;
+  const from: Use = {
+    place,
+    target,
+    source,
+    subpath: "",
+    isBind: false,
+    isWritten: true,
+    kind: "file",
+  };
+  const kept = canKeep ? { Volume: source } : undefined;
+  const to = { ...from, source: "" };
+  return { kind: "data", service, doubtful: "", from, to, isWithin: false, kept, isFile: true };
+}
+
+function leftBehind(Service: string, { target, volume }: MountedFile): PlanEffect {
+  const Text = `What ${Service} has written to ${target} stays behind in the volume ${volume}, which it no longer uses`;
+  return { Kind: "data", Action: "leave-behind", Service, Subject: volume, Text, Weight: "risky" };
+}
+
+function goesOn(Service: string, { target, volume }: MountedFile, isRoutine: boolean): PlanEffect {
+  const Text = `${Service} goes on with the ${target} that a task has changed, in the volume ${volume}. To replace it with your file, add --data ${volume}=leave`;
+  const Weight = isRoutine ? "routine" : "notable";
+  return { Kind: "data", Action: "keep", Service, Subject: volume, Text, Weight };
+}
+
+/** Warns before an edit replaces changes that are in no volume, as on a node of release 0.6.0. No answer could keep those. */
+async function warnOfUnkeptChanges(
+  work: Work,
+  { services, secrets }: Stack,
+  { live, versions }: FileFacts,
+  inVolumes: ReadonlySet<string>,
+): Promise<void> {
+  const deployed = byName(live);
+  for (const spec of services) {
+    const before = deployed.get(nameOf(spec));
+    if (!before) continue;
+    const replaced: string[] = [];
+    for (const file of writableIn(before).filter(({ volume }) => !inVolumes.has(volume))) {
+      const stays = writableIn(spec).some((one) => isAt(one, file));
+      if (!stays || (await isEdited(work, { spec, before }, file.target, { secrets, versions })))
+        replaced.push(file.target);
+    }
+    if (replaced.length === 0) continue;
+    const tasks = await listTasks(work.api, { service: [nameOf(spec)] });
+    for (const { target, nodeId: id } of changedFiles(before, tasks)) {
+      if (!replaced.includes(target)) continue;
+      const node = (await send(work.api, "GET /nodes")).find(({ ID }) => ID === id);
+      work.onWarning(
+        `Service ${nameOf(spec)} has written to ${target}, and goes on without those changes. ` +
+          `Node ${node ? nodeName(node) : id} keeps them in ${WRITABLE_FILES_DIR} of its state directory.`,
+      );
+    }
+  }
+}
+
+/** Asks before an edit of a changed file is either ignored or replaces the changes. Gives a file that is left behind a new key. */
+export async function planChangedFiles(
+  work: Work,
+  stack: Stack,
+  { live, removed, versions }: FileFacts,
+  wishes: Wishes,
+): Promise<FilePlan & { readonly stack: Stack }> {
+  const earlier = byName([...removed, ...live]);
+  const hasFiles = [...live, ...stack.services].some((spec) => writableIn(spec).length > 0);
+  const listed = (hasFiles && (await listVolumesIfAllowed(work.api, false))) || [];
+  const changed = new Set(
+    listed.flatMap(({ Name, State, IsEmpty, DeletedAt }) =>
+      State === "superseded" || IsEmpty || DeletedAt ? [] : Name,
+    ),
+  );
+  await warnOfUnkeptChanges(work, stack, { live, removed, versions }, changed);
+  const taken = new Set([
+    ...listed.map(({ Name }) => Name),
+    ...[...earlier.values(), ...allOf(stack)].flatMap(writableIn).map(({ volume }) => volume),
+  ]);
+  const [open, effects]: [DataQuestion[], PlanEffect[]] = [[], []];
+  const [left, keys] = [new Set<string>(), new Map<string, string>()];
+  for (const spec of stack.services) {
+    const [name, before] = [nameOf(spec), earlier.get(nameOf(spec))];
+    const [now, had] = [writableIn(spec), before ? writableIn(before) : []];
+    for (const file of now.filter(({ volume }) => changed.has(volume))) {
+      const isKnown = before && had.some((one) => isAt(one, file));
+      const facts = { secrets: stack.secrets, versions };
+      const edited = isKnown
+        ? await isEdited(work, { spec, before }, file.target, facts)
+        : undefined;
+      // An answer for all volumes is one to the questions that are asked, and must not reset other files.
+      const answer = edited ? answerFor(file.volume, wishes) : wishes.data?.[file.volume];
+      if (answer === "leave") {
+        keys.set(file.stem, freeKey(stack.name, file.stem, taken));
+        left.add(file.volume);
+        effects.push(leftBehind(name, file));
+      } else if (edited && !answer) open.push(questionAbout(name, file, true));
+      else effects.push(goesOn(name, file, edited === false));
+    }
+    for (const file of had) {
+      if (!changed.has(file.volume) || now.some(({ volume }) => volume === file.volume)) continue;
+      const isLeft = answerFor(file.volume, wishes) === "leave";
+      if (isLeft) left.add(file.volume);
+      if (!isLeft && mountsAt(spec, file.target)) open.push(questionAbout(name, file, false));
+      else effects.push(leftBehind(name, file));
+    }
+  }
+  return { stack: withAllKeys(stack, keys), open, effects, volumes: [...changed], left: [...left] };
+}

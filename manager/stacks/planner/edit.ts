@@ -1,0 +1,302 @@
+/** Applies an edit of a stack's kept files to what is deployed (docs/stacks.md, "Editing kept files"). */
+import { isDeepStrictEqual } from "node:util";
+import type { Stack } from "../../../compose/load.ts";
+import type { StackFile } from "../../../compose/objects.ts";
+import { describePlaceholders, placeholdersIn } from "../../../compose/placeholder.ts";
+import { Problems } from "../../../compose/problems.ts";
+import { imageLabel } from "../../../compose/service.ts";
+import { containersIn } from "../../../contract/api/extra-containers.ts";
+import { withDefaultTag } from "../../../contract/api/image.ts";
+import type { ServiceSpec } from "../../../contract/api/service-types.ts";
+import { imageOf, withImages, type Pin } from "../../../client/calls/pin-image.ts";
+import { serviceChanges } from "../../../contract/views/service-changes.ts";
+import type { Work } from "../../../client/work.ts";
+import {
+  findVersions,
+  versionOf,
+  withVersions,
+  type FileVersion,
+  type FileVersions,
+  type VersionNames,
+} from "./file-versions.ts";
+import { withDeployedAccess } from "./file-access.ts";
+import { withOfferedGpus } from "./keys.ts";
+import { mergeSpec } from "./merge-spec.ts";
+import type { StackObjects } from "../../../client/stack/stack-objects.ts";
+import { CREATE_PATHS_LABEL, FORMER_NAME_LABEL, TEAM_LABEL } from "../../../contract/api/labels.ts";
+import { withKeptSettings } from "./settings.ts";
+import { hasSiteAndData } from "./update-order.ts";
+import { ORDER_FIELDS } from "../../../contract/api/stack-record-types.ts";
+import { keepingStop, startedSpec } from "../../../contract/views/stopped.ts";
+
+/** Where an edit began. */
+export interface StackEdit {
+  /** The revision of the kept files. */
+  readonly revision: string;
+  /** The stack that they describe; undefined if none are kept. */
+  readonly base: Stack | undefined;
+  /** The versions of secrets and configs that they were deployed with. @default unknown */
+  readonly baseVersions?: VersionNames | undefined;
+  /** The variables that the edit sets to their kept values. @default none */
+  readonly repeated?: readonly string[];
+  /** Also undoes the changes that were made outside the files. */
+  readonly revert: boolean;
+}
+
+export interface Edited {
+  readonly stack: Stack;
+  readonly versions: FileVersions;
+  /** The names of the services that stay as they are. */
+  readonly untouched: ReadonlySet<string>;
+}
+
+type Kind = "secrets" | "configs";
+type Specs = ReadonlyMap<string | undefined, ServiceSpec>;
+type Reference = FileVersion & { readonly target: string };
+
+const KINDS = ["secrets", "configs"] as const;
+
+const tagOf = (spec: ServiceSpec | undefined): string =>
+  withDefaultTag(imageOf(spec).replace(/@.*/, ""));
+const byName = (specs: readonly ServiceSpec[]): Specs =>
+  new Map(specs.map((spec) => [spec.Name, spec]));
+
+function referencesOf(spec: ServiceSpec | undefined, kind: Kind): readonly Reference[] {
+  return [...containersIn(spec)].flatMap(([container, { TaskTemplate }]) => {
+    const { Secrets = [], Configs = [] } = TaskTemplate.ContainerSpec ?? {};
+    const at = (path = ""): string => `${container} ${path}`;
+    return kind === "secrets"
+      ? Secrets.map((one) => ({
+          ID: one.SecretID,
+          name: one.SecretName,
+          target: at(one.File?.Name),
+        }))
+      : Configs.map((one) => ({
+          ID: one.ConfigID,
+          name: one.ConfigName,
+          target: at(one.File?.Name),
+        }));
+  });
+}
+
+/** The deployed specs, with the names of their networks, as files have them. */
+function liveSpecs({ services, networkNames }: StackObjects): Specs {
+  return byName(
+    services.map(({ Spec }): ServiceSpec => {
+      const Networks = (Spec.TaskTemplate.Networks ?? []).map(({ Target = "", ...rest }) => ({
+        ...rest,
+        Target: networkNames.get(Target) ?? Target,
+      }));
+      return { ...Spec, TaskTemplate: { ...Spec.TaskTemplate, Networks } };
+    }),
+  );
+}
+
+interface Around extends Pick<StackEdit, "baseVersions">, Pick<Work, "onWarning"> {
+  readonly base: Stack;
+  readonly live: Specs;
+  readonly present: StackObjects;
+}
+
+/**
+ * The object that stands for a kept file: the version that was deployed, or what a rotation has put in its place. If the
+ * version was not recorded, it is the one that services have now, or else the newest.
+ */
+function deployedVersion(
+  kind: Kind,
+  name: string,
+  { base, baseVersions, live, present, onWarning }: Around,
+): FileVersion | undefined {
+  const used = base.services.flatMap((spec) => {
+    const own = referencesOf(spec, kind).filter((one) => one.name === name);
+    return referencesOf(live.get(spec.Name), kind).filter(({ target }) =>
+      own.some((one) => one.target === target),
+    );
+  });
+  const number = (one: FileVersion): number => versionOf(one.name, name) ?? 0;
+  const stored = present[kind].map(({ ID, Spec }) => ({ ID, name: Spec.Name }));
+  const recorded = baseVersions?.[`${kind}/${name}`];
+  if (recorded !== undefined) {
+    const isRecorded = (one: FileVersion): boolean => one.name === recorded;
+    const createdAt = (object: string): number =>
+      Date.parse(present[kind].find(({ Spec }) => Spec.Name === object)?.CreatedAt ?? "");
+    // A rollback may also return to the result of an earlier rotation.
+    const isOlder = (one: FileVersion): boolean => createdAt(one.name) < createdAt(recorded);
+    const rotated = used.find((one) => number(one) === 0 && !isOlder(one));
+    return used.find(isRecorded) ?? rotated ?? stored.find(isRecorded);
+  }
+  const [inUse, newest] = [used, stored.filter((one) => number(one) > 0)].map(
+    (list) => list.toSorted((a, b) => number(b) - number(a))[0],
+  );
+  if (inUse && newest && number(inUse) > 0 && number(inUse) < number(newest))
+    onWarning(
+      `${inUse.name} stays in use, although ${newest.name} is newer. To replace it, provide its content.`,
+    );
+  return inUse ?? newest;
+}
+
+/** Gives a spec the digest or the build that the stack has for each of its images. */
+function imagePinner(base: Stack, live: Specs): (spec: ServiceSpec) => ServiceSpec {
+  const pins = new Map<string, Pin & { readonly label: string }>();
+  for (const spec of base.services) {
+    const now = live.get(spec.Name);
+    const deployed = containersIn(now);
+    for (const [name, container] of containersIn(spec)) {
+      const image = imageOf(container);
+      if (!now || image.includes("@") || tagOf(deployed.get(name)) !== tagOf(container)) continue;
+      const pin = {
+        image: imageOf(deployed.get(name)),
+        platforms: now.TaskTemplate.Placement?.Platforms,
+        label: now.Labels?.[imageLabel(name)] ?? image,
+      };
+      pins.set(image, pin).set(`${spec.Name} ${name} ${image}`, pin);
+    }
+  }
+  return (spec) => {
+    const labels: Record<string, string> = {};
+    const pinned = withImages(spec, (image, name) => {
+      const pin = pins.get(`${spec.Name} ${name} ${image}`) ?? pins.get(image);
+      if (pin) labels[imageLabel(name)] = pin.label;
+      return pin;
+    });
+    return { ...pinned, Labels: { ...pinned.Labels, ...labels } };
+  };
+}
+
+function lackingIn({ data, ...fields }: StackFile): readonly string[] {
+  return placeholdersIn([fields, Buffer.from(data).toString()]);
+}
+
+function refusePlaceholders(stack: Stack, present: StackObjects): void {
+  const problems = new Problems();
+  const check = (kind: string, name: string, lacking: readonly string[]): void => {
+    if (lacking.length > 0)
+      problems.error(
+        stack.places.get(`${kind}/${name}`) ?? { file: stack.name, line: 1, column: 1 },
+        `${kind} ${name}: this change needs what is not kept with the stack. Provide ${lacking.join(", ")}`,
+      );
+  };
+  for (const spec of stack.services) check("service", spec.Name ?? "", placeholdersIn(spec));
+  for (const file of stack.secrets) check("secret", file.name, lackingIn(file));
+  for (const file of stack.configs) check("config", file.name, lackingIn(file));
+  for (const { name, create } of stack.networks)
+    if (!present.networks.some(({ Name }) => Name === name))
+      check("network", name, placeholdersIn(create));
+  problems.throwErrors();
+}
+
+/** The fields in which `spec` differs from the files, as far as their values are known. */
+function driftOf(spec: ServiceSpec, wanted: ServiceSpec): readonly string[] {
+  const fieldsOf = (other: ServiceSpec): readonly string[] =>
+    serviceChanges(other, wanted, new Map()).map(({ Field }) => Field);
+  const known = JSON.stringify(wanted, (_, value: unknown) =>
+    typeof value === "string" ? describePlaceholders(value) : value,
+  );
+  // A placeholder in a key hides the whole map or list. The API sets the team's label, and a deployment two others.
+  const unknown = fieldsOf(JSON.parse(known) as ServiceSpec);
+  const fields = fieldsOf(spec);
+  const skipped = new Set([
+    ...unknown,
+    ...[TEAM_LABEL, CREATE_PATHS_LABEL, FORMER_NAME_LABEL].map((label) => `Labels.${label}`),
+  ]);
+  const parentOf = (field: string): string => field.split(".", 1).join();
+  const parents = new Set(fields.filter((field) => placeholdersIn(field).length > 0).map(parentOf));
+  return fields.filter((field) => !skipped.has(field) && !parents.has(parentOf(field)));
+}
+
+/** The secrets and configs whose definition and content are as before, and the deployed versions of those that have one. */
+function sameFiles(
+  next: Stack,
+  around: Around,
+): { readonly same: ReadonlySet<string>; readonly kept: FileVersions } {
+  const same = new Set<string>();
+  const kept = new Map<string, FileVersion>();
+  for (const kind of KINDS) {
+    const earlier = new Map(around.base[kind].map((file) => [file.name, file]));
+    for (const file of next[kind]) {
+      if (!isDeepStrictEqual(earlier.get(file.name), file)) continue;
+      const version = deployedVersion(kind, file.name, around);
+      same.add(`${kind}/${file.name}`);
+      if (version) kept.set(`${kind}/${file.name}`, version);
+    }
+  }
+  return { same, kept };
+}
+
+/**
+ * The deployed stack with the difference between `base` and `next` applied. Writes nothing.
+ * @throws SwarmError `invalid` if that needs a value that is not kept
+ */
+export async function applyEdit(
+  { api, onWarning }: Work,
+  next: Stack,
+  { base, baseVersions, repeated = [], revert }: StackEdit & { readonly base: Stack },
+  present: StackObjects,
+): Promise<Edited> {
+  const live = liveSpecs(present);
+  const { same, kept } = sameFiles(next, { base, baseVersions, live, present, onWarning });
+  // References to a changed file must differ from the new ones, although the files use the same name.
+  const before = new Map(kept);
+  for (const key of KINDS.flatMap((kind) => base[kind].map(({ name }) => `${kind}/${name}`)))
+    if (!same.has(key)) before.set(key, { ID: "replaced", name: "" });
+  const pin = imagePinner(base, live);
+  const specsOf = async (stack: Stack, versions: FileVersions): Promise<readonly ServiceSpec[]> =>
+    (await withOfferedGpus(api, withDeployedAccess(stack, [...live.values()], versions))).map(
+      (spec) => withVersions(pin(spec), versions),
+    );
+  const earlier = byName(revert ? [] : await specsOf(base, before));
+  const { networkNames } = present;
+  const around = { isCompose: Boolean(next.compose), claimed: new Set<string>(), networkNames };
+  let hasDrift = false;
+  const services = (await specsOf(next, kept)).flatMap((wanted) => {
+    const { Name = "" } = wanted;
+    const old = earlier.get(Name);
+    const now = live.get(Name);
+    if (!now && isDeepStrictEqual(old, wanted)) {
+      onWarning(`Service ${Name} was removed outside the files, and is not created again.`);
+      return [];
+    }
+    if (!old || !now) return [keepingStop(wanted, now)];
+    const spec = mergeSpec(old, wanted, now);
+    // Sites and backups beside the files are no drift: every deployment keeps them.
+    const source = { spec: now, written: Object.keys(old.Labels ?? {}) };
+    // Nor is the order of a site with data, which the planner chooses.
+    const isPlanned = (field: string): boolean =>
+      field === ORDER_FIELDS.update &&
+      hasSiteAndData(now) &&
+      Boolean(next.inferred?.get(Name)?.includes(field));
+    const drift = driftOf(startedSpec(spec), withKeptSettings(wanted, [source], false, around))
+      .filter((field) => !isPlanned(field))
+      .join(", ");
+    if (drift) onWarning(`Service ${Name} keeps changes made outside the files: ${drift}.`);
+    hasDrift ||= drift !== "";
+    return [keepingStop(spec, now)];
+  });
+  if (hasDrift && repeated.length > 0)
+    onWarning(
+      `These variables change nothing, because the last deployment had the same values: ${repeated.join(", ")}. ` +
+        'To return to them, choose "Undo changes made outside the files" (Revert in the API).',
+    );
+  const written = (kind: Kind): readonly StackFile[] => {
+    const references = services.flatMap((spec) => referencesOf(spec, kind));
+    const needed = new Set(references.flatMap(({ ID, name }) => (ID === "" ? name : [])));
+    return next[kind].filter(({ name }) => !same.has(`${kind}/${name}`) || needed.has(name));
+  };
+  const attached = new Set(
+    services.flatMap(({ TaskTemplate }) => TaskTemplate.Networks?.map(({ Target }) => Target)),
+  );
+  const stack: Stack = {
+    ...next,
+    services,
+    keys: new Map(),
+    networks: next.networks.filter(({ name }) => attached.has(name)),
+    secrets: written("secrets"),
+    configs: written("configs"),
+  };
+  refusePlaceholders(stack, present);
+  const versions = await findVersions(api, stack);
+  const untouched = services.filter((spec) =>
+    isDeepStrictEqual(withVersions(spec, versions), live.get(spec.Name)),
+  );
+  return { stack, versions, untouched: new Set(untouched.map(({ Name = "" }) => Name)) };
+}

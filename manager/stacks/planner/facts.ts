@@ -1,0 +1,104 @@
+/** What the planner is given. */
+import type { NodeVolume } from "../../../contract/api/data-types.ts";
+import type { ServiceSpec } from "../../../contract/api/service-types.ts";
+import type { RecordedService, RecordedVolume } from "../../../contract/api/stack-record-types.ts";
+import type { PlanEffect } from "../../../contract/api/stack-types.ts";
+import type { Stack } from "../../../compose/load.ts";
+import { mayMissVolumes } from "./mode.ts";
+import type { DataAnswer, DataQuestion } from "./questions.ts";
+import { programOf } from "./renames.ts";
+import { byName, nameOf, sourcesOf, usesOf, writesOf } from "../../../contract/views/storage.ts";
+import type { VolumeNames } from "../../../compose/volume-names.ts";
+
+/** What the user has asked for, beyond the files. */
+export interface Wishes {
+  /** Removes the services that the files no longer name. @default false */
+  readonly prune?: boolean | undefined;
+  /** As in Compose, the services of profiles that are off do not count as having left the files. @default false */
+  readonly sparesInactive?: boolean | undefined;
+  /** The services that may be removed because another one would write to their storage. @default none */
+  readonly handOver?: readonly string[] | undefined;
+  /** Whether all that have a new name may be removed for that reason. @default false */
+  readonly handsOverRenamed?: boolean | undefined;
+  /** The answers for mounts that get other storage, by the present volume, or `*` for all. @default none */
+  readonly data?: Readonly<Record<string, DataAnswer>> | undefined;
+  /** The storage that two services may run one program on, or `*` for all. @default none */
+  readonly shared?: readonly string[] | undefined;
+  /** The user has named the mode, so the stack may enter or leave Compose mode. @default false */
+  readonly changesMode?: boolean | undefined;
+  /** Sites beside those in the files, like `web=shop.example.com:8000`. @default those of the last deployment */
+  readonly https?: readonly string[] | undefined;
+  /** Options of sites beside the files, like `web.password=users`. @default those of the last deployment */
+  readonly httpsOptions?: readonly string[] | undefined;
+}
+
+export interface RunningTask {
+  readonly nodeId: string;
+  /** That of its service, with the task's own template. */
+  readonly spec: ServiceSpec;
+}
+
+/** The swarm's backup schedule, and the deployed services whose volumes it saves. */
+export interface SwarmBackups {
+  readonly schedule: string;
+  readonly services: readonly string[];
+}
+
+/** What becomes of the mounted files that tasks have changed. */
+export interface FilePlan {
+  readonly open: readonly DataQuestion[];
+  readonly effects: readonly PlanEffect[];
+  /** The volumes of those files, and those of them that the user has chosen to leave behind. */
+  readonly volumes: readonly string[];
+  readonly left: readonly string[];
+}
+
+export interface Facts {
+  /** The stack as its files describe it. */
+  readonly loaded: Stack;
+  /** What the names of its volumes stand for. */
+  readonly names: VolumeNames;
+  /** `loaded` with those volumes. After an edit, its services also have what was changed outside the files. */
+  readonly stack: Stack;
+  readonly live: readonly ServiceSpec[];
+  /** The specs that tasks have or may return to; empty unless storage may pass from one service to another. */
+  readonly lagging: readonly ServiceSpec[];
+  /** Empty in an edit and if no record can be stored, and may be unless a service has a site and data. */
+  readonly running: readonly RunningTask[];
+  /** From the stack's record. */
+  readonly removed: readonly ServiceSpec[];
+  readonly services: readonly RecordedService[];
+  readonly recordedVolumes: readonly RecordedVolume[];
+  readonly networkNames: ReadonlyMap<string, string>;
+  /** The swarm's volumes; undefined unless {@link needsVolumes}, or if they cannot be listed. */
+  readonly volumes: readonly NodeVolume[] | undefined;
+  /** @default no task has changed a file */
+  readonly files?: FilePlan | undefined;
+  /** @default the swarm has no schedule */
+  readonly swarmBackups?: SwarmBackups | undefined;
+  /** Of the client's machine: the project's directories that have files, and the volumes that Compose has left. */
+  readonly filled: ReadonlySet<string>;
+  readonly engineVolumes: ReadonlySet<string>;
+}
+
+/** Whether the plan depends on what is in the swarm's volumes. Listing them asks every node, which most deployments can do without. */
+export function needsVolumes({
+  stack,
+  live,
+  removed,
+}: Pick<Facts, "stack" | "live" | "removed">): boolean {
+  const [before, after] = [sourcesOf(live), sourcesOf(stack.services)];
+  const isVolume = (source: string): boolean => !source.startsWith("/");
+  const earlier = [...live, ...removed].flatMap(writesOf).map(({ source }) => source);
+  if (earlier.some((source) => isVolume(source) && !after.has(source))) return true;
+  // The volumes of images show only in the list. A service loses them with its name or program, or to a new mount.
+  const has = byName(stack.services);
+  const mayLoseImageVolumes = (spec: ServiceSpec): boolean => {
+    const next = has.get(nameOf(spec));
+    if (!next || programOf(next) !== programOf(spec)) return true;
+    return usesOf(next).some(({ target }) => !usesOf(spec).some((use) => use.target === target));
+  };
+  if ((live.length > 0 ? live : removed).some(mayLoseImageVolumes)) return true;
+  if (!stack.compose) return mayMissVolumes(stack, live);
+  return [...after].some((source) => isVolume(source) && !before.has(source));
+}

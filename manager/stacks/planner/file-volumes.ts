@@ -1,0 +1,77 @@
+/** A file that was deployed as a volume stays one, also if it could be sent along. Otherwise its service would lose what it wrote. */
+import type { ServiceSpec } from "../../../contract/api/service-types.ts";
+import type { RecordedVolume } from "../../../contract/api/stack-record-types.ts";
+import { cleanPath } from "../../../contract/bind-mount.ts";
+import { FILE_SUBPATH } from "../../../contract/file-volume.ts";
+import type { Api } from "../../../client/api.ts";
+import { listVolumesIfAllowed } from "../../../client/calls/inventory.ts";
+import type { Stack } from "../../../compose/load.ts";
+import type { SentFile } from "../../../compose/project-paths.ts";
+import { writableIn } from "../../../contract/views/changed-files.ts";
+import { withFilesOf } from "./plain-copies.ts";
+import type { Wishes } from "./facts.ts";
+import { byName, nameOf, sourcesOf, usesOf } from "../../../contract/views/storage.ts";
+
+/** The volume that an earlier spec had in the file's stead, by its name or at its place; undefined if none had. */
+function earlierVolume(
+  { secret, volume }: SentFile,
+  specs: readonly ServiceSpec[],
+  earlier: readonly ServiceSpec[],
+): string | undefined {
+  if (sourcesOf(earlier).has(volume)) return volume;
+  return specs.flatMap((spec) => {
+    const places = writableIn(spec)
+      .filter(({ stem }) => stem === secret)
+      .map(({ container, target }) => `${container} ${cleanPath(target)}`);
+    const before = earlier.find((one) => nameOf(one) === nameOf(spec));
+    return (before ? usesOf(before) : [])
+      .filter(({ place, subpath }) => subpath === FILE_SUBPATH && places.includes(place))
+      .map(({ source }) => source);
+  })[0];
+}
+
+/**
+ * The stack in which such files are volumes, unless the user leaves them behind by name.
+ * @param earlier the deployed services, and then the removed ones
+ */
+export async function withDeployedVolumes(
+  api: Api,
+  stack: Stack,
+  earlier: readonly ServiceSpec[],
+  recorded: readonly RecordedVolume[],
+  { data = {} }: Wishes,
+): Promise<Stack> {
+  const { compose, unselected } = stack;
+  if (!compose || compose.writable.length === 0) return stack;
+  const sent = new Set(earlier.flatMap(writableIn).map(({ stem }) => stem));
+  const specs = [...stack.services, ...(unselected ?? [])];
+  const paths = new Set<string>();
+  let existing: ReadonlySet<string> | undefined;
+  for (const file of compose.writable) {
+    const name = recorded.find(({ Name }) => Name === file.volume)?.Volume ?? file.volume;
+    let volume = earlierVolume({ ...file, volume: name }, specs, earlier);
+    // The volume may have outlasted its service, and the stack's record.
+    if (!volume && !sent.has(file.secret)) {
+      existing ??= new Set((await listVolumesIfAllowed(api, false))?.map(({ Name }) => Name));
+      if (existing.has(name)) volume = name;
+    }
+    if (volume && data[volume] !== "leave") paths.add(file.path);
+  }
+  if (paths.size === 0) return stack;
+  const { services: all, secrets, directories, notes, writable } = compose.withVolumes(paths);
+  const others = byName(all);
+  const formOf = (spec: ServiceSpec): ServiceSpec =>
+    withFilesOf(spec, others.get(nameOf(spec)) ?? spec);
+  const services = stack.services.map(formOf);
+  const isDropped = (name: string): boolean =>
+    compose.writable.some(({ secret }) => secret === name) &&
+    !secrets.some((one) => one.name === name);
+  const mounted = directories.filter(({ volume }) => sourcesOf(services).has(volume));
+  return {
+    ...stack,
+    services,
+    ...(unselected && { unselected: unselected.map(formOf) }),
+    secrets: stack.secrets.filter(({ name }) => !isDropped(name)),
+    compose: { ...compose, directories: mounted, notes, writable },
+  };
+}

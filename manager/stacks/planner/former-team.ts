@@ -1,0 +1,52 @@
+/** Who gets a project that an admin deploys after a team's project of that name was removed. */
+import { TEAM_LABEL } from "../../../contract/api/labels.ts";
+import type { StackFolder } from "../../../contract/api/stack-record-types.ts";
+import type { Labels } from "../../../contract/api/types.ts";
+import { failedPrecondition } from "../../../lib/errors.ts";
+import { shellWord } from "../../../lib/words.ts";
+import type { Stack } from "../../../compose/load.ts";
+import type { StackFile } from "../../../compose/objects.ts";
+import type { Recorded } from "../../../client/stack/record.ts";
+import type { StackObjects } from "../../../client/stack/stack-objects.ts";
+
+function givenTo(team: string, stack: Stack): Stack {
+  const owned = (labels?: Labels | null): Labels => ({ [TEAM_LABEL]: team, ...labels });
+  const files = (all: readonly StackFile[]): readonly StackFile[] =>
+    all.map((one) => ({ ...one, labels: owned(one.labels) }));
+  return {
+    ...stack,
+    services: stack.services.map((spec) => ({ ...spec, Labels: owned(spec.Labels) })),
+    networks: stack.networks.map((one) => ({
+      ...one,
+      create: { ...one.create, Labels: owned(one.labels) },
+    })),
+    secrets: files(stack.secrets),
+    configs: files(stack.configs),
+  };
+}
+
+/**
+ * The stack to deploy. From a folder that has deployed it before, it is the same project, and stays the team's. Elsewhere, the same
+ * name may mean an unrelated one, so either guess could give or take access. `--yes` is no answer, because scripts pass it to every
+ * deployment.
+ * @throws SwarmError `failed-precondition` if neither the caller, the folder, the files nor an object of the stack says who owns it
+ */
+export function withFormerTeam(
+  stack: Stack,
+  present: StackObjects,
+  { team, record }: Recorded,
+  folder: StackFolder | undefined,
+): Stack {
+  const { services, networks, secrets, configs } = present;
+  if (!team || [services, networks, secrets, configs].some((all) => all.length > 0)) return stack;
+  if (stack.services.every((spec) => spec.Labels?.[TEAM_LABEL] !== undefined)) return stack;
+  if (record?.Folders?.some(({ Identity }) => Identity === folder?.Identity))
+    return givenTo(team, stack);
+  throw failedPrecondition(
+    [
+      `project ${stack.name} belonged to team ${team} until it was removed, so nothing was deployed. An admin decides who gets it.`,
+      `To keep it the team's, deploy it with --team, as in: swarm up --team ${shellWord(team)}`,
+      `To take it from the team, first run: swarm team unassign stack ${shellWord(stack.name)}`,
+    ].join("\n"),
+  );
+}

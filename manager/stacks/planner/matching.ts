@@ -1,0 +1,146 @@
+/** Relates the services of the files to those that the stack has or had. */
+import type { ServiceSpec } from "../../../contract/api/service-types.ts";
+import { findAbsorbed } from "./absorbed.ts";
+import type { Facts } from "./facts.ts";
+import {
+  findSuccession,
+  programOf,
+  repositoryOf,
+  sameProgramAndData,
+  sameServerAndData,
+  type Succession,
+} from "./renames.ts";
+import {
+  byName,
+  contentOf,
+  mayHaveData,
+  nameOf,
+  sourcesOf,
+  writesOf,
+  type Use,
+} from "../../../contract/views/storage.ts";
+
+/** Who is who, before and after. */
+export interface Cast extends Succession {
+  readonly live: ReadonlyMap<string, ServiceSpec>;
+  /** The deployed services, and the removed ones whose names are free. */
+  readonly earlier: ReadonlyMap<string, ServiceSpec>;
+  /** The deployed services that the files do not name, except those that become sidecars. */
+  readonly leftOver: readonly ServiceSpec[];
+  /** The deployed services that the files have, but that are not part of this deployment. */
+  readonly unselected: readonly ServiceSpec[];
+  /** Whether the files have the service, but not in an active profile. */
+  readonly isInactive: (spec: ServiceSpec) => boolean;
+  /** `earlier` without the displaced ones. */
+  readonly namesakes: ReadonlyMap<string, ServiceSpec>;
+  /** Those that have just left the files or given their name to another image, and that no service seems to continue. */
+  readonly unpaired: readonly ServiceSpec[];
+}
+
+const placeIn = (spec: ServiceSpec, { place }: Use): string => `${repositoryOf(spec)} ${place}`;
+
+export function castOf({ loaded, stack, live, removed, volumes }: Facts): Cast {
+  const wanted = byName(stack.services);
+  const earlier = byName([...removed, ...live]);
+  const skipped = byName(stack.unselected ?? []);
+  const others = [...earlier.values()].filter(
+    (spec) => !wanted.has(nameOf(spec)) && !skipped.has(nameOf(spec)),
+  );
+  const absorbed = new Set(
+    findAbsorbed(
+      others.map((Spec) => ({ Spec })),
+      loaded.services,
+    ).map(({ service }) => service.Spec),
+  );
+  const added = stack.services.filter((spec) => !earlier.has(nameOf(spec)));
+  // A service that is parked in a profile, while a new one gets its program and its data, has been renamed.
+  const copied = new Set(added.flatMap(sameServerAndData));
+  const isInactive = (spec: ServiceSpec): boolean =>
+    Boolean(loaded.profiles?.has(nameOf(spec))) &&
+    !sameServerAndData(spec).some((key) => copied.has(key));
+  const unnamed = others.filter((spec) => !absorbed.has(spec));
+  const deployed = byName(live);
+  // A service that was removed from a running stack was meant to end. It may be back only if its storage is mounted again,
+  // or if a service that newly has its image has a mount where it had its data. That leads to a question.
+  const mounted = sourcesOf(stack.services);
+  const newcomers = stack.services.filter((spec) => {
+    const namesake = earlier.get(nameOf(spec));
+    return !namesake || repositoryOf(namesake) !== repositoryOf(spec);
+  });
+  const newPlaces = new Set(
+    newcomers.flatMap((spec) => writesOf(spec).map((use) => placeIn(spec, use))),
+  );
+  const mayGoOn = (spec: ServiceSpec): boolean =>
+    live.length === 0 ||
+    deployed.has(nameOf(spec)) ||
+    writesOf(spec).some(
+      (use) =>
+        mounted.has(use.source) ||
+        (newPlaces.has(placeIn(spec, use)) && mayHaveData(contentOf(use.source, volumes), false)),
+    );
+  const gone = unnamed.filter((spec) => !isInactive(spec) && mayGoOn(spec));
+  // Of two that are alike down to their data, the one that is still deployed has the present settings.
+  const isDeployed = (spec: ServiceSpec): boolean => deployed.has(nameOf(spec));
+  const present = new Set(gone.filter(isDeployed).flatMap(sameProgramAndData));
+  const isOutdated = (spec: ServiceSpec): boolean => {
+    const keys = sameProgramAndData(spec);
+    return !isDeployed(spec) && keys.length > 0 && keys.every((key) => present.has(key));
+  };
+  const candidates = gone.filter((spec) => !isOutdated(spec));
+  const succession = findSuccession(stack.services, earlier, candidates);
+  const continued = new Set(succession.renames.values());
+  const converted = live.filter((spec) => {
+    const next = wanted.get(nameOf(spec));
+    return next && repositoryOf(next) !== repositoryOf(spec);
+  });
+  return {
+    live: deployed,
+    earlier,
+    leftOver: unnamed.filter((spec) => deployed.has(nameOf(spec))),
+    unselected: live.filter((spec) => skipped.has(nameOf(spec))),
+    isInactive,
+    unpaired: [...gone, ...converted].filter((spec) => !continued.has(spec)),
+    ...succession,
+    namesakes: byName([...earlier.values()].filter((spec) => !succession.displaced.has(spec))),
+  };
+}
+
+/** The renames, now that it is known which services start with `fresh` data. */
+export function settledRenames(
+  { live, renames, namesakes, leftOver }: Cast,
+  wanted: readonly ServiceSpec[],
+  fresh: ReadonlySet<string>,
+  prune: boolean,
+): Cast["renames"] {
+  const added = wanted.filter((spec) => !namesakes.has(nameOf(spec)) && !renames.has(nameOf(spec)));
+  return new Map(
+    [...renames].flatMap(([name, former]) => {
+      if (!fresh.has(name)) return [[name, former] as const];
+      // Backups and sites follow the data, if another new service has that.
+      const data = new Set(writesOf(former).map(({ source }) => source));
+      const heirs = added.filter((spec) => writesOf(spec).some(({ source }) => data.has(source)));
+      if (heirs.length === 1) return heirs.map((heir) => [nameOf(heir), former] as const);
+      // A service that stays beside one with fresh data was not renamed, and neither was one that had ended before.
+      const hasEnded = live.size > 0 && !live.has(nameOf(former));
+      return hasEnded || (!prune && leftOver.includes(former)) ? [] : [[name, former] as const];
+    }),
+  );
+}
+
+/** The renames of earlier deployments that had left the former service running. Its name may have gone to another one since. */
+export function unfinishedRenames(
+  { services, stack }: Facts,
+  { earlier, namesakes, renames }: Cast,
+): Cast["renames"] {
+  const wanted = byName(stack.services);
+  const continued = new Set(renames.values());
+  return new Map(
+    services.flatMap(({ Name, FormerNames = [] }) => {
+      const name = FormerNames.at(-1) ?? "";
+      const own = wanted.has(Name) && namesakes.get(Name);
+      const former = !wanted.has(name) && earlier.get(name);
+      if (!own || !former || continued.has(former)) return [];
+      return programOf(former) === programOf(own) ? [[Name, former] as const] : [];
+    }),
+  );
+}

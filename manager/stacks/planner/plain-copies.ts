@@ -1,0 +1,203 @@
+/**
+ * Decides which services get plain copies of the project's files: those that are deployed that way, whose tasks must not be
+ * replaced for it, and those that need a part of a volume while some Docker Engine cannot mount one.
+ */
+import { isDeepStrictEqual } from "node:util";
+import { VERSION_LABEL } from "../../../contract/api/extensions.ts";
+import {
+  containersIn,
+  mapContainers,
+  withContainer,
+} from "../../../contract/api/extra-containers.ts";
+import {
+  DATA_LABEL,
+  DIRECTORIES_LABEL,
+  WRITABLE_SECRETS_LABEL,
+} from "../../../contract/api/labels.ts";
+import type { ServiceSpec } from "../../../contract/api/service-types.ts";
+import type { Node } from "../../../contract/api/types.ts";
+import { cleanPath } from "../../../contract/bind-mount.ts";
+import { failedPrecondition } from "../../../lib/errors.ts";
+import { send } from "../../../client/api.ts";
+import { mountsIn } from "../../../compose/keys/edit.ts";
+import type { Stack } from "../../../compose/load.ts";
+import { nodeName } from "../../../contract/views/swarm.ts";
+import type { Work } from "../../../client/work.ts";
+import { isSameForOwner } from "./file-access.ts";
+import { findVersions, withVersions } from "./file-versions.ts";
+import { byName, nameOf, sourcesOf } from "../../../contract/views/storage.ts";
+
+const FILE_LABELS = [WRITABLE_SECRETS_LABEL, DIRECTORIES_LABEL];
+/** The labels that follow from the form of the files. */
+const FORM_LABELS = [...FILE_LABELS, "skep.volume"];
+/** The first Docker Engine that mounts a part of a volume. */
+const ENGINE_WITH_SUBPATHS = 26;
+const WRITE_BITS = 0o222;
+
+export interface FormFacts {
+  readonly live: readonly ServiceSpec[];
+  /** An edit has no files, so it changes the form of no service. */
+  readonly isEdit: boolean;
+}
+
+/** The secrets of all containers, by container and target. */
+function secretsOf(spec: ServiceSpec) {
+  return new Map(
+    [...containersIn(spec)].flatMap(([container, { TaskTemplate }]) =>
+      (TaskTemplate.ContainerSpec?.Secrets ?? []).map(({ SecretName: name, File }) => {
+        const { Name = "", UID = "0", GID = "0", Mode = 0o444 } = File ?? {};
+        return [`${container} ${cleanPath(Name)}`, { name, target: Name, UID, GID, Mode }] as const;
+      }),
+    ),
+  );
+}
+
+const hasFileLabels = (spec: ServiceSpec): boolean =>
+  [...containersIn(spec).values()].some(({ Labels }) => FILE_LABELS.some((one) => Labels?.[one]));
+
+/** The places of the files that are copies in `plain`, and in a volume in `spec`. */
+function placesInVolumes(spec: ServiceSpec, plain: ServiceSpec): readonly string[] {
+  const sent = secretsOf(spec);
+  return [...secretsOf(plain).keys()].filter((place) => !sent.has(place));
+}
+
+/** `spec` with the files of `plain`, and the defaults that follow from them. */
+export function withFilesOf(spec: ServiceSpec, plain: ServiceSpec): ServiceSpec {
+  const containers = containersIn(plain);
+  const changed = mapContainers(spec, (container, name) => {
+    const { Labels: labels = {}, TaskTemplate } = containers.get(name) ?? container;
+    const { Mounts, Secrets } = TaskTemplate.ContainerSpec ?? {};
+    const Labels = Object.fromEntries([
+      ...Object.entries(container.Labels ?? {}).filter(([key]) => !FORM_LABELS.includes(key)),
+      ...Object.entries(labels ?? {}).filter(([key]) => FORM_LABELS.includes(key)),
+    ]);
+    // The text of a sidecar is compared, so it must not get an empty map.
+    const { Labels: _, ...bare } = container;
+    const labelled = Object.keys(Labels).length > 0 ? { ...container, Labels } : bare;
+    return withContainer(labelled, { ...(Mounts && { Mounts }), ...(Secrets && { Secrets }) });
+  });
+  const ordered = (key: "UpdateConfig" | "RollbackConfig"): Partial<ServiceSpec> => {
+    const Order = plain[key]?.Order;
+    return spec[key] && Order ? { [key]: { ...spec[key], Order } } : {};
+  };
+  return { ...changed, ...ordered("UpdateConfig"), ...ordered("RollbackConfig") };
+}
+
+/** The stack in which the services with these names have plain copies, if they can. */
+export function withPlainCopies(stack: Stack, names: ReadonlySet<string>): Stack {
+  const { compose, unselected } = stack;
+  if (!compose || names.size === 0) return stack;
+  const plain = byName(compose.plain.services.filter((spec) => names.has(nameOf(spec))));
+  const formOf = (spec: ServiceSpec): ServiceSpec => {
+    const other = plain.get(nameOf(spec));
+    return other ? withFilesOf(spec, other) : spec;
+  };
+  const services = stack.services.map(formOf);
+  const used = new Set(
+    services.flatMap((spec) => [...secretsOf(spec).values()].map(({ name }) => name)),
+  );
+  const known = new Set(stack.secrets.map(({ name }) => name));
+  const added = compose.plain.secrets.filter(({ name }) => used.has(name) && !known.has(name));
+  const mounted = sourcesOf(services);
+  const directories = compose.directories.filter(
+    ({ volume }) => mounted.has(volume) || !sourcesOf(stack.services).has(volume),
+  );
+  return {
+    ...stack,
+    services,
+    ...(unselected && { unselected: unselected.map(formOf) }),
+    secrets: [...stack.secrets, ...added],
+    compose: { ...compose, directories },
+  };
+}
+
+const releaseOf = ({ Description }: Node): string =>
+  Description?.Engine?.Labels?.[VERSION_LABEL]?.replace(/\+.*/, "") ?? "";
+
+/** Why some node cannot mount a file of a volume; empty if all can. */
+function lackOfSubpaths(nodes: readonly Node[]): string {
+  for (const node of nodes) {
+    const release = releaseOf(node);
+    // A node without an engine reports the version of Skep instead.
+    const engine = node.Description?.Engine?.EngineVersion ?? "";
+    const isEngine = !release || !engine.startsWith(release);
+    if (isEngine && Number.parseInt(engine, 10) < ENGINE_WITH_SUBPATHS)
+      return `node ${nodeName(node)} has Docker Engine ${engine}, and a file of a volume needs ${ENGINE_WITH_SUBPATHS}.0`;
+  }
+  return "";
+}
+
+/** The names of the services that get plain copies. Says why, and what changes that. */
+export async function findPlainCopies(
+  { api, onWarning }: Work,
+  stack: Stack,
+  facts: FormFacts,
+): Promise<ReadonlySet<string>> {
+  const { services = [], secrets = [] } = stack.compose?.plain ?? {};
+  const [plains, lives] = [byName(services), byName(facts.live)];
+  const ofProject = new Set(secrets.map(({ name }) => name));
+  let nodes: readonly Node[] | undefined;
+
+  async function reasonFor(spec: ServiceSpec, plain: ServiceSpec): Promise<string> {
+    const live = lives.get(nameOf(spec));
+    const had = secretsOf(live ?? { TaskTemplate: {} });
+    const files = [...secretsOf(plain)].filter(([, { name }]) => ofProject.has(name));
+    const inVolumes = files.filter(([place]) => placesInVolumes(spec, plain).includes(place));
+    const mounted = (live ? mountsIn(live) : []).filter(({ Type }) => Type === "volume");
+    // Going back would take from the service what it has written.
+    const hasMovedOn =
+      (live && hasFileLabels(live)) ||
+      inVolumes.some(([, { target }]) =>
+        mounted.some(({ Target = "" }) => cleanPath(Target) === target),
+      );
+    const isPlain = files.every(([place]) => ((had.get(place)?.Mode ?? 0) & WRITE_BITS) === 0);
+    if (hasMovedOn || !isPlain) return "";
+    const lack = inVolumes.length > 0 && lackOfSubpaths((nodes ??= await send(api, "GET /nodes")));
+    if (lack) return `, because ${lack}`;
+    if (!live) return "";
+    // Edits in the folder have reached the copy, but not the volume, and later ones would no longer arrive.
+    const copied = inVolumes.filter(([place]) => had.has(place)).map(([, { target }]) => target);
+    if (copied.length > 0)
+      return `, as it was deployed. To write to them in their volumes, add ${DATA_LABEL}: ${copied.join(",")} to its deploy.labels`;
+    const own = secrets.filter(({ name }) => files.some(([, file]) => file.name === name));
+    const isUnchanged = async (): Promise<boolean> => {
+      const versions = await findVersions(api, { ...stack, secrets: own, configs: [] });
+      const wanted = secretsOf(withVersions(plain, versions));
+      const covers = (one: ServiceSpec): readonly unknown[] =>
+        mountsIn(one).flatMap(({ Type, Target }) => (Type === "tmpfs" ? Target : []));
+      return (
+        files.every(([place]) => {
+          const [next, now] = [wanted.get(place), had.get(place)];
+          return next?.name === now?.name && isSameForOwner(next?.Mode, now?.Mode);
+        }) && covers(plain).every((target) => covers(live).includes(target))
+      );
+    };
+    return facts.isEdit || (await isUnchanged())
+      ? ", as it was deployed. They will be as in Compose once you deploy a change to one of them"
+      : "";
+  }
+
+  const names = new Set<string>();
+  for (const spec of [...stack.services, ...(stack.unselected ?? [])]) {
+    const plain = plains.get(nameOf(spec));
+    if (!plain || (!hasFileLabels(spec) && isDeepStrictEqual(secretsOf(spec), secretsOf(plain))))
+      continue;
+    const reason = await reasonFor(spec, plain);
+    if (reason === "") continue;
+    names.add(nameOf(spec));
+    const matters = hasFileLabels(spec) || placesInVolumes(spec, plain).length > 0;
+    if (matters && !facts.isEdit && stack.services.includes(spec))
+      onWarning(`Service ${spec.Name} has plain read-only copies of the project's files${reason}.`);
+  }
+  return names;
+}
+
+/** @throws SwarmError `failed-precondition` if an edit needs the volume of a file that was never copied */
+export function checkFilled(edited: Stack, base: Stack): void {
+  const filled = new Set(base.compose?.directories.map(({ volume }) => volume));
+  const lacking = edited.compose?.directories.find(({ volume }) => !filled.has(volume));
+  if (lacking)
+    throw failedPrecondition(
+      `this edit changes what ${lacking.shown} becomes: deploy it from the project's folder with swarm up`,
+    );
+}

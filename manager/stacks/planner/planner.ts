@@ -1,0 +1,246 @@
+/** Plans a deployment as a whole. README.md lists the steps. */
+import type { ServiceSpec } from "../../../contract/api/service-types.ts";
+import type { RecordedService, RecordedVolume } from "../../../contract/api/stack-record-types.ts";
+import type { PlanEffect } from "../../../contract/api/stack-types.ts";
+import type { Stack } from "../../../compose/load.ts";
+import { isStopped } from "../../../contract/views/stopped.ts";
+import { answerData, answerFor, checkAnswers } from "./answers.ts";
+import { castOf, settledRenames, unfinishedRenames } from "./matching.ts";
+import { copyIn, effectsOf, keptUnder, movedTo, sharedBy } from "./effects.ts";
+import type { Facts, FilePlan, Wishes } from "./facts.ts";
+import { inherit } from "./inherit.ts";
+import { checkMode, isDirectoryVolume } from "./mode.ts";
+import { formerNamesOf, recordedVolumes } from "./next-record.ts";
+import { ALL_VOLUMES, OpenQuestions, writerQuestions } from "./questions.ts";
+import { findPassings } from "./replacements.ts";
+import { returningProtection } from "./returning-protection.ts";
+import { checkNewVolumes, checkPassings, continuedLater } from "./selection.ts";
+import { isSetting } from "../../../contract/stack-settings.ts";
+import { byName, contentOf, nameOf, sourcesOf } from "../../../contract/views/storage.ts";
+import { findTwins, type Twins } from "./twins.ts";
+import { withUpdateOrders } from "./update-order.ts";
+import { withVolumeNames } from "../../../compose/volume-names.ts";
+
+export interface Plan {
+  /** The services to write. */
+  readonly stack: Stack;
+  /** The names of the services that the files no longer have, and that are removed. Those that become sidecars are not among them. */
+  readonly pruned: ReadonlySet<string>;
+  /** The names of the deployed services that are removed and created again. */
+  readonly replaced: ReadonlySet<string>;
+  /** The nodes' directories to which the user has moved data. They are not created if they are missing. */
+  readonly movedPaths: ReadonlySet<string>;
+  /** The volumes of the client's machine to copy into the swarm. */
+  readonly uploads: readonly string[];
+  readonly effects: readonly PlanEffect[];
+  /** The storage that the user has chosen to leave behind. */
+  readonly answered: ReadonlySet<string>;
+  /** The services that go on without data that they had. */
+  readonly fresh: ReadonlySet<string>;
+  /** For the stack's record. */
+  readonly services: readonly RecordedService[];
+  readonly volumes: readonly RecordedVolume[];
+  readonly warnings: readonly string[];
+}
+
+const NO_FILES: FilePlan = { open: [], effects: [], volumes: [], left: [] };
+
+function userOf({ services }: Stack, volume: string): string {
+  return services.find((spec) => sourcesOf([spec]).has(volume))?.Name ?? "";
+}
+
+/** What is copied from the client's machine into volumes that the swarm does not have. */
+function copiesOf(facts: Facts, stack: Stack, { data = {} }: Wishes): readonly PlanEffect[] {
+  const isNew = (volume: string): boolean => contentOf(volume, facts.volumes) === "missing";
+  const mounted = sourcesOf(stack.services);
+  const directories = (stack.compose?.directories ?? [])
+    .filter(({ path, volume }) => facts.filled.has(path) && isNew(volume))
+    .map(({ path, volume }) =>
+      copyIn("notable")(
+        userOf(stack, volume),
+        volume,
+        `${path} is copied into the volume ${volume}, once`,
+      ),
+    );
+  const uploads = [...facts.engineVolumes]
+    .filter((volume) => mounted.has(volume) && isNew(volume) && data[volume] !== "leave")
+    .map((volume) => {
+      const text = `The volume ${volume} of this machine is copied into the swarm, once. To start empty instead, add --data ${volume}=leave`;
+      return copyIn("risky")(userOf(stack, volume), volume, text);
+    });
+  return [...directories, ...uploads];
+}
+
+/** A removed stack may have no record, but its directories' volumes show by their names. */
+function forgottenServices({ stack, live, removed, volumes = [] }: Facts): readonly ServiceSpec[] {
+  if (live.length + removed.length > 0 || !stack.compose) return [];
+  return volumes
+    .filter(({ Name, Users }) => isDirectoryVolume(stack.name, Name) && Users.length > 0)
+    .map(({ Name, Users }) => ({
+      Name: Users[0]?.Service ?? "",
+      TaskTemplate: { ContainerSpec: { Mounts: [{ Type: "volume", Source: Name }] } },
+    }));
+}
+
+/**
+ * Plans the deployment of a stack.
+ * @throws OpenQuestions if only the user can say what is meant; SwarmError `failed-precondition` for a change of mode
+ */
+export function planDeployment(facts: Facts, wishes: Wishes): Plan {
+  const { loaded, live, volumes, files = NO_FILES } = facts;
+  const {
+    prune = false,
+    handOver = [],
+    data = {},
+    shared = [],
+    https = [],
+    httpsOptions = [],
+  } = wishes;
+  checkAnswers(wishes);
+  checkMode(loaded, live, volumes, { isChosen: wishes.changesMode ?? false, prune });
+  const cast = castOf(facts);
+
+  // Which data does each mount get?
+  const answered = answerData(facts, cast, wishes);
+  const { open, kept, moved, fresh, asked } = answered;
+  const relocated = new Map([...kept, ...answered.displaced]);
+  const stack = withVolumeNames(facts.stack, relocated);
+  const renamed = settledRenames(cast, stack.services, fresh, prune);
+
+  // Which services have to go? An answer that is still open may well be to keep the data, so that is assumed.
+  const assumed = new Map(
+    open.flatMap(({ to, kept: one }) => (one ? [[to.source, one] as const] : [])),
+  );
+  const likely = withVolumeNames(stack, assumed);
+  checkPassings(likely, cast);
+  checkNewVolumes(facts, likely, wishes);
+  const writers = writerQuestions(
+    likely.services,
+    prune ? [] : cast.leftOver.filter((spec) => !cast.isInactive(spec)),
+    {
+      live: byName(live.filter((spec) => !cast.displaced.has(spec))),
+      renames: renamed,
+      imageVolumes: volumes ?? [],
+    },
+  );
+  const unanswered = writers.filter(
+    ({ leftOver, isRename }) =>
+      !handOver.includes(leftOver) && !(isRename && wishes.handsOverRenamed),
+  );
+  const inactive = cast.leftOver.filter(cast.isInactive);
+  const spared = wishes.sparesInactive ? inactive : [];
+  const parked = prune ? spared : inactive;
+  const twins = findTwins(
+    [...[...parked, ...cast.unselected].filter((spec) => !isStopped(spec)), ...likely.services],
+    new Map([...cast.namesakes, ...renamed]),
+  );
+  const isShared = ({ source }: Twins): boolean =>
+    shared.includes(source) || shared.includes(ALL_VOLUMES);
+  // Outside Compose mode, two services with one volume name may well have a copy each, on different nodes.
+  const doubts = twins.filter((one) => stack.compose && one.isLikelyWrong && !isShared(one));
+  const questions = [
+    ...open,
+    ...files.open,
+    ...unanswered,
+    ...doubts.map((one) => ({ kind: "twin" as const, ...one })),
+  ];
+  if (questions.length > 0) throw new OpenQuestions(stack.name, questions);
+  const orphans = cast.leftOver.filter((spec) => !spared.includes(spec));
+  const pruned = new Set(prune ? orphans.map(nameOf) : writers.map((one) => one.leftOver));
+  const unselected = [...cast.unselected, ...spared];
+  const staying = orphans.filter((spec) => !pruned.has(nameOf(spec)));
+  const displaced = live.filter((spec) => cast.displaced.has(spec)).map(nameOf);
+  const passings = findPassings(live, facts.lagging, stack.services).filter(
+    ({ from }) => !displaced.includes(from),
+  );
+  const replaced = new Set([...displaced, ...passings.map(({ from }) => from)]);
+
+  // What goes on, and what does not?
+  const renames = new Map([...unfinishedRenames(facts, cast), ...renamed]);
+  const inherited = inherit(
+    facts,
+    cast,
+    { stack, renames, https, httpsOptions },
+    (spec) => !staying.includes(spec) && !unselected.includes(spec),
+  );
+  const wanted = withUpdateOrders(facts, inherited);
+  const inFiles = byName(loaded.services);
+  const continued = new Set([...inFiles.keys(), ...[...renames.values()].map(nameOf)]);
+  const later = continuedLater(facts);
+  const isEnded = (name: string): boolean => live.length === 0 && !later.has(name);
+  const removed = [...cast.earlier.values()].filter(
+    (spec) =>
+      !cast.live.has(nameOf(spec)) && (continued.has(nameOf(spec)) || isEnded(nameOf(spec))),
+  );
+  const copies = copiesOf(facts, stack, wishes);
+  const told = [...copies, ...moved.map(movedTo), ...passings.map(({ effect }) => effect)];
+  const others = effectsOf({
+    live,
+    removed: [...removed, ...forgottenServices(facts)],
+    wanted,
+    staying,
+    unselected,
+    isInactive: cast.isInactive,
+    renames,
+    displaced: cast.displaced,
+    swarmBackups: facts.swarmBackups,
+    volumes,
+    isBesideFiles: (name, label) => inFiles.get(name)?.Labels?.[label] === undefined,
+  }).filter(({ Kind, Action, Subject }) => {
+    if (Kind !== "data") return true;
+    if (Action === "leave-behind") return !moved.some(({ from }) => from.source === Subject);
+    return !["create", "keep"].includes(Action) || !told.some((one) => one.Subject === Subject);
+  });
+
+  // What does the next deployment have to know?
+  const entries = new Map(facts.services.map((one) => [one.Name, one]));
+  const own = loaded.services.map(({ Name = "", Labels }): RecordedService => ({
+    Name,
+    Written: Object.keys(Labels ?? {}).filter(isSetting),
+    Inferred: loaded.inferred?.get(Name) ?? [],
+    FormerNames: formerNamesOf(Name, renamed.get(Name), entries),
+  }));
+  const rest = facts.services.filter(({ Name }) => !inFiles.has(Name) && cast.earlier.has(Name));
+  const names = new Map(
+    [...sourcesOf(loaded.services)].flatMap((name) => {
+      const before = facts.names.get(name);
+      const location = relocated.get(before?.Volume ?? name) ?? before;
+      return location ? [[name, location] as const] : [];
+    }),
+  );
+  const known = new Set([
+    ALL_VOLUMES,
+    ...asked,
+    ...files.volumes,
+    ...facts.engineVolumes,
+    ...sourcesOf(wanted),
+  ]);
+  return {
+    stack: { ...stack, services: wanted },
+    pruned,
+    replaced,
+    movedPaths: new Set(moved.map(({ to }) => to.source)),
+    uploads: copies.flatMap(({ Weight, Subject }) => (Weight === "risky" ? Subject : [])),
+    effects: [
+      ...[...kept].map(([name, { Volume }]) => keptUnder(userOf(stack, Volume), name, Volume)),
+      ...told,
+      ...files.effects,
+      ...twins.map((one) => sharedBy(one, isShared(one))),
+      ...others,
+      ...returningProtection(facts, wanted, httpsOptions),
+    ],
+    answered: new Set([
+      ...[...asked].filter((source) => answerFor(source, wishes) === "leave"),
+      ...files.left,
+    ]),
+    fresh,
+    services: [...own, ...rest],
+    volumes: recordedVolumes(loaded, names, facts.recordedVolumes),
+    warnings: [...Object.keys(data), ...shared]
+      .filter((volume) => !known.has(volume))
+      .map(
+        (volume) =>
+          `The answer for ${volume} has no effect: no service would leave or share that storage.`,
+      ),
+  };
+}

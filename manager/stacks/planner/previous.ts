@@ -1,0 +1,113 @@
+/**
+ * What a stack was before its last deployment, as JSON in its record. The specs stay in the revisions of their services, where
+ * no client can forge them.
+ */
+import type { Service, ServiceSpec } from "../../../contract/api/service-types.ts";
+import type { Revision } from "../../../contract/api/skep-types.ts";
+import type { RecordedService, StackWriter } from "../../../contract/api/stack-record-types.ts";
+import { onCode } from "../../../lib/errors.ts";
+import { send, type Api } from "../../../client/api.ts";
+import { revisionsIfKept } from "../../../client/calls/services.ts";
+import type { Snapshot } from "../../../contract/views/snapshot.ts";
+import { serviceName } from "../../../contract/views/swarm.ts";
+import { readJson } from "../../../compose/kept-files.ts";
+import { readSnapshots } from "../../../client/stack/watch.ts";
+
+const FORMAT = 1;
+
+/** A service before the deployment. One that the deployment created has no `ID`. This is a stored format. */
+export interface Earlier {
+  readonly Name: string;
+  readonly ID?: string | undefined;
+  /** The revision to go back to, if the deployment changed the service. */
+  readonly Revision?: number | undefined;
+  /** The spec to go back to, if the deployment removed the service, and its revisions with it. */
+  readonly Spec?: ServiceSpec | undefined;
+  /** The revision that the deployment left it with. Any other was made outside it. */
+  readonly Deployed: number;
+  /** The spec to go back to had failed, or had not run yet. */
+  readonly IsUnproven?: boolean | undefined;
+}
+
+/** This is a stored format. */
+export interface Previous {
+  readonly Services: readonly Earlier[];
+  /** The JSON of the kept files, in base64; absent if there were none. */
+  readonly Files?: { readonly Data?: string | undefined } | undefined;
+  /** Where the services' settings came from. Without it, a rollback keeps the present entries. */
+  readonly Origins?: readonly RecordedService[] | undefined;
+  /** How many failed deployments lie between it and the last one. */
+  readonly Skipped: number;
+  /** It has taken over specs from a record that somebody else wrote. */
+  readonly IsForeign?: boolean | undefined;
+}
+
+/** A deployed service. */
+export interface Live extends Snapshot {
+  readonly revisions: readonly Revision[];
+  /** The current spec, without what autoscaling has changed. */
+  readonly spec: ServiceSpec;
+}
+
+export function previousText(previous: Previous): string {
+  return JSON.stringify({ Format: FORMAT, ...previous });
+}
+
+/** Undefined if the text is damaged or has a newer format. */
+export function parsePrevious(text: string): Previous | undefined {
+  const record = readJson<Previous & { readonly Format: number }>(text);
+  return record?.Format === FORMAT && Array.isArray(record.Services) ? record : undefined;
+}
+
+/** The services by name, with their tasks and revisions. */
+export async function readLive(
+  api: Api,
+  services: readonly Service[],
+): Promise<ReadonlyMap<string, Live>> {
+  const live = new Map<string, Live>();
+  for (const [id, snapshot] of await readSnapshots(
+    api,
+    services.map(({ ID }) => ID),
+  )) {
+    const revisions = await revisionsIfKept(api, id);
+    const spec = revisions.find(({ Current }) => Current)?.Spec ?? snapshot.service.Spec;
+    live.set(serviceName(snapshot.service), { ...snapshot, revisions, spec });
+  }
+  return live;
+}
+
+/** The spec of a revision of the recorded service; undefined if that service or revision is gone. */
+export function specAt(
+  { ID }: Earlier,
+  live: Live | undefined,
+  number: number | undefined,
+): ServiceSpec | undefined {
+  if (ID !== undefined && ID !== live?.service.ID) return undefined;
+  return live?.revisions.find(({ Revision }) => Revision === number)?.Spec;
+}
+
+/** Whether the deployment changed, created or removed the service. */
+export function isTouched({ ID, Revision, Spec }: Earlier): boolean {
+  return ID === undefined || Revision !== undefined || Spec !== undefined;
+}
+
+/**
+ * Whether the caller may create services from the specs in a record without reviewing them. Every operator can write a
+ * record, and must not get a service with the rights of an admin that way. The members of a team have equal rights.
+ */
+export async function isTrusted(
+  api: Api,
+  writer: StackWriter | undefined,
+  { IsForeign }: Previous,
+): Promise<boolean> {
+  const caller = await send(api, "GET /skep/v1/whoami");
+  if (caller.Label !== "") return true;
+  if (IsForeign || !writer) return false;
+  if (!writer.ConfigName) return writer.Person === caller.Name;
+  const query = { kind: "config", name: writer.ConfigName };
+  const log = await send(api, "GET /skep/v1/changes", { query }).catch(onCode(null, "unavailable"));
+  const creation = log?.Changes.find(
+    ({ ID, Action }) => ID === writer.ConfigID && Action === "create",
+  );
+  return creation?.Person === caller.Name;
+}

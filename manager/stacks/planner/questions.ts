@@ -1,0 +1,280 @@
+/** What the files do not say, and would cost data if it were guessed wrongly. */
+import type { NodeVolume } from "../../../contract/api/data-types.ts";
+import type { ServiceSpec } from "../../../contract/api/service-types.ts";
+import { areKeptApart, databaseFilesOf, keepsRunning } from "../../../contract/database.ts";
+import { groupBy } from "../../../lib/group-by.ts";
+import { SwarmError } from "../../../lib/errors.ts";
+import { shellWord } from "../../../lib/words.ts";
+import { isJobSpec } from "../../../contract/views/mode.ts";
+import type { Stack } from "../../../compose/load.ts";
+import { mountPairs, type MountPair, type Predecessors } from "./mount-pairs.ts";
+import { BACKUP_LABEL } from "./settings.ts";
+import {
+  contentOf,
+  imageUsesOf,
+  mayHaveData,
+  nameOf,
+  storageText,
+  writesOf,
+  type Use,
+} from "../../../contract/views/storage.ts";
+import { isStopped } from "../../../contract/views/stopped.ts";
+import { isInComposeMode } from "./mode.ts";
+import type { Twins } from "./twins.ts";
+import { isOwnVolume, type Location } from "../../../compose/volume-names.ts";
+
+/** A service that the files no longer have would write to the storage of one that they have. */
+export interface WriterQuestion {
+  readonly kind: "writer";
+  readonly service: string;
+  readonly leftOver: string;
+  readonly source: string;
+  readonly isRename: boolean;
+}
+
+/** The files give a mount other storage than the one with its data. */
+export interface DataQuestion {
+  readonly kind: "data";
+  readonly service: string;
+  /** The service that has the data, if the files do not show whether `service` continues it; otherwise empty. */
+  readonly doubtful: string;
+  readonly from: Use;
+  readonly to: Use;
+  /** Whether a database is led to another directory of the same storage. Only a user can move its files there. */
+  readonly isWithin: boolean;
+  /** What the new name has to stand for, so that the data is kept; undefined if no name can do that. A path stands for itself. */
+  readonly kept: Location | undefined;
+  /** Whether `from` is a mounted file that a task has changed, and `to` what the files would put in its place. @default false */
+  readonly isFile?: boolean;
+}
+
+/** Two services of the files would run one program on the same storage. */
+export interface TwinQuestion extends Twins {
+  readonly kind: "twin";
+}
+
+export type Question = WriterQuestion | DataQuestion | TwinQuestion;
+
+export type DataAnswer = "keep" | "leave";
+
+/** The key of the answer that applies to every volume without one of its own. */
+export const ALL_VOLUMES = "*";
+
+/** The storage whose files or backups pass to a renamed service only if `former` goes, even if that is stopped. */
+function handedOn(
+  former: ServiceSpec,
+  begun: readonly string[],
+  volumes: readonly NodeVolume[],
+): readonly string[] {
+  const saved = former.Labels?.[BACKUP_LABEL] ? writesOf(former) : [];
+  const uses = saved.filter(({ source }) => begun.includes(source));
+  return [...uses, ...imageUsesOf(former, volumes)].map(({ source }) => source);
+}
+
+interface Writer {
+  readonly source: string;
+  readonly spec: ServiceSpec;
+}
+
+const activeFilesOf = (spec: ServiceSpec | undefined): ReturnType<typeof databaseFilesOf> =>
+  spec && keepsRunning(spec) && !isStopped(spec) ? databaseFilesOf(spec) : [];
+
+/** The servers among `staying` on the files of a database that `spec` begins to serve, as when it was stopped. */
+function rivalServers(
+  spec: ServiceSpec,
+  before: ServiceSpec | undefined,
+  writers: ReadonlyMap<string, readonly Writer[]>,
+): readonly Writer[] {
+  const had = activeFilesOf(before).map(({ key }) => key);
+  return activeFilesOf(spec)
+    .filter(({ key }) => !had.includes(key))
+    .flatMap(({ key, source }) =>
+      (writers.get(source) ?? []).filter(
+        (other) =>
+          activeFilesOf(other.spec).some((one) => one.key === key) &&
+          !areKeptApart(spec, other.spec),
+      ),
+    );
+}
+
+/** Where a service begins to write to storage that one of `staying` writes to. */
+export function writerQuestions(
+  wanted: readonly ServiceSpec[],
+  staying: readonly ServiceSpec[],
+  facts: {
+    /** Without those whose names go to other services. What these wrote, their namesakes only begin to write. */
+    readonly live: ReadonlyMap<string, ServiceSpec>;
+    readonly renames: ReadonlyMap<string, ServiceSpec>;
+    /** Only in Compose mode does a renamed service get the volumes of its image. */
+    readonly imageVolumes: readonly NodeVolume[];
+  },
+): readonly WriterQuestion[] {
+  const writers = groupBy(
+    staying
+      .filter(keepsRunning)
+      .flatMap((spec) => writesOf(spec).map(({ source }) => ({ source, spec }))),
+    ({ source }) => source,
+  );
+  const questions = wanted.flatMap((spec) => {
+    const service = nameOf(spec);
+    const before = facts.live.get(service);
+    const had = new Set((before ? writesOf(before) : []).map(({ source }) => source));
+    const begun = writesOf(spec).flatMap(({ source }) => (had.has(source) ? [] : source));
+    const shared = keepsRunning(spec) ? begun.flatMap((source) => writers.get(source) ?? []) : [];
+    const former = staying.find((one) => one === facts.renames.get(service) && !isJobSpec(one));
+    const inherited = former ? handedOn(former, begun, facts.imageVolumes) : [];
+    const servers = isInComposeMode(spec) ? rivalServers(spec, before, writers) : [];
+    return [
+      ...shared,
+      ...servers,
+      ...inherited.map((source) => ({ source, spec: former ?? spec })),
+    ].map(({ source, spec: other }): WriterQuestion => {
+      const isRename = other === former;
+      return { kind: "writer", service, leftOver: nameOf(other), source, isRename };
+    });
+  });
+  // One question for each service that has to go, by preference about its successor.
+  return [...groupBy(questions, ({ leftOver }) => leftOver).values()].map(
+    (own) => own.find(({ isRename }) => isRename) ?? own[0],
+  );
+}
+
+/** Whether the storage stays the same, and only its target changes. */
+export function isRetargeted({ from, to }: Pick<DataQuestion, "from" | "to">): boolean {
+  return from.source === to.source && from.subpath === to.subpath && from.target !== to.target;
+}
+
+/** The directory in `from`'s volume that the root of `to`'s would have to be. */
+function keptLocation(stack: string, { from, to, isCertain }: MountPair): Location | undefined {
+  if (isRetargeted({ from, to })) return { Volume: to.source };
+  if (!isCertain || from.kind !== to.kind || from.source === to.source) return undefined;
+  // Only a user can move a node's directory.
+  if (to.isBind) return { Volume: to.source };
+  if (!isOwnVolume(stack, from.source)) return undefined;
+  if (from.subpath === to.subpath) return { Volume: from.source };
+  const inner = to.subpath === "" ? "" : `/${to.subpath}`;
+  if (!from.subpath.endsWith(inner) || from.subpath === "") return undefined;
+  return {
+    Volume: from.source,
+    Subpath: from.subpath.slice(0, from.subpath.length - inner.length),
+  };
+}
+
+export interface DataFacts extends Predecessors {
+  readonly live: ReadonlyMap<string, ServiceSpec>;
+  /** The volumes that the stack has written to at some time. */
+  readonly usedBefore: ReadonlySet<string>;
+}
+
+/** The mounts that would turn empty, or get older data. */
+export function dataQuestions(
+  stack: Pick<Stack, "name" | "services"> & { readonly directories: ReadonlySet<string> },
+  facts: DataFacts,
+): readonly DataQuestion[] {
+  const { predecessors, live, volumes, usedBefore } = facts;
+  const { directories } = stack;
+  const pairs = mountPairs(stack.services, facts);
+  const isSame = (from: Use, to: Use): boolean =>
+    from.source === to.source && (from.subpath === to.subpath || !directories.has(to.source));
+  const steady = new Set(pairs.flatMap(({ from, to }) => (isSame(from, to) ? to.source : [])));
+  /** Whether the new storage has data that the user has put there, or that another mount keeps current. */
+  const isMeant = ({ source }: Use): boolean =>
+    steady.has(source) ||
+    (contentOf(source, volumes) === "data" && !usedBefore.has(source) && !directories.has(source));
+  const changed = pairs.filter(
+    ({ before, from, to, isDatabase }) =>
+      (isDatabase || !isSame(from, to) || isRetargeted({ from, to })) &&
+      (from.source === to.source || !isMeant(to)) &&
+      mayHaveData(contentOf(from.source, volumes), live.get(nameOf(before)) === before),
+  );
+  // A name cannot stand for two volumes.
+  const unclear = new Set(
+    [...groupBy(changed, ({ to }) => to.source)].flatMap(([source, own]) => {
+      const locations = own.map((pair) => JSON.stringify(keptLocation(stack.name, pair)));
+      return new Set(locations).size > 1 ? source : [];
+    }),
+  );
+  const questions = changed.map((pair): DataQuestion => {
+    const { service, before, from, to, isDatabase = false } = pair;
+    const kept = unclear.has(to.source) ? undefined : keptLocation(stack.name, pair);
+    const doubtful = predecessors.has(service) ? "" : nameOf(before);
+    const isWithin = isDatabase && from.source === to.source;
+    return { kind: "data", service, doubtful, from, to, isWithin, kept };
+  });
+  // Any number of new services may resemble an old one, and the answer is the same for all.
+  const doubts = groupBy(
+    questions.filter(({ doubtful }) => doubtful),
+    ({ from }) => from.source,
+  );
+  return questions.filter((one) => !one.doubtful || doubts.get(one.from.source)?.[0] === one);
+}
+
+function useText({ source, subpath }: Use): string {
+  if (source === "") return "an empty directory";
+  return subpath === "" ? storageText(source) : `${subpath} in ${storageText(source)}`;
+}
+
+/** What is in doubt, as a sentence. */
+export function questionText(question: Question): string {
+  if (question.kind === "twin" && question.service === question.other)
+    return `The replicas of ${question.service} would each run a database server on ${storageText(question.source)}, which damages it.`;
+  if (question.kind === "twin")
+    return `Services ${question.service} and ${question.other} would run the same program on ${storageText(question.source)} at once, which damages a database.`;
+  if (question.kind === "data") {
+    const { service, doubtful, from, to } = question;
+    if (question.isFile)
+      return `Service ${service} has changed ${from.target}, which is now in ${storageText(from.source)}, and the files put something else there.`;
+    if (isRetargeted(question))
+      return `Service ${service} would have its data in ${useText(from)} at ${to.target}, and no longer at ${from.target}.`;
+    const data = doubtful ? `the data of ${doubtful}` : "its data";
+    return `Service ${service} would get ${useText(to)}${to.target && ` at ${to.target}`}, instead of ${data} in ${useText(from)}.`;
+  }
+  const { service, leftOver, source, isRename } = question;
+  const relation = isRename ? `, and ${service} seems to be its new name` : "";
+  return `Service ${leftOver} is not in the files${relation}. It writes to ${storageText(source)}, which ${service} would write to as well.`;
+}
+
+function adviceFor(question: Question): string {
+  if (question.kind === "twin") {
+    const [fix, who] =
+      question.service === question.other
+        ? ["Run one replica, or give each a volume of its own", "all"]
+        : ["To rename a service, take its old name out of the files", "both"];
+    return `${fix}. If ${who} may write at once, add --data ${shellWord(`${question.source}=share`)}.`;
+  }
+  if (question.kind === "writer")
+    return `To remove ${question.leftOver} first, add --prune (or --remove-orphans). Keep it in the files only if both may write at once, which databases must not.`;
+  const { service, doubtful, from, to, isWithin, kept } = question;
+  const flag = (answer: DataAnswer): string => `--data ${shellWord(`${from.source}=${answer}`)}`;
+  const leave = `To leave the data behind, add ${flag("leave")}.`;
+  if (question.isFile)
+    return (
+      `To see the changed file: swarm service exec ${shellWord(service)} cat ${shellWord(from.target)}. ` +
+      `${kept ? `To go on with it instead of yours, add ${flag("keep")}. ` : ""}To replace it with yours, add ${flag("leave")}.`
+    );
+  if (doubtful)
+    return `If ${service} is the new name of ${doubtful}, deploy that change alone first. ${leave}`;
+  if (isRetargeted(question))
+    return `If it looks for its data there, add ${flag("keep")}. Otherwise undo that edit.`;
+  if (isWithin || (kept && to.isBind))
+    return `If you have moved the data there, add ${flag("keep")}. ${leave}`;
+  if (kept) return `To go on with the data, add ${flag("keep")}. ${leave}`;
+  const canCopy = ![from, to].some(({ isBind, subpath }) => isBind || subpath) && to.source !== "";
+  const copy = canCopy
+    ? `, or first copy it (swarm backup volume save --stop ${shellWord(from.source)} data.tar, then swarm backup volume restore ${shellWord(to.source)} data.tar)`
+    : "";
+  return `That data cannot be kept in this place: undo that edit${copy}. To go on without that storage, add ${flag("leave")}.`;
+}
+
+/** The refusal of a deployment for which only the user has the answers. */
+export class OpenQuestions extends SwarmError {
+  readonly questions: readonly Question[];
+
+  constructor(stack: string, questions: readonly Question[]) {
+    const lines = new Set(questions.map((one) => `${questionText(one)} ${adviceFor(one)}`));
+    super("failed-precondition", [`stack ${stack} was not deployed:`, ...lines].join("\n  "), {
+      details: { reason: "open-questions" },
+    });
+    this.questions = questions;
+  }
+}

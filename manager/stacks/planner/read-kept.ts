@@ -1,0 +1,65 @@
+/** Reads a stack's kept files, for showing and for editing them. */
+import { NO_REVISION, type KeptFile, type KeptStack } from "../../../contract/api/stack-types.ts";
+import { failedPrecondition, SwarmError } from "../../../lib/errors.ts";
+import type { Api } from "../../../client/api.ts";
+import { placeholdersIn } from "../../../compose/placeholder.ts";
+import { parseKept, type Kept } from "../../../compose/kept-files.ts";
+import { readDeployed } from "../../../client/stack/record.ts";
+
+function parse(stack: string, files: string): Kept {
+  const kept = parseKept(files);
+  if (kept) return kept;
+  throw failedPrecondition(
+    `the kept files of stack ${stack} are damaged, or were written by a newer version: deploy the stack again, or upgrade`,
+  );
+}
+
+export function editConflict(stack: string): SwarmError {
+  return new SwarmError(
+    "exists",
+    `stack ${stack} has been deployed or removed since this edit began, so nothing was changed: ` +
+      "read its files again, and apply your change to them",
+  );
+}
+
+/**
+ * What is kept at `revision`; undefined for {@link NO_REVISION}.
+ * @throws SwarmError `exists` unless that is the stack's current revision
+ */
+export async function readRevision(
+  api: Api,
+  stack: string,
+  revision: string,
+): Promise<Kept | undefined> {
+  const { recorded: now } = await readDeployed(api, stack);
+  if (now.revision !== revision) throw editConflict(stack);
+  return revision === NO_REVISION ? undefined : parse(stack, now.files);
+}
+
+/**
+ * The files of the last deployment through this library, and the names of their inputs.
+ * @throws SwarmError `not-found` if there are none
+ */
+export async function readKeptStack(api: Api, stack: string): Promise<KeptStack> {
+  const { files, revision: Revision } = (await readDeployed(api, stack)).recorded;
+  if (files === "")
+    throw new SwarmError(
+      "not-found",
+      `no Compose file is kept for stack ${stack}: only Skep's own deployments keep one, and "swarm stack ls" lists the stacks`,
+    );
+  const { Files, Inputs: inputs } = parse(stack, files);
+  if (!inputs) return { Files, Revision };
+  const { Directory, Profiles, AllowPrivileged, Variables, Texts } = inputs;
+  const Inputs = {
+    Directory: placeholdersIn(Directory).length > 0 ? "" : Directory,
+    Profiles,
+    AllowPrivileged,
+    Variables: [...new Set(Object.values(Variables).flatMap((one) => Object.keys(one)))].toSorted(),
+    Paths: Object.keys(Texts).toSorted(),
+  };
+  return { Files, Revision, Inputs };
+}
+
+export async function readKeptFiles(api: Api, stack: string): Promise<readonly KeptFile[]> {
+  return (await readKeptStack(api, stack)).Files;
+}

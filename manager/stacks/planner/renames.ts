@@ -1,0 +1,143 @@
+/** Finds the earlier service that a new one continues. */
+import { repositoryIn } from "../../../contract/api/image.ts";
+import { IMAGE_LABEL, STACK_LABEL } from "../../../contract/api/labels.ts";
+import type { ServiceSpec } from "../../../contract/api/service-types.ts";
+import { groupBy } from "../../../lib/group-by.ts";
+import { nameOf, writesOf } from "../../../contract/views/storage.ts";
+
+/** The image without its version. One that is built has the name of its service, which says nothing here. */
+export function repositoryOf(spec: ServiceSpec): string {
+  const { Labels, TaskTemplate } = spec;
+  const image = Labels?.[IMAGE_LABEL] ?? TaskTemplate.ContainerSpec?.Image ?? "";
+  const repository = repositoryIn(image);
+  const stack = Labels?.[STACK_LABEL] ?? "";
+  const built = `${stack}-${nameOf(spec).slice(stack.length + 1)}`.toLowerCase();
+  return repository === built ? "" : repository;
+}
+
+export function programOf(spec: ServiceSpec): string {
+  const { Command = [], Args = [] } = spec.TaskTemplate.ContainerSpec ?? {};
+  return JSON.stringify([repositoryOf(spec), Command, Args]);
+}
+
+/** A sign that two specs are of one service. They show it if they share one of its keys. */
+type Sign = (spec: ServiceSpec) => readonly string[];
+
+export const sameProgramAndData: Sign = (spec) =>
+  writesOf(spec).map(({ place, source }) => `${programOf(spec)} ${place} ${source}`);
+
+/** Built images have no name to compare, so the names of their variables have to agree too. */
+const sameProgram: Sign = (spec) => {
+  const { Env = [] } = spec.TaskTemplate.ContainerSpec ?? {};
+  const variables = repositoryOf(spec) ? [] : Env.map((one) => one.replace(/=.*/s, ""));
+  return [`${programOf(spec)} ${variables.toSorted().join()}`];
+};
+
+const sameProgramAndPlace: Sign = (spec) =>
+  writesOf(spec).map(({ place }) => `${programOf(spec)} ${place}`);
+
+/** Like {@link sameProgramAndData}, but the options of a command may differ. What follows `-c` is a command itself. */
+export function sameServerAndData(spec: ServiceSpec): readonly string[] {
+  const { Command = [], Args = [] } = spec.TaskTemplate.ContainerSpec ?? {};
+  const words = [...Command, ...Args];
+  const end = words.findIndex((word) => word.startsWith("-"));
+  const isShell = end > 0 && /^-\w*c$/.test(words[end] ?? "") && words[end - 1]?.endsWith("sh");
+  const program = JSON.stringify([
+    repositoryOf(spec),
+    end < 0 || isShell ? words : words.slice(0, end),
+  ]);
+  return writesOf(spec).map(({ place, source }) => `${program} ${place} ${source}`);
+}
+
+/** Only these outweigh a name that has stayed in the files. */
+const STRONG_SIGNS: readonly Sign[] = [sameProgramAndData, sameProgramAndPlace];
+
+/** The strongest first. */
+const SIGNS: readonly Sign[] = [
+  sameProgramAndData,
+  (spec) => writesOf(spec).map(({ place, source }) => `${repositoryOf(spec)} ${place} ${source}`),
+  sameProgramAndPlace,
+  (spec) => writesOf(spec).map(({ place, source }) => `${place} ${source}`),
+  sameProgram,
+  (spec) => writesOf(spec).map(({ source }) => source),
+  (spec) => writesOf(spec).map(({ place }) => `${repositoryOf(spec)} ${place}`),
+];
+
+/**
+ * Pairs services that the files add with those that they no longer have. A pair counts only if neither has another candidate
+ * with the same sign, so nothing is guessed among equals.
+ * @returns the former spec by the new name
+ */
+export function findRenames(
+  added: readonly ServiceSpec[],
+  gone: readonly ServiceSpec[],
+  signs: readonly Sign[] = SIGNS,
+): ReadonlyMap<string, ServiceSpec> {
+  const renames = new Map<string, ServiceSpec>();
+  for (const keysOf of gone.length > 0 ? signs : []) {
+    const paired = new Set(renames.values());
+    const entries = (specs: readonly ServiceSpec[]) =>
+      specs.flatMap((spec) => [...new Set(keysOf(spec))].map((key) => ({ key, spec })));
+    const olds = groupBy(entries(gone.filter((one) => !paired.has(one))), ({ key }) => key);
+    const news = groupBy(
+      entries(added.filter((one) => !renames.has(nameOf(one)))),
+      ({ key }) => key,
+    );
+    for (const [key, [{ spec }, rival]] of news) {
+      const [old, other] = olds.get(key) ?? [];
+      if (!old || rival || other || paired.has(old.spec) || renames.has(nameOf(spec))) continue;
+      renames.set(nameOf(spec), old.spec);
+      paired.add(old.spec);
+    }
+  }
+  return renames;
+}
+
+export interface Succession {
+  /** The former spec by the new name. */
+  readonly renames: ReadonlyMap<string, ServiceSpec>;
+  /** The earlier specs whose names now belong to other services, as when two services exchange their names. */
+  readonly displaced: ReadonlySet<ServiceSpec>;
+}
+
+/**
+ * Like {@link findRenames}, but a name that stays in the files may have gone to another service too.
+ * @param earlier the deployed and removed services by name
+ * @param gone those of them whose names the files no longer have
+ */
+export function findSuccession(
+  wanted: readonly ServiceSpec[],
+  earlier: ReadonlyMap<string, ServiceSpec>,
+  gone: readonly ServiceSpec[],
+): Succession {
+  const added = wanted.filter((spec) => !earlier.has(nameOf(spec)));
+  const known = new Set([...earlier.values()].flatMap(sameProgramAndData));
+  const changed = wanted.flatMap((spec) => {
+    const old = earlier.get(nameOf(spec));
+    if (!old || programOf(old) === programOf(spec)) return [];
+    // With its name and its data it is the same service, unless it has become exactly what another one was.
+    const keepsData = writesOf(old).some(({ place, source }) =>
+      writesOf(spec).some((use) => use.place === place && use.source === source),
+    );
+    return keepsData && !sameProgramAndData(spec).some((key) => known.has(key))
+      ? []
+      : { spec, old };
+  });
+  const olds = changed.map(({ old }) => old);
+  const news = [...added, ...changed.map(({ spec }) => spec)];
+  const moves = new Map(
+    [...findRenames(news, [...gone, ...olds], STRONG_SIGNS)].filter(
+      ([name, former]) => earlier.has(name) || olds.includes(former),
+    ),
+  );
+  const moved = new Set(moves.values());
+  const parted = changed.filter(({ spec, old }) => moves.has(nameOf(spec)) || moved.has(old));
+  const others = findRenames(
+    [...added, ...parted.map(({ spec }) => spec)].filter((spec) => !moves.has(nameOf(spec))),
+    [...gone, ...parted.map(({ old }) => old)].filter((spec) => !moved.has(spec)),
+  );
+  return {
+    renames: new Map([...moves, ...others]),
+    displaced: new Set(parted.map(({ old }) => old)),
+  };
+}

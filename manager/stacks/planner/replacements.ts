@@ -1,0 +1,76 @@
+/**
+ * The services that give their storage to another, although the files still have their names. An update would not do for
+ * them: it keeps the old task until the new one is ready, and a failed one takes the storage back by itself. So they are
+ * removed and created again, and the managers hold the next writer as they do after a rename.
+ */
+import type { ServiceSpec } from "../../../contract/api/service-types.ts";
+import type { PlanEffect } from "../../../contract/api/stack-types.ts";
+import { groupBy } from "../../../lib/group-by.ts";
+import { isJobSpec } from "../../../contract/views/mode.ts";
+import { nameOf, storageText, writesOf } from "../../../contract/views/storage.ts";
+
+interface Writer {
+  readonly name: string;
+  readonly source: string;
+}
+
+function writersIn(specs: readonly ServiceSpec[]): readonly Writer[] {
+  return specs.flatMap((spec) =>
+    writesOf(spec).map(({ source }) => ({ name: nameOf(spec), source })),
+  );
+}
+
+const keyOf = ({ name, source }: Writer): string => `${name} ${source}`;
+
+/** Whether a service begins to write to some storage, while one that may have written to it before stays. */
+export function mayPassStorage(
+  live: readonly ServiceSpec[],
+  wanted: readonly ServiceSpec[],
+): boolean {
+  const had = new Set(writersIn(live).map(keyOf));
+  const names = new Set(live.map(nameOf));
+  return (
+    wanted.some((spec) => names.has(nameOf(spec))) &&
+    writersIn(wanted).some((one) => !had.has(keyOf(one)))
+  );
+}
+
+/** Several replicas that write to one storage are made for that, as are jobs. */
+function writesAlone(spec: ServiceSpec, source: string): boolean {
+  const { Replicas = 1 } = spec.Mode?.Replicated ?? {};
+  return !isJobSpec(spec) && (Replicas <= 1 || source.includes("{{"));
+}
+
+/**
+ * One effect for each storage that passes from a deployed service to another, with the service that gives it up.
+ * @param lagging the specs that tasks have or may return to, which differ from `live` during an update
+ */
+export function findPassings(
+  live: readonly ServiceSpec[],
+  lagging: readonly ServiceSpec[],
+  wanted: readonly ServiceSpec[],
+): readonly { readonly from: string; readonly effect: PlanEffect }[] {
+  const deployed = new Map(live.map((spec) => [nameOf(spec), spec]));
+  const had = new Set(writersIn(live).map(keyOf));
+  const names = new Set(wanted.map(nameOf));
+  const next = groupBy(writersIn(wanted), ({ source }) => source);
+  const earlier = new Map(writersIn([...live, ...lagging]).map((one) => [keyOf(one), one]));
+  return [...earlier.values()].flatMap(({ name, source }) => {
+    const spec = deployed.get(name);
+    const heirs = next.get(source);
+    if (!spec || !heirs || !names.has(name) || !writesAlone(spec, source)) return [];
+    // Storage that one of its writers keeps is meant to be shared.
+    if (heirs.some((one) => one.name === name || had.has(keyOf(one)))) return [];
+    const Service = heirs[0].name;
+    const Text = `${Service} takes over ${storageText(source)} once ${name} has stopped. For that, ${name} is removed and created again`;
+    const effect: PlanEffect = {
+      Kind: "data",
+      Action: "hand-over",
+      Service,
+      Subject: source,
+      Text,
+      Weight: "notable",
+    };
+    return { from: name, effect };
+  });
+}

@@ -1,0 +1,228 @@
+/** Plans a rollback with the steps of a deployment. It restores specs as they were, so it cannot keep data under another name, or replace a service. */
+import type { NodeVolume } from "../../../contract/api/data-types.ts";
+import type { ServiceSpec } from "../../../contract/api/service-types.ts";
+import type { RecordedVolume } from "../../../contract/api/stack-record-types.ts";
+import type { PlanEffect } from "../../../contract/api/stack-types.ts";
+import { databaseFilesOf } from "../../../contract/database.ts";
+import { writableIn } from "../../../contract/views/changed-files.ts";
+import { isStopped } from "../../../contract/views/stopped.ts";
+import { closedSites, effectsOf, sharedBy, switchedBy } from "./effects.ts";
+import { isDirectoryVolume, isInComposeMode } from "./mode.ts";
+import { dataQuestions, questionText, type DataQuestion } from "./questions.ts";
+import { findRenames } from "./renames.ts";
+import { findPassings } from "./replacements.ts";
+import {
+  byName,
+  contentOf,
+  nameOf,
+  sourcesOf,
+  storageText,
+  writesOf,
+} from "../../../contract/views/storage.ts";
+import { findTwins, type Twins } from "./twins.ts";
+import { type ErrorDetails } from "../../../lib/errors.ts";
+
+export interface RollbackFacts {
+  readonly stack: string;
+  readonly live: readonly ServiceSpec[];
+  /** The specs that tasks have or may return to. */
+  readonly lagging: readonly ServiceSpec[];
+  /** The volumes and directories that a started task has mounted, and so may have written to. */
+  readonly used: ReadonlySet<string>;
+  /** The earlier specs that are written. */
+  readonly returning: readonly ServiceSpec[];
+  /** Why removed services cannot come back, by their last specs. */
+  readonly missing: ReadonlyMap<ServiceSpec, string>;
+  /** Those of `live` that are removed. */
+  readonly removed: readonly ServiceSpec[];
+  /** Whether it passes over failed deployments. It may then take only some services back, so its result need never have run. */
+  readonly isMixed: boolean;
+  readonly recordedVolumes: readonly RecordedVolume[];
+  /** The swarm's volumes; undefined if they were not listed. */
+  readonly volumes: readonly NodeVolume[] | undefined;
+}
+
+/** A cause for which a rollback is refused. */
+export interface Obstacle {
+  readonly text: string;
+  readonly details: ErrorDetails;
+}
+
+export interface RollbackPlan {
+  /** Why it must not be carried out. */
+  readonly obstacles: readonly Obstacle[];
+  /** What even a script has to agree to, as sentences: mounts that turn empty or get older data, and exact copies of a writer. */
+  readonly questions: readonly string[];
+  /** The former spec of each service that gets its earlier name back. */
+  readonly renames: ReadonlyMap<string, ServiceSpec>;
+  readonly effects: readonly PlanEffect[];
+}
+
+export function specsAfter({
+  live,
+  returning,
+  removed,
+}: Pick<RollbackFacts, "live" | "returning" | "removed">): readonly ServiceSpec[] {
+  return [...byName([...live.filter((spec) => !removed.includes(spec)), ...returning]).values()];
+}
+
+/** The services that would begin to run one program on one storage, and of which one returns. */
+function returningTwins(
+  { returning }: RollbackFacts,
+  wanted: readonly ServiceSpec[],
+  predecessors: ReadonlyMap<string, ServiceSpec>,
+): readonly Twins[] {
+  const names = byName(returning);
+  // The start of a database looks for the servers of other services, but not at its own replicas.
+  const active = wanted.filter((spec) => !isStopped(spec) || databaseFilesOf(spec).length === 0);
+  return [
+    ...findTwins(active, predecessors).filter(({ service, other }) => service !== other),
+    ...findTwins(wanted, predecessors).filter(({ service, other }) => service === other),
+  ].filter(({ service, other }) => names.has(service) || names.has(other));
+}
+
+/** After renames, a mixed result can have a service under both its names. */
+function isRefused(
+  { returning, isMixed }: RollbackFacts,
+  wanted: ReadonlyMap<string, ServiceSpec>,
+  { service, other, source }: Twins,
+): boolean {
+  const returns = (name: string): boolean => returning.some((spec) => nameOf(spec) === name);
+  const serves = (name: string): boolean => {
+    const spec = wanted.get(name);
+    if (!spec || !isInComposeMode(spec)) return false;
+    return databaseFilesOf(spec).some((one) => one.source === source);
+  };
+  return (serves(service) && serves(other)) || (isMixed && returns(service) !== returns(other));
+}
+
+function twinObstacle({ service, other, source }: Twins): Obstacle {
+  const who = service === other ? `the replicas of ${service}` : `${service} and ${other}`;
+  return {
+    text: `${who} would run the same program on ${storageText(source)} at once`,
+    details: { reason: "second-writer", name: source, service, other },
+  };
+}
+
+function switchedMounts(
+  { stack, live, used, removed, recordedVolumes, volumes }: RollbackFacts,
+  wanted: readonly ServiceSpec[],
+  predecessors: ReadonlyMap<string, ServiceSpec>,
+): readonly DataQuestion[] {
+  if (!live.some(isInComposeMode)) return [];
+  const sources = sourcesOf(wanted);
+  const isDirectory = (name: string): boolean =>
+    recordedVolumes.some(({ Volume, Path }) => Volume === name && Path) ||
+    isDirectoryVolume(stack, name);
+  const continued = new Set(predecessors.values());
+  const questions = dataQuestions(
+    { name: stack, services: wanted, directories: new Set([...sources].filter(isDirectory)) },
+    {
+      predecessors,
+      unpaired: removed.filter((spec) => !continued.has(spec)),
+      live: byName(live),
+      volumes,
+      usedBefore: sources,
+    },
+  );
+  // A release that failed before it ran must stay easy to undo.
+  const isUnused = ({ from, to }: DataQuestion): boolean => {
+    const content = contentOf(from.source, volumes);
+    // A user may have moved data to a path that replaces another.
+    const mayBeFilled = content === "data" || (content === "unknown" && to.source !== "");
+    return !used.has(from.source) && !mayBeFilled;
+  };
+  return questions.filter((one) => !isUnused(one));
+}
+
+/** The volumes that the stack gets back, and that somebody has deleted since. */
+function deletedVolumes({ live, returning, volumes }: RollbackFacts): readonly string[] {
+  const mounted = sourcesOf(live);
+  // A deleted volume stays listed for as long as a service may return to it.
+  const present = volumes?.filter(({ DeletedAt }) => !DeletedAt);
+  return returning.filter(isInComposeMode).flatMap((spec) =>
+    writesOf(spec)
+      .filter(({ source, kind }) => kind === "local" && !mounted.has(source))
+      .filter(({ source }) => contentOf(source, present) === "missing")
+      .map(
+        ({ source }) =>
+          `Service ${nameOf(spec)} would start empty, because no node has the volume ${source} any more.`,
+      ),
+  );
+}
+
+/** The files that tasks have changed, and that their services would no longer get. */
+function leftFiles({ live, returning, volumes }: RollbackFacts): readonly string[] {
+  const deployed = byName(live);
+  return returning.flatMap((spec) => {
+    const kept = writableIn(spec).map(({ volume }) => volume);
+    return writableIn(deployed.get(nameOf(spec)) ?? spec)
+      .filter(({ volume }) => volume !== "" && !kept.includes(volume))
+      .filter(({ volume }) => contentOf(volume, volumes) === "data")
+      .map(
+        ({ target, volume }) =>
+          `Service ${nameOf(spec)} would go on without what it has written to ${target}, which stays in the volume ${volume}.`,
+      );
+  });
+}
+
+export function planRollback(facts: RollbackFacts): RollbackPlan {
+  const { live, lagging, returning, missing, removed, volumes } = facts;
+  const wanted = specsAfter(facts);
+  const deployed = byName(live);
+  const created = returning.filter((spec) => !deployed.has(nameOf(spec)));
+  const renames = findRenames(created, removed);
+  const staying = live.filter((spec) => !removed.includes(spec));
+  const predecessors = new Map([...byName(staying), ...renames]);
+  const continued = new Set(renames.values());
+  const ended = findRenames(
+    [...missing.keys()],
+    removed.filter((spec) => !continued.has(spec)),
+  );
+  const twins = returningTwins(facts, wanted, predecessors);
+  const obstacles: readonly Obstacle[] = [
+    // A service that gives up storage is only updated, so its old task would go on writing.
+    ...findPassings(live, lagging, wanted).map(
+      ({ from, effect: { Service: heir, Subject } }): Obstacle => ({
+        text: `${heir} would begin to write to ${storageText(Subject)} before ${from} has stopped`,
+        details: { reason: "second-writer", name: Subject, service: heir, other: from },
+      }),
+    ),
+    ...twins.filter((one) => isRefused(facts, byName(wanted), one)).map(twinObstacle),
+    ...[...missing].flatMap(([former, why]): Obstacle | [] => {
+      const spec = ended.get(nameOf(former));
+      if (!spec) return [];
+      return {
+        text: `${nameOf(spec)} would be removed, but cannot come back as ${nameOf(former)} (${why})`,
+        details: { reason: "cannot-return", service: nameOf(former) },
+      };
+    }),
+  ];
+  const switched = switchedMounts(facts, wanted, predecessors);
+  const change = { live, removed: [], wanted, staying: [], renames, volumes };
+  const effects = effectsOf({ ...change, isBesideFiles: () => false });
+  const isTold = ({ from }: DataQuestion): boolean =>
+    effects.some(({ Action, Subject }) => Action === "leave-behind" && Subject === from.source);
+  const untold = switched.filter((one) => !isTold(one));
+  const isOverruled = ({ Kind, Action, Service, Subject }: PlanEffect): boolean =>
+    Kind === "data" &&
+    Action === "keep" &&
+    untold.some(({ service, from }) => service === Service && from.source === Subject);
+  const copies = twins
+    .filter(({ isLikelyWrong }) => isLikelyWrong && wanted.some(isInComposeMode))
+    .map((one) => ({ kind: "twin" as const, ...one }));
+  return {
+    obstacles,
+    questions: [
+      ...new Set([...[...switched, ...copies].map(questionText), ...deletedVolumes(facts)]),
+      ...leftFiles(facts),
+    ],
+    renames,
+    effects: [
+      ...twins.map((one) => sharedBy(one, false)),
+      ...untold.map(switchedBy),
+      ...effects.filter((one) => !isOverruled(one)),
+      ...closedSites(live, wanted),
+    ],
+  };
+}
