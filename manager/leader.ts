@@ -19,7 +19,7 @@ import { Converter } from "./conversions/converter.ts";
 import { createObjects, type BootstrapObject } from "./control/bootstrap.ts";
 import type { SwarmState } from "./backups/back-up-service.ts";
 import { Operations } from "./backups/operations.ts";
-import { runKeeperSearch } from "./backups/rejoined-keepers.ts";
+import { runKeeperSearch } from "./backups/rejoined-nodes.ts";
 import { handlerOf } from "./backups/requests.ts";
 import { runDrillSchedules } from "./backups/drill-schedule.ts";
 import { runSchedule } from "./backups/schedule-loop.ts";

@@ -61,8 +61,6 @@ export interface BackupOptions
     Pick<UserVolumeWork, "command" | "stop">,
     Partial<Pick<VolumeBackup, "pause" | "pauseLimitNs" | "timeoutNs">> {
   readonly scheduled?: Scheduled;
-  /** Whether the volumes are read whole, which takes so long that their node should copy them aside. @default false */
-  readonly isArchive?: () => boolean;
   readonly commandTaskIds?: UserVolumeWork["commandTaskIds"];
 }
 
@@ -72,16 +70,22 @@ export class StillStarting extends Busy {}
 /**
  * The backup of volumes on one node, with one command and one stop or pause for all of them. Unless a command has made a dump,
  * no task writes to the volumes while they are read, and the backup fails if anything else does.
+ *
+ * The caller takes the steps in this order: {@link begin}, {@link quiesce}, reading the volumes, {@link verify}, {@link end}.
+ * If a step throws, the disposal lets the replicas run again.
  */
-export class Backup {
-  /** Whether all volumes have been read, and checked for changes where that is needed. */
-  isRead = false;
-  /** Whether a node was asked to pause a task. */
-  hasPaused = false;
+export class Backup implements Disposable {
   readonly #volumes: readonly FoundVolume[];
   readonly #options: BackupOptions;
   readonly #modules: DataModules;
   readonly #client: Client;
+  readonly #leases = new LeaseSet();
+  readonly #stopped: StoppedReplicas;
+  readonly #paused: PausedReplicas;
+  /** Undefined while other tasks may write, as after a dump or once the volumes are cloned. */
+  #late: LateWriters | undefined;
+  /** The volumes that no stop or pause protects, with their fingerprints from before they were read. */
+  readonly #unheld = new Map<FoundVolume, string>();
 
   constructor(
     volumes: readonly FoundVolume[],
@@ -93,41 +97,62 @@ export class Backup {
     this.#options = options;
     this.#modules = modules;
     this.#client = client;
+    this.#stopped = new StoppedReplicas(modules, client);
+    this.#paused = new PausedReplicas(modules, client);
+  }
+
+  /** Whether a node was asked to pause a task. */
+  get hasPaused(): boolean {
+    return this.#paused.hasAsked;
+  }
+
+  /** Leases the volumes, and checks them, so that no replica is disturbed for a backup that cannot be made. */
+  async begin(): Promise<void> {
+    for (const found of this.#volumes) this.#leases.add(leaseVolume(this.#modules, found));
+    if (holdsWritersFor(this.#options)) this.#mustBeAbleToHold();
+    for (const found of this.#volumes) await this.#mustBeReadable(found);
   }
 
   /**
-   * Calls `read` for each volume. Replicas that were stopped or paused for the backup run again when this resolves.
-   * @param prepare runs while the volumes are leased, before the command
+   * Runs the command, and stops or pauses the writers if that is needed. Returns how to read each volume.
+   * @param isArchive whether the volumes are read whole, which takes so long that their node should copy them aside
    */
-  async make(
-    read: (source: Source) => Promise<void>,
-    prepare: () => Promise<void> = () => Promise.resolve(),
-  ): Promise<void> {
-    const { command } = this.#options;
-    const modules = this.#modules;
+  async quiesce({ isArchive }: { readonly isArchive: boolean }): Promise<readonly Source[]> {
     const holdsWriters = holdsWritersFor(this.#options);
-    // Check first, so that no replica is disturbed for a backup that cannot be made.
-    using leases = new LeaseSet();
-    for (const found of this.#volumes) leases.add(leaseVolume(modules, found));
+    // Hours may have passed since the backup began.
     if (holdsWriters) this.#mustBeAbleToHold();
-    for (const found of this.#volumes) await this.#mustBeReadable(found);
-    await prepare();
-    // That may have taken hours.
-    if (holdsWriters) this.#mustBeAbleToHold();
-    const hasDump = command !== "" && (await this.#runCommand());
-    if (holdsWriters || !hasDump) return await this.#readAtOneMoment(read);
-    for (const found of this.#volumes) await read({ ...found, requireUnmounted: false, hasDump });
-    this.isRead = true;
+    const hasDump = this.#options.command !== "" && (await this.#runCommand());
+    if (holdsWriters || !hasDump) return await this.#holdWriters(isArchive);
+    return this.#volumes.map((found) => ({ ...found, requireUnmounted: false, hasDump }));
   }
 
-  /** Stops or pauses once for all volumes. If a step throws, the disposal of `paused` and `stopped` lets the replicas run again. */
-  async #readAtOneMoment(read: (source: Source) => Promise<void>): Promise<void> {
+  /** Throws if anything has written to the volumes while they were read. */
+  async verify(): Promise<void> {
+    this.#late?.mustBeNone();
+    for (const [found, before] of this.#unheld)
+      if ((await this.#fingerprint(found)) !== before) throw changedMeanwhile(found);
+  }
+
+  /** Waits until the replicas that were stopped or paused run again, and releases the volumes. */
+  async end(): Promise<void> {
+    using _ = this;
+    await this.#paused.resume();
+    await this.#stopped.start();
+  }
+
+  [Symbol.dispose](): void {
+    this.#late?.[Symbol.dispose]();
+    this.#paused[Symbol.dispose]();
+    this.#stopped[Symbol.dispose]();
+    this.#leases[Symbol.dispose]();
+  }
+
+  /** Stops or pauses once for all volumes. */
+  async #holdWriters(mayCopy: boolean): Promise<readonly Source[]> {
     const { pauseLimitNs = 0, scheduled } = this.#options;
     const modules = this.#modules;
     // Another service may have started on the volumes during the command.
     this.#mustHaveRights();
-    using stopped = new StoppedReplicas(modules, this.#client);
-    using paused = new PausedReplicas(modules, this.#client);
     const writers = writersOf(modules, this.#volumes);
     const toStop = writers.filter((task) => this.#stops(task));
     const toPause = writers.filter(
@@ -139,29 +164,21 @@ export class Backup {
       );
       return { ...found, requireUnmounted: stopsAll && toStop.length > 0 };
     });
-    using late = new LateWriters(modules, this.#volumes, [...toStop, ...toPause]);
+    this.#late = new LateWriters(modules, this.#volumes, [...toStop, ...toPause]);
     this.#mustBePausable(toPause);
-    await stopped.stop(toStop);
+    await this.#stopped.stop(toStop);
     const limitNs = scheduled?.isUnasked ? UNASKED_PAUSE_NS_MAX : pauseLimitNs;
-    const freezeId = await paused.pause(toPause, this.#volumes, {
-      limitNs,
-      mayCopy: this.#options.isArchive?.() ?? false,
-      onPause: () => (this.hasPaused = true),
-    });
+    const freezeId = await this.#paused.pause(toPause, this.#volumes, { limitNs, mayCopy });
     // Where no task had to be held, the writer may be a standalone container or a program of the node.
-    const unheld = freezeId ? [] : sources.filter((one) => !one.requireUnmounted);
-    const before = await this.#fingerprints(unheld);
+    for (const source of freezeId ? [] : sources)
+      if (!source.requireUnmounted) this.#unheld.set(source, await this.#fingerprint(source));
     // Nothing writes to a clone once it is made.
-    const isCloned = freezeId !== undefined && !paused.isPaused;
-    if (isCloned) late.mustBeNone();
-    for (const source of sources) await read({ ...source, freezeId });
-    if (!isCloned) late.mustBeNone();
-    const after = await this.#fingerprints(unheld);
-    const changed = unheld.find((_, at) => before[at] !== after[at]);
-    if (changed) throw changedMeanwhile(changed);
-    this.isRead = true;
-    await paused.resume();
-    await stopped.start();
+    if (freezeId !== undefined && !this.#paused.isPaused) {
+      using late = this.#late;
+      this.#late = undefined;
+      late.mustBeNone();
+    }
+    return sources.map((source) => ({ ...source, freezeId }));
   }
 
   /** A job or a one-off run cannot begin again, so it is paused instead. */
@@ -218,18 +235,13 @@ export class Backup {
     throw new StillStarting("failed-precondition", text);
   }
 
-  /** One for each volume. tar and rsync notice only a file that changes while that one file is read. */
-  async #fingerprints(volumes: readonly FoundVolume[]): Promise<readonly string[]> {
-    const { nodes } = this.#modules;
-    const all: string[] = [];
-    for (const { nodeId, volume } of volumes) {
-      const work = volumeWork({ step: VolumeWorkStep.FINGERPRINT, volume });
-      let text = "";
-      for await (const output of nodes.outputs({ nodeId, work }, this.#client.signal))
-        if (output.kind === "stdout") text += Buffer.from(output.stdout).toString();
-      all.push(text);
-    }
-    return all;
+  /** Changes with any file of the volume. tar and rsync notice only a file that changes while that one file is read. */
+  async #fingerprint({ nodeId, volume }: FoundVolume): Promise<string> {
+    const work = volumeWork({ step: VolumeWorkStep.FINGERPRINT, volume });
+    let text = "";
+    for await (const output of this.#modules.nodes.outputs({ nodeId, work }, this.#client.signal))
+      if (output.kind === "stdout") text += Buffer.from(output.stdout).toString();
+    return text;
   }
 
   #users(): readonly Task[] {
@@ -311,7 +323,7 @@ export async function backUpVolume(
 ): Promise<void> {
   const modules = withStallWatch(unwatched, client);
   const found = await existingCopy(request, modules, client.signal);
-  const backup = new Backup([found], { ...request, isArchive: () => true }, modules, client);
+  using backup = new Backup([found], request, modules, client);
   const send = async (stdout: Uint8Array): Promise<void> => {
     const text = "the client has read nothing of the backup for a minute, so it was given up";
     using limit = deadline(
@@ -322,16 +334,18 @@ export async function backUpVolume(
     );
     await abortable(client.send({ kind: "stdout", stdout }), limit.signal);
   };
+  await backup.begin();
   // The manifest is sent last of all, so the archive of a failed backup never passes for complete.
   let last: Uint8Array | undefined;
+  for (const source of await backup.quiesce({ isArchive: true }))
+    for await (const chunk of archiveOf(source, modules, client)) {
+      if (last) await send(last);
+      last = chunk;
+    }
+  await backup.verify();
   try {
-    await backup.make(async (source) => {
-      for await (const chunk of archiveOf(source, modules, client)) {
-        if (last) await send(last);
-        last = chunk;
-      }
-    });
+    await backup.end();
   } finally {
-    if (last && backup.isRead) await send(last);
+    if (last) await send(last);
   }
 }

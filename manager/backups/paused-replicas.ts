@@ -20,12 +20,12 @@ export interface PauseOptions {
   readonly limitNs: number;
   /** See `FreezeWork`. */
   readonly mayCopy: boolean;
-  /** Is called when the node may have paused the tasks. */
-  readonly onPause: () => void;
 }
 
 /** Replicas on one node that are paused for a backup. Their node resumes them on disposal at the latest. */
 export class PausedReplicas implements Disposable {
+  /** Whether the node may have paused the tasks at some time. */
+  hasAsked = false;
   readonly #modules: DataModules;
   readonly #client: Client;
   readonly #session: Linked;
@@ -48,7 +48,7 @@ export class PausedReplicas implements Disposable {
   async pause(
     tasks: readonly Task[],
     volumes: readonly PlacedVolume[],
-    { limitNs, mayCopy, onPause }: PauseOptions,
+    { limitNs, mayCopy }: PauseOptions,
   ): Promise<string | undefined> {
     const { store, nodes, random } = this.#modules;
     const [first] = tasks;
@@ -73,7 +73,7 @@ export class PausedReplicas implements Disposable {
     const begin = (): void => {
       this.#tasks = tasks;
       this.#report("pause");
-      onPause();
+      this.hasAsked = true;
     };
     const node = nodes.nameOf(first.nodeId);
     if (!mayCopy) begin();

@@ -40,7 +40,7 @@ import { commitIncoming, refreshRecords } from "./restore.ts";
 import { backupsOf, latestPlausibleMs, madeAtMs } from "./retention.ts";
 import { completeAmong, misfitOf, volumeOf, preferredAmong } from "../../model/backup-sets.ts";
 import { isImageVolume } from "../../contract/image-volume.ts";
-import { heirFor } from "./recover-heir.ts";
+import { successorFor } from "./recover-successor.ts";
 import { roleOf } from "../../model/data/copy-state.ts";
 import { isLost } from "../../model/task-state.ts";
 
@@ -77,7 +77,7 @@ class Recovery {
   /** Recovers a group. Throws unless all its volumes are recovered, and its replicas run. */
   async recover(planned: Group): Promise<void> {
     const whole = { ...planned, copies: planned.copies.filter((copy) => !this.#isOvertaken(copy)) };
-    const only = isGlobal(whole) ? this.#heirFor(whole)?.id : this.#request.to;
+    const only = isGlobal(whole) ? this.#successorFor(whole)?.id : this.#request.to;
     if (only === undefined) return;
     for (const copy of whole.copies) this.#refuseIfOutdone(copy);
     const lacking = whole.copies.filter((copy) => this.#filesOf(copy).length === 0);
@@ -128,17 +128,17 @@ class Recovery {
   }
 
   /** The node for the data of a global service. If there is none, the user is told, and the backups stay. Throws if the named one refuses. */
-  #heirFor(group: Group): Node | undefined {
+  #successorFor(group: Group): Node | undefined {
     const madeAt = group.copies.flatMap((copy) => this.#filesOf(copy).slice(0, 1)).map(madeAtMs);
     const lost = {
       ...this.#request,
       savedAtMs: Math.max(0, ...madeAt),
       nowMs: this.#modules.clock.now(),
     };
-    const heir = heirFor(this.#modules.store.view, group, lost, this.#backups);
-    if (typeof heir !== "string") return heir;
+    const successor = successorFor(this.#modules.store.view, group, lost, this.#backups);
+    if (typeof successor !== "string") return successor;
     const names = group.copies.map(({ name }) => name).join(", ");
-    const text = `${names} of a global service is not placed, because ${heir}`;
+    const text = `${names} of a global service is not placed, because ${successor}`;
     // While its node may return, --to is meant for the other volumes.
     const { to, nodeId } = this.#request;
     if (to !== "" && madeAt.length > 0 && !this.#modules.store.view.node.get(nodeId))

@@ -6,7 +6,7 @@ import type { StoredBackup } from "../../proto/generated.ts";
 import { warn, type Client } from "../node-work/client.ts";
 import type { DataModules } from "../volumes/modules.ts";
 import { readCatalog, removeFile, type Catalog } from "./catalog.ts";
-import { substitutesIn } from "./keepers.ts";
+import { substitutesIn } from "./backup-nodes.ts";
 import { SetWriter } from "./set-writer.ts";
 
 /**

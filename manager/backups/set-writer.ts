@@ -1,4 +1,4 @@
-/** Writes one set to one keeper: as trees, or where that cannot be done, as archives. */
+/** Writes one set to one backup node: as trees, or where that cannot be done, as archives. */
 import { failedPrecondition, isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { volumeOf } from "../../model/backup-sets.ts";
 import { keepsSealedSets } from "../../model/capability.ts";
@@ -14,10 +14,17 @@ import { TreeTransfer } from "./tree-transfer.ts";
 
 const REASON_CHARS_MAX = 300;
 
+export interface ReadOptions {
+  /** Encrypts the set, which then consists of archives. */
+  readonly passphrase: string | undefined;
+  /** Whether the writers will be held, so that the last pass must be short. */
+  readonly isBrief: boolean;
+}
+
 export class SetWriter implements AsyncDisposable {
-  /** The files that the keeper has stored. */
+  /** The files that the backup node has stored. */
   readonly written: StoredBackup[] = [];
-  /** The keeper's earlier backups of these volumes that it knows to be damaged. */
+  /** The backup node's earlier backups of these volumes that it knows to be damaged. */
   readonly damaged: StoredBackup[] = [];
   /** Whether {@link prepare} has failed while it copied, for which the sender or the network may be to blame. */
   wasInterrupted = false;
@@ -44,9 +51,9 @@ export class SetWriter implements AsyncDisposable {
   async prepare(
     set: readonly StoredBackup[],
     volumes: readonly FoundVolume[],
-    { isEncrypted, isBrief }: { readonly isEncrypted: boolean; readonly isBrief: boolean },
+    { passphrase, isBrief }: ReadOptions,
   ): Promise<void> {
-    const reason = isEncrypted ? "it is encrypted" : "";
+    const reason = passphrase === undefined ? "" : "it is encrypted";
     await this.#tryTrees(set, reason, async (tree, file) => {
       for (const found of volumes.filter(({ volume }) => volume.name === volumeOf(file)))
         await tree.copyAhead(found, isBrief).catch((error: unknown) => {
@@ -61,7 +68,7 @@ export class SetWriter implements AsyncDisposable {
   async read(
     source: Source,
     file: StoredBackup,
-    { passphrase, isBrief }: { readonly passphrase: string | undefined; readonly isBrief: boolean },
+    { passphrase, isBrief }: ReadOptions,
   ): Promise<void> {
     const own = this.#own(file);
     const tree = this.#trees.get(volumeOf(file));
@@ -84,7 +91,7 @@ export class SetWriter implements AsyncDisposable {
   }
 
   /**
-   * Copies the set that another keeper has.
+   * Copies the set that another backup node has.
    * @throws SwarmError `invalid` if that is damaged
    */
   async copy(files: readonly StoredBackup[]): Promise<void> {
@@ -94,11 +101,11 @@ export class SetWriter implements AsyncDisposable {
       if (this.#trees.size > 0) this.#read.push(...files.map((file) => this.#own(file)));
       await this.finish();
     } catch (error) {
-      // Reading makes the other keeper note which of its sets have the damage, so that it is not shared again.
+      // Reading makes the other backup node note which of its sets have the damage, so that it is not shared again.
       if (isSwarmError(error, "invalid"))
         for (const file of files)
           for await (const _ of readFile(this.#modules, file, this.#client.signal));
-      // They are sound, so the fault is on the way or on this keeper.
+      // They are sound, so the fault is on the way or on this backup node.
       throw isSwarmError(error, "invalid")
         ? new SwarmError("aborted", error.message, { cause: error })
         : error;
@@ -109,7 +116,7 @@ export class SetWriter implements AsyncDisposable {
     }
   }
 
-  /** Like {@link copy}, for a keeper that must not read the set. It gets archives that the swarm's key encrypts. */
+  /** Like {@link copy}, for a backup node that must not read the set. It gets archives that the swarm's key encrypts. */
   async copyEncrypted(files: readonly StoredBackup[]): Promise<void> {
     const modules = this.#modules;
     const description = modules.store.view.node.get(this.#nodeId)?.description;
@@ -156,7 +163,7 @@ export class SetWriter implements AsyncDisposable {
       if (!isSwarmError(error, "unimplemented")) throw error;
       this.#fullReason = error.message.slice(0, REASON_CHARS_MAX);
     }
-    // Of a tree, the keeper learns in each pass how much it needs.
+    // Of a tree, the backup node learns in each pass how much it needs.
     if (this.#fullReason !== "") await this.#mustHaveRoom(set);
   }
 

@@ -1,6 +1,5 @@
 /** One set of a replica's backups: it is made, stored on other nodes, and replaces older ones. */
 import { backupId, parseBackupId } from "../../contract/backup-id.ts";
-import { assert } from "../../lib/assert.ts";
 import { invalid, isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { shellWord } from "../../lib/words.ts";
 import { copyId } from "../../model/data/volume-copies.ts";
@@ -14,15 +13,14 @@ import { removeFile, type Catalog, type BackupNode } from "./catalog.ts";
 import { makeRoomInShare, returnToShare } from "./disk-share.ts";
 import { existingCopy, type FoundVolume } from "./find-copy.ts";
 import { mayRead } from "../store/backup-readers.ts";
-import { isTrusted, rankKeepers } from "./keepers.ts";
+import { isTrusted, rankBackupNodes } from "./backup-nodes.ts";
 import { withdrawSets } from "./release.ts";
 import type { ReplicaVolumes } from "../store/backup-coverage.ts";
 import { expired, retentionOf } from "./retention.ts";
 import { withStallWatch } from "./stall-watch.ts";
 import { ownNamesOf } from "./standing.ts";
 import { volumeOf } from "../../model/backup-sets.ts";
-import { SetWriter } from "./set-writer.ts";
-import type { Source } from "./transfer.ts";
+import { SetWriter, type ReadOptions } from "./set-writer.ts";
 import { replicasOn } from "./writers.ts";
 
 export interface DueSet {
@@ -38,11 +36,11 @@ export interface DueSet {
 }
 
 /** Of the nodes with a `--backup-dir`, those with trees come first, whichever leads: another would need everything. */
-function keepersFor({ keepers, backups }: Catalog, leaderId: string): readonly BackupNode[] {
+function destinationsFor({ keepers, backups }: Catalog, leaderId: string): readonly BackupNode[] {
   const withTrees = new Set(backups.flatMap((one) => (one.isIncremental ? one.nodeId : [])));
-  const isSettled = ({ node, hasBackupDir }: BackupNode): number =>
+  const hasTrees = ({ node, hasBackupDir }: BackupNode): number =>
     Number(hasBackupDir && withTrees.has(node.id));
-  return rankKeepers(keepers, leaderId).toSorted((a, b) => isSettled(b) - isSettled(a));
+  return rankBackupNodes(keepers, leaderId).toSorted((a, b) => hasTrees(b) - hasTrees(a));
 }
 
 /** Deletes a file that is not needed. A failure is only a warning. */
@@ -66,7 +64,7 @@ export class ScheduledSet {
   readonly #client: Client;
   /** The files on each node that has the whole set. */
   readonly #stored: (readonly StoredBackup[])[] = [];
-  /** Earlier backups that their keepers know to be damaged. */
+  /** Earlier backups that their backup nodes know to be damaged. */
   readonly #damaged: StoredBackup[] = [];
   /** Each as its node and its ID. */
   readonly #expired = new Set<string>();
@@ -109,40 +107,27 @@ export class ScheduledSet {
     const volumes: FoundVolume[] = [];
     for (const volume of own.volumes)
       volumes.push(await existingCopy({ volume, node: own.nodeId }, modules, client.signal));
-    const ranked = keepersFor(catalog, leaderId);
+    const ranked = destinationsFor(catalog, leaderId);
     const isAway = ({ node }: BackupNode): boolean => node.id !== own.nodeId;
     // Another machine is preferred, because the set should outlive this one.
-    const awayFirst = [...ranked.filter(isAway), ...ranked.filter((keeper) => !isAway(keeper))];
+    const awayFirst = [
+      ...ranked.filter(isAway),
+      ...ranked.filter((backupNode) => !isAway(backupNode)),
+    ];
     const passphrase = await modules.backupPassphrase?.();
     const getsAsIs = ({ node }: BackupNode): boolean =>
       passphrase !== undefined || this.#mayRead(node);
-    const { first, files } = await this.#writeFirst(
-      volumes,
-      awayFirst.filter(getsAsIs),
-      passphrase,
-    );
-    this.#stored.push(files);
+    const first = await this.#writeFirst(volumes, awayFirst.filter(getsAsIs), passphrase);
     // A second copy is needed in case the replica moves to the node with the first, or both nodes are lost.
     // A worker that must not read the set gets that copy only if it has a --backup-dir, or no other machine has the first.
     // The volumes' own node comes last, unless it has the only --backup-dir: users make their own copies from there.
     const lacksDir = !first.hasBackupDir && ranked.some(({ hasBackupDir }) => hasBackupDir);
-    const needsEncrypted = (keeper: BackupNode): boolean => !isAway(first) && !getsAsIs(keeper);
+    const needsEncrypted = (backupNode: BackupNode): boolean =>
+      !isAway(first) && !getsAsIs(backupNode);
     const seconds = (lacksDir ? ranked : awayFirst).filter(
-      (keeper) => keeper !== first && (isTrusted(keeper) || needsEncrypted(keeper)),
+      (backupNode) => backupNode !== first && (isTrusted(backupNode) || needsEncrypted(backupNode)),
     );
-    await this.#firstTo(seconds, async (keeper) => {
-      if (this.#due.scheduled.isUnasked)
-        await makeRoomInShare(keeper.node, files, modules, client.signal);
-      await using writer = new SetWriter(keeper.node.id, modules, client);
-      await (getsAsIs(keeper) ? writer.copy(files) : writer.copyEncrypted(files));
-      this.#damaged.push(...writer.damaged);
-      this.#stored.push(writer.written);
-    }).catch(async (error: unknown) => {
-      // Copying has shown that the first set is damaged. It must not count as a backup.
-      if (isSwarmError(error, "invalid"))
-        for (const file of files) await discard(file, "a damaged backup", modules, client);
-      throw error;
-    });
+    await this.#writeSecond(seconds, passphrase !== undefined);
     this.#warnOfDamage();
     return this.#isOnOtherNode ? "" : this.#whyNot();
   }
@@ -209,68 +194,111 @@ export class ScheduledSet {
     return mayRead(this.#modules.store.view, node, scheduled.replica.serviceId, own);
   }
 
-  /** Makes the set on the first of `keepers` that has room for it. */
+  /** Makes the set on the first of `candidates` that has room for it, and returns that node. */
   async #writeFirst(
     volumes: readonly FoundVolume[],
-    keepers: readonly BackupNode[],
+    candidates: readonly BackupNode[],
     passphrase: string | undefined,
-  ): Promise<{ readonly first: BackupNode; readonly files: readonly StoredBackup[] }> {
+  ): Promise<BackupNode> {
     const { rule, scheduled } = this.#due;
     const modules = this.#modules;
     const client = this.#client;
-    const how = {
-      passphrase,
-      isEncrypted: passphrase !== undefined,
-      isBrief: holdsWritersFor(rule),
-    };
-    let first: BackupNode | undefined;
-    let writer: SetWriter | undefined;
-    let set: readonly StoredBackup[] | undefined;
-    await using _ = { [Symbol.asyncDispose]: async () => await writer?.[Symbol.asyncDispose]() };
+    const how = { passphrase, isBrief: holdsWritersFor(rule) };
+    using backup = (this.#backup = new Backup(volumes, { ...rule, scheduled }, modules, client));
+    await backup.begin();
     // Room is found, and most files are copied, before any replica stops.
-    const prepare = async (): Promise<void> => {
-      const planned = this.#describe(volumes, how.isEncrypted);
-      const copyAhead = async ({ node }: BackupNode): Promise<void> => {
-        if (scheduled.isUnasked) await makeRoomInShare(node, planned, modules, client.signal);
-        writer = new SetWriter(node.id, modules, client);
-        await writer.prepare(planned, volumes, how);
-      };
-      // Another keeper would need the whole volume, while the next attempt on this one needs only the changes.
-      // A keeper that fails again may have a bad disk, and must not end the backups.
-      const status = modules.store.view.service.get(scheduled.replica.serviceId)?.backupStatus;
-      const mayTryNext = (): boolean => Boolean(status?.error) || !writer?.wasInterrupted;
-      first = await this.#firstTo(keepers, copyAhead, mayTryNext);
-      if (!first)
-        throw new SwarmError("exhausted", `no node can store the backup: ${this.#whyNot()}`);
-    };
-    const read = async (source: Source): Promise<void> => {
+    const ahead = await this.#copyAhead(volumes, candidates, how);
+    await using writer = ahead.writer;
+    try {
+      const sources = await backup.quiesce(writer);
       // The volumes are leased by now, so no restore is changing them.
       const sharers = replicasOn(modules.store.view, volumes);
       mustNotBeHalfRestored(modules.store.view, [scheduled.replica, ...sharers]);
       // A set is dated by the moment that it holds.
-      set ??= this.#describe(volumes, how.isEncrypted);
-      for (const file of set.filter((one) => volumeOf(one) === source.volume.name))
-        await writer?.read(source, { ...file, wasAtRest: !source.hasDump }, how);
-    };
-    try {
-      const isArchive = (): boolean => writer?.isArchive ?? false;
-      const backup = new Backup(volumes, { ...rule, scheduled, isArchive }, modules, client);
-      this.#backup = backup;
-      await backup.make(read, prepare).catch((error: unknown) => {
-        if (client.signal.aborted || !backup.isRead || !isSwarmError(error)) throw error;
-        // With all volumes read, only a later step has failed, such as the start of the replica. The set counts.
+      const set = this.#describe(volumes, passphrase !== undefined);
+      for (const source of sources)
+        for (const file of set.filter((one) => volumeOf(one) === source.volume.name))
+          await writer.read(source, { ...file, wasAtRest: !source.hasDump }, how);
+      await backup.verify();
+      await backup.end().catch((error: unknown) => {
+        if (client.signal.aborted || !isSwarmError(error)) throw error;
         this.startError = new SwarmError(error.code, `the set was stored, but ${error.message}`);
       });
-      assert(first && writer, "a backup was made without a keeper");
       await writer.finish();
-      this.#damaged.push(...writer.damaged);
-      return { first, files: writer.written };
     } catch (error) {
+      // The replicas must not wait for the cleanup.
+      backup[Symbol.dispose]();
       // A part of a set is of no use, and further attempts would fill the disk with such parts.
-      for (const file of client.signal.aborted ? [] : (writer?.written ?? []))
+      for (const file of client.signal.aborted ? [] : writer.written)
         await discard(file, "a part of a failed backup", modules, client);
       throw error;
     }
+    this.#noteStored(writer);
+    return ahead.destination;
+  }
+
+  /** Copies the volumes, while their replicas run, to the first of `candidates` that has room for them. */
+  async #copyAhead(
+    volumes: readonly FoundVolume[],
+    candidates: readonly BackupNode[],
+    how: ReadOptions,
+  ): Promise<{ readonly destination: BackupNode; readonly writer: SetWriter }> {
+    const { scheduled } = this.#due;
+    const modules = this.#modules;
+    const client = this.#client;
+    const planned = this.#describe(volumes, how.passphrase !== undefined);
+    const status = modules.store.view.service.get(scheduled.replica.serviceId)?.backupStatus;
+    for (const destination of candidates) {
+      const { node } = destination;
+      const writer = new SetWriter(node.id, modules, client);
+      try {
+        if (scheduled.isUnasked) await makeRoomInShare(node, planned, modules, client.signal);
+        await writer.prepare(planned, volumes, how);
+        return { destination, writer };
+      } catch (error) {
+        // Another node would need the whole volume, while the next attempt on this one needs only the changes.
+        // A node that fails again may have a bad disk, and must not end the backups.
+        if (writer.wasInterrupted && !status?.error) throw error;
+        this.#noteRefusal(destination, error);
+      }
+    }
+    throw new SwarmError("exhausted", `no node can store the backup: ${this.#whyNot()}`);
+  }
+
+  /** Copies the set to the first of `candidates` that can store it, if there is one. */
+  async #writeSecond(candidates: readonly BackupNode[], hasPassphrase: boolean): Promise<void> {
+    const { files } = this;
+    const modules = this.#modules;
+    const client = this.#client;
+    for (const destination of candidates) {
+      const { node } = destination;
+      try {
+        if (this.#due.scheduled.isUnasked)
+          await makeRoomInShare(node, files, modules, client.signal);
+        await using writer = new SetWriter(node.id, modules, client);
+        const isAsIs = hasPassphrase || this.#mayRead(node);
+        await (isAsIs ? writer.copy(files) : writer.copyEncrypted(files));
+        return this.#noteStored(writer);
+      } catch (error) {
+        // Copying has shown that the first copy is damaged. It must not count as a backup.
+        if (isSwarmError(error, "invalid"))
+          for (const file of files) await discard(file, "a damaged backup", modules, client);
+        this.#noteRefusal(destination, error);
+      }
+    }
+  }
+
+  #noteStored({ written, damaged }: SetWriter): void {
+    this.#stored.push(written);
+    this.#damaged.push(...damaged);
+  }
+
+  /** Notes why a node has not stored the set. Throws the error instead if no other node could store the set either. */
+  #noteRefusal(destination: BackupNode, error: unknown): void {
+    if (this.#client.signal.aborted || !isSwarmError(error) || error.code === "invalid")
+      throw error;
+    this.#refusals.push(error.message);
+    if (isTrusted(destination)) warn(this.#client, error.message);
   }
 
   /** The doctor shows this until the next backup. Nothing repairs a set: that would have to replace files which other sets share. */
@@ -280,14 +308,14 @@ export class ScheduledSet {
     const others = more.length > 0 ? `, as are ${more.length} more` : "";
     const { nodes } = this.#modules;
     const node = nodes.nameOf(file.nodeId);
-    const twin = this.#due.catalog.backups.find(
+    const sound = this.#due.catalog.backups.find(
       ({ id, nodeId, damage }) =>
         id === file.id &&
         damage === "" &&
         !this.#damaged.some((one) => one.id === id && one.nodeId === nodeId),
     );
-    const advice = twin
-      ? `At this backup, node ${nodes.nameOf(twin.nodeId)} had a copy without known damage. The damaged one is not repaired: let it expire. Or prove the other with "swarm backup save --node ${shellWord(nodes.nameOf(twin.nodeId))} ${shellWord(file.id)} copy.tar", and only if that succeeds, run "swarm backup rm --node ${shellWord(node)} ${shellWord(file.id)}"`
+    const advice = sound
+      ? `At this backup, node ${nodes.nameOf(sound.nodeId)} had a copy without known damage. The damaged one is not repaired: let it expire. Or prove the other with "swarm backup save --node ${shellWord(nodes.nameOf(sound.nodeId))} ${shellWord(file.id)} copy.tar", and only if that succeeds, run "swarm backup rm --node ${shellWord(node)} ${shellWord(file.id)}"`
       : `No other node that answers has a sound copy, so keep it until it expires: "swarm backup files" can restore its other files`;
     const text = `backup ${file.id} on node ${node} is damaged (${file.damage})${others}. The new set does not share the damage. Check that node's disk. ${advice}`;
     warn(this.#client, text);
@@ -323,26 +351,5 @@ export class ScheduledSet {
   #whyNot(): string {
     const silent = this.#due.catalog.unasked.map(({ reason }) => reason);
     return this.#refusals[0] ?? silent[0] ?? "the swarm has no other node";
-  }
-
-  /** The first of `keepers` for which `work` succeeds. */
-  async #firstTo(
-    keepers: readonly BackupNode[],
-    work: (keeper: BackupNode) => Promise<void>,
-    mayTryNext: () => boolean = () => true,
-  ): Promise<BackupNode | undefined> {
-    for (const keeper of keepers)
-      try {
-        await work(keeper);
-        return keeper;
-      } catch (error) {
-        // A file that is already damaged does not count as a backup.
-        if (this.#client.signal.aborted || !isSwarmError(error) || error.code === "invalid")
-          throw error;
-        if (!mayTryNext()) throw error;
-        this.#refusals.push(error.message);
-        if (isTrusted(keeper)) warn(this.#client, error.message);
-      }
-    return undefined;
   }
 }

@@ -145,7 +145,7 @@ async function storeDirectly(
     throw packingError(cause, source, modules);
   }
   if (!hasChanged || source.hasDump) return true;
-  // The node reports changes after the archive, when the keeper may have stored it.
+  // The node reports changes after the archive, when the backup node may have stored it.
   await removeFile(modules, file, client.signal);
   throw changedMeanwhile(source);
 }

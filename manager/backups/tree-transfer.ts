@@ -1,4 +1,4 @@
-/** The leader's side of an incremental set: the passes that bring one volume to one keeper (decision 39). */
+/** The leader's side of an incremental set: the passes that bring one volume to one backup node (decision 39). */
 import { deadline } from "../../lib/deadline.ts";
 import { deferred } from "../../lib/deferred.ts";
 import { invalid, SwarmError } from "../../lib/errors.ts";
@@ -43,7 +43,7 @@ export class TreeTransfer implements AsyncDisposable {
   #isRelayed = false;
   #hasDraft = false;
 
-  /** @param file names the keeper, the replica, the volume and its lineage */
+  /** @param file names the backup node, the replica, the volume and its lineage */
   constructor(file: StoredBackup, modules: DataModules, client: Client) {
     this.#file = file;
     this.#modules = modules;
@@ -52,7 +52,7 @@ export class TreeTransfer implements AsyncDisposable {
     this.#scope = new Scope(client.signal);
   }
 
-  /** Returns the keeper's backups of this volume that are known to be damaged. */
+  /** Returns the backup node's backups of this volume that are known to be damaged. */
   async begin(): Promise<readonly StoredBackup[]> {
     this.#hasDraft = true;
     this.#reportCheck();
@@ -76,7 +76,7 @@ export class TreeTransfer implements AsyncDisposable {
         this.#progress(found),
       );
       const isExhausted = count === EARLY_PASSES_MAX;
-      // With a keeper of 0.6.0, a file that shrinks while it is read makes a pass fail.
+      // With a backup node of 0.6.0, a file that shrinks while it is read makes a pass fail.
       hasSucceeded ||= failure === "";
       if (isExhausted && !hasSucceeded)
         throw new SwarmError("unimplemented", `rsync cannot copy everything: ${failure}`);
@@ -135,7 +135,7 @@ export class TreeTransfer implements AsyncDisposable {
     this.#hasDraft = false;
   }
 
-  /** Frees the keeper's room, also after the backup was cancelled. Whoever waited for a pass has got its error. */
+  /** Frees the backup node's room, also after the backup was cancelled. Whoever waited for a pass has got its error. */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#scope.close().catch(() => {});
     if (!this.#hasDraft) return;
@@ -144,16 +144,16 @@ export class TreeTransfer implements AsyncDisposable {
     const waitMs = DISCARD_MS_MAX[this.#client.signal.aborted ? "aborted" : "usual"];
     using limit = deadline(clock, waitMs, new AbortController().signal);
     await nodes
-      .call(this.#onKeeper({ step: Step.DISCARD_TREE }), limit.signal)
+      .call(this.#onBackupNode({ step: Step.DISCARD_TREE }), limit.signal)
       .catch((err: unknown) => log.debug({ err }, "an unfinished backup was not removed"));
   }
 
-  #onKeeper(fields: Fields<BackupFileWork>): End {
+  #onBackupNode(fields: Fields<BackupFileWork>): End {
     return onFiles(this.#file.nodeId, { backup: this.#file, treeId: this.#treeId, ...fields });
   }
 
   #call(fields: Fields<BackupFileWork>): Promise<Inventory> {
-    return this.#modules.nodes.call(this.#onKeeper(fields), this.#client.signal);
+    return this.#modules.nodes.call(this.#onBackupNode(fields), this.#client.signal);
   }
 
   /** How much will be sent is not known beforehand. */
@@ -161,7 +161,7 @@ export class TreeTransfer implements AsyncDisposable {
     return { step: "backup", subject: volume.name, node: this.#modules.nodes.nameOf(nodeId) };
   }
 
-  /** The keeper reads files and sends nothing. That must not count as a transfer that has stalled. */
+  /** The backup node reads files and sends nothing. That must not count as a transfer that has stalled. */
   #reportCheck(): void {
     const node = this.#modules.nodes.nameOf(this.#file.nodeId);
     this.#client.report({ step: "check-files", subject: volumeOf(this.#file), node });
@@ -196,7 +196,7 @@ export class TreeTransfer implements AsyncDisposable {
     }: { readonly onTraffic?: () => void; readonly onReleased?: () => void },
   ): Promise<TreePass> {
     const modules = this.#modules;
-    const receiver = this.#onKeeper({ step: Step.RECEIVE_TREE, isLast });
+    const receiver = this.#onBackupNode({ step: Step.RECEIVE_TREE, isLast });
     const onSent = (doneBytes: number): void => {
       this.#client.report({ ...progress, doneBytes });
       onTraffic?.();

@@ -182,11 +182,15 @@ const IN_APPLICATIONS: readonly Bug[] = [
       ["restart-between-volumes", "a replica runs again between the backups of its two volumes"],
       [
         "backups/back-up.ts",
-        "for (const source of sources) await read({ ...source, freezeId });",
-        `for (const [at, source] of sources.entries()) {
-      if (at > 0) await stopped.start().then(() => stopped.stop(this.#users()));
-      await read(source);
-    }`,
+        "  /** Throws if anything has written to the volumes while they were read. */",
+        `  async restart() {
+    await this.#stopped.start().then(() => this.#stopped.stop(this.#users()));
+  }`,
+      ],
+      [
+        "backups/store-set.ts",
+        "for (const source of sources)\n",
+        "for (const source of sources) if (source === sources[0] || !(await backup.restart()))\n",
       ],
     ),
   },
@@ -326,7 +330,7 @@ const WITH_DEFAULTS: readonly Bug[] = [
       [
         "backups/back-up.ts",
         "    if (holdsWriters || !hasDump) return",
-        `    const own = modules.store.view.service.get(this.#options.scheduled?.replica.serviceId);
+        `    const own = this.#modules.store.view.service.get(this.#options.scheduled?.replica.serviceId);
     if (!own?.spec.volumeBackup) return`,
       ],
     ),

@@ -52,7 +52,7 @@ export class DirectCopies {
     const { nodes, nodeId: leaderId } = this.#modules;
     const { signal } = this.#reporter;
     const trees = files.filter(({ isIncremental }) => isIncremental);
-    // The same keeper each time, if possible: restic may have to compare inodes.
+    // The same backup node each time, if possible: restic may have to compare inodes.
     const rank = ({ nodeId }: StoredBackup): string => (nodeId === leaderId ? "" : nodeId);
     const reasons: string[] = [];
     for (const file of trees.toSorted((a, b) => (rank(a) < rank(b) ? -1 : 1))) {

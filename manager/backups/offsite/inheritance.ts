@@ -12,16 +12,18 @@ import type { OffsiteInheritance } from "../../../proto/generated.ts";
  */
 function writtenBefore(
   ancestor: Writer,
-  heirs: readonly Writer[],
+  successors: readonly Writer[],
   all: readonly Entry[],
 ): readonly Entry[] {
   const host = hostOf(ancestor);
   const own = all.filter((one) => one.host === host && one.kind === "whole");
   const states = statesAmong(all).toReversed();
-  const began = states.findIndex((one) => heirs.some((heir) => hostOf(heir) === one.host));
+  const began = states.findIndex((one) =>
+    successors.some((successor) => hostOf(successor) === one.host),
+  );
   const wentOn = states.find((one, at) => began >= 0 && at > began && one.host === host);
   if (!wentOn) return own;
-  const untilMs = Math.min(wentOn.timeMs, heirs[0]?.sinceMs ?? 0);
+  const untilMs = Math.min(wentOn.timeMs, successors[0]?.sinceMs ?? 0);
   return own.filter(({ timeMs }) => timeMs < untilMs);
 }
 

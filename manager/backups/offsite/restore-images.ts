@@ -81,7 +81,7 @@ export class ImageRestorer {
       throw failedPrecondition(`not all images are back:${failures.join("")}`);
   }
 
-  /** One node is enough: the keeper makes the second copy, and other nodes fetch theirs. */
+  /** One node is enough: the backup node makes the second copy, and other nodes fetch theirs. */
   async #restore(
     kept: KeptImage,
     { repository }: Site,

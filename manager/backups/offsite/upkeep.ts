@@ -28,7 +28,7 @@ function shownName(entry: Entry): string {
   return backupsAmong([entry])[0]?.id ?? `${contentOf(entry)} (snapshot ${entry.id.slice(0, 8)})`;
 }
 
-/** The same for twins, although one may be a tree and the other an archive, or lack its marker. */
+/** The same for duplicates, although one may be a tree and the other an archive, or lack its marker. */
 function contentOf(entry: Entry): string {
   return backupsAmong([claimOf(entry)])[0]?.id ?? entry.file;
 }
@@ -283,23 +283,23 @@ export class Upkeep {
     return true;
   }
 
-  /** Forgets the unreadable snapshots whose twin has just been restored; a state's must be newer. The others stay until they expire. */
+  /** Forgets the unreadable snapshots whose duplicate has just been restored; a state's must be newer. The others stay until they expire. */
   async #forgetReplaced(): Promise<void> {
     const { good, bad } = await this.#sorted();
     const whole = good
       .filter((one) => one.kind === "whole" && this.#isOwn(one))
       .toSorted((a, b) => a.serial - b.serial);
     if (statesAmong(whole).length === 0) return;
-    const twins = new Map(whole.map((one) => [contentOf(one), one]));
+    const duplicates = new Map(whole.map((one) => [contentOf(one), one]));
     const own = bad.filter((one) => this.#isOwn(one));
     const replaced: Entry[] = [];
     for (const [content, damaged] of groupBy(own, contentOf)) {
-      const twin = twins.get(content);
-      if (!twin) continue;
-      const isState = statesAmong([twin]).length > 0;
-      if (await this.#isRestorable(twin))
-        replaced.push(...damaged.filter(({ serial }) => !isState || serial < twin.serial));
-      else await this.#noteUnreadable(twin);
+      const duplicate = duplicates.get(content);
+      if (!duplicate) continue;
+      const isState = statesAmong([duplicate]).length > 0;
+      if (await this.#isRestorable(duplicate))
+        replaced.push(...damaged.filter(({ serial }) => !isState || serial < duplicate.serial));
+      else await this.#noteUnreadable(duplicate);
     }
     await this.#forget(replaced);
   }

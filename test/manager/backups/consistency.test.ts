@@ -142,8 +142,12 @@ describe("the consistency of a set", () => {
     const replica = { serviceId: "db", slot: 1 };
     const scheduled = { replica, exec: () => assert.fail(), isOfSwarm: true, isUnasked: true };
     const options = { command: "", stop: false, scheduled };
-    const run = () =>
-      new Backup([found], options, world.modules, world.client()).make(async () => {});
+    const run = async () => {
+      using backup = new Backup([found], options, world.modules, world.client());
+      await backup.begin();
+      await backup.quiesce({ isArchive: false });
+      await backup.end();
+    };
     await run();
     assert.deepEqual(
       world.pauses.map(({ work }) => work.limitNs),
@@ -162,7 +166,12 @@ describe("the consistency of a set", () => {
     const request = { volume: { runtime: "", name: "data" }, node: "w1" };
     const found = await existingCopy(request, world.modules, client.signal);
     const options = { command: "dump", stop: false, scheduled };
-    await new Backup([found], options, world.modules, client).make(async () => append("data"));
+    using backup = new Backup([found], options, world.modules, client);
+    await backup.begin();
+    await backup.quiesce({ isArchive: false });
+    append("data");
+    await backup.verify();
+    await backup.end();
     assert.deepEqual([warnings(), world.pauses], [[], []]);
   });
 

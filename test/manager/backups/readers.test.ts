@@ -3,7 +3,7 @@ import fs from "node:fs";
 import { buffer } from "node:stream/consumers";
 import { redactCluster } from "../../../manager/control/redact.ts";
 import { readCatalog, readFile } from "../../../manager/backups/catalog.ts";
-import { substitutesIn } from "../../../manager/backups/keepers.ts";
+import { substitutesIn } from "../../../manager/backups/backup-nodes.ts";
 import { releaseBackups } from "../../../manager/backups/release.ts";
 import { Coverage } from "../../../manager/store/backup-coverage.ts";
 import { ownCapabilities } from "../../../model/capability.ts";

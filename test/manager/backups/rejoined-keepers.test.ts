@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import fs from "node:fs";
 import { setTimeout } from "node:timers/promises";
 import { CLOCK_LOOK_MS } from "../../../lib/clock.ts";
-import { runKeeperSearch } from "../../../manager/backups/rejoined-keepers.ts";
+import { runKeeperSearch } from "../../../manager/backups/rejoined-nodes.ts";
 import { make } from "../../../proto/codec.ts";
 import { BackupWorld } from "./backup-world.ts";
 

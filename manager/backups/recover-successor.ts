@@ -42,7 +42,7 @@ function laterNamesake(
  * a node as soon as that joins, so files there are set aside, but only on a newcomer that has not got another node's data.
  * @param savedAtMs the time of the lost node's latest backup
  */
-export function heirFor(
+export function successorFor(
   view: StoreView,
   group: Group,
   {
@@ -63,17 +63,17 @@ export function heirFor(
   const namesakes = [...view.node.all()].filter(
     (node) => hostnameOf(node) === hostname && !isLost(node),
   );
-  const [heir, rival] = to === "" ? namesakes : [view.node.resolve(to)];
-  if (!heir || rival)
+  const [successor, rival] = to === "" ? namesakes : [view.node.resolve(to)];
+  if (!successor || rival)
     return `no node takes the place of ${hostname}. Add a new node, and run ${again} --to NODE`;
-  const there = replacedOn(view, group, heir).filter((copy) => !isOutdated(copy));
+  const there = replacedOn(view, group, successor).filter((copy) => !isOutdated(copy));
   const isInherited = ({ dataId }: VolumeCopy): boolean =>
     dataId !== "" &&
-    backups.some((file) => file.dataId === dataId && file.sourceNodeId !== heir.id);
+    backups.some((file) => file.dataId === dataId && file.sourceNodeId !== successor.id);
   const isEstablished =
-    (heir.meta?.createdAtMs ?? 0) < Math.max(savedAtMs, nowMs - NEWCOMER_MS) ||
+    (successor.meta?.createdAtMs ?? 0) < Math.max(savedAtMs, nowMs - NEWCOMER_MS) ||
     there.some(isInherited);
   return there.length > 0 && isEstablished
-    ? `node ${hostnameOf(heir)} has data of its own there. ${BY_HAND}`
-    : heir;
+    ? `node ${hostnameOf(successor)} has data of its own there. ${BY_HAND}`
+    : successor;
 }

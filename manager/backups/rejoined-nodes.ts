@@ -7,7 +7,7 @@ import type { Transaction } from "../store/transaction.ts";
 import type { DataModules } from "../volumes/modules.ts";
 import { listNode } from "./catalog.ts";
 
-/** A set that a user has deleted has no keepers at all. */
+/** A set that a user has deleted has no backup nodes at all. */
 function isOrphaned(view: StoreView, { nodeIds }: BackupKeepers): boolean {
   return nodeIds.length > 0 && !nodeIds.some((id) => view.node.get(id));
 }
@@ -24,7 +24,7 @@ function note(tx: Transaction, serviceId: string, file: StoredBackup): void {
   tx.update("service", { ...service, backupStatus });
 }
 
-/** Asks each node once for the latest sets whose keepers were all removed. Only the files tell: the machine may have no volumes. */
+/** Asks each node once for the latest sets whose backup nodes were all removed. Only the files tell: the machine may have no volumes. */
 export async function runKeeperSearch(modules: DataModules, signal: AbortSignal): Promise<void> {
   const { store, clock } = modules;
   /** For each backup that is missed: the nodes that have answered. */

@@ -12,14 +12,14 @@ export function isTrusted({ node, hasBackupDir }: BackupNode): boolean {
  * Ranks the nodes for storing backups: those with a `--backup-dir`, the leader first; then managers; then workers. A
  * drained node may be about to leave, so it comes last in its class.
  */
-export function rankKeepers(
+export function rankBackupNodes(
   keepers: readonly BackupNode[],
   leaderId: string,
 ): readonly BackupNode[] {
-  const rank = (keeper: BackupNode): number => {
-    if (keeper.hasBackupDir) return keeper.node.id === leaderId ? 0 : 1;
-    const isDrained = keeper.node.spec?.availability === NodeAvailability.DRAIN;
-    return (isTrusted(keeper) ? 2 : 4) + Number(isDrained);
+  const rank = (backupNode: BackupNode): number => {
+    if (backupNode.hasBackupDir) return backupNode.node.id === leaderId ? 0 : 1;
+    const isDrained = backupNode.node.spec?.availability === NodeAvailability.DRAIN;
+    return (isTrusted(backupNode) ? 2 : 4) + Number(isDrained);
   };
   return keepers.toSorted((a, b) => rank(a) - rank(b) || (a.node.id < b.node.id ? -1 : 1));
 }
