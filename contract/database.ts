@@ -63,7 +63,8 @@ const KINDS: Readonly<Record<string, Kind>> = {
   },
   Redis: {
     image: /^(redis(-stack(-server)?)?|valkey)$/,
-    server: /^(redis|valkey)-server$/,
+    // The images' entrypoint passes a configuration file to the server.
+    server: /^((redis(-stack)?|valkey)-server|.+\.conf)$/,
     setting: / --dir (\/\S+)/,
     defaults: ["/data", "/bitnami/redis/data", "/bitnami/valkey/data"],
     file: / --dbfilename (\S+)/,
@@ -127,8 +128,16 @@ function dataOf(
   return undefined;
 }
 
+const known = new WeakMap<ServiceSpec, readonly Database[]>();
+
 /** The known database servers among the containers of a service. */
 export function databasesIn(spec: ServiceSpec): readonly Database[] {
+  const databases = known.get(spec) ?? findDatabases(spec);
+  known.set(spec, databases);
+  return databases;
+}
+
+function findDatabases(spec: ServiceSpec): readonly Database[] {
   return [...containersIn(spec)].flatMap(([container, { TaskTemplate }]) => {
     const {
       Image = "",
@@ -156,22 +165,6 @@ export function databaseFilesOf(
   );
 }
 
-/** The storage on which both would run a database server; undefined if there is none. */
-export function commonStorage(spec: ServiceSpec, other: ServiceSpec): string | undefined {
-  if (areKeptApart(spec, other)) return undefined;
-  const keys = new Set(databaseFilesOf(other).map(({ key }) => key));
-  return databaseFilesOf(spec).find(({ key }) => keys.has(key))?.source;
-}
-
-/** Like {@link commonStorage}, for the service of a one-off run. It has the first replica's source in place of a template. */
-export function storageOfRun(run: ServiceSpec, spec: ServiceSpec): string | undefined {
-  const sourcesOf = (one: ServiceSpec): readonly string[] =>
-    databasesIn(one).flatMap(({ data }) => data?.source ?? []);
-  const isOwn =
-    run.Name?.startsWith(`${spec.Name}-run-`) && sourcesOf(spec).some((one) => one.includes("{{"));
-  return isOwn ? sourcesOf(run)[0] : commonStorage(run, spec);
-}
-
 /** The service's replicas, or as many as its autoscaler may give it. */
 export function mostReplicas({ Mode, Labels }: ServiceSpec): number {
   // Validation refuses a wrong label later, with its place in the file.
@@ -180,25 +173,6 @@ export function mostReplicas({ Mode, Labels }: ServiceSpec): number {
     Mode?.Replicated?.Replicas ?? 1,
     autoscale?.dryRun === false ? autoscale.replicasMax : 0,
   );
-}
-
-/** The storage on which `spec` would run several database servers, one in each replica, and more than before; undefined if there is none. */
-export function multipliedDatabase(
-  spec: ServiceSpec,
-  before: ServiceSpec | undefined,
-): string | undefined {
-  if (databaseFilesOf(spec).length === 0) return undefined;
-  const filesOf = (one: ServiceSpec): ReturnType<typeof databaseFilesOf> =>
-    mostReplicas(one) > 1 && one.TaskTemplate.Placement?.MaxReplicas !== 1
-      ? databaseFilesOf(one)
-      : [];
-  const countOf = ({ Mode }: ServiceSpec): number => Math.max(Mode?.Replicated?.Replicas ?? 1, 1);
-  // The autoscaler never adds a server, so its maximum does not stand for servers that have run.
-  const had =
-    before && mostReplicas(spec) <= mostReplicas(before) && countOf(spec) <= countOf(before)
-      ? filesOf(before).map(({ key }) => key)
-      : [];
-  return filesOf(spec).find(({ key }) => !had.includes(key))?.source;
 }
 
 /** Whether the service is meant to have tasks all the time. */

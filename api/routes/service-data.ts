@@ -1,10 +1,13 @@
 /** What the API adds and says when a service is written, so that its data is protected as its user expects. */
 import { COMPOSE_LABEL } from "../../contract/api/labels.ts";
+import { mostReplicas } from "../../contract/database.ts";
 import { deletionNotice } from "../../contract/kept-backups.ts";
+import { failedPrecondition } from "../../lib/errors.ts";
+import { serverSpecOf, servesDatabase } from "../../model/data/database-servers.ts";
 import { countsOf } from "../../model/backup-retention.ts";
 import { backupRuleOf, swarmRuleOf } from "../../model/backup-schedule.ts";
 import { hasWaitPolicy, managersWaitByDefault } from "../../model/data/volume-policy.ts";
-import { labelOf } from "../../model/owner.ts";
+import { labelOf, nameOf } from "../../model/owner.ts";
 import { hasLocalVolume, storageOf } from "../../model/data/task-storage.ts";
 import { make } from "../../proto/codec.ts";
 import type { Cluster, Service, ServiceSpec } from "../../proto/generated.ts";
@@ -29,6 +32,23 @@ export async function withWaitForOldLeader(
   if (managersWaitByDefault(nodes)) return spec;
   const placement = make("Placement", { ...task.placement, stickyVolumes: true });
   return { ...spec, task: { ...task, placement } };
+}
+
+/** A leader of release 0.6.0 does not look for second servers, so a database in Compose mode gets no further server until there is none. */
+export async function checkLeaderGuards(
+  request: ApiRequest,
+  spec: ServiceSpec | null,
+  stored: ServiceSpec | null,
+): Promise<void> {
+  const countOf = (one: ServiceSpec | null): number =>
+    one && !one.stopped && servesDatabase({ spec: one }) ? mostReplicas(serverSpecOf(one)) : 0;
+  if (labelOf(spec, COMPOSE_LABEL) !== "true" || countOf(spec) <= countOf(stored)) return;
+  const all = { filter: null, page: null, consistency: request.consistency };
+  const { nodes } = await request.control().listNodes(all, request.call);
+  if (!managersWaitByDefault(nodes.filter(({ managerStatus }) => managerStatus?.leader)))
+    throw failedPrecondition(
+      `a server of ${nameOf({ spec })} cannot be started while the leader runs Skep 0.6.0, which would not notice a second one. Next: swarm upgrade`,
+    );
 }
 
 /** Says what an update or rollback that keeps fewer backups will delete. */

@@ -26,8 +26,8 @@ import { scaleJson } from "../translate/scale.ts";
 import { revisionsJson } from "../translate/revision.ts";
 import { readImported, serviceJson } from "../translate/service.ts";
 import { can, knownBody } from "../version-changes.ts";
-import { mustAddNoDatabaseReplica, mustStartBesideNoRun } from "./database-servers.ts";
 import {
+  checkLeaderGuards,
   dataWarnings,
   readRetentionWarnings,
   scheduleWarnings,
@@ -188,7 +188,7 @@ export async function readCreate(request: ApiRequest): Promise<Warned<CreateServ
   const name = read.annotations?.name || randomName(request.modules.random);
   const spec = { ...read, annotations: { labels: {}, ...read.annotations, name } };
   const imported = readImported(request.body.object("Imported"));
-  await mustStartBesideNoRun(request, spec, null);
+  await checkLeaderGuards(request, spec, null);
   const taken = await checkHostPorts(request, spec, null);
   return { message: { spec, imported }, warnings: [...ignored, ...taken] };
 }
@@ -213,14 +213,8 @@ function readRollback(
   return { rollback: UpdateServiceRequestRollback.NONE, rollbackTo };
 }
 
-/**
- * Reads and admits a request to update a service, or to roll it back. Throws 400, 403 and 404.
- * @param check a further one, of the spec that the service would get
- */
-export async function readUpdate(
-  request: ApiRequest,
-  check?: (spec: ServiceSpec | null, stored: ServiceSpec | null) => void,
-): Promise<Warned<UpdateServiceRequest>> {
+/** Reads and admits a request to update a service, or to roll it back. Throws 400, 403 and 404. */
+export async function readUpdate(request: ApiRequest): Promise<Warned<UpdateServiceRequest>> {
   const { query } = request;
   const version = versionOf(query, "service");
   const back = readRollback(query);
@@ -249,9 +243,8 @@ export async function readUpdate(
   const revision = stored?.revisions.find(({ number }) => number === back.rollbackTo);
   const previous = back.rollback === UpdateServiceRequestRollback.PREVIOUS && stored?.previousSpec;
   const result = revision ? codec("ServiceSpec").decode(revision.spec) : previous || spec;
-  check?.(result, had);
   const started = result && startAgain ? { ...result, stopped: false } : result;
-  await mustStartBesideNoRun(request, started, had);
+  await checkLeaderGuards(request, started, had);
   const taken = await checkHostPorts(request, result, stored?.spec ?? null);
   const registryAuthFromPrevious = authFrom === "previous-spec";
   const target = skipsRun ? { rollbackWithoutRunTo: back.rollbackTo } : back;
@@ -265,7 +258,7 @@ export async function readUpdate(
 }
 
 async function update(request: ApiRequest): Promise<ReplyTo<"POST /services/:id/update">> {
-  const read = await readUpdate(request, mustAddNoDatabaseReplica);
+  const read = await readUpdate(request);
   const { warnings } = await request.control().updateService(read.message, request.call);
   return json({ Warnings: some([...read.warnings, ...warnings]) ?? null });
 }

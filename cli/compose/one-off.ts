@@ -11,7 +11,8 @@ import { withVersions, writeVersions } from "../../manager/stacks/planner/file-v
 import { prepare, type ResolveImage } from "../../manager/stacks/planner/prepare.ts";
 import { ALL_VOLUMES } from "../../manager/stacks/planner/questions.ts";
 import { folderOf } from "../../client/stack/same-folder.ts";
-import { mustRunNoSecondServer } from "../../client/stack/second-server.ts";
+import { databasesIn } from "../../contract/database.ts";
+import { sharingWith } from "../../contract/second-server.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
 import { isRunning } from "../../client/views/choose-task.ts";
 import { isStopped } from "../../contract/views/stopped.ts";
@@ -104,12 +105,11 @@ export async function startDependencies(
   await waitFor(project.api, project.name, awaited, context);
 }
 
-/** Refuses a run that would be a second database server on the files of one that is not stopped, unless `--data share` allows it. */
-export function checkNoSecondServer({ project, data }: OneOff, spec: ServiceSpec): Promise<void> {
+/** `spec` with the agreement of `--data share`, without which the leader refuses a second database server. */
+export function withSharing({ data }: OneOff, spec: ServiceSpec): ServiceSpec {
   const { shared = [] } = answersIn({ data });
-  const isShared = (source: string): boolean =>
-    shared.includes(source) || shared.includes(ALL_VOLUMES);
-  return mustRunNoSecondServer(project.api, spec, isShared);
+  const sources = [ALL_VOLUMES, ...databasesIn(spec).map((one) => one.data?.source)];
+  return sharingWith(spec, shared.some((one) => sources.includes(one)) ? ["*"] : []);
 }
 
 /**

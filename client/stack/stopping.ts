@@ -21,7 +21,6 @@ import { isStopped, startedSpec, stoppedSpec, wantsNoTasks } from "../../contrac
 import { nodeName, serviceName } from "../../contract/views/swarm.ts";
 import { placeOf } from "../../contract/views/task-place.ts";
 import { neededBy } from "../../contract/views/dependencies.ts";
-import { mustStartNoSecondServer } from "./second-server.ts";
 import { Verdicts } from "./verdicts.ts";
 import { readSnapshots } from "./watch.ts";
 
@@ -223,7 +222,6 @@ export async function startServices(
   services: readonly Service[],
   options: StartOptions = {},
 ): Promise<void> {
-  await mustStartNoSecondServer(work.api, services);
   await afterDependencies(services, async (service) => {
     const snapshot = await readSnapshot(work, service);
     const wasStopped = isStopped(snapshot.service.Spec);
@@ -243,7 +241,6 @@ export async function restartServices(
   services: readonly Service[],
   options: StopOptions = {},
 ): Promise<void> {
-  await mustStartNoSecondServer(work.api, services);
   await afterDependencies(services, async (service) => {
     work.onStep(serviceName(service), "Restarting");
     await stopAndStart(work, service, options);

@@ -71,6 +71,9 @@ export const DATA_LABEL = "skep.data";
 /** On a service of a stack that was renamed: the first name it had, after which the volumes of its images are named. */
 export const FORMER_NAME_LABEL = "com.docker.stack.former-name";
 
+/** On a database server: the services that may run another server on its files, separated by commas. Its own name stands for its replicas, and `*` for all. */
+export const SHARES_DATA_LABEL = "com.docker.stack.shares-data-with";
+
 /** On a service of a stack: the bind sources that are created if no node has them. */
 export const CREATE_PATHS_LABEL = "com.docker.stack.create-paths";
 

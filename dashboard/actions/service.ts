@@ -169,9 +169,6 @@ export function start(service: Service): Action {
     affects: ["It starts with its replicas and data. Other stopped services stay stopped."],
     command: () => swarmLine("start", name),
     async run(_, work) {
-      // Loaded on demand, to keep the page small.
-      const { mustStartNoSecondServer } = await import("../../client/stack/second-server.ts");
-      await mustStartNoSecondServer(work.api, [await readService(work.api, service.ID)]);
       await edit(service, work, startedSpec);
     },
   };

@@ -2,7 +2,8 @@ import { DEFAULTS } from "../../contract/defaults.ts";
 import { Scope } from "../../lib/scope.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
 import { countsConnections, isStoppedOrAtZero, replicasOf } from "../../model/scale.ts";
-import { servesDatabase, sharesData } from "../../model/data/shared-data.ts";
+import { servesDatabase } from "../../model/data/database-servers.ts";
+import { sharesData } from "../../model/data/shared-data.ts";
 import { make } from "../../proto/codec.ts";
 import {
   ChangeKind,

@@ -11,6 +11,7 @@ import {
 } from "../../proto/generated.ts";
 import { askerOf } from "../store/asker.ts";
 import { limitedTeam } from "../store/quota.ts";
+import { checkServiceWrites } from "../store/service-guards.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { readView, bindCalls, type ControlModules, type Rpc } from "./context.ts";
@@ -32,7 +33,6 @@ import {
   writeRemoval,
   type Draft,
 } from "./service-writes.ts";
-import { checkProtectionStays } from "./sites/protection.ts";
 import { withFormerName } from "./stacks/former-name.ts";
 import { withSafeOrder } from "./stacks/inferred-order.ts";
 import { checkKeptVolumes } from "./stacks/kept-volumes.ts";
@@ -78,14 +78,15 @@ async function writeOne(
     const draft = withFormerName(tx.view, withSafeOrder(tx.view, draftIn(tx.view)));
     checkKeptVolumes(tx.view, draft);
     checkHiddenVolumes(tx.view, draft);
-    checkProtectionStays(tx.view, [[draft.service.id, draft.service]]);
     notes = [
       ...(draft.warnings ?? []),
       ...formerTeamWarnings(tx.view, draft.service, call.caller),
       ...dataNotices(tx.view, [draft]),
       ...leftFileNotices(tx.view, draft),
     ];
-    return writeDraft(tx, draft, { modules, call, view: tx.view });
+    const service = writeDraft(tx, draft, { modules, call, view: tx.view });
+    checkServiceWrites(tx, { isRollback: draft.isRollback });
+    return service;
   };
   const written = await retryOnConflict(() => store.update(write, call));
   const warnings = [
@@ -112,7 +113,6 @@ const steerUpdate: Rpc<"steerUpdate"> = async (modules, { ref, action }, call) =
     const timeMs = clock.now();
     const next = withScheduleNoted(steered(stored, action, timeMs), stored, timeMs);
     const service = action === SteerUpdateRequestAction.CONTINUE ? withStepRetried(tx, next) : next;
-    checkProtectionStays(tx.view, [[stored.id, service]]);
     const revisions = withRevision(
       stored,
       service.spec,
@@ -123,6 +123,7 @@ const steerUpdate: Rpc<"steerUpdate"> = async (modules, { ref, action }, call) =
       "service",
       withDataAccess(tx, { ...service, revisions }, call.caller, { stored, isRollback: true }),
     );
+    checkServiceWrites(tx, { isRollback: true });
     return service;
   }, call);
   return { service: current(modules, written) };
@@ -132,8 +133,8 @@ const steerUpdate: Rpc<"steerUpdate"> = async (modules, { ref, action }, call) =
 const removeService: Rpc<"removeService"> = async ({ store }, request, call) => {
   const remove = (tx: Transaction): void => {
     const service = tx.view.service.resolve(request.ref);
-    checkProtectionStays(tx.view, [[service.id, null]]);
     writeRemoval(tx, service);
+    checkServiceWrites(tx);
     noteRemoval(tx, [service]);
   };
   await store.update(remove, call);

@@ -12,7 +12,7 @@ import type {
   RoleBindingSpec,
   RoleGrant,
 } from "../../proto/generated.ts";
-import { usageByTeam } from "../store/quota.ts";
+import { usageOf } from "../store/quota.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { readView, type ControlModules } from "./context.ts";
@@ -118,12 +118,13 @@ export function teamApi(modules: ControlModules) {
       const view = await readView(modules, consistency, call);
       const teams = [...view.team.all()];
       if (!withUsage) return { teams, usage: [] };
-      const usageOf = usageByTeam(view);
       const usage = teams.map(({ spec }) => ({
-        used: Object.entries(usageOf(spec?.annotations?.name ?? "")).map(([resource, amount]) => ({
-          resource,
-          amount,
-        })),
+        used: Object.entries(usageOf(view, spec?.annotations?.name ?? "")).map(
+          ([resource, amount]) => ({
+            resource,
+            amount,
+          }),
+        ),
       }));
       return { teams, usage };
     },

@@ -1,6 +1,8 @@
 /** `swarm run`: one task created from a service's spec, which lives as long as its client is connected. */
+import { SHARES_DATA_LABEL } from "../../contract/api/labels.ts";
 import { newId } from "../../lib/ids.ts";
 import { plainEndpoint } from "../../model/endpoint.ts";
+import { labelOf, withLabel } from "../../model/owner.ts";
 import type { Call } from "../../proto/call.ts";
 import { make } from "../../proto/codec.ts";
 import {
@@ -12,6 +14,7 @@ import {
   type Task,
 } from "../../proto/generated.ts";
 import { chargeQuota } from "../store/quota.ts";
+import { checkServiceWrites } from "../store/service-guards.ts";
 import type { Transaction } from "../store/transaction.ts";
 import type { Client } from "../node-work/client.ts";
 import type { DataModules } from "../volumes/modules.ts";
@@ -34,13 +37,20 @@ export function createOneOff(
   original: Service,
   { store, caller }: Pick<DataModules, "store"> & Pick<Call, "caller">,
 ): void {
-  const { spec } = own;
+  const spec = withLabel(own.spec, SHARES_DATA_LABEL, labelOf(original.spec, SHARES_DATA_LABEL));
   const { task } = spec;
   const isOperators = caller.rank && task?.runtime === "process";
   const confinedUsers = isOperators ? [task.process.user] : original.confinedUsers;
-  const fields = { ...own, confinedUsers, specVersion: { index: store.version }, isOneOff: true };
+  const fields = {
+    ...own,
+    spec,
+    confinedUsers,
+    specVersion: { index: store.version },
+    isOneOff: true,
+  };
   chargeQuota(tx, spec, null);
   tx.create("service", make("Service", { ...fields, endpoint: plainEndpoint(spec) }));
+  checkServiceWrites(tx);
 }
 
 /** Waits until the task of a one-off service is ready for its client. Its command has not started yet. */

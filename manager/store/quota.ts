@@ -49,20 +49,17 @@ function chargeOf(spec: ServiceSpec | null, nodes: number): Readonly<Amounts> {
   };
 }
 
-/** What the services of each team ask for, by its name. */
-export function usageByTeam(view: StoreView): (team: string) => Readonly<Amounts> {
-  const usage = new Map<string, Amounts>();
-  for (const { spec, stepOf } of view.service.all()) {
-    const team = ownerOf(spec);
+/** What the team's services ask for. */
+export function usageOf(view: StoreView, team: string): Readonly<Amounts> {
+  const total = { ...NOTHING };
+  for (const { spec, stepOf } of view.service.by("team", team)) {
     // An init step is free, like the surge of an update.
-    if (team === "" || stepOf !== "") continue;
-    const total = usage.get(team) ?? { ...NOTHING };
+    if (stepOf !== "") continue;
     const charge = chargeOf(spec, view.node.size);
     for (const resource of QUOTA_RESOURCES)
       total[resource] = combined(resource, total[resource], charge[resource]);
-    usage.set(team, total);
   }
-  return (team) => usage.get(team) ?? NOTHING;
+  return total;
 }
 
 export function limitedTeam(view: StoreView, spec: ServiceSpec | null): Team | undefined {
@@ -82,7 +79,7 @@ export function planQuota(
   const quota = limitedTeam(view, spec)?.spec?.quota;
   if (!quota) return [];
   const Team = ownerOf(spec);
-  const used = usageByTeam(view)(Team);
+  const used = usageOf(view, Team);
   const charged = ownerOf(stored) === Team ? stored : null;
   const before = chargeOf(charged, view.node.size);
   const after = chargeOf(spec, view.node.size);

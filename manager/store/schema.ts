@@ -1,7 +1,8 @@
 import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { blocksAround } from "../../lib/subnet.ts";
 import { portKey } from "../../model/endpoint.ts";
-import { labelOf, nameOf } from "../../model/owner.ts";
+import { labelOf, nameOf, ownerOf } from "../../model/owner.ts";
+import { databaseKeysOf } from "../../model/data/database-servers.ts";
 import { replicaKey, volumeKey } from "../../model/data/volume-copies.ts";
 import {
   bindSourcesOf,
@@ -314,7 +315,9 @@ export const SCHEMAS = {
         keysOf: ({ spec }: Service) => [labelOf(spec, STACK_LABEL)].filter(Boolean),
         isSame: isSameSpec,
       },
+      team: { keysOf: ({ spec }: Service) => [ownerOf(spec)].filter(Boolean), isSame: isSameSpec },
       volume: { keysOf: volumeNames, isSame: isSameSpec },
+      database: { keysOf: databaseKeysOf, isSame: isSameSpec },
       imageOwner: {
         keysOf: (service: Service) => [imageOwnerOf(service)].filter(Boolean),
         isSame: isSameSpec,

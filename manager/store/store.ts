@@ -1,5 +1,5 @@
 import type { BaseModules } from "../../lib/base-modules.ts";
-import { cancelled } from "../../lib/abort.ts";
+import { abortable, cancelled } from "../../lib/abort.ts";
 import { assert } from "../../lib/assert.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { isSwarmError, SwarmError, unavailable } from "../../lib/errors.ts";
@@ -11,6 +11,7 @@ import { askerOf, signalOf, teamOf, type Occasion } from "./asker.ts";
 import type { Refusal } from "./claims.ts";
 import { type Commit, CommitHistory } from "./history.ts";
 import type { Kind, Objects } from "./schema.ts";
+import { guardedKeysOf } from "./service-guards.ts";
 import { decodeSnapshot, diffEvents, encodeSnapshot } from "./snapshot.ts";
 import { checkStackClaim } from "./stack-claim.ts";
 import { digestsOf } from "./state-digest.ts";
@@ -70,6 +71,8 @@ export class Store implements StateMachine {
   readonly #origin: number;
   readonly #recorder: Recorder | undefined;
   readonly #pending = new Map<number, Pending>();
+  /** By their {@link guardedKeysOf}, the ends of the proposals in flight. */
+  readonly #guarded = new Map<string, Promise<void>>();
   readonly #listeners = new Set<(commit: Commit) => void>();
   readonly #fanout = new Fanout<Commit>();
   readonly #history = new CommitHistory();
@@ -128,7 +131,7 @@ export class Store implements StateMachine {
   /**
    * Builds a transaction with `build`, replicates it and resolves when it is applied here. If another transaction
    * interferes, `build` runs again on the new state. Errors that it throws are final. A transaction without changes
-   * is not replicated.
+   * is not replicated. One that concerns the same database or site as a proposal in flight is built again after that.
    * @param occasion ends the wait, and names the caller. Once it has aborted, nothing is proposed.
    * @param isAsked whether a user asked for it: fields that some manager cannot store yet are refused, not left out
    * @returns the result of `build`
@@ -136,14 +139,23 @@ export class Store implements StateMachine {
    *   the refusal of the state machine (`exists`, `out-of-sequence`, `failed-precondition` …)
    */
   async update<T>(build: (tx: Transaction) => T, occasion?: Occasion, isAsked = false): Promise<T> {
-    for (let attempt = 1; ; attempt++) {
+    for (let attempt = 1; ;) {
       const tx = new Transaction(this.view);
       const value = build(tx);
       if (tx.size === 0) return value;
-      const refusal = await this.#commit(tx, isAsked, occasion);
+      const keys = guardedKeysOf(tx);
+      const earlier = keys.map((key) => this.#guarded.get(key)).find(Boolean);
+      const signal = signalOf(occasion);
+      if (earlier) {
+        await (signal ? abortable(earlier, signal) : earlier);
+        continue;
+      }
+      const refusal = await (keys.length === 0
+        ? this.#commit(tx, isAsked, occasion, signal)
+        : this.#commitGuarded(tx, keys, isAsked, occasion));
       if (!refusal) return value;
       const raced = refusal.code === "out-of-sequence" || refusal.code === "not-found";
-      if (!raced || attempt >= UPDATE_ATTEMPTS_MAX)
+      if (!raced || attempt++ >= UPDATE_ATTEMPTS_MAX)
         throw new SwarmError(refusal.code, refusal.message, refusal);
     }
   }
@@ -204,10 +216,27 @@ export class Store implements StateMachine {
     this.#listeners.clear();
   }
 
+  /** A proposal may be applied after its caller has given up, so its keys are held until its own end. */
+  #commitGuarded(
+    tx: Transaction,
+    keys: readonly string[],
+    isAsked: boolean,
+    occasion?: Occasion,
+  ): Promise<Refusal | undefined> {
+    const signal = signalOf(occasion);
+    signal?.throwIfAborted();
+    const outcome = this.#commit(tx, isAsked, occasion);
+    const release = (): void => keys.forEach((key) => this.#guarded.delete(key));
+    const end = outcome.then(release, release);
+    for (const key of keys) this.#guarded.set(key, end);
+    return signal ? abortable(outcome, signal) : outcome;
+  }
+
   async #commit(
     tx: Transaction,
     isAsked: boolean,
     occasion?: Occasion,
+    signal?: AbortSignal,
   ): Promise<Refusal | undefined> {
     const proposer = this.#proposer;
     if (!proposer) throw unavailable("this manager has not started yet");
@@ -233,7 +262,7 @@ export class Store implements StateMachine {
     const pending: Pending = { proposal: part === whole ? proposal : undefined, outcome: "open" };
     this.#pending.set(sequence, pending);
     try {
-      await proposer.propose(data, signalOf(occasion), this.#isUrgent(tx, isAsked));
+      await proposer.propose(data, signal, this.#isUrgent(tx, isAsked));
     } finally {
       this.#pending.delete(sequence);
     }

@@ -1,6 +1,5 @@
 /** The data that the replicas of a service have in common. In Compose they see the same files, so in Compose mode they run on one node. */
 import { COMPOSE_LABEL } from "../../contract/api/labels.ts";
-import { databaseFilesOf } from "../../contract/database.ts";
 import {
   PlacementStrategy,
   PublishMode,
@@ -129,21 +128,6 @@ export function sharedDataOf(service: Service, lookup: VolumeLookup): readonly s
   const sources = intendedDataOf(service, lookup);
   if (sources.length === 0) return NONE;
   return separateCopiesIn(sources, replicaOf(service, 1), lookup).length > 0 ? NONE : sources;
-}
-
-/** Whether the main container is the server of a known database, on storage with one name for all replicas. */
-export function servesDatabase({ spec }: Service): boolean {
-  if (spec?.task?.runtime !== "container") return false;
-  const { image: Image, command: Command, args: Args, env: Env, mounts } = spec.task.container;
-  const Mounts = mounts.map((one) => ({
-    Source: one.source,
-    Target: one.target,
-    ReadOnly: one.readOnly,
-  }));
-  return (
-    databaseFilesOf({ TaskTemplate: { ContainerSpec: { Image, Command, Args, Env, Mounts } } })
-      .length > 0
-  );
 }
 
 export function sharesData(service: Service, lookup: VolumeLookup): boolean {

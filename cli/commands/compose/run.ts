@@ -15,12 +15,7 @@ import {
   composeCommandOf,
   type ComposeCommandFlags,
 } from "../../compose/command-flags.ts";
-import {
-  checkNoSecondServer,
-  prepareRun,
-  startDependencies,
-  type OneOff,
-} from "../../compose/one-off.ts";
+import { prepareRun, startDependencies, withSharing, type OneOff } from "../../compose/one-off.ts";
 import { openProject, serviceNamed, type Project } from "../../compose/project.ts";
 import { quietly } from "../../compose/quietly.ts";
 import { deployedOf } from "../../compose/stopping.ts";
@@ -175,12 +170,11 @@ async function run(
   const request = {
     ...asked,
     env,
-    spec: withFlags(mounted, asked, flags),
+    spec: withSharing(oneOff, withFlags(mounted, asked, flags)),
     publishesPorts: Boolean(flags.servicePorts ?? flags.publish),
     usesAliases: flags.useAliases ?? false,
     detached: flags.detach ? { removesFailed: flags.rm ?? false } : undefined,
   };
-  await checkNoSecondServer(oneOff, request.spec);
   const socket = await startSpecRun(project.api, request, context.terminal.size(), context.client);
   await attach(socket, asked, context);
 }

@@ -1,27 +1,13 @@
-/** Checks what the passwords and ranges of all sites come to. */
+/** Limits the number of users and allowed ranges in the proxy's configuration. */
 import { failedPrecondition } from "../../../lib/errors.ts";
 import { groupBy } from "../../../lib/group-by.ts";
-import { claimsOf, lostProtection, protectorOf, urlOf } from "../../../model/site-protection.ts";
+import { claimsOf, protectorOf, urlOf } from "../../../model/site-protection.ts";
 import type { Service, ServiceSpec } from "../../../proto/generated.ts";
 import { userCountOf } from "../../sites/passwords.ts";
 import type { StoreView } from "../../store/tables.ts";
 
 /** Caddy's configuration repeats the users and the ranges for each site. An entry takes about 100 bytes, and twice that behind a trusted proxy. */
 const GUARD_ENTRIES_MAX = 20_000;
-
-/**
- * Throws if a site would lose a protection that it inherits, that it had at another service, or that a rollback has ended.
- * @param changes the new services by id; null for one that is removed
- * @param plannedStack see {@link lostProtection}
- */
-export function checkProtectionStays(
-  view: StoreView,
-  changes: Iterable<readonly [string, Service | null]>,
-  plannedStack?: string,
-): void {
-  const error = lostProtection(view, new Map(changes), plannedStack);
-  if (error) throw error;
-}
 
 function entriesFor(view: StoreView, services: Iterable<Pick<Service, "spec">>): number {
   let count = 0;

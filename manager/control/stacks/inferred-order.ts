@@ -3,7 +3,7 @@ import { repositoryIn } from "../../../contract/api/image.ts";
 import { COMPOSE_LABEL, STACK_LABEL } from "../../../contract/api/labels.ts";
 import { ORDER_FIELDS } from "../../../contract/api/stack-record-types.ts";
 import { labelOf, nameOf } from "../../../model/owner.ts";
-import { servesDatabase } from "../../../model/data/shared-data.ts";
+import { servesDatabase } from "../../../model/data/database-servers.ts";
 import { storageOf } from "../../../model/data/task-storage.ts";
 import { taskMounts } from "../../../model/workload.ts";
 import {

@@ -22,6 +22,7 @@ import type {
 } from "../../../proto/generated.ts";
 import { handoverTexts } from "./handover-texts.ts";
 import { beginHandovers } from "./handovers.ts";
+import { checkServiceWrites } from "../../store/service-guards.ts";
 import { leavesData } from "../../store/stack-data.ts";
 import { versionOf } from "../../store/table.ts";
 import type { StoreView } from "../../store/tables.ts";
@@ -39,7 +40,6 @@ import {
   writeRemoval,
   type Draft,
 } from "../service-writes.ts";
-import { checkProtectionStays } from "../sites/protection.ts";
 import { passingPorts, viewAtEnd, type EndState } from "./end-state.ts";
 import { withoutOutdated } from "./outdated.ts";
 import { deployedRecord, noteRemoval, servicesOf } from "./record.ts";
@@ -173,7 +173,6 @@ function deploy(
     ...gone.map(({ id }) => [id, null] as const),
     ...drafts.map(({ service }) => [service.id, service] as const),
   ]);
-  checkProtectionStays(view, end, name);
   const returned = created[0] ? formerTeamWarnings(view, created[0], call.caller) : [];
   // 3. Removals come first, because they free names and claims. Each other service is checked against the end state.
   for (const service of gone) writeRemoval(tx, service);
@@ -183,6 +182,7 @@ function deploy(
     const writer = { modules, call, view: viewAtEnd(view, end, draft.service.id) };
     return about(nameOf(draft.service), () => writeDraft(tx, draft, writer));
   });
+  checkServiceWrites(tx, { plannedStack: name, isRollback: drafts.some((one) => one.isRollback) });
   beginHandovers(tx, viewAtEnd(view, end), name, modules.clock.now());
   const origin = { end, person: call.caller.person ?? "", timeMs: modules.clock.now() };
   return {

@@ -38,7 +38,7 @@ import { mayStartAt } from "./restart-policy.ts";
 import { newestTask, type Slot } from "./slot.ts";
 import { isForSpec } from "./update-origin.ts";
 import { precedesStart } from "../../../model/stopped.ts";
-import { lostProtection } from "../../../model/site-protection.ts";
+import { refusalOfServices } from "../../store/service-guards.ts";
 
 /** How long a task waits for room on the node with its data, while that node is up. */
 export const DATA_NODE_WAIT_MS = 30_000;
@@ -89,8 +89,10 @@ export function contextOf(
       unmet,
       held: heldText(unmet),
       refusal: (wanted) =>
-        (view.refusal("service", wanted) ?? lostProtection(view, new Map([[wanted.id, wanted]])))
-          ?.message ?? "",
+        (
+          view.refusal("service", wanted) ??
+          refusalOfServices(view, new Map([[wanted.id, wanted]]), { isRollback: true })
+        )?.message ?? "",
       heldBack: undefined,
     };
   };

@@ -23,7 +23,12 @@ import { withDeployedAccess } from "./file-access.ts";
 import { withOfferedGpus } from "./keys.ts";
 import { mergeSpec } from "./merge-spec.ts";
 import type { StackObjects } from "../../../client/stack/stack-objects.ts";
-import { CREATE_PATHS_LABEL, FORMER_NAME_LABEL, TEAM_LABEL } from "../../../contract/api/labels.ts";
+import {
+  CREATE_PATHS_LABEL,
+  FORMER_NAME_LABEL,
+  SHARES_DATA_LABEL,
+  TEAM_LABEL,
+} from "../../../contract/api/labels.ts";
 import { withKeptSettings } from "./settings.ts";
 import { hasSiteAndData } from "./update-order.ts";
 import { ORDER_FIELDS } from "../../../contract/api/stack-record-types.ts";
@@ -192,12 +197,14 @@ function driftOf(spec: ServiceSpec, wanted: ServiceSpec): readonly string[] {
   const known = JSON.stringify(wanted, (_, value: unknown) =>
     typeof value === "string" ? describePlaceholders(value) : value,
   );
-  // A placeholder in a key hides the whole map or list. The API sets the team's label, and a deployment two others.
+  // A placeholder in a key hides the whole map or list. The API sets the team's label, and a deployment three others.
   const unknown = fieldsOf(JSON.parse(known) as ServiceSpec);
   const fields = fieldsOf(spec);
   const skipped = new Set([
     ...unknown,
-    ...[TEAM_LABEL, CREATE_PATHS_LABEL, FORMER_NAME_LABEL].map((label) => `Labels.${label}`),
+    ...[TEAM_LABEL, CREATE_PATHS_LABEL, FORMER_NAME_LABEL, SHARES_DATA_LABEL].map(
+      (label) => `Labels.${label}`,
+    ),
   ]);
   const parentOf = (field: string): string => field.split(".", 1).join();
   const parents = new Set(fields.filter((field) => placeholdersIn(field).length > 0).map(parentOf));

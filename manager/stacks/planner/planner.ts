@@ -2,6 +2,13 @@
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { RecordedService, RecordedVolume } from "../../../contract/api/stack-record-types.ts";
 import type { PlanEffect } from "../../../contract/api/stack-types.ts";
+import {
+  lastingSharers,
+  secondServers,
+  sharingWith,
+  type SecondServer,
+} from "../../../contract/second-server.ts";
+import { groupBy } from "../../../lib/group-by.ts";
 import type { Stack } from "../../../compose/load.ts";
 import { isStopped } from "../../../contract/views/stopped.ts";
 import { answerData, answerFor, checkAnswers } from "./answers.ts";
@@ -114,28 +121,38 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan {
   const likely = withVolumeNames(stack, assumed);
   checkPassings(likely, cast);
   checkNewVolumes(facts, likely, wishes);
-  const writers = writerQuestions(
-    likely.services,
-    prune ? [] : cast.leftOver.filter((spec) => !cast.isInactive(spec)),
-    {
-      live: byName(live.filter((spec) => !cast.displaced.has(spec))),
-      renames: renamed,
-      imageVolumes: volumes ?? [],
-    },
-  );
+  const inactive = cast.leftOver.filter(cast.isInactive);
+  const spared = wishes.sparesInactive ? inactive : [];
+  const untouched = [...(prune ? spared : inactive), ...cast.unselected];
+  const all = byName([...untouched, ...likely.services]);
+  const sharersOf = (name: string): readonly string[] =>
+    lastingSharers(all.get(name), cast.namesakes.get(name), all);
+  const serversBeside = (others: readonly ServiceSpec[]): readonly SecondServer[] =>
+    secondServers([
+      ...others.map((spec) => ({ spec, before: spec })),
+      ...likely.services.map((spec) => ({
+        spec: sharingWith(spec, sharersOf(nameOf(spec))),
+        before: cast.live.get(nameOf(spec)),
+      })),
+    ]);
+  const unpruned = prune ? [] : cast.leftOver.filter((spec) => !cast.isInactive(spec));
+  const writers = writerQuestions(likely.services, unpruned, {
+    servers: serversBeside(unpruned).filter(({ isRefused }) => isRefused),
+    live: byName(live.filter((spec) => !cast.displaced.has(spec))),
+    renames: renamed,
+    imageVolumes: volumes ?? [],
+  });
   const unanswered = writers.filter(
     ({ leftOver, isRename }) =>
       !handOver.includes(leftOver) && !(isRename && wishes.handsOverRenamed),
   );
-  const inactive = cast.leftOver.filter(cast.isInactive);
-  const spared = wishes.sparesInactive ? inactive : [];
-  const parked = prune ? spared : inactive;
   const twins = findTwins(
-    [...[...parked, ...cast.unselected].filter((spec) => !isStopped(spec)), ...likely.services],
+    [...untouched.filter((spec) => !isStopped(spec)), ...likely.services],
     new Map([...cast.namesakes, ...renamed]),
+    serversBeside(untouched),
   );
-  const isShared = ({ source }: Twins): boolean =>
-    shared.includes(source) || shared.includes(ALL_VOLUMES);
+  const isShared = ({ source, isAgreed }: Twins): boolean =>
+    isAgreed || shared.includes(source) || shared.includes(ALL_VOLUMES);
   // Outside Compose mode, two services with one volume name may well have a copy each, on different nodes.
   const doubts = twins.filter((one) => stack.compose && one.isLikelyWrong && !isShared(one));
   const questions = [
@@ -163,7 +180,15 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan {
     { stack, renames, https, httpsOptions },
     (spec) => !staying.includes(spec) && !unselected.includes(spec),
   );
-  const wanted = withUpdateOrders(facts, inherited);
+  // The leader looks for the user's agreement in the spec, now and when a service is started or scaled later.
+  const agreed = groupBy(
+    twins.filter((one) => one.isRefused && isShared(one)),
+    (one) => one.service,
+  );
+  const wanted = withUpdateOrders(facts, inherited).map((spec) => {
+    const added = (agreed.get(nameOf(spec)) ?? []).map(({ other }) => other);
+    return sharingWith(spec, [...sharersOf(nameOf(spec)), ...added]);
+  });
   const inFiles = byName(loaded.services);
   const continued = new Set([...inFiles.keys(), ...[...renames.values()].map(nameOf)]);
   const later = continuedLater(facts);

@@ -1,7 +1,8 @@
 /** What the files do not say, and would cost data if it were guessed wrongly. */
 import type { NodeVolume } from "../../../contract/api/data-types.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
-import { areKeptApart, databaseFilesOf, keepsRunning } from "../../../contract/database.ts";
+import { keepsRunning } from "../../../contract/database.ts";
+import type { SecondServer } from "../../../contract/second-server.ts";
 import { groupBy } from "../../../lib/group-by.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import { shellWord } from "../../../lib/words.ts";
@@ -18,8 +19,6 @@ import {
   writesOf,
   type Use,
 } from "../../../contract/views/storage.ts";
-import { isStopped } from "../../../contract/views/stopped.ts";
-import { isInComposeMode } from "./mode.ts";
 import type { Twins } from "./twins.ts";
 import { isOwnVolume, type Location } from "../../../compose/volume-names.ts";
 
@@ -71,32 +70,6 @@ function handedOn(
   return [...uses, ...imageUsesOf(former, volumes)].map(({ source }) => source);
 }
 
-interface Writer {
-  readonly source: string;
-  readonly spec: ServiceSpec;
-}
-
-const activeFilesOf = (spec: ServiceSpec | undefined): ReturnType<typeof databaseFilesOf> =>
-  spec && keepsRunning(spec) && !isStopped(spec) ? databaseFilesOf(spec) : [];
-
-/** The servers among `staying` on the files of a database that `spec` begins to serve, as when it was stopped. */
-function rivalServers(
-  spec: ServiceSpec,
-  before: ServiceSpec | undefined,
-  writers: ReadonlyMap<string, readonly Writer[]>,
-): readonly Writer[] {
-  const had = activeFilesOf(before).map(({ key }) => key);
-  return activeFilesOf(spec)
-    .filter(({ key }) => !had.includes(key))
-    .flatMap(({ key, source }) =>
-      (writers.get(source) ?? []).filter(
-        (other) =>
-          activeFilesOf(other.spec).some((one) => one.key === key) &&
-          !areKeptApart(spec, other.spec),
-      ),
-    );
-}
-
 /** Where a service begins to write to storage that one of `staying` writes to. */
 export function writerQuestions(
   wanted: readonly ServiceSpec[],
@@ -107,6 +80,8 @@ export function writerQuestions(
     readonly renames: ReadonlyMap<string, ServiceSpec>;
     /** Only in Compose mode does a renamed service get the volumes of its image. */
     readonly imageVolumes: readonly NodeVolume[];
+    /** A stopped database that starts has had its storage before, but is a second server all the same. */
+    readonly servers: readonly SecondServer[];
   },
 ): readonly WriterQuestion[] {
   const writers = groupBy(
@@ -123,7 +98,11 @@ export function writerQuestions(
     const shared = keepsRunning(spec) ? begun.flatMap((source) => writers.get(source) ?? []) : [];
     const former = staying.find((one) => one === facts.renames.get(service) && !isJobSpec(one));
     const inherited = former ? handedOn(former, begun, facts.imageVolumes) : [];
-    const servers = isInComposeMode(spec) ? rivalServers(spec, before, writers) : [];
+    const servers = facts.servers.flatMap(({ service: name, other, source }) =>
+      name === service
+        ? (writers.get(source) ?? []).filter((one) => nameOf(one.spec) === other)
+        : [],
+    );
     return [
       ...shared,
       ...servers,

@@ -4,6 +4,7 @@ import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { RecordedVolume } from "../../../contract/api/stack-record-types.ts";
 import type { PlanEffect } from "../../../contract/api/stack-types.ts";
 import { databaseFilesOf } from "../../../contract/database.ts";
+import { secondServers } from "../../../contract/second-server.ts";
 import { writableIn } from "../../../contract/views/changed-files.ts";
 import { isStopped } from "../../../contract/views/stopped.ts";
 import { closedSites, effectsOf, sharedBy, switchedBy } from "./effects.ts";
@@ -68,32 +69,25 @@ export function specsAfter({
 
 /** The services that would begin to run one program on one storage, and of which one returns. */
 function returningTwins(
-  { returning }: RollbackFacts,
+  { live, returning }: RollbackFacts,
   wanted: readonly ServiceSpec[],
   predecessors: ReadonlyMap<string, ServiceSpec>,
 ): readonly Twins[] {
-  const names = byName(returning);
-  // The start of a database looks for the servers of other services, but not at its own replicas.
+  const [names, deployed] = [byName(returning), byName(live)];
+  const servers = secondServers(
+    wanted.map((spec) => ({ spec, before: deployed.get(nameOf(spec)), isRollback: true })),
+  );
+  // The leader looks at a stopped database when it is started.
   const active = wanted.filter((spec) => !isStopped(spec) || databaseFilesOf(spec).length === 0);
-  return [
-    ...findTwins(active, predecessors).filter(({ service, other }) => service !== other),
-    ...findTwins(wanted, predecessors).filter(({ service, other }) => service === other),
-  ].filter(({ service, other }) => names.has(service) || names.has(other));
+  return findTwins(active, predecessors, servers).filter(
+    ({ service, other }) => names.has(service) || names.has(other),
+  );
 }
 
 /** After renames, a mixed result can have a service under both its names. */
-function isRefused(
-  { returning, isMixed }: RollbackFacts,
-  wanted: ReadonlyMap<string, ServiceSpec>,
-  { service, other, source }: Twins,
-): boolean {
+function isRefused({ returning, isMixed }: RollbackFacts, pair: Twins): boolean {
   const returns = (name: string): boolean => returning.some((spec) => nameOf(spec) === name);
-  const serves = (name: string): boolean => {
-    const spec = wanted.get(name);
-    if (!spec || !isInComposeMode(spec)) return false;
-    return databaseFilesOf(spec).some((one) => one.source === source);
-  };
-  return (serves(service) && serves(other)) || (isMixed && returns(service) !== returns(other));
+  return pair.isRefused || (isMixed && returns(pair.service) !== returns(pair.other));
 }
 
 function twinObstacle({ service, other, source }: Twins): Obstacle {
@@ -188,7 +182,7 @@ export function planRollback(facts: RollbackFacts): RollbackPlan {
         details: { reason: "second-writer", name: Subject, service: heir, other: from },
       }),
     ),
-    ...twins.filter((one) => isRefused(facts, byName(wanted), one)).map(twinObstacle),
+    ...twins.filter((one) => isRefused(facts, one)).map(twinObstacle),
     ...[...missing].flatMap(([former, why]): Obstacle | [] => {
       const spec = ended.get(nameOf(former));
       if (!spec) return [];

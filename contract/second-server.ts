@@ -1,0 +1,162 @@
+/**
+ * The rule that a database's files have one server. The leader refuses each write that breaks it, and the planner asks about such a
+ * deployment first. It judges only what a change adds, so a pair that exists can still be updated, stopped and removed.
+ */
+import { groupBy } from "../lib/group-by.ts";
+import { COMPOSE_LABEL, SHARES_DATA_LABEL } from "./api/labels.ts";
+import type { ServiceSpec } from "./api/service-types.ts";
+import {
+  areKeptApart,
+  databaseFilesOf,
+  databasesIn,
+  keepsRunning,
+  mostReplicas,
+} from "./database.ts";
+import { wantsNoTasks } from "./views/stopped.ts";
+
+/** A service after a change. */
+export interface ServiceState {
+  readonly spec: ServiceSpec;
+  /** The deployed spec of that name: undefined for a new service, and `spec` itself for one that does not change. */
+  readonly before: ServiceSpec | undefined;
+  /** Whether it is the service of a one-off run. @default false */
+  readonly isRun?: boolean;
+  /** An agreement to share that has ended does not return with an earlier spec. @default false */
+  readonly isRollback?: boolean;
+}
+
+export interface SecondServer {
+  /** The service that changes. */
+  readonly service: string;
+  /** The service itself, if its replicas are the servers. */
+  readonly other: string;
+  readonly source: string;
+  /** Whether a user has allowed it, with {@link SHARES_DATA_LABEL}. */
+  readonly isAgreed: boolean;
+  /** False outside Compose mode, where services with one volume name may have a copy each, on different nodes. */
+  readonly isRefused: boolean;
+}
+
+const isTemplate = (source: string): boolean => source.includes("{{");
+
+/** The service whose run has this name; undefined if it is no such name. */
+const originOf = ({ Name = "" }: ServiceSpec): string | undefined =>
+  /^(.+)-run-\w+$/.exec(Name)?.[1];
+
+/** Two services can be servers on the same files only if they have one of these keys in common. */
+export function serverKeysOf(spec: ServiceSpec): readonly string[] {
+  const keys = databasesIn(spec).flatMap(({ name, data }) => {
+    if (!data) return [];
+    return isTemplate(data.source) ? spec.Name : [`${name} ${data.key}`, originOf(spec)];
+  });
+  return [...new Set(keys)].filter((key) => key !== undefined);
+}
+
+/** The storage on which both would run a database server; undefined if there is none. */
+function commonStorage(spec: ServiceSpec, other: ServiceSpec): string | undefined {
+  const keys = new Set(databaseFilesOf(other).map(({ key }) => key));
+  const source = databaseFilesOf(spec).find(({ key }) => keys.has(key))?.source;
+  return source && !areKeptApart(spec, other) ? source : undefined;
+}
+
+/** The storage on which both do run a database server, in these specs. Beside a service, a job may be a step such as an upgrade. */
+function activeStorage(a: ServiceState, b: ServiceState): string | undefined {
+  if (wantsNoTasks(a.spec) || wantsNoTasks(b.spec)) return undefined;
+  if (!a.isRun && !b.isRun)
+    return keepsRunning(a.spec) && keepsRunning(b.spec) ? commonStorage(a.spec, b.spec) : undefined;
+  const [run, other] = a.isRun ? [a.spec, b.spec] : [b.spec, a.spec];
+  // A run has a replica's source in place of its service's template.
+  const isOwn =
+    originOf(run) === other.Name &&
+    databasesIn(other).some(({ data }) => isTemplate(data?.source ?? ""));
+  return isOwn ? databaseFilesOf(run)[0]?.source : commonStorage(run, other);
+}
+
+function replicatedFiles(spec: ServiceSpec): ReturnType<typeof databaseFilesOf> {
+  const isSeveral = mostReplicas(spec) > 1 && spec.TaskTemplate.Placement?.MaxReplicas !== 1;
+  return isSeveral ? databaseFilesOf(spec) : [];
+}
+
+/** The storage on which several replicas would each run a server, and more than before. A stopped service counts, so its start adds none. */
+function replicatedStorage({ spec, before }: ServiceState): string | undefined {
+  const countOf = ({ Mode }: ServiceSpec): number => Math.max(Mode?.Replicated?.Replicas ?? 1, 1);
+  // The autoscaler never adds a server, so its maximum does not stand for servers that have run.
+  const had =
+    before && mostReplicas(spec) <= mostReplicas(before) && countOf(spec) <= countOf(before)
+      ? replicatedFiles(before).map(({ key }) => key)
+      : [];
+  return replicatedFiles(spec).find(({ key }) => !had.includes(key))?.source;
+}
+
+const sharersOf = (spec: ServiceSpec | undefined): readonly string[] =>
+  (spec?.Labels?.[SHARES_DATA_LABEL] ?? "").split(",").filter(Boolean);
+
+function allows({ spec, before, isRollback }: ServiceState, other: ServiceState): boolean {
+  return sharersOf(isRollback ? before : spec).some(
+    (one) => one === "*" || one === other.spec.Name,
+  );
+}
+
+function verdictOn(one: ServiceState, other: ServiceState, source: string): SecondServer {
+  const isAgreed = allows(one, other) || allows(other, one);
+  const isGuarded = [one, other].some(({ spec, isRun }) => isRun || isCompose(spec));
+  const names = { service: one.spec.Name ?? "", other: other.spec.Name ?? "" };
+  return { ...names, source, isAgreed, isRefused: isGuarded && !isAgreed };
+}
+
+const isCompose = (spec: ServiceSpec | undefined): boolean =>
+  spec?.Labels?.[COMPOSE_LABEL] === "true";
+
+const earlier = (one: ServiceState): ServiceState | undefined =>
+  one.before && { ...one, spec: one.before };
+
+/** The second servers that the changes among `services` add. */
+export function secondServers(services: readonly ServiceState[]): readonly SecondServer[] {
+  const entries = services.flatMap((one) => serverKeysOf(one.spec).map((key) => ({ key, one })));
+  const isChanged = ({ spec, before }: ServiceState): boolean => spec !== before;
+  // Of two services, the one that was not a server on these files is the second.
+  const rankOf = ({ key, one }: (typeof entries)[number]): number => {
+    if (!isChanged(one)) return 0;
+    return one.before && !wantsNoTasks(one.before) && serverKeysOf(one.before).includes(key)
+      ? 1
+      : 2;
+  };
+  const pairs = [...groupBy(entries, ({ key }) => key).values()].flatMap((group) => {
+    const oldestFirst = group.toSorted((a, b) => rankOf(a) - rankOf(b)).map(({ one }) => one);
+    return oldestFirst.flatMap((one, at) =>
+      (isChanged(one) ? oldestFirst.slice(0, at) : []).flatMap((other) => {
+        const source = activeStorage(one, other);
+        const [a, b] = [earlier(one), earlier(other)];
+        return !source || (a && b && activeStorage(a, b) === source)
+          ? []
+          : verdictOn(one, other, source);
+      }),
+    );
+  });
+  const replicas = services.flatMap((one) => {
+    const source = isChanged(one) && isCompose(one.spec) && replicatedStorage(one);
+    return source ? verdictOn(one, one, source) : [];
+  });
+  return [...pairs, ...replicas];
+}
+
+/** `spec` with the agreement that the services `names` may run servers on its files. */
+export function sharingWith(spec: ServiceSpec, names: readonly string[]): ServiceSpec {
+  if (names.length === 0) return spec;
+  const all = [...new Set([...sharersOf(spec), ...names])].toSorted();
+  return { ...spec, Labels: { ...spec.Labels, [SHARES_DATA_LABEL]: all.join(",") } };
+}
+
+/** The names in the agreement of `before` that `spec` still needs: it lasts while both have their servers on that storage, running or not. */
+export function lastingSharers(
+  spec: ServiceSpec | undefined,
+  before: ServiceSpec | undefined,
+  services: ReadonlyMap<string, ServiceSpec>,
+): readonly string[] {
+  if (!spec || !before || !commonStorage(spec, before)) return [];
+  return sharersOf(before).filter((name) => {
+    const other = services.get(name);
+    if (name === spec.Name) return replicatedFiles(spec).length > 0;
+    return other && commonStorage(spec, other);
+  });
+}

@@ -1,0 +1,106 @@
+/** The guards that compare a service with other services. Each write of a user passes them, and so does an automatic rollback. */
+import { SHARES_DATA_LABEL } from "../../contract/api/labels.ts";
+import { secondServers, type ServiceState } from "../../contract/second-server.ts";
+import { failedPrecondition, type SwarmError } from "../../lib/errors.ts";
+import { databaseKeysOf, serverSpecOf } from "../../model/data/database-servers.ts";
+import { nameOf } from "../../model/owner.ts";
+import { lostProtection } from "../../model/site-protection.ts";
+import { sitesOf } from "../../model/sites.ts";
+import { hasEnded } from "../../model/task-state.ts";
+import type { Service } from "../../proto/generated.ts";
+import type { StoreView } from "./tables.ts";
+import type { Transaction } from "./transaction.ts";
+
+/** The changed services by id; null for one that is removed. */
+type Changes = ReadonlyMap<string, Service | null>;
+
+export interface WriteKind {
+  /** Whether the services get earlier specs. @default false */
+  readonly isRollback?: boolean | undefined;
+  /** The stack whose planner has made the change. @default none */
+  readonly plannedStack?: string | undefined;
+}
+
+/** A detached run that has failed stays for its logs. */
+function isEndedRun(view: StoreView, { id, isOneOff }: Service): boolean {
+  const tasks = isOneOff ? [...view.task.by("service", id)] : [];
+  return tasks.length > 0 && tasks.every(hasEnded);
+}
+
+function secondServer(
+  view: StoreView,
+  changes: Changes,
+  isRollback: boolean,
+): SwarmError | undefined {
+  const written = [...changes.values()].flatMap((service) => service ?? []);
+  const keys = new Set(written.flatMap(databaseKeysOf));
+  if (keys.size === 0) return undefined;
+  const near = new Set([...keys].flatMap((key) => [...view.service.by("database", key)]));
+  const staying = [...near].filter((one) => !changes.has(one.id) && !isEndedRun(view, one));
+  const states = [...staying, ...written].flatMap((service): ServiceState | [] => {
+    if (!service.spec) return [];
+    const [spec, isRun] = [serverSpecOf(service.spec), service.isOneOff];
+    // By name, because a deployment may remove a service and create it again.
+    const [stored] = view.service.named(nameOf(service));
+    if (stored === service) return { spec, before: spec, isRun };
+    return {
+      spec,
+      before: stored?.spec ? serverSpecOf(stored.spec) : undefined,
+      isRun,
+      isRollback,
+    };
+  });
+  const refused = secondServers(states).find(({ isRefused }) => isRefused);
+  if (!refused) return undefined;
+  const { service, other, source } = refused;
+  const isRun = (name: string): boolean =>
+    states.some((one) => one.isRun && one.spec.Name === name);
+  const end = isRun(other) ? `swarm service rm ${other}` : `swarm stop ${other}`;
+  const share = `deploy that with swarm up --data share, or give ${service} the label ${SHARES_DATA_LABEL}=${other}`;
+  let text = `${service} and ${other} would run two database servers on ${source}, which destroys it. First run ${end}. If both may write at once, ${share}`;
+  if (service === other)
+    text = `the replicas of ${service} would each run a database server on ${source}, which damages it. If all may write at once, ${share}`;
+  if (isRun(service))
+    text = `this would start a second database server on the files of ${other} in ${source}, which destroys them. Name another command, or first run ${end}. If it starts no server, use swarm compose run --data share`;
+  return failedPrecondition(text, {
+    details: { reason: "second-writer", name: source, service, other },
+  });
+}
+
+/** Why the services must not be changed like this; undefined if they may. */
+export function refusalOfServices(
+  view: StoreView,
+  changes: Changes,
+  { isRollback = false, plannedStack }: WriteKind,
+): SwarmError | undefined {
+  return lostProtection(view, changes, plannedStack) ?? secondServer(view, changes, isRollback);
+}
+
+function changesIn({ changes }: Transaction): Changes {
+  const services = new Map<string, Service | null>();
+  for (const change of changes) {
+    if (change.kind !== "service") continue;
+    if (change.action === "remove") services.set(change.id, null);
+    else services.set(change.object.id, change.object);
+  }
+  return services;
+}
+
+/**
+ * Checks the state that the transaction leaves, so it comes after the last write of a service.
+ * @throws SwarmError `failed-precondition` if a site would lose its protection, or a database would get a second server
+ */
+export function checkServiceWrites(tx: Transaction, kind: WriteKind = {}): void {
+  const refusal = refusalOfServices(tx.view, changesIn(tx), kind);
+  if (refusal) throw refusal;
+}
+
+/** The databases and sites whose services get other specs. Two transactions that have one in common must not be checked on the same state. */
+export function guardedKeysOf(tx: Transaction): readonly string[] {
+  return [...changesIn(tx)].flatMap(([id, service]) => {
+    const [spec = null, before = null] = [service?.spec, tx.view.service.get(id)?.spec];
+    if (spec === before) return [];
+    const sites = [...sitesOf(spec), ...sitesOf(before)].map(({ name }) => `site ${name}`);
+    return [...databaseKeysOf({ spec }), ...sites];
+  });
+}

@@ -1,0 +1,50 @@
+/** Applies the rules about databases, which are written for the API's types, to stored services. */
+import { SIDECARS, SIDECARS_LABEL } from "../../contract/api/extra-containers.ts";
+import { STOPPED_LABEL } from "../../contract/api/labels.ts";
+import type * as Docker from "../../contract/api/service-types.ts";
+import { databaseFilesOf } from "../../contract/database.ts";
+import { AUTOSCALE } from "../../contract/options/autoscale.ts";
+import { serverKeysOf } from "../../contract/second-server.ts";
+import type { ContainerSpec, Service, ServiceSpec } from "../../proto/generated.ts";
+import { containersOf } from "../containers.ts";
+import { nameOf } from "../owner.ts";
+import { isJob } from "../workload.ts";
+
+function templateOf({ image, command, args, env, mounts }: ContainerSpec): Docker.TaskTemplate {
+  const Mounts = mounts.map(({ source, target, readOnly, volume }) => ({
+    Source: source,
+    Target: target,
+    ReadOnly: readOnly,
+    VolumeOptions: { Subpath: volume?.subpath ?? "" },
+  }));
+  return { ContainerSpec: { Image: image, Command: command, Args: args, Env: env, Mounts } };
+}
+
+/** The part of `spec` that those rules read. Init steps are given as sidecars. */
+export function serverSpecOf(spec: ServiceSpec): Docker.ServiceSpec {
+  const [main, ...extras] = containersOf(spec.task).map(templateOf);
+  const { constraints = [], maxReplicas = 0 } = spec.task?.placement ?? {};
+  const Replicas = spec.mode === "replicated" ? spec.replicated.replicas : 1;
+  return {
+    Name: nameOf({ spec }),
+    Labels: {
+      ...spec.annotations?.labels,
+      [STOPPED_LABEL]: String(spec.stopped),
+      [SIDECARS_LABEL]: SIDECARS.format(extras.map((TaskTemplate) => ({ TaskTemplate }))),
+      "skep.autoscale": spec.autoscale ? AUTOSCALE.format(spec.autoscale) : "",
+    },
+    Mode: isJob(spec) ? { GlobalJob: {} } : { Replicated: { Replicas } },
+    TaskTemplate: { ...main, Placement: { Constraints: constraints, MaxReplicas: maxReplicas } },
+  };
+}
+
+/** See {@link serverKeysOf}. */
+export function databaseKeysOf({ spec }: Pick<Service, "spec">): readonly string[] {
+  const hasMounts = containersOf(spec?.task).some(({ mounts }) => mounts.length > 0);
+  return spec && hasMounts ? serverKeysOf(serverSpecOf(spec)) : [];
+}
+
+/** Whether a container is the server of a known database, on storage with one name for all replicas. */
+export function servesDatabase({ spec }: Pick<Service, "spec">): boolean {
+  return spec !== null && databaseFilesOf(serverSpecOf(spec)).length > 0;
+}
