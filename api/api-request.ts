@@ -16,6 +16,7 @@ import type { Loopback } from "./loopback.ts";
 import type { ApiModules } from "./modules.ts";
 import { notManager } from "./not-manager.ts";
 import { badRequest } from "./request-error.ts";
+import type { Planner } from "./stacks/planner-threads.ts";
 
 /** The parts of a request that come from the client. */
 export interface Received {
@@ -35,6 +36,7 @@ export interface Received {
 /** What all requests of a server share. */
 export interface Shared {
   readonly events: EventLog;
+  readonly planner: Planner;
   readonly loopback: Loopback;
 }
 
@@ -58,6 +60,7 @@ export class ApiRequest {
   readonly body: JsonObject;
   readonly modules: ApiModules;
   readonly events: EventLog;
+  readonly planner: Planner;
   readonly loopback: Loopback;
   readonly verb: string;
   readonly person: Person;
@@ -68,7 +71,7 @@ export class ApiRequest {
   constructor(
     received: Received,
     modules: ApiModules,
-    { events, loopback }: Shared,
+    { events, planner, loopback }: Shared,
     signal: AbortSignal,
   ) {
     this.version = received.version;
@@ -78,6 +81,7 @@ export class ApiRequest {
     this.body = received.body;
     this.modules = modules;
     this.events = events;
+    this.planner = planner;
     this.loopback = loopback;
     this.#signal = signal;
     this.verb = received.verb.slice(0, VERB_CHARS_MAX);

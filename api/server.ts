@@ -39,6 +39,7 @@ import { readJsonBody } from "./request-body.ts";
 import { RequestError, toHttpError, badRequest, lateError } from "./request-error.ts";
 import { Responder } from "./respond.ts";
 import { findRoute, type Found } from "./router.ts";
+import { PlannerThreads } from "./stacks/planner-threads.ts";
 import { refuseUnsupportedClient } from "./unsupported-clients.ts";
 import { Upgrades, type Upgrade } from "./upgrades.ts";
 import { can } from "./version-changes.ts";
@@ -97,6 +98,7 @@ export class ApiServer {
   readonly loopback: Loopback;
   readonly #modules: ApiModules;
   readonly #events: EventLog;
+  readonly #planner: PlannerThreads;
   readonly #authorizer: Authorizer;
   readonly #upgrades: Upgrades;
   readonly #listeners: Listener[] = [];
@@ -115,6 +117,7 @@ export class ApiServer {
   constructor(modules: ApiModules, access: AccessFile | undefined) {
     this.#modules = modules;
     this.#authorizer = new Authorizer(access, modules);
+    this.#planner = new PlannerThreads(modules.clock);
     this.#events = new EventLog(modules.clock);
     this.loopback = new Loopback((person) => this.#connectAs(person), modules.clock);
     this.#upgrades = new Upgrades({
@@ -184,6 +187,7 @@ export class ApiServer {
     const reason = cancelled("swarmd is stopping");
     for (const { abort, streams } of this.#running) if (streams) abort.abort(reason);
     this.#upgrades.close(reason);
+    this.#planner.close();
     await this.#events.close();
     const servers = this.#listeners.map(({ server }) => server);
     const cancel = this.#modules.clock.after(CLOSE_GRACE_MS, () => {
@@ -197,7 +201,7 @@ export class ApiServer {
   }
 
   #received(received: Received, signal: AbortSignal): ApiRequest {
-    const shared = { events: this.#events, loopback: this.loopback };
+    const shared = { events: this.#events, planner: this.#planner, loopback: this.loopback };
     return new ApiRequest(received, this.#modules, shared, signal);
   }
 

@@ -9,6 +9,7 @@ const ROOT = join(import.meta.dirname, "..");
 /** The entry points, by the variables that tell their loaders where the compiled ones are. */
 const THREADS = {
   SKEP_TEST_RAFT_THREAD: "raft/shell/thread/worker.ts",
+  SKEP_TEST_PLANNER_THREAD: "api/stacks/planner-entry.ts",
   SKEP_TEST_STACK_THREAD: "api/stacks/stack-entry.ts",
 };
 

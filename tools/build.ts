@@ -17,6 +17,7 @@ const DIST = path.join(ROOT, "dist");
 /** The threads and processes that `swarmd` or systemd starts. They are found next to `swarmd`, by their file names. */
 const HELPERS = [
   "api/stacks/stack-entry.ts",
+  "api/stacks/planner-entry.ts",
   "node/socket-entry.ts",
   "raft/shell/thread/worker.ts",
   "worker/network/kernel/encryption/relay-entry.ts",

@@ -1,6 +1,6 @@
 /** The images of the services that `swarm compose build` or `pull` means. */
 import type { Api } from "../../client/api.ts";
-import { imageOf } from "../../client/calls/pin-image.ts";
+import { imageOf } from "../../contract/views/images.ts";
 import type { Build } from "../../compose/build.ts";
 import { containersIn } from "../../contract/api/extra-containers.ts";
 import { invalid } from "../../lib/errors.ts";

@@ -1,6 +1,7 @@
 /** Which image `swarm proxy enable` gives the proxy. */
 import { listImages } from "../../client/calls/inventory.ts";
-import { imageOf, pinImages } from "../../client/calls/pin-image.ts";
+import { pinImages } from "../../client/calls/pin-image.ts";
+import { imageOf } from "../../contract/views/images.ts";
 import { tasksOf } from "../../client/calls/tasks.ts";
 import { isRunningAsWanted } from "../../client/progress/tally.ts";
 import type { Work } from "../../client/work.ts";

@@ -1,6 +1,6 @@
 /** Chooses the image of each service that has `build`, and builds those that are due. */
 import { send, type Api } from "../../client/api.ts";
-import { imageOf, withImages, type Pin } from "../../client/calls/pin-image.ts";
+import { imageOf, withImages, type Pin } from "../../contract/views/images.ts";
 import { listServices } from "../../client/calls/services.ts";
 import { recipeOf } from "../../compose/build-plan.ts";
 import type { Build } from "../../compose/build.ts";

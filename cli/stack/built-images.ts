@@ -1,7 +1,7 @@
 /** Finds the built images that the swarm has for a stack. */
 import { send, type Api } from "../../client/api.ts";
 import { listImages } from "../../client/calls/inventory.ts";
-import { imageOf, type Pin } from "../../client/calls/pin-image.ts";
+import { imageOf, type Pin } from "../../contract/views/images.ts";
 import { revisionsIfKept } from "../../client/calls/services.ts";
 import { digestOf } from "../../contract/name-digest.ts";
 import { imageLabel } from "../../compose/service.ts";

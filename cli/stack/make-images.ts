@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { isAbsolute, join } from "node:path";
 import { send, type Api } from "../../client/api.ts";
 import { pushImage, type ImagePush } from "../../client/calls/images.ts";
-import type { Pin } from "../../client/calls/pin-image.ts";
+import type { Pin } from "../../contract/views/images.ts";
 import { planBuilds, type BuildJob } from "../../compose/build-plan.ts";
 import { optionValues, type Build } from "../../compose/build.ts";
 import type { NodeImage } from "../../contract/api/data-types.ts";

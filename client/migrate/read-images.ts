@@ -1,7 +1,8 @@
 /** Asks the engines and the registries for the images of a swarm's services. It changes nothing. */
 import { send, ifFound, type Api } from "../api.ts";
 import { listImages } from "../calls/inventory.ts";
-import { registryHeaders, imageOf, type RegistryLogins } from "../calls/pin-image.ts";
+import { registryHeaders, type RegistryLogins } from "../calls/pin-image.ts";
+import { imageOf } from "../../contract/views/images.ts";
 import { forEach } from "../hosts/each.ts";
 import { about } from "../hosts/until.ts";
 import {

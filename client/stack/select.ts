@@ -3,7 +3,7 @@ import { DEPENDS_LABEL } from "../../contract/api/labels.ts";
 import { entriesOf } from "../../contract/api/host-access.ts";
 import { containersIn } from "../../contract/api/extra-containers.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
-import { imageOf } from "../calls/pin-image.ts";
+import { imageOf } from "../../contract/views/images.ts";
 import type { Stack } from "../../compose/load.ts";
 import { nameOf, sourcesOf } from "../../contract/views/storage.ts";
 

@@ -6,7 +6,7 @@ import { readOptions } from "../../api/stacks/read-stack.ts";
 import { withSteps } from "../../api/stacks/with-steps.ts";
 import { send, type Api } from "../../client/api.ts";
 import { withReplaced } from "../../client/calls/edit-service.ts";
-import { withImages } from "../../client/calls/pin-image.ts";
+import { withImages } from "../../contract/views/images.ts";
 import { readService, writeService } from "../../client/calls/services.ts";
 import { loadStack } from "../../compose/load.ts";
 import { withImageLabels } from "../../compose/service.ts";

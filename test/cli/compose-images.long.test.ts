@@ -6,7 +6,7 @@ import { Duplex } from "node:stream";
 import type { Context } from "../../cli/context.ts";
 import { runProgram } from "../../cli/program.ts";
 import type { Api, Call } from "../../client/api.ts";
-import { imageOf } from "../../client/calls/pin-image.ts";
+import { imageOf } from "../../contract/views/images.ts";
 import type { KeptImage } from "../../contract/api/data-types.ts";
 import { nameIn } from "../../contract/api/image.ts";
 import type { Node } from "../../contract/api/types.ts";

@@ -1,5 +1,6 @@
 import type { Api } from "../../../client/api.ts";
-import { imageOf, registryDigest } from "../../../client/calls/pin-image.ts";
+import { registryDigest } from "../../../client/calls/pin-image.ts";
+import { imageOf } from "../../../contract/views/images.ts";
 import { containersIn } from "../../../contract/api/extra-containers.ts";
 import { nameIn, pinnedId, PROCESS_IMAGE } from "../../../contract/api/image.ts";
 import { failedPrecondition, isSwarmError, type SwarmError } from "../../../lib/errors.ts";

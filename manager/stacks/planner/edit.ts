@@ -8,7 +8,7 @@ import { imageLabel } from "../../../compose/service.ts";
 import { containersIn } from "../../../contract/api/extra-containers.ts";
 import { withDefaultTag } from "../../../contract/api/image.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
-import { imageOf, withImages, type Pin } from "../../../client/calls/pin-image.ts";
+import { imageOf, withImages, type Pin } from "../../../contract/views/images.ts";
 import { serviceChanges } from "../../../contract/views/service-changes.ts";
 import type { Work } from "../../../client/work.ts";
 import {

@@ -11,12 +11,11 @@ import { PROCESS_IMAGE, withDefaultTag } from "../../../contract/api/image.ts";
 import type { Service, ServiceSpec } from "../../../contract/api/service-types.ts";
 import { Limit } from "../../../lib/limit.ts";
 import {
-  imageOf,
   pinImages,
   registryHeaders,
-  withImages,
   type RegistryLogins,
 } from "../../../client/calls/pin-image.ts";
+import { imageOf, withImages } from "../../../contract/views/images.ts";
 import { listVolumesIfAllowed } from "../../../client/calls/inventory.ts";
 import { serviceChanges } from "../../../contract/views/service-changes.ts";
 import type { Work } from "../../../client/work.ts";

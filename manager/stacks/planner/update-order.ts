@@ -9,7 +9,7 @@ import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { ORDER_FIELDS } from "../../../contract/api/stack-record-types.ts";
 import { areKeptApart, databasesIn } from "../../../contract/database.ts";
 import { isSpread } from "../../../contract/spread.ts";
-import { imageOf } from "../../../client/calls/pin-image.ts";
+import { imageOf } from "../../../contract/views/images.ts";
 import { recipeOf } from "../../../compose/build-plan.ts";
 import { claimsNode } from "../../../compose/compose-mode.ts";
 import type { Stack } from "../../../compose/load.ts";

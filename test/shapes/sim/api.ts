@@ -8,6 +8,8 @@ import type { ApiModules } from "../../../api/modules.ts";
 import { errorHeader, RequestError, toHttpError } from "../../../api/request-error.ts";
 import { JsonText, type Reply, type Takeover } from "../../../api/route.ts";
 import { findRoute } from "../../../api/router.ts";
+import { PLANNER } from "../../../api/stacks/planner-calls.ts";
+import type { Planner } from "../../../api/stacks/planner-threads.ts";
 import type { Api, Call } from "../../../client/api.ts";
 import { refused } from "../../../client/transport/errors.ts";
 import { ERROR_HEADER } from "../../../contract/api/extensions.ts";
@@ -18,6 +20,11 @@ import { CLUSTER_ID } from "../../sim/cluster/world.ts";
 import { FakeSwarmNode, INACTIVE } from "../../fakes/swarm-node.ts";
 import type { SimManager } from "./manager.ts";
 import { MANAGER } from "./node.ts";
+
+/** A thread would leave virtual time too. */
+const planner: Planner = {
+  call: async (name, args) => Reflect.apply(PLANNER[name], undefined, args) as never,
+};
 
 async function bodyOf(reply: Reply): Promise<unknown> {
   if (reply.kind === "json") return JSON.parse(JSON.stringify(reply.value));
@@ -87,7 +94,7 @@ export function apiOf({ control, clock, leader, lane }: SimManager, signal: Abor
       person: LOCAL,
     };
     return route
-      .handle(new ApiRequest(received, modules, {} as Shared, until))
+      .handle(new ApiRequest(received, modules, { planner } as Shared, until))
       .catch(throwAsReceived);
   };
   const request = async (call: Call): Promise<unknown> =>

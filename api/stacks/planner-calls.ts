@@ -1,0 +1,4 @@
+/** The pure functions that the planner's thread runs. Their arguments and results are data. */
+import { recordedIn } from "../../manager/stacks/planner/deployed.ts";
+
+export const PLANNER = { recordedIn };
