@@ -35,6 +35,7 @@ import { secretRoutes } from "./routes/secrets.ts";
 import { serviceRoutes } from "./routes/services.ts";
 import { joinTokenRoutes } from "./routes/join-tokens.ts";
 import { skepRoutes } from "./routes/skep.ts";
+import { rolloutRoutes } from "./routes/rollouts.ts";
 import { stackRecordRoutes } from "./routes/stack-records.ts";
 import { stackRoutes } from "./routes/stacks.ts";
 import { statusRoutes } from "./routes/status.ts";
@@ -80,6 +81,7 @@ const HANDLERS: Required<Handlers> = {
   ...backupRoutes,
   ...statusRoutes,
   ...stackRoutes,
+  ...rolloutRoutes,
   ...stackRecordRoutes,
   ...nodeLoadRoutes,
   ...nodeNetworkRoutes,

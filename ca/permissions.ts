@@ -73,6 +73,7 @@ const TABLE: Readonly<Record<string, Permission>> = {
   "/skep.v1.Control/CreateResource": "manager",
   "/skep.v1.Control/UpdateResource": "manager",
   "/skep.v1.Control/RemoveResource": "manager",
+  "/skep.v1.Control/ListRollouts": "manager",
   "/skep.v1.Control/ListServiceStatuses": "manager",
   "/skep.v1.Control/ListChanges": "manager",
   "/skep.v1.Control/GetCluster": "manager",

@@ -3535,6 +3535,132 @@ export const descriptor = JSON.parse(`{
         }
        }
       },
+      "ListRolloutsRequest": {
+       "fields": {
+        "services": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1
+        },
+        "updated": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 2
+        },
+        "unchanged": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 3
+        },
+        "waited": {
+         "type": "int64",
+         "id": 4
+        },
+        "schedules": {
+         "type": "bool",
+         "id": 5
+        },
+        "label": {
+         "type": "string",
+         "id": 6
+        },
+        "consistency": {
+         "type": "ReadConsistency",
+         "id": 7
+        }
+       }
+      },
+      "ListRolloutsResponse": {
+       "fields": {
+        "services": {
+         "rule": "repeated",
+         "type": "Service",
+         "id": 1
+        },
+        "rollouts": {
+         "rule": "repeated",
+         "type": "Rollout",
+         "id": 2
+        }
+       }
+      },
+      "Rollout": {
+       "fields": {
+        "state": {
+         "type": "string",
+         "id": 1
+        },
+        "reason": {
+         "type": "string",
+         "id": 2
+        },
+        "isRetried": {
+         "type": "bool",
+         "id": 3
+        },
+        "isUndone": {
+         "type": "bool",
+         "id": 4
+        },
+        "isComplete": {
+         "type": "bool",
+         "id": 5
+        },
+        "done": {
+         "type": "uint64",
+         "id": 6
+        },
+        "total": {
+         "type": "uint64",
+         "id": 7
+        },
+        "watchMs": {
+         "type": "int64",
+         "id": 8
+        },
+        "trouble": {
+         "type": "RolloutTrouble",
+         "id": 9
+        },
+        "slots": {
+         "rule": "repeated",
+         "type": "RolloutSlot",
+         "id": 10
+        }
+       }
+      },
+      "RolloutTrouble": {
+       "fields": {
+        "kind": {
+         "type": "string",
+         "id": 1
+        },
+        "taskId": {
+         "type": "string",
+         "id": 2
+        },
+        "text": {
+         "type": "string",
+         "id": 3
+        }
+       }
+      },
+      "RolloutSlot": {
+       "fields": {
+        "name": {
+         "type": "string",
+         "id": 1
+        },
+        "state": {
+         "type": "TaskState",
+         "id": 2
+        },
+        "delay": {
+         "type": "string",
+         "id": 3
+        }
+       }
+      },
       "GetClusterRequest": {
        "fields": {
         "consistency": {
@@ -4705,6 +4831,10 @@ export const descriptor = JSON.parse(`{
         "RemoveResource": {
          "requestType": "RemoveResourceRequest",
          "responseType": "RemoveResourceResponse"
+        },
+        "ListRollouts": {
+         "requestType": "ListRolloutsRequest",
+         "responseType": "ListRolloutsResponse"
         },
         "ListServiceStatuses": {
          "requestType": "ListServiceStatusesRequest",
@@ -9594,6 +9724,23 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "string",
          "id": 4
+        },
+        "state": {
+         "type": "string",
+         "id": 5
+        },
+        "reason": {
+         "type": "string",
+         "id": 6
+        },
+        "files": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 7
+        },
+        "returnsTo": {
+         "type": "uint64",
+         "id": 8
         }
        }
       },

@@ -1999,6 +1999,50 @@ export interface ListServiceStatusesResponse {
   readonly statuses: readonly ServiceTaskCounts[];
 }
 
+/** The fields up to `schedules` are those of `GET /skep/v1/rollouts`. */
+export interface ListRolloutsRequest {
+  readonly services: readonly string[];
+  readonly updated: readonly string[];
+  readonly unchanged: readonly string[];
+  readonly waited: number;
+  readonly schedules: boolean;
+  /** If set, only services with this label are listed. */
+  readonly label: string;
+  readonly consistency: ReadConsistency;
+}
+
+export interface ListRolloutsResponse {
+  /** In the same order. */
+  readonly services: readonly Service[];
+  readonly rollouts: readonly Rollout[];
+}
+
+/** Computed by model/rollout.ts, and never stored. The API's `ServiceRollout` describes the fields. */
+export interface Rollout {
+  readonly state: string;
+  readonly reason: string;
+  readonly isRetried: boolean;
+  readonly isUndone: boolean;
+  readonly isComplete: boolean;
+  readonly done: number;
+  readonly total: number;
+  readonly watchMs: number;
+  readonly trouble: RolloutTrouble | null;
+  readonly slots: readonly RolloutSlot[];
+}
+
+export interface RolloutTrouble {
+  readonly kind: string;
+  readonly taskId: string;
+  readonly text: string;
+}
+
+export interface RolloutSlot {
+  readonly name: string;
+  readonly state: TaskState;
+  readonly delay: string;
+}
+
 export interface GetClusterRequest {
   readonly consistency: ReadConsistency;
 }
@@ -4324,6 +4368,13 @@ export interface StackRelease {
   readonly person: string;
   /** The images of all its services, sorted. */
   readonly images: readonly string[];
+  /** A `ReleaseState` of the API, and why it has failed. Empty until it is final, or another release follows (manager/stacks/releases.ts). */
+  readonly state: string;
+  readonly reason: string;
+  /** Its kept Compose files, each as `PATH@DIGEST`. */
+  readonly files: readonly string[];
+  /** For a rollback, the number of the release that it returns to. */
+  readonly returnsTo: number;
 }
 
 /** Written by control. manager/volumes removes it once nothing is left of the stack. */
@@ -6375,6 +6426,11 @@ export interface Messages {
   DependencyStatus: DependencyStatus;
   ListServiceStatusesRequest: ListServiceStatusesRequest;
   ListServiceStatusesResponse: ListServiceStatusesResponse;
+  ListRolloutsRequest: ListRolloutsRequest;
+  ListRolloutsResponse: ListRolloutsResponse;
+  Rollout: Rollout;
+  RolloutTrouble: RolloutTrouble;
+  RolloutSlot: RolloutSlot;
   GetClusterRequest: GetClusterRequest;
   GetClusterResponse: GetClusterResponse;
   KeyRotation: KeyRotation;
@@ -6934,6 +6990,7 @@ export interface ControlApi {
   createResource(request: CreateResourceRequest, call: Call): Promise<CreateResourceResponse>;
   updateResource(request: UpdateResourceRequest, call: Call): Promise<UpdateResourceResponse>;
   removeResource(request: RemoveResourceRequest, call: Call): Promise<RemoveResourceResponse>;
+  listRollouts(request: ListRolloutsRequest, call: Call): Promise<ListRolloutsResponse>;
   listServiceStatuses(request: ListServiceStatusesRequest, call: Call): Promise<ListServiceStatusesResponse>;
   listChanges(request: ListChangesRequest, call: Call): Promise<ListChangesResponse>;
   getCluster(request: GetClusterRequest, call: Call): Promise<GetClusterResponse>;
@@ -7036,6 +7093,7 @@ export const ControlService: RpcService<ControlApi> = {
     createResource: method("skep.v1.Control/CreateResource", "CreateResourceRequest", "CreateResourceResponse", false, false),
     updateResource: method("skep.v1.Control/UpdateResource", "UpdateResourceRequest", "UpdateResourceResponse", false, false),
     removeResource: method("skep.v1.Control/RemoveResource", "RemoveResourceRequest", "RemoveResourceResponse", false, false),
+    listRollouts: method("skep.v1.Control/ListRollouts", "ListRolloutsRequest", "ListRolloutsResponse", false, false),
     listServiceStatuses: method("skep.v1.Control/ListServiceStatuses", "ListServiceStatusesRequest", "ListServiceStatusesResponse", false, false),
     listChanges: method("skep.v1.Control/ListChanges", "ListChangesRequest", "ListChangesResponse", false, false),
     getCluster: method("skep.v1.Control/GetCluster", "GetClusterRequest", "GetClusterResponse", false, false),

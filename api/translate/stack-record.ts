@@ -1,4 +1,5 @@
 import type {
+  ReleaseState,
   StackNotice,
   StackRecord,
   StackRecordSpec,
@@ -13,15 +14,21 @@ import { serviceSpecJson } from "./service-spec.ts";
 /** A record without what may contain passwords: its files, and the specs of removed services. */
 export function stackSummaryJson({ id, meta, spec, releases }: Stack): StackRecord {
   const { isCompose, services, volumes, notices, folders } = spec ?? make("StackSpec");
+  const serving = releases.findLast(({ state }) => state === "done" || state === "unknown");
   return {
     Name: id,
     Version: meta?.version?.index ?? 0,
     IsCompose: isCompose,
-    Releases: releases.map(({ number, timeMs, person, images }) => ({
-      Number: number,
-      At: timeText(timeMs),
-      Person: person,
-      Images: images,
+    Releases: releases.map((one) => ({
+      Number: one.number,
+      At: timeText(one.timeMs),
+      Person: one.person,
+      Images: one.images,
+      Files: some(one.files),
+      State: (one.state || "unknown") as ReleaseState,
+      Reason: some(one.reason),
+      IsServing: some(one === serving),
+      ReturnsTo: some(one.returnsTo),
     })),
     Services: services.map(({ name, written, inferred, formerNames }) => ({
       Name: name,

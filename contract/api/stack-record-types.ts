@@ -73,12 +73,31 @@ export interface StackRecordSpec {
   readonly Told?: readonly string[];
 }
 
+export type ReleaseState =
+  | "rolling-out"
+  | "stopped"
+  | "done"
+  | "failed"
+  | "rolled-back"
+  | "superseded"
+  | "unknown";
+
 /** A deployment or rollback that has changed a service or the files. */
 export interface StackRelease {
   readonly Number: number;
   readonly At: string;
   readonly Person: string;
   readonly Images: readonly string[];
+  /** Its kept Compose files, each as `PATH@DIGEST`. */
+  readonly Files?: readonly string[];
+  /** `done` stays so, whatever its services do later, until a rollback undoes it. A `stopped` release is judged when its services are started. A `superseded` one was followed by another before it had a result. The result of one from 0.6.0 may be `unknown`. */
+  readonly State: ReleaseState;
+  /** Why it has failed, or has rolled itself back. */
+  readonly Reason?: string;
+  /** It is the last one that has rolled out, and has not been undone. */
+  readonly IsServing?: boolean;
+  /** For a rollback, the number of the release that it returns to. */
+  readonly ReturnsTo?: number;
 }
 
 /** What the swarm knows of a stack beyond its objects. It outlives the stack for as long as its volumes or backups do. */

@@ -7,6 +7,7 @@ import type { Offsite, OffsiteContents, OffsiteRequest } from "../api/offsite-ty
 import type * as Oidc from "../api/oidc-types.ts";
 import type { QuotaRequest } from "../api/quotas.ts";
 import type * as Ask from "../api/request-types.ts";
+import type { RolloutQuery, ServiceRollout } from "../api/rollout-types.ts";
 import type { ServiceRequest } from "../api/service-types.ts";
 import type * as Skep from "../api/skep-types.ts";
 import type * as Records from "../api/stack-record-types.ts";
@@ -149,6 +150,11 @@ export const SKEP_ROUTES = {
   /** rebalance: Moves tasks to the nodes that the scheduler would choose now. */
   "POST /skep/v1/services/rebalance": route<Post<Ask.RebalanceRequest, Skep.Moves>>(
     operate("everything"),
+  ),
+  /** listRollouts: Whether the rollouts of some services are over, and what delays them. */
+  "GET /skep/v1/rollouts": route<Get<readonly ServiceRollout[], RolloutQuery>>(
+    view("common"),
+    "dashboard",
   ),
   /** listMoves: The state of the moves of a rebalance, for all `services` or some. */
   "GET /skep/v1/moves": route<Get<Skep.Moves, { services?: Ask.Refs }>>(VIEW_ALL),

@@ -2,6 +2,7 @@ import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { Limit } from "../../lib/limit.ts";
 import { withScheduleNoted } from "../../model/backup-schedule.ts";
 import { labelOf } from "../../model/owner.ts";
+import { rolloutsOf } from "../../model/rollout.ts";
 import type { Call } from "../../proto/call.ts";
 import {
   SteerUpdateRequestAction,
@@ -18,6 +19,7 @@ import { readView, bindCalls, type ControlModules, type Rpc } from "./context.ts
 import { formerTeamWarnings, splitOwnerWarnings, withDataAccess } from "./data-access.ts";
 import { dataNotices, leftFileNotices } from "./data-notices.ts";
 import { withServiceDefaults } from "./defaults.ts";
+import { hasLabel } from "./filter.ts";
 import { addressWarnings } from "./fixed-addresses.ts";
 import { checkHiddenVolumes } from "./hidden-volumes.ts";
 import { listObjects } from "./list.ts";
@@ -59,6 +61,28 @@ const listServices: Rpc<"listServices"> = async (modules, request, call) => {
     return own ? [[service.id, own] as const] : [];
   });
   return { services: items, next, backups: Object.fromEntries(backups) };
+};
+
+const listRollouts: Rpc<"listRollouts"> = async (modules, request, call) => {
+  const view = await readView(modules, request.consistency, call);
+  const asked = new Map([
+    ...request.services.map((id) => [id, undefined] as const),
+    ...request.updated.map((id) => [id, "update"] as const),
+    ...request.unchanged.map((id) => [id, "nothing"] as const),
+  ]);
+  const services = [...asked.keys()]
+    .flatMap((id) => view.service.get(id) ?? [])
+    .filter(
+      ({ spec }) => !request.label || hasLabel(spec?.annotations?.labels ?? {}, request.label),
+    );
+  const nowMs = modules.clock.now();
+  const rollouts = rolloutsOf(view, services, {
+    nowMs,
+    sinceMs: request.waited > 0 ? nowMs - request.waited : undefined,
+    asked: ({ id }) => asked.get(id),
+    awaitsSchedules: request.schedules,
+  });
+  return { services: services.map(redactService), rollouts };
 };
 
 /** The service as stored now, or as written if it has been removed since. */
@@ -158,7 +182,7 @@ export function serviceApi(modules: ControlModules) {
       (service) => labelOf(service?.spec, STACK_LABEL) !== "",
     );
   return {
-    ...bindCalls(modules, { getService, listServices, steerUpdate, listStacks }),
+    ...bindCalls(modules, { getService, listServices, listRollouts, steerUpdate, listStacks }),
     createService: (request, call) =>
       inTurn(request.spec, call, () => createService(modules, request, call)),
     updateService: (request, call) =>

@@ -6,12 +6,8 @@ import { volumeSources } from "../../model/data/volume-mounts.ts";
 import { nameOf, ownerOf } from "../../model/owner.ts";
 import { make } from "../../proto/codec.ts";
 import type { Annotations, Config, Service, Stack, StackSpec } from "../../proto/generated.ts";
-import {
-  annotationsOf,
-  isInComposeMode,
-  servicesOf,
-  withRelease,
-} from "../control/stacks/record.ts";
+import { annotationsOf, isInComposeMode, servicesOf } from "../control/stacks/record.ts";
+import { withRelease } from "../stacks/releases.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Conversion } from "./conversion.ts";
 import { directoryVolumes, labelled, serviceEntries } from "./kept-files.ts";
@@ -71,6 +67,7 @@ function check(view: StoreView, config: Config, team: string, stored: Stack | un
 
 /** The record with the files in `config`, and with what they say about the services. */
 function withFiles(
+  view: StoreView,
   stack: Stack,
   spec: StackSpec,
   config: Config,
@@ -90,7 +87,7 @@ function withFiles(
   return {
     ...stack,
     spec: { ...spec, files, services: [...entries.values()], volumes },
-    releases: withRelease(stack, services, { timeMs: createdAtMs(config), person: "" }),
+    releases: withRelease(view, stack, { services, timeMs: createdAtMs(config), person: "" }),
   };
 }
 
@@ -129,7 +126,7 @@ export const stackConfigs: Conversion = {
     let stack: Stack = { ...(stored ?? make("Stack", { id: name })), spec };
     const files = found.find(({ part }) => part === "files");
     const previous = found.find(({ part }) => part === "previous");
-    if (files) stack = withFiles(stack, spec, files.config, services);
+    if (files) stack = withFiles(view, stack, spec, files.config, services);
     if (previous) stack = withPrevious(stack, previous.config);
 
     if (stored) tx.update("stack", stack);

@@ -46,7 +46,7 @@ export function site(name: string, State: Site["State"] = "ready"): Site {
 }
 
 export function record(Name: string, number: number, agoMs: number, Person: string): StackRecord {
-  const Releases = [{ Number: number, At: at(agoMs), Person, Images: [] }];
+  const Releases = [{ Number: number, At: at(agoMs), Person, Images: [], State: "done" as const }];
   return { Name, Version: 1, IsCompose: true, Releases };
 }
 

@@ -5,7 +5,6 @@ import {
   STACK_LABEL,
   TEAM_LABEL,
 } from "../../../contract/api/labels.ts";
-import { imagesOf } from "../../../model/containers.ts";
 import { labelOf, nameOf, ownerOf, type Annotated } from "../../../model/owner.ts";
 import { storageOf } from "../../../model/data/task-storage.ts";
 import { allOf } from "../../../model/workload.ts";
@@ -17,14 +16,13 @@ import type {
   Stack,
   StackService,
   StackSpec,
-  StackRelease,
 } from "../../../proto/generated.ts";
 import { rememberedSpec } from "../../../model/site-protection.ts";
+import { withRelease } from "../../stacks/releases.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
 import { redactServiceSpec } from "../redact.ts";
 
-const RELEASES_MAX = 10;
 const REMOVED_MAX = 100;
 const REMOVED_BYTES_MAX = 512 << 10;
 
@@ -117,19 +115,10 @@ export interface Deployment {
   readonly services: readonly Service[];
   readonly gone: readonly Service[];
   readonly isRelease: boolean;
+  /** For a rollback, the number of the release that it returns to. */
+  readonly returnsTo?: number;
   readonly person: string;
   readonly timeMs: number;
-}
-
-/** The releases of `stack`, and one more with the images of `services`. */
-export function withRelease(
-  { releases }: Stack,
-  services: readonly Service[],
-  origin: Pick<StackRelease, "timeMs" | "person">,
-): readonly StackRelease[] {
-  const images = [...new Set(services.flatMap((one) => imagesOf(one.spec?.task)))].toSorted();
-  const release = { number: (releases.at(-1)?.number ?? 0) + 1, ...origin, images };
-  return [...releases, release].slice(-RELEASES_MAX);
 }
 
 /**
@@ -188,8 +177,7 @@ export function deployedRecord(
       isCompose: services.some(isInComposeMode),
       notices,
     },
-    releases:
-      isRelease || !before ? withRelease(stack, services, { timeMs, person }) : stack.releases,
+    releases: isRelease || !before ? withRelease(view, stack, deployment) : stack.releases,
     ...withRemoved(stack, removed, gone),
     ...(spec.previous !== stack.spec?.previous && {
       previousWriter: make("StackWriter", { timeMs, person }),

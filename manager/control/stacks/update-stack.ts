@@ -23,6 +23,7 @@ import type {
 import { handoverTexts } from "./handover-texts.ts";
 import { beginHandovers } from "./handovers.ts";
 import { checkServiceWrites } from "../../store/service-guards.ts";
+import { withReleaseStates } from "../../stacks/releases.ts";
 import { leavesData } from "../../store/stack-data.ts";
 import { versionOf } from "../../store/table.ts";
 import type { StoreView } from "../../store/tables.ts";
@@ -64,7 +65,7 @@ export const listStacks: Rpc<"listStacks"> = async (
   return {
     stacks: all
       .filter((stack) => isWithin(label, stack))
-      .map((stack) => withoutOutdated(view, stack, nowMs)),
+      .map((stack) => withoutOutdated(view, withReleaseStates(view, stack, nowMs), nowMs)),
     handovers: handoverTexts(view, name, (receiver) => isWithin(label, receiver)),
   };
 };

@@ -119,6 +119,7 @@ export const ROUTE_TRIALS: Partial<Record<RouteKey, Trial>> = {
   "GET /skep/v1/usage": view({ limited: "teams" }),
   "POST /skep/v1/stacks/:name/plan": STACK,
   "POST /skep/v1/stacks/:name": STACK,
+  "GET /skep/v1/rollouts": ANYONE,
   "GET /skep/v1/stacks": ANYONE,
   "GET /skep/v1/stacks/:name": STACK,
   "POST /skep/v1/stacks/:name/commit": STACK,
