@@ -98,7 +98,7 @@ export function detailsOf(error: unknown): ErrorDetails {
 export function errorHeader(error: unknown): Readonly<Record<string, string>> {
   const details = detailsOf(error);
   const sent = new URLSearchParams();
-  for (const key of ["code", "reason", "kind", "name", "field"])
+  for (const key of ["code", "reason", "kind", "name", "field", "service", "other"])
     if (details[key] && details[key].length <= DETAIL_CHARS_MAX) sent.set(key, details[key]);
   return sent.size === 0 ? {} : { [ERROR_HEADER]: sent.toString() };
 }

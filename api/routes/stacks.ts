@@ -35,7 +35,7 @@ export const stackRoutes = {
 
   "POST /skep/v1/stacks/:name/rollback": async (request, { name, body }) => {
     const { rollBackAsPlanned } = await import("../stacks/roll-back.ts");
-    return run(request, (work) => rollBackAsPlanned(work, name, body.Planned));
+    return run(request, (work) => rollBackAsPlanned(work, name, body));
   },
 
   "GET /skep/v1/stacks/:name/files": async (request, { name }) => {

@@ -1,19 +1,19 @@
 import { createHash } from "node:crypto";
 import { prepareRollback, rollbackPlan, rollBackStack } from "../../client/stack/rollback.ts";
 import type { StackWork } from "../../client/stack/steps.ts";
-import type { StackRollback } from "../../contract/api/stack-types.ts";
+import type { RollbackRequest, StackRollback } from "../../contract/api/stack-types.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
 
 /**
- * Plans a rollback, and carries it out if `planned` is not empty. It is never forced.
+ * Plans a rollback, and carries it out if `planned` is not empty.
  * @throws SwarmError `failed-precondition` if `planned` is not the plan's ID, as after another deployment
  */
 export async function rollBackAsPlanned(
   work: StackWork,
   stack: string,
-  planned: string,
+  { Planned: planned = "", Force = false, Unattended = false }: RollbackRequest,
 ): Promise<Omit<StackRollback, "Warnings">> {
-  const rollback = await prepareRollback(work.api, stack, false);
+  const rollback = await prepareRollback(work.api, stack, Force);
   const { previous, missing } = rollback;
   const plan = await rollbackPlan(work.api, rollback);
   const Missing = [...missing].map(([name, why]) => `${name}: ${why}`);
@@ -24,6 +24,8 @@ export async function rollBackAsPlanned(
       `stack ${stack} has changed since the rollback was planned: plan it again`,
       { details: { reason: "changed-meanwhile" } },
     );
-  if (planned !== "") await rollBackStack(work, rollback, true);
-  return { ...plan, ID, Deployments: previous.Skipped + 1, Missing };
+  const Release = rollback.recorded.record?.Releases.find((one) => one.Number === previous.Release);
+  const reply = { ...plan, ID, Release, Deployments: previous.Skipped + 1, Missing };
+  if (planned === "") return reply;
+  return { ...reply, Deployed: await rollBackStack(work, rollback, !Unattended) };
 }

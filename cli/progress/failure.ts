@@ -1,6 +1,6 @@
 /** Explains a failed update: its cause, whether the service still answers, and how to go back. */
 import { ifFound, type Api } from "../../client/api.ts";
-import { isSameRelease } from "../../client/calls/rollback-target.ts";
+import { isSameRelease } from "../../contract/views/rollback-target.ts";
 import { readService, revisionsIfKept } from "../../client/calls/services.ts";
 import { isJobSpec } from "../../contract/views/mode.ts";
 import { tasksOf } from "../../client/calls/tasks.ts";

@@ -5,7 +5,6 @@ import { deployStack } from "../../manager/stacks/planner/deploy.ts";
 import { planStack } from "../../manager/stacks/planner/plan.ts";
 import { changesMode } from "../../manager/stacks/planner/mode.ts";
 import type { DeployOptions, ResolveImage } from "../../manager/stacks/planner/prepare.ts";
-import { prepareRollback } from "../../client/stack/rollback.ts";
 import { folderOf } from "../../client/stack/same-folder.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
 import {
@@ -204,9 +203,11 @@ async function watch(
 
 /** Advises a rollback only if it is possible and changes a service. The swarm may have rolled back all of them by itself. */
 async function wayBack(api: Api, stack: string): Promise<string | undefined> {
-  const rollback = await prepareRollback(api, stack, false).catch(onCode(undefined));
-  if (!rollback || rollback.returns.length + rollback.removed.length === 0) return undefined;
-  return `Return the whole stack to its previous deployment: swarm stack rollback ${stack}`;
+  const asked = send(api, "POST /skep/v1/stacks/:name/rollback", { name: stack, body: {} });
+  const plan = await asked.catch(onCode(undefined));
+  if (!plan || plan.Services.length + plan.Removed.length === 0) return undefined;
+  const target = plan.Release ? `release ${plan.Release.Number}` : "its previous deployment";
+  return `Return the whole stack to ${target}: swarm stack rollback ${stack}`;
 }
 
 /** The services of the files, which an earlier deployment has written. */

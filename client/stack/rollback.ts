@@ -11,9 +11,9 @@ import {
   SwarmError,
   type ErrorReason,
 } from "../../lib/errors.ts";
-import type { Api } from "../api.ts";
+import { send, type Api } from "../api.ts";
 import { listVolumesIfAllowed } from "../calls/inventory.ts";
-import { differs, isSameRelease } from "../calls/rollback-target.ts";
+import { differs, isSameRelease } from "../../contract/views/rollback-target.ts";
 import { planService } from "../calls/services.ts";
 import { isJobSpec } from "../../contract/views/mode.ts";
 import { isPaused } from "../../contract/views/snapshot.ts";
@@ -195,12 +195,10 @@ export async function prepareRollback(
     ]);
   const live = await readLive(api, present.services);
   const entries = new Map(previous.Services.map((one) => [one.Name, one]));
-  const distrust =
-    isForced ||
-    !previous.Services.some(({ Spec }) => Spec) ||
-    (await isTrusted(api, writer, previous))
-      ? undefined
-      : `somebody else has recorded its spec. Review it under Previous in "swarm stack inspect ${stack}", and add --force`;
+  const mayUse = isForced || isTrusted(await send(api, "GET /skep/v1/whoami"), writer, previous);
+  const distrust = mayUse
+    ? undefined
+    : `somebody else has recorded its spec. Review it under Previous in "swarm stack inspect ${stack}", and add --force`;
   const returns: Return[] = [];
   const missing = new Map<string, string>();
   const obstacles: Obstacle[] = [];
@@ -233,7 +231,7 @@ export async function prepareRollback(
   const older = removed.filter(
     ({ CreatedAt }) => Date.parse(CreatedAt) < Date.parse(writer?.At ?? ""),
   );
-  if (older.length > 0 && !isForced && !(await isTrusted(api, writer, previous)))
+  if (!mayUse)
     for (const { Spec } of older)
       doubts.push(
         obstacle(

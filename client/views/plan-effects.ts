@@ -9,6 +9,7 @@ const MARKS: Readonly<Record<PlanEffect["Action"], Mark>> = {
   "hand-over": "~",
   "leave-behind": "",
   end: "!",
+  overwrite: "!",
 };
 
 /** The effects of a plan as a mark and a sentence. Routine ones are shown only for the services that change. */

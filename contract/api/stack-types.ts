@@ -2,6 +2,7 @@
 import type { Labels } from "./base-types.ts";
 import type { ServiceSpec } from "./service-types.ts";
 import type { ServicePlan } from "./skep-types.ts";
+import type { StackRelease } from "./stack-record-types.ts";
 
 /** The revision of a stack that has no kept files. */
 export const NO_REVISION = "none";
@@ -130,13 +131,20 @@ export interface ServiceChange {
   readonly Running: ServicePlan["Placements"];
 }
 
-/** What a deployment does to data, to backups, to a site, or to a service that the files no longer have. */
+/** What a deployment does to data, to backups, to a site, to a service that the files no longer have, or to somebody else's change. */
 export interface PlanEffect {
   readonly Kind: "data" | "backups" | "site" | "service";
-  readonly Action: "keep" | "create" | "copy-in" | "hand-over" | "leave-behind" | "end";
+  readonly Action:
+    | "keep"
+    | "create"
+    | "copy-in"
+    | "hand-over"
+    | "leave-behind"
+    | "end"
+    | "overwrite";
   /** The service that has it afterwards, or else the one that had it. */
   readonly Service: string;
-  /** The volume or path, the schedule, or the site's name and path. */
+  /** The volume or path, the schedule, the site's name and path, or the revision that is overwritten. */
   readonly Subject: string;
   /** A sentence about it. */
   readonly Text: string;
@@ -195,8 +203,21 @@ export type StackProblems = { readonly Problems: readonly FileProblem[] } & Stac
 export type DeployedStack = { readonly Services: readonly Deployed[] } & StackReport;
 export type StackFiles = KeptStack & StackReport;
 
+export interface RollbackRequest {
+  /** The `ID` of the plan to carry out. Without it, the rollback is only planned. */
+  readonly Planned?: string | undefined;
+  /** Also undoes later changes, stops jobs, or returns to a release that has failed. */
+  readonly Force?: boolean | undefined;
+  /** Nobody has agreed to the plan. It is refused if a mount would get other data, and the doctor repeats its effects. */
+  readonly Unattended?: boolean;
+}
+
 /** What rolling a stack back changes. */
 export interface StackRollback extends StackPlan, StackReport {
+  /** The release that it returns to; absent if the record does not have it. */
+  readonly Release?: StackRelease | undefined;
+  /** Once it is stored: all services that the stack has now. */
+  readonly Deployed?: readonly Deployed[];
   /** How many deployments it undoes: more than one if those before the last had not succeeded. */
   readonly Deployments: number;
   /** The removed services that do not come back, each with the reason. */

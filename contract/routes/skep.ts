@@ -71,8 +71,8 @@ export const SKEP_ROUTES = {
     "dashboard",
     "untimed",
   ),
-  /** rollBackStack: Undoes a stack's last deployment, and does not wait for its tasks. Without `Planned`, the `ID` of an earlier response, it only plans that. */
-  "POST /skep/v1/stacks/:name/rollback": route<Post<{ Planned?: string }, Stack.StackRollback>>(
+  /** rollBackStack: Returns a stack to the release that last served well, and does not wait for its tasks. Without `Planned`, it only plans that. */
+  "POST /skep/v1/stacks/:name/rollback": route<Post<Stack.RollbackRequest, Stack.StackRollback>>(
     COMPOSITE,
     "dashboard",
     "untimed",

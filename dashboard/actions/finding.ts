@@ -1,4 +1,5 @@
 import { neededBy } from "../../contract/views/dependencies.ts";
+import { mayGoBack } from "../../contract/views/rollback-target.ts";
 import { isStopped } from "../../contract/views/stopped.ts";
 import { serviceName, type Swarm } from "../../contract/views/swarm.ts";
 import { localVolumes } from "../../contract/views/volumes.ts";
@@ -43,7 +44,7 @@ function stoppedDependencies({ Spec }: Service, { services }: Swarm): readonly S
 export function findingActions({ Code, Subject }: Finding, swarm: Swarm): readonly Action[] {
   const service = swarm.services.find(({ ID }) => ID === Subject.ID);
   const node = swarm.nodes.find(({ ID }) => ID === Subject.ID);
-  const back = service?.PreviousSpec ? [rollBack(service)] : [];
+  const back = service && mayGoBack(service) ? [rollBack(service)] : [];
   switch (Code) {
     case "update-waits":
     case "update-paused":

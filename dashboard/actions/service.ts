@@ -4,7 +4,7 @@ import { callTo, send, type Requests } from "../../client/api.ts";
 import { editService, scaled } from "../../client/calls/edit-service.ts";
 import { pinImages } from "../../client/calls/pin-image.ts";
 import { readModifyWrite } from "../../client/calls/read-modify-write.ts";
-import { differs, revisionBefore } from "../../client/calls/rollback-target.ts";
+import { differs, returnText, revisionBefore } from "../../contract/views/rollback-target.ts";
 import { readService, revisionsIfKept, writeService } from "../../client/calls/services.ts";
 import { hostAccessLines } from "../../contract/views/host-access.ts";
 import { formatPorts } from "../../client/views/ports.ts";
@@ -119,9 +119,10 @@ async function targetLines(
   service: Service,
   revision?: number,
 ): Promise<readonly string[]> {
-  const to = revision ?? (await revisionBefore(api, service));
+  const revisions = await revisionsIfKept(api, service.ID);
+  const to = revision ?? revisionBefore(service, revisions);
   const { Spec: present, PreviousSpec: previous = present } = service;
-  const target = (await revisionsIfKept(api, service.ID)).findLast((one) =>
+  const target = revisions.findLast((one) =>
     to === "previous" ? !differs(one.Spec, previous) : one.Revision === to,
   );
   if (!target && to !== "previous") return [`Revision ${to} is no longer kept.`];
@@ -154,7 +155,7 @@ export function rollBack(service: Service, revision?: number): Action {
           throw failedPrecondition(
             `${name} was changed after this dialog opened. Open it again to see the new target.`,
           );
-        const rollback = revision ?? (await revisionBefore(work.api, now));
+        const rollback = revision ?? revisionBefore(now, await revisionsIfKept(work.api, now.ID));
         (await writeService(work.api, now, now.Spec, { rollback })).forEach(work.onWarning);
       }, work),
   };
@@ -253,7 +254,7 @@ export function rollBackStack(name: string): Action {
       }
       Planned = plan.ID;
       return [
-        `This undoes ${counted(plan.Deployments, "deployment")}.`,
+        returnText(plan),
         ...plan.Services.flatMap(({ Action: kind, Name, Fields, HostAccess, Tasks }) => [
           kind === "create"
             ? `${Name} is created again.`

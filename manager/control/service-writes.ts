@@ -124,8 +124,11 @@ export function updateDraft(view: StoreView, request: UpdateServiceRequest, nowM
   const isRollback =
     Boolean(request.rollbackTo || request.rollbackWithoutRunTo) ||
     request.rollback === UpdateServiceRequestRollback.PREVIOUS;
+  const service = planned(stored, request, view, nowMs);
+  // As after an abort, a second rollback must not return to a spec that has not served well.
+  const isDiscarded = isRollback && !isProven(stored, view);
   return {
-    service: planned(stored, request, view, nowMs),
+    service: isDiscarded ? { ...service, previousSpec: null, previousSpecVersion: null } : service,
     stored,
     isRollback,
     retry: request.retry,

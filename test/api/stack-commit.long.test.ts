@@ -5,7 +5,7 @@ import { loadStack } from "../../compose/load.ts";
 import { deployStack, type PlannedOptions } from "../../manager/stacks/planner/deploy.ts";
 import { readKeptFiles } from "../../manager/stacks/planner/read-kept.ts";
 import { removeStack } from "../../client/stack/remove.ts";
-import { prepareRollback, rollBackStack } from "../../client/stack/rollback.ts";
+import { rollBack } from "./roll-back.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
 import { TEAM_LABEL } from "../../contract/api/labels.ts";
 import { WRITES_MAX, type StackWrite } from "../../contract/api/stack-record-types.ts";
@@ -162,7 +162,7 @@ describe("a deployment that is stored as a whole", function () {
     await allocated("app_a:81,app_b:82");
     await deploy(file(82, 81));
     await allocated("app_a:82,app_b:81");
-    await rollBackStack(workOf(swarm.admin), await prepareRollback(swarm.admin, "app", false));
+    await rollBack(swarm.admin, "app");
     await allocated("app_a:81,app_b:82");
   });
 
@@ -358,7 +358,7 @@ describe("a deployment that is stored as a whole", function () {
       counts.push(revisions());
     }
     assert.deepEqual([counts, warnings.length], [[0, 2, 3, 4, 5, 6, 2], 1]);
-    await rollBackStack(workOf(swarm.admin), await prepareRollback(swarm.admin, "app", false));
+    await rollBack(swarm.admin, "app");
     assert.equal(await kept(), file(6));
   });
 

@@ -3,7 +3,7 @@ import { planRollback } from "../../manager/stacks/planner/rollback.ts";
 import type { NodeVolume } from "../../contract/api/data-types.ts";
 import { COMPOSE_LABEL } from "../../contract/api/labels.ts";
 import { IMAGE_PATH_LABEL, imageVolumeName } from "../../contract/image-volume.ts";
-import { prepareRollback } from "../../client/stack/rollback.ts";
+import { askRollback } from "../api/roll-back.ts";
 import { type Ending } from "./harness.ts";
 import { answering, openProjectRig, type ProjectRig, printedEffects } from "./project-rig.ts";
 
@@ -24,7 +24,7 @@ describe("the rollback of a project", function () {
 
   /** Rolls back, and returns the effects of the plan that were printed, as `Kind Action Service Subject`. */
   async function announced(): Promise<readonly string[]> {
-    const { effects } = await prepareRollback(rig.admin, "shop", true);
+    const { Effects: effects } = await askRollback(rig.admin, "shop", { Force: true });
     return printedEffects(effects, await rollBack("", 0));
   }
 

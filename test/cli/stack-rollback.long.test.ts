@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
-import { send, type Call } from "../../client/api.ts";
+import { send } from "../../client/api.ts";
 import { listServices } from "../../client/calls/services.ts";
-import { prepareRollback, rollBackStack } from "../../client/stack/rollback.ts";
+import { askRollback, rollBack } from "../api/roll-back.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { silentLog } from "../../lib/log.ts";
 import { CONVERSIONS } from "../../manager/conversions/conversions.ts";
 import { Converter } from "../../manager/conversions/converter.ts";
+import { nameOf } from "../../model/owner.ts";
 import { TaskState } from "../../proto/generated.ts";
 import { eventually } from "../fakes/eventually.ts";
 import { assertMentions, errorWith } from "../assert-error.ts";
@@ -64,8 +65,7 @@ describe("swarm stack rollback", function () {
   });
 
   it("is done by the API only for the plan that it has shown", async () => {
-    const rollBack = (Planned?: string) =>
-      send(rig.admin, "POST /skep/v1/stacks/:name/rollback", { name: "app", body: { Planned } });
+    const rollBack = (Planned?: string) => askRollback(rig.admin, "app", { Planned });
     await rig.deploy(service("web", 1));
     await rig.deploy(service("web", 2));
     const stale = await rollBack();
@@ -165,7 +165,7 @@ describe("swarm stack rollback", function () {
     await rig.deploy(service("web", 1) + others, 0, team);
     await rig.deploy(service("web", 1, port), 0, `${team} --prune`);
     assert.match(await rig.swarm("stack rollback --team blue app", 1), /no such stack/);
-    await assert.rejects(prepareRollback(await rig.as("viewer", "red"), "app", false), {
+    await assert.rejects(askRollback(await rig.as("viewer", "red"), "app"), {
       code: "denied",
     });
     for (const _ of ["first", "repeated"]) {
@@ -231,36 +231,25 @@ describe("swarm stack rollback", function () {
     const file = (tag: number) => service("a", tag) + service("b", tag);
     await rig.deploy(file(1));
     await rig.deploy(file(2) + service("c", 1), 0, "-d");
-    const writes = new Set<string>();
-    const request = <T>(call: Call): Promise<T> => {
-      if (call.method !== "GET") writes.add(call.path);
-      return rig.admin.request<T>(call);
-    };
-    const { signal } = new AbortController();
-    const api = { ...rig.admin, request };
-    const work = { api, clock: systemClock, signal, onStep() {}, onWarning() {} };
-    await rollBackStack(work, await prepareRollback(rig.admin, "app", false));
-    assert.deepEqual([...writes], ["/skep/v1/stacks/app/commit"]);
+    const commits: string[][] = [];
+    rig.cluster.store.onCommit(({ events }) => {
+      if (events.some(({ kind }) => kind === "stack"))
+        commits.push(events.flatMap((one) => (one.kind === "service" ? nameOf(one.object) : [])));
+    });
+    await rollBack(rig.admin, "app");
+    assert.deepEqual(commits.flat().toSorted(), ["app_a", "app_b", "app_c"]);
     assert.deepEqual([await images(), await kept()], ["a:1 b:1", file(1)]);
   });
 
-  it("goes on if the swarm itself changes a service just before it is written", async () => {
+  it("goes on if the swarm itself changes a service after the plan", async () => {
     await rig.deploy(service("a", 1));
     await rig.deploy(service("a", 2));
-    let changes = 0;
-    const request = async <T>(call: Call): Promise<T> => {
-      if (call.path.endsWith("/commit") && changes++ === 0)
-        await rig.cluster.store.update((tx) =>
-          tx.update("service", { ...tx.view.service.resolve("app_a"), updateStatus: null }),
-        );
-      return await rig.admin.request<T>(call);
-    };
-    const { signal } = new AbortController();
-    const api = { ...rig.admin, request };
-    const work = { api, clock: systemClock, signal, onStep() {}, onWarning() {} };
-    await rollBackStack(work, await prepareRollback(rig.admin, "app", false));
+    const { ID } = await askRollback(rig.admin, "app");
+    await rig.cluster.store.update((tx) =>
+      tx.update("service", { ...tx.view.service.resolve("app_a"), updateStatus: null }),
+    );
+    await askRollback(rig.admin, "app", { Planned: ID });
     assert.equal(await images(), "a:1");
-    assert.ok(changes > 1);
   });
 
   it("refuses a record of a newer format", async () => {

@@ -74,7 +74,7 @@ describe("the rollback of a stack in the dashboard", () => {
     };
     const action = rollBackStack("blog");
     assert.deepEqual(await action.forecast?.(api, () => ""), [
-      "This undoes 1 deployment.",
+      "This undoes the last deployment.",
       "blog_cache is removed.",
     ]);
     assert.deepEqual(await action.forecast?.(api, () => ""), [

@@ -2,7 +2,8 @@
 import { dirname } from "node:path/posix";
 import { ifFound, send, type Api, type Call } from "../../client/api.ts";
 import { removeStack } from "../../client/stack/remove.ts";
-import { prepareRollback, rollBackStack } from "../../client/stack/rollback.ts";
+import { hasReason } from "../../lib/errors.ts";
+import { askRollback } from "../api/roll-back.ts";
 import { cancelled } from "../../lib/abort.ts";
 import { demand } from "../sim/violation.ts";
 import { serves } from "./machines.ts";
@@ -198,8 +199,15 @@ export const EDITS = {
     if (!(await history.up({ isPerson: true }))) return false;
     await history.cluster.sleep(choices.lastsMs / 4);
     return history.command("rollback", async (work) => {
-      const rollback = await prepareRollback(work.api, STACK, true);
-      return rollBackStack(work, rollback, rollback.questions.length > 0);
+      const body = {
+        Force: true,
+        Planned: (await askRollback(work.api, STACK, { Force: true })).ID,
+      };
+      // It agrees only if it is asked, so that the doctor repeats all other effects.
+      return askRollback(work.api, STACK, { ...body, Unattended: true }).catch((error: unknown) => {
+        if (!hasReason(error, "open-questions")) throw error;
+        return askRollback(work.api, STACK, body);
+      });
     });
   },
 

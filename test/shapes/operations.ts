@@ -3,11 +3,11 @@ import { ifFound, send } from "../../client/api.ts";
 import { setAvailability } from "../../client/calls/availability.ts";
 import { editService, scaled } from "../../client/calls/edit-service.ts";
 import type { Retrying } from "../../client/calls/read-modify-write.ts";
-import { revisionBefore } from "../../client/calls/rollback-target.ts";
-import { readService, writeService } from "../../client/calls/services.ts";
+import { revisionBefore } from "../../contract/views/rollback-target.ts";
+import { readService, revisionsIfKept, writeService } from "../../client/calls/services.ts";
 import { loadStack } from "../../compose/load.ts";
 import { deployStack } from "../../manager/stacks/planner/deploy.ts";
-import { prepareRollback, rollBackStack } from "../../client/stack/rollback.ts";
+import { rollBack } from "../api/roll-back.ts";
 import type { StackWork } from "../../client/stack/steps.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { make } from "../../proto/codec.ts";
@@ -130,10 +130,7 @@ export const OPERATIONS = {
   "update to a release that crashes": update("crashes"),
   "update with a failing migration": update("unmigratable"),
 
-  "stack rollback": (history) =>
-    history.rewriting("", async (work) =>
-      rollBackStack(work, await prepareRollback(work.api, STACK, false)),
-    ),
+  "stack rollback": (history) => history.rewriting("", ({ api }) => rollBack(api, STACK)),
 
   "service rollback": (history) =>
     history.rewriting("", async ({ api }) => {
@@ -141,7 +138,7 @@ export const OPERATIONS = {
       // As in Docker, a second rollback would return to the release that the user has just given up, and at full speed.
       if (service.UpdateStatus?.State?.startsWith("rollback")) return;
       await writeService(api, service, service.Spec, {
-        rollback: await revisionBefore(api, service),
+        rollback: revisionBefore(service, await revisionsIfKept(api, service.ID)),
       });
     }),
 

@@ -1,11 +1,11 @@
 import { invalid } from "../../../lib/errors.ts";
 import { readModifyWrite } from "../../../client/calls/read-modify-write.ts";
-import { readService, writeService } from "../../../client/calls/services.ts";
+import { readService, revisionsIfKept, writeService } from "../../../client/calls/services.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { parseUint, valueFlag } from "../../flags/option.ts";
 import { watchService } from "../../progress/watch.ts";
-import { revisionBefore } from "../../../client/calls/rollback-target.ts";
+import { revisionBefore } from "../../../contract/views/rollback-target.ts";
 import { addDetachFlags, type RunFlags } from "../../service/flags.ts";
 
 interface RollbackFlags extends RunFlags {
@@ -31,7 +31,7 @@ export function addServiceRollback(parent: SwarmCommand, context: Context): void
     const api = await apiOf(command, context);
     const id = await readModifyWrite(async () => {
       const service = await readService(api, name);
-      const rollback = flags.to ?? (await revisionBefore(api, service));
+      const rollback = flags.to ?? revisionBefore(service, await revisionsIfKept(api, service.ID));
       const warnings = await writeService(api, service, service.Spec, { rollback });
       for (const warning of warnings) context.err.write(`${warning}\n`);
       return service.ID;

@@ -1,4 +1,5 @@
-import { prepareRollback, rollbackPlan, rollBackStack } from "../../../client/stack/rollback.ts";
+import { send } from "../../../client/api.ts";
+import { returnText } from "../../../contract/views/rollback-target.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
@@ -16,10 +17,12 @@ interface Flags {
   readonly yes?: boolean;
 }
 
+const ROUTE = "POST /skep/v1/stacks/:name/rollback";
+
 export function addStackRollback(parent: SwarmCommand, context: Context): void {
   const command = parent
     .command("rollback")
-    .description("Return a stack to its previous deployment")
+    .description("Return a stack to the release that last served well")
     .argument("STACK")
     .addOptions(
       boolFlag("d,detach", "Exit immediately instead of waiting for the services to run"),
@@ -30,25 +33,28 @@ export function addStackRollback(parent: SwarmCommand, context: Context): void {
   command.action(async (name: string, flags: Flags) => {
     const { out, err } = context;
     const api = await apiOf(command, context);
-    const rollback = await prepareRollback(api, name, flags.force === true);
-    const { previous, missing } = rollback;
-    const plan = await rollbackPlan(api, rollback);
-    if (previous.Skipped > 0)
-      out.write(
-        `This undoes the last ${previous.Skipped + 1} deployments, because those before the last had not succeeded.\n`,
-      );
+    const Force = flags.force;
+    const plan = await send(api, ROUTE, { name, body: { Force } });
     out.write(
-      isEmpty(plan) ? `No service of stack ${name} has to change.\n` : `${planText(plan)}\n`,
+      isEmpty(plan)
+        ? `No service of stack ${name} has to change.\n`
+        : `${printable(returnText(plan))}\n${planText(plan)}\n`,
     );
-    for (const [service, why] of missing)
-      err.write(`${printable(`Service ${service} does not come back: ${why}`)}\n`);
+    // Each entry is `SERVICE: REASON`.
+    for (const entry of plan.Missing)
+      err.write(`Service ${printable(entry.replace(":", " does not come back:"))}\n`);
     if (flags.plan) return out.write("Nothing was changed.\n");
-    const isConfirmed = await confirmEffects(rollback.effects, flags, context);
-    const deployed = await rollBackStack(stackWorkOf(api, context), rollback, isConfirmed);
-    if (!flags.detach) await watchStack(api, deployed, context, { isRollback: true, stack: name });
-    if (missing.size > 0)
+    const Unattended = !(await confirmEffects(plan.Effects, flags, context));
+    const body = { Planned: plan.ID, Force, Unattended };
+    const { Deployed = [], Steps = [], Warnings } = await send(api, ROUTE, { name, body });
+    const { onStep, onWarning } = stackWorkOf(api, context);
+    for (const warning of Warnings) onWarning(warning);
+    for (const step of Steps) onStep(step);
+    if (!flags.detach) await watchStack(api, Deployed, context, { isRollback: true, stack: name });
+    const missing = plan.Missing.map((entry) => entry.split(":")[0]);
+    if (missing.length > 0)
       throw failedPrecondition(
-        `stack ${name} was rolled back without ${[...missing.keys()].join(", ")}: deploy the earlier files again to create what is missing`,
+        `stack ${name} was rolled back without ${missing.join(", ")}: deploy the earlier files again to create what is missing`,
       );
   });
 }

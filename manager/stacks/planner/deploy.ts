@@ -22,7 +22,8 @@ import {
 import { hostAccessLines } from "../../../contract/views/host-access.ts";
 import { keptText } from "../../../compose/kept-files.ts";
 import { newKeyWarnings } from "./keys.ts";
-import { nextPrevious } from "./next-previous.ts";
+import { nextPrevious, type Action } from "./next-previous.ts";
+import { readLive } from "./previous.ts";
 import { planIdOf } from "./plan.ts";
 import { noticesAfter, type Consent } from "./next-record.ts";
 import { prepare, type DeployOptions } from "./prepare.ts";
@@ -107,12 +108,16 @@ export async function deployStack(
   // Networks and the versions of secrets and configs come first. Nothing uses them until the commit.
   await createNetworks(work, prepared);
   const versions = await writeVersions(work, prepared.stack, prepared.versions);
-  const { previous, text: Previous } = await nextPrevious(work.api, prepared).catch(
-    (error: unknown) => {
-      // One of the services has been removed since they were read.
-      throw isSwarmError(error, "not-found") ? conflict : error;
-    },
-  );
+  const live = await readLive(work.api, present.services).catch((error: unknown) => {
+    // One of the services has been removed since they were read.
+    throw isSwarmError(error, "not-found") ? conflict : error;
+  });
+  const actions = new Map<string, Action>();
+  for (const { name, service, changes } of services)
+    if (!service || !changes.every(isStopChange)) actions.set(name, "write");
+  for (const { Spec } of removed) actions.set(Spec.Name ?? "", "remove");
+  const caller = await send(work.api, "GET /skep/v1/whoami");
+  const { previous, text: Previous } = nextPrevious(actions, live, recorded, caller);
   const ids = await commitStack(work, commitWith(versions, consent, Previous));
   announceRemovals(work, removed);
   for (const one of services) announce(work, one);

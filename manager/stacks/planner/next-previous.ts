@@ -1,26 +1,25 @@
 /** Determines what a rollback of a deployment returns to. */
-import type { Api } from "../../../client/api.ts";
-import { differs, isSameRelease } from "../../../client/calls/rollback-target.ts";
+import type { Caller } from "../../../contract/api/skep-types.ts";
+import type { RecordedService, StackRecord } from "../../../contract/api/stack-record-types.ts";
+import { differs, isSameRelease } from "../../../contract/views/rollback-target.ts";
 import { isJobSpec } from "../../../contract/views/mode.ts";
 import { isPaused } from "../../../contract/views/snapshot.ts";
 import { tally } from "../../../client/progress/tally.ts";
-import { serviceName } from "../../../contract/views/swarm.ts";
-import { removedBy, type Prepared } from "./prepared.ts";
 import {
   isTouched,
   isTrusted,
   parsePrevious,
   previousText,
-  readLive,
   specAt,
   type Earlier,
   type Live,
   type Previous,
 } from "./previous.ts";
 import { SCHEDULE_LABEL } from "../../../contract/api/labels.ts";
-import { isStopChange, isStopped, keepingStop } from "../../../contract/views/stopped.ts";
+import { isStopped, keepingStop } from "../../../contract/views/stopped.ts";
 
-type Action = "write" | "remove";
+/** What a deployment does to a service. A stop or a start alone is neither. */
+export type Action = "write" | "remove";
 
 /** Whether nothing shows that the service's current spec works. */
 function isUnproven(live: Live): boolean {
@@ -83,7 +82,7 @@ function previousOf(
   actions: ReadonlyMap<string, Action>,
   live: ReadonlyMap<string, Live>,
   last: Previous | undefined,
-  now: Pick<Previous, "Files" | "Origins">,
+  now: Pick<Previous, "Files" | "Origins" | "Release">,
 ): Previous {
   const touched = last?.Services.filter(isTouched) ?? [];
   const isRepair = touched.some((one) => {
@@ -105,6 +104,7 @@ function previousOf(
     Services,
     Files: last.Files,
     Origins: last.Origins,
+    Release: last.Release,
     Skipped: carried.length > 0 ? last.Skipped + 1 : 0,
     IsForeign,
   };
@@ -114,24 +114,19 @@ function previousOf(
  * The record that applies after the deployment, and its text. That is the present one if no service changes, and empty for the
  * first deployment.
  */
-export async function nextPrevious(
-  api: Api,
-  prepared: Prepared,
-): Promise<{ readonly previous: Previous | undefined; readonly text: string }> {
-  const { present, services, recorded } = prepared;
-  const actions = new Map<string, Action>();
-  for (const { name, service, changes } of services)
-    if (!service || !changes.every(isStopChange)) actions.set(name, "write");
-  for (const service of removedBy(prepared)) actions.set(serviceName(service), "remove");
-  const last = parsePrevious(recorded.previous);
-  if (actions.size === 0) return { previous: last, text: recorded.previous };
-  if (present.services.length === 0) return { previous: undefined, text: "" };
-  const Files = recorded.files
-    ? { Data: Buffer.from(recorded.files).toString("base64") }
-    : undefined;
-  const live = await readLive(api, present.services);
-  const next = previousOf(actions, live, last, { Files, Origins: recorded.services });
-  const IsForeign =
-    next.IsForeign && last && !(await isTrusted(api, recorded.previousWriter, last));
+export function nextPrevious(
+  actions: ReadonlyMap<string, Action>,
+  live: ReadonlyMap<string, Live>,
+  { record, services }: { record: StackRecord | undefined; services: readonly RecordedService[] },
+  caller: Pick<Caller, "Name" | "Label">,
+): { readonly previous: Previous | undefined; readonly text: string } {
+  const { Previous: text = "", Files: files, Releases = [], PreviousWriter } = record ?? {};
+  const last = parsePrevious(text);
+  if (actions.size === 0) return { previous: last, text };
+  if (live.size === 0) return { previous: undefined, text: "" };
+  const Files = files ? { Data: Buffer.from(files).toString("base64") } : undefined;
+  const Release = Releases.at(-1)?.Number;
+  const next = previousOf(actions, live, last, { Files, Origins: services, Release });
+  const IsForeign = next.IsForeign && last && !isTrusted(caller, PreviousWriter, last);
   return { previous: next, text: previousText({ ...next, IsForeign }) };
 }

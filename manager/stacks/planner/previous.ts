@@ -3,10 +3,9 @@
  * no client can forge them.
  */
 import type { Service, ServiceSpec } from "../../../contract/api/service-types.ts";
-import type { Revision } from "../../../contract/api/skep-types.ts";
+import type { Revision, Caller } from "../../../contract/api/skep-types.ts";
 import type { RecordedService, StackWriter } from "../../../contract/api/stack-record-types.ts";
-import { onCode } from "../../../lib/errors.ts";
-import { send, type Api } from "../../../client/api.ts";
+import { type Api } from "../../../client/api.ts";
 import { revisionsIfKept } from "../../../client/calls/services.ts";
 import type { Snapshot } from "../../../contract/views/snapshot.ts";
 import { serviceName } from "../../../contract/views/swarm.ts";
@@ -36,6 +35,8 @@ export interface Previous {
   readonly Files?: { readonly Data?: string | undefined } | undefined;
   /** Where the services' settings came from. Without it, a rollback keeps the present entries. */
   readonly Origins?: readonly RecordedService[] | undefined;
+  /** The number of the release that it describes. Skep 0.6 did not store it. */
+  readonly Release?: number | undefined;
   /** How many failed deployments lie between it and the last one. */
   readonly Skipped: number;
   /** It has taken over specs from a record that somebody else wrote. */
@@ -95,19 +96,10 @@ export function isTouched({ ID, Revision, Spec }: Earlier): boolean {
  * Whether the caller may create services from the specs in a record without reviewing them. Every operator can write a
  * record, and must not get a service with the rights of an admin that way. The members of a team have equal rights.
  */
-export async function isTrusted(
-  api: Api,
+export function isTrusted(
+  caller: Pick<Caller, "Name" | "Label">,
   writer: StackWriter | undefined,
   { IsForeign }: Previous,
-): Promise<boolean> {
-  const caller = await send(api, "GET /skep/v1/whoami");
-  if (caller.Label !== "") return true;
-  if (IsForeign || !writer) return false;
-  if (!writer.ConfigName) return writer.Person === caller.Name;
-  const query = { kind: "config", name: writer.ConfigName };
-  const log = await send(api, "GET /skep/v1/changes", { query }).catch(onCode(null, "unavailable"));
-  const creation = log?.Changes.find(
-    ({ ID, Action }) => ID === writer.ConfigID && Action === "create",
-  );
-  return creation?.Person === caller.Name;
+): boolean {
+  return caller.Label !== "" || (!IsForeign && writer?.Person === caller.Name);
 }

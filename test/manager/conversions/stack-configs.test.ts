@@ -6,7 +6,7 @@ import { loadStack } from "../../../compose/load.ts";
 import { deployStack } from "../../../manager/stacks/planner/deploy.ts";
 import { readKeptFiles } from "../../../manager/stacks/planner/read-kept.ts";
 import { removeStack } from "../../../client/stack/remove.ts";
-import { prepareRollback, rollBackStack } from "../../../client/stack/rollback.ts";
+import { rollBack } from "../../api/roll-back.ts";
 import { STACK_FILES_LABEL, STACK_LABEL, TEAM_LABEL } from "../../../contract/api/labels.ts";
 import { systemClock } from "../../../lib/clock.ts";
 import { hasReason, SwarmError } from "../../../lib/errors.ts";
@@ -97,7 +97,7 @@ describe("the conversion of a stack that is kept in configs", function () {
     assert.deepEqual([contentOf("app"), configNames()], [before, []]);
     assert.deepEqual([...store.view.service.all()], services);
     await assert.rejects(readKeptFiles(blue, "app"), { code: "not-found" });
-    await rollBackStack(workOf(red), await prepareRollback(red, "app", true), true);
+    await rollBack(red, "app", true);
     assert.equal(atob((await readKeptFiles(red, "app"))[0]!.Data), saved(1));
   });
 
@@ -163,7 +163,7 @@ describe("the conversion of a stack that is kept in configs", function () {
     await keepInConfigs();
     const body = { Record: {}, IsRelease: true };
     await assert.rejects(deploy(file(3)), isUnconverted);
-    await assert.rejects(prepareRollback(swarm.admin, "app", true), isUnconverted);
+    await assert.rejects(rollBack(swarm.admin, "app", true), isUnconverted);
     await assert.rejects(readKeptFiles(swarm.admin, "app"), isUnconverted);
     await assert.rejects(
       send(swarm.admin, "POST /skep/v1/stacks/:name/commit", { name: "app", body }),
