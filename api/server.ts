@@ -279,7 +279,9 @@ export class ApiServer {
     const { params, traits } = found;
     if (path !== "/_ping") await this.#modules.resumed?.(running.abort.signal);
     const readsBody = (method === "POST" || method === "PUT") && !traits.includes("ignores-body");
-    const body = readsBody ? await readJsonBody(request, this.#modules.clock) : new JsonObject({});
+    const body = readsBody
+      ? await readJsonBody(request, this.#modules.clock, traits.includes("project"))
+      : new JsonObject({});
     // A list is limited by a filter instead of being refused. Members also see shared objects, which a label cannot
     // express, so the handlers of those lists filter for them.
     const isList = right.about === "list" || (right.about === "shared-list" && !person.team);

@@ -6,8 +6,9 @@ import { NODE_NETWORKS } from "../contract/api/host-access.ts";
 import { COMPOSE_LABEL, STACK_LABEL } from "../contract/api/labels.ts";
 import type { ServiceSpec } from "../contract/api/service-types.ts";
 import { NS_PER_MS } from "../lib/units.ts";
-import { isProcess, mountsIn } from "./keys/edit.ts";
+import { isProcess } from "./keys/edit.ts";
 import type { Section } from "./section.ts";
+import { mountsIn } from "../contract/views/containers.ts";
 
 /** How long the first new task must run before the others are replaced. */
 const MONITOR_NS = 10_000 * NS_PER_MS;

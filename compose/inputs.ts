@@ -36,6 +36,22 @@ export interface KeptPath {
   readonly IsLink?: true;
 }
 
+/** The project's folder as it was recorded. `onUnlisted` is called for a path whose files were not. */
+export function keptProject(
+  paths: Readonly<Record<string, KeptPath>>,
+  directory: string,
+  onUnlisted: (path: string) => readonly ProjectFile[],
+): Project {
+  const byPath = new Map(Object.entries(paths));
+  const keptAt = (path: string): KeptPath | undefined => byPath.get(relative(directory, path));
+  return {
+    kindOf: (path) => keptAt(path)?.Kind,
+    filesIn: (path) => keptAt(path)?.Files ?? onUnlisted(path),
+    directoriesIn: (path) => keptAt(path)?.Directories,
+    isLink: (path) => keptAt(path)?.IsLink ?? false,
+  };
+}
+
 /** The scope of the Compose files that the user has named. */
 export const MAIN_SCOPE = "";
 

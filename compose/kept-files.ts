@@ -2,7 +2,9 @@
 import type { KeptFile } from "../contract/api/stack-types.ts";
 import type { StackInputs } from "./inputs.ts";
 import type { Stack } from "./load.ts";
-import type { VersionNames } from "../manager/stacks/planner/file-versions.ts";
+
+/** The versions of a stack's secrets and configs, by kind and name. */
+export type VersionNames = Readonly<Record<string, string>>;
 
 export interface Kept {
   readonly Format: number;

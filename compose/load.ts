@@ -1,13 +1,13 @@
 import type { Mount, ServiceSpec } from "../contract/api/service-types.ts";
 import { wrongDnsName } from "../contract/api/object-rules.ts";
-import { SwarmError } from "../lib/errors.ts";
+import { SwarmError, invalid } from "../lib/errors.ts";
 import { linesOf } from "../lib/text-file.ts";
 import { Budget } from "./budget.ts";
 import { buildReader, type Build } from "./build.ts";
 import { inferredIn, otherNamesOf, withComposeDefaults } from "./compose-mode.ts";
 import type { Value } from "./document.ts";
 import { awaitedIn, findCircle, restartingDependencies } from "./dependencies.ts";
-import type { StackInputs } from "./inputs.ts";
+import { type StackInputs, keptProject } from "./inputs.ts";
 import type { KeyFacts } from "./keys/index.ts";
 import { withoutResets } from "./merge.ts";
 import { withFixedAddresses, withKeptAddresses } from "./fixed-addresses.ts";
@@ -23,7 +23,13 @@ import {
 import { activeProfiles, isActiveIn, profilesOf, type OutlineOptions } from "./outline.ts";
 import { findOwners } from "./owners.ts";
 import { Problems, type Place, type Problem } from "./problems.ts";
-import { relocatePaths, type Relocated } from "./project-paths.ts";
+import {
+  relocatePaths,
+  type Relocated,
+  plainCopies,
+  type PathContext,
+  type PlainCopies,
+} from "./project-paths.ts";
 import { Section } from "./section.ts";
 import type { RefusedAddress, ServiceContext } from "./service-context.ts";
 import { serviceSpec, withImageLabels } from "./service.ts";
@@ -37,7 +43,7 @@ export interface LoadOptions extends OutlineOptions {
   readonly allowPrivileged?: boolean | undefined;
 }
 
-/** An application, ready to be deployed. */
+/** An application, ready to be deployed. It is only data, so that it can be sent to a manager (project-json.ts). */
 export interface Stack {
   readonly name: string;
   /** The specified Compose files, verbatim. Empty if one of them contains a secret. */
@@ -64,10 +70,12 @@ export interface Stack {
   readonly secrets: readonly StackFile[];
   readonly configs: readonly StackFile[];
   /** Set in Compose mode: the directories that have become volumes, and what has become of each relative path. */
-  readonly compose?: Pick<
-    Relocated,
-    "directories" | "notes" | "plain" | "writable" | "withVolumes"
-  >;
+  readonly compose?: Pick<Relocated, "directories" | "notes" | "writable"> & {
+    readonly plain: PlainCopies;
+    /** What {@link withVolumes} begins with. Its services still have their relative bind mounts. Absent unless a file is `writable`. */
+    readonly source?: Pick<PathContext, "relativePaths" | "inactiveMounts"> &
+      Pick<Stack, "services">;
+  };
   /** In Compose mode: the fields of each service that do not come from the files, by its name. */
   readonly inferred?: ReadonlyMap<string, readonly string[]>;
   /** In Compose mode: the dependencies with `restart: true` of each service, all by their names in the swarm. */
@@ -235,19 +243,22 @@ function readStack(
   });
   const services = withSidecars(read, around);
   const plain = services.map(({ spec }) => withImageLabels(spec));
-  const relocated =
-    project &&
-    relocatePaths(plain, {
-      stack,
-      directory,
-      project: sources.inputs.project(project),
-      relativePaths,
-      inactiveMounts: [...inactive.values()].flatMap((value) =>
-        mountsWithoutProblems(value, around),
-      ),
-      readFile,
-      problems,
-    });
+  // Each reading counts against the budget.
+  const contents = new Map<string, Uint8Array | undefined>();
+  const paths: PathContext | undefined = project && {
+    stack,
+    directory,
+    project: sources.inputs.project(project),
+    relativePaths,
+    inactiveMounts: [...inactive.values()].flatMap((value) => mountsWithoutProblems(value, around)),
+    readFile: (path, at) => {
+      if (!contents.has(path)) contents.set(path, readFile(path, at));
+      return contents.get(path);
+    },
+    problems,
+  };
+  const relocated = paths && relocatePaths(plain, paths);
+  const copies = paths && plainCopies(plain, paths);
   const specs = relocated ? withComposeDefaults(relocated.services, stack) : plain;
   const keys = new Map(services.map(({ spec, facts }) => [spec.Name ?? "", facts]));
   const circle = findCircle(sections, around);
@@ -278,26 +289,25 @@ function readStack(
       .map((network) => withKeptAddresses(network, around.askedAddresses)),
     secrets: [...secrets.values(), ...(relocated?.secrets ?? [])],
     configs: [...configs.values()],
-    ...(relocated && {
-      compose: {
-        directories: relocated.directories,
-        notes: relocated.notes,
-        writable: relocated.writable,
-        withVolumes: (paths) => {
-          const other = relocated.withVolumes(paths);
-          problems.throwErrors();
-          return { ...other, services: withComposeDefaults(other.services, stack) };
+    ...(relocated &&
+      copies && {
+        compose: {
+          directories: relocated.directories,
+          notes: relocated.notes,
+          writable: relocated.writable,
+          plain: {
+            ...copies,
+            services: withComposeDefaults(copies.services, stack, relocated.services),
+          },
+          ...(relocated.writable.length > 0 && {
+            source: { services: plain, relativePaths, inactiveMounts: paths.inactiveMounts },
+          }),
         },
-        plain: {
-          ...relocated.plain,
-          services: withComposeDefaults(relocated.plain.services, stack, relocated.services),
-        },
-      },
-      restartsWith: restartingDependencies(sections, around),
-      inferred: new Map(
-        specs.map((spec, at) => [spec.Name ?? "", inferredIn(spec, relocated.services[at])]),
-      ),
-    }),
+        restartsWith: restartingDependencies(sections, around),
+        inferred: new Map(
+          specs.map((spec, at) => [spec.Name ?? "", inferredIn(spec, relocated.services[at])]),
+        ),
+      }),
     warnings: problems.all,
     places: new Map([
       ...placesOf(
@@ -310,6 +320,28 @@ function readStack(
       ...placesOf(root, "config", configs.values()),
     ]),
   };
+}
+
+/**
+ * All services of a project, if the `writable` files at these paths are volumes. Only the swarm knows which have one already.
+ * @throws SwarmError `invalid` if a service cannot have such a volume
+ */
+export function withVolumes(
+  { name, compose, inputs }: Stack,
+  paths: ReadonlySet<string>,
+): Relocated {
+  if (!compose?.source || !inputs?.Paths) throw invalid(`stack ${name} has no writable files`);
+  const { source } = compose;
+  const problems = new Problems();
+  const directory = inputs.Directory;
+  const project = keptProject(inputs.Paths, directory, () => []);
+  // The stack has the contents of the files already. Here it matters only whether a file is empty.
+  const readFile = (path: string): Uint8Array =>
+    new Uint8Array(project.filesIn(path, [])[0]?.Size === "empty" ? 0 : 1);
+  const context = { ...source, stack: name, directory, project, readFile, problems };
+  const relocated = relocatePaths(source.services, context, paths);
+  problems.throwErrors();
+  return { ...relocated, services: withComposeDefaults(relocated.services, name) };
 }
 
 /** The mounts of a service that is not deployed, whose errors therefore do not matter. */

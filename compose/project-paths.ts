@@ -8,7 +8,7 @@ import { basename, join, relative } from "node:path/posix";
 import { mapContainers, withContainer } from "../contract/api/extra-containers.ts";
 import { BYTES_LIMITS } from "../contract/api/object-rules.ts";
 import type { Mount, ServiceSpec } from "../contract/api/service-types.ts";
-import { isProcess, mountsIn } from "./keys/edit.ts";
+import { isProcess } from "./keys/edit.ts";
 import { digestOf } from "../contract/name-digest.ts";
 import { entriesOf } from "../contract/api/host-access.ts";
 import { cleanPath, isDeclaredData } from "../contract/bind-mount.ts";
@@ -29,6 +29,7 @@ import { FILE_SUBPATH } from "../contract/file-volume.ts";
 import { isSpread } from "../contract/spread.ts";
 import type { StackFile } from "./objects.ts";
 import type { Place, Problems } from "./problems.ts";
+import { mountsIn } from "../contract/views/containers.ts";
 
 /** The most files that one directory may send along. Each becomes an object of the swarm, and a mount. */
 export const PROJECT_FILES_MAX = 200;
@@ -99,10 +100,7 @@ export interface Relocated {
   readonly directories: readonly DataDirectory[];
   /** A sentence about each path that is sent along. */
   readonly notes: readonly string[];
-  readonly plain: PlainCopies;
   readonly writable: readonly SentFile[];
-  /** The same, if those of `writable` with these paths are volumes instead. Only the swarm knows which have one already. */
-  readonly withVolumes: (paths: ReadonlySet<string>) => Relocated;
 }
 
 /** The services with plain copies, where that is possible: each file is a read-only copy, and each read-only directory a tmpfs. */
@@ -457,12 +455,17 @@ function withoutRelocatedData(given: ServiceSpec, spec: ServiceSpec): ServiceSpe
   };
 }
 
-function plainCopies(specs: readonly ServiceSpec[], context: PathContext): PlainCopies {
+export function plainCopies(specs: readonly ServiceSpec[], context: PathContext): PlainCopies {
+  const containers = specs.filter((spec) => !isProcess(spec));
   let errors = 0;
   const { kindOf, filesIn } = context.project;
   const problems = { error: (): void => void errors++ };
-  const relocation = new Relocation(specs, { ...context, project: { kindOf, filesIn }, problems });
-  const services = specs.flatMap((spec) => {
+  const relocation = new Relocation(containers, {
+    ...context,
+    project: { kindOf, filesIn },
+    problems,
+  });
+  const services = containers.flatMap((spec) => {
     const before = errors;
     const plain = relocation.service(spec);
     return errors === before ? plain : [];
@@ -470,29 +473,23 @@ function plainCopies(specs: readonly ServiceSpec[], context: PathContext): Plain
   return { services, secrets: [...relocation.files.values()] };
 }
 
-/** Replaces the relative bind mounts of containers. A process runs among its node's files, so it keeps them. */
-export function relocatePaths(specs: readonly ServiceSpec[], given: PathContext): Relocated {
-  // Each reading counts against the budget.
-  const contents = new Map<string, Uint8Array | undefined>();
-  const readFile: PathContext["readFile"] = (path, at) => {
-    if (!contents.has(path)) contents.set(path, given.readFile(path, at));
-    return contents.get(path);
-  };
-  const context = { ...given, readFile };
+/**
+ * Replaces the relative bind mounts of containers. A process runs among its node's files, so it keeps them.
+ * @param inVolumes the paths of the files that are volumes, although they could be sent along
+ */
+export function relocatePaths(
+  specs: readonly ServiceSpec[],
+  context: PathContext,
+  inVolumes?: ReadonlySet<string>,
+): Relocated {
   const containers = specs.filter((spec) => !isProcess(spec));
-  let plain: PlainCopies | undefined;
-  const withVolumes = (paths: ReadonlySet<string>): Relocated => {
-    const relocation = new Relocation(containers, context, paths);
-    const services = specs.map((spec) => (isProcess(spec) ? spec : relocation.service(spec)));
-    return {
-      services,
-      secrets: [...relocation.files.values()],
-      directories: relocation.directories,
-      notes: [...relocation.notes],
-      plain: (plain ??= plainCopies(containers, context)),
-      writable: [...relocation.writable.values()],
-      withVolumes,
-    };
+  const relocation = new Relocation(containers, context, inVolumes);
+  const services = specs.map((spec) => (isProcess(spec) ? spec : relocation.service(spec)));
+  return {
+    services,
+    secrets: [...relocation.files.values()],
+    directories: relocation.directories,
+    notes: [...relocation.notes],
+    writable: [...relocation.writable.values()],
   };
-  return withVolumes(new Set());
 }

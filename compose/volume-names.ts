@@ -8,6 +8,8 @@ import type { Mount, ServiceSpec } from "../contract/api/service-types.ts";
 import type { RecordedVolume } from "../contract/api/stack-record-types.ts";
 import type { Stack } from "./load.ts";
 import { nameOf, sourceOf, sourcesOf, usesOf } from "../contract/views/storage.ts";
+import { mountsIn } from "../contract/views/containers.ts";
+import { isLocalVolumeMount } from "../contract/local-volume.ts";
 
 export type Location = Pick<RecordedVolume, "Volume" | "Subpath">;
 
@@ -120,4 +122,13 @@ export function withVolumeNames(stack: Stack, names: VolumeNames): Stack {
     volume: names.get(one.volume)?.Volume ?? one.volume,
   }));
   return { ...stack, ...specs, compose: { ...compose, directories } };
+}
+
+/** The named volumes of a project that Compose may have left on the client's machine. */
+export function uploadableIn({ services, compose }: Stack): readonly string[] {
+  const directories = new Set(compose?.directories.map(({ volume }) => volume));
+  const names = (compose ? services.flatMap(mountsIn) : [])
+    .filter((mount) => isLocalVolumeMount(mount) && !mount.VolumeOptions?.DriverConfig?.Options)
+    .map(({ Source = "" }) => Source);
+  return [...new Set(names)].filter((name) => !directories.has(name));
 }

@@ -6,3 +6,8 @@ export function volumeNameOf(stack: string, path: string): string {
   if (/^[\w/-]*$/.test(path)) return `${stack}_dir${plain && `.${plain}`}`;
   return `${stack}_dir-${digestOf(path)}.${plain.replaceAll(/[^\w.-]/g, "-")}`;
 }
+
+/** Whether the volume stands for a directory of the stack's project. */
+export function isDirectoryVolume(stack: string, volume: string): boolean {
+  return volume.startsWith(`${stack}_dir`) && /^([.-]|$)/.test(volume.slice(`${stack}_dir`.length));
+}

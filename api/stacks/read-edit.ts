@@ -2,7 +2,7 @@
 import { relative } from "node:path/posix";
 import type { Api } from "../../client/api.ts";
 import { listServices } from "../../client/calls/services.ts";
-import { MAIN_SCOPE, type KeptPath, type StackInputs } from "../../compose/inputs.ts";
+import { MAIN_SCOPE, type StackInputs, keptProject } from "../../compose/inputs.ts";
 import type { Stack } from "../../compose/load.ts";
 import { hiddenValue, placeholdersIn, unknownValue } from "../../compose/placeholder.ts";
 import { ProblemsError } from "../../compose/problems.ts";
@@ -60,14 +60,8 @@ function refuseChanged(path: string): never {
 
 function fallbackOf(inputs: StackInputs, directory: string, images: Images): Fallback {
   const { Variables, Texts, Directory, Paths } = inputs;
-  const keptAt = (path: string): KeptPath | undefined => own(Paths, relative(directory, path));
   return {
-    project: Paths && {
-      kindOf: (path) => keptAt(path)?.Kind,
-      filesIn: (path) => keptAt(path)?.Files ?? refuseChanged(path),
-      directoriesIn: (path) => keptAt(path)?.Directories,
-      isLink: (path) => keptAt(path)?.IsLink ?? false,
-    },
+    project: Paths && keptProject(Paths, directory, refuseChanged),
     variable: (name, scope) => own(own(Variables, scope), name) ?? own(Variables[MAIN_SCOPE], name),
     text: (path) => own(Texts, relative(directory, path)) ?? own(Texts, relative(Directory, path)),
     image: (service) => images.get(service),

@@ -12,6 +12,7 @@ import { registryAt } from "../../contract/api/image.ts";
 import type { RegistryLogin, StackRequest } from "../../contract/api/stack-types.ts";
 import { badRequest } from "../request-error.ts";
 import type { Decoded } from "../route-input.ts";
+import { readProject } from "../../compose/project-json.ts";
 
 /** Size of the files that one request makes a manager read. */
 const FILES_BYTES_MAX = 1 << 20;
@@ -34,8 +35,19 @@ export function variablesOf(
   return Object.fromEntries([...pasted, ...given]);
 }
 
+function projectIn(name: string, body: Decoded<StackRequest>): Stack {
+  const { Files, ComposeFiles, Directory, DotEnv, Variables, Profiles, Base } = body;
+  const others = [Files, ComposeFiles, Directory, DotEnv, Object.keys(Variables), Profiles, Base];
+  if (body.AllowPrivileged || others.some(({ length }) => length > 0))
+    throw badRequest("a Project has been parsed, so it goes without Files, their inputs and Base");
+  return readProject(name, body.Project);
+}
+
 /** The stack in a request. Its files and variables come from the request and from `fallback`, never from this machine. */
 export function readStack(name: string, body: Decoded<StackRequest>, fallback?: Fallback): Stack {
+  if (body.Project !== "") return projectIn(name, body);
+  for (const field of ["Files", "ComposeFiles"] as const)
+    if (body[field].length === 0) throw badRequest(`${field} is required and must not be empty`);
   const directory = body.Directory || "/";
   if (!isAbsolute(directory))
     throw badRequest(`Directory must be an absolute path: "${directory}"`);

@@ -9,7 +9,6 @@ import { announceEffects } from "../../client/stack/announce.ts";
 import { createNetworks } from "../../manager/stacks/planner/deploy.ts";
 import { withVersions, writeVersions } from "../../manager/stacks/planner/file-versions.ts";
 import { prepare, type ResolveImage } from "../../manager/stacks/planner/prepare.ts";
-import { ALL_VOLUMES } from "../../manager/stacks/planner/questions.ts";
 import { folderOf } from "../../client/stack/same-folder.ts";
 import { databasesIn } from "../../contract/database.ts";
 import { sharingWith } from "../../contract/second-server.ts";
@@ -38,6 +37,7 @@ import { deployProject, openProjectStack } from "./deploy.ts";
 import { openProject, withDependencies, type Project, type ProjectService } from "./project.ts";
 import { wantedTasks } from "./running-tasks.ts";
 import { startProjectServices } from "./stopping.ts";
+import { ALL_VOLUMES } from "../../contract/api/stack-types.ts";
 
 export interface OneOff {
   readonly project: Project;

@@ -2,14 +2,13 @@
 import { dataWishes } from "../../manager/stacks/planner/answers.ts";
 import type { Wishes } from "../../manager/stacks/planner/facts.ts";
 import {
-  ALL_VOLUMES,
   isRetargeted,
   OpenQuestions,
   questionText,
   type DataAnswer,
   type DataQuestion,
 } from "../../manager/stacks/planner/questions.ts";
-import type { PlanEffect } from "../../contract/api/stack-types.ts";
+import { type PlanEffect, ALL_VOLUMES } from "../../contract/api/stack-types.ts";
 import { cancelled } from "../../lib/abort.ts";
 import { invalid } from "../../lib/errors.ts";
 import { confirm } from "../confirm.ts";

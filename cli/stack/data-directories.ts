@@ -17,7 +17,7 @@ import { planService } from "../../client/calls/services.ts";
 import { keepsToOneMachine } from "../../compose/compose-mode.ts";
 import type { Stack } from "../../compose/load.ts";
 import type { DataDirectory } from "../../compose/project-paths.ts";
-import { linkedVolumes, volumesToPlace } from "../../client/stack/linked-volumes.ts";
+import { linkedVolumes, volumesToPlace } from "../../manager/stacks/planner/linked-volumes.ts";
 import { answerFor } from "../../manager/stacks/planner/answers.ts";
 import type { Wishes } from "../../manager/stacks/planner/facts.ts";
 import type { Plan } from "../../manager/stacks/planner/planner.ts";

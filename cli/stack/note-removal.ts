@@ -1,10 +1,10 @@
-import { isInComposeMode } from "../../manager/stacks/planner/mode.ts";
-import { sitesIn } from "../../manager/stacks/planner/settings.ts";
 import { localVolumes } from "../../contract/views/volumes.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Context } from "../context.ts";
 import { isBackedUp } from "../../contract/views/backups.ts";
 import { serviceName } from "../../contract/views/swarm.ts";
+import { isInComposeMode } from "../../contract/views/mode.ts";
+import { sitesIn } from "../../contract/sites/site-option.ts";
 
 /** Says what stays of services that have been removed, and what rests until they are deployed again. */
 export function noteRemoval(

@@ -1,7 +1,6 @@
 import type { Api } from "../../client/api.ts";
 import { listServices } from "../../client/calls/services.ts";
 import type { Stack } from "../../compose/load.ts";
-import { isInComposeMode } from "../../manager/stacks/planner/mode.ts";
 import { folderOf, mustBeNewProject } from "../../client/stack/same-folder.ts";
 import { COMPOSE_LABEL, STACK_LABEL } from "../../contract/api/labels.ts";
 import { apiOf, type SwarmCommand } from "../command.ts";
@@ -9,6 +8,7 @@ import type { Context } from "../context.ts";
 import type { Building } from "./build-stack.ts";
 import { identityOf } from "./folder-identity.ts";
 import { readStack, type StackSource } from "./read-stack.ts";
+import { isInComposeMode } from "../../contract/views/mode.ts";
 
 async function composeStacks(api: Api): Promise<ReadonlySet<string>> {
   const services = await listServices(api, { label: [`${COMPOSE_LABEL}=true`] }, false);

@@ -4,11 +4,11 @@ import { STACK_LABEL } from "../../contract/api/labels.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import type { RecordedVolume } from "../../contract/api/stack-record-types.ts";
 import { ownerInName } from "../../contract/image-volume.ts";
-import { mountsIn } from "../../compose/keys/edit.ts";
 import { unnamedSuffix } from "../../compose/mounts.ts";
-import { isDirectoryVolume } from "../../manager/stacks/planner/mode.ts";
 import { imageOwnerOf, isNamedBy, nameOf, sourceOf, usesOf } from "../../contract/views/storage.ts";
 import { writableIn } from "../../contract/views/changed-files.ts";
+import { isDirectoryVolume } from "../../contract/directory-volume.ts";
+import { mountsIn } from "../../contract/views/containers.ts";
 
 export interface VolumeFacts {
   readonly stack: string;

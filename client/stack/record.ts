@@ -12,9 +12,9 @@ import { NO_REVISION } from "../../contract/api/stack-types.ts";
 import { stackConfigOf, unconvertedStack } from "../../contract/stack-configs.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
 import { ifFound, send, type Api } from "../api.ts";
-import { isInComposeMode } from "../../manager/stacks/planner/mode.ts";
 import { nameOf } from "../../contract/views/storage.ts";
 import { readStackObjects, type StackObjects } from "./stack-objects.ts";
+import { isInComposeMode } from "../../contract/views/mode.ts";
 
 export interface Recorded {
   /** Undefined if the stack has none. */

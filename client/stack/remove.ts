@@ -14,7 +14,8 @@ import { removeWithPaths } from "./remove-service.ts";
 import { inOrder, neededBy } from "../../contract/views/dependencies.ts";
 import { readKnownStack, stackFilters, type StackObjects } from "./stack-objects.ts";
 import type { StackWork } from "./steps.ts";
-import { isProtection, sitesIn } from "../../manager/stacks/planner/settings.ts";
+import { isProtection } from "../../manager/stacks/planner/settings.ts";
+import { sitesIn } from "../../contract/sites/site-option.ts";
 
 /** How long after its grace period a task may still run before the services that it needs are removed anyway. */
 const STOP_MARGIN_MS = 10_000;

@@ -15,7 +15,7 @@ import { send, type Api } from "../api.ts";
 import { listVolumesIfAllowed } from "../calls/inventory.ts";
 import { differs, isSameRelease } from "../../contract/views/rollback-target.ts";
 import { planService } from "../calls/services.ts";
-import { isJobSpec } from "../../contract/views/mode.ts";
+import { isJobSpec, isInComposeMode } from "../../contract/views/mode.ts";
 import { isPaused } from "../../contract/views/snapshot.ts";
 import { jobTotal } from "../progress/tally.ts";
 import { extrasIn } from "../../contract/views/containers.ts";
@@ -26,7 +26,6 @@ import { hostAccessChange } from "../../contract/views/host-access.ts";
 import { readLagging } from "../../manager/stacks/planner/lagging.ts";
 import { inOrder, neededBy } from "../../contract/views/dependencies.ts";
 import { readPlaces } from "../../manager/stacks/planner/plan.ts";
-import { isInComposeMode } from "../../manager/stacks/planner/mode.ts";
 import { formerNamesOf, noticesAfter } from "../../manager/stacks/planner/next-record.ts";
 import {
   planRollback,

@@ -13,10 +13,9 @@ import { outdatedVolumes, type OutdatedVolume } from "../../contract/views/outda
 import { waitsForUser } from "../../contract/views/rollout.ts";
 import { sidecarFailure } from "../../contract/views/task-containers.ts";
 import { neededBy } from "../../contract/views/dependencies.ts";
-import { isJobSpec } from "../../contract/views/mode.ts";
+import { isJobSpec, isInComposeMode } from "../../contract/views/mode.ts";
 import { entranceOf } from "../../contract/views/completion.ts";
 import { placeOf } from "../../contract/views/task-place.ts";
-import { isInComposeMode } from "../../manager/stacks/planner/mode.ts";
 
 /** How long tasks may keep failing after the other services have started. The next failure is the verdict. */
 const CRASH_PATIENCE_MS = 120_000;

@@ -1,6 +1,5 @@
-import { containersIn } from "../../contract/api/extra-containers.ts";
 import { entriesOf } from "../../contract/api/host-access.ts";
-import type { Mount, ServiceSpec } from "../../contract/api/service-types.ts";
+import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import type { Section } from "../section.ts";
 import type { ServiceContext } from "../service-context.ts";
 import { deployCommand } from "../../contract/deploy-command.ts";
@@ -59,11 +58,4 @@ export function normalPath(path: string): string {
     if (part === "..") parts.pop();
     else if (part !== "" && part !== ".") parts.push(part);
   return `/${parts.join("/")}`;
-}
-
-/** The mounts of all containers of a service. */
-export function mountsIn(spec: ServiceSpec): readonly Mount[] {
-  return [...containersIn(spec).values()].flatMap(
-    (one) => one.TaskTemplate.ContainerSpec?.Mounts ?? [],
-  );
 }

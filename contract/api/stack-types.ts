@@ -2,17 +2,27 @@
 import type { Labels } from "./base-types.ts";
 import type { ServiceSpec } from "./service-types.ts";
 import type { ServicePlan } from "./skep-types.ts";
-import type { StackRelease } from "./stack-record-types.ts";
+import type { RecordedVolume, StackFolder, StackRelease } from "./stack-record-types.ts";
 
 /** The revision of a stack that has no kept files. */
 export const NO_REVISION = "none";
 
-/** A stack with everything that it needs: the server reads neither its own files nor its environment. */
+/** When to query the registry for an image's digest. */
+export type ResolveImage = "always" | "changed" | "never";
+
+/** The key of the answer that applies to every volume without one of its own. */
+export const ALL_VOLUMES = "*";
+
+/** A stack with everything that it needs, as `Files` or as `Project`: the server reads neither its own files nor its environment. */
 export interface StackRequest {
   /** Every file that is needed; 1 MiB in total. */
-  readonly Files: readonly KeptFile[];
+  readonly Files?: readonly KeptFile[];
   /** The paths of the Compose files among them. Later ones are merged into earlier ones. */
-  readonly ComposeFiles: readonly string[];
+  readonly ComposeFiles?: readonly string[];
+  /** Instead of the files and their variables: the project as `swarm` and the client library have parsed it. Its format is internal. */
+  readonly Project?: string;
+  /** Sent by a client that can ask questions and copy data. Its deployment may be answered with questions, or with a plan. */
+  readonly Local?: LocalFacts;
   /** The absolute path that relative paths start from, also those of bind mounts; `/` by default. */
   readonly Directory?: string;
   readonly Variables?: Labels;
@@ -23,6 +33,24 @@ export interface StackRequest {
   readonly AllowPrivileged?: boolean;
   /** Removes the services that the files no longer have. */
   readonly Prune?: boolean;
+  /** With `Prune`: the services of profiles that are off stay. */
+  readonly SparesInactive?: boolean;
+  /** The stack may enter or leave Compose mode. */
+  readonly ChangesMode?: boolean;
+  /** Sites beside those in the files, like `web=shop.example.com:8000`; by default those of the last deployment. */
+  readonly Https?: readonly string[];
+  /** Options of sites beside the files, like `web.password=users`; by default those of the last deployment. */
+  readonly HttpsOptions?: readonly string[];
+  /** The services that may be removed because another one would write to their storage. */
+  readonly HandOver?: readonly string[];
+  /** Whether all services that have a new name may be removed for that reason. */
+  readonly HandsOverRenamed?: boolean;
+  /** Like `share` in `Data`, for volumes that have another answer there. */
+  readonly Shared?: readonly string[];
+  /** What a person has agreed to: the effects of this plan, or also those of earlier deployments. By default `plan` with `Planned`. */
+  readonly Consent?: "none" | "plan" | "all";
+  /** With `Local`: prepares a one-off task of this service. Only networks, secrets and configs are written. */
+  readonly OneOff?: string;
   /**
    * What happens where the files give a mount other storage than it has, by the name of the present volume, or `*` for all:
    * `keep` goes on with that volume, and `leave` uses what the files name. `share` lets two services run one program on the volume.
@@ -30,7 +58,7 @@ export interface StackRequest {
    */
   readonly Data?: Labels;
   /** When to query the registry for an image's digest; `always` by default, and `changed` with the `Base` of kept files. */
-  readonly ResolveImage?: "always" | "changed" | "never";
+  readonly ResolveImage?: ResolveImage;
   /** The ID of a plan. Nothing is deployed if the plan has changed since. */
   readonly Planned?: string;
   /**
@@ -43,6 +71,24 @@ export interface StackRequest {
   /** With `Base`: what is not taken from the last deployment. */
   readonly Unset?: UnsetInputs;
   readonly RegistryAuths?: readonly (RegistryLogin & { readonly serveraddress?: string })[];
+}
+
+/** What the client's machine has. */
+export interface LocalFacts {
+  /** The folder that has given the stack its name. */
+  readonly Folder?: StackFolder;
+  /** The mounted paths that have files. */
+  readonly FilledPaths?: readonly string[];
+  /** The data directories whose owner or mode differs from that of a new volume. */
+  readonly OwnedPaths?: readonly string[];
+  /** The project's volumes that its Docker Engine has, from Compose. */
+  readonly EngineVolumes?: readonly string[];
+  /** It has an engine, whose volumes could not be listed. */
+  readonly IsEngineUnreadable?: boolean;
+  /** The client has done the `LocalWork` of the plan in `Planned`. */
+  readonly IsReady?: boolean;
+  /** The volumes that it has created for that. They count as missing, so that the plan stays the same. */
+  readonly Copied?: readonly string[];
 }
 
 /** Inputs of the last deployment that an edit drops. */
@@ -192,13 +238,71 @@ export interface FileProblem {
   readonly Message: string;
 }
 
+/** What only the user can say. */
+export interface StackQuestion {
+  /**
+   * `keep`, `leave` and `share` ask for that answer in `Data`, and `remove` for an entry in `HandOver`. `choose` asks for `keep` or
+   * `leave`, and so does `moved`, where only the user can move the data.
+   */
+  readonly Kind: "keep" | "leave" | "choose" | "moved" | "share" | "remove";
+  /** The volume or path, or the service to remove. */
+  readonly Subject: string;
+  readonly Text: string;
+  /** The flags that answer it. */
+  readonly Advice: string;
+}
+
+/** A volume that the client creates before a deployment. */
+export interface VolumeCopy {
+  readonly Volume: string;
+  /** An `empty` one is created only so that it is on the right node. */
+  readonly From: "directory" | "file" | "engine" | "empty";
+  /** The directory or the file, and the directories that the volume must have. */
+  readonly Path?: string;
+  readonly Subpaths?: readonly string[];
+  /** Only an owner and a mode would be copied, so a role that may not copy can do without. */
+  readonly IsOptional?: boolean;
+  /** It belongs on the node of these volumes. If there are none yet, it belongs where `Placement` would run. */
+  readonly Linked: readonly string[];
+  readonly Placement: ServiceSpec;
+}
+
+/** A directory with files whose volume exists, so that it is not copied. */
+export interface CopiedDirectory {
+  readonly Path: string;
+  readonly Volume: string;
+  readonly CopiedAt: string;
+  /** No service uses the volume, so the directory may have newer data. The client checks that before the deployment. */
+  readonly IsUnused: boolean;
+}
+
+/** What a client that has sent `Local` confirms, copies and shows. */
+export interface LocalWork {
+  /** The stack has no services yet. */
+  readonly IsFirst: boolean;
+  /** The stack enters or leaves Compose mode. */
+  readonly ChangesMode: boolean;
+  /** Whether a `risky` effect is not the answer to a question. */
+  readonly IsRisky: boolean;
+  /** A sentence about each anonymous volume whose files would be lost. */
+  readonly LostFiles: readonly string[];
+  readonly Copies: readonly VolumeCopy[];
+  readonly Directories: readonly CopiedDirectory[];
+  /** The notes about the volumes of images that held before the deployment. */
+  readonly KnownNotes: readonly string[];
+  /** For `OneOff`: the spec that the service would get, and the project's volumes. */
+  readonly OneOff?: { readonly Spec: ServiceSpec; readonly Volumes: readonly RecordedVolume[] };
+}
+
 /** What a request for a stack has done. */
 export interface StackReport {
   readonly Steps?: readonly StackStep[];
   readonly Warnings: readonly string[];
+  readonly Local?: LocalWork;
 }
 
 export type PlannedStack = StackPlan & StackReport;
+export type StackQuestions = { readonly Questions: readonly StackQuestion[] } & StackReport;
 export type StackProblems = { readonly Problems: readonly FileProblem[] } & StackReport;
 export type DeployedStack = { readonly Services: readonly Deployed[] } & StackReport;
 export type StackFiles = KeptStack & StackReport;

@@ -62,6 +62,8 @@ export type Trait =
   | "untimed"
   /** The request has a longer time limit, because a fault that it is to report can delay it. */
   | "slow"
+  /** The body may have a parsed project, and so be larger than others. */
+  | "project"
   /** The body is not read, whatever it is. */
   | "ignores-body"
   /** It may end the token that it is sent with, which may be an invitation. */

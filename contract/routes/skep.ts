@@ -57,14 +57,16 @@ export const SKEP_ROUTES = {
   ),
   /** planStack: What a deployment would change. With `problems`, errors in the files are the response instead of a refusal. */
   "POST /skep/v1/stacks/:name/plan": route<
-    Post<Stack.StackRequest, Stack.PlannedStack | Stack.StackProblems, { problems?: boolean }>
-  >(COMPOSITE, "dashboard", "untimed"),
-  /** deployStack: Deploys a stack, and does not wait for its tasks. */
-  "POST /skep/v1/stacks/:name": route<Post<Stack.StackRequest, Stack.DeployedStack>>(
-    COMPOSITE,
-    "dashboard",
-    "untimed",
-  ),
+    Post<
+      Stack.StackRequest,
+      Stack.PlannedStack | Stack.StackProblems | Stack.StackQuestions,
+      { problems?: boolean }
+    >
+  >(COMPOSITE, "dashboard", "untimed", "project"),
+  /** deployStack: Deploys a stack, and does not wait for its tasks. Only a request with `Local` may get questions or a plan instead. */
+  "POST /skep/v1/stacks/:name": route<
+    Post<Stack.StackRequest, Stack.DeployedStack | Stack.PlannedStack | Stack.StackQuestions>
+  >(COMPOSITE, "dashboard", "untimed", "project"),
   /** removeStack: Removes a stack. Each service waits until those that depend on it have stopped, unless `detach` is set. */
   "DELETE /skep/v1/stacks/:name": route<Get<Stack.StackReport, { detach?: boolean }>>(
     COMPOSITE,

@@ -3,6 +3,7 @@ import { entriesOf } from "../api/host-access.ts";
 import { PORT_MAX } from "../../lib/host-port.ts";
 import { blockOf } from "../../lib/subnet.ts";
 import { refuse, type ValueType } from "../options/values.ts";
+import type { ServiceSpec } from "../api/service-types.ts";
 
 export const HTTPS_LABEL = "skep.https";
 export const CERTIFICATE_LABEL = "skep.https.certificate";
@@ -77,3 +78,11 @@ export const ALLOWED_RANGES: ValueType<readonly string[]> = {
   },
   format: (ranges) => ranges.join(","),
 };
+
+/** `shop.example.com/api` for `shop.example.com/api:8000`. */
+export const siteOf = (entry: string): string => entry.toLowerCase().replace(/\/?:\d+$/, "");
+
+/** The names and paths at which the service is served. */
+export function sitesIn({ Labels }: ServiceSpec): readonly string[] {
+  return entriesOf(Labels?.[HTTPS_LABEL]).map(siteOf);
+}

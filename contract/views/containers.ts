@@ -6,7 +6,7 @@ import {
   SIDECARS_LABEL,
   type ExtraContainer,
 } from "../api/extra-containers.ts";
-import type { ContainerSpec, ServiceSpec } from "../api/service-types.ts";
+import type { ContainerSpec, ServiceSpec, Mount } from "../api/service-types.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { HOOKS, type Hook } from "../options/hooks.ts";
 
@@ -50,4 +50,11 @@ export function hooksIn({ Labels }: ServiceSpec): readonly (readonly [string, Ho
 /** A command on one line, with quotes where its words need them. */
 export function commandText(words: readonly string[]): string {
   return words.map((word) => (/^[^\s"]+$/.test(word) ? word : JSON.stringify(word))).join(" ");
+}
+
+/** The mounts of all containers of a service. */
+export function mountsIn(spec: ServiceSpec): readonly Mount[] {
+  return [...containersIn(spec).values()].flatMap(
+    (one) => one.TaskTemplate.ContainerSpec?.Mounts ?? [],
+  );
 }

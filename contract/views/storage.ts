@@ -4,9 +4,6 @@ import { containersIn } from "../api/extra-containers.ts";
 import type { Mount, ServiceSpec } from "../api/service-types.ts";
 import { cleanPath, writesData } from "../bind-mount.ts";
 import { IMAGE_PATH_LABEL, imageVolumeOwner, ownerInName } from "../image-volume.ts";
-import { isLocalVolumeMount } from "../local-volume.ts";
-import { mountsIn } from "../../compose/keys/edit.ts";
-import type { Stack } from "../../compose/load.ts";
 
 /** A mount of a named volume, or of a path of the node. */
 export interface Use {
@@ -126,13 +123,4 @@ export function contentOf(source: string, volumes: readonly NodeVolume[] | undef
  */
 export function mayHaveData(content: Content, isDeployed: boolean): boolean {
   return content !== "empty" && (isDeployed || content !== "missing");
-}
-
-/** The named volumes of a project that Compose may have left on the client's machine. */
-export function uploadableIn({ services, compose }: Stack): readonly string[] {
-  const directories = new Set(compose?.directories.map(({ volume }) => volume));
-  const names = (compose ? services.flatMap(mountsIn) : [])
-    .filter((mount) => isLocalVolumeMount(mount) && !mount.VolumeOptions?.DriverConfig?.Options)
-    .map(({ Source = "" }) => Source);
-  return [...new Set(names)].filter((name) => !directories.has(name));
 }

@@ -22,6 +22,7 @@ import { systemClock } from "../../lib/clock.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import type { StackRequest } from "../../contract/api/stack-types.ts";
 import { openTeamCluster, type TeamCluster } from "./team-cluster.ts";
+import { decodedRequest } from "./stack-request.ts";
 
 const DIGEST = `@sha256:${"a".repeat(64)}`;
 const GOLDEN = new URL("../golden/stack-files-2/shop.json", import.meta.url);
@@ -124,7 +125,7 @@ describe("an edit of a stack's kept files", () => {
   /** What the route does, without the time that its thread takes to start. */
   async function edit(from = "", to = "", { Files = [], ...fields }: Fields = {}) {
     const kept = await readKeptStack(api, name);
-    const body: Decoded<StackRequest> = {
+    const body = decodedRequest({
       Files: [
         ...filesOf({ "compose.yaml": atob(kept.Files[0]!.Data).replace(from, () => to) }),
         ...Files,
@@ -144,7 +145,7 @@ describe("an edit of a stack's kept files", () => {
       Revert: false,
       Unset: undefined,
       ...fields,
-    };
+    });
     return run(async (work) => {
       const read = await readEdit(api, name, body);
       return deployStack(work, read.stack, readOptions(body, read.edit));

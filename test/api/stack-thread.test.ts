@@ -5,26 +5,11 @@ import { StackThreads, type StackJob } from "../../api/stacks/stack-thread.ts";
 import { linked } from "../../lib/abort.ts";
 import { systemClock, type Clock } from "../../lib/clock.ts";
 import { duplexPair } from "../../lib/duplex-pair.ts";
-
-const UNSET = {
-  Directory: "",
-  Variables: {},
-  Profiles: [],
-  AllowPrivileged: false,
-  Prune: false,
-  Data: {},
-  ResolveImage: "",
-  Planned: "",
-  Base: "",
-  DotEnv: "",
-  Revert: false,
-  Unset: undefined,
-  RegistryAuths: [],
-} as const;
+import { decodedRequest } from "./stack-request.ts";
 
 function jobOf(text: string): StackJob {
   const body = { Files: [{ Path: "c.yml", Data: btoa(text) }], ComposeFiles: ["c.yml"] };
-  return { action: "plan", name: "app", body: { ...UNSET, ...body }, wantsProblems: true };
+  return { action: "plan", name: "app", body: decodedRequest(body), wantsProblems: true };
 }
 
 const VALID = jobOf("services: {a: {image: x}}");

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { volumesToPlace } from "../../client/stack/linked-volumes.ts";
+import { volumesToPlace } from "../../manager/stacks/planner/linked-volumes.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 
 function mounting(volumes: readonly string[], Replicas = 1): ServiceSpec {

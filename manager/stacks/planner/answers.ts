@@ -2,16 +2,11 @@
 import { invalid } from "../../../lib/errors.ts";
 import type { Cast } from "./matching.ts";
 import type { Facts, Wishes } from "./facts.ts";
-import { isInComposeMode } from "./mode.ts";
-import {
-  ALL_VOLUMES,
-  dataQuestions,
-  isRetargeted,
-  type DataAnswer,
-  type DataQuestion,
-} from "./questions.ts";
+import { dataQuestions, isRetargeted, type DataAnswer, type DataQuestion } from "./questions.ts";
 import { writesOf } from "../../../contract/views/storage.ts";
 import { displacedNames, type Location, type VolumeNames } from "../../../compose/volume-names.ts";
+import { isInComposeMode } from "../../../contract/views/mode.ts";
+import { ALL_VOLUMES } from "../../../contract/api/stack-types.ts";
 
 interface Answered {
   readonly open: readonly DataQuestion[];

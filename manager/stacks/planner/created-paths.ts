@@ -2,7 +2,7 @@
 import { isSystemPath } from "../../../contract/bind-mount.ts";
 import { CREATE_PATHS_LABEL, createdPaths } from "../../../contract/api/labels.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
-import { mountsIn } from "../../../compose/keys/edit.ts";
+import { mountsIn } from "../../../contract/views/containers.ts";
 
 const NAMES_FILE =
   /^\/etc\/(?:localtime|timezone|hosts|machine-id)$|(?:\.(?:sock|socket|conf|cnf|cfg|ini|toml|ya?ml|pem|crt|key)|\/Caddyfile)\/?$/;

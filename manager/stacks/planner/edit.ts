@@ -17,7 +17,6 @@ import {
   withVersions,
   type FileVersion,
   type FileVersions,
-  type VersionNames,
 } from "./file-versions.ts";
 import { withDeployedAccess } from "./file-access.ts";
 import { withOfferedGpus } from "./keys.ts";
@@ -33,6 +32,7 @@ import { withKeptSettings } from "./settings.ts";
 import { hasSiteAndData } from "./update-order.ts";
 import { ORDER_FIELDS } from "../../../contract/api/stack-record-types.ts";
 import { keepingStop, startedSpec } from "../../../contract/views/stopped.ts";
+import type { VersionNames } from "../../../compose/kept-files.ts";
 
 /** Where an edit began. */
 export interface StackEdit {

@@ -3,7 +3,7 @@ import type { NodeVolume } from "../../../contract/api/data-types.ts";
 import { COMPOSE_LABEL } from "../../../contract/api/labels.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { PlanEffect } from "../../../contract/api/stack-types.ts";
-import { HTTPS_LABEL } from "../../../contract/sites/site-option.ts";
+import { HTTPS_LABEL, sitesIn } from "../../../contract/sites/site-option.ts";
 import { entriesOf } from "../../../contract/api/host-access.ts";
 import { mostReplicas } from "../../../contract/database.ts";
 import { isSpread } from "../../../contract/spread.ts";
@@ -14,7 +14,7 @@ import {
   localVolumes,
 } from "../../../contract/views/volumes.ts";
 import { questionText, type DataQuestion } from "./questions.ts";
-import { BACKUP_LABEL, NO_BACKUP_LABEL, protectionOf, sitesIn } from "./settings.ts";
+import { BACKUP_LABEL, NO_BACKUP_LABEL, protectionOf } from "./settings.ts";
 import {
   contentOf,
   imageOwnerOf,

@@ -10,6 +10,7 @@ import { containerSpecs } from "../../../contract/views/containers.ts";
 import { siteSecrets, withSiteSecrets } from "../../../contract/sites/site-secrets.ts";
 import type { StackWork } from "../../../client/stack/steps.ts";
 import type { SecretOrConfig } from "../../../contract/api/types.ts";
+import type { VersionNames } from "../../../compose/kept-files.ts";
 
 /** Versions whose content is compared before a new one is made. */
 const COMPARED_MAX = 5;
@@ -23,9 +24,6 @@ export interface FileVersion {
 
 /** Versions by kind and name, as in `secrets/shop_password`. */
 export type FileVersions = ReadonlyMap<string, FileVersion>;
-
-/** The names of {@link FileVersions}. This is a stored format. */
-export type VersionNames = Readonly<Record<string, string>>;
 
 type Kind = "secrets" | "configs";
 

@@ -5,7 +5,7 @@ import { cleanPath } from "../../../contract/bind-mount.ts";
 import { FILE_SUBPATH } from "../../../contract/file-volume.ts";
 import type { Api } from "../../../client/api.ts";
 import { listVolumesIfAllowed } from "../../../client/calls/inventory.ts";
-import type { Stack } from "../../../compose/load.ts";
+import { type Stack, withVolumes } from "../../../compose/load.ts";
 import type { SentFile } from "../../../compose/project-paths.ts";
 import { writableIn } from "../../../contract/views/changed-files.ts";
 import { withFilesOf } from "./plain-copies.ts";
@@ -58,7 +58,7 @@ export async function withDeployedVolumes(
     if (volume && data[volume] !== "leave") paths.add(file.path);
   }
   if (paths.size === 0) return stack;
-  const { services: all, secrets, directories, notes, writable } = compose.withVolumes(paths);
+  const { services: all, secrets, directories, notes, writable } = withVolumes(stack, paths);
   const others = byName(all);
   const formOf = (spec: ServiceSpec): ServiceSpec =>
     withFilesOf(spec, others.get(nameOf(spec)) ?? spec);

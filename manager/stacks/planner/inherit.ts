@@ -8,7 +8,6 @@ import {
   checkProtectionEnds,
   givenOptions,
   givenSites,
-  sitesIn,
   withGivenOptions,
   withGivenSites,
   withKeptProtection,
@@ -17,6 +16,7 @@ import {
   type Source,
 } from "./settings.ts";
 import { nameOf } from "../../../contract/views/storage.ts";
+import { sitesIn } from "../../../contract/sites/site-option.ts";
 
 /** The volumes of a service's image are named after its first name, which no other service may then use for its own. */
 function withFormerName(

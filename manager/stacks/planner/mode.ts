@@ -1,23 +1,16 @@
 /** A stack enters or leaves Compose mode only on request. Its services have a label for the mode. */
 import type { NodeVolume } from "../../../contract/api/data-types.ts";
-import { COMPOSE_LABEL } from "../../../contract/api/labels.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
-import { mountsIn } from "../../../compose/keys/edit.ts";
 import type { Stack } from "../../../compose/load.ts";
 import { nameOf } from "../../../contract/views/storage.ts";
-
-export const isInComposeMode = ({ Labels }: ServiceSpec): boolean =>
-  Labels?.[COMPOSE_LABEL] === "true";
+import { isInComposeMode } from "../../../contract/views/mode.ts";
+import { isDirectoryVolume } from "../../../contract/directory-volume.ts";
+import { mountsIn } from "../../../contract/views/containers.ts";
 
 /** Whether deploying `stack` over its `live` services changes its mode. */
 export function changesMode(stack: Stack, live: readonly ServiceSpec[]): boolean {
   return live.length > 0 && live.some(isInComposeMode) !== (stack.compose !== undefined);
-}
-
-/** Whether the volume stands for a directory of the stack's project. */
-export function isDirectoryVolume(stack: string, volume: string): boolean {
-  return volume.startsWith(`${stack}_dir`) && /^([.-]|$)/.test(volume.slice(`${stack}_dir`.length));
 }
 
 /** Outside Compose mode, a stack that was removed would return on the folder's old files instead of its volumes. */

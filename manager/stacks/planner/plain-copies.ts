@@ -19,13 +19,13 @@ import type { Node } from "../../../contract/api/types.ts";
 import { cleanPath } from "../../../contract/bind-mount.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
 import { send } from "../../../client/api.ts";
-import { mountsIn } from "../../../compose/keys/edit.ts";
 import type { Stack } from "../../../compose/load.ts";
 import { nodeName } from "../../../contract/views/swarm.ts";
 import type { Work } from "../../../client/work.ts";
 import { isSameForOwner } from "./file-access.ts";
 import { findVersions, withVersions } from "./file-versions.ts";
 import { byName, nameOf, sourcesOf } from "../../../contract/views/storage.ts";
+import { mountsIn } from "../../../contract/views/containers.ts";
 
 const FILE_LABELS = [WRITABLE_SECRETS_LABEL, DIRECTORIES_LABEL];
 /** The labels that follow from the form of the files. */

@@ -1,7 +1,7 @@
 /** Plans a deployment as a whole. README.md lists the steps. */
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { RecordedService, RecordedVolume } from "../../../contract/api/stack-record-types.ts";
-import type { PlanEffect } from "../../../contract/api/stack-types.ts";
+import { type PlanEffect, ALL_VOLUMES } from "../../../contract/api/stack-types.ts";
 import {
   lastingSharers,
   secondServers,
@@ -16,9 +16,9 @@ import { castOf, settledRenames, unfinishedRenames } from "./matching.ts";
 import { copyIn, effectsOf, keptUnder, movedTo, sharedBy } from "./effects.ts";
 import type { Facts, FilePlan, Wishes } from "./facts.ts";
 import { inherit } from "./inherit.ts";
-import { checkMode, isDirectoryVolume } from "./mode.ts";
+import { checkMode } from "./mode.ts";
 import { formerNamesOf, recordedVolumes } from "./next-record.ts";
-import { ALL_VOLUMES, OpenQuestions, writerQuestions } from "./questions.ts";
+import { OpenQuestions, writerQuestions } from "./questions.ts";
 import { findPassings } from "./replacements.ts";
 import { returningProtection } from "./returning-protection.ts";
 import { checkNewVolumes, checkPassings, continuedLater } from "./selection.ts";
@@ -27,6 +27,7 @@ import { byName, contentOf, nameOf, sourcesOf } from "../../../contract/views/st
 import { findTwins, type Twins } from "./twins.ts";
 import { withUpdateOrders } from "./update-order.ts";
 import { withVolumeNames } from "../../../compose/volume-names.ts";
+import { isDirectoryVolume } from "../../../contract/directory-volume.ts";
 
 export interface Plan {
   /** The services to write. */

@@ -11,13 +11,13 @@ import {
   HTTPS_LABEL,
   isWildcardName,
   PASSWORD_LABEL,
+  sitesIn,
 } from "../../../contract/sites/site-option.ts";
 import { containerSpecs } from "../../../contract/views/containers.ts";
 import type { Absorbed } from "./absorbed.ts";
 import { withVersions, type FileVersions } from "./file-versions.ts";
 import { neededBy } from "../../../contract/views/dependencies.ts";
 import type { Plan } from "./planner.ts";
-import { sitesIn } from "./settings.ts";
 import type { Recorded } from "../../../client/stack/record.ts";
 import type { StackObjects } from "../../../client/stack/stack-objects.ts";
 

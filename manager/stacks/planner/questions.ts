@@ -6,7 +6,7 @@ import type { SecondServer } from "../../../contract/second-server.ts";
 import { groupBy } from "../../../lib/group-by.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import { shellWord } from "../../../lib/words.ts";
-import { isJobSpec } from "../../../contract/views/mode.ts";
+import { isJobSpec, isInComposeMode } from "../../../contract/views/mode.ts";
 import type { Stack } from "../../../compose/load.ts";
 import { mountPairs, type MountPair, type Predecessors } from "./mount-pairs.ts";
 import { BACKUP_LABEL } from "./settings.ts";
@@ -21,6 +21,7 @@ import {
 } from "../../../contract/views/storage.ts";
 import type { Twins } from "./twins.ts";
 import { isOwnVolume, type Location } from "../../../compose/volume-names.ts";
+import type { StackQuestion } from "../../../contract/api/stack-types.ts";
 
 /** A service that the files no longer have would write to the storage of one that they have. */
 export interface WriterQuestion {
@@ -55,9 +56,6 @@ export interface TwinQuestion extends Twins {
 export type Question = WriterQuestion | DataQuestion | TwinQuestion;
 
 export type DataAnswer = "keep" | "leave";
-
-/** The key of the answer that applies to every volume without one of its own. */
-export const ALL_VOLUMES = "*";
 
 /** The storage whose files or backups pass to a renamed service only if `former` goes, even if that is stopped. */
 function handedOn(
@@ -243,6 +241,21 @@ function adviceFor(question: Question): string {
     ? `, or first copy it (swarm backup volume save --stop ${shellWord(from.source)} data.tar, then swarm backup volume restore ${shellWord(to.source)} data.tar)`
     : "";
   return `That data cannot be kept in this place: undo that edit${copy}. To go on without that storage, add ${flag("leave")}.`;
+}
+
+function kindOf(question: DataQuestion): StackQuestion["Kind"] {
+  const { kept, to, isWithin } = question;
+  if (isRetargeted(question)) return "keep";
+  if (!kept && !isWithin) return "leave";
+  return to.isBind || isWithin ? "moved" : "choose";
+}
+
+export function questionJson(question: Question): StackQuestion {
+  const texts = { Text: questionText(question), Advice: adviceFor(question) };
+  if (question.kind === "data")
+    return { Kind: kindOf(question), Subject: question.from.source, ...texts };
+  if (question.kind === "writer") return { Kind: "remove", Subject: question.leftOver, ...texts };
+  return { Kind: "share", Subject: question.source, ...texts };
 }
 
 /** The refusal of a deployment for which only the user has the answers. */

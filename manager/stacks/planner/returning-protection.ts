@@ -1,9 +1,9 @@
 /** Says when a site's password or ranges return from a removed service. */
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { PlanEffect } from "../../../contract/api/stack-types.ts";
-import { HTTPS_LABEL } from "../../../contract/sites/site-option.ts";
+import { HTTPS_LABEL, sitesIn } from "../../../contract/sites/site-option.ts";
 import type { Facts } from "./facts.ts";
-import { givenOptions, protectionOf, sitesIn } from "./settings.ts";
+import { givenOptions, protectionOf } from "./settings.ts";
 import { nameOf } from "../../../contract/views/storage.ts";
 
 /** The labels of protection that `specs` can hand on: those of the first with that site, and of the first with that name. */

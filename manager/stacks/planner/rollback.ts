@@ -8,7 +8,6 @@ import { secondServers } from "../../../contract/second-server.ts";
 import { writableIn } from "../../../contract/views/changed-files.ts";
 import { isStopped } from "../../../contract/views/stopped.ts";
 import { closedSites, effectsOf, sharedBy, switchedBy } from "./effects.ts";
-import { isDirectoryVolume, isInComposeMode } from "./mode.ts";
 import { dataQuestions, questionText, type DataQuestion } from "./questions.ts";
 import { findRenames } from "./renames.ts";
 import { findPassings } from "./replacements.ts";
@@ -22,6 +21,8 @@ import {
 } from "../../../contract/views/storage.ts";
 import { findTwins, type Twins } from "./twins.ts";
 import { type ErrorDetails } from "../../../lib/errors.ts";
+import { isInComposeMode } from "../../../contract/views/mode.ts";
+import { isDirectoryVolume } from "../../../contract/directory-volume.ts";
 
 export interface RollbackFacts {
   readonly stack: string;

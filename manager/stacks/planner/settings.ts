@@ -11,6 +11,8 @@ import {
   HTTPS_LABEL,
   PASSWORD_LABEL,
   SITES,
+  sitesIn,
+  siteOf,
 } from "../../../contract/sites/site-option.ts";
 import { SERVICE_OPTIONS } from "../../../contract/options/table.ts";
 import { GIVEN_SITES_LABEL, isBackupLabel, isSiteLabel } from "../../../contract/stack-settings.ts";
@@ -36,14 +38,6 @@ export const protectionOf = (spec: ServiceSpec | undefined): readonly string[] =
   Object.entries(spec?.Labels ?? {}).flatMap(([label, value]) =>
     value && isProtection(label) ? label : [],
   );
-
-/** `shop.example.com/api` for `shop.example.com/api:8000`. */
-const siteOf = (entry: string): string => entry.toLowerCase().replace(/\/?:\d+$/, "");
-
-/** The names and paths at which the service is served. */
-export function sitesIn({ Labels }: ServiceSpec): readonly string[] {
-  return entriesOf(Labels?.[HTTPS_LABEL]).map(siteOf);
-}
 
 /** Reads entries like `web=shop.example.com:8000`. Returns the label for each service by its name; empty removes its sites. */
 export function givenSites(

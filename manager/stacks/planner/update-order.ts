@@ -16,11 +16,9 @@ import type { Stack } from "../../../compose/load.ts";
 import { serviceNameOf } from "../../../compose/objects.ts";
 import type { Facts } from "./facts.ts";
 import { repositoryOf } from "./renames.ts";
-import { sitesIn } from "./settings.ts";
 import { byName, nameOf, writesOf, type Use } from "../../../contract/views/storage.ts";
-
-export const startsFirst = (spec: ServiceSpec): boolean =>
-  spec.UpdateConfig?.Order === "start-first";
+import { startsFirst } from "../../../contract/views/mode.ts";
+import { sitesIn } from "../../../contract/sites/site-option.ts";
 
 export const withOrder = (spec: ServiceSpec, Order: string): ServiceSpec => ({
   ...spec,

@@ -1,8 +1,8 @@
 /** Volumes that have to be on one node, because a service mounts them together, directly or through others. */
-import type { ServiceSpec } from "../../contract/api/service-types.ts";
-import { keepsToOneMachine } from "../../compose/compose-mode.ts";
-import { hasSeveralCopies, localVolumes } from "../../contract/views/volumes.ts";
-import { usesOf } from "../../contract/views/storage.ts";
+import type { ServiceSpec } from "../../../contract/api/service-types.ts";
+import { keepsToOneMachine } from "../../../compose/compose-mode.ts";
+import { hasSeveralCopies, localVolumes } from "../../../contract/views/volumes.ts";
+import { usesOf } from "../../../contract/views/storage.ts";
 
 /** `volume` and those that `services` link to it. */
 export function linkedVolumes(

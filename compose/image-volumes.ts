@@ -1,0 +1,80 @@
+/**
+ * Nodes keep the volumes that only an image declares. This says what such a volume still lacks: backups and releases without a gap.
+ * It also warns of anonymous volumes that a node does not keep, although their service may not start empty.
+ */
+import type { NodeVolume } from "../contract/api/data-types.ts";
+import type { Service } from "../contract/api/service-types.ts";
+import type { Task } from "../contract/api/types.ts";
+import { holdsNothing } from "../contract/bind-mount.ts";
+import { IMAGE_PATH_LABEL, imageVolumeOwner, ownerInName } from "../contract/image-volume.ts";
+import { isBackedUp } from "../contract/views/backups.ts";
+import { startsFirst } from "../contract/views/mode.ts";
+import { interruptionNote } from "./interruption.ts";
+
+interface ImageVolume {
+  readonly serviceId: string;
+  readonly hasData: boolean;
+  readonly advice: string;
+}
+
+/** The service's image volumes that a container has. */
+function keptBy({ Spec }: Service, volumes: readonly NodeVolume[]): readonly NodeVolume[] {
+  const owner = imageVolumeOwner(Spec.Name ?? "", Spec.Labels);
+  return volumes.filter(
+    ({ Name, IsMounted }) => owner !== "" && IsMounted && ownerInName(Name) === owner,
+  );
+}
+
+function notesOn(
+  service: Service,
+  volumes: readonly NodeVolume[],
+  runningCount: number,
+): readonly string[] {
+  const { Spec } = service;
+  const paths = [
+    ...new Set(keptBy(service, volumes).flatMap((one) => one.Labels[IMAGE_PATH_LABEL] ?? [])),
+  ];
+  if (paths.length === 0) return [];
+  const unsaved =
+    Spec.Labels?.["skep.backup.none"] !== "true" &&
+    !isBackedUp(service) &&
+    `${Spec.Name} keeps ${paths.join(", ")} in a volume of its image, which has no scheduled backups. ` +
+      'If those files matter, set a backup schedule. If not, add skep.backup.none: "true" to its deploy.labels.';
+  // Such a task stops first whatever its spec says. If the spec says so too, the deployment has the note.
+  const interrupted = startsFirst(Spec) && interruptionNote(Spec, runningCount, paths);
+  return [unsaved, interrupted].flatMap((note) => note || []);
+}
+
+export interface ImageVolumes {
+  readonly risky: readonly ImageVolume[];
+  readonly notes: readonly string[];
+}
+
+/** What there is to say about the volumes of the running tasks of `services`. */
+export function imageVolumesOf(
+  services: readonly Service[],
+  allTasks: readonly Task[],
+  Volumes: readonly NodeVolume[],
+): ImageVolumes {
+  const tasks = allTasks.filter(
+    ({ DesiredState, Status }) => DesiredState === "running" && Status.State === "running",
+  );
+  if (tasks.length === 0) return { risky: [], notes: [] };
+  const mounted = Volumes.filter(({ Mount }) => Mount && !holdsNothing(Mount.Target));
+  const anonymous = tasks.flatMap(({ ID, ServiceID: serviceId = "" }) => {
+    const { Name: name, Labels } = services.find((one) => one.ID === serviceId)?.Spec ?? {};
+    if (Labels?.["skep.volume"] === "start-empty") return [];
+    return mounted
+      .filter(({ Mount }) => Mount?.TaskID === ID)
+      .map(({ Mount, IsEmpty }) => {
+        const advice = `the image of ${name} declares a volume at ${Mount?.Target}, which ends with its task. To keep such files, name the path under volumes`;
+        return { serviceId, hasData: !IsEmpty, advice };
+      });
+  });
+  return {
+    risky: anonymous,
+    notes: services.flatMap((one) =>
+      notesOn(one, Volumes, tasks.filter(({ ServiceID }) => ServiceID === one.ID).length),
+    ),
+  };
+}

@@ -1,0 +1,188 @@
+/** What a deployment needs from the client's machine, and from the person there. */
+import { keepsToOneMachine } from "../../../compose/compose-mode.ts";
+import { imageVolumesOf } from "../../../compose/image-volumes.ts";
+import type { Stack } from "../../../compose/load.ts";
+import type { NodeVolume } from "../../../contract/api/data-types.ts";
+import type { ServiceSpec } from "../../../contract/api/service-types.ts";
+import type {
+  CopiedDirectory,
+  LocalFacts,
+  LocalWork,
+  VolumeCopy,
+} from "../../../contract/api/stack-types.ts";
+import type { Task } from "../../../contract/api/types.ts";
+import { sourcesOf } from "../../../contract/views/storage.ts";
+import { localVolumes } from "../../../contract/views/volumes.ts";
+import { answerFor } from "./answers.ts";
+import type { Wishes } from "./facts.ts";
+import { linkedVolumes, volumesToPlace } from "./linked-volumes.ts";
+import { changesMode } from "./mode.ts";
+import type { Prepared } from "./prepared.ts";
+import { uploadableIn } from "../../../compose/volume-names.ts";
+
+export interface LocalState {
+  readonly local: LocalFacts;
+  /** Without those in `local.Copied`; undefined if the caller may not list them. */
+  readonly volumes: readonly NodeVolume[] | undefined;
+  readonly tasks: readonly Task[];
+}
+
+/** The directories with files whose volumes exist. */
+function copiedIn(
+  { compose }: Stack,
+  { local, volumes = [] }: LocalState,
+): readonly Omit<CopiedDirectory, "IsUnused">[] {
+  const filled = new Set(local.FilledPaths);
+  return (compose?.directories ?? []).flatMap(({ path: Path, volume: Volume }) => {
+    const copies = filled.has(Path) ? volumes.filter(({ Name }) => Name === Volume) : [];
+    const [CopiedAt] = copies.map(({ RecordedAt = "" }) => RecordedAt).toSorted();
+    return CopiedAt === undefined ? [] : { Path, Volume, CopiedAt };
+  });
+}
+
+/** The notes on what has become of each path of the project. A stack is told each of them once. */
+export function pathNotes(stack: Stack, state: LocalState): readonly string[] {
+  const { notes = [], directories = [] } = stack.compose ?? {};
+  return [
+    ...notes,
+    ...directories.map(({ shown, volume }) => `${shown} is the volume ${volume}`),
+    ...copiedIn(stack, state).map(
+      ({ Path, Volume }) => `${Path} is not copied again: its data is in the volume ${Volume}`,
+    ),
+  ];
+}
+
+/** The warnings about volumes that Compose may have left on the client's machine, and that are not copied. */
+export function engineWarnings(
+  stack: Stack,
+  live: readonly ServiceSpec[],
+  { local, volumes = [] }: LocalState,
+): readonly string[] {
+  const inUse = sourcesOf(live);
+  const added = uploadableIn(stack).filter((volume) => !inUse.has(volume));
+  const copies = new Map(volumes.toReversed().map((copy) => [copy.Name, copy]));
+  const empty = local.IsEngineUnreadable ? added.filter((volume) => !copies.has(volume)) : [];
+  if (empty.length > 0)
+    return [
+      `Note: new volumes start empty: ${empty.join(", ")}. If Compose has left data in them on this machine, it stays here. ` +
+        'It is copied only if "docker volume ls" works here before their first deployment.',
+    ];
+  const onEngine = new Set(local.EngineVolumes);
+  return added
+    .flatMap((volume) => (onEngine.has(volume) && copies.get(volume)) || [])
+    .map(
+      ({ Name, Node, NodeID }) => `The volume ${Name} is used as it is on node ${Node ?? NodeID}`,
+    );
+}
+
+/** Where a new volume belongs. Services that share volumes need them all on one node. */
+function placeOf(
+  Volume: string,
+  { stack, services }: Prepared,
+): Pick<VolumeCopy, "Volume" | "Linked" | "Placement"> {
+  const all = [...services.map(({ spec }) => spec), ...(stack.unselected ?? [])];
+  const linked = linkedVolumes(Volume, all);
+  const mounting = all.filter((spec) => localVolumes(spec).some((name) => linked.has(name)));
+  const users = mounting.some(keepsToOneMachine)
+    ? [...mounting, ...all.filter(keepsToOneMachine)]
+    : mounting;
+  const Constraints = users.flatMap((spec) => spec.TaskTemplate.Placement?.Constraints ?? []);
+  const devices = users.flatMap((spec) => spec.Labels?.["skep.devices"] ?? []).join();
+  // The networks, secrets and configs of the service may not exist yet.
+  const { ContainerSpec, Resources, Placement } = users[0]?.TaskTemplate ?? {};
+  const TaskTemplate = {
+    ContainerSpec: { Image: ContainerSpec?.Image, Mounts: ContainerSpec?.Mounts },
+    Resources,
+    Placement: { ...Placement, Constraints },
+  };
+  const Labels = { "skep.devices": devices };
+  return {
+    Volume,
+    Linked: [...linked],
+    Placement: { Name: `${stack.name}_placement`, Labels, TaskTemplate },
+  };
+}
+
+function copiesOf(
+  prepared: Prepared,
+  inUse: ReadonlySet<string>,
+  { local, volumes }: LocalState,
+): readonly VolumeCopy[] {
+  const { stack, services, plan } = prepared;
+  if (!stack.compose) return [];
+  const known = new Set(volumes?.map(({ Name }) => Name) ?? inUse);
+  const [filled, owned] = [new Set(local.FilledPaths), new Set(local.OwnedPaths)];
+  const directories = stack.compose.directories.flatMap(
+    ({ path, volume, subpaths, isFile }): readonly VolumeCopy[] => {
+      const IsOptional = !filled.has(path) && subpaths.length === 0;
+      if (known.has(volume) || (IsOptional && !owned.has(path))) return [];
+      const From = isFile ? "file" : "directory";
+      return [{ ...placeOf(volume, prepared), From, Path: path, Subpaths: subpaths, IsOptional }];
+    },
+  );
+  const existing = new Set([
+    ...inUse,
+    ...known,
+    ...directories.map(({ Volume }) => Volume),
+    ...plan.uploads,
+  ]);
+  const selected = services.map(({ spec }) => spec);
+  const empty = stack.unselected ? volumesToPlace(selected, stack.unselected, existing) : [];
+  return [
+    ...directories,
+    ...plan.uploads.map((name): VolumeCopy => ({ ...placeOf(name, prepared), From: "engine" })),
+    ...empty.map((name): VolumeCopy => ({ ...placeOf(name, prepared), From: "empty" })),
+  ];
+}
+
+/** The IDs of the deployed services whose tasks do not stay as they are. */
+function changedBy({ services, plan, pruned, replaced }: Prepared): ReadonlySet<string> {
+  const formerNames = new Set(plan.services.flatMap(({ FormerNames = [] }) => FormerNames));
+  const changed = [
+    ...services.flatMap(({ service, changes }) => (service && changes.length > 0 ? service : [])),
+    ...pruned.filter(({ Spec }) => formerNames.has(Spec.Name ?? "")),
+    ...replaced,
+  ];
+  return new Set(changed.map(({ ID }) => ID));
+}
+
+/** @param isOneOff whether only a one-off task is prepared, which changes no service */
+export function localWorkOf(
+  prepared: Prepared,
+  state: LocalState,
+  wishes: Wishes,
+  isOneOff: boolean,
+): LocalWork {
+  const { stack, present, plan } = prepared;
+  const live = present.services.map(({ Spec }) => Spec);
+  const inUse = new Set(live.flatMap(localVolumes));
+  const tasks = stack.compose && !isOneOff ? state.tasks : [];
+  const { risky, notes } = imageVolumesOf(present.services, tasks, state.volumes ?? []);
+  const changed = changedBy(prepared);
+  // Whoever has just chosen to leave data behind is not asked about it again.
+  const open = plan.effects.filter(({ Action, Subject }) =>
+    isOneOff ? Action === "copy-in" : Action !== "leave-behind" || !plan.answered.has(Subject),
+  );
+  return {
+    IsFirst: live.length === 0,
+    ChangesMode: changesMode(stack, live),
+    IsRisky: open.some(({ Weight }) => Weight === "risky"),
+    LostFiles: risky.flatMap(({ serviceId, hasData, advice }) =>
+      hasData && changed.has(serviceId) ? advice : [],
+    ),
+    Copies: copiesOf(prepared, inUse, state),
+    Directories: copiedIn(stack, state).map((one) => ({
+      ...one,
+      IsUnused: !inUse.has(one.Volume) && answerFor(one.Volume, wishes) !== "keep",
+    })),
+    KnownNotes: notes,
+  };
+}
+
+/** Whether a deployment is answered with its plan, because the client has something to confirm, check or copy first. */
+export function waitsForClient(work: LocalWork, { IsReady }: LocalFacts): boolean {
+  const { IsFirst, ChangesMode, IsRisky, LostFiles, Copies, Directories } = work;
+  // Before a first deployment, the client checks that Compose no longer writes to the directories.
+  const mustCheck = Directories.some(({ IsUnused }) => IsUnused || IsFirst);
+  return !IsReady && (ChangesMode || IsRisky || mustCheck || LostFiles.length + Copies.length > 0);
+}
