@@ -6,7 +6,7 @@ import type { SecondServer } from "../../../contract/second-server.ts";
 import { groupBy } from "../../../lib/group-by.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import { shellWord } from "../../../lib/words.ts";
-import { isJobSpec, isInComposeMode } from "../../../contract/views/mode.ts";
+import { isJobSpec } from "../../../contract/views/mode.ts";
 import type { Stack } from "../../../compose/load.ts";
 import { mountPairs, type MountPair, type Predecessors } from "./mount-pairs.ts";
 import { BACKUP_LABEL } from "./settings.ts";

@@ -6,7 +6,6 @@ import type { SecondServer } from "../../../contract/second-server.ts";
 import { groupBy } from "../../../lib/group-by.ts";
 import { programOf, repositoryOf } from "./renames.ts";
 import { nameOf, writesOf } from "../../../contract/views/storage.ts";
-import { isInComposeMode } from "../../../contract/views/mode.ts";
 
 export interface Twins extends SecondServer {
   /** Whether they are servers of a known database, or exact copies, to which no user has agreed. Others may be workers for two queues. */
