@@ -16,7 +16,7 @@ import { hasEnded } from "../../../contract/views/snapshot.ts";
 import { nameOf } from "../../../contract/views/storage.ts";
 import { nodeName } from "../../../contract/views/swarm.ts";
 import { groupBy } from "../../../lib/group-by.ts";
-import { isInComposeMode } from "./mode.ts";
+import { isInComposeMode } from "../../../contract/views/mode.ts";
 
 /** Everything in the swarm that belongs to a stack, whoever deployed it. */
 export interface StackObjects {
