@@ -37,6 +37,24 @@ export const FOUND: Record<string, Found> = {
       ["leave, and join again", 11, 70000, 6000],
     ],
   },
+  "a node returns with a task that was given up in an update, and gets its successor": {
+    setup: {
+      shape: "database",
+      policy: "wait",
+      way: "swarm up",
+      mount: "volume of the image",
+      constraint: "",
+      seed: 1518266421,
+    },
+    steps: [
+      ["node rm without power, and join again", 21, 2000, 30000],
+      ["restart with --force", 58, 70000, 1500],
+      ["a node is silent", 1, 70000, 12000],
+      ["a node is silent", 1, 25000, 500],
+      ["a node is silent", 11, 10000, 3000],
+      ["the leader steps down", 42, 40000, 500],
+    ],
+  },
   "the leader steps down while it makes the proxy's temporary certificate": {
     setup: { shape: "project", policy: "wait", seed: 294157916 },
     steps: [["the leader steps down", 0, 40000, 30000]],

@@ -5,7 +5,9 @@ import { isSwarmError, SwarmError, unavailable } from "../../lib/errors.ts";
 import type { Random } from "../../lib/random.ts";
 import { retry, type RetryOptions } from "../../lib/retry.ts";
 import { Scope } from "../../lib/scope.ts";
+import { hasReportedVolumes } from "../../model/data/image-volumes.ts";
 import { isSameReplica, replicaOfTask } from "../../model/data/volume-copies.ts";
+import { isWanted } from "../../model/task-state.ts";
 import { configIds, secretIds } from "../../model/workload.ts";
 import { make } from "../../proto/codec.ts";
 import { Interruption, TaskState, type Task, type TaskStatus } from "../../proto/generated.ts";
@@ -99,7 +101,7 @@ export class TaskSet {
   readonly #entries = new Map<string, Entry>();
   /** The tasks with writable storage that are no longer assigned, until they are removed. */
   readonly #leaving = new Set<Task>();
-  readonly #hasLeft = new Condition();
+  readonly #hasEnded = new Condition();
   readonly #listeners = new Set<(runner: TaskRunner) => void>();
   /** The number of statuses that are being stored. The reporter gets each one afterwards. */
   #storing = 0;
@@ -218,11 +220,20 @@ export class TaskSet {
     for (const listener of this.#listeners) listener(runner);
   }
 
-  /** Managers whose state has gone back do not know the replica's previous task, so they cannot wait until it has stopped. */
+  /**
+   * Waits for a previous task of the replica that the managers could not wait for. Either their state has gone back, and they
+   * do not know it, or they gave it up while this node was away, and it has an image volume that no spec shows.
+   */
   async #untilAlone(task: Task, signal: AbortSignal): Promise<void> {
     const isPrevious = (other: Task): boolean =>
-      isSameReplica(replicaOfTask(other), replicaOfTask(task));
-    while ([...this.#leaving].some(isPrevious)) await this.#hasLeft.wait(signal);
+      other.id !== task.id && isSameReplica(replicaOfTask(other), replicaOfTask(task));
+    const isStopping = ({ task: other, status }: TaskRunner): boolean =>
+      !isWanted(other) &&
+      status.state <= TaskState.RUNNING &&
+      isPrevious(other) &&
+      hasReportedVolumes({ ...other, status });
+    while ([...this.#leaving].some(isPrevious) || this.runners().some(isStopping))
+      await this.#hasEnded.wait(signal);
   }
 
   /** Returns whether the changes are on disk; false if the disk cannot be written now. */
@@ -270,6 +281,7 @@ export class TaskSet {
       log.error({ taskId, err: error }, "task status could not be stored");
     }
     this.#storing--;
+    if (status.state > TaskState.RUNNING) this.#hasEnded.notifyAll();
     reporter.report(task, status);
   }
 
@@ -282,7 +294,8 @@ export class TaskSet {
     this.#scope.run(async (signal) => {
       await entry.scope.close(cancelled("the task is no longer assigned"));
       await this.#remove(entry.runner, signal);
-      if (this.#leaving.delete(task)) this.#hasLeft.notifyAll();
+      this.#leaving.delete(task);
+      this.#hasEnded.notifyAll();
       this.#modules.reporter.forget(taskId);
       await this.#forget([taskId]);
     });
