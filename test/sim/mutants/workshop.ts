@@ -20,13 +20,14 @@ const COPIED = [
   "raft",
   "manager",
   "model",
+  "api",
   "client",
   "test/fakes",
   "test/seed.ts",
   "test/shapes",
   "test/sim",
 ];
-const CODE = ["lib", "contract", "programs", "proto", "ca", "worker", "api", "node", "cli"];
+const CODE = ["lib", "contract", "compose", "programs", "proto", "ca", "worker", "node", "cli"];
 const SHARED = [...CODE, "test/cli", "node_modules", "package.json", "tsconfig.json"];
 
 /** A copy of the repository with a mutant in it. */
