@@ -1,9 +1,14 @@
 /** What a deployment or a rollback is planned on, and what the plan writes. Both stay within a manager: no client gets them. */
-import type { ErrorCode, ErrorDetails } from "../lib/errors.ts";
+import { SwarmError, type ErrorCode, type ErrorDetails } from "../lib/errors.ts";
 import type { NodeVolume } from "./api/data-types.ts";
 import type { Service, ServiceRequest } from "./api/service-types.ts";
 import type { Revision, ServicePlan } from "./api/skep-types.ts";
-import type { StackRecord, StackRecordSpec } from "./api/stack-record-types.ts";
+import {
+  SPLIT_ADVICE,
+  WRITES_MAX,
+  type StackRecord,
+  type StackRecordSpec,
+} from "./api/stack-record-types.ts";
 import type { Network, Node, SecretOrConfig, Task } from "./api/types.ts";
 
 /** A secret or config without its content. */
@@ -14,7 +19,7 @@ export interface StoredFile extends SecretOrConfig {
 
 export interface StoredService extends Service {
   /** Unlike `Version`, it changes only with the spec. */
-  readonly SpecVersion: number;
+  readonly SpecDigest: string;
   /** The newest last. */
   readonly Revisions: readonly Revision[];
 }
@@ -31,6 +36,8 @@ export interface StackSnapshot {
   readonly Caller: { readonly Name: string; readonly Label: string };
   /** Its `PreviousWriter` has a `Person` whenever that is known, also if it was converted from a config. */
   readonly Record: StackRecord | undefined;
+  /** Unlike its `Version`, it does not change with the state of a release. */
+  readonly RecordDigest?: string | undefined;
   /** The team that had the Compose project at its last deployment; undefined if the caller is limited. */
   readonly Team: string | undefined;
   readonly Services: readonly StoredService[];
@@ -83,10 +90,12 @@ export interface ObjectWrite {
 export interface StackChanges {
   readonly Objects: readonly ObjectWrite[];
   readonly Services: readonly ServiceWrite[];
-  /** It is cut to the limits of a record, with a warning. */
-  readonly Record: StackRecordSpec;
+  /** It is cut to the limits of a record, with a warning. Undefined leaves the record as it is. */
+  readonly Record: StackRecordSpec | undefined;
   /** Whether a service or the files change. */
   readonly IsRelease: boolean;
+  /** For a rollback: the number of the release that it returns to. */
+  readonly ReturnsTo?: number | undefined;
 }
 
 /** Why one write is impossible. The message does not begin with the object's kind and name. */
@@ -107,4 +116,28 @@ export interface StackOutcome {
   /** After a dry run with a forecast: what would happen to the tasks of those services, by name. */
   readonly Tasks: Readonly<Record<string, ServicePlan>>;
   readonly Warnings: readonly string[];
+}
+
+export function stackConflict(stack: string): SwarmError {
+  return new SwarmError(
+    "out-of-sequence",
+    `stack ${stack} was changed by something else after this was planned, so no service was changed: run the command again`,
+  );
+}
+
+export function stackTooLarge(stack: string, cause: string): SwarmError {
+  return new SwarmError(
+    "exhausted",
+    `stack ${stack} is too large for one transaction, so no service was changed: ${cause}. To deploy it, ${SPLIT_ADVICE}`,
+    { details: { reason: "too-large" } },
+  );
+}
+
+/** @throws SwarmError `exhausted` if one transaction cannot write that many services */
+export function checkServiceCount(stack: string, count: number): void {
+  if (count > WRITES_MAX)
+    throw stackTooLarge(
+      stack,
+      `${count} services would be written or removed, and the limit is ${WRITES_MAX}`,
+    );
 }

@@ -1959,6 +1959,152 @@ export const descriptor = JSON.parse(`{
         ]
        ]
       },
+      "ReadStackRequest": {
+       "fields": {
+        "name": {
+         "type": "string",
+         "id": 1
+        },
+        "label": {
+         "type": "string",
+         "id": 2
+        },
+        "networks": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 3
+        },
+        "secrets": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 4
+        },
+        "configs": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 5
+        },
+        "consistency": {
+         "type": "ReadConsistency",
+         "id": 6
+        }
+       }
+      },
+      "ReadStackResponse": {
+       "fields": {
+        "stack": {
+         "type": "Stack",
+         "id": 1
+        },
+        "services": {
+         "rule": "repeated",
+         "type": "Service",
+         "id": 2
+        },
+        "backups": {
+         "keyType": "string",
+         "type": "BackupCoverage",
+         "id": 3
+        },
+        "tasks": {
+         "rule": "repeated",
+         "type": "Task",
+         "id": 4
+        },
+        "upToDateTaskIds": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 5
+        },
+        "networks": {
+         "rule": "repeated",
+         "type": "Network",
+         "id": 6
+        },
+        "secrets": {
+         "rule": "repeated",
+         "type": "Secret",
+         "id": 7
+        },
+        "configs": {
+         "rule": "repeated",
+         "type": "Config",
+         "id": 8
+        },
+        "digests": {
+         "keyType": "string",
+         "type": "string",
+         "id": 9
+        },
+        "nodes": {
+         "rule": "repeated",
+         "type": "Node",
+         "id": 10
+        },
+        "backupSchedule": {
+         "type": "string",
+         "id": 11
+        },
+        "recordDigest": {
+         "type": "string",
+         "id": 12
+        }
+       }
+      },
+      "StackObjectWrite": {
+       "oneofs": {
+        "object": {
+         "oneof": [
+          "network",
+          "secret",
+          "config"
+         ]
+        }
+       },
+       "fields": {
+        "action": {
+         "type": "ChangeKind",
+         "id": 1
+        },
+        "network": {
+         "type": "Network",
+         "id": 2
+        },
+        "secret": {
+         "type": "Secret",
+         "id": 3
+        },
+        "config": {
+         "type": "Config",
+         "id": 4
+        }
+       }
+      },
+      "StackRefusal": {
+       "fields": {
+        "kind": {
+         "type": "string",
+         "id": 1
+        },
+        "name": {
+         "type": "string",
+         "id": 2
+        },
+        "code": {
+         "type": "string",
+         "id": 3
+        },
+        "message": {
+         "type": "string",
+         "id": 4
+        },
+        "details": {
+         "keyType": "string",
+         "type": "string",
+         "id": 5
+        }
+       }
+      },
       "StackWrite": {
        "oneofs": {
         "write": {
@@ -2024,6 +2170,28 @@ export const descriptor = JSON.parse(`{
         "label": {
          "type": "string",
          "id": 6
+        },
+        "objects": {
+         "rule": "repeated",
+         "type": "StackObjectWrite",
+         "id": 7
+        },
+        "specDigests": {
+         "keyType": "string",
+         "type": "string",
+         "id": 8
+        },
+        "withForecasts": {
+         "type": "bool",
+         "id": 9
+        },
+        "recordDigest": {
+         "type": "string",
+         "id": 10
+        },
+        "returnsTo": {
+         "type": "uint64",
+         "id": 11
         }
        }
       },
@@ -2042,6 +2210,16 @@ export const descriptor = JSON.parse(`{
         "isRecorded": {
          "type": "bool",
          "id": 3
+        },
+        "refusals": {
+         "rule": "repeated",
+         "type": "StackRefusal",
+         "id": 4
+        },
+        "forecasts": {
+         "keyType": "string",
+         "type": "PlanServiceResponse",
+         "id": 5
         }
        }
       },
@@ -4655,6 +4833,18 @@ export const descriptor = JSON.parse(`{
         "ListStacks": {
          "requestType": "ListStacksRequest",
          "responseType": "ListStacksResponse"
+        },
+        "ReadStack": {
+         "requestType": "ReadStackRequest",
+         "responseType": "ReadStackResponse"
+        },
+        "DeployStack": {
+         "requestType": "UpdateStackRequest",
+         "responseType": "UpdateStackResponse"
+        },
+        "GetStackOutcome": {
+         "requestType": "UpdateStackRequest",
+         "responseType": "UpdateStackResponse"
         },
         "UpdateStack": {
          "requestType": "UpdateStackRequest",

@@ -1302,6 +1302,55 @@ export interface ListStacksResponse {
   readonly handovers: readonly string[];
 }
 
+export interface ReadStackRequest {
+  readonly name: string;
+  /** The label that the caller is limited to; empty = none. It selects the record and the services. */
+  readonly label: string;
+  /** The names of further objects to read; for secrets and configs, with all of their numbered versions. */
+  readonly networks: readonly string[];
+  readonly secrets: readonly string[];
+  readonly configs: readonly string[];
+  readonly consistency: ReadConsistency;
+}
+
+/** One state of a stack. */
+export interface ReadStackResponse {
+  readonly stack: Stack | null;
+  readonly services: readonly Service[];
+  /** By service id. */
+  readonly backups: { readonly [key: string]: BackupCoverage };
+  /** Of those services and of their init steps. */
+  readonly tasks: readonly Task[];
+  readonly upToDateTaskIds: readonly string[];
+  /** Those of the stack, those that it uses, and those that were named. Secrets and configs have no data. */
+  readonly networks: readonly Network[];
+  readonly secrets: readonly Secret[];
+  readonly configs: readonly Config[];
+  /** By id, the SHA-256 in hex of each service's spec, and of the data of each secret and config. */
+  readonly digests: { readonly [key: string]: string };
+  readonly nodes: readonly Node[];
+  /** The swarm's backup schedule; empty = none. */
+  readonly backupSchedule: string;
+  /** Changes with the record, except for the states of its releases; empty without a record. */
+  readonly recordDigest: string;
+}
+
+/** One change of a network, secret or config in a deployment. Only the last two can be updated and removed. */
+export type StackObjectWrite = {
+  /** An update sets the labels. A removal is skipped while the object is in use, also by a revision of one of the stack's services. */
+  readonly action: ChangeKind;
+} & ({ readonly object: "network"; readonly network: Network } | { readonly object: "secret"; readonly secret: Secret } | { readonly object: "config"; readonly config: Config } | { readonly object?: undefined });
+
+/** Why one write of a deployment is impossible. */
+export interface StackRefusal {
+  readonly kind: string;
+  readonly name: string;
+  /** An error code of lib/errors.ts. */
+  readonly code: string;
+  readonly message: string;
+  readonly details: { readonly [key: string]: string };
+}
+
 /** One change of a stack's service. */
 export type StackWrite = {
 
@@ -1312,7 +1361,7 @@ export interface StackWriteRemoval {
   readonly version: Version | null;
 }
 
-/** Changes the services of a stack and its record in one transaction. */
+/** Changes the objects of a stack and its record in one transaction. */
 export interface UpdateStackRequest {
   readonly name: string;
   /** The version of the record that the caller has read; 0 = there was none. */
@@ -1323,6 +1372,15 @@ export interface UpdateStackRequest {
   readonly isRelease: boolean;
   /** The label that the caller is limited to; empty = none. */
   readonly label: string;
+  readonly objects: readonly StackObjectWrite[];
+  /** By id, the digests of the specs that were planned on. They replace the versions in the writes of those services. */
+  readonly specDigests: { readonly [key: string]: string };
+  /** Only for GetStackOutcome: whether to fill `forecasts`. */
+  readonly withForecasts: boolean;
+  /** That of the record which was planned on. Unless it is empty, it replaces `version`. */
+  readonly recordDigest: string;
+  /** For a rollback: the number of the release that it returns to. */
+  readonly returnsTo: number;
 }
 
 export interface UpdateStackResponse {
@@ -1331,6 +1389,10 @@ export interface UpdateStackResponse {
   readonly warnings: readonly string[];
   /** False if the record was left as it is, because the stack has services or data of another owner. */
   readonly isRecorded: boolean;
+  /** If there are any, nothing was written. */
+  readonly refusals: readonly StackRefusal[];
+  /** By the names of the written services. */
+  readonly forecasts: { readonly [key: string]: PlanServiceResponse };
 }
 
 export interface GetTaskRequest {
@@ -6317,6 +6379,10 @@ export interface Messages {
   RemoveServiceResponse: RemoveServiceResponse;
   ListStacksRequest: ListStacksRequest;
   ListStacksResponse: ListStacksResponse;
+  ReadStackRequest: ReadStackRequest;
+  ReadStackResponse: ReadStackResponse;
+  StackObjectWrite: StackObjectWrite;
+  StackRefusal: StackRefusal;
   StackWrite: StackWrite;
   StackWriteRemoval: StackWriteRemoval;
   UpdateStackRequest: UpdateStackRequest;
@@ -6943,6 +7009,11 @@ export interface ControlApi {
   steerUpdate(request: SteerUpdateRequest, call: Call): Promise<SteerUpdateResponse>;
   removeService(request: RemoveServiceRequest, call: Call): Promise<RemoveServiceResponse>;
   listStacks(request: ListStacksRequest, call: Call): Promise<ListStacksResponse>;
+  readStack(request: ReadStackRequest, call: Call): Promise<ReadStackResponse>;
+  deployStack(request: UpdateStackRequest, call: Call): Promise<UpdateStackResponse>;
+  /** Builds the transaction of DeployStack on this manager, and drops it. */
+  getStackOutcome(request: UpdateStackRequest, call: Call): Promise<UpdateStackResponse>;
+  /** DeployStack as release 0.6.0 knows it: for services only, and with the first refusal as the error. */
   updateStack(request: UpdateStackRequest, call: Call): Promise<UpdateStackResponse>;
   getTask(request: GetTaskRequest, call: Call): Promise<GetTaskResponse>;
   listTasks(request: ListTasksRequest, call: Call): Promise<ListTasksResponse>;
@@ -7049,6 +7120,9 @@ export const ControlService: RpcService<ControlApi> = {
     steerUpdate: method("skep.v1.Control/SteerUpdate", "SteerUpdateRequest", "SteerUpdateResponse", false, false),
     removeService: method("skep.v1.Control/RemoveService", "RemoveServiceRequest", "RemoveServiceResponse", false, false),
     listStacks: method("skep.v1.Control/ListStacks", "ListStacksRequest", "ListStacksResponse", false, false),
+    readStack: method("skep.v1.Control/ReadStack", "ReadStackRequest", "ReadStackResponse", false, false),
+    deployStack: method("skep.v1.Control/DeployStack", "UpdateStackRequest", "UpdateStackResponse", false, false),
+    getStackOutcome: method("skep.v1.Control/GetStackOutcome", "UpdateStackRequest", "UpdateStackResponse", false, false),
     updateStack: method("skep.v1.Control/UpdateStack", "UpdateStackRequest", "UpdateStackResponse", false, false),
     getTask: method("skep.v1.Control/GetTask", "GetTaskRequest", "GetTaskResponse", false, false),
     listTasks: method("skep.v1.Control/ListTasks", "ListTasksRequest", "ListTasksResponse", false, false),

@@ -1,6 +1,7 @@
 import { Metadata, status, type ServiceError, type StatusObject } from "@grpc/grpc-js";
 import {
   ERROR_CODES,
+  failedPrecondition,
   isSwarmError,
   messageOf,
   SwarmError,
@@ -78,6 +79,11 @@ export function fromStatus(error: Partial<ServiceError>): SwarmError {
 export function fromLeaderStatus(error: Partial<ServiceError>): SwarmError {
   const found = fromStatus(error);
   // Only errors of the transport have a cause.
+  if (found.code === "unimplemented" && found.cause)
+    return failedPrecondition(
+      "the leader runs an older version of swarmd, which cannot do this, so nothing was changed. Next: swarm upgrade",
+      { details: { reason: "not-storable-yet" } },
+    );
   if (found.code !== "unavailable" || !found.cause || found.message !== error.details) return found;
   const text =
     `the connection to the leader was lost (${found.message}). The request may or may not have taken effect, ` +

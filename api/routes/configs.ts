@@ -28,7 +28,7 @@ function isWithheld({ person }: ApiRequest, { spec }: Config): boolean {
 }
 
 /** The leader moves such a config into its stack's record, which a caller with limited access must not be able to overwrite. */
-function checkFilesLabel({ person }: ApiRequest, spec: ConfigSpec): void {
+export function checkFilesLabel({ person }: ApiRequest, spec: ConfigSpec): void {
   if (person.label !== "" && labelOf(spec, STACK_FILES_LABEL) !== "")
     throw forbidden(`the label ${STACK_FILES_LABEL} is reserved: remove it from the config`);
 }

@@ -300,15 +300,26 @@ export function withCallersLabel({ person }: ApiRequest, spec: NetworkSpec): Net
   return { ...spec, annotations: { name, labels: { [key]: value.join("="), ...labels } } };
 }
 
+/** Reads and admits a request to create a network of the swarm. Throws 400, 403 and 409. */
+export async function readNewNetwork(request: ApiRequest): Promise<NetworkSpec> {
+  const spec = readNetworkSpec(request.body);
+  if (spec.driver?.name === "overlay" && request.body.text("Scope") === "local")
+    throw forbidden("cannot downgrade network scope for overlay networks");
+  const { body } = knownBody(request.version, "network", request.body);
+  if (body.flag("EnableIPv4") === false)
+    throw badRequest(
+      "IPv4 cannot be disabled in a Swarm scoped network: leave out --ipv4=false (EnableIPv4)",
+    );
+  if (request.modules.control()) await refuseLocalName(request, spec.annotations?.name ?? "");
+  return withOwner(request, withCallersLabel(request, spec), null);
+}
+
 async function create(request: ApiRequest): Promise<ReplyTo<"POST /networks/create">> {
   const spec = readNetworkSpec(request.body);
   const driver = spec.driver?.name ?? "";
   const name = spec.annotations?.name ?? "";
-  const scope = request.body.text("Scope");
   if (request.body.flag("ConfigOnly")) return createConfigOnly(request);
-  if (driver === "overlay" && scope === "local")
-    throw forbidden("cannot downgrade network scope for overlay networks");
-  if (driver !== "overlay" && scope !== SWARM_SCOPE) {
+  if (driver !== "overlay" && request.body.text("Scope") !== SWARM_SCOPE) {
     if ((await swarmNames(request)).includes(name)) throw nameTaken(name, "a network of the swarm");
     const body = request.body.raw;
     const local = await askLocal(request, { method: "POST", path: "/networks/create", body });
@@ -319,16 +330,7 @@ async function create(request: ApiRequest): Promise<ReplyTo<"POST /networks/crea
         "answers here. Use --driver overlay for a network of the swarm",
     );
   }
-  const { body } = knownBody(request.version, "network", request.body);
-  if (body.flag("EnableIPv4") === false)
-    throw badRequest(
-      "IPv4 cannot be disabled in a Swarm scoped network: leave out --ipv4=false (EnableIPv4)",
-    );
-  if (request.modules.control()) await refuseLocalName(request, name);
-  const network = await createSwarmNetwork(
-    request,
-    await withOwner(request, withCallersLabel(request, spec), null),
-  );
+  const network = await createSwarmNetwork(request, await readNewNetwork(request));
   assert(network, "a response to createNetwork has a network");
   return json({ Id: network.id, Warning: "" });
 }

@@ -70,30 +70,32 @@ export function stackRecordJson(stack: Stack): StackRecord {
   };
 }
 
-export function readStackSpec(record: Decoded<StackRecordSpec>): StackSpec {
+export function readStackSpec(record: StackRecordSpec | Decoded<StackRecordSpec>): StackSpec {
+  const { Files = "", Previous = "", Services = [], Volumes = [], Notices = [] } = record;
+  const { Told = [], Folders = [] } = record;
   return make("StackSpec", {
-    files: record.Files,
-    previous: record.Previous,
-    services: record.Services.map(({ Name, Written, Inferred, FormerNames }) => ({
+    files: Files,
+    previous: Previous,
+    services: Services.map(({ Name, Written = [], Inferred = [], FormerNames = [] }) => ({
       name: Name,
       written: Written,
       inferred: Inferred,
       formerNames: FormerNames,
     })),
-    volumes: record.Volumes.map(({ Name, Volume, Subpath, Path }) => ({
+    volumes: Volumes.map(({ Name, Volume, Subpath = "", Path = "" }) => ({
       name: Name,
       volume: Volume,
       subpath: Subpath,
       path: Path,
     })),
-    notices: record.Notices.map(({ Kind, Subject, Service, IsConfirmed, At }) => ({
+    notices: Notices.map(({ Kind, Subject = "", Service, IsConfirmed = false, At = "" }) => ({
       kind: Kind,
       subject: Subject,
       service: Service,
       isConfirmed: IsConfirmed,
       timeMs: Date.parse(At) || 0,
     })),
-    told: record.Told,
-    folders: record.Folders.map(({ Path, Identity }) => ({ path: Path, identity: Identity })),
+    told: Told,
+    folders: Folders.map(({ Path, Identity }) => ({ path: Path, identity: Identity })),
   });
 }

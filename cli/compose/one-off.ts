@@ -1,6 +1,7 @@
 /** Prepares what a one-off task of a project needs. The service itself is neither deployed nor changed. */
 import type { Api } from "../../client/api.ts";
-import { listServices, withRemovals } from "../../client/calls/services.ts";
+import { listServices } from "../../client/calls/services.ts";
+import { withRemovals } from "../../contract/options/removals.ts";
 import { isJobSpec } from "../../contract/views/mode.ts";
 import { tasksOf } from "../../client/calls/tasks.ts";
 import type { Stack } from "../../compose/load.ts";

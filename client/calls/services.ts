@@ -1,8 +1,7 @@
 import { send, ifFound, type Requests, type Filters } from "../api.ts";
 import type { Revision, ServicePlan } from "../../contract/api/skep-types.ts";
 import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
-import { omittedLabels } from "../../contract/options/labels.ts";
-import { SERVICE_OPTIONS } from "../../contract/options/table.ts";
+import { withRemovals } from "../../contract/options/removals.ts";
 
 /** Reads the service that `name` refers to: an ID, a name or a prefix of an ID. */
 export function readService(api: Requests, name: string, insertDefaults = false): Promise<Service> {
@@ -37,14 +36,6 @@ export async function createService(
 ): Promise<{ readonly ID: string; readonly Warnings: readonly string[] }> {
   const { ID, Warnings } = await send(api, "POST /services/create", { body: spec, headers });
   return { ID, Warnings: Warnings ?? [] };
-}
-
-/** `spec` with an empty label for each option that the API removes only on purpose. */
-export function withRemovals(spec: ServiceSpec, service: Service | undefined): ServiceSpec {
-  const omitted = omittedLabels(SERVICE_OPTIONS, service?.Spec.Labels, spec.Labels);
-  if (omitted.length === 0) return spec;
-  const empty = Object.fromEntries(omitted.map((label) => [label, ""]));
-  return { ...spec, Labels: { ...spec.Labels, ...empty } };
 }
 
 /** The effects of writing `spec` to `service`, or of creating it. With `check`, it is only validated. */

@@ -11,7 +11,8 @@ import {
 import { exceededLimit, TOO_MANY_VALUES } from "../../contract/json-limits.ts";
 import { hasReason, isSwarmError, messageOf, SwarmError } from "../../lib/errors.ts";
 import { send } from "../api.ts";
-import { listServices, withRemovals } from "../calls/services.ts";
+import { withRemovals } from "../../contract/options/removals.ts";
+import { listServices } from "../calls/services.ts";
 import type { Work } from "../work.ts";
 import { nameOf } from "../../contract/views/storage.ts";
 import type { Recorded } from "./record.ts";

@@ -1,4 +1,4 @@
-import { SwarmError } from "../../lib/errors.ts";
+import { assert } from "../../lib/assert.ts";
 import { newId } from "../../lib/ids.ts";
 import { make } from "../../proto/codec.ts";
 import {
@@ -6,6 +6,7 @@ import {
   PublishMode,
   type Node,
   type NodeVerdict,
+  type PlanServiceResponse,
   type Service,
   type Task,
 } from "../../proto/generated.ts";
@@ -19,11 +20,11 @@ import { Pace } from "../scheduler/pace.ts";
 import { judge, smallestChange, type NodeFit } from "../scheduler/verdict.ts";
 import { planQuota } from "../store/quota.ts";
 import { Transaction } from "../store/transaction.ts";
-import type { Rpc } from "./context.ts";
+import type { ControlModules, Rpc } from "./context.ts";
 import { withDataAccess } from "./data-access.ts";
 import { bootWaitText, replicaWaitOf } from "./replica-waits.ts";
 import { forecastOptions, planNode, whatIf } from "./node-loss.ts";
-import { checkReferences } from "./service-references.ts";
+import { checkNewName, checkReferences } from "./service-references.ts";
 import { withUserScale } from "./user-scale.ts";
 import { updatedService } from "./service-update.ts";
 import { withMode } from "./service-writes.ts";
@@ -138,22 +139,9 @@ const planService: Rpc<"planService"> = async (modules, request, call) => {
   const before = request.id === "" ? null : store.view.service.resolve(request.id).spec;
   const wanted = withMode(checkService(request.spec, before));
   const id = request.id === "" ? newId(random) : store.view.service.resolve(request.id).id;
-  const facts: ClusterFacts = {
-    ...factsOf(store),
-    serviceSpec: (one) => (one === id ? wanted : store.view.service.get(one)?.spec),
-  };
-  const nodes = request.checkOnly
-    ? null
-    : await currentNodes(modules, new Set(), call.signal, facts);
   const stored = request.id === "" ? undefined : store.view.service.resolve(request.id);
   const spec = checkReferences(store.view, modules.raft.status(), wanted, stored?.id ?? "");
-  const name = spec.annotations?.name ?? "";
-  if (!stored && store.view.service.named(name).size > 0)
-    throw new SwarmError(
-      "exists",
-      `name conflicts with an existing object: service ${name} already exists`,
-      { details: { reason: "name-taken", kind: "service" } },
-    );
+  if (!stored) checkNewName(store.view, spec);
   const planned: Service = stored
     ? updatedService(stored, spec, {
         nowMs: clock.now(),
@@ -174,11 +162,28 @@ const planService: Rpc<"planService"> = async (modules, request, call) => {
     used: one.Used,
     added: one.Added,
   }));
-  if (!nodes) return make("PlanServiceResponse", { quota });
+  if (request.checkOnly) return make("PlanServiceResponse", { quota });
+  return { ...(await forecastTasks(modules, planned, call.signal)), quota };
+};
+
+/** What would become of the tasks of a service if it were stored as `planned`, and no other service changed. */
+export async function forecastTasks(
+  modules: ControlModules,
+  planned: Service,
+  signal: AbortSignal,
+): Promise<PlanServiceResponse> {
+  const { store } = modules;
+  const { spec } = planned;
+  assert(spec, "a planned service has a spec");
+  const facts: ClusterFacts = {
+    ...factsOf(store),
+    serviceSpec: (id) => (id === planned.id ? spec : store.view.service.get(id)?.spec),
+  };
+  const nodes = await currentNodes(modules, new Set(), signal, facts);
   const present = [...store.view.task.by("service", planned.id)].filter(isActive);
-  if (planned.spec?.stopped) {
+  if (spec.stopped) {
     const explanation = "it runs no tasks until it is started";
-    return make("PlanServiceResponse", { quota, removed: present.length, explanation });
+    return make("PlanServiceResponse", { removed: present.length, explanation });
   }
   const isDirty = dirtyTest(planned, (id) => store.view.node.get(id));
   const run = planned.jobStatus?.jobIteration?.index;
@@ -203,7 +208,7 @@ const planService: Rpc<"planService"> = async (modules, request, call) => {
     waiting,
     explanation,
     withoutData,
-    quota,
+    quota: [],
     preempted: forecast.victims?.length ?? 0,
     replacement: replacementNotes(
       store.view,
@@ -211,6 +216,6 @@ const planService: Rpc<"planService"> = async (modules, request, call) => {
       present.filter((task) => !isUpToDate(task)),
     ),
   };
-};
+}
 
 export const explainCalls = { explainTask, planService, planNode, whatIf };

@@ -61,24 +61,26 @@ function checkSubnets(view: StoreView, network: Network): void {
   }
 }
 
-const createNetwork: Rpc<"createNetwork"> = async ({ store, random }, request, call) => {
-  const spec = checkNetwork(request.spec);
+/** Refuses a new network that is invalid, or clashes with one in `view`. */
+export function checkNewNetwork(view: StoreView, network: Network): void {
+  const spec = checkNetwork(network.spec);
   checkDriver(spec);
   checkConfigFrom(spec);
-  const name = spec.annotations?.name ?? "";
-  const id = newId(random);
-  const written = await store.update((tx) => {
-    const ingress = spec.ingress ? ingressOf(tx.view.network.all()) : undefined;
-    if (ingress)
-      throw new SwarmError("exists", `ingress network (${ingress.id}) is already present`);
-    if (tx.view.network.named(name).size > 0)
-      throw new SwarmError("exists", `network with name ${name} already exists`);
-    const network = make("Network", { id, spec });
-    checkSubnets(tx.view, network);
+  const ingress = spec.ingress ? ingressOf(view.network.all()) : undefined;
+  if (ingress) throw new SwarmError("exists", `ingress network (${ingress.id}) is already present`);
+  const name = nameOf(network);
+  if (view.network.named(name).size > 0)
+    throw new SwarmError("exists", `network with name ${name} already exists`);
+  checkSubnets(view, network);
+}
+
+const createNetwork: Rpc<"createNetwork"> = async ({ store, random }, { spec }, call) => {
+  const network = make("Network", { id: newId(random), spec });
+  await store.update((tx) => {
+    checkNewNetwork(tx.view, network);
     tx.create("network", network);
-    return network;
   }, call);
-  return { network: store.view.network.get(id) ?? written };
+  return { network: store.view.network.get(network.id) ?? network };
 };
 
 /** Adds subnets to a network. The allocator starts using them without interrupting running tasks. */

@@ -7,6 +7,7 @@ import { configIds, secretIds } from "../../model/workload.ts";
 import type { Call } from "../../proto/call.ts";
 import type { Annotations, Service, ServiceSpec } from "../../proto/generated.ts";
 import type { Objects } from "../store/schema.ts";
+import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import type { ControlStore } from "./context.ts";
 import { usersOf } from "./service-update.ts";
@@ -37,6 +38,12 @@ function plain<S extends SecretOrConfigSpec>(spec: S): object {
   return { ...spec, data: Buffer.from(spec.data).toString("base64") };
 }
 
+export function checkNameIsFree(noun: Noun, view: StoreView, name: string): void {
+  const details = { reason: "name-taken", kind: noun } as const;
+  if (view[noun].named(name).size > 0)
+    throw new SwarmError("exists", `${noun} ${name} already exists`, { details });
+}
+
 /** Stores a new secret or config. Returns it as it is stored. */
 export async function createNamed<N extends Noun>(
   noun: N,
@@ -44,11 +51,8 @@ export async function createNamed<N extends Noun>(
   object: Objects[N],
   call: Call,
 ): Promise<Objects[N]> {
-  const name = nameOf(object);
-  const details = { reason: "name-taken", kind: noun } as const;
   await store.update((tx) => {
-    if (tx.view[noun].named(name).size > 0)
-      throw new SwarmError("exists", `${noun} ${name} already exists`, { details });
+    checkNameIsFree(noun, tx.view, nameOf(object));
     tx.create(noun, object);
   }, call);
   return (store.view[noun].get(object.id) as Objects[N] | undefined) ?? object;
@@ -60,14 +64,14 @@ const namesOf = (services: readonly Service[]): string =>
 const nounOf = ({ length }: readonly Service[]): string => (length === 1 ? "service" : "services");
 
 /** Removes a secret or config, unless services use it or may roll back to it. The error names those services. */
-export function removeUnused(noun: Noun, tx: Transaction, ref: string): void {
-  const object = tx.view[noun].resolve(ref);
+export function removeUnused(noun: Noun, tx: Transaction, ref: string, view = tx.view): void {
+  const object = view[noun].resolve(ref);
   const name = nameOf(object);
   const idsOf = (spec: ServiceSpec | null): readonly string[] =>
     noun === "secret"
       ? [...secretIds(spec?.task ?? null), ...siteSecretIds(spec?.https)]
       : configIds(spec?.task ?? null);
-  const { now, rollback } = usersOf(tx.view, (spec) => idsOf(spec).includes(object.id));
+  const { now, rollback } = usersOf(view, (spec) => idsOf(spec).includes(object.id));
   const users = [...now, ...rollback];
   if (now.length > 0)
     throw invalid(
@@ -78,10 +82,10 @@ export function removeUnused(noun: Noun, tx: Transaction, ref: string): void {
       `${noun} '${name}' is kept for a rollback of the following ${nounOf(rollback)}, until the update there ` +
         `has completed: ${namesOf(rollback)}. "docker service inspect --pretty" shows how far it is`,
     );
-  const giver = [...tx.view.handover.all()].find(
+  const giver = [...view.handover.all()].find(
     ({ https, passages }) =>
       siteSecretIds(https).includes(object.id) &&
-      passages.some((one) => isOpen(one) && tx.view.service.get(one.receiverId)),
+      passages.some((one) => isOpen(one) && view.service.get(one.receiverId)),
   );
   if (giver)
     throw invalid(

@@ -1,5 +1,5 @@
 import { depthFirst } from "../../lib/depth-first.ts";
-import { failedPrecondition, invalid, noSuchObject } from "../../lib/errors.ts";
+import { failedPrecondition, invalid, noSuchObject, SwarmError } from "../../lib/errors.ts";
 import { portKey } from "../../model/endpoint.ts";
 import { nameOf } from "../../model/owner.ts";
 import {
@@ -96,6 +96,17 @@ export function checkPorts(view: StoreView, spec: ServiceSpec, selfId: string): 
       );
     }
   }
+}
+
+/** Gives a dry run the refusal that the store gives a new service whose name is taken. */
+export function checkNewName(view: StoreView, spec: ServiceSpec | null): void {
+  const name = nameOf({ spec });
+  if (view.service.named(name).size > 0)
+    throw new SwarmError(
+      "exists",
+      `name conflicts with an existing object: service ${name} already exists`,
+      { details: { reason: "name-taken", kind: "service" } },
+    );
 }
 
 export function notFound(noun: string, names: readonly string[]): void {

@@ -39,7 +39,8 @@ import { withFormerName } from "./stacks/former-name.ts";
 import { withSafeOrder } from "./stacks/inferred-order.ts";
 import { checkKeptVolumes } from "./stacks/kept-volumes.ts";
 import { noteRemoval } from "./stacks/record.ts";
-import { listStacks, updateStack } from "./stacks/update-stack.ts";
+import { readStack } from "./stacks/read-stack.ts";
+import { deployStack, getStackOutcome, listStacks, updateStack } from "./stacks/update-stack.ts";
 import { steered } from "./steer-update.ts";
 import { Coverage } from "../store/backup-coverage.ts";
 
@@ -182,7 +183,15 @@ export function serviceApi(modules: ControlModules) {
       (service) => labelOf(service?.spec, STACK_LABEL) !== "",
     );
   return {
-    ...bindCalls(modules, { getService, listServices, listRollouts, steerUpdate, listStacks }),
+    ...bindCalls(modules, {
+      getService,
+      listServices,
+      listRollouts,
+      steerUpdate,
+      listStacks,
+      readStack,
+      getStackOutcome,
+    }),
     createService: (request, call) =>
       inTurn(request.spec, call, () => createService(modules, request, call)),
     updateService: (request, call) =>
@@ -191,6 +200,8 @@ export function serviceApi(modules: ControlModules) {
       const remove = (): Promise<object> => removeService(modules, request, call);
       return isOfStack(request.ref) ? underQuota.run(remove, call.signal) : remove();
     },
+    deployStack: (request, call) =>
+      underQuota.run(() => deployStack(modules, request, call), call.signal),
     updateStack: (request, call) =>
       underQuota.run(() => updateStack(modules, request, call), call.signal),
     listServiceStatuses: async ({ serviceIds }) => ({

@@ -60,6 +60,13 @@ interface Pending {
   outcome: "open" | "done" | Refusal;
 }
 
+/** A transaction that is ready to be proposed. */
+interface Entry extends Pick<Pending, "proposal"> {
+  readonly proposer: Proposer;
+  readonly sequence: number;
+  readonly data: Uint8Array;
+}
+
 /**
  * The replicated state of the cluster. Reads are synchronous and local. Writes go through Raft and are validated
  * when they are applied, with the same result on every manager, so any number of them may be in flight.
@@ -160,6 +167,11 @@ export class Store implements StateMachine {
     }
   }
 
+  /** For a dry run: throws what {@link update} would throw for a user's transaction before proposing it. */
+  check(tx: Transaction, occasion?: Occasion): void {
+    this.#encode(tx, true, occasion);
+  }
+
   /**
    * Calls `listener` for every commit, synchronously while it is applied. The listener may only record what has
    * changed. Returns a function that unsubscribes it.
@@ -232,12 +244,8 @@ export class Store implements StateMachine {
     return signal ? abortable(outcome, signal) : outcome;
   }
 
-  async #commit(
-    tx: Transaction,
-    isAsked: boolean,
-    occasion?: Occasion,
-    signal?: AbortSignal,
-  ): Promise<Refusal | undefined> {
+  /** The entry for `tx`; undefined if nothing of it can be stored. Throws if it is too large, or if `isAsked` and a field is held back. */
+  #encode(tx: Transaction, isAsked: boolean, occasion?: Occasion): Entry | undefined {
     const proposer = this.#proposer;
     if (!proposer) throw unavailable("this manager has not started yet");
     const status = proposer.status();
@@ -259,7 +267,19 @@ export class Store implements StateMachine {
       const text = `transaction of ${data.length} bytes exceeds the limit of ${TRANSACTION_BYTES_MAX}`;
       throw new SwarmError("exhausted", text, { details: { reason: "too-large" } });
     }
-    const pending: Pending = { proposal: part === whole ? proposal : undefined, outcome: "open" };
+    return { proposer, sequence, data, proposal: part === whole ? proposal : undefined };
+  }
+
+  async #commit(
+    tx: Transaction,
+    isAsked: boolean,
+    occasion?: Occasion,
+    signal?: AbortSignal,
+  ): Promise<Refusal | undefined> {
+    const entry = this.#encode(tx, isAsked, occasion);
+    if (!entry) return undefined;
+    const { proposer, sequence, data, proposal } = entry;
+    const pending: Pending = { proposal, outcome: "open" };
     this.#pending.set(sequence, pending);
     try {
       await proposer.propose(data, signal, this.#isUrgent(tx, isAsked));

@@ -356,7 +356,7 @@ describe("users over TCP", () => {
         assert(one.write === "create");
         serviceIds.push((await control.createService(one.create, call)).service!.id);
       }
-      return { serviceIds, warnings: [], isRecorded: true };
+      return { serviceIds, warnings: [], isRecorded: true, refusals: [], forecasts: {} };
     };
     const planService = () => Promise.resolve(make("PlanServiceResponse"));
     Object.assign(control, { planService, updateStack });

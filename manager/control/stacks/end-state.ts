@@ -1,35 +1,60 @@
-/** The services as they are after a deployment, so that each of them is checked against the result and not against a step. */
+/** The objects as they are after a deployment, so that each write is checked against the result and not against a step. */
+import { groupBy } from "../../../lib/group-by.ts";
 import { portKey } from "../../../model/endpoint.ts";
-import { nameOf } from "../../../model/owner.ts";
 import type { Service } from "../../../proto/generated.ts";
-import type { Found } from "../../store/row-set.ts";
-import { SCHEMAS } from "../../store/schema.ts";
+import { nounOf, SCHEMAS, type Kind, type Schema } from "../../store/schema.ts";
+import { Table, type Identified, type TableView } from "../../store/table.ts";
 import type { StoreView } from "../../store/tables.ts";
+import type { Transaction } from "../../store/transaction.ts";
 
 /** The changed services by id; null for one that is removed. */
 export type EndState = ReadonlyMap<string, Service | null>;
 
-/** `view` with the services of `end`, except that `selfId` is as stored: the checks compare a spec with its predecessor. */
-export function viewAtEnd(view: StoreView, end: EndState, selfId = ""): StoreView {
-  const table = view.service;
-  const isChanged = (id: string): boolean => id !== selfId && end.has(id);
-  const written = [...end].flatMap(([id, service]) => (service && isChanged(id) ? service : []));
-  const merged = (stored: Iterable<Service>, isMeant: (one: Service) => boolean): Found<Service> =>
-    new Set([...[...stored].filter(({ id }) => !isChanged(id)), ...written.filter(isMeant)]);
-  const all = [...merged(table.all(), () => true)];
-  const service: StoreView["service"] = {
-    size: all.length,
-    get: (id) => (isChanged(id) ? (end.get(id) ?? undefined) : table.get(id)),
-    all: () => all,
-    by: (index, key) =>
-      merged(table.by(index, key), (one) =>
-        SCHEMAS.service.indexes[index].keysOf(one).includes(key),
-      ),
-    named: (name) =>
-      merged(table.named(name), (one) => nameOf(one).toLowerCase() === name.toLowerCase()),
-    resolve: (ref) => table.resolve(ref),
+/** Indexes `changed` once. The function gives `stored` with those changes, except for the one of `selfId`. */
+function overlay<T extends Identified>(
+  kind: Kind,
+  stored: TableView<T>,
+  changed: ReadonlyMap<string, T | null>,
+): (selfId?: string) => TableView<T> {
+  const written = new Table(nounOf(kind), SCHEMAS[kind] as unknown as Schema<T>);
+  for (const object of changed.values()) if (object) written.add(object);
+  return (selfId) => {
+    const isChanged = (id: string): boolean => id !== selfId && changed.has(id);
+    const merged = (list: (table: TableView<T>) => Iterable<T>): T[] => [
+      ...[...list(stored)].filter(({ id }) => !isChanged(id)),
+      ...[...list(written)].filter(({ id }) => id !== selfId),
+    ];
+    let all: readonly T[] | undefined;
+    const table: TableView<T> = {
+      get size() {
+        return [...table.all()].length;
+      },
+      get: (id) => (isChanged(id) ? written : stored).get(id),
+      all: () => (all ??= merged((one) => one.all())),
+      by: (index, key) => new Set(merged((one) => one.by(index, key))),
+      named: (name) => new Set(merged((one) => one.named(name))),
+      resolve: (ref) =>
+        table.get(ref) ?? (written.named(ref).size > 0 ? written : stored).resolve(ref),
+    };
+    return table;
   };
-  return { ...view, service };
+}
+
+/** Returns a function for `view` with the services of `end`, except that `selfId` is as stored: the checks compare a spec with its predecessor. */
+export function viewsAtEnd(view: StoreView, end: EndState): (selfId?: string) => StoreView {
+  const services = overlay("service", view.service, end);
+  return (selfId) => ({ ...view, service: services(selfId) });
+}
+
+/** The state with the changes that `tx` has so far. */
+export function viewAfter({ view, changes }: Transaction): StoreView {
+  const tables = [...groupBy(changes, ({ kind }) => kind)].map(([kind, own]) => {
+    const changed = own.map((one): [string, Identified | null] =>
+      one.action === "remove" ? [one.id, null] : [one.object.id, one.object],
+    );
+    return [kind, overlay<Identified>(kind, view[kind], new Map(changed))()] as const;
+  });
+  return { ...view, ...Object.fromEntries(tables) };
 }
 
 function requestedPorts({ spec }: Service): readonly number[] {

@@ -1,6 +1,7 @@
-/** Stores a deployment as a whole: the services of a stack and its record change in one transaction, or not at all. */
+/** Stores a deployment as a whole: the objects of a stack and its record change in one transaction, or not at all. */
 import { STACK_LABEL } from "../../../contract/api/labels.ts";
-import { RECORD_TEXT_BYTES_MAX, WRITES_MAX } from "../../../contract/api/stack-record-types.ts";
+import { RECORD_TEXT_BYTES_MAX } from "../../../contract/api/stack-record-types.ts";
+import { checkServiceCount } from "../../../contract/stack-changes.ts";
 import { stackConfigOf, unconvertedStack } from "../../../contract/stack-configs.ts";
 import {
   failedPrecondition,
@@ -10,16 +11,22 @@ import {
   SwarmError,
 } from "../../../lib/errors.ts";
 import { DOCKER_TEXTS } from "../../../model/docker-texts.ts";
-import { labelOf, nameOf, type Annotated } from "../../../model/owner.ts";
+import { labelOf, nameOf } from "../../../model/owner.ts";
 import { endedProtectionOf } from "../../../model/site-protection.ts";
+import { isNewFile, objectOf } from "../../../model/stack-writes.ts";
 import type { Call } from "../../../proto/call.ts";
-import type {
-  Service,
-  StackSpec,
-  StackWrite,
-  UpdateStackRequest,
-  UpdateStackResponse,
+import { make } from "../../../proto/codec.ts";
+import {
+  ChangeKind,
+  type PlanServiceResponse,
+  type Service,
+  type StackRefusal,
+  type StackSpec,
+  type StackWrite,
+  type UpdateStackRequest,
+  type UpdateStackResponse,
 } from "../../../proto/generated.ts";
+import { asErrorCode } from "../../../proto/rpc-error.ts";
 import { handoverTexts } from "./handover-texts.ts";
 import { beginHandovers } from "./handovers.ts";
 import { checkServiceWrites } from "../../store/service-guards.ts";
@@ -27,12 +34,13 @@ import { withReleaseStates } from "../../stacks/releases.ts";
 import { leavesData } from "../../store/stack-data.ts";
 import { versionOf } from "../../store/table.ts";
 import type { StoreView } from "../../store/tables.ts";
-import type { Transaction } from "../../store/transaction.ts";
+import { Transaction } from "../../store/transaction.ts";
 import { checkVersion, readView, type ControlModules, type Rpc } from "../context.ts";
 import { formerTeamWarnings, splitOwnerWarnings } from "../data-access.ts";
 import { dataNotices } from "../data-notices.ts";
-import { hasLabel } from "../filter.ts";
+import { forecastTasks } from "../explain.ts";
 import { addressWarnings } from "../fixed-addresses.ts";
+import { checkNewName } from "../service-references.ts";
 import {
   newDraft,
   retryOnConflict,
@@ -41,18 +49,15 @@ import {
   writeRemoval,
   type Draft,
 } from "../service-writes.ts";
-import { passingPorts, viewAtEnd, type EndState } from "./end-state.ts";
+import { passingPorts, viewAfter, viewsAtEnd, type EndState } from "./end-state.ts";
+import { removeOldVersions, writeObject } from "./object-writes.ts";
 import { withoutOutdated } from "./outdated.ts";
+import { isWithin, recordDigest, recordOf, specDigest } from "./read-stack.ts";
 import { deployedRecord, noteRemoval, servicesOf } from "./record.ts";
 import { checkSeparateCopies } from "./separate-copies.ts";
 
 /** The new revision, and the one that a rollback returns to. */
 const REVISIONS_MIN = 2;
-
-/** Whether a caller who is limited to `label` may access the object. */
-function isWithin(label: string, { spec }: { readonly spec: Annotated | null }): boolean {
-  return label === "" || hasLabel(spec?.annotations?.labels ?? {}, label);
-}
 
 export const listStacks: Rpc<"listStacks"> = async (
   modules,
@@ -70,14 +75,39 @@ export const listStacks: Rpc<"listStacks"> = async (
   };
 };
 
-/** Runs a check, and puts the service's name into its refusal. */
-function about<T>(name: string, check: () => T): T {
-  try {
-    return check();
-  } catch (error) {
-    if (!isSwarmError(error) || name === "") throw error;
-    const { code, message, details } = error;
-    throw new SwarmError(code, `service ${name}: ${message}`, { details, cause: error });
+/** Collects what is wrong with each write, so that a user sees all mistakes at once. As an error, it drops the transaction. */
+class Refusals extends Error {
+  readonly all: StackRefusal[] = [];
+
+  /** The result of `check`, or nothing if it refuses. A conflict and an exceeded quota concern the whole deployment. */
+  attempt<T>(kind: string, name: string, check: () => T): readonly T[] {
+    try {
+      return [check()];
+    } catch (error) {
+      if (!isSwarmError(error) || error.code === "out-of-sequence") throw error;
+      if (hasReason(error, "quota-exceeded") && this.all.length === 0) throw error;
+      const { code, message, details } = error;
+      this.all.push({ kind, name, code, message, details });
+      return [];
+    }
+  }
+}
+
+const conflict = (): SwarmError => new SwarmError("out-of-sequence", DOCKER_TEXTS.outOfSequence);
+
+/**
+ * Refuses a deployment whose plan is outdated. Each release changes the record, so of two that were planned on one state, only
+ * the first succeeds. Digests are compared, because the swarm changes the versions of the record and of services by itself.
+ */
+function checkPlanned(view: StoreView, request: UpdateStackRequest): void {
+  const stored = recordOf(view, request);
+  const isAsPlanned = request.recordDigest
+    ? stored && recordDigest(stored) === request.recordDigest
+    : (stored ? versionOf(stored) : 0) === request.version;
+  if (!isAsPlanned) throw conflict();
+  for (const [id, digest] of Object.entries(request.specDigests)) {
+    const service = view.service.get(id);
+    if (service && specDigest(service) !== digest) throw conflict();
   }
 }
 
@@ -85,23 +115,33 @@ type Step = Draft | { readonly gone: Service };
 
 const subjectOf = (step: Step): Service => ("gone" in step ? step.gone : step.service);
 
-function stepOf(modules: ControlModules, view: StoreView, write: StackWrite): Step {
+function stepOf(
+  modules: ControlModules,
+  view: StoreView,
+  write: StackWrite,
+  { specDigests }: UpdateStackRequest,
+  refusals: Refusals,
+): readonly Step[] {
   if (write.write === "create")
-    return about(nameOf(write.create), () => newDraft(modules, write.create));
+    return refusals.attempt("service", nameOf(write.create), () => newDraft(modules, write.create));
   if (!write.write) throw invalid("a write must create, update or remove a service");
-  const stored = view.service.get(write.write === "update" ? write.update.id : write.remove.id);
+  const asked = write.write === "update" ? write.update : write.remove;
+  const stored = view.service.get(asked.id);
   // It was removed since the deployment was planned.
-  if (!stored) throw new SwarmError("out-of-sequence", DOCKER_TEXTS.outOfSequence);
+  if (!stored) throw conflict();
+  const version = specDigests[stored.id] ? { index: versionOf(stored) } : asked.version;
   if (write.write === "update")
-    return about(nameOf(stored), () => updateDraft(view, write.update, modules.clock.now()));
-  checkVersion(stored, write.remove.version);
+    return refusals.attempt("service", nameOf(stored), () =>
+      updateDraft(view, { ...write.update, version }, modules.clock.now()),
+    );
+  checkVersion(stored, version);
   // Its holds would end with it, and a successor could start on volumes that are half moved or half restored.
   if (stored.holds.some(({ isReleased }) => !isReleased))
     throw failedPrecondition(
       `service ${nameOf(stored)} cannot be removed while an operation on its data holds it, so nothing was deployed. Next: swarm backup operations`,
       { details: { reason: "busy", name: nameOf(stored) } },
     );
-  return { gone: stored };
+  return [{ gone: stored }];
 }
 
 function checkSteps(name: string, steps: readonly Step[]): void {
@@ -116,14 +156,14 @@ function checkSteps(name: string, steps: readonly Step[]): void {
 /** Writes the record, if the caller has access to all that it is about. Returns whether that is so. */
 function writeRecord(
   tx: Transaction,
-  { name, label, isRelease }: UpdateStackRequest,
+  { name, label, isRelease, returnsTo }: UpdateStackRequest,
   spec: StackSpec,
   { end, person, timeMs }: { end: EndState; person: string; timeMs: number },
 ): boolean {
   const { view } = tx;
   const stored = view.stack.get(name);
   const present = servicesOf(view, name);
-  const services = servicesOf(viewAtEnd(view, end), name);
+  const services = servicesOf(viewsAtEnd(view, end)(), name);
   const isForeign = stored !== undefined && !isWithin(label, stored);
   // The record of another owner gives way, unless it still leads to data.
   if (isForeign && leavesData(view, stored)) return false;
@@ -137,27 +177,45 @@ function writeRecord(
       isWithin(label, config)
     )
       throw unconvertedStack(name, nameOf(config));
-  const deployment = { name, spec, present, services, gone, isRelease, person, timeMs };
+  const deployment = { name, spec, present, services, gone, isRelease, returnsTo, person, timeMs };
   const record = deployedRecord(view, isForeign ? undefined : stored, deployment);
   if (stored) tx.update("stack", { ...record, meta: stored.meta });
   else tx.create("stack", record);
   return true;
 }
 
+/** @throws Refusals */
 function deploy(
   tx: Transaction,
   modules: ControlModules,
   request: UpdateStackRequest,
   call: Call,
 ): UpdateStackResponse {
-  const { view } = tx;
-  const { name, spec, label } = request;
-  // 1. Every deployment changes the record's version, so of two that were planned on one state, only the first succeeds.
+  const { name, spec, objects } = request;
+  const hasServices = spec !== null || request.writes.length > 0;
+  if (hasServices) checkPlanned(tx.view, request);
+  const refusals = new Refusals();
+  for (const write of objects.filter(({ action }) => action !== ChangeKind.REMOVE)) {
+    const { kind, object } = objectOf(write);
+    refusals.attempt(kind, nameOf(object), () => writeObject(tx, write));
+  }
+  const done = hasServices ? writeServices(tx, { modules, call }, request, refusals) : {};
+  if (refusals.all.length > 0) throw refusals;
+  removeOldVersions(tx, name, objects);
+  return make("UpdateStackResponse", done);
+}
+
+/** Adds the services and the record to `tx`, which has the new networks, secrets and configs. */
+function writeServices(
+  tx: Transaction,
+  { modules, call }: { readonly modules: ControlModules; readonly call: Call },
+  request: UpdateStackRequest,
+  refusals: Refusals,
+): Partial<UpdateStackResponse> {
+  const view = viewAfter(tx);
+  const { name, spec } = request;
   const stored = view.stack.get(name);
-  if ((stored && isWithin(label, stored) ? versionOf(stored) : 0) !== request.version)
-    throw new SwarmError("out-of-sequence", DOCKER_TEXTS.outOfSequence);
-  // 2. The end state.
-  const steps = request.writes.map((write) => stepOf(modules, view, write));
+  const steps = request.writes.flatMap((write) => stepOf(modules, view, write, request, refusals));
   checkSteps(name, steps);
   const asked = steps.flatMap((step) => ("gone" in step ? [] : step));
   const pass = passingPorts(asked.map(({ service }) => service));
@@ -169,22 +227,28 @@ function deploy(
   }));
   const gone = steps.flatMap((step) => ("gone" in step ? step.gone : []));
   const created = drafts.flatMap((draft) => (draft.stored ? [] : draft.service));
-  checkSeparateCopies(view, request, { created, gone });
   const end: EndState = new Map([
     ...gone.map(({ id }) => [id, null] as const),
     ...drafts.map(({ service }) => [service.id, service] as const),
   ]);
   const returned = created[0] ? formerTeamWarnings(view, created[0], call.caller) : [];
-  // 3. Removals come first, because they free names and claims. Each other service is checked against the end state.
+  // Removals come first, because they free names and claims. Each other service is checked against the end state.
   for (const service of gone) writeRemoval(tx, service);
   // A request that only removes has no record, and counts like the removal of single services.
   if (spec === null && drafts.length === 0) noteRemoval(tx, gone);
-  const written = drafts.map((draft) => {
-    const writer = { modules, call, view: viewAtEnd(view, end, draft.service.id) };
-    return about(nameOf(draft.service), () => writeDraft(tx, draft, writer));
-  });
+  const atEnd = viewsAtEnd(view, end);
+  const written = drafts.flatMap((draft) =>
+    refusals.attempt("service", nameOf(draft.service), () => {
+      const writer = { modules, call, view: atEnd(draft.service.id) };
+      if (!draft.stored) checkNewName(writer.view, draft.service.spec);
+      return writeDraft(tx, draft, writer);
+    }),
+  );
+  // The checks of the whole stack would judge an incomplete one.
+  if (refusals.all.length > 0) throw refusals;
+  checkSeparateCopies(view, request, { created, gone });
   checkServiceWrites(tx, { plannedStack: name, isRollback: drafts.some((one) => one.isRollback) });
-  beginHandovers(tx, viewAtEnd(view, end), name, modules.clock.now());
+  beginHandovers(tx, atEnd(), name, modules.clock.now());
   const origin = { end, person: call.caller.person ?? "", timeMs: modules.clock.now() };
   return {
     serviceIds: steps.map((step) => subjectOf(step).id),
@@ -210,11 +274,19 @@ function dropOldRevisions(tx: Transaction): void {
   }
 }
 
-export const updateStack: Rpc<"updateStack"> = async (modules, request, call) => {
+/**
+ * Builds the transaction, and lets `end` store it or check it.
+ * @param mayShrink whether services may lose old revisions if it is too large
+ */
+async function transact(
+  modules: ControlModules,
+  request: UpdateStackRequest,
+  call: Call,
+  end: (build: (tx: Transaction) => UpdateStackResponse) => Promise<UpdateStackResponse>,
+  mayShrink = true,
+): Promise<UpdateStackResponse> {
   const { name, spec, writes } = request;
-  const details = { reason: "too-large" } as const;
-  if (writes.length > WRITES_MAX)
-    throw invalid(`one deployment changes ${WRITES_MAX} services at most`, { details });
+  checkServiceCount(name, writes.length);
   if (
     [spec?.files, spec?.previous].some(
       (text) => Buffer.byteLength(text ?? "") > RECORD_TEXT_BYTES_MAX,
@@ -222,18 +294,61 @@ export const updateStack: Rpc<"updateStack"> = async (modules, request, call) =>
   )
     throw invalid(`the files of a stack may have ${RECORD_TEXT_BYTES_MAX >> 10} KiB at most`);
   if (name === "") throw invalid("a stack needs a name");
-  const store = (build: (tx: Transaction) => UpdateStackResponse): Promise<UpdateStackResponse> =>
-    retryOnConflict(() => modules.store.update(build, call));
+  const build = (tx: Transaction): UpdateStackResponse => deploy(tx, modules, request, call);
+  // Otherwise a stack that fits at first would outgrow the transaction by being deployed again and again.
+  const buildSmaller = (tx: Transaction): UpdateStackResponse => {
+    const done = build(tx);
+    dropOldRevisions(tx);
+    const warning = `stack ${name} is so large that its changed services keep only their last ${REVISIONS_MIN} revisions`;
+    return { ...done, warnings: [...done.warnings, warning] };
+  };
   try {
-    return await store((tx) => deploy(tx, modules, request, call));
-  } catch (error) {
-    if (!hasReason(error, "too-large")) throw error;
-    // Otherwise a stack that fits at first would outgrow the transaction by being deployed again and again.
-    return store((tx) => {
-      const done = deploy(tx, modules, request, call);
-      dropOldRevisions(tx);
-      const warning = `stack ${name} is so large that its changed services keep only their last ${REVISIONS_MIN} revisions`;
-      return { ...done, warnings: [...done.warnings, warning] };
+    return await end(build).catch((error: unknown) => {
+      if (!hasReason(error, "too-large") || !mayShrink) throw error;
+      return end(buildSmaller);
     });
+  } catch (error) {
+    if (!(error instanceof Refusals)) throw error;
+    return make("UpdateStackResponse", { refusals: error.all });
   }
+}
+
+/** Revisions do not give way to new secrets and configs, because the caller can store those beforehand. */
+export const deployStack: Rpc<"deployStack"> = (modules, request, call) =>
+  transact(
+    modules,
+    request,
+    call,
+    (build) => retryOnConflict(() => modules.store.update(build, call)),
+    !request.objects.some(isNewFile),
+  );
+
+export const getStackOutcome: Rpc<"getStackOutcome"> = async (modules, request, call) => {
+  const { store, clock } = modules;
+  let tx = new Transaction(store.view);
+  const done = await transact(modules, request, call, async (build) => {
+    tx = new Transaction(store.view);
+    const built = build(tx);
+    // New secrets and configs do not count for the size: see `deployStack`.
+    for (const { kind, object } of request.objects.filter(isNewFile).map(objectOf))
+      tx.create(kind, { ...object, spec: null });
+    store.check(tx, call);
+    return built;
+  });
+  const forecasts: [string, PlanServiceResponse][] = [];
+  for (const change of request.withForecasts && done.refusals.length === 0 ? tx.changes : []) {
+    if (change.kind !== "service" || change.action === "remove") continue;
+    await clock.turn();
+    const { object } = change;
+    forecasts.push([nameOf(object), await forecastTasks(modules, object, call.signal)]);
+  }
+  return { ...done, forecasts: Object.fromEntries(forecasts) };
+};
+
+export const updateStack: Rpc<"updateStack"> = async (modules, request, call) => {
+  const done = await deployStack(modules, request, call);
+  const [first] = done.refusals;
+  if (!first) return done;
+  const { kind, name, code, message, details } = first;
+  throw new SwarmError(asErrorCode(code), `${kind} ${name}: ${message}`, { details });
 };
