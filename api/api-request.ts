@@ -10,6 +10,7 @@ import {
 import type { Person } from "./access/person.ts";
 import type { ApiVersion } from "./api-version.ts";
 import type { EventLog } from "./event-log.ts";
+import type { Examiner } from "./health/examiner.ts";
 import { readFilters } from "./filters.ts";
 import type { JsonObject } from "./json-object.ts";
 import type { Loopback } from "./loopback.ts";
@@ -37,6 +38,7 @@ export interface Received {
 export interface Shared {
   readonly events: EventLog;
   readonly planner: Planner;
+  readonly examiner: Examiner;
   readonly loopback: Loopback;
 }
 
@@ -61,6 +63,7 @@ export class ApiRequest {
   readonly modules: ApiModules;
   readonly events: EventLog;
   readonly planner: Planner;
+  readonly examiner: Examiner;
   readonly loopback: Loopback;
   readonly verb: string;
   readonly person: Person;
@@ -71,7 +74,7 @@ export class ApiRequest {
   constructor(
     received: Received,
     modules: ApiModules,
-    { events, planner, loopback }: Shared,
+    { events, planner, examiner, loopback }: Shared,
     signal: AbortSignal,
   ) {
     this.version = received.version;
@@ -82,6 +85,7 @@ export class ApiRequest {
     this.modules = modules;
     this.events = events;
     this.planner = planner;
+    this.examiner = examiner;
     this.loopback = loopback;
     this.#signal = signal;
     this.verb = received.verb.slice(0, VERB_CHARS_MAX);

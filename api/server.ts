@@ -28,6 +28,7 @@ import {
   type ApiVersion,
 } from "./api-version.ts";
 import { EventLog } from "./event-log.ts";
+import { Examiner } from "./health/examiner.ts";
 import { JsonObject } from "./json-object.ts";
 import { HEADER_BYTES_MAX, openListener, type Listener, type TlsOptions } from "./listener.ts";
 import { SilentEngineError } from "./local/engine-watch.ts";
@@ -95,6 +96,7 @@ interface Running {
 }
 
 export class ApiServer {
+  readonly examiner: Examiner;
   readonly loopback: Loopback;
   readonly #modules: ApiModules;
   readonly #events: EventLog;
@@ -119,6 +121,9 @@ export class ApiServer {
     this.#authorizer = new Authorizer(access, modules);
     this.#planner = new PlannerThreads(modules.clock);
     this.#events = new EventLog(modules.clock);
+    this.examiner = new Examiner(modules.clock, (received, signal) =>
+      this.#received(received, signal),
+    );
     this.loopback = new Loopback((person) => this.#connectAs(person), modules.clock);
     this.#upgrades = new Upgrades({
       ...modules,
@@ -201,7 +206,12 @@ export class ApiServer {
   }
 
   #received(received: Received, signal: AbortSignal): ApiRequest {
-    const shared = { events: this.#events, planner: this.#planner, loopback: this.loopback };
+    const shared = {
+      events: this.#events,
+      planner: this.#planner,
+      examiner: this.examiner,
+      loopback: this.loopback,
+    };
     return new ApiRequest(received, this.#modules, shared, signal);
   }
 

@@ -243,7 +243,7 @@ export class Swarmd {
         const { openMetrics } = await import("./metrics/endpoint.ts");
         const { clock, tracer } = modules;
         const health = (signal: AbortSignal): Promise<Health> =>
-          api.loopback.health(LOCAL, {}, signal);
+          api.examiner.examine(LOCAL, signal).then((examination) => examination.health);
         await late.open("--metrics-addr", metricsAddr, async () => {
           endpoint = await openMetrics(metricsAddr, node, { clock, backups, tracer, health });
         });
@@ -253,7 +253,7 @@ export class Swarmd {
       stopNotifier = startNotifier(state.join(NOTIFICATIONS_FILE), {
         ...modules,
         manager: () => node.member?.manager,
-        facts: (signal, team) => api.loopback.facts(team ? { ...LOCAL, team } : LOCAL, signal),
+        facts: (signal, team) => api.examiner.facts(team, signal),
       });
       accessPort = new AccessPortKeeper({
         ...modules,

@@ -13,12 +13,16 @@ export function rightFor({ team }: Person, right: Right): Right {
   return team === undefined ? right : (right.members ?? right);
 }
 
+/** Whether the role and the label of `person` allow a route with this right, for some objects at least. */
+export function allows(person: Person, right: Right): boolean {
+  const { role, about } = rightFor(person, right);
+  return hasRole(person, role) && !exceedsLabel(person, about);
+}
+
 /** The routes that a person may use, for some objects at least. */
 export function routesOf(person: Person): readonly string[] {
-  const allows = ({ role, about }: Right): boolean =>
-    hasRole(person, role) && !exceedsLabel(person, about);
   return Object.entries(OWN_ROUTES).flatMap(([key, { right }]) =>
-    allows(rightFor(person, right)) ? [key] : [],
+    allows(person, right) ? [key] : [],
   );
 }
 

@@ -1,3 +1,4 @@
+import type { AddressUsage } from "../../contract/api/skep-types.ts";
 import { NODE_NETWORKS } from "../../contract/api/host-access.ts";
 import { abortable } from "../../lib/abort.ts";
 import { assert } from "../../lib/assert.ts";
@@ -349,6 +350,23 @@ async function remove(request: ApiRequest): Promise<ReplyTo<"DELETE /networks/:i
   throw nodeError(noSuchObject("network", ref));
 }
 
+export async function addressUsage(request: ApiRequest): Promise<AddressUsage> {
+  const { consistency, call } = request;
+  const { networks, pools } = await request.control().getAddressUsage({ consistency }, call);
+  const seen =
+    isMember(request) &&
+    new Set((await visible(request, await listNetworks(request))).map(({ id }) => id));
+  const shown = networks.filter(({ networkId }) => !seen || seen.has(networkId));
+  return {
+    Networks: shown.map(({ networkId, name, subnets }) => ({
+      ID: networkId,
+      Name: name,
+      Subnets: subnets.map(usageJson),
+    })),
+    Pools: pools.map(usageJson),
+  };
+}
+
 export const networkRoutes = {
   "GET /networks": listAll,
   "GET /networks/": listAll,
@@ -359,22 +377,7 @@ export const networkRoutes = {
   // The check of the role has done all the work.
   "POST /skep/v1/networks/plan": () => Promise.resolve(empty()),
 
-  "GET /skep/v1/networks/usage": async (request) => {
-    const { consistency, call } = request;
-    const { networks, pools } = await request.control().getAddressUsage({ consistency }, call);
-    const seen =
-      isMember(request) &&
-      new Set((await visible(request, await listNetworks(request))).map(({ id }) => id));
-    const shown = networks.filter(({ networkId }) => !seen || seen.has(networkId));
-    return json({
-      Networks: shown.map(({ networkId, name, subnets }) => ({
-        ID: networkId,
-        Name: name,
-        Subnets: subnets.map(usageJson),
-      })),
-      Pools: pools.map(usageJson),
-    });
-  },
+  "GET /skep/v1/networks/usage": async (request) => json(await addressUsage(request)),
 
   "POST /skep/v1/networks/:id/update": async (request, { id: ref }) => {
     const addSubnets = request.body.list("AddSubnets").map(readIpamConfig);

@@ -1,11 +1,12 @@
 /** The off-site copies of backups. The leader does the work (`manager/backups/offsite`). */
-import type { Offsite, OffsiteRequest } from "../../contract/api/offsite-types.ts";
+import type { Offsite, OffsiteContents, OffsiteRequest } from "../../contract/api/offsite-types.ts";
 import { checkAccess, localPathOf } from "../../contract/offsite/repository.ts";
 import { isOnNetwork, readMounts, type MountedFileSystem } from "../../lib/mount-table.ts";
 import { briefDuration } from "../../lib/units.ts";
 import { offsiteMinAgeMs } from "../../model/backup-retention.ts";
 import { make } from "../../proto/codec.ts";
 import type { OffsiteSpec, OffsiteStatus } from "../../proto/generated.ts";
+import type { ApiRequest } from "../api-request.ts";
 import type { Decoded } from "../route-input.ts";
 import { empty, json, type Handlers } from "../route.ts";
 import { some } from "../translate/common.ts";
@@ -47,49 +48,57 @@ function upkeepJson({ readAtMs, damage, ...status }: OffsiteStatus): Offsite {
   };
 }
 
-export const offsiteRoutes = {
-  "GET /skep/v1/offsite": async ({ control, consistency, call }) => {
-    const { offsite } = await control().getOffsite({ consistency }, call);
-    if (!offsite?.spec) return json({});
-    const { spec, status, setAtMs, isRestoring, restoredAtMs } = offsite;
-    const { cluster } = await control().getCluster({ consistency }, call);
-    return json({
-      Repository: spec.repository,
-      SetAt: timeOf(setAtMs),
-      CopiedAt: timeOf(status?.copiedAtMs ?? 0),
-      CheckedAt: timeOf(status?.checkedAtMs ?? 0),
-      MinAge: briefDuration(offsiteMinAgeMs(cluster) * 1e6),
-      ...(status && upkeepJson(status)),
-      Error: some(status?.error ?? ""),
-      Warning: some(status?.warning ?? ""),
-      RestoredAt: timeOf(restoredAtMs.at(-1) ?? 0),
-      RestoringSince: isRestoring ? timeOf(restoredAtMs.at(-1) ?? 0) : undefined,
-    });
-  },
+export async function offsiteStatus({ control, consistency, call }: ApiRequest): Promise<Offsite> {
+  const { offsite } = await control().getOffsite({ consistency }, call);
+  if (!offsite?.spec) return {};
+  const { spec, status, setAtMs, isRestoring, restoredAtMs } = offsite;
+  const { cluster } = await control().getCluster({ consistency }, call);
+  return {
+    Repository: spec.repository,
+    SetAt: timeOf(setAtMs),
+    CopiedAt: timeOf(status?.copiedAtMs ?? 0),
+    CheckedAt: timeOf(status?.checkedAtMs ?? 0),
+    MinAge: briefDuration(offsiteMinAgeMs(cluster) * 1e6),
+    ...(status && upkeepJson(status)),
+    Error: some(status?.error ?? ""),
+    Warning: some(status?.warning ?? ""),
+    RestoredAt: timeOf(restoredAtMs.at(-1) ?? 0),
+    RestoringSince: isRestoring ? timeOf(restoredAtMs.at(-1) ?? 0) : undefined,
+  };
+}
 
-  "GET /skep/v1/offsite/contents": async ({ control, consistency, call }) => {
-    const { offsite } = await control().getOffsite({ consistency }, call);
-    if (!offsite?.spec) return json({ IsSet: false, ImageIDs: [] });
-    // These lists have only what the caller may see.
-    const { images } = await control().listKeptImages({ consistency }, call);
-    const visible = new Set(images.map(({ imageId }) => imageId));
-    const { copiedAtMs = 0, imageIds = [], lackingServiceIds = [] } = offsite.status ?? {};
-    const ImageIDs = imageIds.filter((id) => visible.has(id));
-    const filter = make("ListFilter", { ids: lackingServiceIds });
-    const { services: lacking = [] } =
-      lackingServiceIds.length > 0
-        ? await control().listServices({ filter, page: null, consistency }, call)
-        : {};
-    const mounts = process.platform === "linux" ? readMounts() : [];
-    return json({
-      IsSet: true,
-      CopiedAt: timeOf(copiedAtMs),
-      ImageIDs,
-      LackingServiceIDs: some(lacking.map(({ id }) => id)),
-      IsRestoring: offsite.isRestoring || undefined,
-      IsOnOwnDisk: isOnOwnDisk(offsite.spec.repository, mounts) || undefined,
-    });
-  },
+export async function offsiteContents({
+  control,
+  consistency,
+  call,
+}: ApiRequest): Promise<OffsiteContents> {
+  const { offsite } = await control().getOffsite({ consistency }, call);
+  if (!offsite?.spec) return { IsSet: false, ImageIDs: [] };
+  // These lists have only what the caller may see.
+  const { images } = await control().listKeptImages({ consistency }, call);
+  const visible = new Set(images.map(({ imageId }) => imageId));
+  const { copiedAtMs = 0, imageIds = [], lackingServiceIds = [] } = offsite.status ?? {};
+  const ImageIDs = imageIds.filter((id) => visible.has(id));
+  const filter = make("ListFilter", { ids: lackingServiceIds });
+  const { services: lacking = [] } =
+    lackingServiceIds.length > 0
+      ? await control().listServices({ filter, page: null, consistency }, call)
+      : {};
+  const mounts = process.platform === "linux" ? readMounts() : [];
+  return {
+    IsSet: true,
+    CopiedAt: timeOf(copiedAtMs),
+    ImageIDs,
+    LackingServiceIDs: some(lacking.map(({ id }) => id)),
+    IsRestoring: offsite.isRestoring || undefined,
+    IsOnOwnDisk: isOnOwnDisk(offsite.spec.repository, mounts) || undefined,
+  };
+}
+
+export const offsiteRoutes = {
+  "GET /skep/v1/offsite": async (request) => json(await offsiteStatus(request)),
+
+  "GET /skep/v1/offsite/contents": async (request) => json(await offsiteContents(request)),
 
   "POST /skep/v1/offsite": (request, { body }) =>
     takeOver(request, { kind: "setOffsite", setOffsite: { spec: readOffsite(body) } }),

@@ -31,7 +31,7 @@ function receiverJson({ id, meta, spec, host, delivery }: Receiver): ReceiverJso
   };
 }
 
-async function visibleReceivers(request: ApiRequest): Promise<readonly ReceiverJson[]> {
+export async function visibleReceivers(request: ApiRequest): Promise<readonly ReceiverJson[]> {
   const { consistency, call, person } = request;
   const { receivers } = await request.control().listReceivers({ consistency }, call);
   return receivers.map(receiverJson).filter(({ Team }) => !person.team || Team === person.team);

@@ -67,7 +67,7 @@ export async function findService(
   return service;
 }
 
-async function withCounts(
+export async function withCounts(
   request: ApiRequest,
   services: readonly Service[],
   backups: ListServicesResponse["backups"],

@@ -1,9 +1,10 @@
 /** The swarm's HTTPS proxy. The leader does the work (`manager/sites`). */
-import type { Renewal, Site } from "../../contract/sites/site-types.ts";
+import type { Proxy, Renewal, Site } from "../../contract/sites/site-types.ts";
 import { shellWord } from "../../lib/words.ts";
 import { HTTPS_PORT, portsOf } from "../../model/proxy-ports.ts";
 import { make } from "../../proto/codec.ts";
 import type { SiteRenewal, SiteState } from "../../proto/generated.ts";
+import type { ApiRequest } from "../api-request.ts";
 import { empty, json, type Handlers } from "../route.ts";
 import { some } from "../translate/common.ts";
 import { timeOf } from "../translate/data.ts";
@@ -107,31 +108,33 @@ function renewalJson({ name, isDone, error, expiresAtMs }: SiteRenewal): Renewal
   return { Name: name, State, Error: some(error), ExpiresAt: timeOf(expiresAtMs) };
 }
 
+export async function proxyStatus({ control, consistency, call }: ApiRequest): Promise<Proxy> {
+  const { proxy, portClashes } = await control().getProxy({ consistency }, call);
+  const ports = portsOf(proxy?.spec ?? null);
+  const { email = "", acmeDirectory = "", acmeRoots = "", skipsDnsCheck } = proxy?.spec ?? {};
+  return {
+    ServiceID: some(proxy?.serviceId ?? ""),
+    Email: some(email),
+    ACMEDirectory: some(acmeDirectory),
+    ACMERoots: some(acmeRoots),
+    ACMEBindingID: proxy?.spec?.binding?.id,
+    OutdatedCaddy: some(proxy?.status?.outdatedCaddy ?? ""),
+    SkipDNSCheck: skipsDnsCheck,
+    HTTPPort: ports.http,
+    HTTPSPort: ports.https,
+    PortClashes: portClashes.map(({ nodeId, text, next }) => ({
+      NodeID: nodeId,
+      Text: text,
+      Next: next,
+    })),
+    TrustedProxies: proxy?.spec?.trustedProxies ?? [],
+    ProxyProtocol: proxy?.spec?.acceptsProxyProtocol,
+    CACertificate: proxy?.caCertificate,
+  };
+}
+
 export const proxyRoutes = {
-  "GET /skep/v1/proxy": async ({ control, consistency, call }) => {
-    const { proxy, portClashes } = await control().getProxy({ consistency }, call);
-    const ports = portsOf(proxy?.spec ?? null);
-    const { email = "", acmeDirectory = "", acmeRoots = "", skipsDnsCheck } = proxy?.spec ?? {};
-    return json({
-      ServiceID: some(proxy?.serviceId ?? ""),
-      Email: some(email),
-      ACMEDirectory: some(acmeDirectory),
-      ACMERoots: some(acmeRoots),
-      ACMEBindingID: proxy?.spec?.binding?.id,
-      OutdatedCaddy: some(proxy?.status?.outdatedCaddy ?? ""),
-      SkipDNSCheck: skipsDnsCheck,
-      HTTPPort: ports.http,
-      HTTPSPort: ports.https,
-      PortClashes: portClashes.map(({ nodeId, text, next }) => ({
-        NodeID: nodeId,
-        Text: text,
-        Next: next,
-      })),
-      TrustedProxies: proxy?.spec?.trustedProxies ?? [],
-      ProxyProtocol: proxy?.spec?.acceptsProxyProtocol,
-      CACertificate: proxy?.caCertificate,
-    });
-  },
+  "GET /skep/v1/proxy": async (request) => json(await proxyStatus(request)),
 
   "POST /skep/v1/proxy": async (request, { body }) => {
     const spec = {

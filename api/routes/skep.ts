@@ -10,8 +10,10 @@ import { planNode, whatIf } from "./what-if.ts";
 export const skepRoutes = {
   "GET /skep/v1/openapi.json": () => json(OPENAPI),
 
-  "GET /skep/v1/health": async ({ loopback, person, call }, { query }) =>
-    json(await loopback.health(person, query, call.signal)),
+  "GET /skep/v1/health": async ({ examiner, person, call }, { query }) => {
+    const text = (await examiner.examine(person, call.signal, query.fresh)).json(query.grouped);
+    return { kind: "text", text, headers: { "Content-Type": "application/json" } };
+  },
 
   "DELETE /skep/v1/tasks/:id": async (request, { id: ref }) => {
     await request.control().removeTask({ ref }, request.call);

@@ -20,7 +20,7 @@ import { empty, json, list, type Handlers } from "../route.ts";
 import type { ManagerAnswer } from "../swarm-node.ts";
 import { some, timeText } from "../translate/common.ts";
 import { lostAddressJson, conditionJson } from "../translate/node.ts";
-import { isWholeAdmin } from "../access/person.ts";
+import { isWholeAdmin, type Person } from "../access/person.ts";
 
 function diskJson(disk: DiskReport | null): Skep.Disk {
   const { freeBytes, neededBytes, syncNs, err } = disk ?? make("DiskReport");
@@ -61,6 +61,14 @@ function withoutDetails(manager: Skep.Manager): Skep.Manager {
     report.Faults.toReversed().map(({ Loop, Since, Times }) => [Loop, { Loop, Since, Times }]),
   );
   return { ...manager, Report: { ...report, Faults: [...byLoop.values()] } };
+}
+
+/** What `person` may see of the managers' reports. */
+export function managersFor(
+  person: Person,
+  managers: readonly Skep.Manager[],
+): readonly Skep.Manager[] {
+  return isWholeAdmin(person) ? managers : managers.map(withoutDetails);
 }
 
 /** One manager of `GET /skep/v1/managers`. */
@@ -116,7 +124,7 @@ function validityJson(certificate: Certificate | null): Skep.NodeTimes["Certific
 }
 
 /** For each node, the time of its last change of state and the validity of its certificate. */
-function timesJson({ id, status, certificate, description }: Node): Skep.NodeTimes {
+export function timesJson({ id, status, certificate, description }: Node): Skep.NodeTimes {
   // A machine that shuts down counts as down at once, also for a reboot.
   const isOff = status?.state === NodeState.DOWN && description?.departure === Departure.SHUTDOWN;
   const isAnnounced =
@@ -130,32 +138,30 @@ function timesJson({ id, status, certificate, description }: Node): Skep.NodeTim
   };
 }
 
+export async function hostStatus(request: ApiRequest): Promise<Skep.Host> {
+  const { node } = request.modules;
+  const { lost, awaited, move } = node.addressState();
+  return {
+    LostAddresses: lost.map(lostAddressJson),
+    AwaitedListeners: some(awaited.map(({ flag, address }) => ({ Flag: flag, Address: address }))),
+    Move: move && { From: move.from, To: move.to, At: new Date(move.atMs).toISOString() },
+    Disconnected: some(Math.round(node.localState().disconnectedMs ?? 0) * NS_PER_MS),
+    StateDir: node.hostFacts().stateDir,
+    ReplacedStates: node.replacedStates(),
+    MissingDataTools: await node.missingDataTools(),
+    PackageManager: node.hostFacts().packageManager,
+    Disk: diskJson(await node.disk()),
+    Conditions: node.conditions()?.map(conditionJson),
+    Engine: await engineJson(request),
+  };
+}
+
 /** Status of this host, the managers and the nodes, beyond Docker's API. */
 export const statusRoutes = {
-  "GET /skep/v1/host": async (request) => {
-    const { node } = request.modules;
-    const { lost, awaited, move } = node.addressState();
-    return json({
-      LostAddresses: lost.map(lostAddressJson),
-      AwaitedListeners: some(
-        awaited.map(({ flag, address }) => ({ Flag: flag, Address: address })),
-      ),
-      Move: move && { From: move.from, To: move.to, At: new Date(move.atMs).toISOString() },
-      Disconnected: some(Math.round(node.localState().disconnectedMs ?? 0) * NS_PER_MS),
-      StateDir: node.hostFacts().stateDir,
-      ReplacedStates: node.replacedStates(),
-      MissingDataTools: await node.missingDataTools(),
-      PackageManager: node.hostFacts().packageManager,
-      Disk: diskJson(await node.disk()),
-      Conditions: node.conditions()?.map(conditionJson),
-      Engine: await engineJson(request),
-    });
-  },
+  "GET /skep/v1/host": async (request) => json(await hostStatus(request)),
 
-  "GET /skep/v1/managers": async ({ modules, person, call }) => {
-    const managers = (await modules.node.askManagers(call.signal)).map(answerJson);
-    return json(isWholeAdmin(person) ? managers : managers.map(withoutDetails));
-  },
+  "GET /skep/v1/managers": async ({ modules, person, call }) =>
+    json(managersFor(person, (await modules.node.askManagers(call.signal)).map(answerJson))),
 
   "GET /skep/v1/nodes/times": async ({ control, consistency, call }) => {
     const all = { filter: null, page: null, consistency };

@@ -138,12 +138,27 @@ async function managerInfo(request: ApiRequest): Promise<Partial<Docker.SwarmInf
   }
 }
 
-async function info(request: ApiRequest): Promise<ReplyTo<"GET /info">> {
+/** The swarm's part of `GET /info`, with the warnings that only managers know. */
+export async function swarmInfo(request: ApiRequest): Promise<Docker.SwarmInfo> {
   const { modules } = request;
   const state = modules.node.localState();
   const asks = state.controlAvailable && state.error === "" && modules.control() !== undefined;
   const remotes = state.remoteManagers.map(({ nodeId, addr }) => ({ NodeID: nodeId, Addr: addr }));
-  const { Warnings, ...asManager } = asks ? await managerInfo(request) : {};
+  return {
+    NodeID: state.nodeId,
+    NodeAddr: state.nodeAddr,
+    LocalNodeState: state.state,
+    ControlAvailable: state.controlAvailable,
+    CatchingUp: state.isReplaying || undefined,
+    Error: state.error,
+    RemoteManagers: remotes.length === 0 ? null : remotes,
+    ...(asks && (await managerInfo(request))),
+  };
+}
+
+async function info(request: ApiRequest): Promise<ReplyTo<"GET /info">> {
+  const { modules } = request;
+  const { Warnings, ...swarm } = await swarmInfo(request);
   const reply = await glanceLocal(request, "/info");
   const local = bodyOf(reply);
   const warnings = [
@@ -152,28 +167,17 @@ async function info(request: ApiRequest): Promise<ReplyTo<"GET /info">> {
     ...(isInDockerSwarm(local) ? [`WARNING: ${IN_DOCKER_SWARM}`] : []),
     ...(Warnings ?? []),
   ];
-  const swarm: Docker.SwarmInfo = {
-    NodeID: state.nodeId,
-    NodeAddr: state.nodeAddr,
-    LocalNodeState: state.state,
-    ControlAvailable: state.controlAvailable,
-    CatchingUp: state.isReplaying || undefined,
-    Error: state.error,
-    RemoteManagers: remotes.length === 0 ? null : remotes,
-    ...asManager,
-    Warnings: some(warnings),
-  };
   const { max } = toldVersions(modules.passthrough?.versions);
   const host: Json = local
     ? withoutDropped(request.version, "info", local)
     : infoJson(modules.node.hostFacts(), dockerRelease(max));
-  const id = state.nodeId || (host["ID"] as string | undefined) || "";
+  const id = swarm.NodeID || (host["ID"] as string | undefined) || "";
   return json({
     ...host,
     ID: id,
     Name: modules.node.hostFacts().hostname,
     SystemTime: timeText(modules.clock.now()),
-    Swarm: swarm,
+    Swarm: { ...swarm, Warnings: some(warnings) },
     // `docker info` prints only these.
     Warnings: some([...((host["Warnings"] ?? []) as readonly string[]), ...warnings]) ?? null,
   });

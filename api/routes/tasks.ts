@@ -81,7 +81,7 @@ export async function findTask(request: ApiRequest, ref: string): Promise<Task> 
 }
 
 /** The networks that `tasks` are attached to, by id. */
-async function networksOf(
+export async function networksOf(
   request: ApiRequest,
   tasks: readonly Task[],
 ): Promise<ReadonlyMap<string, Network>> {

@@ -23,14 +23,15 @@ import { maintenancePages, proxyPorts, proxyVersion } from "./proxy-checks.ts";
 import { sites } from "./site-checks.ts";
 import { databaseTwins, stackNotices } from "./stack-checks.ts";
 import { stateBackups } from "./state-backup-checks.ts";
-import { unchecked, whileLed, withoutCondition } from "./unchecked.ts";
+import { isUnled, unchecked, withoutCondition } from "./unchecked.ts";
 import { volumes } from "./volume-checks.ts";
 import { setAsideFiles, writtenFiles } from "./changed-file-checks.ts";
 import { faults } from "./fault-checks.ts";
 import { volumeOptions } from "./volume-option-checks.ts";
 import { errorText } from "../../lib/error-text.ts";
 
-const CHECKS: readonly Check[] = [
+/** The checks of what this node and the managers have just reported. */
+const OF_PROBES: readonly Check[] = [
   ownAddresses,
   membership,
   quorum,
@@ -46,18 +47,22 @@ const CHECKS: readonly Check[] = [
   withoutCondition("Runtime", dockerEngine),
   dockerSwarm,
   dataTools,
-  whileLed(certificates),
-  whileLed(nodesUp),
-  whileLed(conditions),
-  whileLed(withoutCondition("Network", overlays)),
-  whileLed(services),
-  whileLed(pauses),
-  whileLed(addresses),
-  whileLed(fixedAddresses),
-  whileLed(proxyPorts),
-  whileLed(proxyVersion),
-  whileLed(sites),
-  whileLed(maintenancePages),
+];
+
+/** The checks of the stored state. None passes while that may be outdated, or while a part of it could not be read. */
+const OF_STORE: readonly Check[] = [
+  certificates,
+  nodesUp,
+  conditions,
+  withoutCondition("Network", overlays),
+  services,
+  pauses,
+  addresses,
+  fixedAddresses,
+  proxyPorts,
+  proxyVersion,
+  sites,
+  maintenancePages,
   stackNotices,
   databaseTwins,
   images,
@@ -76,7 +81,10 @@ const CHECKS: readonly Check[] = [
 ];
 
 /** A check that throws must neither pass nor hide the others. */
-function resultOf(check: Check, facts: Facts): Checked | undefined {
+function resultOf(
+  check: Check,
+  facts: Facts,
+): (Checked & { readonly failed?: string }) | undefined {
   try {
     return check(facts);
   } catch (error) {
@@ -88,15 +96,21 @@ function resultOf(check: Check, facts: Facts): Checked | undefined {
       Evidence: errorText(error),
       Next: "swarm doctor --bundle report.json, and report this as a bug",
     };
-    return { well: "", findings: [finding] };
+    return { well: "", findings: [finding], failed: `${check.name} (the check has failed)` };
   }
 }
 
 /** With each effect of a cause as a finding of its own. Notifications follow each one until it is resolved. */
 export function diagnoseInFull(facts: Facts): Health {
   // The other checks would report faults of the past.
-  const checks = facts.swarm.CatchingUp ? [quorum] : CHECKS;
-  const results = checks.flatMap((check) => resultOf(check, facts) ?? []);
+  const [ofProbes, ofStore] = facts.swarm.CatchingUp ? [[quorum], []] : [OF_PROBES, OF_STORE];
+  const isInDoubt = isUnled(facts) || Object.keys(facts.failures).length > 0;
+  const results = [
+    ...ofProbes.flatMap((check) => resultOf(check, facts) ?? []),
+    ...ofStore
+      .flatMap((check) => resultOf(check, facts) ?? [])
+      .map((result) => (isInDoubt ? { ...result, well: "" } : result)),
+  ];
   const Passed = results.flatMap(({ well, findings }) => (findings.length === 0 && well) || []);
   const StateBackups = (facts.managers ?? []).flatMap(({ NodeID, Report }) =>
     Report?.StateBackup ? { ...Report.StateBackup, NodeID } : [],
@@ -105,13 +119,12 @@ export function diagnoseInFull(facts: Facts): Health {
     ...(StateBackups.length > 0 && { StateBackups }),
     Findings: results.flatMap(({ findings }) => findings).toSorted(byLevel),
     Passed,
-    Unknown: unchecked(facts),
+    Unknown: [...unchecked(facts), ...results.flatMap(({ failed }) => failed ?? [])],
   };
 }
 
 /** For people: one finding for each cause. */
-export function diagnose(facts: Facts): Health {
-  const health = diagnoseInFull(facts);
+export function diagnose(facts: Facts, health: Health = diagnoseInFull(facts)): Health {
   const folded = foldIntoAwayNodes(foldConsequences(health.Findings, facts), facts);
   return { ...health, Findings: folded.toSorted(byLevel) };
 }

@@ -21,6 +21,8 @@ export interface Facts {
   readonly services?: readonly Service[] | undefined;
   /** At least the tasks of the slots that need attention. */
   readonly tasks?: readonly Task[] | undefined;
+  /** The services that run on the nodes with conditions. */
+  readonly placements?: readonly Pick<Task, "NodeID" | "ServiceID">[] | undefined;
   readonly addressUsage?: AddressUsage | undefined;
   /** The copies of the volumes that need attention. Undefined also without records, and for a role that may not list volumes. */
   readonly volumes?: readonly NodeVolume[] | undefined;
@@ -35,10 +37,13 @@ export interface Facts {
   readonly sites?: readonly Site[] | undefined;
   readonly stacks?: readonly StackRecord[] | undefined;
   readonly receivers?: readonly Receiver[] | undefined;
-  /** Not read for notifications, which have no notes. */
   readonly exceptions?: readonly RuleException[] | undefined;
   /** Whether the findings are read on another machine, so that commands must name this node too. @default false */
   readonly isReadElsewhere?: boolean;
+  /** Whether the list of nodes has no leader. The volumes are not read then. @default false */
+  readonly isLeaderless?: boolean;
+  /** The facts that the caller's role may not read. @default none */
+  readonly denied?: readonly string[];
   /** Errors, keyed by the fact that could not be read. */
   readonly failures: Readonly<Record<string, string>>;
 }

@@ -7,6 +7,7 @@ import { formatBytes, NS_PER_MS } from "../../lib/units.ts";
 import { shellWord } from "../../lib/words.ts";
 import { aboutNode, on, SHOW_LOG, type Check } from "./check.ts";
 import type { Facts } from "./facts.ts";
+import { isOutvoted } from "./unchecked.ts";
 import type { FindingCode } from "../../contract/api/finding-codes.ts";
 
 /** Warn when free space falls below this multiple of what managers need to accept changes. */
@@ -164,10 +165,10 @@ export const dataTools: Check = (facts) => {
   return { well: "", findings: [finding] };
 };
 
-/** Reports the facts that could not be read. */
+/** Reports the facts that could not be read. An outvoted manager refuses all reads, and has its own finding. */
 export const answers: Check = (facts) => ({
   well: "",
-  findings: Object.entries(facts.failures).map(([what, Evidence]) => ({
+  findings: Object.entries(isOutvoted(facts) ? {} : facts.failures).map(([what, Evidence]) => ({
     Code: "check-failed",
     Level: "warning",
     Subject: aboutSelf(facts),

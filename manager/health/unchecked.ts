@@ -3,57 +3,43 @@ import type { ConditionType } from "../../contract/node-conditions.ts";
 import type { Check } from "./check.ts";
 import type { Facts } from "./facts.ts";
 
-/** Whether this manager knows that it has no leader, so that its copy of the state may be outdated. */
-function isUnled({ managers = [], swarm }: Facts): boolean {
-  const own = managers.find(({ NodeID }) => NodeID === swarm.NodeID)?.Report;
-  return own !== undefined && !own.LeaderID;
+/** Whether this manager's state differs from that of the majority. It then refuses every read. */
+export function isOutvoted({ managers, swarm }: Facts): boolean {
+  return managers?.find(({ NodeID }) => NodeID === swarm.NodeID)?.Report?.State === "outvoted";
 }
 
-function unless(isInDoubt: (facts: Facts) => boolean, check: Check): Check {
+/** Whether this manager knows that it has no leader, so that its copy of the state may be outdated. */
+export function isUnled({ managers = [], swarm, isLeaderless = false }: Facts): boolean {
+  const own = managers.find(({ NodeID }) => NodeID === swarm.NodeID)?.Report;
+  return isLeaderless || (own !== undefined && !own.LeaderID);
+}
+
+/** A check that does not pass while a node has a condition about the same subject. */
+export function withoutCondition(type: ConditionType, check: Check): Check {
   const doubted: Check = (facts) => {
+    const { nodes = [], host } = facts;
+    const all = [...nodes.map(({ Status }) => Status.Conditions), host?.Conditions];
     const result = check(facts);
-    return result && isInDoubt(facts) ? { ...result, well: "" } : result;
+    const hasOne = all.some((conditions) => conditions?.some(({ Type }) => Type === type));
+    return result && hasOne ? { ...result, well: "" } : result;
   };
   // A finding names the check if it throws.
   return Object.defineProperty(doubted, "name", { value: check.name });
 }
 
-/** A check of the swarm's state. It passes only while there is a leader; its findings are always reported. */
-export function whileLed(check: Check): Check {
-  return unless(isUnled, check);
-}
-
-/** A check that does not pass while a node has a condition about the same subject. */
-export function withoutCondition(type: ConditionType, check: Check): Check {
-  return unless(({ nodes = [], host }) => {
-    const all = [...nodes.map(({ Status }) => Status.Conditions), host?.Conditions];
-    return all.some((conditions) => conditions?.some(({ Type }) => Type === type));
-  }, check);
-}
-
-/** What was not checked, and why. Facts that could not be read because of an error are findings instead. */
+/** What was not checked, and why. */
 export function unchecked(facts: Facts): readonly string[] {
-  const { swarm, failures } = facts;
-  if (swarm.LocalNodeState === "inactive") return [];
-  if (!swarm.ControlAvailable)
-    return ["quorum, other nodes and services (run swarm doctor on a manager)"];
-  if (isUnled(facts)) return ["the present state of nodes and services (no leader)"];
-  if (swarm.CatchingUp) return ["the present state of nodes and services (catching up)"];
-  if (facts.managers?.find(({ NodeID }) => NodeID === swarm.NodeID)?.Report?.State === "outvoted")
-    return ["nodes and services (run swarm doctor on another manager)"];
-  const parts = {
-    "the host": facts.host,
-    managers: facts.managers,
-    nodes: facts.nodes,
-    "the nodes' certificates": facts.times,
-    services: facts.services,
-    tasks: facts.tasks,
-    "the networks' addresses": facts.addressUsage,
-    "the records of images": facts.keptImages,
-    receivers: facts.receivers,
-  };
-  const denied = Object.entries(parts).flatMap(([what, value]) =>
-    value === undefined && !(what in failures) ? [what] : [],
-  );
-  return denied.length === 0 ? [] : [`${denied.join(", ")} (not allowed for your role)`];
+  const { swarm, failures, denied = [] } = facts;
+  if (isOutvoted(facts)) return ["nodes and services (run swarm doctor on another manager)"];
+  const isManager = swarm.ControlAvailable;
+  const unread = Object.keys(failures);
+  return [
+    !isManager &&
+      swarm.LocalNodeState !== "inactive" &&
+      "quorum, other nodes and services (run swarm doctor on a manager)",
+    isManager && isUnled(facts) && "the present state of nodes and services (no leader)",
+    swarm.CatchingUp && !isUnled(facts) && "the present state of nodes and services (catching up)",
+    unread.length > 0 && `${unread.join(", ")} (could not be read)`,
+    denied.length > 0 && `${denied.join(", ")} (not allowed for your role)`,
+  ].flatMap((text) => text || []);
 }

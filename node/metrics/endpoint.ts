@@ -12,7 +12,7 @@ import type { TraceExporter } from "../traces/exporter.ts";
 import { clusterFamilies, totalFamilies } from "./cluster.ts";
 import { consensusFamilies } from "./consensus.ts";
 import { histogram, type Family } from "./family.ts";
-import { failedCheck, findingsFamily } from "./findings.ts";
+import { failedCheck, healthFamilies } from "./findings.ts";
 import {
   backupFamilies,
   identityFamily,
@@ -67,7 +67,7 @@ async function readFamilies(
     ...consensusFamilies(manager?.raft.status(), latencies),
     ...totalFamilies(manager?.store.view),
     ...ofCluster,
-    ...(examined ? [findingsFamily(examined)] : []),
+    ...(examined ? healthFamilies(examined) : []),
     ...networkFamilies(member?.worker?.networkCounts),
     ...usageFamilies(usage ?? { measured: [], unmeasured: 0 }),
     ...backupFamilies(backups),

@@ -15,16 +15,23 @@ export function failedCheck(error: unknown): Health {
     Evidence: messageOf(error),
     Next: "swarm doctor",
   };
-  return { Findings: [finding], Passed: [] };
+  return { Findings: [finding], Passed: [], Unknown: ["everything (the examination has failed)"] };
 }
 
-/** What `swarm doctor` finds on this manager, by code, level and subject. */
-export function findingsFamily({ Findings }: Health): Family {
+/** What `swarm doctor` finds on this manager, by code, level and subject, and whether it has left anything unchecked. */
+export function healthFamilies({ Findings, Unknown = [] }: Health): readonly Family[] {
   const samples = new Map<string, Sample>();
   for (const { Code, Level, Subject } of Findings.slice(0, FINDINGS_MAX)) {
     const labels = { code: Code, level: Level, kind: Subject.Kind, name: Subject.Name };
     const key = JSON.stringify(labels);
     samples.set(key, { labels, value: (samples.get(key)?.value ?? 0) + 1 });
   }
-  return gauge("swarm_health_findings", "Findings of swarm doctor", [...samples.values()]);
+  return [
+    gauge("swarm_health_findings", "Findings of swarm doctor", [...samples.values()]),
+    gauge(
+      "swarm_health_unknown",
+      "1 if swarm doctor could not make all its checks",
+      Number(Unknown.length > 0),
+    ),
+  ];
 }

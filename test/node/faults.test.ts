@@ -102,8 +102,8 @@ describe("a manager whose list of volumes keeps failing", () => {
       const { signal } = new AbortController();
       const member: Person = { ...LOCAL, role: "operator", label: "owner=blue" };
       // The admin's probes must not be reused for the member.
-      assert.match(listing(await api.loopback.health(LOCAL, {}, signal)), /team red/);
-      const ofMember = await api.loopback.health(member, {}, signal);
+      assert.match(listing((await api.examiner.examine(LOCAL, signal)).health), /team red/);
+      const { health: ofMember } = await api.examiner.examine(member, signal);
       assert.match(listing(ofMember), /an admin can see the error$/);
       assert.doesNotMatch(JSON.stringify(ofMember), /team red/);
     } finally {

@@ -177,6 +177,8 @@ describe("the notifier", () => {
     await during(40, withFree(1));
     const unknown = [
       { failures: { managers: "late" } },
+      { swarm: { ...WELL.swarm, CatchingUp: true } },
+      { isLeaderless: true },
       null,
       { managers: [aManager("m1"), silent("m2"), aManager("m3")] },
     ];

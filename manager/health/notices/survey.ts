@@ -1,5 +1,5 @@
 /** Converts the result of one health examination into input for notifications. */
-import type { Finding } from "../../../contract/api/skep-types.ts";
+import type { Finding, Health } from "../../../contract/api/skep-types.ts";
 import { ruleOf } from "../../../contract/node-conditions.ts";
 import { aboutNode, CLUSTER, SHOW_LOG } from "../check.ts";
 import { diagnoseInFull } from "../diagnose.ts";
@@ -116,10 +116,11 @@ function conditionOf({ Code, Subject }: Pick<Finding, "Code" | "Subject">): stri
   return type === undefined ? "" : `${Subject.ID} ${type}`;
 }
 
-function checkedIn(facts: Facts, findings: readonly Finding[]): Survey["isChecked"] {
-  const { nodes = [], managers = [], swarm, failures } = facts;
-  const isComplete =
-    Object.keys(failures).length === 0 && !findings.some(({ Code }) => Code === "check-failed");
+function checkedIn(
+  facts: Facts,
+  { Findings: findings, Unknown = [] }: Health,
+): Survey["isChecked"] {
+  const { nodes = [], managers = [], swarm } = facts;
   const others = new Set(nodes.map(({ ID }) => ID).filter((id) => id !== swarm.NodeID));
   const silent = new Set([
     ...nodes.filter(({ Status }) => Status.State !== "ready").map(({ ID }) => ID),
@@ -133,17 +134,17 @@ function checkedIn(facts: Facts, findings: readonly Finding[]): Survey["isChecke
   hiding.delete("");
   return ({ Code, Subject }) => {
     const { Kind, ID } = Subject;
-    if (!isComplete || hiding.has(conditionOf({ Code, Subject }))) return false;
+    if (Unknown.length > 0 || hiding.has(conditionOf({ Code, Subject }))) return false;
     if (Kind === "node") return !silent.has(ID) && !(OF_OWN_NODE.has(Code) && others.has(ID));
     return !(OF_TASKS.has(Code) && troubled.has(ID));
   };
 }
 
 export function leaderSurvey(facts: Facts): Survey {
-  const all = diagnoseInFull({ ...facts, isReadElsewhere: true }).Findings;
+  const health = diagnoseInFull({ ...facts, isReadElsewhere: true });
   return {
-    findings: all.filter(isReported),
+    findings: health.Findings.filter(isReported),
     patienceMs: patienceIn(facts),
-    isChecked: checkedIn(facts, all),
+    isChecked: checkedIn(facts, health),
   };
 }

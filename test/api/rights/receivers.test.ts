@@ -2,7 +2,6 @@ import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { LOCAL } from "../../../api/access/person.ts";
 import { send, type Api } from "../../../client/api.ts";
 import { systemClock } from "../../../lib/clock.ts";
 import type { Notification } from "../../../contract/api/notify-types.ts";
@@ -105,7 +104,7 @@ describe("the receivers of teams", () => {
       clock: systemClock,
       log: silentLog,
       manager: () => manager,
-      facts: (signal, team) => server.loopback.facts(team ? { ...LOCAL, team } : LOCAL, signal),
+      facts: (signal, team) => server.examiner.facts(team, signal),
     });
     for (let n = 0; n < 2; n++) await notifier.round(600_000, new AbortController().signal);
     rmSync(dir, { recursive: true });

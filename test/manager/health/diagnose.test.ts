@@ -433,7 +433,12 @@ describe("the checks of nodes and managers", () => {
       well: "membership ports disk versions",
       unknown: ["the present state of nodes and services (no leader)"],
     });
-    assert.deepEqual(seen({ nodes: undefined, tasks: undefined, receivers: undefined }), {
+    assert.deepEqual(seen({ failures: { tasks: "late" } }), {
+      well: `${local} versions`,
+      unknown: ["tasks (could not be read)"],
+    });
+    const denied = ["nodes", "tasks", "receivers"];
+    assert.deepEqual(seen({ nodes: undefined, tasks: undefined, receivers: undefined, denied }), {
       well: `${local} networks`,
       unknown: ["nodes, tasks, receivers (not allowed for your role)"],
     });

@@ -3,6 +3,7 @@ import assert from "node:assert/strict";
 import { Duplex, PassThrough } from "node:stream";
 import { LOCAL } from "../../../api/access/person.ts";
 import { ApiRequest, type Shared } from "../../../api/api-request.ts";
+import { Examiner } from "../../../api/health/examiner.ts";
 import { JsonObject } from "../../../api/json-object.ts";
 import type { ApiModules } from "../../../api/modules.ts";
 import { errorHeader, RequestError, toHttpError } from "../../../api/request-error.ts";
@@ -55,8 +56,7 @@ function socketPair(): readonly [Duplex, Duplex] {
   return [end(down, up), end(up, down)];
 }
 
-/** The API as a user of the manager's socket has it, without streams of events and logs. */
-export function apiOf({ control, clock, leader, lane }: SimManager, signal: AbortSignal): Api {
+function modulesOf({ control, clock, leader }: SimManager): ApiModules {
   const node = new FakeSwarmNode();
   const ids = { nodeId: MANAGER, clusterId: CLUSTER_ID };
   node.state = { ...INACTIVE, ...ids, state: "active", controlAvailable: true };
@@ -66,13 +66,27 @@ export function apiOf({ control, clock, leader, lane }: SimManager, signal: Abor
     const { cluster } = await control.getCluster(request, call);
     return { cluster: cluster && { ...cluster, rootCa: null } };
   };
-  const modules = {
+  return {
     control: () => ({ ...control, getCluster }),
     taskAccess,
     node,
     clock,
     log: silentLog,
   } as unknown as ApiModules;
+}
+
+export function examinerOf(manager: SimManager): Examiner {
+  const modules = modulesOf(manager);
+  return new Examiner(
+    manager.clock,
+    (received, signal) => new ApiRequest(received, modules, {} as Shared, signal),
+  );
+}
+
+/** The API as a user of the manager's socket has it, without streams of events and logs. */
+export function apiOf(manager: SimManager, signal: AbortSignal): Api {
+  const { lane } = manager;
+  const modules = modulesOf(manager);
   const handle = async (
     { method, path, query = {}, body = {} }: Call,
     until: AbortSignal,

@@ -6,10 +6,9 @@ import { swarmSpecJson } from "../../../api/translate/swarm-spec.ts";
 import type { Api } from "../../../client/api.ts";
 import { isUnused } from "../../../contract/views/inventory.ts";
 import { stepText } from "../../../contract/views/work-progress.ts";
-import { Examiner } from "../../../api/examiner.ts";
+import { LOCAL } from "../../../api/access/person.ts";
 import type { Facts } from "../../../manager/health/facts.ts";
 import { volumes as volumeCheck } from "../../../manager/health/volume-checks.ts";
-import { linked } from "../../../lib/abort.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import type { Finding } from "../../../contract/api/skep-types.ts";
 import type { SwarmSpec } from "../../../contract/api/types.ts";
@@ -26,7 +25,7 @@ import {
   type UserVolumeWork,
 } from "../../../proto/generated.ts";
 import { asManager } from "../../sim/cluster/world.ts";
-import { apiOf } from "./api.ts";
+import { apiOf, examinerOf } from "./api.ts";
 import { noteDecision } from "./decisions.ts";
 import type { SimManager } from "./manager.ts";
 import { MANAGER } from "./node.ts";
@@ -93,8 +92,7 @@ export class SimClient {
 
   /** All that the doctor finds. */
   async health(): Promise<readonly Finding[]> {
-    using link = linked(this.signal);
-    return (await new Examiner(this.clock).examine(this.api, {}, link.signal)).Findings;
+    return (await examinerOf(this.manager).examine(LOCAL, this.signal)).health.Findings;
   }
 
   async #volumes(fields: Fields<ListVolumesWork>): Promise<readonly NodeVolume[]> {

@@ -1,0 +1,205 @@
+import assert from "node:assert/strict";
+import { actingPerson } from "../../api/access/acting.ts";
+import { LOCAL, type Person } from "../../api/access/person.ts";
+import { send, type Api } from "../../client/api.ts";
+import { TROUBLED_FILTER } from "../../contract/api/extensions.ts";
+import { STACK_LABEL } from "../../contract/api/labels.ts";
+import type { Role } from "../../contract/routes/route.ts";
+import { linked } from "../../lib/abort.ts";
+import { systemClock } from "../../lib/clock.ts";
+import { deferred } from "../../lib/deferred.ts";
+import { isSwarmError } from "../../lib/errors.ts";
+import { make } from "../../proto/codec.ts";
+import { TaskState, UpdateStatusState } from "../../proto/generated.ts";
+import { attempts } from "../fakes/attempts.ts";
+import { serviceOf } from "./rights/trials.ts";
+import { openTeamCluster, type TeamCluster } from "./team-cluster.ts";
+
+const { signal } = linked(new AbortController().signal);
+const personOf = (role: Role, ...teams: string[]): Person =>
+  actingPerson(
+    "x",
+    (teams.length > 0 ? teams : [""]).map((team) => ({ role, team })),
+    "",
+  )!;
+
+describe("GET /skep/v1/health", function () {
+  this.timeout(60_000);
+  let swarm: TeamCluster;
+  beforeEach(async () => (swarm = await openTeamCluster()));
+  afterEach(() => swarm.close());
+
+  const pauseAll = () =>
+    swarm.cluster.store.update((tx) => {
+      const updateStatus = make("UpdateStatus", { state: UpdateStatusState.PAUSED });
+      for (const one of tx.view.service.all()) tx.update("service", { ...one, updateStatus });
+    });
+
+  /** Each owner gets a network, a receiver that fails, and a service with findings. */
+  async function plant(): Promise<Record<string, Api>> {
+    swarm.cluster.fate = () => ({ ends: { state: TaskState.REJECTED, afterMs: 0 } });
+    const [red, blue] = [await swarm.as("operator", "red"), await swarm.as("operator", "blue")];
+    for (const [owner, api] of Object.entries({ red, blue, admin: swarm.admin })) {
+      const URL = `https://${owner}.test/hook`;
+      if (owner !== "admin")
+        await send(swarm.admin, "POST /skep/v1/teams/:name/notify", {
+          name: owner,
+          body: { Address: URL },
+        });
+      await send(api, "POST /skep/v1/receivers", {
+        body: { Name: `planted-${owner}-receiver`, URL },
+      });
+      await send(api, "POST /networks/create", {
+        body: { Name: `planted-${owner}-network`, Driver: "overlay" },
+      });
+      const { TaskTemplate, ...spec } = serviceOf(`planted-${owner}-service`);
+      const body = {
+        ...spec,
+        TaskTemplate: { ...TaskTemplate, RestartPolicy: { Condition: "none" } },
+      };
+      await send(api, "POST /services/create", { body });
+    }
+    const { store } = swarm.cluster;
+    for await (const _ of attempts(20_000, 20)) {
+      const tasks = [...store.view.task.all()];
+      if (tasks.filter(({ status }) => status?.state === TaskState.REJECTED).length === 3) break;
+    }
+    await pauseAll();
+    await store.update((tx) => {
+      for (const one of tx.view.receiver.all()) {
+        const { delivery } = make("Receiver", {
+          delivery: { error: "refused", failures: 99, sinceMs: 1, lost: 0 },
+        });
+        tx.update("receiver", { ...one, delivery });
+      }
+    });
+    const [viewer, operator] = [await swarm.as("viewer"), await swarm.as("operator")];
+    return {
+      admin: swarm.admin,
+      viewer,
+      operator,
+      red,
+      "red viewer": await swarm.as("viewer", "red"),
+    };
+  }
+
+  it("shows concurrent callers only what their role and team may see", async () => {
+    const callers = Object.entries(await plant()).map(async ([who, api]) => {
+      const health = await send(api, "GET /skep/v1/health", { query: { grouped: true } });
+      const names = JSON.stringify(health).match(/(?<=planted-)\w+-\w+/g) ?? [];
+      return [who, [...new Set(names)].toSorted().join(" ")];
+    });
+    assert.deepEqual(Object.fromEntries(await Promise.all(callers)), {
+      admin: "admin-receiver admin-service blue-receiver blue-service red-receiver red-service",
+      viewer: "admin-service blue-service red-service",
+      operator: "admin-service blue-service red-service",
+      red: "red-receiver red-service",
+      "red viewer": "red-service",
+    });
+    const { examiner } = swarm.cluster.server;
+    const labelled = { ...LOCAL, role: "operator", label: "owner=nobody" } as const;
+    for (const person of [labelled, personOf("viewer", "red", "blue")]) {
+      const { health } = await examiner.examine(person, signal);
+      assert.doesNotMatch(JSON.stringify(health), /planted/);
+      assert.match(health.Unknown!.join(), /the sites.*not allowed for your role/);
+    }
+  });
+
+  it("examines exactly what the routes show to the same caller", async () => {
+    const apis = await plant();
+    const people = {
+      admin: LOCAL,
+      viewer: personOf("viewer"),
+      operator: personOf("operator"),
+      red: personOf("operator", "red"),
+      "red viewer": personOf("viewer", "red"),
+    };
+    for (const [who, person] of Object.entries(people)) {
+      const api = apis[who]!;
+      const routes = {
+        services: send(api, "GET /services", { query: { status: true } }),
+        tasks: send(api, "GET /tasks", { query: { filters: { [TROUBLED_FILTER]: ["true"] } } }),
+        addressUsage: send(api, "GET /skep/v1/networks/usage"),
+        receivers: send(api, "GET /skep/v1/receivers"),
+        keptImages: send(api, "GET /skep/v1/images/kept"),
+        operations: send(api, "GET /skep/v1/volume-operations"),
+        offsite: send(api, "GET /skep/v1/offsite"),
+        sites: send(api, "GET /skep/v1/sites"),
+        stacks: send(api, "GET /skep/v1/stacks"),
+        exceptions: send(api, "GET /skep/v1/rule-exceptions"),
+      };
+      const answers = await Promise.allSettled(Object.values(routes));
+      const { facts } = await swarm.cluster.server.examiner.examine(person, signal);
+      const read = JSON.parse(JSON.stringify(facts)) as Record<string, unknown>;
+      assert.ok(facts.tasks?.length, who);
+      for (const [n, fact] of Object.keys(routes).entries()) {
+        const answer = answers[n]!;
+        if (answer.status === "rejected") assert.ok(isSwarmError(answer.reason, "denied"));
+        assert.deepEqual(
+          read[fact],
+          "value" in answer ? answer.value : undefined,
+          `${who} ${fact}`,
+        );
+      }
+    }
+  });
+
+  it("shares its work among 500 callers, and lets other work run between its parts", async () => {
+    const { store, server, node } = swarm.cluster;
+    for (let n = 0; n < 200; n++) {
+      const body = { ...serviceOf(`p${n}_web`), Labels: { [STACK_LABEL]: `p${n}` } };
+      await send(swarm.admin, "POST /services/create", { body });
+    }
+    await pauseAll();
+    let probes = 0;
+    const askManagers = node.askManagers.bind(node);
+    node.askManagers = (...args) => (probes++, askManagers(...args));
+    let [answered, atLastRound, mostInRound, rounds] = [0, 0, 0, 0];
+    const replies = Promise.all(
+      Array.from({ length: 500 }, async () => {
+        const examination = await server.examiner.examine(LOCAL, signal, true);
+        answered++;
+        return examination.json(true);
+      }),
+    );
+    while (answered < 500) {
+      await new Promise(setImmediate);
+      mostInRound = Math.max(mostInRound, answered - atLastRound);
+      atLastRound = answered;
+      if (answered === 0) rounds++;
+    }
+    const distinct = [...new Set(await replies)];
+    assert.deepEqual([probes, distinct.length, mostInRound], [1, 1, 1]);
+    assert.ok(rounds >= 15, `${rounds} rounds`);
+    const paused = Buffer.from(distinct[0]!)
+      .toString()
+      .match(/"update-paused"/g);
+    assert.equal(paused?.length, store.view.service.size);
+  });
+
+  it("shows a change to its maker, although an examination is under way", async () => {
+    const { server, node } = swarm.cluster;
+    await send(swarm.admin, "POST /services/create", { body: serviceOf("web") });
+    const [probing, probed] = [deferred<void>(), deferred<void>()];
+    node.askManagers = () => (probing.resolve(), probed.promise.then(() => []));
+    const early = server.examiner.examine(LOCAL, signal);
+    await probing.promise;
+    for (let n = 0; n < 50; n++) await systemClock.turn();
+    await pauseAll();
+    const late = server.examiner.examine(LOCAL, signal);
+    probed.resolve();
+    const hasPause = (await Promise.all([early, late])).map(({ health }) =>
+      health.Findings.some(({ Code }) => Code === "update-paused"),
+    );
+    assert.deepEqual(hasPause, [false, true]);
+  });
+
+  it("reports what it cannot read as unknown, and passes no check of the stored state", async () => {
+    swarm.cluster.node.askManagers = () => Promise.reject(new Error("a secret of the node"));
+    const health = await send(swarm.admin, "GET /skep/v1/health");
+    assert.ok(health.Findings.some(({ Code }) => Code === "check-failed"));
+    assert.match(health.Unknown!.join(), /managers \(could not be read\)/);
+    assert.doesNotMatch(health.Passed.join(), /services|nodes|quorum/);
+    assert.doesNotMatch(JSON.stringify(health), /secret/);
+  });
+});
