@@ -10,5 +10,5 @@ export type { Followed } from "./follow/follow.ts";
 export type { Filters } from "./api.ts";
 export type { FindingCode } from "../contract/api/finding-codes.ts";
 export type { Deployed, KeptFile, StackPlan, StackStep } from "../contract/api/stack-types.ts";
-export type { ServiceProgress } from "./stack/verdicts.ts";
+export type { ServiceProgress } from "./stack/watch.ts";
 export type { Swarm } from "../contract/views/swarm.ts";

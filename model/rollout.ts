@@ -363,11 +363,12 @@ class Reading {
     const crash = this.#crashing.find(
       (slot) => slot.crash && stateSince(slot.crash.task) - progressMs >= CRASHING_MS_MAX,
     )?.crash;
-    if (this.#crashing.length > 0 && stack.isWarmingUp) return rollout;
-    if (crash) return end("failed", `its tasks keep failing: one ${failureText(crash)}`);
+    const isStalled = nowMs - progressMs >= DEFAULTS.updateDeadlineMs;
+    if (crash && (isStalled || !stack.isWarmingUp))
+      return end("failed", `its tasks keep failing: one ${failureText(crash)}`);
     const { done, total, trouble } = rollout;
     const isBusy = (total > 0 && done === total) || this.#some(isUnderWay);
-    if (isBusy || nowMs - progressMs < DEFAULTS.updateDeadlineMs) return rollout;
+    if (isBusy || !isStalled) return rollout;
     return end(
       "failed",
       `it makes no progress: ${trouble?.text ?? `${done} of ${total} tasks run`}`,

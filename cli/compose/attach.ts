@@ -1,12 +1,10 @@
 /** What `swarm compose up` does without `--detach`: it shows the logs, and may stop the project when a container exits. */
 import type { Option } from "commander";
 import { listServices } from "../../client/calls/services.ts";
-import { polls } from "../../client/progress/poll.ts";
+import { watchRollouts } from "../../client/progress/rollouts.ts";
 import { hasEnded } from "../../contract/views/snapshot.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
 import { stopServices } from "../../client/stack/stopping.ts";
-import { Verdicts } from "../../client/stack/verdicts.ts";
-import { readSnapshots } from "../../client/stack/watch.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Task } from "../../contract/api/types.ts";
 import { failedPrecondition, isSwarmError } from "../../lib/errors.ts";
@@ -183,31 +181,16 @@ export class Attachment {
     const { abortOnContainerFailure, abortOnContainerExit } = this.#flags;
     const states =
       abortOnContainerFailure && !abortOnContainerExit ? ["failed"] : ["failed", "complete"];
-    const verdicts = new Verdicts(
-      live.map(({ ID, Spec }) => ({ ID, Name: Spec.Name ?? "", Changed: true })),
-    );
-    const read = () =>
-      Promise.all([
-        readSnapshots(
-          api,
-          live.map(({ ID }) => ID),
-        ),
-        this.#exits(live),
-      ]);
-    for await (const [snapshots, exits] of polls(read, workOf(api, this.#context))) {
+    const asked = { services: live.map(({ ID }) => ID) };
+    for await (const rollouts of watchRollouts(workOf(api, this.#context), asked)) {
+      const exits = await this.#exits(live);
       const exit = exits.find(({ Status }) => states.includes(Status.State));
       if (exit) return exit;
-      const stuck = verdicts
-        .see(snapshots, this.#context.clock.monotonic())
-        .find(({ state }) => state === "failed" || state === "unplaceable");
-      if (stuck) throw failedPrecondition(`${stuck.name} ${stuck.state}: ${stuck.reason}`);
-      const isOver = [...snapshots.values()].every(
-        ({ tasks }) =>
-          tasks.length > 0 &&
-          tasks.every(({ Status }) => Status.State !== "failed") &&
-          tasks.every(hasEnded),
-      );
-      if (isOver && exits.length > 0) break;
+      if (rollouts.length < live.length) throw failedPrecondition("a service was removed");
+      const stuck = rollouts.find(({ State }) => State === "failed" || State === "unplaceable");
+      if (stuck)
+        throw failedPrecondition(`${stuck.Service.Spec.Name} ${stuck.State}: ${stuck.Reason}`);
+      if (rollouts.every(({ IsComplete }) => IsComplete) && exits.length > 0) break;
     }
     return undefined;
   }

@@ -1,14 +1,18 @@
-import { send, callTo, type Api } from "../../client/api.ts";
-import { tasksOf } from "../../client/calls/tasks.ts";
-import { failedContainer } from "../../contract/views/task-containers.ts";
+import { send, callTo, ifFound, type Api } from "../../client/api.ts";
+import { listTasks, tasksOf } from "../../client/calls/tasks.ts";
+import { failedContainer, sidecarFailure } from "../../contract/views/task-containers.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { TaskVerdicts } from "../../contract/api/skep-types.ts";
 import type { Task } from "../../contract/api/types.ts";
 import { messageOf } from "../../lib/errors.ts";
 import { FrameReader } from "../logs/frames.ts";
 import { portLines } from "../render/forecast-text.ts";
-import type { Snapshot } from "../../contract/views/snapshot.ts";
-import type { Trouble } from "../../client/progress/trouble.ts";
+import type { RolloutTrouble } from "../../contract/api/rollout-types.ts";
+import { UP_TO_DATE_FILTER } from "../../contract/api/extensions.ts";
+import { outdatedVolumes, outdatedWarning } from "../../contract/views/outdated-volumes.ts";
+import { nodeName, serviceName, tasksByService } from "../../contract/views/swarm.ts";
+import type { Context } from "../context.ts";
+import { printable } from "../render/printable.ts";
 
 const OUTPUT_LINES = 5;
 
@@ -75,25 +79,51 @@ export async function verdictsOn(
   }
 }
 
+/** Warns of volumes whose options differ from the spec, and of failed sidecars. Returns the tasks that should run. */
+export async function warnOfTasks(
+  api: Api,
+  services: readonly Service[],
+  { err }: Context,
+): Promise<readonly Task[]> {
+  if (services.length === 0) return [];
+  const service = services.map(({ ID }) => ID);
+  const [tasks, nodes] = await Promise.all([
+    listTasks(api, { service, "desired-state": ["running"], [UP_TO_DATE_FILTER]: ["true"] }),
+    send(api, "GET /nodes"),
+  ]);
+  const names = new Map(nodes.map((node) => [node.ID, nodeName(node)]));
+  const byService = tasksByService(tasks);
+  for (const one of services) {
+    const own = byService.get(one.ID) ?? [];
+    for (const volume of outdatedVolumes(one, own, names))
+      err.write(`${printable(outdatedWarning(volume))}\n`);
+    const sidecar = sidecarFailure(serviceName(one), own);
+    if (sidecar) err.write(`Warning: ${printable(sidecar)}\n`);
+  }
+  return tasks;
+}
+
 /** Lines that explain why clients cannot reach a running service; empty when they can. */
 export async function portAdvice(
-  { service, tasks }: Snapshot,
+  service: Service,
+  task: Task,
   api: Api,
 ): Promise<readonly string[]> {
-  const [task] = tasks;
   const ports = service.Endpoint?.Ports ?? [];
-  if (!task || !ports.some(({ PublishMode }) => PublishMode === "ingress")) return [];
+  if (!ports.some(({ PublishMode }) => PublishMode === "ingress")) return [];
   const verdicts = await verdictsOn(api, task);
   return verdicts ? portLines(verdicts) : [];
 }
 
 /** Lines that explain why a service does not converge, and what to do about it. */
 export async function adviceOn(
-  { kind, task, text }: Trouble,
+  { Kind: kind, TaskID: id, Text: text }: RolloutTrouble,
   { Spec, ID, PreviousSpec }: Service,
   api: Api,
 ): Promise<readonly string[]> {
   const name = Spec.Name ?? ID;
+  const task = await ifFound(send(api, "GET /tasks/:id", { id }));
+  if (!task) return [text];
   if (kind === "waits" && !task.NotReady) {
     const change = (await verdictsOn(api, task))?.SmallestChange ?? "";
     return [

@@ -1,7 +1,6 @@
 import type { Context } from "../context.ts";
 import { printable } from "../render/printable.ts";
-import { changedLines, progressLines, redraw } from "./render.ts";
-import type { ProgressView } from "../../client/progress/step.ts";
+import { changedLines, progressLines, redraw, type ProgressView } from "./render.ts";
 
 export interface Display {
   show(view: ProgressView): void;

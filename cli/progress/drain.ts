@@ -12,7 +12,8 @@ import { openDisplay } from "./display.ts";
 import { createdAt } from "../../contract/views/failures.ts";
 import { polls } from "../../client/progress/poll.ts";
 import { workOf } from "../work.ts";
-import { hasEnded, stateRank, type ProgressLine } from "../../contract/views/snapshot.ts";
+import { hasEnded, stateRank } from "../../contract/views/snapshot.ts";
+import type { ProgressLine } from "./render.ts";
 import { listTasks } from "../../client/calls/tasks.ts";
 
 /** With more tasks than this, only the first are shown. */

@@ -1,14 +1,14 @@
 /** Explains a failed update: its cause, whether the service still answers, and how to go back. */
-import { ifFound, type Api } from "../../client/api.ts";
+import { ifFound, send, type Api } from "../../client/api.ts";
 import { isSameRelease } from "../../contract/views/rollback-target.ts";
 import { readService, revisionsIfKept } from "../../client/calls/services.ts";
 import { isJobSpec } from "../../contract/views/mode.ts";
-import { tasksOf } from "../../client/calls/tasks.ts";
+import { listTasks, tasksOf } from "../../client/calls/tasks.ts";
 import { createdAt } from "../../contract/views/failures.ts";
-import { isOfThisRun, isOnActiveNode, type Snapshot } from "../../contract/views/snapshot.ts";
-import { isRunningAsWanted } from "../../client/progress/tally.ts";
+import { isOfThisRun } from "../../contract/views/snapshot.ts";
+import { isServing } from "../../client/views/choose-task.ts";
+import { UP_TO_DATE_FILTER } from "../../contract/api/extensions.ts";
 import { neededBy } from "../../contract/views/dependencies.ts";
-import { readSnapshots } from "../../client/stack/watch.ts";
 import { serviceName } from "../../contract/views/swarm.ts";
 import { placeOf } from "../../contract/views/task-place.ts";
 import { STACK_LABEL } from "../../contract/api/labels.ts";
@@ -16,6 +16,19 @@ import type { Service } from "../../contract/api/service-types.ts";
 import type { Task } from "../../contract/api/types.ts";
 import { messageOf } from "../../lib/errors.ts";
 import { lastOutput, stepAdvice } from "./advice.ts";
+
+interface Snapshot {
+  readonly service: Service;
+  /** Those of its current spec. */
+  readonly tasks: readonly Task[];
+}
+
+async function withTasks(api: Api, service: Service): Promise<Snapshot> {
+  return {
+    service,
+    tasks: await listTasks(api, { service: [service.ID], [UP_TO_DATE_FILTER]: ["true"] }),
+  };
+}
 
 const isRolledBack = ({ UpdateStatus }: Service): boolean =>
   UpdateStatus?.State === "rollback_started" || UpdateStatus?.State === "rollback_completed";
@@ -62,8 +75,7 @@ async function dependencyLines(api: Api, { Spec }: Service): Promise<readonly st
   for (const name of neededBy(Spec)) {
     const needed = await ifFound(readService(api, name));
     if (!needed || !(isJobSpec(needed.Spec) || needed.PreStart?.Error)) continue;
-    for (const now of (await readSnapshots(api, [needed.ID])).values())
-      lines.push(...(await causeLines(api, now, "")));
+    lines.push(...(await causeLines(api, await withTasks(api, needed), "")));
   }
   return lines;
 }
@@ -71,8 +83,10 @@ async function dependencyLines(api: Api, { Spec }: Service): Promise<readonly st
 async function servingLine(api: Api, now: Snapshot): Promise<string> {
   const { service } = now;
   const name = serviceName(service);
+  const nodes = await send(api, "GET /nodes");
+  const up = new Set(nodes.flatMap(({ ID, Status }) => (Status.State === "down" ? [] : ID)));
   const serving = (await tasksOf(api, service.ID)).filter(
-    (task) => isRunningAsWanted(task) && isOnActiveNode(task, now),
+    (task) => isServing(task) && up.has(task.NodeID ?? ""),
   );
   if (serving.length === 0) return `${name} is down: no replica serves.`;
   const ids = new Set(now.tasks.map(({ ID }) => ID));
@@ -95,7 +109,7 @@ async function monitorLines(api: Api, now: Snapshot): Promise<readonly string[]>
   const { Monitor, Parallelism } = failed?.UpdateConfig ?? {};
   if (Monitor || Parallelism === 0) return [];
   const all = await tasksOf(api, ID);
-  const serving = new Map(all.filter(isRunningAsWanted).map((task) => [placeOf(task), task]));
+  const serving = new Map(all.filter(isServing).map((task) => [placeOf(task), task]));
   const hasReplaced = (task: Task): boolean =>
     createdAt(task) <= createdAt(serving.get(placeOf(task)) ?? task);
   const replaced = new Set((await suspects(api, now, all)).filter(hasReplaced).map(placeOf)).size;
@@ -138,9 +152,9 @@ export async function failureAdvice(
   isAlone: boolean,
 ): Promise<readonly string[]> {
   try {
-    const now = (await readSnapshots(api, [id])).get(id);
-    if (!now) return [];
-    const { service } = now;
+    const service = await ifFound(readService(api, id));
+    if (!service) return [];
+    const now = await withTasks(api, service);
     const own = await causeLines(api, now, reason);
     const cause = own.length === 0 && isAlone ? await dependencyLines(api, service) : own;
     if (isJobSpec(service.Spec)) return [...cause, jobLine(now)];

@@ -1,6 +1,26 @@
-import { STEPS_TOTAL, type ProgressLine } from "../../contract/views/snapshot.ts";
-import type { ProgressView } from "../../client/progress/step.ts";
+import { stateRank } from "../../contract/views/snapshot.ts";
 import { printable } from "../render/printable.ts";
+
+export const STEPS_TOTAL: number = stateRank("running") + 1;
+
+export interface ProgressLine {
+  /** `2/6` or a node's name. */
+  readonly id: string;
+  /** The state, or the reason why there is no progress. */
+  readonly text: string;
+  /** Completed steps out of {@link STEPS_TOTAL}; 0 draws no bar. */
+  readonly step: number;
+}
+
+export interface ProgressView {
+  readonly overall: string;
+  readonly lines: readonly ProgressLine[];
+  /** The message of a rollback. */
+  readonly note: string | undefined;
+  /** What a release in steps is doing. */
+  readonly release?: string | undefined;
+  readonly verify: string | undefined;
+}
 
 const BAR_COLUMNS = 50;
 

@@ -1,32 +1,28 @@
 import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
-import { send, type Api } from "../../client/api.ts";
-import { tasksOf, listTasks } from "../../client/calls/tasks.ts";
+import type { Api } from "../../client/api.ts";
+import { watchRollouts } from "../../client/progress/rollouts.ts";
+import type { ServiceRollout } from "../../contract/api/rollout-types.ts";
+import { isJobSpec } from "../../contract/views/mode.ts";
+import { releaseText } from "../../contract/views/rollout.ts";
+import { stateRank } from "../../contract/views/snapshot.ts";
+import { isStopped } from "../../contract/views/stopped.ts";
+import { serviceName } from "../../contract/views/swarm.ts";
 import type { Context } from "../context.ts";
-import { outdatedVolumes, outdatedWarning } from "../../contract/views/outdated-volumes.ts";
 import { printable } from "../render/printable.ts";
-import { adviceOn, portAdvice } from "./advice.ts";
+import { workOf } from "../work.ts";
+import { adviceOn, portAdvice, warnOfTasks } from "./advice.ts";
 import { openDisplay } from "./display.ts";
 import { failureAdvice } from "./failure.ts";
-import { polls } from "../../client/progress/poll.ts";
-import { workOf } from "../work.ts";
-import { needsOtherSpecs, ofAllSpecs, type Snapshot } from "../../contract/views/snapshot.ts";
-import { PROGRESS_START, stepProgress, type ProgressState } from "../../client/progress/step.ts";
-import { findTrouble, isUnplaced, type Trouble } from "../../client/progress/trouble.ts";
-import { Verdicts } from "../../client/stack/verdicts.ts";
-import { nodeName, serviceName } from "../../contract/views/swarm.ts";
-import { sidecarFailure } from "../../contract/views/task-containers.ts";
-import { UP_TO_DATE_FILTER } from "../../contract/api/extensions.ts";
+import { STEPS_TOTAL, type ProgressView } from "./render.ts";
 
 export interface WatchOptions {
   readonly isQuiet: boolean;
-  /** Whether the user asked for a rollback. @default false */
+  /** Whether a rollback that a user has asked for is a success. @default false */
   readonly isRollback?: boolean;
   /** Prefix of each line of progress, when several services are watched at once. */
   readonly label?: string;
-  /** Gives up when a task has been unschedulable for this long. @default never */
-  readonly placementPatienceMs?: number;
-  /** Fails when tasks keep failing, or when a deployment would, although the swarm goes on trying. @default false */
-  readonly givesUp?: boolean;
+  /** When to give up although the swarm goes on trying: at a time limit, or also when a task fails again. @default never, like Docker */
+  readonly givesUp?: "at-limit" | "at-crash";
 }
 
 export const EXIT_UNPLACEABLE = 2;
@@ -62,75 +58,70 @@ export async function awaitService(
   api: Api,
   id: string,
   context: Context,
-  { isQuiet, isRollback = false, label, placementPatienceMs, givesUp }: WatchOptions,
+  { isQuiet, isRollback = false, label, givesUp }: WatchOptions,
 ): Promise<void> {
   const display = isQuiet ? undefined : openDisplay(context, label);
-  const explained = new Set<Trouble["kind"]>();
-  let state: ProgressState = { ...PROGRESS_START, isRollbackWanted: isRollback };
-  // Earlier failures count too, because the back-off can delay the next one by minutes.
-  if (givesUp) state = { ...state, failures: new Map() };
-  const verdicts = givesUp
-    ? new Verdicts([{ ID: id, Name: id, Changed: true }], isRollback)
-    : undefined;
-  let unplacedSince: number | undefined;
-  for await (const snapshot of polls(() => readSnapshot(api, id), workOf(api, context))) {
-    const now = context.clock.monotonic();
-    const { trouble, outcome, view, state: next } = stepProgress(state, snapshot, now);
-    state = next;
-    display?.show(view);
-    if (givesUp && trouble?.kind === "fails") {
-      const loop = crashLoopIn(snapshot, state);
-      if (loop) await fail(api, snapshot, loop.text, context);
-    } else if (display && trouble && !explained.has(trouble.kind)) {
-      explained.add(trouble.kind);
-      display.print(await adviceOn(trouble, snapshot.service, api));
+  const explained = new Set<string>();
+  const fail = async (reason: string): Promise<never> => {
+    for (const line of await failureAdvice(api, id, reason, true))
+      context.err.write(`${printable(line)}\n`);
+    throw failedPrecondition(reason);
+  };
+  const asked = { [isRollback ? "services" : "updated"]: [id], schedules: true };
+  let before: ServiceRollout | undefined;
+  for await (const [rollout] of watchRollouts(workOf(api, context), asked)) {
+    if (!rollout) throw new SwarmError("not-found", `service ${id} not found`);
+    const { Service: service, State, Reason = "", Trouble, IsRetried } = rollout;
+    display?.show(viewOf(rollout, before));
+    before = rollout;
+    if (givesUp === "at-crash" && Trouble?.Kind === "fails") await fail(Trouble.Text);
+    if (display && Trouble && !explained.has(Trouble.Kind)) {
+      explained.add(Trouble.Kind);
+      display.print(await adviceOn(Trouble, service, api));
     }
-    if (outcome.kind === "converged") {
-      const advice = display ? await portAdvice(snapshot, api) : [];
+    if (State === "running") {
+      const [task] = await warnOfTasks(api, [service], context);
+      const advice = display && task ? await portAdvice(service, task, api) : [];
       if (advice.length > 0) display?.print(advice);
-      for (const one of outdatedVolumes(snapshot.service, snapshot.tasks, snapshot.activeNodes))
-        context.err.write(`${printable(outdatedWarning(one))}\n`);
-      const sidecar = sidecarFailure(serviceName(snapshot.service), snapshot.tasks);
-      if (sidecar) context.err.write(`Warning: ${printable(sidecar)}\n`);
       return;
     }
-    if (outcome.kind === "failed") await fail(api, snapshot, outcome.message, context);
-    const [verdict] = verdicts?.see(new Map([[id, snapshot]]), now) ?? [];
-    if (verdict?.state === "failed") await fail(api, snapshot, verdict.reason, context);
-    if (verdict?.state === "unplaceable") throw new Unplaceable(verdict.reason);
-    unplacedSince = trouble && isUnplaced(trouble) ? (unplacedSince ?? now) : undefined;
-    if (unplacedSince !== undefined && now - unplacedSince >= (placementPatienceMs ?? Infinity))
-      throw new Unplaceable(trouble?.text ?? "");
+    // Docker's commands end with their update, too.
+    if (IsRetried && !givesUp && !service.UpdateStatus?.CompletedAt) continue;
+    if (State === "failed") await fail(Reason);
+    if (State === "unplaceable") throw new Unplaceable(Reason);
   }
 }
 
-/** Repeated failures of a task that is waiting for its restart. Those in a place that has recovered are history. */
-function crashLoopIn(snapshot: Snapshot, { failures }: ProgressState): Trouble | undefined {
-  const current = [...(failures ?? [])].filter(
-    ([place]) => snapshot.newest.get(place)?.DesiredState === "ready",
-  );
-  const trouble = findTrouble(snapshot, new Map(current));
-  return trouble?.kind === "fails" ? trouble : undefined;
-}
-
-async function fail(api: Api, now: Snapshot, reason: string, { err }: Context): Promise<never> {
-  for (const line of await failureAdvice(api, now.service.ID, reason, true))
-    err.write(`${printable(line)}\n`);
-  throw failedPrecondition(reason);
-}
-
-async function readSnapshot(api: Api, id: string): Promise<Snapshot> {
-  const [service, tasks, nodes] = await Promise.all([
-    send(api, "GET /services/:id", { id, query: { insertDefaults: false } }),
-    listTasks(api, { service: [id], [UP_TO_DATE_FILTER]: ["true"] }),
-    send(api, "GET /nodes"),
-  ]);
-  const all = needsOtherSpecs(service, tasks) ? await tasksOf(api, id) : tasks;
-  const active = nodes.filter((node) => node.Status.State !== "down");
+/** Docker's progress display. `before` is the result of the previous poll. */
+export function viewOf(rollout: ServiceRollout, before?: ServiceRollout): ProgressView {
+  const { Service: service, Done, Total, Slots } = rollout;
+  const { State: update, Message } = service.UpdateStatus ?? {};
+  const isBack = update === "rollback_started" || update === "rollback_completed";
   return {
-    service,
-    tasks,
-    ...ofAllSpecs(all),
-    activeNodes: new Map(active.map((node) => [node.ID, nodeName(node)])),
+    overall: isJobSpec(service.Spec)
+      ? `job progress: ${Done} out of ${Total} complete`
+      : `overall progress: ${isBack ? "rolling back update: " : ""}${Done} out of ${Total} tasks`,
+    lines: Slots.map(({ Name, State, Delay }) => ({
+      id: Name,
+      text: Delay?.replaceAll("\n", " ") ?? State,
+      step: Delay ? 0 : Math.min(stateRank(State) + 1, STEPS_TOTAL),
+    })),
+    note: isBack ? Message : undefined,
+    release: isStopped(service.Spec)
+      ? `the service is stopped. Next: swarm start ${serviceName(service)}`
+      : releaseText(service),
+    verify: verifyText(rollout, before),
   };
+}
+
+function verifyText(now: ServiceRollout, before: ServiceRollout | undefined): string | undefined {
+  const { Service: service, State, WatchMs, Done, Total } = now;
+  if (WatchMs)
+    return `verify: Waiting ${Math.ceil(WatchMs / 1_000)} seconds to verify that tasks are stable...`;
+  if (State !== "running")
+    return before?.WatchMs && Done < Total ? "verify: Detected task failure" : undefined;
+  if (isJobSpec(service.Spec) && Total > 0) return "job complete";
+  // It waits for a user in the middle of a release.
+  if (service.UpdateStatus?.State === "paused") return undefined;
+  return `verify: Service ${serviceName(service)} converged`;
 }

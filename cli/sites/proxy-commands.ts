@@ -11,6 +11,7 @@ import { apiOf, type SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
 import { addFormatFlags } from "../flags/list.ts";
 import { boolFlag, listFlag, parseUint, textFlag, valueFlag } from "../flags/option.ts";
+import { mustReportRollouts } from "../../client/progress/rollouts.ts";
 import { Unplaceable, watchService } from "../progress/watch.ts";
 import {
   OBJECT,
@@ -104,7 +105,7 @@ async function settingsOf(
 
 async function watchProxy(api: Api, id: string, image: string, context: Context): Promise<void> {
   try {
-    await watchService(api, id, context, { isQuiet: false, givesUp: true });
+    await watchService(api, id, context, { isQuiet: false, givesUp: "at-crash" });
   } catch (cause) {
     if (!isSwarmError(cause, "failed-precondition")) throw cause;
     if (cause instanceof Unplaceable)
@@ -135,6 +136,7 @@ async function enable(command: SwarmCommand, flags: EnableFlags, context: Contex
   const Constraints =
     flags.constraint?.filter(Boolean) ?? live?.Spec.TaskTemplate.Placement?.Constraints;
   const body = { ...settings, ACMEBinding, Image, Constraints };
+  if (!flags.detach) await mustReportRollouts(api);
   const { ServiceID } = await send(api, "POST /skep/v1/proxy", { body });
   if (!flags.detach || ACMEBinding) await checkAccount(workOf(api, context), body);
   if (!flags.detach) await watchProxy(api, ServiceID, Image, context);

@@ -3,7 +3,7 @@ import { listImages } from "../../client/calls/inventory.ts";
 import { pinImages } from "../../client/calls/pin-image.ts";
 import { imageOf } from "../../contract/views/images.ts";
 import { tasksOf } from "../../client/calls/tasks.ts";
-import { isRunningAsWanted } from "../../client/progress/tally.ts";
+import { isServing } from "../../client/views/choose-task.ts";
 import type { Work } from "../../client/work.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import { CADDY_IMAGE } from "../../contract/sites/caddy-image.ts";
@@ -44,7 +44,6 @@ export async function proxyImage(
   if (named) return pinned(work, named);
   if (!live) return defaultImage(work);
   const image = imageOf(live.Spec);
-  const isKept =
-    !isDefaultImage(image) || (await tasksOf(work.api, live.ID)).some(isRunningAsWanted);
+  const isKept = !isDefaultImage(image) || (await tasksOf(work.api, live.ID)).some(isServing);
   return isKept ? image : defaultImage(work);
 }

@@ -1,22 +1,18 @@
 import { send, type Api } from "../../client/api.ts";
 import { isJobSpec } from "../../contract/views/mode.ts";
-import { STEPS_TOTAL, type ProgressLine } from "../../contract/views/snapshot.ts";
-import type { ProgressView } from "../../client/progress/step.ts";
-import type { ServiceProgress } from "../../client/stack/verdicts.ts";
-import { waitForStack } from "../../client/stack/watch.ts";
-import { outdatedWarning } from "../../contract/views/outdated-volumes.ts";
+import { waitForStack, type ServiceProgress } from "../../client/stack/watch.ts";
 import { releaseText } from "../../contract/views/rollout.ts";
 import { byName } from "../../lib/by-name.ts";
 import { deadline } from "../../lib/deadline.ts";
 import { failedPrecondition, onCode } from "../../lib/errors.ts";
-import { SCHEDULE_LABEL } from "../../contract/api/labels.ts";
 import type { Deployed } from "../../contract/api/stack-types.ts";
 import { withShortNames } from "../compose/short-hints.ts";
 import type { Context } from "../context.ts";
 import { QuietExit } from "../exit.ts";
-import { adviceOn } from "../progress/advice.ts";
+import { adviceOn, warnOfTasks } from "../progress/advice.ts";
 import { openDisplay } from "../progress/display.ts";
 import { failureAdvice } from "../progress/failure.ts";
+import { STEPS_TOTAL, type ProgressLine, type ProgressView } from "../progress/render.ts";
 import { EXIT_UNPLACEABLE } from "../progress/watch.ts";
 import { printable } from "../render/printable.ts";
 import { workOf } from "../work.ts";
@@ -62,10 +58,10 @@ export async function watchStack(
       isInProject && stack ? lines.map((line) => withShortNames(line, stack, names)) : lines,
     );
   const show = async (services: readonly ServiceProgress[]): Promise<void> => {
-    for (const { name, trouble, service } of services) {
-      if (!trouble || !service || told.has(`${name} ${trouble.kind}`)) continue;
-      told.add(`${name} ${trouble.kind}`);
-      advise(await adviceOn(trouble, service, api));
+    for (const { name, rollout } of services) {
+      if (!rollout?.Trouble || told.has(`${name} ${rollout.Trouble.Kind}`)) continue;
+      told.add(`${name} ${rollout.Trouble.Kind}`);
+      advise(await adviceOn(rollout.Trouble, rollout.Service, api));
     }
     display.show((isBrief ? eventsOf : viewOf)(services, changed));
   };
@@ -78,15 +74,20 @@ export async function watchStack(
   const work = { ...workOf(api, context), signal: limit?.signal ?? context.signal };
   try {
     const services = await waitForStack(work, deployed, show, isRollback);
-    for (const { state, service, reason } of services)
-      if (state === "failed" && service)
-        advise(await failureAdvice(api, service.ID, reason, false));
+    for (const { state, rollout, reason } of services)
+      if (state === "failed" && rollout)
+        advise(await failureAdvice(api, rollout.Service.ID, reason, false));
     const hasFailed = services.some(({ state }) => state !== "running");
     const served = hasFailed && stack ? await stillServed(api, stack) : [];
     if (served.length > 0) display.print(served);
     const hint = hasFailed && (await wayBack?.());
     if (hint) display.print([hint]);
     if (!hasFailed) await options.beforeResult?.();
+    await warnOfTasks(
+      api,
+      services.flatMap(({ rollout }) => rollout?.Service ?? []),
+      context,
+    );
     end(services, context);
   } catch (error) {
     if (!context.signal.aborted) throw error;
@@ -100,28 +101,20 @@ async function stillServed(api: Api, name: string): Promise<readonly string[]> {
   return (found?.Handovers ?? []).map((text) => `${text}.`);
 }
 
-/** Whether nothing of it is left to run: a job after its run, or a service whose replicas have all exited with 0. */
-function hasEnded({ isComplete, service, done, total }: ServiceProgress): boolean {
-  if (!service || !isJobSpec(service.Spec)) return Boolean(isComplete);
-  return total > 0 && done >= total && !service.Spec.Labels?.[SCHEDULE_LABEL];
-}
+const hasEnded = ({ rollout }: ServiceProgress): boolean => rollout?.IsComplete === true;
 
 /** Whether a job counts as complete without a run, as after a rollback. */
-const isSkipped = ({ service }: ServiceProgress): boolean =>
-  service?.JobStatus?.Completions !== undefined;
+const isSkipped = ({ rollout }: ServiceProgress): boolean =>
+  rollout?.Service.JobStatus?.Completions !== undefined;
 
-function end(services: readonly ServiceProgress[], { out, err }: Context): void {
-  for (const one of services.flatMap(({ outdatedVolumes = [] }) => outdatedVolumes))
-    err.write(`${printable(outdatedWarning(one))}\n`);
-  for (const text of services.flatMap(({ sidecarFailure }) => sidecarFailure ?? []))
-    err.write(`Warning: ${printable(text)}\n`);
+function end(services: readonly ServiceProgress[], { out }: Context): void {
   const bad = services.filter(({ state }) => state !== "running");
   if (bad.length === 0) {
-    for (const { name, service } of services) {
-      const release = service && releaseText(service);
+    for (const { name, rollout } of services) {
+      const release = rollout && releaseText(rollout.Service);
       if (release !== undefined) out.write(`${name}: ${printable(release)}\n`);
     }
-    const stopped = services.filter(({ service }) => service && isStopped(service.Spec));
+    const stopped = services.filter(({ rollout }) => rollout && isStopped(rollout.Service.Spec));
     for (const { name } of stopped) out.write(`${name} is stopped.\n`);
     const complete = services.filter((one) => hasEnded(one) && !stopped.includes(one));
     for (const one of complete)
@@ -139,7 +132,8 @@ function end(services: readonly ServiceProgress[], { out, err }: Context): void 
 }
 
 function lineOf(progress: ServiceProgress, isUpdate: boolean): ProgressLine {
-  const { name, state, done, total, trouble, service } = progress;
+  const { name, state, done, total, rollout } = progress;
+  const { Service: service, Trouble: trouble } = rollout ?? {};
   if (hasEnded(progress))
     return { id: name, text: isSkipped(progress) ? "skipped" : "complete", step: STEPS_TOTAL };
   // The counts would be those of the old release, and read like a success.
@@ -148,7 +142,7 @@ function lineOf(progress: ServiceProgress, isUpdate: boolean): ProgressLine {
     return { id: name, text: state === "converging" ? "rolling back" : "rolled back", step: 0 };
   const waiting = service?.PreStart && releaseText(service);
   if (waiting) return { id: name, text: waiting, step: 0 };
-  if (trouble) return { id: name, text: trouble.text, step: 0 };
+  if (trouble) return { id: name, text: trouble.Text, step: 0 };
   const step = total === 0 ? STEPS_TOTAL : Math.round((STEPS_TOTAL * done) / total);
   const isWatched = state === "converging" && total > 0 && done === total;
   const word = isWatched ? ", watched" : isUpdate && done < total ? " updated" : "";
@@ -157,11 +151,11 @@ function lineOf(progress: ServiceProgress, isUpdate: boolean): ProgressLine {
 
 /** The counts leave out old replicas that still serve, so during an update they must not read as an outage. */
 function viewOf(services: readonly ServiceProgress[], changed: ReadonlySet<string>): ProgressView {
-  const isUpdate = ({ name, service }: ServiceProgress): boolean =>
-    service !== undefined &&
+  const isUpdate = ({ name, rollout }: ServiceProgress): boolean =>
+    rollout !== undefined &&
     changed.has(name) &&
-    !isJobSpec(service.Spec) &&
-    Boolean(service.PreviousSpec ?? service.UpdateStatus);
+    !isJobSpec(rollout.Service.Spec) &&
+    Boolean(rollout.Service.PreviousSpec ?? rollout.Service.UpdateStatus);
   const isUnderWay =
     services.some(isUpdate) && services.some(({ state }) => state === "converging");
   const done = services.filter(({ state }) => state === "running").length;
@@ -179,11 +173,11 @@ function eventsOf(
   services: readonly ServiceProgress[],
   changed: ReadonlySet<string>,
 ): ProgressView {
-  const hasNews = ({ name, state, done, trouble }: ServiceProgress): boolean =>
-    trouble !== undefined ||
+  const hasNews = ({ name, state, done, rollout }: ServiceProgress): boolean =>
+    rollout?.Trouble !== undefined ||
     (changed.has(name) && done > 0) ||
     (state === "converging" && done > 0);
-  const holds = ({ service }: ServiceProgress): boolean => Boolean(service?.PreStart);
+  const holds = ({ rollout }: ServiceProgress): boolean => Boolean(rollout?.Service.PreStart);
   const view = viewOf(
     services.filter((one) => hasNews(one) || holds(one)),
     changed,

@@ -14,6 +14,11 @@ export function isRunning(task: Task): boolean {
   return task.Status.State === "running" && task.DesiredState === "running";
 }
 
+/** Whether the task also takes connections. */
+export function isServing(task: Task): boolean {
+  return isRunning(task) && !task.NotReady;
+}
+
 /**
  * Chooses the task of a service to connect to: a running one that matches the choice, with the lowest slot, so that
  * the same command reaches the same task. Throws `failed-precondition`.

@@ -22,15 +22,21 @@ export function ReleaseList(props: {
   }));
   return (
     <ol class="revisions">
-      {rows.toReversed().map(({ Number: number, At, Person, images }, at) => (
+      {rows.toReversed().map(({ Number: number, At, Person, images, ...release }) => (
         <li key={number}>
           <h3>
-            Release {number} {at === 0 && <b class="badge">latest</b>}
+            Release {number} {release.IsServing && <b class="badge">serving</b>}{" "}
+            {!["done", "unknown"].includes(release.State) && (
+              <b class="badge">{release.State.replace("-", " ")}</b>
+            )}
           </h3>
           <p class="quiet" title={clockText(At)}>
             {ago(At, now)}
             {Person && ` by ${Person}`}
+            {release.ReturnsTo && `, back to release ${release.ReturnsTo}`}
+            {release.Files && `, from ${release.Files.join(", ")}`}
           </p>
+          {release.Reason && <p class="quiet">{release.Reason}</p>}
           <ul>
             {images.map((image) => (
               <li key={image}>{shortImage(image)}</li>

@@ -1,7 +1,6 @@
 import assert from "node:assert/strict";
 import { join } from "node:path";
-import { progressLines } from "../../cli/progress/render.ts";
-import { STEPS_TOTAL } from "../../contract/views/snapshot.ts";
+import { progressLines, STEPS_TOTAL } from "../../cli/progress/render.ts";
 import type { Call } from "../../client/api.ts";
 import { openApi } from "../../client/transport/open-api.ts";
 import { cancelled } from "../../lib/abort.ts";

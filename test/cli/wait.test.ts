@@ -32,6 +32,8 @@ describe("commands that wait", () => {
         Status: { State: "pending", Err: "no suitable node (no disk=ssd)" },
       }),
     );
+    const Reason = "db.1 waits: no suitable node (no disk=ssd)";
+    api.rollouts["s2".padEnd(25, "0")] = { State: "unplaceable", Reason, IsRetried: true, Done: 0 };
   });
   afterEach(() => api.close());
 
@@ -46,21 +48,30 @@ describe("commands that wait", () => {
     assert.deepEqual([missing.status, missing.out], [1, ""]);
   });
 
-  it("treat a rollback as a failure unless a user asked for it", async () => {
-    web()["UpdateStatus"] = { State: "rollback_completed", Message: "rollback completed" };
-    const revisions = (...current: readonly boolean[]) => ({
-      json: { Revisions: current.map((Current, at) => ({ Revision: at + 1, Current, Spec: {} })) },
-    });
-    let history = revisions(true, false);
-    api.script(({ path }) => (path.endsWith("/history") ? history : undefined));
-    const failed = await swarm("service wait web");
-    assert.equal(failed.status, 1);
-    assert.match(failed.err, /^swarm: web: the service was rolled back/m);
-    history = revisions(false, false, true);
-    assert.equal((await swarm("service wait web")).status, 0);
+  it("refuse a manager that reports no rollouts before they change anything, unless they detach", async () => {
+    api.script(({ path }) =>
+      path.endsWith("/rollouts") ? { status: 404, json: { message: "page not found" } } : undefined,
+    );
+    for (const line of [
+      "create --no-resolve-image web:1",
+      "update --force web",
+      "update --abort web",
+      "scale web=2",
+      "restart web",
+      "rollback web",
+      "wait web",
+    ])
+      assertEnding(
+        await swarm(`service ${line}`),
+        { code: "failed-precondition", mentions: ["swarm upgrade"] },
+        line,
+      );
+    assert.deepEqual(api.received("POST", "/"), []);
+    assertEnding(await swarm("service scale -d web=2"), 0);
   });
 
   it("stop when the time is up", async () => {
+    api.rollouts["s2".padEnd(25, "0")] = { State: "converging" };
     assertEnding(await runSwarm(words("service wait --timeout 1ms db"), api), {
       code: "deadline",
       mentions: ["swarm ps"],

@@ -101,7 +101,7 @@ describe("a project in the dashboard", function () {
     await line("web.1release 1").waitFor();
     await deploy(2);
     await line("release 2").waitFor();
-    await page.getByRole("heading", { name: "Release 2 latest" }).waitFor();
+    await page.getByRole("heading", { name: "Release 2 serving" }).waitFor();
     await page.getByLabel("Search the log").fill("worker");
     await page.getByText("5 lines found").waitFor();
     await button("Follow the log", page.locator("main")).click();

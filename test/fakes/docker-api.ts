@@ -46,6 +46,8 @@ export class FakeDockerApi {
     secrets: [],
     configs: [],
   };
+  /** By the ID of a service, how its rollout differs from one that is over. */
+  readonly rollouts: Record<string, Json> = {};
   swarm: Json | undefined;
   info: Json = {};
   replacedStates: readonly string[] = [];
@@ -136,6 +138,7 @@ export class FakeDockerApi {
       const disk = { FreeBytes: 50e9, NeededBytes: 64e6, SyncTime: 2e6 };
       return { json: { StateDir: "/state", ReplacedStates: this.replacedStates, Disk: disk } };
     }
+    if (path === "/skep/v1/rollouts") return this.#rollouts(request);
     if (path.startsWith("/swarm")) return this.#routeSwarm(request);
     const [, collection = "", name = "", verb = ""] = path.split("/");
     if (!isCollection(collection)) return { status: 404, json: { message: "page not found" } };
@@ -151,6 +154,19 @@ export class FakeDockerApi {
     }
     if (verb === "update") return this.#update(object, request);
     return { status: 404, json: { message: "page not found" } };
+  }
+
+  #rollouts({ query }: Received): Reply {
+    const ids = ["services", "updated", "unchanged"].flatMap((key) => query[key]?.split(",") ?? []);
+    const services = this.objects.services.filter(({ ID }) => ids.includes(String(ID)));
+    const running = { State: "running", Done: 1, Total: 1, Slots: [] };
+    return {
+      json: services.map((Service) => ({
+        Service,
+        ...running,
+        ...this.rollouts[String(Service["ID"])],
+      })),
+    };
   }
 
   #routeSwarm({ method, path, body }: Received): Reply {

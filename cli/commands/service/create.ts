@@ -21,6 +21,7 @@ import {
   parseUlimit,
 } from "../../flags/references.ts";
 import { noteImageVolumeWaits } from "../../progress/image-volume-waits.ts";
+import { mustReportRollouts } from "../../../client/progress/rollouts.ts";
 import { watchService } from "../../progress/watch.ts";
 import { withContainerFlags } from "../../service/containers.ts";
 import { addSharedFlags, type RunFlags } from "../../service/flags.ts";
@@ -128,6 +129,7 @@ async function runCreate(
   const spec =
     flags.resolveImage === false ? built : await pinImages(workOf(api, context), built, { logins });
   if (flags.plan) return printPlan(api, spec, undefined, context);
+  if (!flags.detach) await mustReportRollouts(api);
   const { ID, Warnings } = await createService(api, spec, headers);
   for (const warning of Warnings) context.err.write(`${warning}\n`);
   context.out.write(`${ID}\n`);

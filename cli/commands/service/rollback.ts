@@ -4,6 +4,7 @@ import { readService, revisionsIfKept, writeService } from "../../../client/call
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { parseUint, valueFlag } from "../../flags/option.ts";
+import { mustReportRollouts } from "../../../client/progress/rollouts.ts";
 import { watchService } from "../../progress/watch.ts";
 import { revisionBefore } from "../../../contract/views/rollback-target.ts";
 import { addDetachFlags, type RunFlags } from "../../service/flags.ts";
@@ -29,6 +30,7 @@ export function addServiceRollback(parent: SwarmCommand, context: Context): void
     if (flags.to === 0)
       throw invalid("revisions are numbered from 1: 'swarm service history' lists them");
     const api = await apiOf(command, context);
+    if (!flags.detach) await mustReportRollouts(api);
     const id = await readModifyWrite(async () => {
       const service = await readService(api, name);
       const rollback = flags.to ?? revisionBefore(service, await revisionsIfKept(api, service.ID));

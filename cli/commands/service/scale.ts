@@ -4,6 +4,7 @@ import { editService, scaled } from "../../../client/calls/edit-service.ts";
 import { apiOf, UsageError, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag, parseUint } from "../../flags/option.ts";
+import { mustReportRollouts } from "../../../client/progress/rollouts.ts";
 import { watchService } from "../../progress/watch.ts";
 import { forEachName } from "../../verbs/each.ts";
 
@@ -16,6 +17,7 @@ export function addServiceScale(parent: SwarmCommand, context: Context): void {
     .actionOnNames("SERVICE=REPLICAS", async (names, flags: { readonly detach?: boolean }) => {
       const wanted = new Map(names.map((text) => parseScale(text, command)));
       const api = await apiOf(command, context);
+      if (!flags.detach) await mustReportRollouts(api);
       const ids: string[] = [];
       try {
         await forEachName([...wanted.keys()], context, async (name) => {

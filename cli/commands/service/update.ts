@@ -26,6 +26,7 @@ import {
 } from "../../flags/references.ts";
 import { invalid } from "../../../lib/errors.ts";
 import { splitWords } from "../../../lib/words.ts";
+import { mustReportRollouts } from "../../../client/progress/rollouts.ts";
 import { watchService } from "../../progress/watch.ts";
 import { containersToPin, withContainerFlags } from "../../service/containers.ts";
 import { addSharedFlags, type RunFlags } from "../../service/flags.ts";
@@ -46,6 +47,7 @@ export function addServiceUpdate(command: SwarmCommand, context: Context): void 
     const action = steeringOf(flags, command);
     if (flags.rollback) refuseChanges(command);
     const api = await apiOf(command, context);
+    if (!flags.detach && !flags.plan && action !== "pause") await mustReportRollouts(api);
     if (action) await steer(name, action, flags, api, context);
     else await runUpdate(name, flags, api, context);
   });

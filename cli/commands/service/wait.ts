@@ -1,15 +1,13 @@
 import { NS_PER_MS } from "../../../lib/units.ts";
 import { deadline } from "../../../lib/deadline.ts";
 import { SwarmError } from "../../../lib/errors.ts";
-import type { Service } from "../../../contract/api/service-types.ts";
-import type { Api } from "../../../client/api.ts";
-import { readService, revisionsIfKept } from "../../../client/calls/services.ts";
+import { readService } from "../../../client/calls/services.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { QuietExit } from "../../exit.ts";
 import { boolFlag, durationFlag } from "../../flags/option.ts";
+import { mustReportRollouts } from "../../../client/progress/rollouts.ts";
 import { awaitService, EXIT_UNPLACEABLE, Unplaceable } from "../../progress/watch.ts";
-import { PLACEMENT_PATIENCE_MS } from "../../../client/progress/trouble.ts";
 import { forAllNames } from "../../verbs/each.ts";
 
 interface WaitFlags {
@@ -43,12 +41,13 @@ async function waitForAll(
   context: Context,
 ): Promise<void> {
   const api = await apiOf(command, context);
+  await mustReportRollouts(api);
   await forAllNames(names, context, async (name) => {
     const service = await readService(api, name);
     const options = {
       isQuiet: quiet,
-      isRollback: await isWantedRollback(api, service),
-      placementPatienceMs: PLACEMENT_PATIENCE_MS,
+      isRollback: true,
+      givesUp: "at-limit" as const,
       ...(names.length > 1 && { label: name }),
     };
     try {
@@ -65,13 +64,4 @@ async function waitForAll(
 function named(name: string, error: unknown, { signal }: Context): unknown {
   if (signal.aborted || !(error instanceof SwarmError)) return error;
   return new SwarmError(error.code, `${name}: ${error.message}`, { cause: error });
-}
-
-/**
- * Whether a user rolled the service back. That creates a new revision, whereas the automatic rollback of a failed
- * update returns to an earlier one.
- */
-async function isWantedRollback(api: Api, service: Service): Promise<boolean> {
-  if (!service.UpdateStatus?.State?.startsWith("rollback")) return false;
-  return (await revisionsIfKept(api, service.ID)).at(-1)?.Current === true;
 }

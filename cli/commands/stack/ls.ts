@@ -1,4 +1,6 @@
 import { STACK_LABEL } from "../../../contract/api/labels.ts";
+import type { StackRelease } from "../../../contract/api/stack-record-types.ts";
+import { ifFound, send } from "../../../client/api.ts";
 import { listServices } from "../../../client/calls/services.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
@@ -9,10 +11,19 @@ import { renderListing, type Listing } from "../../render/listing.ts";
 import { stackFilters } from "../../../client/stack/stack-objects.ts";
 
 const STACK_LISTING: Listing = {
-  table: "{{.Name}}\t{{.Services}}",
-  headers: { Name: "NAME", Services: "SERVICES" },
+  table: "{{.Name}}\t{{.Services}}\t{{.Release}}",
+  headers: { Name: "NAME", Services: "SERVICES", Release: "RELEASE" },
   quiet: "{{.Name}}",
 };
+
+/** `4 (failed, 3 serves)`. A manager of 0.6.0 reports no state. */
+function releaseCell(releases: readonly StackRelease[]): string {
+  const latest = releases.at(-1);
+  const serving = releases.find((one) => one.IsServing && one !== latest);
+  return latest?.State
+    ? `${latest.Number} (${latest.State}${serving ? `, ${serving.Number} serves` : ""})`
+    : "";
+}
 
 /** `swarm stack ls`. The filter `name` is a prefix; `label` selects the stacks that have a service with it. */
 export function addStackLs(parent: SwarmCommand, context: Context): void {
@@ -31,8 +42,10 @@ export function addStackLs(parent: SwarmCommand, context: Context): void {
       const name = Spec.Labels?.[STACK_LABEL] ?? "";
       if (isListed(name)) counts.set(name, (counts.get(name) ?? 0) + 1);
     }
+    const records = (await ifFound(send(api, "GET /skep/v1/stacks"))) ?? [];
+    const releases = new Map(records.map(({ Name, Releases }) => [Name, releaseCell(Releases)]));
     const rows = [...counts]
-      .map(([Name, Services]) => ({ Name, Services }))
+      .map(([Name, Services]) => ({ Name, Services, Release: releases.get(Name) ?? "" }))
       .toSorted((a, b) => byName(a.Name, b.Name));
     context.out.write(renderListing(STACK_LISTING, rows, flags));
   });

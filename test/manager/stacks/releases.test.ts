@@ -1,0 +1,70 @@
+import assert from "node:assert/strict";
+import { send } from "../../../client/api.ts";
+import { TaskState } from "../../../proto/generated.ts";
+import { openReleaseRig, type ReleaseRig } from "../../cli/release-rig.ts";
+import { eventually } from "../../fakes/eventually.ts";
+
+const web = (tag: number, action = "rollback") =>
+  `  web: { image: "web:${tag}", deploy: { update_config: { monitor: 300ms, failure_action: ${action} }, rollback_config: { monitor: 50ms } } }\n`;
+
+describe("the state of a stack's releases", function () {
+  this.timeout(30_000);
+  let rig: ReleaseRig;
+  const releases = async () => (await send(rig.admin, "GET /skep/v1/stacks"))[0]!.Releases;
+  /** A star marks the one that serves. */
+  const states = async () =>
+    (await releases()).map(({ State, IsServing }) => State + (IsServing ? "*" : "")).join();
+  const stored = () => rig.cluster.store.view.stack.get("app")!;
+
+  beforeEach(async () => {
+    rig = await openReleaseRig();
+    rig.failing.set("web:9", TaskState.FAILED);
+    await rig.deploy(web(1));
+  });
+  afterEach(() => rig.close());
+
+  it("names its files, and stays done when a service later fails for another reason", async () => {
+    assert.match((await releases())[0]!.Files!.join(), /file@[0-9a-f]{12}$/);
+    await eventually(() => assert.equal(stored().releases[0]!.state, "done"));
+    await rig.swarm(
+      "service update --no-resolve-image --image web:9 --update-failure-action pause app_web",
+      1,
+    );
+    assert.equal(await states(), "done*");
+    assert.match(await rig.swarm("stack ls"), /^app +1 +1 \(done\)$/m);
+  });
+
+  it("says that the earlier one serves after a release has rolled itself back", async () => {
+    await rig.deploy(web(9), 1);
+    assert.equal(await states(), "done*,rolled-back");
+    assert.match((await releases())[1]!.Reason!, /^app_web: /);
+    await rig.deploy(web(2));
+    assert.equal(await states(), "done,rolled-back,done*");
+  });
+
+  it("keeps a failure, and never counts a release as done that had no result", async () => {
+    await rig.deploy(web(9, "pause"), 1);
+    rig.cluster.fate = () => ({ prepareMs: 60_000 });
+    await rig.deploy(web(2), 0, "--detach");
+    await rig.deploy(web(3), 0, "--detach");
+    assert.equal(await states(), "done*,failed,superseded,rolling-out");
+  });
+
+  it("counts a rollback as a release that is done, and waits for the start of a stopped one", async () => {
+    await rig.deploy(web(2));
+    await rig.swarm("stop app_web");
+    await rig.swarm("stack rollback app");
+    assert.equal((await releases()).at(-1)!.State, "stopped");
+    await rig.swarm("start app_web");
+    await eventually(async () => assert.match(await states(), /,done\*$/));
+  });
+
+  it("claims nothing about the earlier releases of 0.6.0, and judges its latest", async () => {
+    await rig.deploy(web(9), 1);
+    await rig.cluster.store.update((tx) => {
+      const old = stored().releases.map((one) => ({ ...one, state: "", reason: "", files: [] }));
+      tx.update("stack", { ...stored(), releases: old });
+    });
+    assert.equal(await states(), "unknown*,rolled-back");
+  });
+});
