@@ -35,9 +35,9 @@ function App(): JSX.Element {
     const name = "name" in route && route.screen !== "node" ? route.name : "";
     if (route.screen !== "terminal") document.title = name === "" ? "Skep" : `${name} – Skep`;
   }, [route]);
-  const finish = ({ title, leadsTo }: Action): void => {
+  const finish = ({ title, leadsTo, beginsRollout }: Action): void => {
     setDone(done + 1);
-    setNotice(`${title}: done`);
+    setNotice(`${title}: ${beginsRollout ? "begun" : "done"}`);
     if (leadsTo !== undefined) location.hash = leadsTo;
   };
   return (

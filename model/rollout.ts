@@ -25,6 +25,7 @@ import {
   hasFailed,
   hasSucceeded,
   hostnameOf,
+  indexOf,
   isAvailable,
   isLive,
   isLost,
@@ -184,7 +185,12 @@ class Reading {
       .toSorted((a, b) => a.desiredState - b.desiredState || stateOf(a) - stateOf(b));
     // Old tasks match the spec again if that returns to an earlier one, so only the newest can stand for its slot.
     const newest = newestOf(tasks);
-    const isLast = newest && isCurrent(newest) && !precedesStart(newest, this.service);
+    const isLast =
+      newest &&
+      isCurrent(newest) &&
+      !precedesStart(newest, this.service) &&
+      // Beside a task that still runs, it may be from an earlier attempt at an update that is about to begin again.
+      (!tasks.some(isWanted) || indexOf(newest.specVersion) === indexOf(this.service.specVersion));
     const task = wanted ?? (isLast && hasEnded(newest) ? newest : undefined);
     const wasWithdrawn =
       task && typeof id === "string" && !wanted && !hasFailed(task) && !hasSucceeded(task);
@@ -196,7 +202,7 @@ class Reading {
     );
     const times = Math.max(1, recent.length, task?.origin?.quickFailures ?? 0);
     const hasCrashed =
-      ended && hasFailed(ended) && isCurrent(ended) && !precedesStart(ended, this.service);
+      ended && hasFailed(ended) && (ended === task || Boolean(task?.origin?.restarts));
     const isOver = task !== undefined && (!wanted || (this.#isJob && hasSucceeded(task)));
     return { id, task, isOver, crash: hasCrashed ? { task: ended, times } : undefined };
   }

@@ -50,6 +50,8 @@ export interface Action {
   /** Throws if the values are wrong. */
   readonly command: (values: Values, ownLabel: string) => string;
   readonly run: (values: Values, work: ActionWork) => Promise<unknown>;
+  /** It only begins a rollout, whose progress the page shows. */
+  readonly beginsRollout?: boolean;
   /** The address to go to afterwards. */
   readonly leadsTo?: string;
 }

@@ -6,6 +6,8 @@ import { pinImages } from "../../client/calls/pin-image.ts";
 import { readModifyWrite } from "../../client/calls/read-modify-write.ts";
 import { differs, returnText, revisionBefore } from "../../contract/views/rollback-target.ts";
 import { readService, revisionsIfKept, writeService } from "../../client/calls/services.ts";
+import { polls } from "../../client/progress/poll.ts";
+import { watchRollouts } from "../../client/progress/rollouts.ts";
 import { hostAccessLines } from "../../contract/views/host-access.ts";
 import { formatPorts } from "../../client/views/ports.ts";
 import { steering } from "../../contract/views/rollout.ts";
@@ -23,6 +25,7 @@ import { pairFlags, swarmLine, type Action, type ActionWork } from "./action.ts"
 import { isStopped, startedSpec } from "../../contract/views/stopped.ts";
 
 const UPDATE = "POST /services/:id/update";
+const ROLLING_BACK = "Rolling back. It goes on if you close this dialog.";
 
 /** Edits the service's latest spec, and shows the manager's warnings. */
 export async function edit(
@@ -54,6 +57,7 @@ export function scale(service: Service): Action {
     fields: [{ name: "replicas", label: "Replicas", kind: "number", value }],
     affects: stackNote(service),
     command: (values) => swarmLine("service scale", `${name}=${values("replicas")}`),
+    beginsRollout: true,
     run: (values, work) => edit(service, work, (spec) => scaled(spec, Number(values("replicas")))),
   };
 }
@@ -67,6 +71,7 @@ function changeImage(service: Service, image: string): Action {
     fields: [{ name: "image", label: "Image", value: image.replace(/@.*/, "") }],
     affects: [replaces(service), ...stackNote(service)],
     command: (values) => swarmLine("service update --image", values("image").trim(), name),
+    beginsRollout: true,
     run: (values, work) =>
       edit(service, work, (before) => {
         const spec = withContainer(before, { Image: values("image").trim() });
@@ -87,6 +92,7 @@ export function editEnvironment(service: Service): Action {
     affects: [replaces(service), ...stackNote(service)],
     command: (values) =>
       swarmLine("service update", ...pairFlags("env", changesOf(before, values("env"))), name),
+    beginsRollout: true,
     run: (values, work) =>
       edit(service, work, (spec) => {
         const { Env = [] } = spec.TaskTemplate.ContainerSpec ?? {};
@@ -104,6 +110,7 @@ export function restart(service: Service): Action {
     needs: UPDATE,
     affects: [replaces(service)],
     command: () => swarmLine("service restart", name),
+    beginsRollout: true,
     run: (_, work) =>
       readModifyWrite(async () => {
         const { ID, Version } = await readService(work.api, service.ID);
@@ -146,8 +153,8 @@ export function rollBack(service: Service, revision?: number): Action {
     affects: ["Tasks that differ from that revision are replaced."],
     forecast: (api) => targetLines(api, service, revision),
     command: () => swarmLine(`service rollback${to.replace("to", "--to")}`, name),
-    run: (_, work) =>
-      readModifyWrite(async () => {
+    async run(_, work) {
+      await readModifyWrite(async () => {
         const now = await readService(work.api, service.ID);
         // The default target depends on the current spec. The page's copy of that has escapes.
         const shown = JSON.parse(jsonWithoutBidi(JSON.stringify(now.Spec))) as ServiceSpec;
@@ -157,7 +164,14 @@ export function rollBack(service: Service, revision?: number): Action {
           );
         const rollback = revision ?? revisionBefore(now, await revisionsIfKept(work.api, now.ID));
         (await writeService(work.api, now, now.Spec, { rollback })).forEach(work.onWarning);
-      }, work),
+      }, work);
+      work.onStep(ROLLING_BACK);
+      for await (const [rollout] of watchRollouts(work, { services: [service.ID] })) {
+        if (rollout?.State === "running") return;
+        if (rollout?.State !== "converging")
+          throw failedPrecondition(rollout?.Reason ?? `${name} was removed.`);
+      }
+    },
   };
 }
 
@@ -169,6 +183,7 @@ export function start(service: Service): Action {
     needs: UPDATE,
     affects: ["It starts with its replicas and data. Other stopped services stay stopped."],
     command: () => swarmLine("start", name),
+    beginsRollout: true,
     async run(_, work) {
       await edit(service, work, startedSpec);
     },
@@ -218,6 +233,7 @@ export function rolloutActions(service: Service): readonly Action[] {
     title: `${capitalize(verb)} the rollout of ${name}`,
     needs: `POST /skep/v1/services/:id/${verb}`,
     command: () => swarmLine(`service update --${verb}`, name),
+    beginsRollout: verb !== "pause",
     run: (_, { api }) => send(api, `POST /skep/v1/services/:id/${verb}`, { id: service.ID }),
   }));
 }
@@ -272,10 +288,17 @@ export function rollBackStack(name: string): Action {
       ];
     },
     command: () => swarmLine("stack rollback", name),
-    async run(_, { api, onWarning }) {
+    async run(_, work) {
+      const { api, onWarning } = work;
       if (Planned === "") throw failedPrecondition("Nothing was changed, as no change is planned.");
       const { Warnings, Missing } = await send(api, needs, { name, body: { Planned } });
       [...Warnings, ...Missing.map((why) => `Still missing is ${why}.`)].forEach(onWarning);
+      work.onStep(ROLLING_BACK);
+      for await (const stacks of polls(() => send(api, "GET /skep/v1/stacks"), work)) {
+        const { State, Reason } = stacks.find(({ Name }) => Name === name)?.Releases.at(-1) ?? {};
+        if (Reason) throw failedPrecondition(Reason);
+        if (State !== "rolling-out") return;
+      }
     },
   };
 }

@@ -97,7 +97,7 @@ const crashing =
     const quickFailures = ATTEMPTS.filter((one) => one < Math.min(second, until)).length;
     const next = ATTEMPTS[quickFailures]!;
     const endedAt = (ATTEMPTS[quickFailures - 1] ?? -1) + 1;
-    const own = { origin: make("TaskOrigin", { quickFailures }), ...more };
+    const own = { origin: make("TaskOrigin", { quickFailures, restarts: quickFailures }), ...more };
     return [
       ...(quickFailures > 0 ? [taskOf(FAILED, endedAt, more, { err: "exit 3" })] : []),
       second >= next
@@ -275,10 +275,13 @@ describe("the rollout of a service", () => {
     assert.equal(counts(), "converging 0/0");
     assert.equal(counts(first, taskOf(SHUTDOWN, 0, on("two"))), "running 1/1");
     assert.equal(counts(first, taskOf(RUNNING, 0, on("two", OLD))), "converging 1/2");
+    const old = taskOf(RUNNING, 0, on("two", OLD));
+    const earlierAttempt = { specVersion: { index: 2 }, spec: web.spec!.task };
     assert.equal(
-      counts(first, taskOf(RUNNING, 0, on("two", OLD)), taskOf(FAILED, 1, on("two"))),
+      counts(first, old, taskOf(FAILED, 1, on("two", earlierAttempt))),
       "converging 1/2",
     );
+    assert.equal(counts(first, old, taskOf(FAILED, 1, on("two"))), "failed 1/2");
     assert.equal(
       watch([serviceOf(GLOBAL)], (second) => [first, ...crashing(Infinity, on("two"))(second)]),
       "failed at 173",

@@ -25,7 +25,7 @@ describe("the state of a stack's releases", function () {
 
   it("names its files, and stays done when a service later fails for another reason", async () => {
     assert.match((await releases())[0]!.Files!.join(), /file@[0-9a-f]{12}$/);
-    await eventually(() => assert.equal(stored().releases[0]!.state, "done"));
+    await eventually("the state is stored", () => stored().releases[0]!.state === "done");
     await rig.swarm(
       "service update --no-resolve-image --image web:9 --update-failure-action pause app_web",
       1,
@@ -56,7 +56,7 @@ describe("the state of a stack's releases", function () {
     await rig.swarm("stack rollback app");
     assert.equal((await releases()).at(-1)!.State, "stopped");
     await rig.swarm("start app_web");
-    await eventually(async () => assert.match(await states(), /,done\*$/));
+    await eventually("the rollback is done", async () => (await states()).endsWith(",done*"));
   });
 
   it("claims nothing about the earlier releases of 0.6.0, and judges its latest", async () => {
