@@ -8,7 +8,6 @@ import { bootstrapObjects, createObjects } from "../../manager/control/bootstrap
 import { openControl } from "../../manager/control/control.ts";
 import type { OpenAuthority } from "../../manager/sites/authority.ts";
 import { ORCHESTRATORS } from "../../manager/orchestrator/orchestrators.ts";
-import { ReleaseRecorder } from "../../manager/stacks/releases.ts";
 import { runController } from "../../manager/store/controller.ts";
 import { Store } from "../../manager/store/store.ts";
 import { make } from "../../proto/codec.ts";
@@ -177,7 +176,6 @@ export class PocketCluster {
         signal,
       ),
       runAllocator(modules, signal),
-      runController(new ReleaseRecorder(modules), modules, signal),
       ...Object.values(ORCHESTRATORS).map((loop) => loop(modules, signal)),
     ]);
   }

@@ -1,5 +1,9 @@
 import assert from "node:assert/strict";
 import { send } from "../../../client/api.ts";
+import { systemClock } from "../../../lib/clock.ts";
+import { silentLog } from "../../../lib/log.ts";
+import { ReleaseRecorder } from "../../../manager/stacks/releases.ts";
+import { runController } from "../../../manager/store/controller.ts";
 import { TaskState } from "../../../proto/generated.ts";
 import { openReleaseRig, type ReleaseRig } from "../../cli/release-rig.ts";
 import { eventually } from "../../fakes/eventually.ts";
@@ -25,7 +29,12 @@ describe("the state of a stack's releases", function () {
 
   it("names its files, and stays done when a service later fails for another reason", async () => {
     assert.match((await releases())[0]!.Files!.join(), /file@[0-9a-f]{12}$/);
+    const modules = { store: rig.cluster.store, clock: systemClock, log: silentLog };
+    const leading = new AbortController();
+    const recording = runController(new ReleaseRecorder(modules), modules, leading.signal);
     await eventually("the state is stored", () => stored().releases[0]!.state === "done");
+    leading.abort();
+    await recording;
     await rig.swarm(
       "service update --no-resolve-image --image web:9 --update-failure-action pause app_web",
       1,
