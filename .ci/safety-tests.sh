@@ -12,7 +12,7 @@ SAFETY_TESTS=(
   test/system/going-back.long.test.ts
   test/system/rolled-back-manager.long.test.ts
   test/raft/core/chaos.long.test.ts
-  test/shapes/{every-operation,lost-node,shared-data}.long.test.ts
+  test/shapes/{every-operation,intents,lost-node,shared-data}.long.test.ts
   test/manager/backups/{tree-sets,offsite,operations,drills,swarm-schedule,files,transfer}.long.test.ts
   test/raft/shell/{raft-node,transport/grpc-transport,log/level-log-store,offline/offline,going-back}.long.test.ts
   test/compliance/process.long.test.ts

@@ -36,6 +36,7 @@ import { serviceRoutes } from "./routes/services.ts";
 import { joinTokenRoutes } from "./routes/join-tokens.ts";
 import { skepRoutes } from "./routes/skep.ts";
 import { rolloutRoutes } from "./routes/rollouts.ts";
+import { intentRoutes } from "./routes/intents.ts";
 import { stackRecordRoutes } from "./routes/stack-records.ts";
 import { stackRoutes } from "./routes/stacks.ts";
 import { statusRoutes } from "./routes/status.ts";
@@ -82,6 +83,7 @@ const HANDLERS: Required<Handlers> = {
   ...statusRoutes,
   ...stackRoutes,
   ...rolloutRoutes,
+  ...intentRoutes,
   ...stackRecordRoutes,
   ...nodeLoadRoutes,
   ...nodeNetworkRoutes,

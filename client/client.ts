@@ -21,7 +21,7 @@ import { readKeptFiles } from "../manager/stacks/planner/read-kept.ts";
 import { readStackFiles } from "./stack/load.ts";
 import { planStack } from "../manager/stacks/planner/plan.ts";
 import type { DeployOptions } from "../manager/stacks/planner/prepare.ts";
-import { removeStack } from "./stack/remove.ts";
+import { removeInOrder } from "./stack/intents.ts";
 import type { StackWork } from "./stack/steps.ts";
 import { waitForStack, type ServiceProgress } from "./stack/watch.ts";
 import { parseEndpoint, tokenEndpoint, type CertificateFiles } from "./transport/endpoint.ts";
@@ -178,7 +178,7 @@ export class Client {
   }
 
   removeStack(name: string, options: Stepped = {}): Promise<void> {
-    return removeStack(this.#stepped(options), name, false);
+    return removeInOrder(this.#stepped(options), { Stack: name });
   }
 
   /** Calls `show` with the nodes, services, tasks and findings whenever they change. Returns the function that ends this. */

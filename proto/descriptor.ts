@@ -2144,6 +2144,78 @@ export const descriptor = JSON.parse(`{
         }
        }
       },
+      "RecordIntentRequest": {
+       "fields": {
+        "action": {
+         "type": "string",
+         "id": 1
+        },
+        "serviceIds": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 2
+        },
+        "stopTimeoutNs": {
+         "type": "OptionalInt64",
+         "id": 3
+        },
+        "mustRun": {
+         "type": "bool",
+         "id": 4
+        },
+        "isImmediate": {
+         "type": "bool",
+         "id": 5
+        },
+        "stack": {
+         "type": "string",
+         "id": 6
+        },
+        "label": {
+         "type": "string",
+         "id": 7
+        }
+       }
+      },
+      "IntentTarget": {
+       "fields": {
+        "kind": {
+         "type": "string",
+         "id": 1
+        },
+        "id": {
+         "type": "string",
+         "id": 2
+        },
+        "name": {
+         "type": "string",
+         "id": 3
+        }
+       }
+      },
+      "RecordIntentResponse": {
+       "fields": {
+        "id": {
+         "type": "uint64",
+         "id": 1
+        },
+        "targets": {
+         "rule": "repeated",
+         "type": "IntentTarget",
+         "id": 2
+        },
+        "warnings": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 3
+        },
+        "leftovers": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 4
+        }
+       }
+      },
       "UpdateStackRequest": {
        "fields": {
         "name": {
@@ -4850,6 +4922,10 @@ export const descriptor = JSON.parse(`{
          "requestType": "UpdateStackRequest",
          "responseType": "UpdateStackResponse"
         },
+        "RecordIntent": {
+         "requestType": "RecordIntentRequest",
+         "responseType": "RecordIntentResponse"
+        },
         "GetTask": {
          "requestType": "GetTaskRequest",
          "responseType": "GetTaskResponse"
@@ -5635,6 +5711,58 @@ export const descriptor = JSON.parse(`{
         "backupRuleChangedAtMs": {
          "type": "int64",
          "id": 1080
+        },
+        "intent": {
+         "type": "ServiceIntent",
+         "id": 1450
+        }
+       }
+      },
+      "ServiceIntent": {
+       "fields": {
+        "id": {
+         "type": "uint64",
+         "id": 1
+        },
+        "action": {
+         "type": "string",
+         "id": 2
+        },
+        "phase": {
+         "type": "string",
+         "id": 3
+        },
+        "beganAtMs": {
+         "type": "int64",
+         "id": 4
+        },
+        "error": {
+         "type": "string",
+         "id": 5
+        },
+        "warning": {
+         "type": "string",
+         "id": 6
+        },
+        "askedBy": {
+         "type": "Asker",
+         "id": 7
+        },
+        "stopTimeoutNs": {
+         "type": "OptionalInt64",
+         "id": 8
+        },
+        "goal": {
+         "type": "string",
+         "id": 9
+        },
+        "stack": {
+         "type": "string",
+         "id": 10
+        },
+        "label": {
+         "type": "string",
+         "id": 11
         }
        }
       },

@@ -1361,6 +1361,34 @@ export interface StackWriteRemoval {
   readonly version: Version | null;
 }
 
+/** Stops, starts, restarts or removes services in the order of their dependencies. See ServiceIntent for the fields. */
+export interface RecordIntentRequest {
+  readonly action: string;
+  readonly serviceIds: readonly string[];
+  readonly stopTimeoutNs: OptionalInt64 | null;
+  /** Whether a program that ends with an error fails a start, although no other service waits for it. */
+  readonly mustRun: boolean;
+  /** Removes at once, without stopping anything first. */
+  readonly isImmediate: boolean;
+  readonly stack: string;
+  readonly label: string;
+}
+
+export interface IntentTarget {
+  readonly kind: string;
+  readonly id: string;
+  readonly name: string;
+}
+
+export interface RecordIntentResponse {
+  readonly id: number;
+  /** In the order in which they are handled. */
+  readonly targets: readonly IntentTarget[];
+  readonly warnings: readonly string[];
+  /** For each network, secret and config that a removal leaves, the reason. */
+  readonly leftovers: readonly string[];
+}
+
 /** Changes the objects of a stack and its record in one transaction. */
 export interface UpdateStackRequest {
   readonly name: string;
@@ -2738,6 +2766,30 @@ export interface Service {
   readonly backupScheduleSetAtMs: number;
   /** When its backup rule last changed so that sets may expire sooner; 0 = never. Written with the spec. */
   readonly backupRuleChangedAtMs: number;
+  /** Null unless the last write by a user was a stop, start, restart or removal in dependency order. */
+  readonly intent: ServiceIntent | null;
+}
+
+/** A service's part in one request (docs/decisions/0038-stopped-services.md). Control writes it, and manager/stacks/intents.ts advances it. */
+export interface ServiceIntent {
+  /** The version of the state at the request. All services of the request have the same. */
+  readonly id: number;
+  /** `stop`, `start`, `restart` or `remove`; `wait` for a service that a start finds running. */
+  readonly action: string;
+  /** `waiting` for other services, `begun` or `done`. A removal is done when the tasks have ended, and its services then go together. */
+  readonly phase: string;
+  readonly beganAtMs: number;
+  /** Why it cannot go on. It still does if the cause ends. */
+  readonly error: string;
+  /** Set when it is done. */
+  readonly warning: string;
+  readonly askedBy: Asker | null;
+  readonly stopTimeoutNs: OptionalInt64 | null;
+  /** When a start is done: `running`, `completed`, or `started`, which is also true of a program that has failed since. */
+  readonly goal: string;
+  /** For a removal, the stack whose networks, secrets and configs go too, and the label that the caller is limited to. */
+  readonly stack: string;
+  readonly label: string;
 }
 
 /** The progress of the init steps without per_replica. Task specs are identified by their digests. */
@@ -6385,6 +6437,9 @@ export interface Messages {
   StackRefusal: StackRefusal;
   StackWrite: StackWrite;
   StackWriteRemoval: StackWriteRemoval;
+  RecordIntentRequest: RecordIntentRequest;
+  IntentTarget: IntentTarget;
+  RecordIntentResponse: RecordIntentResponse;
   UpdateStackRequest: UpdateStackRequest;
   UpdateStackResponse: UpdateStackResponse;
   GetTaskRequest: GetTaskRequest;
@@ -6597,6 +6652,7 @@ export interface Messages {
   ScaleStep: ScaleStep;
   LoadScale: LoadScale;
   Service: Service;
+  ServiceIntent: ServiceIntent;
   PreStartStatus: PreStartStatus;
   SlotHold: SlotHold;
   BackupStatus: BackupStatus;
@@ -7015,6 +7071,7 @@ export interface ControlApi {
   getStackOutcome(request: UpdateStackRequest, call: Call): Promise<UpdateStackResponse>;
   /** DeployStack as release 0.6.0 knows it: for services only, and with the first refusal as the error. */
   updateStack(request: UpdateStackRequest, call: Call): Promise<UpdateStackResponse>;
+  recordIntent(request: RecordIntentRequest, call: Call): Promise<RecordIntentResponse>;
   getTask(request: GetTaskRequest, call: Call): Promise<GetTaskResponse>;
   listTasks(request: ListTasksRequest, call: Call): Promise<ListTasksResponse>;
   removeTask(request: RemoveTaskRequest, call: Call): Promise<RemoveTaskResponse>;
@@ -7124,6 +7181,7 @@ export const ControlService: RpcService<ControlApi> = {
     deployStack: method("skep.v1.Control/DeployStack", "UpdateStackRequest", "UpdateStackResponse", false, false),
     getStackOutcome: method("skep.v1.Control/GetStackOutcome", "UpdateStackRequest", "UpdateStackResponse", false, false),
     updateStack: method("skep.v1.Control/UpdateStack", "UpdateStackRequest", "UpdateStackResponse", false, false),
+    recordIntent: method("skep.v1.Control/RecordIntent", "RecordIntentRequest", "RecordIntentResponse", false, false),
     getTask: method("skep.v1.Control/GetTask", "GetTaskRequest", "GetTaskResponse", false, false),
     listTasks: method("skep.v1.Control/ListTasks", "ListTasksRequest", "ListTasksResponse", false, false),
     removeTask: method("skep.v1.Control/RemoveTask", "RemoveTaskRequest", "RemoveTaskResponse", false, false),

@@ -42,9 +42,4 @@ export const stackRoutes = {
     const { readKeptStack } = await import("../../manager/stacks/planner/read-kept.ts");
     return run(request, ({ api }) => readKeptStack(api, name));
   },
-
-  "DELETE /skep/v1/stacks/:name": async (request, { name, query }) => {
-    const { removeStack } = await import("../../client/stack/remove.ts");
-    return run(request, (work) => removeStack(work, name, query.detach).then(() => ({})));
-  },
 } satisfies Handlers;

@@ -1,3 +1,4 @@
+import type { ServiceIntent } from "../../contract/api/intent-types.ts";
 import { parseBackupId, setIdOf } from "../../contract/backup-id.ts";
 import { stepName } from "../../contract/api/extra-containers.ts";
 import { countsText } from "../../contract/kept-backups.ts";
@@ -195,6 +196,12 @@ function countsJson(counts: ServiceTaskCounts | undefined): Docker.Service["Serv
   };
 }
 
+function intentJson({ intent }: Service): Docker.Service["Intent"] {
+  if (!intent) return undefined;
+  const { id: ID, action: Action, phase: Phase, error, warning } = intent;
+  return { ID, Action, Phase, Error: some(error), Warning: some(warning) } as ServiceIntent;
+}
+
 /** A service as `GET /services/{id}` prints it. `counts` adds the fields of a list with `status=true`. */
 export function serviceJson(
   service: Service,
@@ -215,6 +222,7 @@ export function serviceJson(
     JobStatus: jobStatusJson(service),
     PreStart: preStartJson(service),
     StepOf: some(service.stepOf),
+    Intent: intentJson(service),
     BackupScheduleSetAt: setAtMs === 0 ? undefined : timeText(setAtMs),
     BackupCoverage: coverageJson(coverage),
     BackupStatus: makesSets ? backupStatusJson(service) : unscheduledStatusJson(service, coverage),

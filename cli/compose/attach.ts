@@ -4,7 +4,6 @@ import { listServices } from "../../client/calls/services.ts";
 import { watchRollouts } from "../../client/progress/rollouts.ts";
 import { hasEnded } from "../../contract/views/snapshot.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
-import { stopServices } from "../../client/stack/stopping.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Task } from "../../contract/api/types.ts";
 import { failedPrecondition, isSwarmError } from "../../lib/errors.ts";
@@ -17,7 +16,7 @@ import { workOf } from "../work.ts";
 import { tasksOfAll } from "./containers.ts";
 import { printProjectLogs, type ProjectLogOptions } from "./logs.ts";
 import { servicesNamed, type Project, type ProjectService } from "./project.ts";
-import { deployedOf, stopWorkOf } from "./stopping.ts";
+import { changeState, deployedOf } from "./stopping.ts";
 
 export interface AttachFlags extends Pick<ProjectLogOptions, "color" | "logPrefix" | "timestamps"> {
   readonly abortOnContainerExit?: boolean;
@@ -154,7 +153,7 @@ export class Attachment {
     try {
       first = await this.#firstExit(live);
       this.#context.err.write("Aborting on container exit\n");
-      await stopServices(stopWorkOf(api, this.#context), live);
+      await changeState(api, live, { Action: "stop" }, this.#context);
       isStopped = true;
       // The log ends by itself once nothing runs, after its last lines.
       await scope.join();

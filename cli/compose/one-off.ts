@@ -37,7 +37,7 @@ import { withStopped } from "./adjustments.ts";
 import { deployProject, openProjectStack } from "./deploy.ts";
 import { openProject, withDependencies, type Project, type ProjectService } from "./project.ts";
 import { wantedTasks } from "./running-tasks.ts";
-import { startProjectServices } from "./stopping.ts";
+import { changeState, deployedOf } from "./stopping.ts";
 import { ALL_VOLUMES } from "../../contract/api/stack-types.ts";
 
 export interface OneOff {
@@ -102,7 +102,12 @@ export async function startDependencies(
     ({ name, deployed }) =>
       names.has(name) && deployed && (isStopped(deployed.Spec) || !isJobSpec(deployed.Spec)),
   );
-  await startProjectServices(now, idle, { ...context, err: context.out });
+  await changeState(
+    now.api,
+    deployedOf(idle),
+    { Action: "start" },
+    { ...context, err: context.out },
+  );
   await waitFor(project.api, project.name, awaited, context);
 }
 

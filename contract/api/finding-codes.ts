@@ -64,6 +64,7 @@ export type FindingCode =
   | "stack-ended-backups"
   | "stack-ended-site"
   | "service-not-in-files"
+  | "request-unfinished"
   | "databases-share-data"
   | "volume-drill-failed"
   | "volume-drill-not-made"

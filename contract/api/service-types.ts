@@ -1,3 +1,4 @@
+import type { ServiceIntent } from "./intent-types.ts";
 import type { Driver, Labels, Port, Stored, Version } from "./base-types.ts";
 
 /** A service as the engine returns it. */
@@ -56,6 +57,7 @@ export interface Service extends Stored {
   readonly PreStart?: { readonly Step: string; readonly Job: string; readonly Error?: string };
   /** Set on such a job: the ID of the service that it belongs to. */
   readonly StepOf?: string;
+  readonly Intent?: ServiceIntent;
   /** Since when its backup schedule counts. If absent, it counts from the last backup. */
   readonly BackupScheduleSetAt?: string;
   /** What its spec does not show about its backups. */

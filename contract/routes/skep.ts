@@ -2,6 +2,7 @@
 import type * as Access from "../api/access-types.ts";
 import type { ArchiveRequest } from "../api/archive-types.ts";
 import type * as Data from "../api/data-types.ts";
+import type { IntentRequest, RecordedIntent } from "../api/intent-types.ts";
 import type { Receiver } from "../api/notify-types.ts";
 import type { Offsite, OffsiteContents, OffsiteRequest } from "../api/offsite-types.ts";
 import type * as Oidc from "../api/oidc-types.ts";
@@ -82,6 +83,8 @@ export const SKEP_ROUTES = {
   /** getStackFiles: The Compose files that a stack was deployed from. */
   "GET /skep/v1/stacks/:name/files": route<Get<Stack.StackFiles>>(COMPOSITE, "dashboard"),
 
+  /** recordIntent: Stops, starts, restarts or removes services in the order of their dependencies. The managers finish that after the response, and each service's `Intent` shows how far it is. */
+  "POST /skep/v1/intents": route<Post<IntentRequest, RecordedIntent>>(COMPOSITE, "dashboard"),
   /** planService: The effects of creating a service, or of updating the service `id`. With `check`, the spec is only validated. */
   "POST /skep/v1/services/plan": route<
     Post<ServiceRequest, Skep.ServicePlan, { id?: string; check?: boolean }>

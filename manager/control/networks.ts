@@ -15,6 +15,7 @@ import {
 import { ingressOf, isOverlay, usesIngress } from "../../model/overlay.ts";
 import { networkWith, userOnNodes } from "../../model/used-subnets.ts";
 import type { StoreView } from "../store/tables.ts";
+import type { Transaction } from "../store/transaction.ts";
 import { readView, bindCalls, type ControlModules, type Rpc } from "./context.ts";
 import { listObjects } from "./list.ts";
 import { addressUsage, networkUsage } from "./network-usage.ts";
@@ -164,21 +165,27 @@ function checkUnused(view: StoreView, network: Network, running: RunningContaine
     );
 }
 
-const removeNetwork: Rpc<"removeNetwork"> = async ({ store }, request, call) => {
-  await store.update((tx) => {
-    const network = tx.view.network.resolve(request.ref);
-    const { name = "", labels = {} } = network.spec?.annotations ?? {};
-    if (Object.hasOwn(labels, PREDEFINED_LABEL))
-      throw failedPrecondition(
-        `network ${name} is a swarm predefined network and cannot be removed`,
-      );
-    if (network.spec?.ingress) checkIngressUnused(tx.view);
-    else checkUnused(tx.view, network, request.running);
-    // Their nodes disconnect the stopped containers.
-    for (const task of Array.from(tx.view.task.by("network", network.id)))
-      if (task.spec?.runtime === "attachment") tx.remove("task", task);
-    tx.remove("network", network);
-  }, call);
+/** Removes a network that nothing in `view` uses. */
+export function removeUnusedNetwork(
+  tx: Transaction,
+  ref: string,
+  running: RunningContainers | null,
+  view: StoreView = tx.view,
+): void {
+  const network = view.network.resolve(ref);
+  const { name = "", labels = {} } = network.spec?.annotations ?? {};
+  if (Object.hasOwn(labels, PREDEFINED_LABEL))
+    throw failedPrecondition(`network ${name} is a swarm predefined network and cannot be removed`);
+  if (network.spec?.ingress) checkIngressUnused(view);
+  else checkUnused(view, network, running);
+  // Their nodes disconnect the stopped containers.
+  for (const task of Array.from(view.task.by("network", network.id)))
+    if (task.spec?.runtime === "attachment") tx.remove("task", task);
+  tx.remove("network", network);
+}
+
+const removeNetwork: Rpc<"removeNetwork"> = async ({ store }, { ref, running }, call) => {
+  await store.update((tx) => removeUnusedNetwork(tx, ref, running), call);
   return {};
 };
 

@@ -124,7 +124,8 @@ export function updateDraft(view: StoreView, request: UpdateServiceRequest, nowM
   const isRollback =
     Boolean(request.rollbackTo || request.rollbackWithoutRunTo) ||
     request.rollback === UpdateServiceRequestRollback.PREVIOUS;
-  const service = planned(stored, request, view, nowMs);
+  // The later request wins over a stop, start or removal that is not finished.
+  const service = { ...planned(stored, request, view, nowMs), intent: null };
   // As after an abort, a second rollback must not return to a spec that has not served well.
   const isDiscarded = isRollback && !isProven(stored, view);
   return {

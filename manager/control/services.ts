@@ -37,6 +37,7 @@ import {
 } from "./service-writes.ts";
 import { withFormerName } from "./stacks/former-name.ts";
 import { withSafeOrder } from "./stacks/inferred-order.ts";
+import { recordIntent } from "./stacks/intents.ts";
 import { checkKeptVolumes } from "./stacks/kept-volumes.ts";
 import { noteRemoval } from "./stacks/record.ts";
 import { readStack } from "./stacks/read-stack.ts";
@@ -204,6 +205,9 @@ export function serviceApi(modules: ControlModules) {
       underQuota.run(() => deployStack(modules, request, call), call.signal),
     updateStack: (request, call) =>
       underQuota.run(() => updateStack(modules, request, call), call.signal),
+    // The version of the state is a request's id, so no two may be built on the same.
+    recordIntent: (request, call) =>
+      underQuota.run(() => recordIntent(modules, request, call), call.signal),
     listServiceStatuses: async ({ serviceIds }) => ({
       statuses: countTasks(store.view, serviceIds),
     }),

@@ -21,7 +21,7 @@ import { pauses } from "./pause-checks.ts";
 import { services } from "./service-checks.ts";
 import { maintenancePages, proxyPorts, proxyVersion } from "./proxy-checks.ts";
 import { sites } from "./site-checks.ts";
-import { databaseTwins, stackNotices } from "./stack-checks.ts";
+import { databaseTwins, stackNotices, unfinishedRequests } from "./stack-checks.ts";
 import { stateBackups } from "./state-backup-checks.ts";
 import { isUnled, unchecked, withoutCondition } from "./unchecked.ts";
 import { volumes } from "./volume-checks.ts";
@@ -64,6 +64,7 @@ const OF_STORE: readonly Check[] = [
   sites,
   maintenancePages,
   stackNotices,
+  unfinishedRequests,
   databaseTwins,
   images,
   volumes,

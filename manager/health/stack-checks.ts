@@ -66,6 +66,24 @@ export const stackNotices: Check = ({ stacks = [], services = [] }) => {
   return { well: "", findings };
 };
 
+/** A stop, start, restart or removal that cannot go on. The command that asked for it may have ended long ago. */
+export const unfinishedRequests: Check = ({ services = [] }) => {
+  const findings = services.flatMap((service): KnownFinding | [] => {
+    const { Action, Error } = service.Intent ?? {};
+    const name = serviceName(service);
+    if (!Error || Action === "wait") return [];
+    return {
+      Code: "request-unfinished",
+      Level: "broken",
+      Subject: aboutService(service),
+      Cause: `the ${Action === "remove" ? "removal" : Action} of service ${name} is not finished`,
+      Evidence: `${Error.replace(/\. Next: .*/, "")}. It goes on when that ends, unless a later request or deployment replaces it`,
+      Next: `swarm service ps ${shellWord(name)}`,
+    };
+  });
+  return { well: "", findings };
+};
+
 /** Two servers of a database on one directory, even if a user has agreed to that. */
 export const databaseTwins: Check = (facts) => {
   const { services = [] } = facts;

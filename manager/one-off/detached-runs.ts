@@ -61,6 +61,8 @@ export async function detach(
 
 /** One that has failed stays with its logs, because nobody has seen its exit status. */
 function isOver(view: StoreView, service: Service): boolean {
+  // The removal of its stack has stopped it, and goes on when all its services have ended.
+  if (service.intent) return false;
   const removesFailed = labelOf(service.spec, DETACHED_RM_LABEL) !== "";
   return [...view.task.by("service", service.id)].some((task) =>
     removesFailed ? hasEnded(task) : stateOf(task) === TaskState.COMPLETE,

@@ -1,3 +1,4 @@
+import { runIntents } from "../stacks/intents.ts";
 import type { WithStore } from "../store/controller.ts";
 import { runConstraintEnforcer } from "./constraint-enforcer.ts";
 import { runDirectoryRecords } from "./directory-records.ts";
@@ -13,6 +14,7 @@ export const ORCHESTRATORS: Readonly<Record<string, OrchestratorLoop>> = {
   global: runGlobal,
   "replicated-job": runReplicatedJobs,
   "global-job": runGlobalJobs,
+  intents: runIntents,
   schedules: runSchedules,
   "task-reaper": runTaskReaper,
   "constraint-enforcer": runConstraintEnforcer,

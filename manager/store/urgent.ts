@@ -1,6 +1,7 @@
 /** Which transactions are written although the leader's disk is nearly full. */
+import { endsTasks } from "../../model/intent.ts";
 import { isStoppedOrAtZero } from "../../model/scale.ts";
-import { ChangeKind } from "../../proto/generated.ts";
+import { ChangeKind, type Service } from "../../proto/generated.ts";
 import type { Change, StoreEvent, StoreView } from "./tables.ts";
 
 /**
@@ -9,13 +10,18 @@ import type { Change, StoreEvent, StoreView } from "./tables.ts";
  */
 export const WIND_DOWN_MS = 60_000;
 
-/** Whether the event is the removal of a service, or its scaling to 0. */
+/** Whether the change stops the service, scales it to 0, or asks for its stop or removal. */
+function endsItsTasks(service: Service, old: Service): boolean {
+  const { intent } = service;
+  if (intent && intent.id !== old.intent?.id) return endsTasks(intent);
+  return isStoppedOrAtZero(service) && !isStoppedOrAtZero(old);
+}
+
+/** Whether the event is the removal of a service, or ends its tasks. */
 export function endsService(event: StoreEvent): boolean {
   if (event.kind !== "service") return false;
   if (event.change === ChangeKind.REMOVE) return true;
-  return (
-    event.old !== undefined && isStoppedOrAtZero(event.object) && !isStoppedOrAtZero(event.old)
-  );
+  return event.old !== undefined && endsItsTasks(event.object, event.old);
 }
 
 /** Whether a user's change may free disk space: it removes an object, or scales a service to 0. */
@@ -23,7 +29,7 @@ function freesSpace(change: Change, view: StoreView): boolean {
   if (change.action === "remove") return true;
   if (change.kind !== "service" || change.action !== "update") return false;
   const stored = view.service.get(change.object.id);
-  return stored !== undefined && isStoppedOrAtZero(change.object) && !isStoppedOrAtZero(stored);
+  return stored !== undefined && endsItsTasks(change.object, stored);
 }
 
 /** Whether a user's transaction may free disk space. The record of a stack only accompanies the removal of its services. */

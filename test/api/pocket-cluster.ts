@@ -1,5 +1,6 @@
 import { openApiServer, type ApiServer } from "../../api/server.ts";
 import type { InitRequest } from "../../api/swarm-node.ts";
+import { linked } from "../../lib/abort.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { silentLog } from "../../lib/log.ts";
 import { systemRandom } from "../../lib/random.ts";
@@ -48,7 +49,7 @@ export class PocketCluster {
   /** How its control API reaches a certificate authority. */
   openAuthority: OpenAuthority = () => Promise.reject(new Error("this test has no authority"));
   readonly #raft = new LocalRaft(this.store);
-  readonly #abort = new AbortController();
+  readonly #abort = linked(new AbortController().signal);
   #running: Promise<unknown> = Promise.resolve();
   #engine: ApiServer | undefined;
   readonly #control: ControlApi;

@@ -4,7 +4,7 @@ import { listServices } from "../../client/calls/services.ts";
 import { loadStack } from "../../compose/load.ts";
 import { deployStack, type PlannedOptions } from "../../manager/stacks/planner/deploy.ts";
 import { readKeptFiles } from "../../manager/stacks/planner/read-kept.ts";
-import { removeStack } from "../../client/stack/remove.ts";
+import { removeInOrder } from "../../client/stack/intents.ts";
 import { rollBack } from "./roll-back.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
 import { TEAM_LABEL } from "../../contract/api/labels.ts";
@@ -248,11 +248,11 @@ describe("a deployment that is stored as a whole", function () {
       name: "app_rows",
     });
     await swarm.cluster.store.update((tx) => tx.create("volumeCopy", copy));
-    await removeStack(workOf(red), "app", true);
+    await removeInOrder(workOf(red), { Stack: "app", Immediately: true });
     await deploy(service("b", 1), blue);
     assert.match(warnings.join(), /services or data of another owner/);
     await deploy(service("b", 2), blue);
-    await removeStack(workOf(blue), "app", true);
+    await removeInOrder(workOf(blue), { Stack: "app", Immediately: true });
     assert.deepEqual(
       (await recordOf(red))?.Removed?.map(({ Name }) => Name),
       ["app_a"],
@@ -292,7 +292,7 @@ describe("a deployment that is stored as a whole", function () {
       `${service("a", 1, 'volumes: ["rows:/r"], environment: [PW=private]')}volumes: { rows: }`,
       red,
     );
-    await removeStack(workOf(red), "app", true);
+    await removeInOrder(workOf(red), { Stack: "app", Immediately: true });
     await deploy(`  b: { image: b, deploy: { labels: { ${TEAM_LABEL}: blue } } }`);
     const record = await recordOf(blue);
     assert.deepEqual([record?.Name, record?.Removed ?? []], ["app", []]);
@@ -343,7 +343,7 @@ describe("a deployment that is stored as a whole", function () {
       }
     });
     await assert.rejects(deploy(service("a", 1), swarm.admin, { prune: true }), isTooLarge);
-    await removeStack(workOf(swarm.admin), "app", true);
+    await removeInOrder(workOf(swarm.admin), { Stack: "app", Immediately: true });
     assert.equal((await services()).length, 0);
   });
 

@@ -1,14 +1,14 @@
 import assert from "node:assert/strict";
 import { readService } from "../../client/calls/services.ts";
+import type { IntentRequest } from "../../contract/api/intent-types.ts";
 import { containersOf } from "../../model/containers.ts";
 import { hasEnded, keepsRunning } from "../../model/task-state.ts";
-import { TaskState, type Task } from "../../proto/generated.ts";
+import { make } from "../../proto/codec.ts";
+import { TaskState, type Service, type Task } from "../../proto/generated.ts";
 import { openComposeRig, type ComposeRig } from "./compose-rig.ts";
-import { send, type Api } from "../../client/api.ts";
-import { restartServices } from "../../client/stack/stopping.ts";
-import { stopWorkOf } from "../../cli/compose/stopping.ts";
-import { systemClock } from "../../lib/clock.ts";
-import { contextOf } from "./harness.ts";
+import { send } from "../../client/api.ts";
+import { isPending } from "../../model/intent.ts";
+import { eventually } from "../fakes/eventually.ts";
 
 const PROJECT = `
   db: { image: db, restart: always }
@@ -35,6 +35,11 @@ describe("swarm compose stop, start, restart and kill", function () {
     [...rig.cluster.store.view.task.all()].filter((task) => keyOf(task) === key);
   const running = (): string =>
     ["db", "web"].filter((key) => tasks(key).some(keepsRunning)).join(" ");
+  const untilDone = (): Promise<unknown> =>
+    eventually(
+      "all requests are done",
+      () => ![...rig.cluster.store.view.service.all()].some(isPending),
+    );
   async function deploy(services: string): Promise<void> {
     rig.project(services);
     await rig.deploy();
@@ -77,15 +82,9 @@ describe("swarm compose stop, start, restart and kill", function () {
     await deploy("  db: { image: db:2, restart: always }");
     const before = await readService(rig.admin, "shop_db");
     const old = tasks("db").find(keepsRunning)!;
-    const killed = new Error("killed");
-    let hasWritten = false;
-    const request: Api["request"] = (call) => {
-      if (hasWritten) throw killed;
-      hasWritten = call.method === "POST";
-      return rig.admin.request(call);
-    };
-    const work = stopWorkOf({ ...rig.admin, request }, contextOf(undefined));
-    await assert.rejects(restartServices({ ...work, clock: systemClock }, [before]), killed);
+    const body = { Action: "restart", Stack: "shop" } as const;
+    await send(rig.admin, "POST /skep/v1/intents", { body });
+    await untilDone();
     const after = await readService(rig.admin, "shop_db");
     assert.deepEqual([after.Spec, after.PreviousSpec], [before.Spec, before.PreviousSpec]);
     // This only waits, since nothing is stopped.
@@ -116,13 +115,77 @@ describe("swarm compose stop, start, restart and kill", function () {
     assert.match(await rig.compose("ps --all migrate"), /Exited \(0\)/);
   });
 
-  it("leaves a dependent stopped if its migration fails", async () => {
+  async function failMigration(): Promise<void> {
     await deploy(PROJECT);
     await rig.compose("stop");
     rig.cluster.fate = (task) =>
       keyOf(task) === "migrate" ? { ends: { state: TaskState.FAILED, afterMs: 0 } } : undefined;
     assert.match(await rig.compose("start", 1), /shop_migrate did not complete/);
     assert.equal(running(), "db");
+    rig.cluster.fate = () => undefined;
+  }
+  const unfinished = async (): Promise<readonly string[]> =>
+    (await send(rig.admin, "GET /skep/v1/health")).Findings.filter(
+      ({ Code }) => Code === "request-unfinished",
+    )
+      .map(({ Subject }) => Subject.Name)
+      .toSorted();
+
+  it("leaves a dependent stopped if its migration fails, reports that, and goes on later", async () => {
+    await failMigration();
+    assert.deepEqual(await unfinished(), ["shop_migrate", "shop_web"]);
+    await rig.compose("start migrate");
+    await untilDone();
+    assert.equal(running(), "db web");
+    assert.deepEqual(await unfinished(), []);
+  });
+
+  it("lets a later stop replace a start that is not finished", async () => {
+    await failMigration();
+    await rig.compose("stop web");
+    await rig.compose("start migrate");
+    await untilDone();
+    assert.equal(running(), "db");
+  });
+
+  it("lets a later deployment end a removal that is not finished", async () => {
+    rig.cluster.fate = (task) => (keyOf(task) === "web" ? { stopMs: 1_000 } : undefined);
+    await deploy(PROJECT);
+    const down = rig.compose("down", 1);
+    await eventually("web stops", () => running() === "db");
+    await rig.deploy();
+    await down;
+    await eventually("web runs", () => running() === "db web");
+    assert.equal(await rig.names(), "db migrate web");
+    assert.equal(tasks("db").length, 1);
+  });
+
+  it("writes the record once for a removal, and refuses it as a whole while a service is held", async () => {
+    const lines = [1, 2, 3, 4, 5].map(
+      (n) => `  s${n}: { image: db, volumes: [/data], depends_on: [${n > 1 ? `s${n - 1}` : ""}] }`,
+    );
+    await deploy(lines.join("\n"));
+    const { store } = rig.cluster;
+    const hold = (holds: Service["holds"]): Promise<void> =>
+      store.update((tx) => tx.update("service", { ...tx.view.service.resolve("shop_s1"), holds }));
+    await hold([make("SlotHold", { slot: 1 })]);
+    await rig.compose("down", { reason: "busy", name: "shop_s1" });
+    assert.equal([...store.view.service.all()].some(isPending), false);
+    await hold([]);
+    let writes = 0;
+    store.onCommit(
+      ({ events }) => (writes += events.filter(({ kind }) => kind === "stack").length),
+    );
+    await rig.compose("down");
+    assert.deepEqual([writes, await rig.names()], [1, ""]);
+  });
+
+  it("removes the services, and fails, if another service uses their network", async () => {
+    await deploy("  db: { image: db }");
+    await rig.swarm("service create -d --no-resolve-image --name other --network shop_default web");
+    assert.match(await rig.compose("down", 1), /shop_default/);
+    assert.equal(rig.cluster.store.view.service.named("shop_db").size, 0);
+    assert.equal(rig.cluster.store.view.network.named("shop_default").size, 1);
   });
 
   it("raises no alarm, and stays stopped through a rollback of the stack", async () => {
@@ -162,14 +225,20 @@ describe("swarm compose stop, start, restart and kill", function () {
   it("lets the operators of a team restart its services, and no others", async () => {
     await deploy("  db: { image: db, restart: always }");
     await rig.swarm("team assign stack shop red");
-    const db = await readService(rig.admin, "shop_db");
-    const restartAs = async (team: string): Promise<void> => {
-      const work = stopWorkOf(await rig.as("operator", team), contextOf(undefined));
-      await restartServices({ ...work, clock: systemClock }, [db], { timeoutSeconds: 1 });
-    };
-    await assert.rejects(restartAs("blue"));
+    const ask = async (
+      body: IntentRequest,
+      ...who: Parameters<ComposeRig["as"]>
+    ): Promise<unknown> => send(await rig.as(...who), "POST /skep/v1/intents", { body });
+    for (const Action of ["stop", "start", "restart", "remove"] as const)
+      for (const what of [{ Services: ["shop_db"] }, { Stack: "shop" }]) {
+        await assert.rejects(ask({ Action, ...what }, "operator", "blue"));
+        await assert.rejects(ask({ Action, ...what }, "viewer", "red"));
+      }
+    await ask({ Action: "remove", Services: [], Stack: "shop" }, "operator", "blue");
+    assert.equal(rig.cluster.store.view.network.named("shop_default").size, 1);
     assert.equal(tasks("db").length, 1);
-    await restartAs("red");
+    await ask({ Action: "restart", Services: ["shop_db"], Timeout: 1 }, "operator", "red");
+    await untilDone();
     assert.equal(tasks("db").length, 2);
   });
 

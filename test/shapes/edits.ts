@@ -1,7 +1,7 @@
 /** What the user of the project in project.ts does to it. To add an edit, add an entry to {@link EDITS}. */
 import { dirname } from "node:path/posix";
 import { ifFound, send, type Api, type Call } from "../../client/api.ts";
-import { removeStack } from "../../client/stack/remove.ts";
+import { removeInOrder } from "../../client/stack/intents.ts";
 import { hasReason } from "../../lib/errors.ts";
 import { askRollback } from "../api/roll-back.ts";
 import { cancelled } from "../../lib/abort.ts";
@@ -184,7 +184,9 @@ export const EDITS = {
 
   "stack rm, and up": async (history, choices) => {
     const { pick } = choices;
-    await history.command("rm", (work) => removeStack(work, STACK, pick % 2 === 0));
+    await history.command("rm", (work) =>
+      removeInOrder(work, { Stack: STACK, Immediately: pick % 2 === 0 }),
+    );
     if (pick % 3 === 0) write(history, oneOf(CHANGES, Math.floor(pick / 3)), Math.floor(pick / 2));
     return history.up(mannerOf(choices));
   },

@@ -1,10 +1,4 @@
-import {
-  detachedRunsOf,
-  removeRuns,
-  removeServices,
-  removeStackObjects,
-} from "../../../client/stack/remove.ts";
-import { readStackObjects } from "../../../client/stack/stack-objects.ts";
+import { detachedRunsOf, removeInOrder } from "../../../client/stack/intents.ts";
 import { DETACHED_LABEL } from "../../../contract/api/labels.ts";
 import { invalid } from "../../../lib/errors.ts";
 import type { SwarmCommand } from "../../command.ts";
@@ -16,7 +10,7 @@ import {
   type ProjectService,
 } from "../../compose/project.ts";
 import { quietly } from "../../compose/quietly.ts";
-import { deployedOf, stopProjectServices } from "../../compose/stopping.ts";
+import { deployedOf } from "../../compose/stopping.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag, uintFlag } from "../../flags/option.ts";
 import { refusedFlags } from "../../flags/refused.ts";
@@ -74,18 +68,19 @@ async function takeDown(
   const staying = project.services.filter(
     ({ key, owner, deployed }) => key === owner && deployed && !removed.includes(deployed),
   );
-  const work = stackWorkOf(project.api, context);
   const runs = await detachedRunsOf(project.api, project.name);
   const goingRuns = runs.filter(
     ({ Spec }) =>
       keys.length === 0 || going.some(({ name }) => name === Spec.Labels?.[DETACHED_LABEL]),
   );
-  await removeRuns(work, project.name, goingRuns);
-  if (flags.timeout !== undefined)
-    await stopProjectServices(project, going, context, { timeoutSeconds: flags.timeout });
-  await removeServices(work, project.name, removed, "all");
-  if (staying.length === 0 && goingRuns.length === runs.length)
-    await removeStackObjects(work, await readStackObjects(project.api, project.name));
+  const Services = [...goingRuns, ...removed].map(({ ID }) => ID);
+  // A run that stays needs the networks, secrets and configs.
+  const Stack = goingRuns.length === runs.length ? project.name : undefined;
+  await removeInOrder(stackWorkOf(project.api, context), {
+    Services,
+    Stack,
+    Timeout: flags.timeout,
+  });
   if (plan) await deleteVolumes(project, plan, context);
   if (removed.length + goingRuns.length === 0)
     context.err.write(`No service of project ${project.name} had to be removed\n`);

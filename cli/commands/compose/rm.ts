@@ -1,4 +1,4 @@
-import { detachedRunsOf, removeServices } from "../../../client/stack/remove.ts";
+import { detachedRunsOf, removeInOrder } from "../../../client/stack/intents.ts";
 import { serviceName } from "../../../contract/views/swarm.ts";
 import { cancelled } from "../../../lib/abort.ts";
 import type { SwarmCommand } from "../../command.ts";
@@ -57,7 +57,8 @@ export function addComposeRm(command: SwarmCommand, context: Context): void {
     if (!flags.force && !(await confirm(question, "--force", context)))
       throw cancelled("nothing was removed");
     await quietly(flags, context, async (inner) => {
-      await removeServices(stackWorkOf(project.api, inner), project.name, removed, "all");
+      const Services = removed.map(({ ID }) => ID);
+      await removeInOrder(stackWorkOf(project.api, inner), { Services });
       if (plan) await deleteVolumes(project, plan, inner);
     });
     for (const run of runs)

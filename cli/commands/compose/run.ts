@@ -2,7 +2,7 @@ import { startSpecRun, type Command } from "../../../client/calls/exec.ts";
 import { readDotEnv } from "../../../compose/dot-env.ts";
 import { Problems } from "../../../compose/problems.ts";
 import type { ResolveImage } from "../../../manager/stacks/planner/prepare.ts";
-import { removeServices } from "../../../client/stack/remove.ts";
+import { removeInOrder } from "../../../client/stack/intents.ts";
 import { withContainer } from "../../../contract/api/extra-containers.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { RecordedVolume } from "../../../contract/api/stack-record-types.ts";
@@ -124,9 +124,10 @@ async function variablesIn(paths: readonly string[], context: Context): Promise<
 }
 
 /** A sidecar that has left the files stays, because only an update of its owner could remove it. */
-function removeOrphans({ api, name, services }: Project, context: Context): Promise<void> {
+function removeOrphans({ api, services }: Project, context: Context): Promise<void> {
   const orphans = services.filter(({ isOrphan, key, owner }) => isOrphan && key === owner);
-  return removeServices(stackWorkOf(api, context), name, deployedOf(orphans), "all");
+  const Services = deployedOf(orphans).map(({ ID }) => ID);
+  return removeInOrder(stackWorkOf(api, context), { Services });
 }
 
 async function run(

@@ -1,12 +1,6 @@
 /** `swarm compose stop`, `start`, `restart` and `kill`. */
 import { readService } from "../../../client/calls/services.ts";
 import { ifFound, type Api } from "../../../client/api.ts";
-import {
-  mustHaveDependencies,
-  restartServices,
-  stopServices,
-} from "../../../client/stack/stopping.ts";
-import { isStopped } from "../../../contract/views/stopped.ts";
 import { serviceName } from "../../../contract/views/swarm.ts";
 import type { Service } from "../../../contract/api/service-types.ts";
 import { depthFirst } from "../../../lib/depth-first.ts";
@@ -20,7 +14,7 @@ import {
   type Project,
   type ProjectService,
 } from "../../compose/project.ts";
-import { deployedOf, startWithin, stopWorkOf } from "../../compose/stopping.ts";
+import { changeState, deployedOf } from "../../compose/stopping.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag, textFlag, uintFlag } from "../../flags/option.ts";
 import { signalName, signalService } from "../../compose/signal.ts";
@@ -83,7 +77,7 @@ export function addComposeStop(command: SwarmCommand, context: Context): void {
     const { api, services } = await find(command, keys, context, (_, named) =>
       withoutLoneSidecar(named),
     );
-    await stopServices(stopWorkOf(api, context), services, { timeoutSeconds: timeout });
+    await changeState(api, services, { Action: "stop", Timeout: timeout }, context);
   });
 }
 
@@ -105,8 +99,8 @@ export function addComposeKill(command: SwarmCommand, context: Context): void {
     ]);
     // As in Docker, these two also keep the restart policy from starting the service again.
     if (name === "SIGKILL" || name === "SIGTERM") {
-      const timeoutSeconds = name === "SIGKILL" ? 0 : undefined;
-      return stopServices(stopWorkOf(api, context), services, { timeoutSeconds });
+      const Timeout = name === "SIGKILL" ? 0 : undefined;
+      return changeState(api, services, { Action: "stop", Timeout }, context);
     }
     for (const service of services) await signalService(api, service, name, context);
   });
@@ -131,11 +125,7 @@ export function addComposeStart(command: SwarmCommand, context: Context): void {
   };
   command.action(async (keys: readonly string[], { wait, waitTimeout }: Flags) => {
     const { api, services } = await find(command, keys, context, choose);
-    await mustHaveDependencies(
-      api,
-      services.filter(({ Spec }) => isStopped(Spec)),
-    );
-    await startWithin(api, services, { mustRun: wait, waitTimeout }, context);
+    await changeState(api, services, { Action: "start", MustRun: wait, waitTimeout }, context);
   });
 }
 
@@ -152,7 +142,6 @@ export function addComposeRestart(command: SwarmCommand, context: Context): void
         project.services.filter((one) => deps && one.isActive && one.restartsWith.includes(key));
       return depthFirst(withoutLoneSidecar(named), followers).order;
     });
-    await mustHaveDependencies(api, services);
-    await restartServices(stopWorkOf(api, context), services, { timeoutSeconds: timeout });
+    await changeState(api, services, { Action: "restart", Timeout: timeout }, context);
   });
 }

@@ -27,7 +27,7 @@ import {
   type ProjectService,
 } from "../../compose/project.ts";
 import { quietly } from "../../compose/quietly.ts";
-import { deployedOf, startWithin } from "../../compose/stopping.ts";
+import { changeState, deployedOf } from "../../compose/stopping.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag, choiceFlag, listFlag, repeatedFlag, uintFlag } from "../../flags/option.ts";
 import { refusedFlags } from "../../flags/refused.ts";
@@ -161,10 +161,10 @@ async function complete(
     now,
     services.map(({ key }) => key),
   );
-  await startWithin(
+  await changeState(
     now.api,
     deployedOf(all),
-    { mustRun: true, waitTimeout: flags.waitTimeout },
+    { Action: "start", MustRun: true, waitTimeout: flags.waitTimeout },
     context,
   );
 }

@@ -1,7 +1,7 @@
 import type { SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag } from "../../flags/option.ts";
-import { removeStack } from "../../../client/stack/remove.ts";
+import { removeInOrder } from "../../../client/stack/intents.ts";
 import { listServices } from "../../../client/calls/services.ts";
 import { stackFilters } from "../../../client/stack/stack-objects.ts";
 import { noteRemoval } from "../../stack/note-removal.ts";
@@ -16,7 +16,7 @@ export function addStackRm(parent: SwarmCommand, context: Context): void {
   );
   actionOnEach(command, "STACK", context, async (api, name, { detach }: { detach?: boolean }) => {
     const services = await listServices(api, stackFilters(name), false);
-    await removeStack(stackWorkOf(api, context), name, detach === true);
+    await removeInOrder(stackWorkOf(api, context), { Stack: name, Immediately: detach });
     noteRemoval(name, services, { hasVolumes: true }, context);
   });
 }

@@ -11,6 +11,7 @@ import {
   SwarmError,
 } from "../../../lib/errors.ts";
 import { DOCKER_TEXTS } from "../../../model/docker-texts.ts";
+import { isPending } from "../../../model/intent.ts";
 import { labelOf, nameOf } from "../../../model/owner.ts";
 import { endedProtectionOf } from "../../../model/site-protection.ts";
 import { isNewFile, objectOf } from "../../../model/stack-writes.ts";
@@ -248,6 +249,10 @@ function writeServices(
   if (refusals.all.length > 0) throw refusals;
   checkSeparateCopies(view, request, { created, gone });
   checkServiceWrites(tx, { plannedStack: name, isRollback: drafts.some((one) => one.isRollback) });
+  // The deployment wins over a stop, start or removal that is not finished, also for the services that it leaves as they are.
+  for (const service of servicesOf(view, name))
+    if (isPending(service) && !end.has(service.id))
+      tx.update("service", { ...service, intent: null });
   beginHandovers(tx, atEnd(), name, modules.clock.now());
   const origin = { end, person: call.caller.person ?? "", timeMs: modules.clock.now() };
   return {

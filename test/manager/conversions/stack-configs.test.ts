@@ -5,7 +5,7 @@ import { send, type Api } from "../../../client/api.ts";
 import { loadStack } from "../../../compose/load.ts";
 import { deployStack } from "../../../manager/stacks/planner/deploy.ts";
 import { readKeptFiles } from "../../../manager/stacks/planner/read-kept.ts";
-import { removeStack } from "../../../client/stack/remove.ts";
+import { removeInOrder } from "../../../client/stack/intents.ts";
 import { rollBack } from "../../api/roll-back.ts";
 import { STACK_FILES_LABEL, STACK_LABEL, TEAM_LABEL } from "../../../contract/api/labels.ts";
 import { systemClock } from "../../../lib/clock.ts";
@@ -170,7 +170,7 @@ describe("the conversion of a stack that is kept in configs", function () {
       isUnconverted,
     );
     assert.deepEqual(configNames(), ["app.compose.10", "app.previous.1"]);
-    await removeStack(workOf(swarm.admin), "app", true);
+    await removeInOrder(workOf(swarm.admin), { Stack: "app", Immediately: true });
     assert.deepEqual([configNames(), store.view.service.size], [[], 0]);
   });
 

@@ -1,0 +1,178 @@
+/** Records a stop, start, restart or removal on its services, and has the writes with which manager/stacks/intents.ts carries it out. */
+import { STACK_LABEL } from "../../../contract/api/labels.ts";
+import { failedPrecondition, isSwarmError, noSuchObject } from "../../../lib/errors.ts";
+import { groupBy } from "../../../lib/group-by.ts";
+import { endsTasks, intentOrder, type WithIntent } from "../../../model/intent.ts";
+import { labelOf, nameOf } from "../../../model/owner.ts";
+import { isStoppedOrAtZero } from "../../../model/scale.ts";
+import { precedesStart, withoutStop } from "../../../model/stopped.ts";
+import { hasEnded, hostnameOf, indexOf, isLost, isOnNode } from "../../../model/task-state.ts";
+import { isUpdating } from "../../../model/update-options.ts";
+import { make } from "../../../proto/codec.ts";
+import {
+  ServiceDependencyCondition as Condition,
+  type RecordIntentRequest,
+  type RecordIntentResponse,
+  type Service,
+  type ServiceIntent,
+  type Task,
+} from "../../../proto/generated.ts";
+import { askerOf } from "../../store/asker.ts";
+import { checkServiceWrites } from "../../store/service-guards.ts";
+import { versionOf } from "../../store/table.ts";
+import type { StoreView } from "../../store/tables.ts";
+import { Transaction } from "../../store/transaction.ts";
+import type { Rpc } from "../context.ts";
+import { hasLabel } from "../filter.ts";
+import { removeUnusedNetwork } from "../networks.ts";
+import { removeUnused } from "../secret-config-rules.ts";
+import { startedService } from "../service-update.ts";
+import { writeRemoval } from "../service-writes.ts";
+import { withStopNoted } from "../stop-and-start.ts";
+import { viewsAtEnd } from "./end-state.ts";
+import { noteRemoval, servicesOf } from "./record.ts";
+
+type Removed = Pick<RecordIntentResponse, "targets" | "leftovers">;
+
+/** The service when its turn has come. A start of one that is not stopped is a stop and a start in one write. */
+export function afterIntent(service: WithIntent, nowMs: number): Service {
+  const { spec, intent } = service;
+  if (!spec || intent.action === "wait") return service;
+  const stop = { stopped: true, stopTimeoutNs: intent.stopTimeoutNs };
+  const isAsItIs = spec.stopped && intent.action === "start";
+  const stopped = isAsItIs
+    ? service
+    : withStopNoted({ ...service, spec: { ...spec, ...stop } }, service, nowMs);
+  return endsTasks(intent) ? stopped : startedService(stopped, nowMs);
+}
+
+/** The tasks since the service's last start, and for a job those of its current run. */
+export function currentTasks(view: StoreView, service: Service): readonly Task[] {
+  const run = indexOf(service.jobStatus?.jobIteration ?? null);
+  return [...view.task.by("service", service.id)].filter((task) =>
+    service.jobStatus ? indexOf(task.jobIteration) === run : !precedesStart(task, service),
+  );
+}
+
+/** A sentence for each node that is down with a task of the service, whose end it cannot report. */
+export function lostTaskWarnings(view: StoreView, service: Service): readonly string[] {
+  const tasks = [...view.task.by("service", service.id)].filter(isOnNode);
+  return [...new Set(tasks.map(({ nodeId }) => nodeId))]
+    .filter((nodeId) => isLost(view.node.get(nodeId)))
+    .map((nodeId) => hostnameOf(nodeId, (id) => view.node.get(id)))
+    .map(
+      (node) =>
+        `node ${node} is down. If ${nameOf(service)} still runs there, it stops when the node is back`,
+    );
+}
+
+/** Removes the stack's secrets, configs and networks, as far as they are unused and as they were at the request. */
+function removeObjects(tx: Transaction, end: StoreView, intent: ServiceIntent): Removed {
+  const { id, stack, label } = intent;
+  const removed = { targets: [] as Removed["targets"][number][], leftovers: [] as string[] };
+  for (const kind of ["secret", "config", "network"] as const)
+    for (const object of [...end[kind].all()]) {
+      const labels = object.spec?.annotations?.labels ?? {};
+      if (labels[STACK_LABEL] !== stack || versionOf(object) > id) continue;
+      if (label !== "" && !hasLabel(labels, label)) continue;
+      try {
+        if (kind === "network") removeUnusedNetwork(tx, object.id, null, end);
+        else removeUnused(kind, tx, object.id, end);
+        removed.targets.push({ kind, id: object.id, name: nameOf(object) });
+      } catch (error) {
+        if (!isSwarmError(error)) throw error;
+        removed.leftovers.push(`${kind} ${nameOf(object)} stays: ${error.message}`);
+      }
+    }
+  return removed;
+}
+
+/** Removes `services` together, so that each stack's record is written once. With the last service go the objects of `intent.stack`. */
+export function writeRemovals(
+  tx: Transaction,
+  services: readonly Service[],
+  intent: ServiceIntent,
+): Removed {
+  for (const service of services) {
+    // Its holds would end with it, and a later deployment could start on volumes that are half moved or half restored.
+    if (service.holds.some(({ isReleased }) => !isReleased))
+      throw failedPrecondition(
+        `service ${nameOf(service)} cannot be removed while an operation on its data holds it. Next: swarm backup operations`,
+        { details: { reason: "busy", name: nameOf(service) } },
+      );
+    writeRemoval(tx, service);
+  }
+  checkServiceWrites(tx);
+  const removals = tx.changes.flatMap((one) => (one.action === "remove" ? one.id : []));
+  const end = viewsAtEnd(tx.view, new Map(removals.map((id) => [id, null])))();
+  const gone = services.map((one) => ({ ...one, spec: one.spec && withoutStop(one.spec) }));
+  for (const ofStack of groupBy(gone, ({ spec }) => labelOf(spec, STACK_LABEL)).values())
+    noteRemoval(tx, ofStack);
+  const isEmpty = intent.stack !== "" && servicesOf(end, intent.stack).length === 0;
+  return isEmpty ? removeObjects(tx, end, intent) : { targets: [], leftovers: [] };
+}
+
+/** Whether the service is stopped, or all its tasks have ended by themselves and none follows. */
+function needsStart(view: StoreView, service: Service): boolean {
+  if (isStoppedOrAtZero(service) || service.spec?.schedule) return Boolean(service.spec?.stopped);
+  const tasks = currentTasks(view, service);
+  // An update, a backup and a move start the replicas by themselves.
+  const isIdle = !isUpdating(service) && service.holds.length === 0;
+  return isIdle && tasks.length > 0 && tasks.every(hasEnded);
+}
+
+/** The services of a start or restart, each with what its dependents need of it. */
+function withGoals(
+  view: StoreView,
+  services: readonly WithIntent[],
+  { mustRun }: RecordIntentRequest,
+): readonly WithIntent[] {
+  const dependencies = services.flatMap(({ spec }) => spec?.dependsOn ?? []);
+  const needs = groupBy(dependencies, ({ serviceName }) => serviceName.toLowerCase());
+  return services.map((service) => {
+    const { intent, spec } = service;
+    const asked = new Set(needs.get(nameOf(service).toLowerCase())?.map((one) => one.condition));
+    const least = mustRun || asked.has(Condition.HEALTHY) ? "running" : "started";
+    const goal = asked.has(Condition.COMPLETED) ? "completed" : least;
+    const isRestart = intent.action === "restart";
+    const missing = spec?.dependsOn.find((one) => view.service.named(one.serviceName).size === 0);
+    // Its tasks would wait for ever.
+    if (missing && (isRestart || spec?.stopped))
+      throw failedPrecondition(
+        `${nameOf(service)} is missing dependency ${missing.serviceName}, which is not deployed. Next: swarm up`,
+      );
+    const action = isRestart || needsStart(view, service) ? intent.action : "wait";
+    return { ...service, intent: { ...intent, action, goal } };
+  });
+}
+
+export const recordIntent: Rpc<"recordIntent"> = ({ store, clock }, request, call) =>
+  store.update((tx) => {
+    const { view } = tx;
+    const { action, stopTimeoutNs, stack, label } = request;
+    const fields = { action, stopTimeoutNs, stack, label, askedBy: askerOf(call) };
+    const intent = make("ServiceIntent", { ...fields, id: store.version, phase: "waiting" });
+    const named = [...new Set(request.serviceIds)].flatMap((id) => {
+      const service = view.service.get(id);
+      if (!service && action !== "remove") throw noSuchObject("service", id);
+      return service ? { ...service, intent } : [];
+    });
+    const order = intentOrder(endsTasks(intent) ? named : withGoals(view, named, request));
+    const services = [...order.keys()];
+    // The end state is written to a transaction that is dropped, so that each refusal comes before anything changes.
+    const isImmediate = action === "remove" && (request.isImmediate || services.length === 0);
+    const end = isImmediate ? tx : new Transaction(view);
+    const removed = action === "remove" ? writeRemovals(end, services, intent) : undefined;
+    if (!removed) {
+      for (const service of services) end.update("service", afterIntent(service, clock.now()));
+      checkServiceWrites(end);
+    }
+    if (!isImmediate) for (const service of services) tx.update("service", service);
+    const targets = services.map((one) => ({ kind: "service", id: one.id, name: nameOf(one) }));
+    return {
+      id: intent.id,
+      targets: [...targets, ...(removed?.targets ?? [])],
+      warnings: removed ? services.flatMap((one) => lostTaskWarnings(view, one)) : [],
+      leftovers: removed?.leftovers ?? [],
+    };
+  }, call);

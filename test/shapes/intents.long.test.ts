@@ -1,0 +1,141 @@
+import assert from "node:assert/strict";
+import { send } from "../../client/api.ts";
+import { runIntent } from "../../client/stack/intents.ts";
+import type { IntentRequest } from "../../contract/api/intent-types.ts";
+import { isPending } from "../../model/intent.ts";
+import { nameOf } from "../../model/owner.ts";
+import { isAvailable, isOnNode, isWanted } from "../../model/task-state.ts";
+import type { Task } from "../../proto/generated.ts";
+import { fateOf, Machines } from "./machines.ts";
+import { SimCluster } from "./sim/cluster.ts";
+
+type Action = IntentRequest["Action"];
+type Victim = "client" | "leader";
+
+/** Each depends on the one before it. They have only the stack's label, as after `docker stack deploy`. */
+const CHAIN = ["app_db", "app_worker", "app_web"];
+const STACK = { "com.docker.stack.namespace": "app" };
+/** A client only reads after its request, so few of those moments differ. */
+const STRIDES: Readonly<Record<Victim, number>> = { client: 7, leader: 1 };
+const SETTLE_MS = 120_000;
+
+async function deploy(cluster: SimCluster): Promise<void> {
+  const { api } = cluster.client();
+  const object = { Name: "app_one", Labels: STACK };
+  await send(api, "POST /networks/create", { body: { ...object, Driver: "overlay" } });
+  await send(api, "POST /secrets/create", { body: { ...object, Data: "eA==" } });
+  await send(api, "POST /configs/create", { body: { ...object, Data: "eA==" } });
+  for (const [at, Name] of CHAIN.entries()) {
+    const Labels = { ...STACK, ...(at > 0 && { "skep.depends-on": `${CHAIN[at - 1]}:healthy` }) };
+    const TaskTemplate = {
+      ContainerSpec: { Image: "app:1-good" },
+      Networks: [{ Target: "app_one" }],
+    };
+    await send(api, "POST /services/create", { body: { Name, Labels, TaskTemplate } });
+  }
+}
+
+function tasksOf({ view }: SimCluster, name: string): readonly Task[] {
+  return [...view.task.all()].filter((task) => task.serviceAnnotations?.name === name);
+}
+
+/** For each service whether its first task runs, another one, or none; and what else is left. */
+function stateOf(cluster: SimCluster, first: ReadonlySet<string>): string {
+  const { service, network, secret, config } = cluster.view;
+  const runs = CHAIN.map((name) => {
+    const running = tasksOf(cluster, name).filter(isOnNode);
+    const ages = running.map(({ id }) => (first.has(id) ? "old" : "new"));
+    return ages.join("+") || (service.named(name).size > 0 ? "stopped" : "gone");
+  });
+  const objects = [network, secret, config].filter((table) => table.named("app_one").size > 0);
+  const pending = [...service.all()].filter(isPending).map(nameOf);
+  return [...runs, objects.length, ...pending].join(" ");
+}
+
+/** No task is told to stop while a dependent runs, or gets a successor before its dependency's is healthy. */
+function checkOrder(cluster: SimCluster, action: Action, first: ReadonlySet<string>): void {
+  for (const [at, name] of CHAIN.slice(1).entries()) {
+    const [needed, own] = [tasksOf(cluster, CHAIN[at]!), tasksOf(cluster, name)];
+    const isNew = ({ id }: Task): boolean => !first.has(id);
+    if (action === "stop" || action === "remove")
+      assert.ok(needed.some(isWanted) || !own.some(isOnNode), `${name} has lost its dependency`);
+    else if (own.some(isNew))
+      assert.ok(needed.filter(isNew).some(isAvailable), `${name} starts before its dependency`);
+  }
+}
+
+const OUTCOMES: Readonly<Record<Action, readonly [before: string, after: string]>> = {
+  stop: ["old old old 3", "stopped stopped stopped 3"],
+  start: ["stopped stopped stopped 3", "new new new 3"],
+  restart: ["old old old 3", "new new new 3"],
+  remove: ["old old old 3", "gone gone gone 0"],
+};
+
+/** Kills the victim at the leader's write with that number. Returns false if the request is complete before that. */
+async function killAt(Action: Action, victim: Victim, moment: number): Promise<boolean> {
+  let onPropose: (() => void) | undefined;
+  const machines: Machines = new Machines(() => cluster.nodes);
+  const cluster = new SimCluster(
+    { seed: 1, policy: "wait" },
+    {
+      onChange: () => {},
+      onRequest: () => {},
+      onRead: () => {},
+      onPropose: () => onPropose?.(),
+      commandHangs: () => false,
+      fateOf: (task, random) => ({ ...fateOf(task, random, false), prepareMs: 100, stopMs: 700 }),
+      hostPathsOf: (nodeId) => machines.hostPathsOf(nodeId),
+    },
+  );
+  const client = new AbortController();
+  const run = (body: IntentRequest): Promise<{ readonly isDone: boolean }> =>
+    cluster.command(
+      ({ api, clock, signal }) =>
+        runIntent({ api, clock, signal, onWarning: () => {} }, body, () => {}),
+      { signal: client.signal },
+    );
+  let fault: Promise<void> | undefined;
+  await cluster.drive(async () => {
+    await deploy(cluster);
+    while (!tasksOf(cluster, "app_web").some(isAvailable)) await cluster.sleep(500);
+    const first = new Set([...cluster.view.task.all()].map(({ id }) => id));
+    if (Action === "start") await run({ Action: "stop", Stack: "app" });
+    const [before, after] = OUTCOMES[Action];
+    assert.equal(stateOf(cluster, first), before);
+    let moments = 0;
+    onPropose = (): void => {
+      try {
+        checkOrder(cluster, Action, first);
+      } catch (error) {
+        cluster.fail(error);
+      }
+      if (moments++ !== moment) return;
+      // The caller is the leader itself, which cannot be ended in the middle of a function.
+      fault = cluster
+        .sleep(0)
+        .then(() => (victim === "leader" ? cluster.changeLeader(true) : client.abort()));
+    };
+    const { isDone } = await run({ Action, Stack: "app" });
+    assert.ok(isDone || fault, "the command has failed without a fault");
+    if (!fault) onPropose = undefined;
+    await fault;
+    for (let ms = 0; !isDone && ms < SETTLE_MS && stateOf(cluster, first) !== after; ms += 500)
+      await cluster.sleep(500);
+    // The first write is the request itself, which may be lost.
+    const allowed = moment === 0 ? [before, after] : [after];
+    const state = stateOf(cluster, first);
+    assert.ok(allowed.includes(state), `after moment ${moment}: ${state}`);
+  });
+  return fault !== undefined;
+}
+
+describe("a stop, start, restart or removal of a stack", function () {
+  this.timeout(120_000);
+  for (const action of ["stop", "start", "restart", "remove"] as const)
+    for (const victim of ["client", "leader"] as const)
+      it(`ends in order as it was or as asked, if the ${victim} of a ${action} is killed`, async () => {
+        let moment = 0;
+        while (await killAt(action, victim, moment)) moment += STRIDES[victim];
+        assert.ok(moment > 2 * CHAIN.length, `it has only ${moment} moments`);
+      });
+});
