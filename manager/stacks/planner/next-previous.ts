@@ -1,13 +1,14 @@
 /** Determines what a rollback of a deployment returns to. */
-import type { Caller } from "../../../contract/api/skep-types.ts";
-import type { RecordedService, StackRecord } from "../../../contract/api/stack-record-types.ts";
+import type { StackRelease } from "../../../contract/api/stack-record-types.ts";
+import type { StackSnapshot } from "../../../contract/stack-changes.ts";
 import { differs, isSameRelease } from "../../../contract/views/rollback-target.ts";
-import { isJobSpec } from "../../../contract/views/mode.ts";
-import { isPaused } from "../../../contract/views/snapshot.ts";
-import { tally } from "../../../client/progress/tally.ts";
+import { isHalfUpdated, isPaused } from "../../../contract/views/snapshot.ts";
+import { keepingStop } from "../../../contract/views/stopped.ts";
+import { recordedIn } from "./deployed.ts";
 import {
   isTouched,
   isTrusted,
+  liveByName,
   parsePrevious,
   previousText,
   specAt,
@@ -15,27 +16,21 @@ import {
   type Live,
   type Previous,
 } from "./previous.ts";
-import { SCHEDULE_LABEL } from "../../../contract/api/labels.ts";
-import { isStopped, keepingStop } from "../../../contract/views/stopped.ts";
 
 /** What a deployment does to a service. A stop or a start alone is neither. */
 export type Action = "write" | "remove";
 
-/** Whether nothing shows that the service's current spec works. */
-function isUnproven(live: Live): boolean {
-  const { service, tasks } = live;
-  const state = service.UpdateStatus?.State;
-  if (isPaused(service)) return true;
-  if (service.Spec.Labels?.[SCHEDULE_LABEL]) return false;
-  if (isStopped(service.Spec))
-    return state === "updating" || (tasks.length === 0 && live.newest.size > 0);
-  const { total, isConverged } = tally(live, new Map());
-  if (isJobSpec(service.Spec) || state === "updating") return !isConverged;
-  if (state !== undefined) return false;
-  return (
-    total > 0 &&
-    !tasks.some(({ Status }) => Status.State === "running" || Status.State === "complete")
-  );
+function hasServed(latest: StackRelease | undefined, { Services }: StackSnapshot): boolean {
+  const { State = "unknown" } = latest ?? {};
+  if (State === "stopped") return !Services.some(isHalfUpdated);
+  return State === "done" || State === "unknown";
+}
+
+/** Whether the service has a failed update, or an unfinished one that the state of the release does not cover. */
+function isInDoubt({ service }: Live, latest: StackRelease | undefined): boolean {
+  const changedAt = service.Revisions.find(({ Current }) => Current)?.Time ?? "";
+  const isCovered = latest !== undefined && Date.parse(changedAt) <= Date.parse(latest.At);
+  return isPaused(service) || (service.UpdateStatus?.State === "updating" && !isCovered);
 }
 
 /** Whether the recorded deployment has not reached the service, or has been undone for it. */
@@ -45,11 +40,11 @@ function isAsBefore(earlier: Earlier, live: Live | undefined): boolean {
   return before !== undefined && !differs(before, live.spec);
 }
 
-/** Whether the service is still as the recorded deployment left it, or has not run since. */
+/** Whether the service is still as the recorded deployment left it, or has not rolled out since. */
 function isAsDeployed(earlier: Earlier, live: Live | undefined): boolean {
   if (!live) return earlier.Spec !== undefined;
   const deployed = specAt(earlier, live, earlier.Deployed);
-  return deployed !== undefined && (isSameRelease(deployed, live.spec) || isUnproven(live));
+  return deployed !== undefined && (isSameRelease(deployed, live.spec) || isHalfUpdated(live.service));
 }
 
 /** A service's entry. `carried` is its entry from a failed deployment, which is undone together with this one. */
@@ -58,10 +53,11 @@ function entryOf(
   action: Action | undefined,
   live: Live | undefined,
   carried: Earlier | undefined,
+  IsUnproven: boolean,
 ): Earlier {
   // Revision 0 does not exist, so a rollback refuses if the current one is unknown.
-  const current = live?.revisions.find(({ Current }) => Current)?.Revision ?? 0;
-  const Deployed = action === "write" ? (live?.revisions.at(-1)?.Revision ?? 0) + 1 : current;
+  const current = live?.service.Revisions.find(({ Current }) => Current)?.Revision ?? 0;
+  const Deployed = action === "write" ? (live?.service.Revisions.at(-1)?.Revision ?? 0) + 1 : current;
   if (carried) {
     const Spec = action === "remove" ? specAt(carried, live, carried.Revision) : undefined;
     return { ...carried, Spec: carried.Spec ?? Spec, Deployed };
@@ -71,62 +67,43 @@ function entryOf(
     action === "write"
       ? { Revision: current }
       : { Spec: keepingStop(live.spec, live.service.Spec) };
-  return { Name, ID: live.service.ID, ...target, Deployed, IsUnproven: isUnproven(live) };
+  return { Name, ID: live.service.ID, ...target, Deployed, IsUnproven };
 }
 
 /**
- * The record for a deployment with `actions`. If it continues or repairs the last one, which has failed or was cut off,
- * the record still describes the stack before that.
+ * The record that applies after a deployment with `actions`, and its text. It describes the latest release if that has served
+ * well, and else still the one before. It stays as it is if no service changes, and is empty for the first deployment.
  */
-function previousOf(
+export function nextPrevious(
+  snapshot: StackSnapshot,
   actions: ReadonlyMap<string, Action>,
-  live: ReadonlyMap<string, Live>,
-  last: Previous | undefined,
-  now: Pick<Previous, "Files" | "Origins" | "Release">,
-): Previous {
-  const touched = last?.Services.filter(isTouched) ?? [];
-  const isRepair = touched.some((one) => {
-    const now = live.get(one.Name);
-    return (
-      actions.has(one.Name) && (isAsBefore(one, now) || (now !== undefined && isUnproven(now)))
-    );
-  });
-  const carried = (isRepair ? touched : []).filter(
+): { readonly previous: Previous | undefined; readonly text: string } {
+  const { previous: text, files, services: Origins, record } = recordedIn(snapshot);
+  const last = parsePrevious(text);
+  if (actions.size === 0) return { previous: last, text };
+  if (snapshot.Services.length === 0) return { previous: undefined, text: "" };
+  const live = liveByName(snapshot.Services);
+  const latest = record?.Releases.at(-1);
+  const isGood = hasServed(latest, snapshot);
+  // If no release has served well, a forced rollback undoes one deployment.
+  const kept = isGood || last?.Services.some(({ IsUnproven }) => IsUnproven) ? undefined : last;
+  const carried = (kept?.Services.filter(isTouched) ?? []).filter(
     (one) => !isAsBefore(one, live.get(one.Name)) && isAsDeployed(one, live.get(one.Name)),
   );
   const byName = new Map(carried.map((one) => [one.Name, one]));
-  const Services = [...new Set([...live.keys(), ...actions.keys(), ...byName.keys()])].map((name) =>
-    entryOf(name, actions.get(name), live.get(name), byName.get(name)),
-  );
-  if (!last || !isRepair) return { Services, ...now, Skipped: 0 };
-  const IsForeign = carried.some(({ Spec }) => Spec);
-  return {
-    Services,
-    Files: last.Files,
-    Origins: last.Origins,
-    Release: last.Release,
-    Skipped: carried.length > 0 ? last.Skipped + 1 : 0,
-    IsForeign,
-  };
-}
-
-/**
- * The record that applies after the deployment, and its text. That is the present one if no service changes, and empty for the
- * first deployment.
- */
-export function nextPrevious(
-  actions: ReadonlyMap<string, Action>,
-  live: ReadonlyMap<string, Live>,
-  { record, services }: { record: StackRecord | undefined; services: readonly RecordedService[] },
-  caller: Pick<Caller, "Name" | "Label">,
-): { readonly previous: Previous | undefined; readonly text: string } {
-  const { Previous: text = "", Files: files, Releases = [], PreviousWriter } = record ?? {};
-  const last = parsePrevious(text);
-  if (actions.size === 0) return { previous: last, text };
-  if (live.size === 0) return { previous: undefined, text: "" };
+  const Services = [...new Set([...live.keys(), ...actions.keys(), ...byName.keys()])].map((name) => {
+    const now = live.get(name);
+    const isUnproven = !(isGood || kept) || (now !== undefined && isInDoubt(now, latest));
+    return entryOf(name, actions.get(name), now, byName.get(name), isUnproven);
+  });
   const Files = files ? { Data: Buffer.from(files).toString("base64") } : undefined;
-  const Release = Releases.at(-1)?.Number;
-  const next = previousOf(actions, live, last, { Files, Origins: services, Release });
-  const IsForeign = next.IsForeign && last && !isTrusted(caller, PreviousWriter, last);
-  return { previous: next, text: previousText({ ...next, IsForeign }) };
+  const previous: Previous = kept
+    ? {
+        ...kept,
+        Services,
+        Skipped: carried.length > 0 ? kept.Skipped + 1 : 0,
+        IsForeign: carried.some(({ Spec }) => Spec) && !isTrusted(snapshot, kept),
+      }
+    : { Services, Files, Origins, Release: latest?.Number, Skipped: 0 };
+  return { previous, text: previousText(previous) };
 }

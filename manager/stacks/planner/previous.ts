@@ -1,16 +1,12 @@
 /**
- * What a stack was before its last deployment, as JSON in its record. The specs stay in the revisions of their services, where
+ * The release that a rollback returns to, as JSON in its record. The specs stay in the revisions of their services, where
  * no client can forge them.
  */
-import type { Service, ServiceSpec } from "../../../contract/api/service-types.ts";
-import type { Revision, Caller } from "../../../contract/api/skep-types.ts";
-import type { RecordedService, StackWriter } from "../../../contract/api/stack-record-types.ts";
-import { type Api } from "../../../client/api.ts";
-import { revisionsIfKept } from "../../../client/calls/services.ts";
-import type { Snapshot } from "../../../contract/views/snapshot.ts";
-import { serviceName } from "../../../contract/views/swarm.ts";
 import { readJson } from "../../../compose/kept-files.ts";
-import { readSnapshots } from "../../../client/stack/watch.ts";
+import type { Service, ServiceSpec } from "../../../contract/api/service-types.ts";
+import type { RecordedService } from "../../../contract/api/stack-record-types.ts";
+import type { StackSnapshot, StoredService } from "../../../contract/stack-changes.ts";
+import { serviceName } from "../../../contract/views/swarm.ts";
 
 const FORMAT = 1;
 
@@ -44,8 +40,8 @@ export interface Previous {
 }
 
 /** A deployed service. */
-export interface Live extends Snapshot {
-  readonly revisions: readonly Revision[];
+export interface Live {
+  readonly service: Service & Pick<StoredService, "Revisions">;
   /** The current spec, without what autoscaling has changed. */
   readonly spec: ServiceSpec;
 }
@@ -60,21 +56,13 @@ export function parsePrevious(text: string): Previous | undefined {
   return record?.Format === FORMAT && Array.isArray(record.Services) ? record : undefined;
 }
 
-/** The services by name, with their tasks and revisions. */
-export async function readLive(
-  api: Api,
-  services: readonly Service[],
-): Promise<ReadonlyMap<string, Live>> {
-  const live = new Map<string, Live>();
-  for (const [id, snapshot] of await readSnapshots(
-    api,
-    services.map(({ ID }) => ID),
-  )) {
-    const revisions = await revisionsIfKept(api, id);
-    const spec = revisions.find(({ Current }) => Current)?.Spec ?? snapshot.service.Spec;
-    live.set(serviceName(snapshot.service), { ...snapshot, revisions, spec });
-  }
-  return live;
+export function liveByName(services: readonly Live["service"][]): ReadonlyMap<string, Live> {
+  return new Map(
+    services.map((service) => {
+      const spec = service.Revisions.find(({ Current }) => Current)?.Spec ?? service.Spec;
+      return [serviceName(service), { service, spec }];
+    }),
+  );
 }
 
 /** The spec of a revision of the recorded service; undefined if that service or revision is gone. */
@@ -84,7 +72,7 @@ export function specAt(
   number: number | undefined,
 ): ServiceSpec | undefined {
   if (ID !== undefined && ID !== live?.service.ID) return undefined;
-  return live?.revisions.find(({ Revision }) => Revision === number)?.Spec;
+  return live?.service.Revisions.find(({ Revision }) => Revision === number)?.Spec;
 }
 
 /** Whether the deployment changed, created or removed the service. */
@@ -97,9 +85,8 @@ export function isTouched({ ID, Revision, Spec }: Earlier): boolean {
  * record, and must not get a service with the rights of an admin that way. The members of a team have equal rights.
  */
 export function isTrusted(
-  caller: Pick<Caller, "Name" | "Label">,
-  writer: StackWriter | undefined,
+  { Caller, Record }: Pick<StackSnapshot, "Caller" | "Record">,
   { IsForeign }: Previous,
 ): boolean {
-  return caller.Label !== "" || (!IsForeign && writer?.Person === caller.Name);
+  return Caller.Label !== "" || (!IsForeign && Record?.PreviousWriter?.Person === Caller.Name);
 }
