@@ -43,9 +43,7 @@ export async function rollBackStack(
 ): Promise<StackRollback> {
   const snapshot = await readSnapshot(request, name);
   if (snapshot.Services.length + snapshot.Networks.length === 0)
-    throw new SwarmError("not-found", `no such stack: ${name}`, {
-      details: { reason: "no-such-object", kind: "stack", name },
-    });
+    throw new SwarmError("not-found", `no such stack: ${name}. "swarm stack ls" lists them`);
   const input = { ...body, refusals: [], hasListedVolumes: false };
   const { plan, changes, questions, outcome } = await check(request, snapshot, input);
   const Services = plan.Services.map((one) =>

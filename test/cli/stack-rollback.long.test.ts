@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { send } from "../../client/api.ts";
 import { listServices } from "../../client/calls/services.ts";
 import { askRollback, rollBack } from "../api/roll-back.ts";
+import { mayGoBack } from "../../contract/views/rollback-target.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { silentLog } from "../../lib/log.ts";
 import { CONVERSIONS } from "../../manager/conversions/conversions.ts";
@@ -86,13 +87,57 @@ describe("swarm stack rollback", function () {
       rig.failing.set(image, TaskState.REJECTED);
     assert.match(await rig.deploy(file(2, 2), 1), /swarm stack rollback app/);
     await rig.deploy(file(2, 3), 1);
-    assert.match(await rig.swarm("stack rollback app"), /undoes the last 2 deployments/);
+    const { Release, Deployments } = await askRollback(rig.admin, "app");
+    assert.deepEqual([Release?.Number, Deployments], [1, 2]);
+    assertMentions(await rig.swarm("stack rollback app"), "release 1,", "the last 2 deployments");
     assert.equal(await images(), "api:1 web:1 worker:1");
     assert.equal(await kept(), file(1, 1));
     await rig.deploy(file(4, 4));
     await rig.deploy(file(5, 4));
     await rig.swarm("stack rollback app");
     assert.equal(await images(), "api:4 web:4 worker:4");
+  });
+
+  it("passes over a failed release, also if the next one changes another service", async () => {
+    await rig.deploy(service("web", 1) + service("db", 1));
+    rig.failing.set("web:2", TaskState.REJECTED);
+    assertMentions(await rig.deploy(service("web", 2) + service("db", 1), 1), "to release 1:");
+    await rig.deploy(service("web", 2) + service("db", 2), 0, "-d");
+    await rig.swarm("stack rollback app");
+    assert.equal(await images(), "db:1 web:1");
+  });
+
+  it("offers no way back to the release that it has undone", async () => {
+    await rig.deploy(service("web", 1));
+    await rig.deploy(service("web", 2));
+    const read = () => send(rig.admin, "GET /services/:id", { id: "app_web" });
+    assert.ok(mayGoBack(await read()));
+    await rig.swarm("stack rollback app");
+    await rig.swarm("stack rollback app");
+    await rig.swarm("service rollback app_web", { reason: "no-previous-spec" });
+    for (const line of ["stop app_web", "start app_web", "service update --force app_web"]) {
+      await rig.swarm(line);
+      assert.ok(!mayGoBack(await read()), line);
+    }
+    const { Record } = await send(rig.admin, "GET /skep/v1/stacks/:name", { name: "app" });
+    assert.deepEqual(
+      Record?.Releases.map(({ State, ReturnsTo }) => ReturnsTo ?? State),
+      ["done", "rolled-back", 1],
+    );
+    assert.equal(await images(), "web:1");
+  });
+
+  it("undoes a service's rollback only if the undone revision had rolled out", async () => {
+    await rig.deploy(service("web", 1));
+    await rig.deploy(service("web", 2));
+    await rig.swarm("service rollback app_web");
+    await rig.swarm("service rollback app_web");
+    assert.equal(await images(), "web:2");
+    rig.failing.set("web:3", TaskState.REJECTED);
+    await rig.deploy(service("web", 3), 1);
+    await rig.swarm("service rollback app_web");
+    await rig.swarm("service rollback app_web", { reason: "no-previous-spec" });
+    assert.equal(await images(), "web:2");
   });
 
   it("refuses to return to a release that never ran", async () => {

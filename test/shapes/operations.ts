@@ -135,7 +135,7 @@ export const OPERATIONS = {
   "service rollback": (history) =>
     history.rewriting("", async ({ api }) => {
       const service = await readService(api, history.nameOf(history.main));
-      // As in Docker, a second rollback would return to the release that the user has just given up, and at full speed.
+      // As in Docker, a second rollback may return to the release that the user has just given up, and at full speed.
       if (service.UpdateStatus?.State?.startsWith("rollback")) return;
       await writeService(api, service, service.Spec, {
         rollback: revisionBefore(service, await revisionsIfKept(api, service.ID)),
