@@ -4,6 +4,7 @@ import { linked } from "../../lib/abort.ts";
 import type { StackReport } from "../../contract/api/stack-types.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { json, type Handlers, type Reply } from "../route.ts";
+import { rollBackStack } from "../stacks/roll-back.ts";
 import type { StackJob } from "../stacks/stack-thread.ts";
 import { withSteps } from "../stacks/with-steps.ts";
 
@@ -33,10 +34,8 @@ export const stackRoutes = {
   "POST /skep/v1/stacks/:name": (request, { name, body }) =>
     runJob(request, { action: "deploy", name, body, wantsProblems: false }),
 
-  "POST /skep/v1/stacks/:name/rollback": async (request, { name, body }) => {
-    const { rollBackAsPlanned } = await import("../stacks/roll-back.ts");
-    return run(request, (work) => rollBackAsPlanned(work, name, body));
-  },
+  "POST /skep/v1/stacks/:name/rollback": async (request, { name, body }) =>
+    json(await rollBackStack(request, name, body)),
 
   "GET /skep/v1/stacks/:name/files": async (request, { name }) => {
     const { readKeptStack } = await import("../../manager/stacks/planner/read-kept.ts");

@@ -21,7 +21,11 @@ async function check(
   snapshot: StackSnapshot,
   input: RollbackInput,
 ): Promise<PlannedRollback & { readonly outcome: StackOutcome }> {
-  const planned = await request.planner.call("planStackRollback", [snapshot, input], request.call.signal);
+  const planned = await request.planner.call(
+    "planStackRollback",
+    [snapshot, input],
+    request.call.signal,
+  );
   if (!planned) {
     const Volumes = await readVolumes(request);
     return check(request, { ...snapshot, Volumes }, { ...input, hasListedVolumes: true });
@@ -53,9 +57,17 @@ export async function rollBackStack(
   const refusal = (reason: ErrorReason, ...lines: readonly string[]): SwarmError =>
     failedPrecondition(lines.join("\n  "), { details: { reason } });
   if (body.Planned !== plan.ID)
-    throw refusal("changed-meanwhile", `stack ${name} has changed since the rollback was planned: plan it again`);
+    throw refusal(
+      "changed-meanwhile",
+      `stack ${name} has changed since the rollback was planned: plan it again`,
+    );
   if (body.Unattended && questions.length > 0)
-    throw refusal("open-questions", `stack ${name} was not rolled back:`, ...questions, "If that is intended, add --yes.");
+    throw refusal(
+      "open-questions",
+      `stack ${name} was not rolled back:`,
+      ...questions,
+      "If that is intended, add --yes.",
+    );
   const stored = await commitStack(request, snapshot, changes, "commit");
   mustAccept(name, stored);
   const before = new Map(snapshot.Services.map((one) => [serviceName(one), one.ID]));
@@ -66,7 +78,9 @@ export async function rollBackStack(
     ID: before.get(Name) ?? "",
   });
   const written = new Map(Object.entries(stored.IDs));
-  const after = [...new Map([...before, ...written])].filter(([one]) => !plan.Removed.includes(one));
+  const after = [...new Map([...before, ...written])].filter(
+    ([one]) => !plan.Removed.includes(one),
+  );
   return {
     ...plan,
     Services,

@@ -23,7 +23,8 @@ import { hostAccessLines } from "../../../contract/views/host-access.ts";
 import { keptText } from "../../../compose/kept-files.ts";
 import { newKeyWarnings } from "./keys.ts";
 import { nextPrevious, type Action } from "./next-previous.ts";
-import { readLive } from "./previous.ts";
+import { revisionsIfKept } from "../../../client/calls/services.ts";
+import type { StackSnapshot } from "../../../contract/stack-changes.ts";
 import { planIdOf } from "./plan.ts";
 import { noticesAfter, type Consent } from "./next-record.ts";
 import { prepare, type DeployOptions } from "./prepare.ts";
@@ -108,7 +109,12 @@ export async function deployStack(
   // Networks and the versions of secrets and configs come first. Nothing uses them until the commit.
   await createNetworks(work, prepared);
   const versions = await writeVersions(work, prepared.stack, prepared.versions);
-  const live = await readLive(work.api, present.services).catch((error: unknown) => {
+  const live = await Promise.all(
+    present.services.map(async (one) => ({
+      ...one,
+      Revisions: await revisionsIfKept(work.api, one.ID),
+    })),
+  ).catch((error: unknown) => {
     // One of the services has been removed since they were read.
     throw isSwarmError(error, "not-found") ? conflict : error;
   });
@@ -117,7 +123,15 @@ export async function deployStack(
     if (!service || !changes.every(isStopChange)) actions.set(name, "write");
   for (const { Spec } of removed) actions.set(Spec.Name ?? "", "remove");
   const caller = await send(work.api, "GET /skep/v1/whoami");
-  const { previous, text: Previous } = nextPrevious(actions, live, recorded, caller);
+  const { previous, text: Previous } = nextPrevious(
+    {
+      Name: stack.name,
+      Caller: caller,
+      Record: recorded.record,
+      Services: live,
+    } as unknown as StackSnapshot,
+    actions,
+  );
   const ids = await commitStack(work, commitWith(versions, consent, Previous));
   announceRemovals(work, removed);
   for (const one of services) announce(work, one);

@@ -44,7 +44,9 @@ function isAsBefore(earlier: Earlier, live: Live | undefined): boolean {
 function isAsDeployed(earlier: Earlier, live: Live | undefined): boolean {
   if (!live) return earlier.Spec !== undefined;
   const deployed = specAt(earlier, live, earlier.Deployed);
-  return deployed !== undefined && (isSameRelease(deployed, live.spec) || isHalfUpdated(live.service));
+  return (
+    deployed !== undefined && (isSameRelease(deployed, live.spec) || isHalfUpdated(live.service))
+  );
 }
 
 /** A service's entry. `carried` is its entry from a failed deployment, which is undone together with this one. */
@@ -57,7 +59,8 @@ function entryOf(
 ): Earlier {
   // Revision 0 does not exist, so a rollback refuses if the current one is unknown.
   const current = live?.service.Revisions.find(({ Current }) => Current)?.Revision ?? 0;
-  const Deployed = action === "write" ? (live?.service.Revisions.at(-1)?.Revision ?? 0) + 1 : current;
+  const Deployed =
+    action === "write" ? (live?.service.Revisions.at(-1)?.Revision ?? 0) + 1 : current;
   if (carried) {
     const Spec = action === "remove" ? specAt(carried, live, carried.Revision) : undefined;
     return { ...carried, Spec: carried.Spec ?? Spec, Deployed };
@@ -91,11 +94,13 @@ export function nextPrevious(
     (one) => !isAsBefore(one, live.get(one.Name)) && isAsDeployed(one, live.get(one.Name)),
   );
   const byName = new Map(carried.map((one) => [one.Name, one]));
-  const Services = [...new Set([...live.keys(), ...actions.keys(), ...byName.keys()])].map((name) => {
-    const now = live.get(name);
-    const isUnproven = !(isGood || kept) || (now !== undefined && isInDoubt(now, latest));
-    return entryOf(name, actions.get(name), now, byName.get(name), isUnproven);
-  });
+  const Services = [...new Set([...live.keys(), ...actions.keys(), ...byName.keys()])].map(
+    (name) => {
+      const now = live.get(name);
+      const isUnproven = !(isGood || kept) || (now !== undefined && isInDoubt(now, latest));
+      return entryOf(name, actions.get(name), now, byName.get(name), isUnproven);
+    },
+  );
   const Files = files ? { Data: Buffer.from(files).toString("base64") } : undefined;
   const previous: Previous = kept
     ? {

@@ -3,12 +3,21 @@ import { hash } from "node:crypto";
 import { SCHEDULE_LABEL } from "../../../contract/api/labels.ts";
 import type { Service, ServiceRequest, ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { RecordedService } from "../../../contract/api/stack-record-types.ts";
-import type { RollbackRequest, ServiceChange, StackRollback } from "../../../contract/api/stack-types.ts";
-import type { ServiceWrite, StackChanges, StackRefusal, StackSnapshot } from "../../../contract/stack-changes.ts";
+import type {
+  RollbackRequest,
+  ServiceChange,
+  StackRollback,
+} from "../../../contract/api/stack-types.ts";
+import type {
+  ServiceWrite,
+  StackChanges,
+  StackRefusal,
+  StackSnapshot,
+} from "../../../contract/stack-changes.ts";
 import { extrasIn } from "../../../contract/views/containers.ts";
 import { inOrder, neededBy } from "../../../contract/views/dependencies.ts";
 import { hostAccessChange } from "../../../contract/views/host-access.ts";
-import { isJobSpec } from "../../../contract/views/mode.ts";
+import { isInComposeMode, isJobSpec } from "../../../contract/views/mode.ts";
 import { differs, isSameRelease } from "../../../contract/views/rollback-target.ts";
 import { serviceChanges } from "../../../contract/views/service-changes.ts";
 import { isPaused } from "../../../contract/views/snapshot.ts";
@@ -16,9 +25,17 @@ import { keepingStop } from "../../../contract/views/stopped.ts";
 import { nameOf, sourcesOf } from "../../../contract/views/storage.ts";
 import { failedPrecondition, type ErrorReason, type SwarmError } from "../../../lib/errors.ts";
 import { laggingSpecs, placementsIn, presentIn, recordedIn, taskSpecs } from "./deployed.ts";
-import { isInComposeMode } from "./mode.ts";
 import { formerNamesOf, noticesAfter } from "./next-record.ts";
-import { isTouched, isTrusted, liveByName, parsePrevious, specAt, type Earlier, type Live, type Previous } from "./previous.ts";
+import {
+  isTouched,
+  isTrusted,
+  liveByName,
+  parsePrevious,
+  specAt,
+  type Earlier,
+  type Live,
+  type Previous,
+} from "./previous.ts";
 import { planRollback, specsAfter, type Obstacle } from "./rollback.ts";
 import { keepingProtection, sharesSite } from "./settings.ts";
 
@@ -181,7 +198,11 @@ function selectServices(
 }
 
 /** All that only `--force` overrules. */
-function doubtsOf(snapshot: StackSnapshot, previous: Previous, { removed }: Rollback): readonly Obstacle[] {
+function doubtsOf(
+  snapshot: StackSnapshot,
+  previous: Previous,
+  { removed }: Rollback,
+): readonly Obstacle[] {
   const live = liveByName(snapshot.Services);
   const entries = new Map(previous.Services.map((one) => [one.Name, one]));
   const running = taskSpecs(
@@ -191,7 +212,8 @@ function doubtsOf(snapshot: StackSnapshot, previous: Previous, { removed }: Roll
   const jobs = new Set(running.map(({ spec }) => nameOf(spec)));
   // Any operator can write a record, and claim in it that the deployment has added a service that was there before.
   const older = (isTrusted(snapshot, previous) ? [] : removed).filter(
-    ({ CreatedAt }) => Date.parse(CreatedAt) < Date.parse(snapshot.Record?.PreviousWriter?.At ?? ""),
+    ({ CreatedAt }) =>
+      Date.parse(CreatedAt) < Date.parse(snapshot.Record?.PreviousWriter?.At ?? ""),
   );
   return [
     ...[...new Set([...entries.keys(), ...live.keys()])].flatMap(
@@ -249,7 +271,9 @@ function originsAfter(
 function writesOf({ returns, removed }: Rollback): readonly ServiceWrite[] {
   return [
     ...returns.map(({ spec, service, revision }): ServiceWrite =>
-      service ? { Action: "update", ID: service.ID, Revision: revision } : { Action: "create", Spec: spec },
+      service
+        ? { Action: "update", ID: service.ID, Revision: revision }
+        : { Action: "create", Spec: spec },
     ),
     ...removed.map(({ ID }): ServiceWrite => ({ Action: "remove", ID })),
   ];
@@ -260,7 +284,10 @@ function writesOf({ returns, removed }: Rollback): readonly ServiceWrite[] {
  * nothing. The result is undefined if the nodes must be asked for their volumes first.
  * @throws SwarmError `failed-precondition` if a service cannot go back, or without `Force`, if that is doubtful
  */
-export function planStackRollback(snapshot: StackSnapshot, input: RollbackInput): PlannedRollback | undefined {
+export function planStackRollback(
+  snapshot: StackSnapshot,
+  input: RollbackInput,
+): PlannedRollback | undefined {
   const { Name: stack, Services: services } = snapshot;
   const recorded = recordedIn(snapshot);
   const previous = parsePrevious(recorded.previous);
@@ -268,7 +295,10 @@ export function planStackRollback(snapshot: StackSnapshot, input: RollbackInput)
     throw refusal(stack, [
       recorded.previous === ""
         ? obstacle("no-earlier-deployment", "no earlier deployment of it is recorded")
-        : obstacle("wrong-format", "its earlier deployment is damaged, or was written by a newer version"),
+        : obstacle(
+            "wrong-format",
+            "its earlier deployment is damaged, or was written by a newer version",
+          ),
     ]);
   const rollback = selectServices(snapshot, previous, input);
   const { returns, removed, missing } = rollback;
@@ -311,7 +341,9 @@ export function planStackRollback(snapshot: StackSnapshot, input: RollbackInput)
       ID: hash("sha256", JSON.stringify([previous, present, writes, Missing])),
       Objects: [],
       Services: changesShown(snapshot, rollback),
-      Removed: inOrder(specs.removed, (spec) => spec).toReversed().map(nameOf),
+      Removed: inOrder(specs.removed, (spec) => spec)
+        .toReversed()
+        .map(nameOf),
       LeftOver: [],
       Effects: effects,
       Release: Releases.find(({ Number: number }) => number === previous.Release),
