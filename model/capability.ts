@@ -1,5 +1,5 @@
 /** What a node's swarmd can do, as one number (docs/decisions/0014). */
-import { NodeRole, type Node, type NodeDescription } from "../proto/generated.ts";
+import type { Node, NodeDescription } from "../proto/generated.ts";
 
 /**
  * Increase this number, and add a line, when a manager has to treat nodes with a change differently from those without it.
@@ -62,16 +62,6 @@ export function keepsSealedSets(description: Capabilities): boolean {
 /** Whether the node keeps the image volumes of every service, and not only in Compose mode. */
 export function keepsImageVolumes(description: Capabilities): boolean {
   return capabilityVersionOf(description) >= 2;
-}
-
-/** Whether all managers among `nodes` store the state of a stack's release. */
-export function storesReleaseStates(nodes: Iterable<Node>): boolean {
-  return [...nodes].every(
-    ({ role, description }) =>
-      role !== NodeRole.MANAGER ||
-      !description ||
-      capabilityVersionOf(description) !== BASELINE_CAPABILITY_VERSION,
-  );
 }
 
 /** Undefined for a node without an engine, or one that has not described itself. */

@@ -226,11 +226,11 @@ class Reading {
 
   /** Whether a rollback has undone what is waited for. One that began before the last change has not. */
   get #isUndone(): boolean {
-    const { updateStatus: update, previousSpec } = this.service;
+    const { updateStatus: update } = this.service;
     if (!update || !isRolledBack(this.service) || this.#asked === "nothing") return false;
-    // Only a rollback that begins by itself leaves no previous spec.
-    if (!update.isChangedSince) return this.#asked === "update" || !previousSpec;
-    return update.failure !== "" && update.startedAtMs > (this.#wait.sinceMs ?? Infinity);
+    const beganByItself = update.failure !== "";
+    if (!update.isChangedSince) return this.#asked === "update" || beganByItself;
+    return beganByItself && update.startedAtMs > (this.#wait.sinceMs ?? Infinity);
   }
 
   #nameOf({ id }: Slot): string {

@@ -14,7 +14,9 @@ import { serviceSpecJson } from "./service-spec.ts";
 /** A record without what may contain passwords: its files, and the specs of removed services. */
 export function stackSummaryJson({ id, meta, spec, releases }: Stack): StackRecord {
   const { isCompose, services, volumes, notices, folders } = spec ?? make("StackSpec");
-  const serving = releases.findLast(({ state }) => state === "done" || state === "unknown");
+  const good = releases.findLast(({ state }) => state === "done" || state === "unknown");
+  // A later release that is unfinished or has failed may have replaced its tasks.
+  const isServing = good === releases.at(-1) || releases.at(-1)?.state === "rolled-back";
   return {
     Name: id,
     Version: meta?.version?.index ?? 0,
@@ -27,7 +29,7 @@ export function stackSummaryJson({ id, meta, spec, releases }: Stack): StackReco
       Files: some(one.files),
       State: (one.state || "unknown") as ReleaseState,
       Reason: some(one.reason),
-      IsServing: some(one === serving),
+      IsServing: some(isServing && one === good),
       ReturnsTo: some(one.returnsTo),
     })),
     Services: services.map(({ name, written, inferred, formerNames }) => ({

@@ -62,10 +62,11 @@ function tableOf<T extends Row>(
     : table;
 }
 
-function releaseText({ Release }: ProjectStatus, nowMs: number): string {
+function releaseText({ Release, ReleaseNote }: ProjectStatus, nowMs: number): string {
   if (!Release) return "-";
   const by = Release.Person && ` by ${Release.Person}`;
-  return `#${Release.Number}, ${ago(Release.At, nowMs).toLowerCase()}${by}`;
+  const note = ReleaseNote ? ` (${ReleaseNote})` : "";
+  return `#${Release.Number}${note}, ${ago(Release.At, nowMs).toLowerCase()}${by}`;
 }
 
 function addressesOf({ Sites, Ports }: ProjectStatus): readonly string[] {

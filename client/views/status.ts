@@ -11,6 +11,7 @@ import { counted, namesText } from "../../lib/counted.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { completedOf } from "../../contract/views/completion.ts";
 import { byLevel, findingsBySubject, subjectsOf } from "../../contract/views/findings.ts";
+import { releaseStateText } from "../../contract/views/rollout.ts";
 import { lastBackups, type LastBackup, type OffsiteReach } from "./last-backup.ts";
 import { lastStateBackup, type LastStateBackup } from "./state-backup.ts";
 import { leaderlessText } from "./quorum.ts";
@@ -52,6 +53,8 @@ export interface ProjectStatus {
   readonly Ports: readonly number[];
   /** Absent for a service outside projects, and for a project whose record has no release. */
   readonly Release?: StackRelease | undefined;
+  /** Such as `failed`, or `rolled-back, 3 serves`. Absent if that release serves. */
+  readonly ReleaseNote?: string | undefined;
   readonly Backup: LastBackup;
   readonly Services: readonly ServiceHealth[];
   /** Those of {@link Status.Attention} that concern it. */
@@ -160,8 +163,8 @@ function serviceHealth(service: Service, { isCurrent, about, sites }: Known): Se
     (states.has("warning") || update?.endsWith("paused")) && WARNED,
     states.has("maintenance") && { State: "warning", Text: "maintenance" },
     !isCurrent && UNKNOWN,
-    update === "updating" && { State: "changing", Text: "updating" },
-    update === "rollback_started" && { State: "changing", Text: "rolling back" },
+    !isStopped && update === "updating" && { State: "changing", Text: "updating" },
+    !isStopped && update === "rollback_started" && { State: "changing", Text: "rolling back" },
     !isStopped &&
       (Ready < Wanted || states.has("down") || states.has("pending")) && {
         State: "changing",
@@ -311,12 +314,14 @@ export function statusOf(facts: StatusFacts): Status {
     ]);
     const sites = own.flatMap(({ ID }) => known.sites.get(ID) ?? []);
     const ports = own.flatMap(({ Endpoint }) => Endpoint?.Ports ?? []);
+    const Release = record?.Releases.at(-1);
     return {
       Name,
       Health,
       Sites: sites.map(({ URL, State }) => ({ URL, State })),
       Ports: [...new Set(ports.flatMap(({ PublishedPort }) => PublishedPort || []))],
-      Release: record?.Releases.at(-1),
+      Release,
+      ReleaseNote: (!Release?.IsServing && releaseStateText(record?.Releases ?? [])) || undefined,
       Backup,
       Services,
       Findings,

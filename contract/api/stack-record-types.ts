@@ -94,7 +94,7 @@ export interface StackRelease {
   readonly State: ReleaseState;
   /** Why it has failed, or has rolled itself back. */
   readonly Reason?: string;
-  /** It is the last one that has rolled out, and has not been undone. */
+  /** It is the last one that has rolled out, and the latest release is this one or was rolled back. */
   readonly IsServing?: boolean;
   /** For a rollback, the number of the release that it returns to. */
   readonly ReturnsTo?: number;

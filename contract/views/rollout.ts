@@ -1,3 +1,4 @@
+import type { StackRelease } from "../api/stack-record-types.ts";
 import type { Service } from "../api/service-types.ts";
 
 /** How long a completed rollback is reported. */
@@ -38,4 +39,11 @@ export function releaseText(service: Service): string | undefined {
 export function steering(service: Service): readonly Steering[] {
   const possible = POSSIBLE[service.UpdateStatus?.State ?? ""] ?? [];
   return isInPause(service) ? ["continue", ...possible] : possible;
+}
+
+/** The state of the latest of `releases`: `done`, or `rolled-back, 3 serves`. Empty if there is none, or a manager of 0.6.0 reports none. */
+export function releaseStateText(releases: readonly StackRelease[]): string {
+  const latest = releases.at(-1);
+  const serving = releases.find((one) => one.IsServing && one !== latest);
+  return serving ? `${latest?.State}, ${serving.Number} serves` : (latest?.State ?? "");
 }

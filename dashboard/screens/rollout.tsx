@@ -3,6 +3,8 @@ import { isRunning } from "../../client/views/choose-task.ts";
 import { serviceName, type Swarm } from "../../contract/views/swarm.ts";
 import { ago } from "../../lib/ago.ts";
 import type { ReleaseStatus, Service } from "../../contract/api/service-types.ts";
+import { isUpdating } from "../../contract/views/snapshot.ts";
+import { isStopped } from "../../contract/views/stopped.ts";
 import { rolloutActions } from "../actions/service.ts";
 import { Actions, Card } from "../ui/layout.tsx";
 
@@ -57,7 +59,8 @@ export function Rollout(props: {
     ) : (
       <></>
     );
-  if (State === "") return <></>;
+  // The rollout of a stopped service only goes on when that is started.
+  if (State === "" || (isStopped(service.Spec) && isUpdating(service))) return <></>;
   const running = swarm.tasks.filter((task) => task.ServiceID === service.ID && isRunning(task));
   const current = running.filter(({ ID }) => !swarm.outdated?.has(ID)).length;
   return (

@@ -73,7 +73,9 @@ export function ProjectTable(props: {
     {
       title: "Release",
       class: "minor",
-      cell: ({ Release }) => Release && `#${Release.Number}, ${ago(Release.At, now).toLowerCase()}`,
+      cell: ({ Release, ReleaseNote }) =>
+        Release &&
+        `#${Release.Number}${ReleaseNote ? ` (${ReleaseNote})` : ""}, ${ago(Release.At, now).toLowerCase()}`,
     },
     {
       title: "Last good backup",

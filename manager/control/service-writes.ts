@@ -119,15 +119,21 @@ function planned(
   return retry && isPaused ? { ...service, updateStatus: null } : service;
 }
 
-export function updateDraft(view: StoreView, request: UpdateServiceRequest, nowMs: number): Draft {
+/** @param isOfRelease whether the write is part of a deployment or a rollback of a stack */
+export function updateDraft(
+  view: StoreView,
+  request: UpdateServiceRequest,
+  nowMs: number,
+  isOfRelease = false,
+): Draft {
   const stored = view.service.resolve(request.id);
   const isRollback =
     Boolean(request.rollbackTo || request.rollbackWithoutRunTo) ||
     request.rollback === UpdateServiceRequestRollback.PREVIOUS;
   // The later request wins over a stop, start or removal that is not finished.
   const service = { ...planned(stored, request, view, nowMs), intent: null };
-  // As after an abort, a second rollback must not return to a spec that has not served well.
-  const isDiscarded = isRollback && !isProven(stored, view);
+  // As after an abort, a second rollback must not return to a spec that has not served well, or to a release that was undone.
+  const isDiscarded = isRollback && (isOfRelease || !isProven(stored, view));
   return {
     service: isDiscarded ? { ...service, previousSpec: null, previousSpecVersion: null } : service,
     stored,

@@ -3,7 +3,6 @@ import { hash } from "node:crypto";
 import { STACK_LABEL } from "../../contract/api/labels.ts";
 import type { ReleaseState } from "../../contract/api/stack-record-types.ts";
 import type { KeptFile } from "../../contract/api/stack-types.ts";
-import { storesReleaseStates } from "../../model/capability.ts";
 import { imagesOf } from "../../model/containers.ts";
 import { labelOf, nameOf } from "../../model/owner.ts";
 import { isWaiting } from "../../model/release.ts";
@@ -31,6 +30,8 @@ const LOOK_MS: Readonly<Record<string, number>> = {
   done: 1_000,
   failed: 10_000,
 };
+/** A final state is left out of the store until all managers know its field. */
+const STORE_AGAIN_MS = 60_000;
 
 function servicesOf(view: StoreView, { id }: Stack): readonly Service[] {
   return [...view.service.by("stack", id)].filter((one) => !one.stepOf && !one.isOneOff);
@@ -49,8 +50,9 @@ function judged(view: StoreView, stack: Stack, release: StackRelease, nowMs: num
   if (services.length === 0) return is(all.length === 0 ? "unknown" : "stopped");
   const asked = (service: Service): "update" | "nothing" | undefined => {
     const changedMs = changedAt(service);
-    // A rollback that the release itself has asked for has not undone it.
-    if (changedMs > sinceMs && (service.updateStatus?.startedAtMs ?? 0) > sinceMs) return "update";
+    // A rollback that the release itself has asked for has not undone it, even if it was continued later.
+    const isOwn = release.returnsTo > 0 && changedMs <= sinceMs;
+    if (!isOwn && (service.updateStatus?.startedAtMs ?? 0) > sinceMs) return "update";
     return changedMs > (stack.releases.at(-2)?.timeMs ?? 0) ? undefined : "nothing";
   };
   const rollouts = rolloutsOf(view, services, { nowMs, sinceMs, asked });
@@ -113,17 +115,14 @@ export function withRelease(
   const { spec, services, timeMs, person, returnsTo = 0 } = next;
   const images = [...new Set(services.flatMap((one) => imagesOf(one.spec?.task)))].toSorted();
   const number = (stack.releases.at(-1)?.number ?? 0) + 1;
-  const release = make("StackRelease", { number, timeMs, person, images });
-  // A manager of 0.6.0 would lose the other fields, so the deployment would be refused.
-  if (!storesReleaseStates(view.node.all()))
-    return [...stack.releases, release].slice(-RELEASES_MAX);
   const earlier = withReleaseStates(view, stack, timeMs).releases.map((one) => {
     if (returnsTo > 0 && one.number > returnsTo) return { ...one, state: "rolled-back" };
     const isOpen = one.state === "rolling-out" || one.state === "stopped";
     return isOpen ? { ...one, state: "superseded" } : one;
   });
   const files = filesIn(spec?.files ?? "");
-  return [...earlier, { ...release, files, returnsTo }].slice(-RELEASES_MAX);
+  const release = make("StackRelease", { number, timeMs, person, images, files, returnsTo });
+  return [...earlier, release].slice(-RELEASES_MAX);
 }
 
 /** Stores the state of a release once it is final, so that a later crash for another reason does not change it. */
@@ -178,9 +177,9 @@ export class ReleaseRecorder implements Controller {
     const isDone =
       release.state === "done" &&
       !servicesOf(view, stack).some((one) => isUpdating(one) && !one.spec?.stopped);
-    const lookMs = LOOK_MS[release.state];
+    const isFinal = isDone || release.state === "rolled-back";
+    const lookMs = isFinal ? STORE_AGAIN_MS : LOOK_MS[release.state];
     if (lookMs && !this.#dueAtMs.has(name)) this.#dueAtMs.set(name, clock.monotonic() + lookMs);
-    if (!isDone && release.state !== "rolled-back") return undefined;
-    return { ...stack, releases: stack.releases.with(-1, release) };
+    return isFinal ? { ...stack, releases: stack.releases.with(-1, release) } : undefined;
   }
 }

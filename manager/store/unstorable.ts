@@ -17,6 +17,9 @@ import { fromProto, toStoreObject } from "./transaction.ts";
 /** The fields and kinds of objects that some managers cannot store, with the names of those managers. */
 export type Unstorable = ReadonlyMap<FieldKey, readonly string[]>;
 
+/** Messages that the leader adds to a user's request. The user has not asked for their fields, so those are left out. */
+const LEADERS_OWN: ReadonlySet<string> = new Set<keyof Messages>(["StackRelease"]);
+
 /** What this manager can store but others of `members` cannot, according to their descriptions in `view`. */
 export function unstorableBy(
   { id, members }: Pick<RaftStatus, "id" | "members">,
@@ -112,7 +115,7 @@ export function storablePart(
 ): StoreTransaction {
   const keys = new Set(missing.keys());
   const onFound = (field: FoundField): void => {
-    if (isAsked) refuse(field, missing);
+    if (isAsked && !LEADERS_OWN.has(field.key.split(".")[0] ?? "")) refuse(field, missing);
   };
   const kept = changes.flatMap((change) => {
     const part = withoutFields("StoreChange", change, keys, onFound);

@@ -62,6 +62,23 @@ describe("the status of projects", () => {
     assert.doesNotMatch(alone!.Cause + alone!.Next, /new release|stack rollback/);
   });
 
+  it("says which release serves, if that is not the latest", () => {
+    const [first, second] = [record("shop", 1, 9 * HOUR, "ci"), record("shop", 2, HOUR, "ci")];
+    const undone = { ...second.Releases[0]!, State: "rolled-back", IsServing: false } as const;
+    const noteOf = (Releases: typeof first.Releases) =>
+      statusOf(answersOf({ services: [member("shop_web")], stacks: [{ ...first, Releases }] }))
+        .Projects[0]!.ReleaseNote;
+    assert.equal(noteOf(first.Releases), undefined);
+    assert.equal(noteOf([...first.Releases, undone]), "rolled-back, 1 serves");
+  });
+
+  it("calls a stopped project stopped, although its rollback waits for the start", () => {
+    const UpdateStatus = { State: "rollback_started" } as const;
+    const web = member("shop_web", [0, 0], { labels: { "skep.stopped": "true" }, UpdateStatus });
+    const { Projects } = statusOf(answersOf({ services: [web], sites: [] }));
+    assert.equal(Projects[0]!.Health.Text, "stopped");
+  });
+
   it("names a project that was taken down", () => {
     const services = [member("blog_web")];
     assert.deepEqual(statusOf(answersOf({ services, sites: [] })).TakenDown, ["shop"]);

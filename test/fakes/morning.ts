@@ -46,7 +46,9 @@ export function site(name: string, State: Site["State"] = "ready"): Site {
 }
 
 export function record(Name: string, number: number, agoMs: number, Person: string): StackRecord {
-  const Releases = [{ Number: number, At: at(agoMs), Person, Images: [], State: "done" as const }];
+  const Releases = [
+    { Number: number, At: at(agoMs), Person, Images: [], State: "done" as const, IsServing: true },
+  ];
   return { Name, Version: 1, IsCompose: true, Releases };
 }
 

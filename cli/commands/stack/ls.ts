@@ -1,5 +1,6 @@
 import { STACK_LABEL } from "../../../contract/api/labels.ts";
 import type { StackRelease } from "../../../contract/api/stack-record-types.ts";
+import { releaseStateText } from "../../../contract/views/rollout.ts";
 import { ifFound, send } from "../../../client/api.ts";
 import { listServices } from "../../../client/calls/services.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
@@ -16,13 +17,9 @@ const STACK_LISTING: Listing = {
   quiet: "{{.Name}}",
 };
 
-/** `4 (failed, 3 serves)`. A manager of 0.6.0 reports no state. */
 function releaseCell(releases: readonly StackRelease[]): string {
-  const latest = releases.at(-1);
-  const serving = releases.find((one) => one.IsServing && one !== latest);
-  return latest?.State
-    ? `${latest.Number} (${latest.State}${serving ? `, ${serving.Number} serves` : ""})`
-    : "";
+  const state = releaseStateText(releases);
+  return state && `${releases.at(-1)?.Number} (${state})`;
 }
 
 /** `swarm stack ls`. The filter `name` is a prefix; `label` selects the stacks that have a service with it. */

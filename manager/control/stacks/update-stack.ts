@@ -133,7 +133,7 @@ function stepOf(
   const version = specDigests[stored.id] ? { index: versionOf(stored) } : asked.version;
   if (write.write === "update")
     return refusals.attempt("service", nameOf(stored), () =>
-      updateDraft(view, { ...write.update, version }, modules.clock.now()),
+      updateDraft(view, { ...write.update, version }, modules.clock.now(), true),
     );
   checkVersion(stored, version);
   // Its holds would end with it, and a successor could start on volumes that are half moved or half restored.

@@ -47,6 +47,7 @@ describe("the state of a stack's releases", function () {
     await rig.deploy(web(9), 1);
     assert.equal(await states(), "done*,rolled-back");
     assert.match((await releases())[1]!.Reason!, /^app_web: /);
+    assert.match(await rig.swarm("stack ls"), /2 \(rolled-back, 1 serves\)$/m);
     await rig.deploy(web(2));
     assert.equal(await states(), "done,rolled-back,done*");
   });
@@ -56,7 +57,7 @@ describe("the state of a stack's releases", function () {
     rig.cluster.fate = () => ({ prepareMs: 60_000 });
     await rig.deploy(web(2), 0, "--detach");
     await rig.deploy(web(3), 0, "--detach");
-    assert.equal(await states(), "done*,failed,superseded,rolling-out");
+    assert.equal(await states(), "done,failed,superseded,rolling-out");
   });
 
   it("counts a rollback as a release that is done, and waits for the start of a stopped one", async () => {
@@ -66,6 +67,19 @@ describe("the state of a stack's releases", function () {
     assert.equal((await releases()).at(-1)!.State, "stopped");
     await rig.swarm("start app_web");
     await eventually("the rollback is done", async () => (await states()).endsWith(",done*"));
+  });
+
+  it("is done after a rollback of a paused update", async () => {
+    await rig.deploy(web(9, "pause"), 1);
+    assert.match(await rig.swarm("stack ls"), /^app +1 +2 \(failed\)$/m);
+    assert.match(await rig.swarm("stack rollback app"), /returns to release 1,/);
+    assert.equal(await states(), "done,rolled-back,done*");
+  });
+
+  it("is rolled back after an abort, which itself succeeds", async () => {
+    await rig.deploy(web(9, "pause"), 1);
+    await rig.swarm("service update --abort app_web");
+    assert.equal(await states(), "done*,rolled-back");
   });
 
   it("claims nothing about the earlier releases of 0.6.0, and judges its latest", async () => {

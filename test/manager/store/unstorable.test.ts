@@ -114,6 +114,16 @@ describe("fields that an older manager cannot store", () => {
     await create();
   });
 
+  it("are left out of a release, which the leader adds to a user's request", async () => {
+    const { leader, follower } = await openGroup("", BASELINE_FIELDS);
+    const plain = make("StackRelease", { number: 2, person: "ann" });
+    const releases = [{ ...plain, state: "failed", reason: "no", files: ["a@1"], returnsTo: 1 }];
+    const stack = make("Stack", { id: "app", releases });
+    await leader.update((tx) => tx.create("stack", stack), undefined, true);
+    for (const { view } of [leader, follower])
+      assert.deepEqual(view.stack.get("app")?.releases, [plain]);
+  });
+
   it("are still written once in use, so a downgraded manager must be upgraded again", async () => {
     const { leader, says, held } = await openGroup(STORABLE);
     await leader.update((tx) => tx.create("service", withOwnSocket));
