@@ -5,6 +5,7 @@ import { DEFAULTS } from "../contract/defaults.ts";
 import { NODE_NETWORKS } from "../contract/api/host-access.ts";
 import { COMPOSE_LABEL, STACK_LABEL } from "../contract/api/labels.ts";
 import type { ServiceSpec } from "../contract/api/service-types.ts";
+import { groupBy } from "../lib/group-by.ts";
 import { NS_PER_MS } from "../lib/units.ts";
 import { isProcess } from "./keys/edit.ts";
 import type { Section } from "./section.ts";
@@ -21,14 +22,16 @@ export function linksOf(service: Section): readonly (readonly [name: string, ali
   });
 }
 
-/** The names besides its key by which Compose lets others find the service `key`. */
-export function otherNamesOf(
-  key: string,
+/** Gives the names besides its key by which Compose lets others find one of the `services`. */
+export function otherNamesIn(
   services: ReadonlyMap<string, Section>,
-): readonly string[] {
-  const links = [...services.values()].flatMap(linksOf).filter(([name]) => name === key);
-  const names = [services.get(key)?.text("container_name"), ...links.map(([, alias]) => alias)];
-  return [...new Set(names)].flatMap((name) => (name && name !== key ? name : []));
+): (key: string) => readonly string[] {
+  const links = groupBy([...services.values()].flatMap(linksOf), ([name]) => name);
+  return (key) => {
+    const aliases = (links.get(key) ?? []).map(([, alias]) => alias);
+    const names = [services.get(key)?.text("container_name"), ...aliases];
+    return [...new Set(names)].flatMap((name) => (name && name !== key ? name : []));
+  };
 }
 
 function usesNodeNetwork({ TaskTemplate: { Networks = [] } }: ServiceSpec): boolean {

@@ -4,7 +4,7 @@ import { SwarmError, invalid } from "../lib/errors.ts";
 import { linesOf } from "../lib/text-file.ts";
 import { Budget } from "./budget.ts";
 import { buildReader, type Build } from "./build.ts";
-import { inferredIn, otherNamesOf, withComposeDefaults } from "./compose-mode.ts";
+import { inferredIn, otherNamesIn, withComposeDefaults } from "./compose-mode.ts";
 import type { Value } from "./document.ts";
 import { awaitedIn, findCircle, restartingDependencies } from "./dependencies.ts";
 import { type StackInputs, keptProject } from "./inputs.ts";
@@ -199,6 +199,7 @@ function readStack(
   const owners = findOwners(sections, inactiveProfiles);
   const awaited = awaitedIn(sections.values());
   const relativePaths = new Map<string, Place>();
+  const otherNames = project && otherNamesIn(sections);
   const around: ServiceContext = {
     stack,
     problems,
@@ -206,8 +207,7 @@ function readStack(
     // Compose has no such flag. The manager still refuses operators.
     allowPrivileged: options.allowPrivileged ?? project !== undefined,
     isCompose,
-    otherNamesOf: (key) =>
-      project && (owners.get(key) ?? key) === key ? otherNamesOf(key, sections) : [],
+    otherNamesOf: (key) => (otherNames && (owners.get(key) ?? key) === key ? otherNames(key) : []),
     relativePaths,
     shortPaths: new Set(),
     askedAddresses: [],
