@@ -12,9 +12,6 @@ import type { PlanEffect } from "../../../contract/api/stack-types.ts";
 import { cleanPath } from "../../../contract/bind-mount.ts";
 import { FILE_KEYS_LABEL, fileVolumeName } from "../../../contract/file-volume.ts";
 import { onCode } from "../../../lib/errors.ts";
-import { send } from "../../../client/api.ts";
-import { listVolumesIfAllowed } from "../../../client/calls/inventory.ts";
-import { listTasks } from "../../../client/calls/tasks.ts";
 import type { Stack } from "../../../compose/load.ts";
 import {
   changedFiles,
@@ -25,7 +22,6 @@ import {
 } from "../../../contract/views/changed-files.ts";
 import { containerSpecs } from "../../../contract/views/containers.ts";
 import { nodeName } from "../../../contract/views/swarm.ts";
-import type { Work } from "../../../client/work.ts";
 import { hasContentOf, withVersions, type FileVersions } from "./file-versions.ts";
 import { answerFor } from "./answers.ts";
 import type { FilePlan, Wishes } from "./facts.ts";
@@ -102,25 +98,26 @@ export function withDeployedKeys(stack: Stack, earlier: readonly ServiceSpec[]):
 }
 
 export interface FileFacts {
+  readonly snapshot: StackSnapshot;
   readonly live: readonly ServiceSpec[];
   readonly removed: readonly ServiceSpec[];
   readonly versions: FileVersions;
 }
 
 /** Whether the file gets other content than `before` had at that target; undefined if that secret is gone. */
-async function isEdited(
-  { api }: Work,
+function isEdited(
   { spec, before }: { readonly spec: ServiceSpec; readonly before: ServiceSpec },
   target: string,
-  { secrets, versions }: Pick<Stack, "secrets"> & Pick<FileFacts, "versions">,
-): Promise<boolean | undefined> {
+  { secrets }: Stack,
+  { snapshot, versions }: FileFacts,
+): boolean | undefined {
   const had = originOf(before, target);
   const version = versions.get(`secrets/${originOf(spec, target)}`);
   if (version?.ID && version.name === had) return false;
   const file = secrets.find(({ name }) => name === originOf(spec, target));
   if (!file || file.isExternal) return originOf(withVersions(spec, versions), target) !== had;
-  const isSame = await hasContentOf(api, had, file).catch(onCode(undefined, "not-found"));
-  return isSame === undefined ? undefined : !isSame;
+  const stored = snapshot.Secrets.find(({ Spec }) => Spec.Name === had);
+  return stored && !hasContentOf(stored, file);
 }
 
 /** Whether a container of the service has anything mounted there. */
@@ -161,28 +158,30 @@ function goesOn(Service: string, { target, volume }: MountedFile, isRoutine: boo
 }
 
 /** Warns before an edit replaces changes that are in no volume, as on a node of release 0.6.0. No answer could keep those. */
-async function warnOfUnkeptChanges(
-  work: Work,
-  { services, secrets }: Stack,
-  { live, versions }: FileFacts,
+function warnOfUnkeptChanges(
+  onWarning: Warn,
+  stack: Stack,
+  facts: FileFacts,
   inVolumes: ReadonlySet<string>,
-): Promise<void> {
-  const deployed = byName(live);
-  for (const spec of services) {
+): void {
+  const { Services, Tasks, Nodes } = facts.snapshot;
+  const deployed = byName(facts.live);
+  for (const spec of stack.services) {
     const before = deployed.get(nameOf(spec));
     if (!before) continue;
     const replaced: string[] = [];
     for (const file of writableIn(before).filter(({ volume }) => !inVolumes.has(volume))) {
       const stays = writableIn(spec).some((one) => isAt(one, file));
-      if (!stays || (await isEdited(work, { spec, before }, file.target, { secrets, versions })))
+      if (!stays || isEdited({ spec, before }, file.target, stack, facts))
         replaced.push(file.target);
     }
     if (replaced.length === 0) continue;
-    const tasks = await listTasks(work.api, { service: [nameOf(spec)] });
+    const service = Services.find(({ Spec }) => Spec === before);
+    const tasks = Tasks.filter(({ ServiceID }) => ServiceID === service?.ID);
     for (const { target, nodeId: id } of changedFiles(before, tasks)) {
       if (!replaced.includes(target)) continue;
-      const node = (await send(work.api, "GET /nodes")).find(({ ID }) => ID === id);
-      work.onWarning(
+      const node = Nodes.find(({ ID }) => ID === id);
+      onWarning(
         `Service ${nameOf(spec)} has written to ${target}, and goes on without those changes. ` +
           `Node ${node ? nodeName(node) : id} keeps them in ${WRITABLE_FILES_DIR} of its state directory.`,
       );
@@ -191,21 +190,22 @@ async function warnOfUnkeptChanges(
 }
 
 /** Asks before an edit of a changed file is either ignored or replaces the changes. Gives a file that is left behind a new key. */
-export async function planChangedFiles(
-  work: Work,
+export function planChangedFiles(
+  onWarning: Warn,
   stack: Stack,
-  { live, removed, versions }: FileFacts,
+  facts: FileFacts,
   wishes: Wishes,
-): Promise<FilePlan & { readonly stack: Stack }> {
+): FilePlan & { readonly stack: Stack } {
+  const { snapshot, live, removed } = facts;
   const earlier = byName([...removed, ...live]);
   const hasFiles = [...live, ...stack.services].some((spec) => writableIn(spec).length > 0);
-  const listed = (hasFiles && (await listVolumesIfAllowed(work.api, false))) || [];
+  const listed = (hasFiles && snapshot.Volumes) || [];
   const changed = new Set(
     listed.flatMap(({ Name, State, IsEmpty, DeletedAt }) =>
       State === "superseded" || IsEmpty || DeletedAt ? [] : Name,
     ),
   );
-  await warnOfUnkeptChanges(work, stack, { live, removed, versions }, changed);
+  warnOfUnkeptChanges(onWarning, stack, facts, changed);
   const taken = new Set([
     ...listed.map(({ Name }) => Name),
     ...[...earlier.values(), ...allOf(stack)].flatMap(writableIn).map(({ volume }) => volume),
@@ -217,10 +217,7 @@ export async function planChangedFiles(
     const [now, had] = [writableIn(spec), before ? writableIn(before) : []];
     for (const file of now.filter(({ volume }) => changed.has(volume))) {
       const isKnown = before && had.some((one) => isAt(one, file));
-      const facts = { secrets: stack.secrets, versions };
-      const edited = isKnown
-        ? await isEdited(work, { spec, before }, file.target, facts)
-        : undefined;
+      const edited = isKnown ? isEdited({ spec, before }, file.target, stack, facts) : undefined;
       // An answer for all volumes is one to the questions that are asked, and must not reset other files.
       const answer = edited ? answerFor(file.volume, wishes) : wishes.data?.[file.volume];
       if (answer === "leave") {

@@ -10,7 +10,7 @@ import type { PreparedService } from "./prepared.ts";
  * With `restart: true` under `depends_on`, a service gets new tasks when its dependency does. And a job, such as a migration,
  * runs again if its dependency is among the `fresh` ones: what it has done is in the data that was left behind.
  */
-export function withFollowers(
+export function withRestartedDependents(
   services: readonly PreparedService[],
   { restartsWith, compose }: Stack,
   fresh: ReadonlySet<string>,

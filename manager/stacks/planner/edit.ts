@@ -10,7 +10,6 @@ import { withDefaultTag } from "../../../contract/api/image.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { imageOf, withImages, type Pin } from "../../../contract/views/images.ts";
 import { serviceChanges } from "../../../contract/views/service-changes.ts";
-import type { Work } from "../../../client/work.ts";
 import {
   findVersions,
   versionOf,
@@ -21,7 +20,6 @@ import {
 import { withDeployedAccess } from "./file-access.ts";
 import { withOfferedGpus } from "./keys.ts";
 import { mergeSpec } from "./merge-spec.ts";
-import type { StackObjects } from "../../../client/stack/stack-objects.ts";
 import {
   CREATE_PATHS_LABEL,
   FORMER_NAME_LABEL,
@@ -61,8 +59,6 @@ type Reference = FileVersion & { readonly target: string };
 
 const KINDS = ["secrets", "configs"] as const;
 
-const tagOf = (spec: ServiceSpec | undefined): string =>
-  withDefaultTag(imageOf(spec).replace(/@.*/, ""));
 const byName = (specs: readonly ServiceSpec[]): Specs =>
   new Map(specs.map((spec) => [spec.Name, spec]));
 
@@ -97,7 +93,8 @@ function liveSpecs({ services, networkNames }: StackObjects): Specs {
   );
 }
 
-interface Around extends Pick<StackEdit, "baseVersions">, Pick<Work, "onWarning"> {
+interface Around extends Pick<StackEdit, "baseVersions"> {
+  readonly onWarning: Warn;
   readonly base: Stack;
   readonly live: Specs;
   readonly present: StackObjects;
@@ -148,7 +145,8 @@ function imagePinner(base: Stack, live: Specs): (spec: ServiceSpec) => ServiceSp
     const deployed = containersIn(now);
     for (const [name, container] of containersIn(spec)) {
       const image = imageOf(container);
-      if (!now || image.includes("@") || tagOf(deployed.get(name)) !== tagOf(container)) continue;
+      if (!now || image.includes("@") || tagOf(imageOf(deployed.get(name))) !== tagOf(image))
+        continue;
       const pin = {
         image: imageOf(deployed.get(name)),
         platforms: now.TaskTemplate.Placement?.Platforms,
@@ -231,15 +229,16 @@ function sameFiles(
 }
 
 /**
- * The deployed stack with the difference between `base` and `next` applied. Writes nothing.
+ * The deployed stack with the difference between `base` and `next` applied.
  * @throws SwarmError `invalid` if that needs a value that is not kept
  */
-export async function applyEdit(
-  { api, onWarning }: Work,
+export function applyEdit(
+  onWarning: Warn,
   next: Stack,
   { base, baseVersions, repeated = [], revert }: StackEdit & { readonly base: Stack },
-  present: StackObjects,
-): Promise<Edited> {
+  snapshot: StackSnapshot,
+): Edited {
+  const present = presentIn(snapshot);
   const live = liveSpecs(present);
   const { same, kept } = sameFiles(next, { base, baseVersions, live, present, onWarning });
   // References to a changed file must differ from the new ones, although the files use the same name.
@@ -247,15 +246,15 @@ export async function applyEdit(
   for (const key of KINDS.flatMap((kind) => base[kind].map(({ name }) => `${kind}/${name}`)))
     if (!same.has(key)) before.set(key, { ID: "replaced", name: "" });
   const pin = imagePinner(base, live);
-  const specsOf = async (stack: Stack, versions: FileVersions): Promise<readonly ServiceSpec[]> =>
-    (await withOfferedGpus(api, withDeployedAccess(stack, [...live.values()], versions))).map(
+  const specsOf = (stack: Stack, versions: FileVersions): readonly ServiceSpec[] =>
+    withOfferedGpus(snapshot.Nodes, withDeployedAccess(stack, [...live.values()], versions)).map(
       (spec) => withVersions(pin(spec), versions),
     );
-  const earlier = byName(revert ? [] : await specsOf(base, before));
+  const earlier = byName(revert ? [] : specsOf(base, before));
   const { networkNames } = present;
   const around = { isCompose: Boolean(next.compose), claimed: new Set<string>(), networkNames };
   let hasDrift = false;
-  const services = (await specsOf(next, kept)).flatMap((wanted) => {
+  const services = specsOf(next, kept).flatMap((wanted) => {
     const { Name = "" } = wanted;
     const old = earlier.get(Name);
     const now = live.get(Name);
@@ -301,7 +300,7 @@ export async function applyEdit(
     configs: written("configs"),
   };
   refusePlaceholders(stack, present);
-  const versions = await findVersions(api, stack);
+  const versions = findVersions(snapshot, stack);
   const untouched = services.filter((spec) =>
     isDeepStrictEqual(withVersions(spec, versions), live.get(spec.Name)),
   );

@@ -10,6 +10,9 @@ import { programOf } from "./renames.ts";
 import { byName, nameOf, sourcesOf, usesOf, writesOf } from "../../../contract/views/storage.ts";
 import type { VolumeNames } from "../../../compose/volume-names.ts";
 
+/** Adds a line to the warnings of the plan. */
+export type Warn = (text: string) => void;
+
 /** What the user has asked for, beyond the files. */
 export interface Wishes {
   /** Removes the services that the files no longer name. @default false */
@@ -61,7 +64,7 @@ export interface Facts {
   /** `loaded` with those volumes. After an edit, its services also have what was changed outside the files. */
   readonly stack: Stack;
   readonly live: readonly ServiceSpec[];
-  /** The specs that tasks have or may return to; empty unless storage may pass from one service to another. */
+  /** The specs that tasks have or may return to. */
   readonly lagging: readonly ServiceSpec[];
   /** Empty in an edit and if no record can be stored, and may be unless a service has a site and data. */
   readonly running: readonly RunningTask[];

@@ -1,19 +1,15 @@
+import { createHash } from "node:crypto";
+import { isDeepStrictEqual } from "node:util";
 import { mapContainers, withContainer } from "../../../contract/api/extra-containers.ts";
 import type { Stack } from "../../../compose/load.ts";
 import { STACK_LABEL } from "../../../contract/api/labels.ts";
 import type { StackFile } from "../../../compose/objects.ts";
 import { isSwarmError, onCode } from "../../../lib/errors.ts";
-import { send, type Api } from "../../../client/api.ts";
-import { revisionsIfKept } from "../../../client/calls/services.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { containerSpecs } from "../../../contract/views/containers.ts";
 import { siteSecrets, withSiteSecrets } from "../../../contract/sites/site-secrets.ts";
-import type { StackWork } from "../../../client/stack/steps.ts";
 import type { SecretOrConfig } from "../../../contract/api/types.ts";
 import type { VersionNames } from "../../../compose/kept-files.ts";
-
-/** Versions whose content is compared before a new one is made. */
-const COMPARED_MAX = 5;
 
 /** The version of a secret or config that services refer to. */
 export interface FileVersion {
@@ -50,97 +46,88 @@ export function versionOf(name: string, base: string): number | undefined {
   return match ? Number(match[0]) : undefined;
 }
 
-async function versionsOf(api: Api, kind: Kind, base: string): Promise<readonly SecretOrConfig[]> {
-  const found = await send(api, `GET /${kind}`, { query: { filters: { name: [base] } } });
-  const number = (blob: SecretOrConfig): number => versionOf(blob.Spec.Name, base) ?? 0;
-  return found.filter((blob) => number(blob) > 0).toSorted((a, b) => number(b) - number(a));
+/** The stored versions of a file, the newest first. */
+function versionsOf(snapshot: StackSnapshot, kind: Kind, base: string): readonly StoredFile[] {
+  const number = ({ Spec }: StoredFile): number => versionOf(Spec.Name, base) ?? 0;
+  return (kind === "secrets" ? snapshot.Secrets : snapshot.Configs)
+    .filter((one) => number(one) > 0)
+    .toSorted((a, b) => number(b) - number(a));
 }
 
-/** The spec of a file in Docker's JSON, without its name. */
-function specOf({ labels, data, driver, templating }: StackFile): object {
-  return {
-    Labels: labels,
-    Data: Buffer.from(data).toString("base64"),
-    ...(driver && { Driver: driver }),
-    ...(templating && { Templating: templating }),
-  };
-}
+const driverOf = (driver: StoredFile["Spec"]["Driver"] | null): unknown => [
+  driver?.Name ?? "",
+  { ...driver?.Options },
+];
 
-/**
- * Whether a stored version has the same content as the file. Only the server can compare the content of a secret: it
- * accepts an update that changes nothing but labels. `version` is the version to update; a past one compares and changes nothing.
- */
-async function holdsSame(
-  api: Api,
-  kind: Kind,
-  { ID, Spec }: SecretOrConfig,
+const digestOf = ({ data }: StackFile): string => createHash("sha256").update(data).digest("hex");
+
+/** Whether only labels distinguish a stored version from the file. */
+export function hasContentOf(
+  { Digest, Spec }: StoredFile,
   file: StackFile,
-  version: number,
-): Promise<boolean> {
-  try {
-    await send(api, `POST /${kind}/:id/update`, {
-      id: ID,
-      query: { version },
-      body: { ...specOf(file), Name: Spec.Name },
-    });
-    return true;
-  } catch (error) {
-    if (isSwarmError(error, "out-of-sequence")) return true;
-    if (isSwarmError(error, "invalid")) return false;
-    throw error;
-  }
-}
-
-/** Whether the secret with that name has the content of `file`. */
-export async function hasContentOf(api: Api, name: string, file: StackFile): Promise<boolean> {
-  const blob = await send(api, "GET /secrets/:id", { id: name });
-  return holdsSame(api, "secrets", blob, file, blob.Version.Index - 1);
+  digest: string = digestOf(file),
+): boolean {
+  const drivers = [file.driver, file.templating].map(driverOf);
+  return (
+    Digest === digest && isDeepStrictEqual([Spec.Driver, Spec.Templating].map(driverOf), drivers)
+  );
 }
 
 /** The stored version with the file's content, or else the name of the next one. */
-async function findVersion(api: Api, kind: Kind, file: StackFile): Promise<FileVersion> {
-  const { name } = file;
-  const versions = await versionsOf(api, kind, name);
-  if (file.isExternal)
-    return { ID: versions.find((blob) => blob.Spec.Name === name)?.ID ?? "", name };
-  for (const blob of versions.slice(0, COMPARED_MAX))
-    if (await holdsSame(api, kind, blob, file, blob.Version.Index - 1))
-      return { ID: blob.ID, name: blob.Spec.Name };
-  const last = versions[0] ? (versionOf(versions[0].Spec.Name, name) ?? 1) : 0;
-  return { ID: "", name: last === 0 ? name : `${name}.${last + 1}` };
+function findVersion(snapshot: StackSnapshot, kind: Kind, file: StackFile): FileVersion {
+  const { name, isExternal } = file;
+  const versions = versionsOf(snapshot, kind, name);
+  const digest = digestOf(file);
+  const found = versions.find((one) =>
+    isExternal ? one.Spec.Name === name : hasContentOf(one, file, digest),
+  );
+  if (found) return { ID: found.ID, name: found.Spec.Name };
+  const last = isExternal ? undefined : versionOf(versions[0]?.Spec.Name ?? "", name);
+  return { ID: "", name: last ? `${name}.${last + 1}` : name };
 }
 
 /** The versions for the present content of the stack's files. Secrets and configs are immutable, so changed content needs a new one. */
-export async function findVersions(api: Api, stack: Stack): Promise<FileVersions> {
+export function findVersions(snapshot: StackSnapshot, stack: Pick<Stack, Kind>): FileVersions {
   const found = new Map<string, FileVersion>();
   for (const kind of ["secrets", "configs"] as const)
     for (const file of stack[kind])
-      found.set(`${kind}/${file.name}`, await findVersion(api, kind, file));
+      found.set(`${kind}/${file.name}`, findVersion(snapshot, kind, file));
   return found;
 }
 
 /** Creates the versions that do not exist yet, and updates the labels of the others. */
-export async function writeVersions(
-  { api, onStep }: StackWork,
+export function* versionWrites(
+  snapshot: StackSnapshot,
   stack: Stack,
   versions: FileVersions,
-): Promise<FileVersions> {
-  const written = new Map(versions);
-  for (const kind of ["secret", "config"] as const)
-    for (const file of stack[`${kind}s`].filter(({ isExternal }) => !isExternal)) {
-      const key = `${kind}s/${file.name}`;
-      const { ID = "", name = file.name } = versions.get(key) ?? {};
-      if (ID !== "") {
-        const stored = await send(api, `GET /${kind}s/:id`, { id: ID });
-        await holdsSame(api, `${kind}s`, stored, file, stored.Version.Index);
-        continue;
-      }
-      onStep({ Action: "create", Kind: kind, Name: name, ID });
-      const body = { ...specOf(file), Name: name };
-      const made = await send(api, `POST /${kind}s/create`, { body });
-      written.set(key, { ID: made.ID, name });
+): Iterable<ObjectWrite> {
+  const stored = new Map(
+    [...snapshot.Secrets, ...snapshot.Configs].map((one) => [one.ID, one.Spec]),
+  );
+  for (const Kind of ["secret", "config"] as const)
+    for (const { name, isExternal, labels: Labels, data, driver, templating } of stack[
+      `${Kind}s`
+    ]) {
+      if (isExternal) continue;
+      const { ID = "", name: Name = name } = versions.get(`${Kind}s/${name}`) ?? {};
+      const Spec = {
+        Name,
+        Labels,
+        ...(driver && { Driver: driver }),
+        ...(templating && { Templating: templating }),
+      };
+      const had = stored.get(ID)?.Labels;
+      // The API adds the label of the team.
+      const team = { [TEAM_LABEL]: had?.[TEAM_LABEL] };
+      if (ID === "")
+        yield {
+          Kind,
+          Action: "create",
+          Spec: { ...Spec, Data: Buffer.from(data).toString("base64") },
+        };
+      else if (!isDeepStrictEqual({ ...team, ...had }, { ...team, ...Labels }))
+        yield { Kind, Action: "update", ID, Spec };
     }
-  return written;
 }
 
 /** Puts the ids and names of the versions of secrets and configs into a spec. References that have an id stay. */
@@ -166,7 +153,7 @@ function withOwnVersions(spec: ServiceSpec, versions: FileVersions): ServiceSpec
   });
   const { Config: credentials } = container.Privileges?.CredentialSpec ?? {};
   const found = credentials ? versions.get(`configs/${credentials}`) : undefined;
-  const CredentialSpec = found && { Config: found.ID };
+  const CredentialSpec = found && { Config: found.ID || found.name };
   return withContainer(spec, {
     ...(secrets && { Secrets: secrets }),
     ...(configs && { Configs: configs }),
@@ -175,32 +162,23 @@ function withOwnVersions(spec: ServiceSpec, versions: FileVersions): ServiceSpec
 }
 
 /**
- * Removes the stack's versions that none of its services uses, now or in a revision that it can be rolled back to, and that
- * is not in one of the `removed` specs, which a rollback of the stack restores.
+ * Removes the stack's other versions, except those in the `restorable` specs, which a rollback of the stack creates again. The
+ * leader skips those that a service or a revision refers to by ID. A site refers to its secrets by name.
  */
-export async function removeOldVersions(
-  api: Api,
+export function* versionRemovals(
+  snapshot: StackSnapshot,
   stack: Stack,
   versions: FileVersions,
-  serviceIds: readonly string[],
-  removed: readonly ServiceSpec[],
-): Promise<void> {
-  const kept = new Set([...versions.values()].map(({ ID }) => ID));
-  const old: { readonly kind: Kind; readonly id: string; readonly name: string }[] = [];
-  for (const kind of ["secrets", "configs"] as const)
-    for (const { name, isExternal } of stack[kind])
-      for (const { ID, Spec } of isExternal ? [] : await versionsOf(api, kind, name))
-        if (!kept.has(ID) && Spec.Labels?.[STACK_LABEL] === stack.name)
-          old.push({ kind, id: ID, name: Spec.Name });
-  if (old.length === 0) return;
-  const specs = [...removed];
-  for (const id of serviceIds)
-    specs.push(...(await revisionsIfKept(api, id)).map(({ Spec }) => Spec));
-  const needed = filesUsedBy(specs);
-  const named = new Set(specs.flatMap(siteSecrets).map(([, name]) => name));
-  // The manager refuses to remove one that a service outside the stack uses.
-  for (const { kind, id } of old.filter((one) => !needed.has(one.id) && !named.has(one.name)))
-    await send(api, `DELETE /${kind}/:id`, { id }).catch(onCode(undefined, "invalid", "not-found"));
+  restorable: readonly ServiceSpec[],
+): Iterable<ObjectWrite> {
+  const kept = new Set([...[...versions.values()].map(({ ID }) => ID), ...filesUsedBy(restorable)]);
+  const revisions = snapshot.Services.flatMap(({ Revisions }) => Revisions.map(({ Spec }) => Spec));
+  const named = new Set([...restorable, ...revisions].flatMap(siteSecrets).map(([, name]) => name));
+  for (const Kind of ["secret", "config"] as const)
+    for (const { name, isExternal } of stack[`${Kind}s`])
+      for (const { ID, Spec } of isExternal ? [] : versionsOf(snapshot, `${Kind}s`, name))
+        if (!kept.has(ID) && !named.has(Spec.Name) && Spec.Labels?.[STACK_LABEL] === stack.name)
+          yield { Kind, Action: "remove", ID };
 }
 
 function filesUsedBy(specs: readonly ServiceSpec[]): ReadonlySet<string> {

@@ -3,8 +3,6 @@ import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { RecordedVolume } from "../../../contract/api/stack-record-types.ts";
 import { cleanPath } from "../../../contract/bind-mount.ts";
 import { FILE_SUBPATH } from "../../../contract/file-volume.ts";
-import type { Api } from "../../../client/api.ts";
-import { listVolumesIfAllowed } from "../../../client/calls/inventory.ts";
 import { type Stack, withVolumes } from "../../../compose/load.ts";
 import type { SentFile } from "../../../compose/project-paths.ts";
 import { writableIn } from "../../../contract/views/changed-files.ts";
@@ -34,27 +32,24 @@ function earlierVolume(
  * The stack in which such files are volumes, unless the user leaves them behind by name.
  * @param earlier the deployed services, and then the removed ones
  */
-export async function withDeployedVolumes(
-  api: Api,
+export function withDeployedVolumes(
+  { Volumes }: StackSnapshot,
   stack: Stack,
   earlier: readonly ServiceSpec[],
   recorded: readonly RecordedVolume[],
   { data = {} }: Wishes,
-): Promise<Stack> {
+): Stack {
   const { compose, unselected } = stack;
   if (!compose || compose.writable.length === 0) return stack;
   const sent = new Set(earlier.flatMap(writableIn).map(({ stem }) => stem));
   const specs = [...stack.services, ...(unselected ?? [])];
   const paths = new Set<string>();
-  let existing: ReadonlySet<string> | undefined;
+  const existing = new Set(Volumes?.map(({ Name }) => Name));
   for (const file of compose.writable) {
     const name = recorded.find(({ Name }) => Name === file.volume)?.Volume ?? file.volume;
     let volume = earlierVolume({ ...file, volume: name }, specs, earlier);
     // The volume may have outlasted its service, and the stack's record.
-    if (!volume && !sent.has(file.secret)) {
-      existing ??= new Set((await listVolumesIfAllowed(api, false))?.map(({ Name }) => Name));
-      if (existing.has(name)) volume = name;
-    }
+    if (!volume && !sent.has(file.secret) && existing.has(name)) volume = name;
     if (volume && data[volume] !== "leave") paths.add(file.path);
   }
   if (paths.size === 0) return stack;

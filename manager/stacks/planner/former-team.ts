@@ -6,8 +6,6 @@ import { failedPrecondition } from "../../../lib/errors.ts";
 import { shellWord } from "../../../lib/words.ts";
 import type { Stack } from "../../../compose/load.ts";
 import type { StackFile } from "../../../compose/objects.ts";
-import type { Recorded } from "../../../client/stack/record.ts";
-import type { StackObjects } from "../../../client/stack/stack-objects.ts";
 
 function givenTo(team: string, stack: Stack): Stack {
   const owned = (labels?: Labels | null): Labels => ({ [TEAM_LABEL]: team, ...labels });

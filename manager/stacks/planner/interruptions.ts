@@ -1,8 +1,6 @@
 /** What a deployment in Compose mode does about the gap between a task that stops first and its successor. */
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { ORDER_FIELDS } from "../../../contract/api/stack-record-types.ts";
-import type { Api } from "../../../client/api.ts";
-import { listTasks } from "../../../client/calls/tasks.ts";
 import type { Stack } from "../../../compose/load.ts";
 import { wantsNoTasks } from "../../../contract/views/stopped.ts";
 import { isTold } from "./notes.ts";
@@ -10,24 +8,17 @@ import { neededBy } from "../../../contract/views/dependencies.ts";
 import type { Facts, RunningTask } from "./facts.ts";
 import { hasSecondWriter, hasSiteAndData, withOrder } from "./update-order.ts";
 import type { PreparedService } from "./prepared.ts";
-import type { StackObjects } from "../../../client/stack/stack-objects.ts";
 import { startsFirst } from "../../../contract/views/mode.ts";
 import { interruptionNote, hasClients } from "../../../compose/interruption.ts";
 
 /** The stack's running tasks; none unless an order or a note may depend on them. */
-export async function readRunning(
-  api: Api,
-  { services }: StackObjects,
-  { compose }: Stack,
-): Promise<readonly RunningTask[]> {
-  if (!compose || !services.some(({ Spec }) => hasSiteAndData(Spec) || Spec.Mode?.Global))
+export function runningTasks(snapshot: StackSnapshot, { compose }: Stack): readonly RunningTask[] {
+  if (!compose || !snapshot.Services.some(({ Spec }) => hasSiteAndData(Spec) || Spec.Mode?.Global))
     return [];
-  const specs = new Map(services.map(({ ID, Spec }) => [ID, Spec]));
-  const tasks = await listTasks(api, { service: [...specs.keys()], "desired-state": ["running"] });
-  return tasks.flatMap(({ ServiceID = "", NodeID: nodeId = "", Spec: TaskTemplate, Status }) => {
-    const spec = specs.get(ServiceID);
-    return spec && Status.State === "running" ? { nodeId, spec: { ...spec, TaskTemplate } } : [];
-  });
+  return taskSpecs(
+    snapshot,
+    ({ DesiredState, Status }) => DesiredState === "running" && Status.State === "running",
+  );
 }
 
 /**

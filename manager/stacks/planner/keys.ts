@@ -3,7 +3,7 @@ import { mapContainers } from "../../../contract/api/extra-containers.ts";
 import type { Stack } from "../../../compose/load.ts";
 import { GPU_KIND, isGpuKind, reservedGpus } from "../../../contract/api/host-access.ts";
 import type { GenericResource, ServiceSpec } from "../../../contract/api/service-types.ts";
-import { send, type Api } from "../../../client/api.ts";
+import type { Node } from "../../../contract/api/types.ts";
 import { isJobSpec } from "../../../contract/views/mode.ts";
 import { serviceChanges } from "../../../contract/views/service-changes.ts";
 import { changeText } from "../../../contract/views/spec-changes.ts";
@@ -27,13 +27,12 @@ function withGpuKind(spec: ServiceSpec, Kind: string): ServiceSpec {
 }
 
 /** The services of the stack, with their GPUs reserved under the kind that nodes offer, such as `NVIDIA-GPU`. */
-export async function withOfferedGpus(
-  api: Api,
+export function withOfferedGpus(
+  nodes: readonly Node[],
   { services, keys }: Stack,
-): Promise<readonly ServiceSpec[]> {
+): readonly ServiceSpec[] {
   const reserves = ({ Name = "" }: ServiceSpec): boolean => keys?.get(Name)?.reservesGpus === true;
   if (!services.some(reserves)) return services;
-  const nodes = await send(api, "GET /nodes");
   const kinds = nodes
     .flatMap(({ Description }) => Description?.Resources?.GenericResources ?? [])
     .map((one) => (one.NamedResourceSpec ?? one.DiscreteResourceSpec)?.Kind ?? "")

@@ -1,6 +1,5 @@
 /** What is worth knowing about a project is said by the deployment that makes it true, and not by every later one. */
 import { createHash } from "node:crypto";
-import type { Work } from "../../../client/work.ts";
 
 /** Further notes are repeated. */
 const TOLD_MAX = 500;
@@ -18,7 +17,7 @@ export const withEarlier = (
 
 /** Says those of `notes` whose digests are not among `told`. Returns the digests to record. */
 export function tellNew(
-  { onWarning }: Pick<Work, "onWarning">,
+  onWarning: Warn,
   notes: readonly string[],
   told: readonly string[],
 ): readonly string[] {

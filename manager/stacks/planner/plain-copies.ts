@@ -18,10 +18,8 @@ import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { Node } from "../../../contract/api/types.ts";
 import { cleanPath } from "../../../contract/bind-mount.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
-import { send } from "../../../client/api.ts";
 import type { Stack } from "../../../compose/load.ts";
 import { nodeName } from "../../../contract/views/swarm.ts";
-import type { Work } from "../../../client/work.ts";
 import { isSameForOwner } from "./file-access.ts";
 import { findVersions, withVersions } from "./file-versions.ts";
 import { byName, nameOf, sourcesOf } from "../../../contract/views/storage.ts";
@@ -35,6 +33,7 @@ const ENGINE_WITH_SUBPATHS = 26;
 const WRITE_BITS = 0o222;
 
 export interface FormFacts {
+  readonly snapshot: StackSnapshot;
   readonly live: readonly ServiceSpec[];
   /** An edit has no files, so it changes the form of no service. */
   readonly isEdit: boolean;
@@ -128,17 +127,16 @@ function lackOfSubpaths(nodes: readonly Node[]): string {
 }
 
 /** The names of the services that get plain copies. Says why, and what changes that. */
-export async function findPlainCopies(
-  { api, onWarning }: Work,
+export function findPlainCopies(
+  onWarning: Warn,
   stack: Stack,
   facts: FormFacts,
-): Promise<ReadonlySet<string>> {
+): ReadonlySet<string> {
   const { services = [], secrets = [] } = stack.compose?.plain ?? {};
   const [plains, lives] = [byName(services), byName(facts.live)];
   const ofProject = new Set(secrets.map(({ name }) => name));
-  let nodes: readonly Node[] | undefined;
 
-  async function reasonFor(spec: ServiceSpec, plain: ServiceSpec): Promise<string> {
+  function reasonFor(spec: ServiceSpec, plain: ServiceSpec): string {
     const live = lives.get(nameOf(spec));
     const had = secretsOf(live ?? { TaskTemplate: {} });
     const files = [...secretsOf(plain)].filter(([, { name }]) => ofProject.has(name));
@@ -152,7 +150,7 @@ export async function findPlainCopies(
       );
     const isPlain = files.every(([place]) => ((had.get(place)?.Mode ?? 0) & WRITE_BITS) === 0);
     if (hasMovedOn || !isPlain) return "";
-    const lack = inVolumes.length > 0 && lackOfSubpaths((nodes ??= await send(api, "GET /nodes")));
+    const lack = inVolumes.length > 0 && lackOfSubpaths(facts.snapshot.Nodes);
     if (lack) return `, because ${lack}`;
     if (!live) return "";
     // Edits in the folder have reached the copy, but not the volume, and later ones would no longer arrive.
@@ -160,8 +158,8 @@ export async function findPlainCopies(
     if (copied.length > 0)
       return `, as it was deployed. To write to them in their volumes, add ${DATA_LABEL}: ${copied.join(",")} to its deploy.labels`;
     const own = secrets.filter(({ name }) => files.some(([, file]) => file.name === name));
-    const isUnchanged = async (): Promise<boolean> => {
-      const versions = await findVersions(api, { ...stack, secrets: own, configs: [] });
+    const isUnchanged = (): boolean => {
+      const versions = findVersions(facts.snapshot, { secrets: own, configs: [] });
       const wanted = secretsOf(withVersions(plain, versions));
       const covers = (one: ServiceSpec): readonly unknown[] =>
         mountsIn(one).flatMap(({ Type, Target }) => (Type === "tmpfs" ? Target : []));
@@ -172,7 +170,7 @@ export async function findPlainCopies(
         }) && covers(plain).every((target) => covers(live).includes(target))
       );
     };
-    return facts.isEdit || (await isUnchanged())
+    return facts.isEdit || (isUnchanged())
       ? ", as it was deployed. They will be as in Compose once you deploy a change to one of them"
       : "";
   }
@@ -182,7 +180,7 @@ export async function findPlainCopies(
     const plain = plains.get(nameOf(spec));
     if (!plain || (!hasFileLabels(spec) && isDeepStrictEqual(secretsOf(spec), secretsOf(plain))))
       continue;
-    const reason = await reasonFor(spec, plain);
+    const reason = reasonFor(spec, plain);
     if (reason === "") continue;
     names.add(nameOf(spec));
     const matters = hasFileLabels(spec) || placesInVolumes(spec, plain).length > 0;

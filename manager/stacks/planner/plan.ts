@@ -4,15 +4,11 @@ import type { Stack } from "../../../compose/load.ts";
 import type { Service } from "../../../contract/api/service-types.ts";
 import type { ServicePlan } from "../../../contract/api/skep-types.ts";
 import type { Task } from "../../../contract/api/types.ts";
-import { send, type Api } from "../../../client/api.ts";
 import { nodeName, serviceName, tasksByService } from "../../../contract/views/swarm.ts";
-import type { Work } from "../../../client/work.ts";
 import { withVersions } from "./file-versions.ts";
 import { newKeyWarnings } from "./keys.ts";
 import { prepare, type DeployOptions } from "./prepare.ts";
 import { judgeable, namesakeOf, removedBy, type Prepared } from "./prepared.ts";
-import { listTasks } from "../../../client/calls/tasks.ts";
-import { planService } from "../../../client/calls/services.ts";
 
 const PLAN_ID_CHARS = 12;
 
@@ -20,7 +16,7 @@ const PLAN_ID_CHARS = 12;
  * The content of secrets is left out. The id of the ingress network, which is random, keeps others from guessing the
  * rest: a plan's id may appear in a public log.
  */
-export function planIdOf({
+function planIdOf({
   stack,
   present,
   versions,
@@ -64,62 +60,27 @@ function* objectChanges({ stack, present, versions }: Prepared): Iterable<Object
     }
 }
 
-/** Where the tasks of services are, by service id. */
-export async function readPlaces(
-  api: Api,
-  services: readonly Service[],
-): Promise<ReadonlyMap<string, ServicePlan["Placements"]>> {
-  if (services.length === 0) return new Map();
-  const filters = { service: services.map(({ ID }) => ID), "desired-state": ["running"] };
-
-  const [tasks, nodes] = await Promise.all([listTasks(api, filters), send(api, "GET /nodes")]);
-  const names = new Map(nodes.map((node) => [node.ID, nodeName(node)]));
-  const placesOf = (own: readonly Task[]): ServicePlan["Placements"] => {
-    const counts = new Map<string, number>();
-    for (const { NodeID = "" } of own)
-      if (names.has(NodeID)) counts.set(NodeID, (counts.get(NodeID) ?? 0) + 1);
-    return [...counts].map(([NodeID, Tasks]) => ({
-      NodeID,
-      Hostname: names.get(NodeID) ?? "",
-      Tasks,
-    }));
-  };
-  return new Map([...tasksByService(tasks)].map(([id, own]) => [id, placesOf(own)]));
+/** A plan for which the leader has yet to say what becomes of the tasks. */
+export interface PlanOutline extends Omit<StackPlan, "Services"> {
+  readonly Services: readonly Omit<ServiceChange, "Tasks">[];
 }
 
-/**
- * Determines what deploying `stack` would change. Writes nothing.
- * @throws SwarmError `invalid` with every error, each with its place in the files
- */
-export async function planStack(
-  work: Work,
-  stack: Stack,
-  options: DeployOptions,
-): Promise<StackPlan> {
-  const { api } = work;
-  const prepared = await prepare(work, stack, options);
-  for (const warning of newKeyWarnings(prepared)) work.onWarning(warning);
-  const places = await readPlaces(api, prepared.present.services);
-  const Services: ServiceChange[] = [];
-  for (const one of prepared.services) {
-    const { name, spec, service, changes, access, retry } = one;
-    if (service && changes.length === 0 && !retry) continue;
-    const Tasks = await planService(api, namesakeOf(one, prepared), judgeable(spec, prepared));
-    Services.push({
-      Action: service ? "update" : "create",
-      Name: name,
-      Spec: withVersions(spec, prepared.versions),
-      Fields: changes,
-      ...(access && ({ HostAccess: access } satisfies Partial<ServiceChange>)),
-      ...(retry && ({ Retry: retry } satisfies Partial<ServiceChange>)),
-      Tasks,
-      Running: places.get(service?.ID ?? "") ?? [],
-    });
-  }
+export function outlineOf(prepared: Prepared, snapshot: StackSnapshot): PlanOutline {
+  const placements = placementsIn(snapshot);
   return {
     ID: planIdOf(prepared),
     Objects: [...objectChanges(prepared)],
-    Services,
+    Services: prepared.services
+      .filter(isChanged)
+      .map(({ name, spec, service, changes, access, retry }) => ({
+        Action: service ? "update" : "create",
+        Name: name,
+        Spec: withVersions(spec, prepared.versions),
+        Fields: changes,
+        ...(access && { HostAccess: access }),
+        ...(retry && { Retry: retry }),
+        Running: placements.get(service?.ID ?? "") ?? [],
+      })),
     Removed: removedBy(prepared).map(serviceName),
     LeftOver: prepared.leftOver.map(serviceName),
     Effects: prepared.plan.effects,

@@ -51,6 +51,11 @@ export interface Plan {
   readonly warnings: readonly string[];
 }
 
+/** Only the user can say what is meant. */
+export interface Unanswered {
+  readonly questions: readonly Question[];
+}
+
 const NO_FILES: FilePlan = { open: [], effects: [], volumes: [], left: [] };
 
 function userOf({ services }: Stack, volume: string): string {
@@ -92,9 +97,9 @@ function forgottenServices({ stack, live, removed, volumes = [] }: Facts): reado
 
 /**
  * Plans the deployment of a stack.
- * @throws OpenQuestions if only the user can say what is meant; SwarmError `failed-precondition` for a change of mode
+ * @throws SwarmError `failed-precondition` for a change of mode
  */
-export function planDeployment(facts: Facts, wishes: Wishes): Plan {
+export function planDeployment(facts: Facts, wishes: Wishes): Plan | Unanswered {
   const { loaded, live, volumes, files = NO_FILES } = facts;
   const {
     prune = false,
@@ -162,7 +167,7 @@ export function planDeployment(facts: Facts, wishes: Wishes): Plan {
     ...unanswered,
     ...doubts.map((one) => ({ kind: "twin" as const, ...one })),
   ];
-  if (questions.length > 0) throw new OpenQuestions(stack.name, questions);
+  if (questions.length > 0) return { questions };
   const orphans = cast.leftOver.filter((spec) => !spared.includes(spec));
   const pruned = new Set(prune ? orphans.map(nameOf) : writers.map((one) => one.leftOver));
   const unselected = [...cast.unselected, ...spared];

@@ -1,384 +1,231 @@
+/** Applies the rules of the planner to a project, in the order that README.md lists. */
 import { isDeepStrictEqual } from "node:util";
-import {
-  containersIn,
-  mapContainers,
-  withContainer,
-} from "../../../contract/api/extra-containers.ts";
-import type { FieldChange } from "../../../contract/api/stack-types.ts";
-import type { Stack } from "../../../compose/load.ts";
-import { imageLabel } from "../../../compose/service.ts";
-import { PROCESS_IMAGE, withDefaultTag } from "../../../contract/api/image.ts";
-import type { Service, ServiceSpec } from "../../../contract/api/service-types.ts";
-import { Limit } from "../../../lib/limit.ts";
-import {
-  pinImages,
-  registryHeaders,
-  type RegistryLogins,
-} from "../../../client/calls/pin-image.ts";
-import { imageOf, withImages } from "../../../contract/views/images.ts";
-import { listVolumesIfAllowed } from "../../../client/calls/inventory.ts";
-import { serviceChanges } from "../../../contract/views/service-changes.ts";
-import type { Work } from "../../../client/work.ts";
-import type { StackFolder } from "../../../contract/api/stack-record-types.ts";
-import { findAbsorbed } from "./absorbed.ts";
-import { checkServiceCount } from "../../../client/stack/commit.ts";
-import { withCreatedPaths } from "./created-paths.ts";
-import { applyEdit, type StackEdit } from "./edit.ts";
-import { findVersions, withVersions, type FileVersions } from "./file-versions.ts";
-import { withFormerTeam } from "./former-team.ts";
-import { hostAccessChange } from "../../../contract/views/host-access.ts";
-import { interruptionNotes, readRunning, withDeployedOrder } from "./interruptions.ts";
-import { withOfferedGpus } from "./keys.ts";
-import { readLagging } from "./lagging.ts";
-import { withFollowers } from "./dependents.ts";
-import { tellNew, withEarlier } from "./notes.ts";
-import { withWaitForOldLeader } from "../../../client/stack/old-leader.ts";
-import { inOrder } from "../../../contract/views/dependencies.ts";
-import { keptAccessWarnings, withDeployedAccess } from "./file-access.ts";
-import { checkRefusedAddresses, withoutRefusedAddresses } from "./refused-addresses.ts";
-import { checkFilled, findPlainCopies, withPlainCopies } from "./plain-copies.ts";
-import { planChangedFiles, withDeployedKeys } from "./changed-files.ts";
-import { withDeployedVolumes } from "./file-volumes.ts";
-import { withRetries } from "./retries.ts";
-import { needsVolumes, type RunningTask, type Wishes } from "./facts.ts";
-import { planDeployment, type Plan } from "./planner.ts";
-import { nameOf, sourcesOf } from "../../../contract/views/storage.ts";
-import { withVolumeNames, volumeNamesOf, uploadableIn } from "../../../compose/volume-names.ts";
-import { editConflict } from "./read-kept.ts";
-import { readDeployed, type Recorded } from "../../../client/stack/record.ts";
-import type { StackObjects } from "../../../client/stack/stack-objects.ts";
-import { validate } from "../../../client/stack/validate.ts";
-import { removedBy, REQUESTS_MAX, type Prepared, type PreparedService } from "./prepared.ts";
-import { STACK_LABEL, TEAM_LABEL } from "../../../contract/api/labels.ts";
-import { readSwarmBackups } from "./swarm-backups.ts";
 
-/** When to resolve image tags at the registry. */
-export type ResolveImage = "always" | "changed" | "never";
-
-export interface DeployOptions extends Wishes {
-  /** @default "always" */
-  readonly resolveImage?: ResolveImage | undefined;
-  /** They are used to look digests up, and stored with the services for their nodes. @default none */
-  readonly logins?: RegistryLogins | undefined;
-  /** Whether the client has files at a path. An empty directory on a node would not replace them. @default it has none */
-  readonly hasFiles?: ((path: string) => boolean) | undefined;
-  /** Those of the volumes that the client's machine has, from Compose. @default it has none */
-  readonly engineVolumes?: ((names: readonly string[]) => Promise<readonly string[]>) | undefined;
-  /** Gives the notes about a plan. Those that the last deployment had too are not said again. @default there are none */
-  readonly notesOn?: ((plan: Plan) => Promise<readonly string[]>) | undefined;
-  /** Says all of the notes. @default false */
-  readonly repeatsNotes?: boolean | undefined;
-  /** Deploys only the difference from the kept files. The API sets it for a request with `Base`. @default none */
-  readonly edit?: StackEdit | undefined;
-  /** The folder that has given the stack its name. @default none has */
-  readonly folder?: StackFolder | undefined;
+/** A request to deploy: the project, the facts about the client's machine, and the user's answers. */
+export interface Deployment extends Wishes {
+  readonly stack: Stack;
+  /** Deploys only the difference from the kept files. */
+  readonly edit: StackEdit | undefined;
+  /** Undefined for a client that can neither ask nor copy. */
+  readonly local: LocalFacts | undefined;
+  readonly resolveImage: ResolveImage;
+  /** By registry. They are used to look digests up, and stored with the services for their nodes. */
+  readonly logins: ReadonlyMap<string, RegistryLogin>;
+  /** Whether only the plan is asked for. It repeats the notes that earlier deployments have given. */
+  readonly isPlan: boolean;
+  /** The ID of the only plan that may be deployed. */
+  readonly planned: string | undefined;
+  readonly consent: Consent;
+  /** The service for which only a one-off task is prepared. */
+  readonly oneOff: string | undefined;
 }
 
-/** The spec to write over `service`: values set by the swarm or by earlier deployments are preserved. */
-function specOver(
-  { Spec }: Service,
-  spec: ServiceSpec,
-  keepsImage: (container: string) => boolean,
-): ServiceSpec {
-  const { Placement } = Spec.TaskTemplate;
-  // The files have none. `up --force-recreate` gives the spec the next number.
-  const ForceUpdate = spec.TaskTemplate.ForceUpdate || Spec.TaskTemplate.ForceUpdate;
-  const live = containersIn(Spec);
-  const kept = withImages(spec, (_, name) =>
-    keepsImage(name)
-      ? { image: imageOf(live.get(name)), platforms: Placement?.Platforms }
-      : undefined,
-  );
-  return {
-    ...kept,
-    TaskTemplate: { ...kept.TaskTemplate, ...(ForceUpdate !== undefined && { ForceUpdate }) },
-  };
+/** What the manager has found out for a deployment. */
+export interface Findings {
+  readonly snapshot: StackSnapshot;
+  readonly pins: Pins;
+  /** Why the leader refuses the first fixed addresses of these services. */
+  readonly refusedAddresses: ReadonlyMap<string, string>;
 }
 
-/** The mode of a service cannot change. One that was deployed before it counted as a job stays as it is. */
-function inDeployedMode(
-  spec: ServiceSpec,
-  live: Service | undefined,
-  { keys }: Stack,
-): ServiceSpec {
-  if (!live?.Spec.Mode?.Replicated || !keys?.get(spec.Name ?? "")?.isImpliedJob) return spec;
-  return {
-    ...spec,
-    Mode: { Replicated: { Replicas: spec.Mode?.ReplicatedJob?.TotalCompletions } },
-  };
-}
+interface Adapted
+  extends Pick<Facts, "loaded" | "names" | "stack">, Pick<Comparison, "versions" | "untouched"> {}
 
-/** `spec` as the API stores it for a team: with the owner, and without the short alias where another team has that name. */
-function asStored(
-  spec: ServiceSpec,
-  { Spec }: Service,
-  { networkNames }: Prepared["present"],
-): ServiceSpec {
-  const { [TEAM_LABEL]: team = Spec.Labels?.[TEAM_LABEL], ...labels } = spec.Labels ?? {};
-  if (!team) return { ...spec, Labels: labels };
-  const Networks = spec.TaskTemplate.Networks?.map((network) => {
-    const had = Spec.TaskTemplate.Networks?.find(
-      ({ Target = "" }) => networkNames.get(Target) === network.Target,
-    );
-    const isKept = (alias: string): boolean =>
-      `${labels[STACK_LABEL]}_${alias}` !== spec.Name || Boolean(had?.Aliases?.includes(alias));
-    return had ? { ...network, Aliases: network.Aliases?.filter(isKept) } : network;
-  });
-  return {
-    ...spec,
-    Labels: { ...labels, [TEAM_LABEL]: team },
-    TaskTemplate: { ...spec.TaskTemplate, Networks },
-  };
-}
-
-/** The spec with a tag in each image's name, as Docker's client sends it. */
-function withTag(spec: ServiceSpec): ServiceSpec {
-  return mapContainers(spec, (container) => {
-    const image = imageOf(container);
-    if (image === "" || image === PROCESS_IMAGE) return container;
-    return withContainer(container, { Image: withDefaultTag(image) });
-  });
-}
-
-/** The spec without digests that came from a registry. That of a build, or of the files, is in the label too. */
-function unpinned(spec: ServiceSpec): ServiceSpec {
-  return withImages(spec, (image, name) =>
-    spec.Labels?.[imageLabel(name)]?.includes("@")
-      ? undefined
-      : { image: image.replace(/@.*/, "") },
-  );
-}
-
-/** A change of placement or labels leaves the containers running. */
-function containerPartOf({ TaskTemplate }: ServiceSpec): ServiceSpec {
-  const { Placement: _, ...rest } = TaskTemplate;
-  return { TaskTemplate: rest };
-}
-
-async function prepareService(
-  work: Work,
-  wanted: ServiceSpec,
-  service: Service | undefined,
-  {
-    present,
-    versions,
-    untouched,
-  }: Pick<Prepared, "present" | "versions"> & {
-    readonly untouched: ReadonlySet<string> | undefined;
-  },
-  { resolveImage = "always", logins }: DeployOptions,
-): Promise<PreparedService> {
-  const live = containersIn(service?.Spec);
-  const containers = containersIn(wanted);
-  const keepsImage = (container: string): boolean => {
-    const now = imageOf(live.get(container));
-    const image = imageOf(containers.get(container));
-    if (resolveImage === "always") return false;
-    if (untouched || now === "") return now === image;
-    return service?.Spec.Labels?.[imageLabel(container)] === wanted.Labels?.[imageLabel(container)];
-  };
-  const only = [...containers.keys()].filter((container) => !keepsImage(container));
-  const merged = service ? specOver(service, wanted, keepsImage) : wanted;
-  const headers = await registryHeaders(merged, logins);
-  const isAsked = only.length > 0 && resolveImage !== "never";
-  const asked = untouched && resolveImage === "always" ? unpinned(merged) : merged;
-  const name = wanted.Name ?? "";
-  if (untouched?.has(name) && !isAsked && Object.keys(headers).length === 0)
-    return {
-      name,
-      spec: wanted,
-      service,
-      changes: [],
-      access: undefined,
-      headers,
-      isUntouched: true,
-    };
-  const notes: string[] = [];
-  const onNodeImage = (note: string): void => void notes.push(note);
-  const pinning = { logins, before: service?.Spec, only, onNodeImage };
-  const spec = withTag(isAsked ? await pinImages(work, asked, pinning) : merged);
-  const changesIn = (part: (whole: ServiceSpec) => ServiceSpec): readonly FieldChange[] =>
-    service
-      ? serviceChanges(
-          part(service.Spec),
-          part(asStored(withVersions(spec, versions), service, present)),
-          present.networkNames,
-        )
-      : [];
-  const changes = changesIn((whole) => whole);
-  if (!service || changes.length > 0) for (const note of notes) work.onWarning(note);
-  const replacesTasks = changes.length > 0 && changesIn(containerPartOf).length > 0;
-  const access = hostAccessChange(service?.Spec, spec, present.networkNames);
-  return { name, spec, service, changes, replacesTasks, access, headers, isUntouched: false };
-}
-
-interface Planned {
-  readonly plan: Plan;
-  readonly versions: FileVersions;
-  /** In an edit: the services that stay as they are. */
-  readonly untouched: ReadonlySet<string> | undefined;
-  readonly running: readonly RunningTask[];
-}
-
-/** Gathers the facts for the planner, and asks it. */
-async function makePlan(
-  work: Work,
+/** Gives the project's files and volumes the form and the names that they were deployed with, and applies an edit. */
+function adapt(
+  onWarning: Warn,
   given: Stack,
-  { present, recorded }: { readonly present: StackObjects; readonly recorded: Recorded },
-  options: DeployOptions,
-): Promise<Planned> {
-  const { edit, hasFiles } = options;
-  if (edit && edit.revision !== recorded.revision) throw editConflict(given.name);
-  const live = present.services.map(({ Spec }) => Spec);
-  checkRefusedAddresses(work, given, live);
-  const facts = { live, isEdit: Boolean(edit?.base) };
-  const removed = recorded.record?.Removed ?? [];
-  const earlier = [...live, ...removed];
-  const formed = async (one: Stack): Promise<Stack> => {
-    const placed = await withDeployedVolumes(work.api, one, earlier, recorded.volumes, options);
-    return withDeployedKeys(
-      withPlainCopies(placed, await findPlainCopies(work, placed, facts)),
-      earlier,
-    );
+  deployment: Deployment,
+  snapshot: StackSnapshot,
+): Adapted {
+  const { edit } = deployment;
+  const { Volumes: recorded = [], Removed = [] } = snapshot.Record ?? {};
+  const live = snapshot.Services.map(({ Spec }) => Spec);
+  const earlier = [...live, ...Removed];
+  const withDeployedFiles = (stack: Stack): Stack => {
+    const placed = withDeployedVolumes(snapshot, stack, earlier, recorded, deployment);
+    const plain = findPlainCopies(onWarning, placed, {
+      snapshot,
+      live,
+      isEdit: Boolean(edit?.base),
+    });
+    return withDeployedKeys(withPlainCopies(placed, plain), earlier);
   };
-  const loaded = await formed(given);
-  const kept = edit?.base && (await formed(edit.base));
-  if (kept) checkFilled(loaded, kept);
-  const namesOf = (one: Stack) => volumeNamesOf(one, recorded.volumes, earlier);
-  const names = namesOf(loaded);
-  const located = withVolumeNames(loaded, names);
-  const base = kept && withVolumeNames(kept, namesOf(kept));
-  const asInFiles = async (): Promise<
-    Pick<Planned, "versions" | "untouched"> & { stack: Stack }
-  > => {
-    const found = await findVersions(work.api, loaded);
-    const settled = withDeployedAccess(located, live, found);
-    for (const warning of keptAccessWarnings(located, settled)) work.onWarning(warning);
-    return { stack: settled, versions: found, untouched: undefined };
-  };
-  const { stack, versions, untouched } =
-    edit && base ? await applyEdit(work, located, { ...edit, base }, present) : await asInFiles();
-  const inUse = sourcesOf(live);
-  const directories = stack.compose?.directories ?? [];
-  const filled = new Set(directories.map(({ path }) => path).filter((path) => hasFiles?.(path)));
-  const added = uploadableIn(stack).filter((volume) => !inUse.has(volume));
-  const engineVolumes = new Set(added.length > 0 ? await options.engineVolumes?.(added) : []);
-  const volumes = needsVolumes({ stack, live, removed })
-    ? await listVolumesIfAllowed(work.api, engineVolumes.size > 0)
-    : undefined;
-  const { services, volumes: recordedVolumes } = recorded;
-  const { networkNames } = present;
-  const lagging = await readLagging(work.api, present, stack.services);
-  const running = await readRunning(work.api, present, stack);
-  const state = {
+  const loaded = withDeployedFiles(given);
+  const names = volumeNamesOf(loaded, recorded, earlier);
+  const named = withVolumeNames(loaded, names);
+  if (edit?.base) {
+    const kept = withDeployedFiles(edit.base);
+    checkFilled(loaded, kept);
+    const base = withVolumeNames(kept, volumeNamesOf(kept, recorded, earlier));
+    return { loaded, names, ...applyEdit(onWarning, named, { ...edit, base }, snapshot) };
+  }
+  const versions = findVersions(snapshot, loaded);
+  const stack = withDeployedAccess(named, live, versions);
+  for (const warning of keptAccessWarnings(named, stack)) onWarning(warning);
+  return { loaded, names, stack, versions, untouched: undefined };
+}
+
+/** Decides what becomes of data, backups and sites. */
+function planData(
+  onWarning: Warn,
+  { loaded, names, stack, versions }: Adapted,
+  deployment: Deployment,
+  snapshot: StackSnapshot,
+): Plan | Unanswered {
+  const { local, edit } = deployment;
+  const { Services, BackupSchedule, Volumes } = snapshot;
+  const { services, volumes: recordedVolumes, record } = recordedIn(snapshot);
+  const [live, removed] = [Services.map(({ Spec }) => Spec), record?.Removed ?? []];
+  const [inUse, onEngine] = [sourcesOf(live), new Set(local?.EngineVolumes)];
+  const covered = Services.filter(({ BackupCoverage }) => BackupCoverage?.Schedule);
+  const files = planChangedFiles(
+    onWarning,
+    stack,
+    { snapshot, live, removed, versions },
+    deployment,
+  );
+  const facts: Facts = {
+    loaded,
+    names,
+    stack: files.stack,
+    files,
     live,
-    lagging,
+    lagging: mayPassStorage(live, stack.services) ? laggingSpecs(snapshot) : [],
     // An edit must keep a stop-first that a user has set outside the files.
-    running: facts.isEdit ? [] : running,
+    running: edit?.base ? [] : runningTasks(snapshot, stack),
     removed,
     services,
     recordedVolumes,
-    networkNames,
-    volumes,
-    swarmBackups: await readSwarmBackups(work.api, present.services, [...live, ...removed]),
+    networkNames: presentIn(snapshot).networkNames,
+    volumes: needsVolumes({ stack, live, removed }) ? Volumes : undefined,
+    swarmBackups: BackupSchedule
+      ? { schedule: BackupSchedule, services: covered.map(serviceName) }
+      : undefined,
+    filled: new Set(local?.FilledPaths),
+    engineVolumes: new Set(
+      uploadableIn(stack).filter((one) => onEngine.has(one) && !inUse.has(one)),
+    ),
   };
-  const files = await planChangedFiles(work, stack, { live, removed, versions }, options);
-  const plan = planDeployment(
-    { loaded, names, stack: files.stack, files, ...state, filled, engineVolumes },
-    options,
-  );
-  const before = new Map(stack.services.map((spec) => [spec.Name, spec]));
-  const isAsEdited = (spec: ServiceSpec): boolean =>
-    Boolean(untouched?.has(nameOf(spec))) &&
-    !plan.replaced.has(nameOf(spec)) &&
-    isDeepStrictEqual(spec, before.get(spec.Name));
-  return {
-    plan,
-    versions,
-    running,
-    untouched: untouched && new Set(plan.stack.services.filter(isAsEdited).map(nameOf)),
-  };
+  return planDeployment(facts, deployment);
 }
 
-/**
- * Reads the stack's objects, plans the deployment, resolves its images and has the managers validate every service. Writes nothing.
- * @throws SwarmError `invalid` with every error, each with its place in the files; OpenQuestions
- */
-export async function prepare(work: Work, given: Stack, options: DeployOptions): Promise<Prepared> {
-  // An edit writes only the services that it changes.
-  if (!options.edit?.base) checkServiceCount(given.name, given.services.length);
-  const { present, recorded } = await readDeployed(work.api, given.name);
-  const loaded = withFormerTeam(given, present, recorded, options.folder);
-  const { plan, versions, untouched, running } = await makePlan(
-    work,
-    loaded,
-    { present, recorded },
-    options,
-  );
-  const { stack } = plan;
-  for (const warning of plan.warnings) work.onWarning(warning);
-  const { Told = [] } = recorded.record ?? {};
-  const notes = await options.notesOn?.(plan);
-  const known = options.repeatsNotes ? [] : Told;
-  const toldFirst = notes ? tellNew(work, notes, known) : Told;
-  const isReplaced = ({ Spec }: Service): boolean => plan.replaced.has(nameOf(Spec));
-  const continued = present.services.filter((service) => !isReplaced(service));
-  const byName = new Map(continued.map((service) => [service.Spec.Name, service]));
-  const limit = new Limit(REQUESTS_MAX);
+/** The services of the plan with their images and changes, each after those that it depends on. */
+function planServices(
+  onWarning: Warn,
+  plan: Plan,
+  { loaded, stack, versions, untouched: unedited }: Adapted,
+  deployment: Deployment,
+  { snapshot, pins, refusedAddresses }: Findings,
+): readonly PreparedService[] {
+  const present = presentIn(snapshot);
+  const specs = present.services.map(({ Spec }) => Spec);
+  const continued = new Map(present.services.map((one) => [serviceName(one), one]));
+  for (const name of plan.replaced) continued.delete(name);
+  const edited = byName(stack.services);
+  const isAsEdited = (spec: ServiceSpec): boolean =>
+    Boolean(unedited?.has(nameOf(spec))) &&
+    !plan.replaced.has(nameOf(spec)) &&
+    isDeepStrictEqual(spec, edited.get(nameOf(spec)));
+  const untouched = unedited && new Set(plan.stack.services.filter(isAsEdited).map(nameOf));
+  const filled = new Set(deployment.local?.FilledPaths);
   const isCreated = (path: string): boolean =>
-    Boolean(loaded.shortPaths?.has(path)) &&
-    !options.hasFiles?.(path) &&
-    !plan.movedPaths.has(path);
-  const compare = (spec: ServiceSpec): Promise<PreparedService> => {
-    const live = byName.get(spec.Name);
-    const wanted = withCreatedPaths(inDeployedMode(spec, live, loaded), live?.Spec, isCreated);
-    return prepareService(work, wanted, live, { present, versions, untouched }, options);
-  };
-  const offered = await withOfferedGpus(work.api, stack);
-  const ordered = inOrder(await withWaitForOldLeader(work.api, offered), (spec) => spec);
-  const compared = await Promise.all(
-    ordered.map((spec) => limit.run(() => compare(spec), work.signal)),
+    Boolean(loaded.shortPaths?.has(path)) && !filled.has(path) && !plan.movedPaths.has(path);
+  const comparison = { deployment, pins, live: byName(specs), present, versions, untouched };
+  const compared = inOrder(withOfferedGpus(snapshot.Nodes, plan.stack), (spec) => spec).map(
+    (spec) => {
+      const service = continued.get(nameOf(spec));
+      const wanted = withCreatedPaths(
+        inDeployedMode(spec, service, loaded),
+        service?.Spec,
+        isCreated,
+      );
+      const one = compareService(onWarning, wanted, service, comparison);
+      const refusal = refusedAddresses.get(one.name);
+      return refusal ? withoutAddresses(onWarning, one, refusal) : one;
+    },
   );
   // An edit deploys only what was edited.
-  const followed = untouched
+  const all = untouched
     ? compared
-    : await withRetries(work.api, withFollowers(compared, loaded, plan.fresh));
-  const deployed = present.services.map(({ Spec }) => Spec);
-  const services = followed.map((one) =>
-    withDeployedOrder(one, stack.services, { loaded, live: deployed, services: recorded.services }),
+    : withRetries(snapshot, withRestartedDependents(compared, loaded, plan.fresh));
+  const facts = { loaded: deployment.stack, live: specs, services: recordedIn(snapshot).services };
+  return all.map((one) => withDeployedOrder(one, plan.stack.services, facts));
+}
+
+function overwrittenBy(
+  services: readonly PreparedService[],
+  { Services, Caller, Record }: StackSnapshot,
+): readonly PlanEffect[] {
+  const revisions = new Map(Services.map(({ ID, Revisions }) => [ID, Revisions]));
+  const since = { person: Caller.Name, releases: Record?.Releases ?? [] };
+  return services.flatMap(({ name, service, changes }) =>
+    overwrittenChanges(name, changes, revisions.get(service?.ID ?? "") ?? [], since),
   );
-  const interruptions =
-    notes && stack.compose ? interruptionNotes(services, deployed, running, known) : [];
-  const toldNow = [...toldFirst, ...tellNew(work, interruptions, known)];
+}
+
+/** Says the notes that the last deployment did not have. Returns the digests of all, for the record. */
+function tellNotes(
+  onWarning: Warn,
+  { stack }: Plan,
+  services: readonly PreparedService[],
+  { local, isPlan, oneOff }: Deployment,
+  snapshot: StackSnapshot,
+): readonly string[] {
+  const { Told = [] } = snapshot.Record ?? {};
+  if (!local || oneOff) return Told;
+  const known = isPlan ? [] : Told;
+  const live = snapshot.Services.map(({ Spec }) => Spec);
+  const notes = [
+    ...pathNotes(stack, { local, volumes: snapshot.Volumes, tasks: snapshot.Tasks }),
+    ...(stack.compose
+      ? interruptionNotes(services, live, runningTasks(snapshot, stack), known)
+      : []),
+  ];
+  const told = tellNew(onWarning, notes, known);
   // The notes of the other services were not looked at, and may still be true.
-  const told = stack.unselected?.length ? withEarlier(toldNow, Told) : toldNow;
-  const wanted = new Set([
-    ...services.map(({ name }) => name),
-    ...(stack.unselected ?? []).map(nameOf),
-  ]);
-  const others = present.services.filter(({ Spec }) => !wanted.has(Spec.Name ?? ""));
-  const joiners = new Set(findAbsorbed(others, loaded.services).map(({ service }) => service));
-  const unnamed = others.filter((service) => !joiners.has(service));
-  const leftOver = unnamed.filter(({ Spec }) => !plan.pruned.has(nameOf(Spec)));
-  const pruned = unnamed.filter(({ Spec }) => plan.pruned.has(nameOf(Spec)));
-  // An edit that does not touch such a service leaves it as it was deployed.
-  const absorbed = findAbsorbed([...joiners], stack.services);
-  const asked = {
+  return stack.unselected?.length ? withEarlier(told, Told) : told;
+}
+
+/** @throws SwarmError `invalid` with places in the files; `failed-precondition` if no answer could make the deployment safe */
+export function prepare(
+  onWarning: Warn,
+  deployment: Deployment,
+  findings: Findings,
+): Prepared | Unanswered {
+  const { edit, local } = deployment;
+  const { snapshot } = findings;
+  const [present, recorded] = [presentIn(snapshot), recordedIn(snapshot)];
+  const live = present.services.map(({ Spec }) => Spec);
+  if (edit && edit.revision !== recorded.revision) throw editConflict(snapshot.Name);
+  const project = withFormerTeam(deployment.stack, present, recorded, local?.Folder);
+  checkRefusedAddresses(onWarning, project, live);
+  const adapted = adapt(onWarning, project, deployment, snapshot);
+  const state = local && { local, volumes: snapshot.Volumes, tasks: snapshot.Tasks };
+  for (const warning of state ? engineWarnings(adapted.stack, live, state) : []) onWarning(warning);
+  const plan = planData(onWarning, adapted, deployment, snapshot);
+  if ("questions" in plan) return plan;
+  for (const warning of plan.warnings) onWarning(warning);
+  const { stack } = plan;
+  const services = planServices(onWarning, plan, adapted, deployment, findings);
+  // An edit keeps what was changed outside the files, unless it is told to revert that.
+  const overwritten = edit?.base && !edit.revert ? [] : overwrittenBy(services, snapshot);
+  const wanted = new Set([...stack.services, ...(stack.unselected ?? [])].map(nameOf));
+  const others = present.services.filter((one) => !wanted.has(serviceName(one)));
+  const sidecars = new Set(findAbsorbed(others, project.services).map(({ service }) => service));
+  const unnamed = others.filter((one) => !sidecars.has(one));
+  return {
     stack,
     present,
     recorded,
-    plan,
-    versions,
+    plan: { ...plan, effects: [...plan.effects, ...overwritten] },
+    versions: adapted.versions,
     services,
-    leftOver,
-    pruned,
-    replaced: present.services.filter(isReplaced),
-    absorbed,
-    told,
+    leftOver: unnamed.filter((one) => !plan.pruned.has(serviceName(one))),
+    pruned: unnamed.filter((one) => plan.pruned.has(serviceName(one))),
+    replaced: present.services.filter((one) => plan.replaced.has(serviceName(one))),
+    // An edit that does not touch such a service leaves it as it was deployed.
+    absorbed: findAbsorbed([...sidecars], stack.services),
+    told: tellNotes(onWarning, plan, services, deployment, snapshot),
   };
-  const prepared = { ...asked, services: await withoutRefusedAddresses(work, asked) };
-  const written = prepared.services.filter(({ isUntouched }) => !isUntouched);
-  checkServiceCount(given.name, written.length + removedBy(prepared).length);
-  await validate(work, prepared, limit);
-  return prepared;
 }

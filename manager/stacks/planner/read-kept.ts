@@ -1,10 +1,8 @@
 /** Reads a stack's kept files, for showing and for editing them. */
 import { NO_REVISION, type KeptFile, type KeptStack } from "../../../contract/api/stack-types.ts";
 import { failedPrecondition, SwarmError } from "../../../lib/errors.ts";
-import type { Api } from "../../../client/api.ts";
 import { placeholdersIn } from "../../../compose/placeholder.ts";
 import { parseKept, type Kept } from "../../../compose/kept-files.ts";
-import { readDeployed } from "../../../client/stack/record.ts";
 
 function parse(stack: string, files: string): Kept {
   const kept = parseKept(files);
@@ -26,22 +24,19 @@ export function editConflict(stack: string): SwarmError {
  * What is kept at `revision`; undefined for {@link NO_REVISION}.
  * @throws SwarmError `exists` unless that is the stack's current revision
  */
-export async function readRevision(
-  api: Api,
-  stack: string,
-  revision: string,
-): Promise<Kept | undefined> {
-  const { recorded: now } = await readDeployed(api, stack);
-  if (now.revision !== revision) throw editConflict(stack);
-  return revision === NO_REVISION ? undefined : parse(stack, now.files);
+export function keptAt(snapshot: StackSnapshot, revision: string): Kept | undefined {
+  const now = recordedIn(snapshot);
+  if (now.revision !== revision) throw editConflict(snapshot.Name);
+  return revision === NO_REVISION ? undefined : parse(snapshot.Name, now.files);
 }
 
 /**
- * The files of the last deployment through this library, and the names of their inputs.
+ * The files of the last deployment, and the names of their inputs.
  * @throws SwarmError `not-found` if there are none
  */
-export async function readKeptStack(api: Api, stack: string): Promise<KeptStack> {
-  const { files, revision: Revision } = (await readDeployed(api, stack)).recorded;
+export function keptStackIn(snapshot: StackSnapshot): KeptStack {
+  const { Name: stack } = snapshot;
+  const { files, revision: Revision } = recordedIn(snapshot);
   if (files === "")
     throw new SwarmError(
       "not-found",
@@ -58,8 +53,4 @@ export async function readKeptStack(api: Api, stack: string): Promise<KeptStack>
     Paths: Object.keys(Texts).toSorted(),
   };
   return { Files, Revision, Inputs };
-}
-
-export async function readKeptFiles(api: Api, stack: string): Promise<readonly KeptFile[]> {
-  return (await readKeptStack(api, stack)).Files;
 }

@@ -6,10 +6,8 @@ import { entriesOf } from "../../../contract/api/host-access.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { FIXED_ADDRESSES_LABEL } from "../../../contract/fixed-address.ts";
 import { isSwarmError } from "../../../lib/errors.ts";
-import { planService } from "../../../client/calls/services.ts";
 import type { Stack } from "../../../compose/load.ts";
 import { ProblemsError, problemText } from "../../../compose/problems.ts";
-import type { Work } from "../../../client/work.ts";
 import { judgeable, type Prepared, type PreparedService } from "./prepared.ts";
 
 const addressesOf = ({ Labels }: ServiceSpec): readonly string[] =>
@@ -22,7 +20,7 @@ const goesOn = (name: string): string => `Service ${name} goes on without its fi
  * @throws SwarmError `invalid` with those of services that are new, or would lose an address
  */
 export function checkRefusedAddresses(
-  { onWarning }: Pick<Work, "onWarning">,
+  onWarning: Warn,
   { services, refusedAddresses = [] }: Stack,
   live: readonly ServiceSpec[],
 ): void {
@@ -36,34 +34,18 @@ export function checkRefusedAddresses(
   if (errors.length > 0) throw new ProblemsError(errors);
 }
 
-/** The prepared services, without the first addresses of a deployed one if the managers refuse it only because of them. */
-export async function withoutRefusedAddresses(
-  { api, onWarning }: Work,
-  prepared: Prepared,
-): Promise<readonly PreparedService[]> {
-  const services: PreparedService[] = [];
-  for (const one of prepared.services) {
-    const { name, spec, service } = one;
-    const refusalOf = (body: ServiceSpec): Promise<string> =>
-      planService(api, service, judgeable(body, prepared), true).then(
-        () => "",
-        (error: unknown) => {
-          if (isSwarmError(error, "invalid", "denied", "failed-precondition")) return error.message;
-          // The validation that follows reports any other error.
-          return "";
-        },
-      );
-    const isFirst =
-      service && addressesOf(service.Spec).length === 0 && addressesOf(spec).length > 0;
-    const refusal = isFirst ? await refusalOf(spec) : "";
-    const { [FIXED_ADDRESSES_LABEL]: _, ...Labels } = spec.Labels ?? {};
-    if (refusal === "" || (await refusalOf({ ...spec, Labels })) !== "") {
-      services.push(one);
-      continue;
-    }
-    onWarning(`${goesOn(name)}: ${refusal}`);
-    const changes = one.changes.filter(({ Field }) => Field !== `Labels.${FIXED_ADDRESSES_LABEL}`);
-    services.push({ ...one, spec: { ...spec, Labels }, changes });
-  }
-  return services;
+/** Whether a deployed service gets its first fixed addresses. */
+export const getsFirstAddresses = ({ service, spec }: PreparedService): boolean =>
+  service !== undefined && addressesOf(service.Spec).length === 0 && addressesOf(spec).length > 0;
+
+/** The service without its fixed addresses, because of the leader's `refusal`. */
+export function withoutAddresses(
+  onWarning: Warn,
+  one: PreparedService,
+  refusal: string,
+): PreparedService {
+  onWarning(`${goesOn(one.name)}: ${refusal}`);
+  const { [FIXED_ADDRESSES_LABEL]: _, ...Labels } = one.spec.Labels ?? {};
+  const changes = one.changes.filter(({ Field }) => Field !== `Labels.${FIXED_ADDRESSES_LABEL}`);
+  return { ...one, spec: { ...one.spec, Labels }, changes };
 }

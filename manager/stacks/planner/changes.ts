@@ -1,0 +1,113 @@
+/** What a deployment writes, and what it reports about that. */
+
+const FOLDERS_MAX = 10;
+
+/** Writing a job runs it again, so one that has not changed is left. Another service may have a new login. */
+const isLeftJob = (one: PreparedService): boolean => !isChanged(one) && isJobSpec(one.spec);
+
+function recordOf(
+  { plan, told, recorded: { record } }: Prepared,
+  folder: StackFolder | undefined,
+  consent: Consent,
+): StackRecordSpec {
+  const others = record?.Folders?.filter(({ Identity }) => Identity !== folder?.Identity) ?? [];
+  return {
+    Services: plan.services,
+    Volumes: plan.volumes,
+    Notices: noticesAfter(record?.Notices ?? [], plan, consent),
+    Folders: [...others, ...(folder ? [folder] : [])].slice(-FOLDERS_MAX),
+    Told: told,
+  };
+}
+
+/** The networks and the versions of secrets and configs that the services need. */
+export function objectWrites(
+  { stack, present, versions }: Prepared,
+  snapshot: StackSnapshot,
+): readonly ObjectWrite[] {
+  const known = new Set(present.networks.map(({ Name }) => Name));
+  const networks = stack.networks
+    .filter(({ name, isExternal }) => !isExternal && !known.has(name))
+    .map(({ create }): ObjectWrite => ({ Kind: "network", Action: "create", Spec: { ...create } }));
+  return [...networks, ...versionWrites(snapshot, stack, versions)];
+}
+
+export function changesOf(
+  onWarning: Warn,
+  prepared: Prepared,
+  { stack, edit, local, logins, consent }: Deployment,
+  snapshot: StackSnapshot,
+): StackChanges {
+  const { recorded, services, versions } = prepared;
+  const removed = removedBy(prepared);
+  const Files = keptText(stack, versionNames(stack, versions, edit?.baseVersions));
+  if (Files === "")
+    onWarning(
+      "The Compose files are not kept with the stack, because they contain the content of a secret.",
+    );
+  const actions = new Map<string, Action>();
+  for (const { name, service, changes } of services)
+    if (!service || !changes.every(isStopChange)) actions.set(name, "write");
+  for (const service of removed) actions.set(serviceName(service), "remove");
+  // The kept files of an edit differ in form from those that they were read from, even if nothing was edited.
+  const before = edit?.base ? keptText(edit.base, edit.baseVersions ?? {}) : recorded.files;
+  const IsRelease = actions.size > 0 || Files !== before;
+  const { previous, text: Previous } = nextPrevious(snapshot, actions);
+  const restorable = previous?.Services.flatMap(({ Spec }) => Spec ?? []) ?? [];
+  const writes = services
+    .filter((one) => !one.isUntouched && !isLeftJob(one))
+    .map(({ spec, service, retry }): ServiceWrite => ({
+      Action: service ? "update" : "create",
+      ID: service?.ID,
+      Spec: withVersions(spec, versions),
+      RegistryAuth: registryAuth(imagesIn(spec), logins),
+      Retry: retry !== undefined,
+    }));
+  return {
+    Objects: [
+      ...objectWrites(prepared, snapshot),
+      ...versionRemovals(snapshot, prepared.stack, versions, restorable),
+    ],
+    Services: [...writes, ...removed.map(({ ID }): ServiceWrite => ({ Action: "remove", ID }))],
+    Record: {
+      ...recordOf(prepared, local?.Folder, consent),
+      Files: IsRelease ? Files : recorded.files,
+      Previous,
+    },
+    IsRelease,
+  };
+}
+
+export function objectSteps({ Objects }: StackChanges): readonly StackStep[] {
+  return Objects.flatMap(({ Action, Kind, Spec }) =>
+    Action === "create" ? { Action, Kind, Name: Spec?.Name ?? "", ID: "" } : [],
+  );
+}
+
+/** The reply to a stored deployment, without the IDs of its new services. */
+export function reportOf(
+  onWarning: Warn,
+  prepared: Prepared,
+  changes: StackChanges,
+): Pick<DeployedStack, "Services" | "Steps"> {
+  const Steps = [...objectSteps(changes)];
+  // A service is removed before those that it depends on.
+  for (const one of inOrder(removedBy(prepared), ({ Spec }) => Spec).toReversed())
+    Steps.push({ Action: "remove", Kind: "service", Name: serviceName(one), ID: one.ID });
+  const Services = prepared.services.map((one): Deployed => {
+    const { name: Name, service, access, retry } = one;
+    const [ID, Changed] = [service?.ID ?? "", isChanged(one)];
+    const Action = Changed ? "update" : "keep";
+    Steps.push({
+      Action: service ? Action : "create",
+      Kind: isLeftJob(one) ? "job" : "service",
+      Name,
+      ID,
+    });
+    for (const line of service ? hostAccessLines(access) : [])
+      onWarning(`Service ${Name} ${line}.`);
+    if (retry) onWarning(`Service ${Name} retries ${retry}.`);
+    return { ID, Name, Changed, ...(!service && { IsNew: true }) };
+  });
+  return { Services, Steps };
+}

@@ -1,0 +1,113 @@
+/** The errors of a deployment, each with its place in the files: those that the planner sees, and the leader's refusals. */
+
+export interface Checks {
+  readonly stack: string;
+  readonly places: Stack["places"];
+  readonly refusals: readonly StackRefusal[];
+  /** The services that the leader would refuse only as a consequence of those. */
+  readonly affected: ReadonlySet<string>;
+  /** The services whose mode would change, and whether each is a job now. */
+  readonly changedModes: ReadonlyMap<string, boolean>;
+  /** The new services with a site that does not come from the files. */
+  readonly keptSites: ReadonlySet<string>;
+}
+
+/** What only one service can have: the ports that it publishes on every node, and its sites. */
+function claimsOf(spec: ServiceSpec): ReadonlySet<string> {
+  const ports = (spec.EndpointSpec?.Ports ?? []).flatMap(
+    ({ PublishedPort, Protocol = "tcp", PublishMode }) =>
+      PublishedPort && PublishMode !== "host" ? `port ${PublishedPort}/${Protocol}` : [],
+  );
+  return new Set([...ports, ...sitesIn(spec).map((site) => `the site ${site}`)]);
+}
+
+const modeOf = ({ Mode }: ServiceSpec): string => Object.keys(Mode ?? {})[0] ?? "Replicated";
+
+export function checksOf(prepared: Prepared, { NetworkNames }: StackSnapshot): Checks {
+  const { stack, versions, services, leftOver, absorbed, plan } = prepared;
+  const refusals: StackRefusal[] = [];
+  const refuse = (Kind: StackRefusal["Kind"], Name: string, Message: string): void =>
+    void refusals.push({ Kind, Name, Code: "invalid", Message, Details: {} });
+  const networks = new Set([...NODE_NETWORKS, ...Object.entries(NetworkNames).flat()]);
+  for (const kind of ["secret", "config", "network"] as const)
+    for (const { name, isExternal } of stack[`${kind}s`]) {
+      const exists =
+        kind === "network" ? networks.has(name) : versions.get(`${kind}s/${name}`)?.ID !== "";
+      if (isExternal && !exists) refuse(kind, name, "it is external, but does not exist");
+    }
+  const missing = new Set<string | undefined>(refusals.map(({ Name }) => Name));
+  const lacks = (spec: ServiceSpec): boolean =>
+    [
+      ...(spec.TaskTemplate.Networks ?? []).map(({ Target }) => Target),
+      ...containerSpecs(spec).flatMap(({ Secrets = [], Configs = [] }) => [
+        ...Secrets.map(({ SecretName }) => SecretName),
+        ...Configs.map(({ ConfigName }) => ConfigName),
+      ]),
+    ].some((name) => missing.has(name));
+  const affected = new Set(services.flatMap(({ name, spec }) => (lacks(spec) ? name : [])));
+  const holders = new Map<string, string>();
+  for (const { Spec } of leftOver)
+    for (const claim of claimsOf(Spec))
+      holders.set(claim, `${Spec.Name}, which is not in the files: prune it`);
+  for (const { name, spec } of services)
+    for (const claim of claimsOf(spec)) {
+      const holder = holders.get(claim);
+      holders.set(claim, holder ?? name);
+      if (holder === undefined) continue;
+      refuse("service", name, `${claim} is already published by ${holder}`);
+      affected.add(name).add(holder);
+    }
+  for (const one of absorbed) {
+    const why = whyNotAbsorbed(one);
+    if (why) refuse("service", serviceName(one.service), why);
+  }
+  const written = new Map(plan.services.map(({ Name, Written }) => [Name, Written]));
+  const changedModes = services.flatMap(({ name, spec, service }) =>
+    service && modeOf(spec) !== modeOf(service.Spec)
+      ? [[name, Boolean(service.Spec.Mode?.ReplicatedJob)] as const]
+      : [],
+  );
+  const keptSites = services.flatMap(({ name, spec, service }) =>
+    !service && spec.Labels?.[HTTPS_LABEL] && !written.get(name)?.includes(HTTPS_LABEL) ? name : [],
+  );
+  return {
+    stack: stack.name,
+    places: stack.places,
+    refusals,
+    affected,
+    changedModes: new Map(changedModes),
+    keptSites: new Set(keptSites),
+  };
+}
+
+/** @throws SwarmError `invalid` with every error and its place, or else the first refusal that the files have not caused */
+export function throwRefusals(checks: Checks, ofLeader: readonly StackRefusal[]): void {
+  const { stack, places, affected, changedModes, keptSites } = checks;
+  const problems = new Problems();
+  const others = ofLeader.filter(({ Kind, Name }) => Kind !== "service" || !affected.has(Name));
+  for (const { Kind, Name, Code, Message, Details } of [...checks.refusals, ...others]) {
+    const text = `${Kind} ${Name}: ${Message}`;
+    // In Compose mode, a service is a job for as long as another one waits for its end. So an edit elsewhere can change its mode.
+    if (Code === "unimplemented" && changedModes.has(Name)) {
+      const keep = changedModes.get(Name)
+        ? " It was deployed as a job. To keep that, write mode: replicated-job under its deploy key."
+        : "";
+      throw new SwarmError(
+        Code,
+        `${text}, so nothing was deployed.${keep} To change its mode, remove it first: swarm service rm ${Name}`,
+      );
+    }
+    const isOfFiles = ["invalid", "exists", "failed-precondition", "not-found"].includes(Code);
+    if (Kind === "service" && !isOfFiles) throw new SwarmError(Code, text, { details: Details });
+    const hint =
+      keptSites.has(Name) && Details["reason"] === "site-unavailable"
+        ? `. To deploy it without its site, add --https ${Name.slice(stack.length + 1)}=`
+        : "";
+    problems.error(
+      places.get(`${Kind}/${Name}`) ?? { file: stack, line: 1, column: 1 },
+      text + hint,
+      Details.reason,
+    );
+  }
+  problems.throwErrors();
+}

@@ -1,0 +1,118 @@
+/** The spec that a service gets, and how it differs from the deployed one. */
+
+/** The spec to write over `service`: values set by the swarm or by earlier deployments are preserved. */
+function specOver(
+  { Spec }: Service,
+  spec: ServiceSpec,
+  keepsImage: (container: string) => boolean,
+): ServiceSpec {
+  const { Placement } = Spec.TaskTemplate;
+  // The files have none. `up --force-recreate` gives the spec the next number.
+  const ForceUpdate = spec.TaskTemplate.ForceUpdate || Spec.TaskTemplate.ForceUpdate;
+  const live = containersIn(Spec);
+  const kept = withImages(spec, (_, name) =>
+    keepsImage(name)
+      ? { image: imageOf(live.get(name)), platforms: Placement?.Platforms }
+      : undefined,
+  );
+  return {
+    ...kept,
+    TaskTemplate: { ...kept.TaskTemplate, ...(ForceUpdate !== undefined && { ForceUpdate }) },
+  };
+}
+
+/** The mode of a service cannot change. One that was deployed before it counted as a job stays as it is. */
+export function inDeployedMode(
+  spec: ServiceSpec,
+  live: Service | undefined,
+  { keys }: Stack,
+): ServiceSpec {
+  if (!live?.Spec.Mode?.Replicated || !keys?.get(spec.Name ?? "")?.isImpliedJob) return spec;
+  return {
+    ...spec,
+    Mode: { Replicated: { Replicas: spec.Mode?.ReplicatedJob?.TotalCompletions } },
+  };
+}
+
+/** `spec` as the API stores it for a team: with the owner, and without the short alias where another team has that name. */
+function asStored(
+  spec: ServiceSpec,
+  { Spec }: Service,
+  { networkNames }: Prepared["present"],
+): ServiceSpec {
+  const { [TEAM_LABEL]: team = Spec.Labels?.[TEAM_LABEL], ...labels } = spec.Labels ?? {};
+  if (!team) return { ...spec, Labels: labels };
+  const Networks = spec.TaskTemplate.Networks?.map((network) => {
+    const had = Spec.TaskTemplate.Networks?.find(
+      ({ Target = "" }) => networkNames.get(Target) === network.Target,
+    );
+    const isKept = (alias: string): boolean =>
+      `${labels[STACK_LABEL]}_${alias}` !== spec.Name || Boolean(had?.Aliases?.includes(alias));
+    return had ? { ...network, Aliases: network.Aliases?.filter(isKept) } : network;
+  });
+  return {
+    ...spec,
+    Labels: { ...labels, [TEAM_LABEL]: team },
+    TaskTemplate: { ...spec.TaskTemplate, Networks },
+  };
+}
+
+/** A change of placement or labels leaves the containers running. */
+function containerPartOf({ TaskTemplate }: ServiceSpec): ServiceSpec {
+  const { Placement: _, ...rest } = TaskTemplate;
+  return { TaskTemplate: rest };
+}
+
+export interface Comparison extends Pick<Prepared, "present" | "versions"> {
+  readonly deployment: Deployment;
+  readonly pins: Pins;
+  /** The deployed specs by name, also of the services that are created again. */
+  readonly live: ReadonlyMap<string, ServiceSpec>;
+  /** In an edit: the services that stay as they are. */
+  readonly untouched: ReadonlySet<string> | undefined;
+}
+
+/** @param service the one that `wanted` is written over */
+export function compareService(
+  onWarning: Warn,
+  wanted: ServiceSpec,
+  service: Service | undefined,
+  { deployment: { resolveImage, logins }, pins, live, present, versions, untouched }: Comparison,
+): PreparedService {
+  const name = nameOf(wanted);
+  const keepsImage = (container: string): boolean => {
+    if (resolveImage === "always") return false;
+    const [now, next] = [service?.Spec, wanted].map((one) => deployedPin(one, container).image);
+    return untouched || now === ""
+      ? now === next
+      : !isImageChanged(wanted, service?.Spec, container);
+  };
+  const merged = service ? specOver(service, wanted, keepsImage) : wanted;
+  const isAsked = resolveImage !== "never" && ![...containersIn(wanted).keys()].every(keepsImage);
+  if (untouched?.has(name) && !isAsked && !registryAuth(imagesIn(merged), logins))
+    return { name, spec: wanted, service, changes: [], access: undefined, isUntouched: true };
+  const notes: string[] = [];
+  const pinOf = (image: string, container: string): Pin | undefined => {
+    if (!isAsked || keepsImage(container)) return undefined;
+    const { pin, note, warning } = foundFor(pins, image, deployedPin(live.get(name), container));
+    if (note) notes.push(note);
+    if (warning) onWarning(warning);
+    return pin;
+  };
+  const spec = withTag(
+    withImages(untouched && resolveImage === "always" ? unpinned(merged) : merged, pinOf),
+  );
+  const changesIn = (part: (whole: ServiceSpec) => ServiceSpec): readonly FieldChange[] =>
+    service
+      ? serviceChanges(
+          part(service.Spec),
+          part(asStored(withVersions(spec, versions), service, present)),
+          present.networkNames,
+        )
+      : [];
+  const changes = changesIn((whole) => whole);
+  if (!service || changes.length > 0) for (const note of notes) onWarning(note);
+  const replacesTasks = changes.length > 0 && changesIn(containerPartOf).length > 0;
+  const access = hostAccessChange(service?.Spec, spec, present.networkNames);
+  return { name, spec, service, changes, replacesTasks, access, isUntouched: false };
+}

@@ -1,0 +1,84 @@
+/** Which tags a deployment resolves, and what its services get for them. The lookups come before the plan, which is pure. */
+
+/** A tag to resolve for a container that has `before` now. */
+export interface ImageLookup {
+  readonly image: string;
+  readonly before: Pin;
+  /** As in the header `X-Registry-Auth`. */
+  readonly auth: string | undefined;
+}
+
+/** The results of lookups, by their keys. */
+export type Pins = ReadonlyMap<string, FoundPin>;
+
+export const tagOf = (image: string): string => withDefaultTag(image.replace(/@.*/, ""));
+
+const keyOf = (image: string, before: Pin): string => `${tagOf(image)} ${before.image}`;
+
+/** The spec with a tag in each image's name, as Docker's client sends it. */
+export function withTag(spec: ServiceSpec): ServiceSpec {
+  return mapContainers(spec, (container) => {
+    const image = imageOf(container);
+    if (image === "" || image === PROCESS_IMAGE) return container;
+    return withContainer(container, { Image: withDefaultTag(image) });
+  });
+}
+
+/** The spec without digests that came from a registry. That of a build, or of the files, is in the label too. */
+export function unpinned(spec: ServiceSpec): ServiceSpec {
+  return withImages(spec, (image, name) =>
+    spec.Labels?.[imageLabel(name)]?.includes("@")
+      ? undefined
+      : { image: image.replace(/@.*/, "") },
+  );
+}
+
+/** Outside an edit: whether the files give a container another image than at the last deployment. */
+export function isImageChanged(
+  wanted: ServiceSpec,
+  live: ServiceSpec | undefined,
+  container: string,
+): boolean {
+  const label = imageLabel(container);
+  return (
+    deployedPin(live, container).image === "" || live?.Labels?.[label] !== wanted.Labels?.[label]
+  );
+}
+
+const isTag = (image: string): boolean =>
+  image !== "" &&
+  image !== PROCESS_IMAGE &&
+  !image.includes("@") &&
+  placeholdersIn(image).length === 0;
+
+/** The lookups that the plan may need. An edit keeps an image that was set outside the files, so it may need fewer. */
+export function imageLookups(
+  { stack, edit, resolveImage, logins }: Deployment,
+  deployed: readonly ServiceSpec[],
+): ReadonlyMap<string, ImageLookup> {
+  const lookups = new Map<string, ImageLookup>();
+  const [lives, bases] = [byName(deployed), edit?.base && byName(edit.base.services)];
+  for (const spec of resolveImage === "never" ? [] : stack.services) {
+    const live = lives.get(nameOf(spec));
+    for (const [name, container] of containersIn(spec)) {
+      const [wanted, before] = [imageOf(container), deployedPin(live, name)];
+      const isChanged = bases
+        ? wanted !== deployedPin(bases.get(nameOf(spec)), name).image ||
+          tagOf(wanted) !== tagOf(before.image)
+        : isImageChanged(spec, live, name);
+      if (resolveImage === "changed" && !isChanged) continue;
+      const kept =
+        bases && live && resolveImage === "always" ? deployedPin(unpinned(live), name).image : "";
+      for (const image of [kept, wanted].filter(isTag))
+        lookups.set(keyOf(image, before), { image, before, auth: registryAuth([image], logins) });
+    }
+  }
+  return lookups;
+}
+
+/** What was found for a container. A service that is created again keeps the digest of an unchanged tag. */
+export function foundFor(pins: Pins, image: string, before: Pin): FoundPin {
+  if (!isTag(image)) return {};
+  const isSame = before.image.includes("@") && tagOf(before.image) === tagOf(image);
+  return pins.get(keyOf(image, before)) ?? { pin: isSame ? before : undefined };
+}

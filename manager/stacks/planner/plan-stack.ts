@@ -1,0 +1,114 @@
+/** The planner's entry: pure functions of a deployment and the state of the swarm. */
+
+/** What has to be looked up outside the store before a deployment is planned. */
+export interface Lookups {
+  readonly images: ReadonlyMap<string, ImageLookup>;
+  /** Listing the volumes asks every node. Without a `required` list, the client's volumes could replace the swarm's. */
+  readonly volumes: "none" | "wanted" | "required";
+}
+
+/** A plan, and all that follows from it. It is the same whether or not it is then stored. */
+export interface Draft {
+  readonly plan: PlanOutline;
+  readonly changes: StackChanges;
+  readonly checks: Checks;
+  /** Whether the changes are to be stored: they were asked for, and the client has nothing to do first. */
+  readonly isFinal: boolean;
+  readonly report: Pick<DeployedStack, "Services" | "Steps">;
+  readonly local: LocalWork | undefined;
+  /** The deployed services that get their first fixed addresses. */
+  readonly addressed: readonly string[];
+  readonly warnings: readonly string[];
+}
+
+export function lookupsFor(
+  deployment: Deployment,
+  live: readonly ServiceSpec[],
+  record: StackRecord | undefined,
+): Lookups {
+  const { stack, edit, local } = deployment;
+  const { Removed: removed = [], Volumes = [] } = record ?? {};
+  const named = withVolumeNames(stack, volumeNamesOf(stack, Volumes, [...live, ...removed]));
+  const isWanted =
+    Boolean(stack.compose ?? edit?.base) ||
+    live.some((spec) => writableIn(spec).length > 0) ||
+    needsVolumes({ stack: named, live, removed });
+  const inUse = sourcesOf(live);
+  const isRequired = uploadableIn(named).some(
+    (one) => local?.EngineVolumes?.includes(one) && !inUse.has(one),
+  );
+  const volumes = isWanted ? "wanted" : "none";
+  return { images: imageLookups(deployment, live), volumes: isRequired ? "required" : volumes };
+}
+
+/** The volumes that the client has just filled count as missing, so that the plan which it has confirmed stays the same. */
+function beforeCopies(snapshot: StackSnapshot, local: LocalFacts | undefined): StackSnapshot {
+  const copied = new Set(local?.Copied);
+  return { ...snapshot, Volumes: snapshot.Volumes?.filter(({ Name }) => !copied.has(Name)) };
+}
+
+/** A one-off task needs the objects of its service, which itself is neither deployed nor changed. */
+function oneOffDraft(
+  prepared: Prepared,
+  snapshot: StackSnapshot,
+  service: string,
+): Pick<Draft, "changes" | "report"> & Pick<LocalWork, "OneOff"> {
+  const own = prepared.services.find(({ name }) => name === service);
+  if (!own) throw invalid(`OneOff names ${service}, which is no service of the project`);
+  const Spec = withRemovals(withVersions(own.spec, prepared.versions), own.service);
+  const changes = {
+    Objects: objectWrites(prepared, snapshot),
+    Services: [],
+    Record: undefined,
+    IsRelease: false,
+  };
+  return {
+    changes,
+    report: { Services: [], Steps: objectSteps(changes) },
+    OneOff: { Spec, Volumes: prepared.plan.volumes },
+  };
+}
+
+/** @throws SwarmError as {@link prepare} does; `failed-precondition` for open questions, if the client cannot ask them */
+export function planStack(deployment: Deployment, findings: Findings): Draft | StackQuestions {
+  const { local, isPlan, planned, oneOff } = deployment;
+  const snapshot = beforeCopies(findings.snapshot, local);
+  const [always, ifStored] = [new Set<string>(), new Set<string>()];
+  const onWarning: Warn = (text) => void always.add(text);
+  const onStored: Warn = (text) => void ifStored.add(text);
+  for (const one of deployment.stack.warnings) onWarning(describePlaceholders(problemText(one)));
+  const prepared = prepare(onWarning, deployment, { ...findings, snapshot });
+  if ("questions" in prepared) {
+    const Questions = prepared.questions.map(questionJson);
+    if (!local) throw new OpenQuestions(snapshot.Name, Questions);
+    return { Questions, Warnings: [...always] };
+  }
+  const plan = outlineOf(prepared, snapshot);
+  // A caller that names a plan has got these with it. A command may have only the ID of one that another has shown.
+  if (!oneOff && (planned === undefined || isPlan)) newKeyWarnings(prepared).forEach(onWarning);
+  if (!isPlan && (local ? !local.IsReady : planned === undefined))
+    for (const { Weight, Action, Text } of plan.Effects)
+      if (Weight !== "routine" && (!oneOff || Action === "copy-in")) onWarning(Text);
+  const run = oneOff ? oneOffDraft(prepared, snapshot, oneOff) : undefined;
+  const changes = run?.changes ?? changesOf(onStored, prepared, deployment, snapshot);
+  const report = run?.report ?? reportOf(onStored, prepared, changes);
+  const work =
+    local &&
+    localWorkOf(
+      prepared,
+      { local, volumes: snapshot.Volumes, tasks: snapshot.Tasks },
+      deployment,
+      Boolean(run),
+    );
+  const isFinal = !isPlan && !(work && waitsForClient(work, local));
+  return {
+    plan: run ? { ...plan, Services: [] } : plan,
+    changes,
+    checks: checksOf(prepared, snapshot),
+    isFinal,
+    report,
+    local: work && { ...work, ...(run?.OneOff && { OneOff: run.OneOff }) },
+    addressed: prepared.services.filter(getsFirstAddresses).map(({ name }) => name),
+    warnings: [...always, ...(isFinal ? ifStored : [])],
+  };
+}
