@@ -16,11 +16,7 @@ import { readNode } from "./calls/nodes.ts";
 import { createService, listServices, readService } from "./calls/services.ts";
 import { readTask } from "./calls/tasks.ts";
 import { followSwarm, type Followed } from "./follow/follow.ts";
-import { deployStack, type PlannedOptions } from "../manager/stacks/planner/deploy.ts";
-import { readKeptFiles } from "../manager/stacks/planner/read-kept.ts";
 import { readStackFiles } from "./stack/load.ts";
-import { planStack } from "../manager/stacks/planner/plan.ts";
-import type { DeployOptions } from "../manager/stacks/planner/prepare.ts";
 import { removeInOrder } from "./stack/intents.ts";
 import type { StackWork } from "./stack/steps.ts";
 import { waitForStack, type ServiceProgress } from "./stack/watch.ts";
@@ -28,6 +24,7 @@ import { parseEndpoint, tokenEndpoint, type CertificateFiles } from "./transport
 import { openApi } from "./transport/open-api.ts";
 import type { RouteKey, ResponseOf } from "../contract/routes/table.ts";
 import { editService } from "./calls/edit-service.ts";
+import { deployStack, planStack, readKeptFiles, type DeployOptions } from "./stack/deploy.ts";
 
 export interface ConnectOptions {
   /** `unix:///path`, `ssh://user@host` or `tcp://host:port`. @default `SWARM_HOST`, or else the user's default socket */
@@ -160,7 +157,7 @@ export class Client {
   }
 
   /** Writes nothing unless all of the stack is valid. It does not wait for tasks. */
-  deployStack(stack: Stack, options: PlannedOptions & Stepped = {}): Promise<readonly Deployed[]> {
+  deployStack(stack: Stack, options: DeployOptions & Stepped = {}): Promise<readonly Deployed[]> {
     return deployStack(this.#stepped(options), stack, options);
   }
 

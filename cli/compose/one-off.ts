@@ -6,11 +6,6 @@ import { isJobSpec } from "../../contract/views/mode.ts";
 import { tasksOf } from "../../client/calls/tasks.ts";
 import type { Stack } from "../../compose/load.ts";
 import { isOfThisRun } from "../../contract/views/snapshot.ts";
-import { announceEffects } from "../../client/stack/announce.ts";
-import { createNetworks } from "../../manager/stacks/planner/deploy.ts";
-import { withVersions, writeVersions } from "../../manager/stacks/planner/file-versions.ts";
-import { prepare, type ResolveImage } from "../../manager/stacks/planner/prepare.ts";
-import { folderOf } from "../../client/stack/same-folder.ts";
 import { databasesIn } from "../../contract/database.ts";
 import { sharingWith } from "../../contract/second-server.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
@@ -21,24 +16,17 @@ import type { RecordedVolume } from "../../contract/api/stack-record-types.ts";
 import { assert } from "../../lib/assert.ts";
 import type { SwarmCommand } from "../command.ts";
 import type { Context } from "../context.ts";
-import { answersIn, confirmEffects, withAnswers } from "../stack/answers.ts";
+import { answersIn, confirmEffects } from "../stack/answers.ts";
 import type { Building } from "../stack/build-stack.ts";
-import {
-  checkComposeIsDown,
-  copyDirectories,
-  hasFiles,
-  placeVolumes,
-} from "../stack/data-directories.ts";
-import { copyEngineVolumes, engineVolumesOf } from "../stack/engine-volumes.ts";
-import { identityOf } from "../stack/folder-identity.ts";
-import { stackWorkOf } from "../stack/stack-work.ts";
 import { watchStack } from "../stack/watch-stack.ts";
 import { withStopped } from "./adjustments.ts";
 import { deployProject, openProjectStack } from "./deploy.ts";
 import { openProject, withDependencies, type Project, type ProjectService } from "./project.ts";
 import { wantedTasks } from "./running-tasks.ts";
 import { changeState, deployedOf } from "./stopping.ts";
-import { ALL_VOLUMES } from "../../contract/api/stack-types.ts";
+import { ALL_VOLUMES, type ResolveImage } from "../../contract/api/stack-types.ts";
+import { isPlan } from "../../client/stack/deploy.ts";
+import { Deployment } from "../stack/deployment.ts";
 
 export interface OneOff {
   readonly project: Project;
@@ -129,25 +117,23 @@ export async function prepareRun(
 ): Promise<{ readonly spec: ServiceSpec; readonly volumes: readonly RecordedVolume[] }> {
   const only = { project, services: [service] };
   const { api, stack } = await openProjectStack(command, { building, only }, context);
-  if (!project.services.some(({ deployed }) => deployed)) await checkComposeIsDown(stack, context);
-  const work = stackWorkOf(api, context);
-  const engineVolumes = engineVolumesOf(api, work, context);
-  const options = { resolveImage, hasFiles, engineVolumes, folder: folderOf(stack, identityOf) };
   // A renamed service finds the data of its former self, which only a deployment removes.
-  const given = { ...answersIn({ data }), handsOverRenamed: true };
-  const [prepared, answers] = await withAnswers(given, context, (more) =>
-    prepare(work, stack, { ...options, ...more }),
-  );
-  const copies = prepared.plan.effects.filter(({ Action }) => Action === "copy-in");
-  announceEffects(work, copies);
-  await confirmEffects(copies, {}, context);
-  await copyDirectories(api, prepared, answers, context);
-  await copyEngineVolumes(api, prepared, context);
-  await placeVolumes(api, prepared, context);
-  await createNetworks(work, prepared);
-  const versions = await writeVersions(work, prepared.stack, prepared.versions);
-  const own = prepared.services.find(({ name }) => name === service.name);
-  assert(own, "the selected service is prepared");
-  const spec = withRemovals(withVersions(own.spec, versions), service.deployed);
-  return { spec, volumes: prepared.plan.volumes };
+  const options = {
+    ...answersIn({ data }),
+    handsOverRenamed: true,
+    resolveImage,
+    oneOff: service.name,
+  };
+  const deployment = await Deployment.open(api, stack, options, context);
+  let reply = await deployment.begin();
+  await deployment.checkCompose(reply.Local);
+  if (isPlan(reply)) {
+    deployment.announce(reply.Effects.filter(({ Action }) => Action === "copy-in"));
+    await confirmEffects(reply.Local.IsRisky, {}, context);
+    reply = await deployment.finish(reply, "none");
+  }
+  // New secrets and configs have their IDs only now.
+  const { OneOff: run } = (reply.Steps?.length ? await deployment.plan() : reply).Local;
+  assert(run, "the selected service is prepared");
+  return { spec: withRemovals(run.Spec, service.deployed), volumes: run.Volumes };
 }

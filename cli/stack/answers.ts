@@ -1,102 +1,80 @@
 /** The user's answers to what a deployment cannot know: from flags, or asked on a terminal. */
-import { dataWishes } from "../../manager/stacks/planner/answers.ts";
-import type { Wishes } from "../../manager/stacks/planner/facts.ts";
-import {
-  isRetargeted,
-  OpenQuestions,
-  questionText,
-  type DataAnswer,
-  type DataQuestion,
-} from "../../manager/stacks/planner/questions.ts";
-import { type PlanEffect, ALL_VOLUMES } from "../../contract/api/stack-types.ts";
+import type { DeployOptions } from "../../client/stack/deploy.ts";
+import { ALL_VOLUMES, type StackQuestion } from "../../contract/api/stack-types.ts";
 import { cancelled } from "../../lib/abort.ts";
 import { invalid } from "../../lib/errors.ts";
 import { confirm } from "../confirm.ts";
 import type { Context } from "../context.ts";
 import { printable } from "../render/printable.ts";
 
-export type Answers = Pick<Wishes, "data" | "shared" | "handOver" | "handsOverRenamed">;
+export type Answers = Pick<DeployOptions, "data" | "shared" | "handOver" | "handsOverRenamed">;
+
+/** `share` answers another question than `keep` and `leave`, so both may apply to one volume. */
+export function withAnswer(given: Answers, subject: string, answer: string): Answers {
+  const { data, shared = [], handOver = [] } = given;
+  if (answer === "keep" || answer === "leave")
+    return { ...given, data: { ...data, [subject]: answer } };
+  if (answer === "share") return { ...given, shared: [...shared, subject] };
+  return { ...given, handOver: [...handOver, subject] };
+}
 
 /** Reads the values of `--data`. `--yes` agrees to the removal of renamed services, but never chooses between two sets of data. */
 export function answersIn(flags: {
   readonly data?: readonly string[];
   readonly yes?: boolean;
 }): Answers {
-  const entries = (flags.data ?? []).map((text): readonly [string, string] => {
+  let answers: Answers = { handsOverRenamed: flags.yes };
+  for (const text of flags.data ?? []) {
     const [, volume = ALL_VOLUMES, answer] = /^(?:(.+)=)?(keep|leave|share)$/.exec(text) ?? [];
     if (!answer)
       throw invalid(`invalid --data "${text}": use keep, leave or share, or VOLUME=ANSWER`);
-    return [volume, answer];
-  });
-  return { ...dataWishes(entries), handsOverRenamed: flags.yes };
+    answers = withAnswer(answers, volume, answer);
+  }
+  return answers;
 }
 
-const declined = (): Error => cancelled("nothing was deployed");
-
-async function askAboutData(question: DataQuestion, context: Context): Promise<DataAnswer> {
-  const { kept, to, isWithin } = question;
-  if (isRetargeted(question)) {
-    if (await confirm("Does it look for its data there?", "--data keep", context)) return "keep";
-    throw declined();
+/** Undefined if the user declines. */
+async function askOne(
+  { Kind, Subject }: StackQuestion,
+  context: Context,
+): Promise<string | undefined> {
+  if (Kind === "choose" || Kind === "moved") {
+    const prompt =
+      Kind === "moved"
+        ? "Have you moved that data there to keep it, or do you leave it behind? [keep/leave] "
+        : "Keep using that data, or leave it behind? [keep/leave] ";
+    const answer = (await context.ask(prompt, context.signal)).trim().toLowerCase();
+    return ["keep", "leave"].find((one) => answer && one.startsWith(answer));
   }
-  if (!kept && !isWithin) {
-    if (await confirm("Leave that data behind?", "--data leave", context)) return "leave";
-    throw declined();
-  }
-  const prompt =
-    to.isBind || isWithin
-      ? "Have you moved that data there to keep it, or do you leave it behind? [keep/leave] "
-      : "Keep using that data, or leave it behind? [keep/leave] ";
-  const answer = (await context.ask(prompt, context.signal)).trim().toLowerCase();
-  const chosen = (["keep", "leave"] as const).find((one) => answer && one.startsWith(answer));
-  if (!chosen) throw declined();
-  return chosen;
+  const prompts = {
+    keep: "Does it look for its data there?",
+    leave: "Leave that data behind?",
+    share: "May they write at once?",
+    remove: `Remove ${Subject} first?`,
+  };
+  const flag = Kind === "remove" ? "--prune" : `--data ${Kind}`;
+  return (await confirm(prompts[Kind], flag, context)) ? Kind : undefined;
 }
 
-async function ask(
-  { questions }: OpenQuestions,
+/** Returns `given` with the answers of the user at the terminal. */
+export async function ask(
+  questions: readonly StackQuestion[],
   given: Answers,
   context: Context,
 ): Promise<Answers> {
-  const data = { ...given.data };
   // The answers about data decide which services share storage, so they come first.
-  const aboutData = questions.filter((one) => one.kind === "data");
-  const asked = new Set<string>();
-  const removed = [...(given.handOver ?? [])];
-  const shared = [...(given.shared ?? [])];
-  for (const question of aboutData.length > 0 ? aboutData : questions) {
-    if (question.kind === "data" && asked.has(question.from.source)) continue;
-    context.err.write(`${printable(questionText(question))}\n`);
-    if (question.kind === "data") {
-      asked.add(question.from.source);
-      data[question.from.source] = await askAboutData(question, context);
-    } else if (question.kind === "twin") {
-      if (!(await confirm("May they write at once?", "--data share", context))) throw declined();
-      shared.push(question.source);
-    } else if (await confirm(`Remove ${question.leftOver} first?`, "--prune", context))
-      removed.push(question.leftOver);
-    else throw declined();
+  const aboutData = questions.filter(({ Kind }) => Kind !== "share" && Kind !== "remove");
+  const first = aboutData.filter(
+    (one, at) => aboutData.findIndex(({ Subject }) => Subject === one.Subject) === at,
+  );
+  let answers = given;
+  for (const question of first.length > 0 ? first : questions) {
+    context.err.write(`${printable(question.Text)}\n`);
+    const answer = await askOne(question, context);
+    if (!answer) throw cancelled("nothing was deployed");
+    answers = withAnswer(answers, question.Subject, answer);
   }
-  return { ...given, data, shared, handOver: removed };
-}
-
-/**
- * Runs `attempt`, and on a terminal again with the answers to its questions. `attempt` writes nothing while one is open.
- * @returns its result, and the answers that it took
- */
-export async function withAnswers<T>(
-  given: Answers,
-  context: Context,
-  attempt: (answers: Answers) => Promise<T>,
-): Promise<readonly [T, Answers]> {
-  for (let answers = given; ;) {
-    try {
-      return [await attempt(answers), answers];
-    } catch (error) {
-      if (!(error instanceof OpenQuestions) || !context.terminal.isInputTTY) throw error;
-      answers = await ask(error, answers, context);
-    }
-  }
+  return answers;
 }
 
 /**
@@ -104,12 +82,11 @@ export async function withAnswers<T>(
  * repeats what it was told. Returns whether a person or `--yes` has agreed.
  */
 export async function confirmEffects(
-  effects: readonly PlanEffect[],
+  isRisky: boolean,
   { yes = false }: { readonly yes?: boolean },
   context: Context,
 ): Promise<boolean> {
-  if (yes || !context.terminal.isInputTTY || !effects.some(({ Weight }) => Weight === "risky"))
-    return yes;
+  if (yes || !context.terminal.isInputTTY || !isRisky) return yes;
   if (await confirm("Go on?", "--yes", context)) return true;
   throw cancelled("nothing was changed");
 }

@@ -1,11 +1,5 @@
 import { send, type Api } from "../../client/api.ts";
 import { listServices } from "../../client/calls/services.ts";
-import { announceEffects } from "../../client/stack/announce.ts";
-import { deployStack } from "../../manager/stacks/planner/deploy.ts";
-import { planStack } from "../../manager/stacks/planner/plan.ts";
-import { changesMode } from "../../manager/stacks/planner/mode.ts";
-import type { DeployOptions, ResolveImage } from "../../manager/stacks/planner/prepare.ts";
-import { folderOf } from "../../client/stack/same-folder.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
 import {
   mayLackDefaultPolicy,
@@ -14,27 +8,19 @@ import {
   waitsForVolumes,
 } from "../../contract/views/volumes.ts";
 import type { Stack } from "../../compose/load.ts";
-import type { Deployed, StackPlan } from "../../contract/api/stack-types.ts";
+import type { Deployed, StackPlan, ResolveImage } from "../../contract/api/stack-types.ts";
 import { onCode } from "../../lib/errors.ts";
 import { confirm as askToConfirm } from "../confirm.ts";
 import type { Context } from "../context.ts";
 import { noteImageVolumeWaits } from "../progress/image-volume-waits.ts";
 import { readLogins } from "../service/registry-logins.ts";
-import { answersIn, confirmEffects, withAnswers, type Answers } from "./answers.ts";
-import {
-  checkComposeIsDown,
-  copyDirectories,
-  explainDirectories,
-  hasFiles,
-  placeVolumes,
-} from "./data-directories.ts";
+import { answersIn, confirmEffects } from "./answers.ts";
 import { isEmpty, planText } from "./plan-text.ts";
-import { stackWorkOf } from "./stack-work.ts";
-import { identityOf } from "./folder-identity.ts";
 import { watchSites } from "../sites/watch-sites.ts";
 import { watchStack } from "./watch-stack.ts";
-import { confirmImageVolumes, noteImageVolumes } from "./image-volumes.ts";
-import { copyEngineVolumes, engineVolumesOf } from "./engine-volumes.ts";
+import { confirmLostFiles, noteImageVolumes } from "./image-volumes.ts";
+import { isPlan } from "../../client/stack/deploy.ts";
+import { Deployment } from "./deployment.ts";
 
 /** How a stack is deployed; the flags of `stack deploy` and `apply`. */
 export interface ApplyFlags {
@@ -72,22 +58,6 @@ export function confirmation(stack: string, { yes }: ApplyFlags, context: Contex
   };
 }
 
-/** Says so if the stack changes its mode, and returns whether it does. */
-async function explainMode(
-  api: Api,
-  stack: Stack,
-  flags: ApplyFlags,
-  context: Context,
-): Promise<boolean> {
-  const { name, compose } = stack;
-  const live =
-    flags.compose === undefined ? undefined : await listServices(api, stackFilters(name), false);
-  if (compose && live?.length === 0 && !flags.plan) await checkComposeIsDown(stack, context);
-  const isChange = changesMode(stack, live?.map(({ Spec }) => Spec) ?? []);
-  if (isChange) context.err.write(`Stack ${name} ${compose ? "enters" : "leaves"} Compose mode.\n`);
-  return isChange;
-}
-
 /** The text of a plan that is only shown. */
 function shownText(plan: StackPlan): string {
   return isEmpty(plan)
@@ -106,69 +76,45 @@ export async function applyStack(
   context: Context,
   asking?: Confirm,
 ): Promise<void> {
-  const isChange = await explainMode(api, stack, flags, context);
-  const confirm = asking ?? (isChange ? confirmation(stack.name, flags, context) : undefined);
-  const work = stackWorkOf(api, context);
-  const options: DeployOptions = {
+  const { yes, planned } = flags;
+  const options = {
+    ...answersIn(flags),
     prune: flags.prune,
     sparesInactive: flags.sparesInactive,
     resolveImage: flags.resolveImage,
     logins: flags.withRegistryAuth ? await readLogins(context) : undefined,
     changesMode: flags.compose !== undefined,
-    hasFiles,
-    engineVolumes: engineVolumesOf(api, work, context),
     https: flags.https,
     httpsOptions: flags.httpsOption,
-    notesOn: async (plan) => [
-      ...(plan.stack.compose?.notes ?? []),
-      ...(await explainDirectories(work, plan, context)),
-    ],
-    repeatsNotes: flags.plan,
-    folder: folderOf(stack, identityOf),
+    planned,
+    consent: yes ? ("all" as const) : undefined,
   };
-  let answers = answersIn(flags);
-  let planned = flags.planned;
-  if (flags.plan || (confirm && planned === undefined)) {
-    let plan: StackPlan;
-    [plan, answers] = await withAnswers(answers, context, (given) =>
-      planStack(work, stack, { ...options, ...given }),
-    );
+  const deployment = await Deployment.open(api, stack, options, context);
+  const startsWithPlan = flags.plan || (asking && planned === undefined);
+  let reply = await (startsWithPlan ? deployment.plan() : deployment.begin());
+  const { Local } = reply;
+  if (!flags.plan && flags.compose) await deployment.checkCompose(Local);
+  if (Local.ChangesMode)
+    context.err.write(`Stack ${stack.name} ${stack.compose ? "enters" : "leaves"} Compose mode.\n`);
+  if (isPlan(reply)) {
     if (flags.plan && stack.compose) await noteImageVolumes(api, stack.name, [], context);
-    if (flags.plan) return context.out.write(shownText(plan));
-    if (isEmpty(plan)) {
-      context.out.write(`Nothing has to change in stack ${stack.name}.\n${planText(plan)}`);
+    if (flags.plan) return context.out.write(shownText(reply));
+    const isShown = planned === undefined && (asking !== undefined || Local.ChangesMode);
+    if (isShown && isEmpty(reply)) {
+      context.out.write(`Nothing has to change in stack ${stack.name}.\n${planText(reply)}`);
       if (!flags.detach) await watch(api, stack, await unchanged(api, stack), flags, context);
       return;
     }
-    if (!(await confirm?.(plan))) return;
-    planned = plan.ID;
+    if (!isShown) deployment.announce(reply.Effects);
+    else if (!(await (asking ?? confirmation(stack.name, flags, context))(reply))) return;
+    const isConfirmed =
+      isShown || planned !== undefined || (await confirmEffects(Local.IsRisky, flags, context));
+    await confirmLostFiles(Local.LostFiles, flags, context);
+    reply = await deployment.finish(reply, options.consent ?? (isConfirmed ? "plan" : "none"));
   }
-  let knownNotes: readonly string[] = [];
-  const deploy = (given: Answers): Promise<readonly Deployed[]> =>
-    deployStack(work, stack, {
-      ...options,
-      ...given,
-      planned,
-      beforeWrites: async (prepared) => {
-        // That plan was shown by another command, whose output the reader of this one may not have.
-        if (flags.planned !== undefined) announceEffects(work, prepared.plan.effects);
-        // Whoever has just chosen to leave data behind is not asked about it again.
-        const open = prepared.plan.effects.filter(
-          ({ Action, Subject }) =>
-            Action !== "leave-behind" || !prepared.plan.answered.has(Subject),
-        );
-        const isConfirmed = planned !== undefined || (await confirmEffects(open, flags, context));
-        if (stack.compose) knownNotes = await confirmImageVolumes(api, prepared, flags, context);
-        await copyDirectories(api, prepared, given, context);
-        await copyEngineVolumes(api, prepared, context);
-        await placeVolumes(api, prepared, context);
-        if (flags.yes) return "all";
-        return isConfirmed ? "plan" : "none";
-      },
-    });
-  const [deployed] = await withAnswers(answers, context, deploy);
   await noteUnpinned(api, stack, context);
-  if (!flags.detach) await watch(api, stack, deployed, { ...flags, knownNotes }, context);
+  if (!flags.detach)
+    await watch(api, stack, reply.Services, { ...flags, knownNotes: Local.KnownNotes }, context);
 }
 
 async function watch(

@@ -14,16 +14,7 @@ import type { Readable } from "node:stream";
 import { send, type Api } from "../../client/api.ts";
 import { operate } from "../../client/calls/operation.ts";
 import { planService } from "../../client/calls/services.ts";
-import { keepsToOneMachine } from "../../compose/compose-mode.ts";
 import type { Stack } from "../../compose/load.ts";
-import type { DataDirectory } from "../../compose/project-paths.ts";
-import { linkedVolumes, volumesToPlace } from "../../manager/stacks/planner/linked-volumes.ts";
-import { answerFor } from "../../manager/stacks/planner/answers.ts";
-import type { Wishes } from "../../manager/stacks/planner/facts.ts";
-import type { Plan } from "../../manager/stacks/planner/planner.ts";
-import { judgeable, type Prepared } from "../../manager/stacks/planner/prepared.ts";
-import { localVolumes } from "../../contract/views/volumes.ts";
-import type { Work } from "../../client/work.ts";
 import type { NodeVolume, WorkProgress } from "../../contract/api/data-types.ts";
 import { FILE_SUBPATH } from "../../contract/file-volume.ts";
 import { onErrno, tryOr } from "../../lib/errno.ts";
@@ -32,6 +23,8 @@ import { failedPrecondition, isSwarmError, SwarmError } from "../../lib/errors.t
 import { startProgram, tryProgram } from "../../lib/run-program.ts";
 import type { Context } from "../context.ts";
 import { dataWorkOf } from "../data/data-work.ts";
+import type { CopiedDirectory, LocalFacts, VolumeCopy } from "../../contract/api/stack-types.ts";
+import { engineArchive } from "./engine-volumes.ts";
 
 /** The copies that the swarm knows, also those on nodes that are down. */
 export async function knownVolumes(api: Api): Promise<readonly NodeVolume[]> {
@@ -39,7 +32,7 @@ export async function knownVolumes(api: Api): Promise<readonly NodeVolume[]> {
 }
 
 /** One that cannot be listed is not known to be empty. */
-export function hasFiles(path: string): boolean {
+function hasFiles(path: string): boolean {
   return existsSync(path) && tryOr(() => readdirSync(path).length > 0, true);
 }
 
@@ -47,6 +40,19 @@ export function hasFiles(path: string): boolean {
 function hasOwnAccess(path: string): boolean {
   const stat = statSync(path, { throwIfNoEntry: false });
   return stat !== undefined && (stat.uid !== 0 || (stat.mode & 0o777) !== 0o755);
+}
+
+/** What this machine has at the paths that the stack mounts. */
+export function readPaths({
+  compose,
+  shortPaths = new Set(),
+}: Stack): Pick<LocalFacts, "FilledPaths" | "OwnedPaths"> {
+  const data = [...(compose?.directories ?? []), ...(compose?.writable ?? [])].map(
+    ({ path }) => path,
+  );
+  const filled = new Set([...data, ...shortPaths].filter(hasFiles));
+  const OwnedPaths = data.filter((path) => !filled.has(path) && hasOwnAccess(path));
+  return { FilledPaths: [...filled], OwnedPaths };
 }
 
 /** A file below `path` that has changed after that time; empty if there is none. */
@@ -69,33 +75,14 @@ async function newerFile(path: string, atMs: number, { env, signal }: Context): 
   return (await tryProgram(command, { env, signal })).out.trim();
 }
 
-/**
- * The notes on which volume each directory is, and that the files of the folder do not reach one that exists. Where those
- * have changed, somebody may expect them to, so that is a warning every time.
- */
-export async function explainDirectories(
-  { api, onWarning }: Work,
-  { stack }: Plan,
+/** A file of the directory that has changed since it was copied; empty if there is none. */
+export async function changedSinceCopy(
+  { Path, CopiedAt }: CopiedDirectory,
   context: Context,
-): Promise<readonly string[]> {
-  const { directories = [] } = stack.compose ?? {};
-  const notes = directories.map(({ shown, volume }) => `${shown} is the volume ${volume}`);
-  const filled = directories.filter(({ path }) => hasFiles(path));
-  const volumes = filled.length > 0 ? await knownVolumes(api) : [];
-  for (const { path, volume } of filled) {
-    const copies = volumes.filter(({ Name }) => Name === volume);
-    if (copies.length === 0) continue;
-    const kept = `${path} is not copied again: its data is in the volume ${volume}`;
-    const copiedMs = Math.min(...copies.map(({ RecordedAt = "" }) => Date.parse(RecordedAt)));
-    // `find` compares whole seconds.
-    const newer = Number.isFinite(copiedMs) && (await newerFile(path, copiedMs + 1_000, context));
-    if (!newer) notes.push(kept);
-    else
-      onWarning(
-        `${kept}. ${newer} has changed since, which does not reach the swarm. Only if it has code or settings and no data, mount it with :ro to send it along`,
-      );
-  }
-  return notes;
+): Promise<string> {
+  const copiedMs = Date.parse(CopiedAt);
+  // `find` compares whole seconds.
+  return Number.isFinite(copiedMs) ? newerFile(Path, copiedMs + 1_000, context) : "";
 }
 
 /** The `docker` command has one exit status for every failure. */
@@ -105,7 +92,8 @@ function isDenied(message: string): boolean {
 
 /** Before a first deployment. Files that Compose's containers are writing to would be copied in a broken state. */
 export async function checkComposeIsDown(
-  { name, compose }: Stack,
+  name: string,
+  hasData: boolean,
   { env, signal, err }: Context,
 ): Promise<void> {
   // The containers of tasks have the project's label too.
@@ -119,7 +107,6 @@ export async function checkComposeIsDown(
   const ran = await tryProgram(command, { env, signal }).catch(
     onErrno(undefined, "ENOENT", "EACCES"),
   );
-  const hasData = compose?.directories.some(({ path }) => hasFiles(path));
   if (hasData && ran && isDenied(ran.messages))
     err.write(
       `Warning: you may not ask Docker whether project ${name} still runs under Compose. If it does, its data may be copied in a broken state. See: sudo docker compose ps\n`,
@@ -132,9 +119,10 @@ export async function checkComposeIsDown(
 
 /** The file, or the directory, as a tar stream, with the subpaths that it lacks. A stream that ends with an error is not committed. */
 async function* archiveOf(
-  { path, subpaths, isFile }: DataDirectory,
+  { From, Path: path = "", Subpaths: subpaths = [] }: VolumeCopy,
   { env, signal }: Context,
 ): AsyncIterable<Uint8Array> {
+  const isFile = From === "file";
   const empty = mkdtempSync(join(tmpdir(), "skep-up-"));
   try {
     const missing = subpaths.filter((one) => !existsSync(join(path, one))).map((one) => `./${one}`);
@@ -161,35 +149,21 @@ async function* archiveOf(
   }
 }
 
-/** A node that can run a service with the volume. Services that share volumes need them all on one node. */
-async function nodeFor(api: Api, volume: string, prepared: Prepared): Promise<string> {
-  const all = [...prepared.services.map(({ spec }) => spec), ...(prepared.stack.unselected ?? [])];
-  const linked = linkedVolumes(volume, all);
-  const together = all.filter(keepsToOneMachine);
+/** A node that can run the services of a new volume. */
+async function nodeFor(api: Api, { Volume, Linked, Placement }: VolumeCopy): Promise<string> {
   const beside = (await knownVolumes(api)).find(
-    ({ Name, State = "current" }) => linked.has(Name) && State === "current",
+    ({ Name, State = "current" }) => Linked.includes(Name) && State === "current",
   );
   if (beside) return beside.NodeID;
-  const mounting = all.filter((spec) => localVolumes(spec).some((name) => linked.has(name)));
-  const isTogether = mounting.some((one) => together.includes(one));
-  const users = isTogether ? [...mounting, ...together] : mounting;
-  const constraints = users.flatMap((spec) => spec.TaskTemplate.Placement?.Constraints ?? []);
-  const devices = users.flatMap((spec) => spec.Labels?.["skep.devices"] ?? []).join();
-  const { TaskTemplate: task } = judgeable(users[0] ?? { TaskTemplate: {} }, prepared);
-  const TaskTemplate = { ...task, Placement: { ...task.Placement, Constraints: constraints } };
-  const { Placements, Explanation } = await planService(api, undefined, {
-    Name: `${prepared.stack.name}_placement`,
-    Labels: { "skep.devices": devices },
-    TaskTemplate,
-  });
+  const { Placements, Explanation } = await planService(api, undefined, Placement);
   if (Placements[0]) return Placements[0].NodeID;
-  throw failedPrecondition(`no node can have the volume ${volume}: ${Explanation}`);
+  throw failedPrecondition(`no node can have the volume ${Volume}: ${Explanation}`);
 }
 
 /** Refuses to start on a volume that nothing uses, if the folder has gone on since, as it does under Compose. */
-async function mustNotBeNewer(
+export async function mustNotBeNewer(
   api: Api,
-  { path, volume }: DataDirectory,
+  { Path: path, Volume: volume }: CopiedDirectory,
   context: Context,
 ): Promise<void> {
   const { Volumes } = await send(api, "GET /skep/v1/volumes", {
@@ -206,54 +180,6 @@ async function mustNotBeNewer(
   );
 }
 
-/** Creates a volume from a tar stream, on a node that can run its services. */
-export async function fillVolume(
-  api: Api,
-  { name, bytes }: { readonly name: string; readonly bytes: AsyncIterable<Uint8Array> },
-  prepared: Prepared,
-  context: Context,
-): Promise<void> {
-  const query = { node: await nodeFor(api, name, prepared), runtime: "docker" } as const;
-  using work = dataWorkOf(api, context, {});
-  // The route is that of a restore, but the user has asked for none.
-  const onProgress = (progress: WorkProgress): void =>
-    work.onProgress(progress.Step === "restored" ? { ...progress, Step: "created" } : progress);
-  const request = { name, query, body: {} };
-  await operate({ ...work, onProgress }, "POST /skep/v1/volumes/:name/restore", request, { bytes });
-}
-
-/** Fills the volumes that do not exist yet. Each is committed whole or not at all, so this can be repeated. */
-export async function copyDirectories(
-  api: Api,
-  prepared: Prepared,
-  wishes: Wishes,
-  context: Context,
-): Promise<void> {
-  const isNeeded = ({ path, subpaths }: DataDirectory): boolean =>
-    hasFiles(path) || subpaths.length > 0;
-  const filled =
-    prepared.stack.compose?.directories.filter((one) => isNeeded(one) || hasOwnAccess(one.path)) ??
-    [];
-  const known = new Set(filled.length > 0 ? (await knownVolumes(api)).map(({ Name }) => Name) : []);
-  const inUse = new Set(prepared.present.services.flatMap(({ Spec }) => localVolumes(Spec)));
-  for (const one of filled.filter(({ volume }) => answerFor(volume, wishes) !== "keep"))
-    if (known.has(one.volume) && !inUse.has(one.volume) && hasFiles(one.path))
-      await mustNotBeNewer(api, one, context);
-  for (const directory of filled.filter(({ volume }) => !known.has(volume))) {
-    const { path, volume: name } = directory;
-    try {
-      await fillVolume(api, { name, bytes: archiveOf(directory, context) }, prepared, context);
-    } catch (error) {
-      if (!isSwarmError(error, "denied")) throw error;
-      if (!isNeeded(directory)) continue;
-      throw new SwarmError(
-        "denied",
-        `${path} was not copied, so nothing was deployed: ${error.message}`,
-      );
-    }
-  }
-}
-
 /** A tar archive of a volume as the engine creates it. Nodes refuse one without any entry. */
 async function* emptyArchive(): AsyncIterable<Uint8Array> {
   const archive = (await import("tar-stream")).default.pack();
@@ -262,13 +188,31 @@ async function* emptyArchive(): AsyncIterable<Uint8Array> {
   yield* archive;
 }
 
-/** In a deployment of some services, creates those of their volumes that the others will need on one node. Call it after all copies. */
-export async function placeVolumes(api: Api, prepared: Prepared, context: Context): Promise<void> {
-  const { unselected, compose } = prepared.stack;
-  if (!unselected || !compose) return;
-  const selected = prepared.services.map(({ spec }) => spec);
-  const inUse = prepared.present.services.flatMap(({ Spec }) => localVolumes(Spec));
-  const existing = new Set([...inUse, ...(await knownVolumes(api)).map(({ Name }) => Name)]);
-  for (const name of volumesToPlace(selected, unselected, existing))
-    await fillVolume(api, { name, bytes: emptyArchive() }, prepared, context);
+function bytesOf(copy: VolumeCopy, context: Context): AsyncIterable<Uint8Array> {
+  if (copy.From === "empty") return emptyArchive();
+  return copy.From === "engine" ? engineArchive(copy.Volume, context) : archiveOf(copy, context);
+}
+
+/** Creates the volume, whole or not at all. Returns false if the user may not do that, and can do without. */
+export async function copyVolume(api: Api, copy: VolumeCopy, context: Context): Promise<boolean> {
+  using work = dataWorkOf(api, context, {});
+  // The route is that of a restore, but the user has asked for none.
+  const onProgress = (progress: WorkProgress): void =>
+    work.onProgress(progress.Step === "restored" ? { ...progress, Step: "created" } : progress);
+  try {
+    const query = { node: await nodeFor(api, copy), runtime: "docker" } as const;
+    const request = { name: copy.Volume, query, body: {} };
+    const bytes = bytesOf(copy, context);
+    await operate({ ...work, onProgress }, "POST /skep/v1/volumes/:name/restore", request, {
+      bytes,
+    });
+    return true;
+  } catch (error) {
+    if (!isSwarmError(error, "denied") || !copy.Path) throw error;
+    if (copy.IsOptional) return false;
+    throw new SwarmError(
+      "denied",
+      `${copy.Path} was not copied, so nothing was deployed: ${error.message}`,
+    );
+  }
 }

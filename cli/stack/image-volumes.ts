@@ -1,6 +1,5 @@
 import { send, type Api } from "../../client/api.ts";
 import { listTasks } from "../../client/calls/tasks.ts";
-import type { Prepared } from "../../manager/stacks/planner/prepared.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
 import { cancelled } from "../../lib/abort.ts";
 import { confirm } from "../confirm.ts";
@@ -41,29 +40,15 @@ export async function noteImageVolumes(
   );
 }
 
-/** Asks before a deployment changes a service with files in an anonymous volume. Returns the notes that hold now. */
-export async function confirmImageVolumes(
-  api: Api,
-  { stack, services, plan, pruned, replaced }: Prepared,
+/** Asks before a deployment changes a service with files in an anonymous volume. */
+export async function confirmLostFiles(
+  lost: readonly string[],
   { yes }: { readonly yes?: boolean },
   context: Context,
-): Promise<readonly string[]> {
-  const formerNames = new Set(plan.services.flatMap(({ FormerNames = [] }) => FormerNames));
-  const changed = [
-    ...services.flatMap(({ service, changes }) => (service && changes.length > 0 ? service : [])),
-    ...pruned.filter(({ Spec }) => formerNames.has(Spec.Name ?? "")),
-    ...replaced,
-  ].map(({ ID }) => ID);
-  if (changed.length === 0 && services.every(({ service }) => service)) return [];
-  const { risky, notes } = await imageVolumes(api, stack.name);
-  const lost = risky.filter(({ serviceId, hasData }) => hasData && changed.includes(serviceId));
-  if (lost.length === 0) return notes;
-  warn(
-    lost.map(({ advice }) => advice),
-    context,
-  );
+): Promise<void> {
+  if (lost.length === 0) return;
+  warn(lost, context);
   context.err.write("A new task starts without the files that are there now: save them first.\n");
   if (!yes && !(await confirm("Deploy anyway?", "--yes", context)))
     throw cancelled("nothing was deployed");
-  return notes;
 }

@@ -6,12 +6,15 @@ import {
   type KeptFile,
   type KeptStack,
   type StackPlan,
+  type PlannedStack,
+  type StackProblems,
 } from "../../contract/api/stack-types.ts";
 import { swarmLine } from "../actions/action.ts";
 import { changeApi } from "../api.ts";
 import { CONFLICT_START, mergeText } from "../core/merge-text.ts";
 import { base64Of, fileText } from "../core/text.ts";
 import type { ResponseOf, BodyOf } from "../../contract/routes/table.ts";
+import { openQuestions } from "../../contract/open-questions.ts";
 
 export interface Draft {
   readonly name: string;
@@ -38,7 +41,7 @@ export interface Draft {
 }
 
 /** The manager's answer to a draft: its errors, or its plan. */
-export type Review = ResponseOf<"POST /skep/v1/stacks/:name/plan">;
+export type Review = PlannedStack | StackProblems;
 
 const EXAMPLE = `services:
   web:
@@ -146,11 +149,13 @@ export async function readBase(name: string, signal: AbortSignal): Promise<KeptS
 
 /** Asks what deploying the draft would change. */
 export async function review(draft: Draft, signal: AbortSignal): Promise<Review> {
-  return send(changeApi(signal), "POST /skep/v1/stacks/:name/plan", {
+  const reply = await send(changeApi(signal), "POST /skep/v1/stacks/:name/plan", {
     name: draft.name,
     query: { problems: true },
     body: bodyOf(draft),
   });
+  if ("Questions" in reply) throw openQuestions(draft.name, reply.Questions);
+  return reply;
 }
 
 /** Deploys the draft, unless its plan is no longer `plan`. */

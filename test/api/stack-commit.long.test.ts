@@ -2,8 +2,6 @@ import assert from "node:assert/strict";
 import { send, type Api, type Call } from "../../client/api.ts";
 import { listServices } from "../../client/calls/services.ts";
 import { loadStack } from "../../compose/load.ts";
-import { deployStack, type PlannedOptions } from "../../manager/stacks/planner/deploy.ts";
-import { readKeptFiles } from "../../manager/stacks/planner/read-kept.ts";
 import { removeInOrder } from "../../client/stack/intents.ts";
 import { rollBack } from "./roll-back.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
@@ -16,6 +14,7 @@ import { make } from "../../proto/codec.ts";
 import { eventually } from "../fakes/eventually.ts";
 import { errorWith } from "../assert-error.ts";
 import { openTeamCluster, type TeamCluster } from "./team-cluster.ts";
+import { deployStack, type DeployOptions, readKeptFiles } from "../../client/stack/deploy.ts";
 
 const isTooLarge = (error: unknown): boolean => hasReason(error, "too-large");
 const DENIED = { code: "denied" };
@@ -45,7 +44,7 @@ describe("a deployment that is stored as a whole", function () {
     onStep() {},
     onWarning: (text: string) => void warnings.push(text),
   });
-  function deploy(services: string, api = swarm.admin, options: PlannedOptions = {}) {
+  function deploy(services: string, api = swarm.admin, options: DeployOptions = {}) {
     const files = [{ path: "c", bytes: Buffer.from(`services:\n${services}`) }];
     const around = {
       stack: "app",

@@ -4,7 +4,6 @@ import { join } from "node:path";
 import { PROJECT_FOLDER } from "../../cli/stack/project-folder.ts";
 import { send } from "../../client/api.ts";
 import { loadStack } from "../../compose/load.ts";
-import { deployStack } from "../../manager/stacks/planner/deploy.ts";
 import { keptText, parseKept } from "../../compose/kept-files.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { make, type Fields } from "../../proto/codec.ts";
@@ -13,6 +12,7 @@ import { eventually } from "../fakes/eventually.ts";
 import { asking } from "./questions.ts";
 import { openProjectRig, type ProjectRig } from "./project-rig.ts";
 import { writableIn } from "../../contract/views/changed-files.ts";
+import { deployStack } from "../../client/stack/deploy.ts";
 
 const FORMAT_3 = new URL("../golden/stack-files-3/shop.json", import.meta.url);
 

@@ -7,13 +7,13 @@ import { readStack } from "../../cli/stack/read-stack.ts";
 import { stackWorkOf } from "../../cli/stack/stack-work.ts";
 import { send, type Api } from "../../client/api.ts";
 import { listServices } from "../../client/calls/services.ts";
-import { planStack } from "../../manager/stacks/planner/plan.ts";
 import type { PlanEffect } from "../../contract/api/stack-types.ts";
 import { splitWords } from "../../lib/words.ts";
 import { make } from "../../proto/codec.ts";
 import { openTeamCluster } from "../api/team-cluster.ts";
 import { assertEnding, runSwarm, type Ending, type World, contextOf } from "./harness.ts";
 import { mountsIn } from "../../contract/views/containers.ts";
+import { planStack } from "../../client/stack/deploy.ts";
 
 /** The effects that `swarm up` with `flags` would have. */
 async function plannedEffects(

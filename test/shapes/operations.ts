@@ -6,7 +6,6 @@ import type { Retrying } from "../../client/calls/read-modify-write.ts";
 import { revisionBefore } from "../../contract/views/rollback-target.ts";
 import { readService, revisionsIfKept, writeService } from "../../client/calls/services.ts";
 import { loadStack } from "../../compose/load.ts";
-import { deployStack } from "../../manager/stacks/planner/deploy.ts";
 import { rollBack } from "../api/roll-back.ts";
 import type { StackWork } from "../../client/stack/steps.ts";
 import { isSwarmError } from "../../lib/errors.ts";
@@ -21,6 +20,7 @@ import { qualityOf, serves, type Quality } from "./machines.ts";
 import type { Event } from "./oracle.ts";
 import { PROJECT, STACK } from "./shapes.ts";
 import { startedSpec, stoppedSpec } from "../../contract/views/stopped.ts";
+import { deployStack } from "../../client/stack/deploy.ts";
 
 export interface Choices {
   /** Chooses the node or the replica. */

@@ -1,9 +1,6 @@
 /** A history of the project in project.ts, whose user edits it between the operations and faults. */
 import { send, type Api } from "../../client/api.ts";
 import { editService } from "../../client/calls/edit-service.ts";
-import { deployStack } from "../../manager/stacks/planner/deploy.ts";
-import type { Wishes } from "../../manager/stacks/planner/facts.ts";
-import { OpenQuestions } from "../../manager/stacks/planner/questions.ts";
 import { folderOf, mustBeNewProject } from "../../client/stack/same-folder.ts";
 import type { StackWork } from "../../client/stack/steps.ts";
 import { isSwarmError } from "../../lib/errors.ts";
@@ -31,6 +28,10 @@ import {
   type Content,
 } from "./project.ts";
 import { STACK } from "./shapes.ts";
+import { sendStack, type DeployOptions } from "../../client/stack/deploy.ts";
+import { withAnswer } from "../../cli/stack/answers.ts";
+import { openQuestions } from "../../contract/open-questions.ts";
+import type { StackQuestion } from "../../contract/api/stack-types.ts";
 
 const SCHEDULE = { "skep.backup.schedule": "* * * * *", "skep.backup.keep": "2" };
 /** The backup of this minute may have begun already. */
@@ -38,7 +39,7 @@ const BACKUP_MAX_MS = 130_000;
 const LOOK_MS = 1_000;
 
 /** How `swarm up` is run. */
-export interface Manner extends Pick<Wishes, "prune" | "https"> {
+export interface Manner extends Pick<DeployOptions, "prune" | "https"> {
   /** A person keeps the data, and agrees to the removal of a second writer. A script has no answers. */
   readonly isPerson: boolean;
   /** Stands between the client and the manager. */
@@ -88,7 +89,7 @@ export class ProjectHistory extends History {
     this.log(`  ${about} ${JSON.stringify([content, this.place])}`);
     return this.command(about, async (direct) => {
       const work = { ...direct, api: through(direct.api) };
-      for (let wishes: Wishes = flags; ;)
+      for (let wishes: DeployOptions = flags; ;)
         try {
           return await this.#deploy(work, content, wishes);
         } catch (error) {
@@ -98,32 +99,39 @@ export class ProjectHistory extends History {
     });
   }
 
-  async #deploy(work: StackWork, content: Content, wishes: Wishes): Promise<void> {
+  async #deploy(work: StackWork, content: Content, wishes: DeployOptions): Promise<void> {
     const stack = loadProject(content, this.place, this.replicas);
     const identityOf = identitiesAt(this.place);
     const folder = folderOf(stack, identityOf);
     if (folder) await mustBeNewProject(work.api, stack, folder, identityOf);
-    const onWarning = (line: string): void => this.log(`    says: ${line}`);
-    await deployStack({ ...work, onWarning }, stack, { ...wishes, folder, resolveImage: "never" });
+    // These projects have no local data, and a script confirms nothing.
+    const local = { Folder: folder, IsReady: true };
+    const options = { ...wishes, local, resolveImage: "never" } as const;
+    const reply = await sendStack(work.api, "deploy", stack, options);
+    for (const line of reply.Warnings) this.log(`    says: ${line}`);
+    if ("Questions" in reply)
+      throw Object.assign(openQuestions(stack.name, reply.Questions), {
+        questions: reply.Questions,
+      });
     this.isKnownPlace = true;
   }
 
   /** Does what the refusal asks for. @throws it if that is nothing new */
-  #answer(error: unknown, wishes: Wishes): Wishes {
+  #answer(error: unknown, wishes: DeployOptions): DeployOptions {
     if (isSwarmError(error) && error.message.includes(`"name: ${STACK}"`)) {
       this.place = { ...this.place, hasName: true };
       this.tally.add("answer: name");
       return wishes;
     }
-    if (!(error instanceof OpenQuestions)) throw error;
-    const data = { ...wishes.data };
-    const handOver = new Set(wishes.handOver);
-    for (const question of error.questions) {
-      this.tally.add(`answer: ${question.kind}`);
-      if (question.kind === "data") data[question.from.source] = "keep";
-      else if (question.kind === "writer") handOver.add(question.leftOver);
+    const { questions = [] } = error as { readonly questions?: readonly StackQuestion[] };
+    let next = wishes;
+    for (const { Kind, Subject } of questions) {
+      const isAboutData = Kind !== "share" && Kind !== "remove";
+      this.tally.add(`answer: ${isAboutData ? "data" : Kind === "share" ? "twin" : "writer"}`);
+      if (isAboutData) next = { ...next, ...withAnswer(next, Subject, "keep") };
+      else if (Kind === "remove" && !next.handOver?.includes(Subject))
+        next = { ...next, ...withAnswer(next, Subject, Kind) };
     }
-    const next = { ...wishes, data, handOver: [...handOver] };
     if (JSON.stringify(next) === JSON.stringify(wishes)) throw error;
     return next;
   }

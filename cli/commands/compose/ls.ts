@@ -1,5 +1,4 @@
 import { listServices } from "../../../client/calls/services.ts";
-import { readKeptFiles } from "../../../manager/stacks/planner/read-kept.ts";
 import { stackFilters } from "../../../client/stack/stack-objects.ts";
 import { STACK_LABEL } from "../../../contract/api/labels.ts";
 import { byName } from "../../../lib/by-name.ts";
@@ -11,6 +10,7 @@ import { deployedServices } from "../../compose/project.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag, choiceFlag, repeatedFlag } from "../../flags/option.ts";
 import { renderTable } from "../../render/table.ts";
+import { readKeptFiles } from "../../../client/stack/deploy.ts";
 
 interface Flags {
   readonly all?: boolean;

@@ -1,7 +1,6 @@
 import { startSpecRun, type Command } from "../../../client/calls/exec.ts";
 import { readDotEnv } from "../../../compose/dot-env.ts";
 import { Problems } from "../../../compose/problems.ts";
-import type { ResolveImage } from "../../../manager/stacks/planner/prepare.ts";
 import { removeInOrder } from "../../../client/stack/intents.ts";
 import { withContainer } from "../../../contract/api/extra-containers.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
@@ -28,6 +27,7 @@ import { knownVolumes } from "../../stack/data-directories.ts";
 import { stackWorkOf } from "../../stack/stack-work.ts";
 import { attach } from "../../task-access/attach.ts";
 import { buildServices } from "./build.ts";
+import type { ResolveImage } from "../../../contract/api/stack-types.ts";
 
 interface VolumeFlag {
   readonly key: string;

@@ -6,7 +6,6 @@ import { isStopped, wantsNoTasks } from "../../../contract/views/stopped.ts";
 import { SCHEDULE_LABEL } from "../../../contract/api/labels.ts";
 import type { Service } from "../../../contract/api/service-types.ts";
 import type { Stack } from "../../../compose/load.ts";
-import type { ResolveImage } from "../../../manager/stacks/planner/prepare.ts";
 import { invalid } from "../../../lib/errors.ts";
 import type { SwarmCommand } from "../../command.ts";
 import {
@@ -34,6 +33,7 @@ import { refusedFlags } from "../../flags/refused.ts";
 import type { ApplyFlags } from "../../stack/apply.ts";
 import { detailedExitFlag, withDetailedExit } from "../../stack/detailed-exit.ts";
 import { addApplyFlags, buildingFor, dataFlag } from "../stack/deploy.ts";
+import type { ResolveImage } from "../../../contract/api/stack-types.ts";
 
 interface Flags extends ApplyFlags, AttachFlags {
   readonly alwaysRecreateDeps?: boolean;

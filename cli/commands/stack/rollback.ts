@@ -44,7 +44,11 @@ export function addStackRollback(parent: SwarmCommand, context: Context): void {
     for (const entry of plan.Missing)
       err.write(`Service ${printable(entry.replace(":", " does not come back:"))}\n`);
     if (flags.plan) return out.write("Nothing was changed.\n");
-    const Unattended = !(await confirmEffects(plan.Effects, flags, context));
+    const Unattended = !(await confirmEffects(
+      plan.Effects.some(({ Weight }) => Weight === "risky"),
+      flags,
+      context,
+    ));
     const body = { Planned: plan.ID, Force, Unattended };
     const { Deployed = [], Steps = [], Warnings } = await send(api, ROUTE, { name, body });
     const { onStep, onWarning } = stackWorkOf(api, context);

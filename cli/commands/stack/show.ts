@@ -1,6 +1,5 @@
 /** The commands that show a part of a deployed stack. */
 import { listServices } from "../../../client/calls/services.ts";
-import { readKeptFiles } from "../../../manager/stacks/planner/read-kept.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { stackOrProject } from "../../short-names.ts";
@@ -16,6 +15,7 @@ import {
   type TaskListFlags,
 } from "../../verbs/list-tasks.ts";
 import { addLogFlags, runLogs, serviceSource, type LogFlags } from "../service/logs.ts";
+import { readKeptFiles } from "../../../client/stack/deploy.ts";
 
 export function addStackPs(parent: SwarmCommand, context: Context): void {
   const command = parent

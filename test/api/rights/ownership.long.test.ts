@@ -9,7 +9,7 @@ import { make } from "../../../proto/codec.ts";
 import { openTeamCluster, type TeamCluster } from "../team-cluster.ts";
 import { assertMentions, errorWith } from "../../assert-error.ts";
 import { serviceOf } from "./trials.ts";
-import { readKeptFiles } from "../../../manager/stacks/planner/read-kept.ts";
+import { readKeptFiles } from "../../../client/stack/deploy.ts";
 
 const COMPOSE = `
 services:

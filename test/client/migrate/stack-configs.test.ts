@@ -8,7 +8,6 @@ import { Migration, type MoveModules } from "../../../client/migrate/move.ts";
 import { swarmNetworks } from "../../../client/migrate/read-swarm.ts";
 import { copyObjects } from "../../../client/migrate/steps/objects.ts";
 import { configsToCopy, labelStackConfigs } from "../../../client/migrate/steps/stack-configs.ts";
-import { deployStack } from "../../../manager/stacks/planner/deploy.ts";
 import { STACK_FILES_LABEL, STACK_LABEL } from "../../../contract/api/labels.ts";
 import { systemClock } from "../../../lib/clock.ts";
 import { silentLog } from "../../../lib/log.ts";
@@ -19,6 +18,7 @@ import { nameOf } from "../../../model/owner.ts";
 import type { Service } from "../../../proto/generated.ts";
 import { openTeamCluster, type TeamCluster } from "../../api/team-cluster.ts";
 import { aMovedService, aSnapshot } from "./snapshots.ts";
+import { deployStack } from "../../../client/stack/deploy.ts";
 
 const { signal } = new AbortController();
 

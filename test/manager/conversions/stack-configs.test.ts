@@ -3,8 +3,6 @@ import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import { send, type Api } from "../../../client/api.ts";
 import { loadStack } from "../../../compose/load.ts";
-import { deployStack } from "../../../manager/stacks/planner/deploy.ts";
-import { readKeptFiles } from "../../../manager/stacks/planner/read-kept.ts";
 import { removeInOrder } from "../../../client/stack/intents.ts";
 import { rollBack } from "../../api/roll-back.ts";
 import { STACK_FILES_LABEL, STACK_LABEL, TEAM_LABEL } from "../../../contract/api/labels.ts";
@@ -22,6 +20,7 @@ import { eventually } from "../../fakes/eventually.ts";
 import { unpackGolden } from "../../golden/open-golden.ts";
 import { readStore } from "../../golden/read-state.ts";
 import { ControlHarness } from "../control/harness.ts";
+import { deployStack, readKeptFiles } from "../../../client/stack/deploy.ts";
 
 const { signal } = new AbortController();
 const SCHEDULE = "skep.backup.schedule";

@@ -3,7 +3,6 @@ import { relative } from "node:path/posix";
 import { send, type Api } from "../../../client/api.ts";
 import { loadStack } from "../../../compose/load.ts";
 import type { Project } from "../../../compose/project-paths.ts";
-import { deployStack } from "../../../manager/stacks/planner/deploy.ts";
 import { STACK_LABEL } from "../../../contract/api/labels.ts";
 import type { Mount, ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { Command } from "../operations.ts";
@@ -11,6 +10,7 @@ import { PROJECT, STACK } from "../shapes.ts";
 import type { SimCluster } from "../sim/cluster.ts";
 import { swarmCommand } from "../sim/swarm-command.ts";
 import { FILE, type Described } from "./application.ts";
+import { deployStack } from "../../../client/stack/deploy.ts";
 
 interface Way {
   /** Whether the services belong to a stack, whose name then stands for them. */

@@ -1,0 +1,156 @@
+/** Sends a project to a manager, which plans its deployment and stores it. */
+import type { Stack } from "../../compose/load.ts";
+import { projectJson } from "../../compose/project-json.ts";
+import { containersIn } from "../../contract/api/extra-containers.ts";
+import { PROCESS_IMAGE, registryOf } from "../../contract/api/image.ts";
+import type {
+  Deployed,
+  KeptFile,
+  LocalFacts,
+  PlannedStack,
+  ResolveImage,
+  StackPlan,
+  StackReport,
+  StackRequest,
+} from "../../contract/api/stack-types.ts";
+import type { ResponseOf } from "../../contract/routes/table.ts";
+import { assert } from "../../lib/assert.ts";
+import { failedPrecondition, isSwarmError } from "../../lib/errors.ts";
+import { send, type Api } from "../api.ts";
+import type { RegistryLogins } from "../calls/pin-image.ts";
+import type { StackWork } from "./steps.ts";
+
+/** Each is the field of that name in a {@link StackRequest}. */
+export interface DeployOptions {
+  readonly resolveImage?: ResolveImage | undefined;
+  /** They are used to look digests up, and stored with the services for their nodes. @default none */
+  readonly logins?: RegistryLogins | undefined;
+  readonly prune?: boolean | undefined;
+  readonly sparesInactive?: boolean | undefined;
+  readonly changesMode?: boolean | undefined;
+  readonly https?: readonly string[] | undefined;
+  readonly httpsOptions?: readonly string[] | undefined;
+  readonly data?: Readonly<Record<string, "keep" | "leave">> | undefined;
+  readonly shared?: readonly string[] | undefined;
+  readonly handOver?: readonly string[] | undefined;
+  readonly handsOverRenamed?: boolean | undefined;
+  readonly planned?: string | undefined;
+}
+
+/** For a caller that asks questions and copies data. */
+export interface LocalOptions extends DeployOptions {
+  readonly local?: LocalFacts;
+  readonly consent?: StackRequest["Consent"];
+  readonly oneOff?: string;
+}
+
+export type StackReply = ResponseOf<"POST /skep/v1/stacks/:name">;
+
+async function loginsFor(
+  { services }: Stack,
+  logins: RegistryLogins,
+): Promise<StackRequest["RegistryAuths"]> {
+  const registries = services
+    .flatMap((spec) => [...containersIn(spec).values()])
+    .map(({ TaskTemplate }) => TaskTemplate.ContainerSpec?.Image ?? "")
+    .flatMap((image) => (image === "" || image === PROCESS_IMAGE ? [] : registryOf(image)));
+  const found = [...new Set(registries)].map(async (serveraddress) => {
+    const login = await logins(serveraddress);
+    return login ? [{ ...login, serveraddress }] : [];
+  });
+  return (await Promise.all(found)).flat();
+}
+
+/** Explains the refusals of servers that cannot plan a project. */
+function explainRefusal(error: unknown): never {
+  if (isSwarmError(error, "invalid") && error.message.startsWith("Files is required"))
+    throw failedPrecondition(
+      "this manager is older than this client, so nothing was deployed. Next: swarm upgrade",
+    );
+  if (isSwarmError(error, "not-found") && error.message.includes("page not found"))
+    throw failedPrecondition(
+      "this server keeps no records of stacks: only Skep's managers do. For Docker's swarm mode, use \"docker stack\", or move to Skep: swarm migrate plan",
+    );
+  throw error;
+}
+
+/** A plan and a deployment have the same request, so they cannot differ. */
+export async function sendStack(
+  api: Api,
+  action: "plan" | "deploy",
+  stack: Stack,
+  options: LocalOptions,
+): Promise<StackReply> {
+  const body: StackRequest = {
+    Project: projectJson(stack),
+    Local: options.local,
+    ResolveImage: options.resolveImage,
+    RegistryAuths: options.logins && (await loginsFor(stack, options.logins)),
+    Prune: options.prune,
+    SparesInactive: options.sparesInactive,
+    ChangesMode: options.changesMode,
+    Https: options.https,
+    HttpsOptions: options.httpsOptions,
+    Data: options.data,
+    Shared: options.shared,
+    HandOver: options.handOver,
+    HandsOverRenamed: options.handsOverRenamed,
+    Planned: options.planned,
+    Consent: options.consent,
+    OneOff: options.oneOff,
+  };
+  const route = `POST /skep/v1/stacks/:name${action === "plan" ? "/plan" : ""}` as const;
+  const reply = await send(api, route, { name: stack.name, body }).catch(explainRefusal);
+  assert(!("Problems" in reply), "errors in the files are a refusal");
+  return reply;
+}
+
+export const isPlan = (reply: StackReply): reply is PlannedStack => "Effects" in reply;
+
+/** Passes on what a manager has reported. */
+export function report(
+  { onWarning, onStep }: StackWork,
+  { Warnings, Steps = [] }: StackReport,
+): void {
+  for (const warning of Warnings) onWarning(warning);
+  for (const step of Steps) onStep(step);
+}
+
+/**
+ * What deploying `stack` would change. Writes nothing.
+ * @throws SwarmError `invalid` with every error, each with its place in the files; `failed-precondition` if it needs answers
+ */
+export async function planStack(
+  work: StackWork,
+  stack: Stack,
+  options: DeployOptions,
+): Promise<StackPlan> {
+  const reply = await sendStack(work.api, "plan", stack, options);
+  assert(isPlan(reply), "without local facts, questions are a refusal");
+  const { Warnings: _, ...plan } = reply;
+  report(work, reply);
+  return plan;
+}
+
+/**
+ * Deploys all of `stack` at once, or nothing.
+ * @throws what {@link planStack} throws, and SwarmError `failed-precondition` if the plan has changed
+ */
+export async function deployStack(
+  work: StackWork,
+  stack: Stack,
+  options: DeployOptions,
+): Promise<readonly Deployed[]> {
+  const reply = await sendStack(work.api, "deploy", stack, options);
+  assert(!isPlan(reply) && !("Questions" in reply), "without local facts, nothing comes first");
+  report(work, reply);
+  return reply.Services;
+}
+
+/**
+ * The Compose files of the last deployment.
+ * @throws SwarmError `not-found` if none are kept
+ */
+export async function readKeptFiles(api: Api, name: string): Promise<readonly KeptFile[]> {
+  return (await send(api, "GET /skep/v1/stacks/:name/files", { name })).Files;
+}
