@@ -13,7 +13,7 @@ import { swarmLine } from "../actions/action.ts";
 import { changeApi } from "../api.ts";
 import { CONFLICT_START, mergeText } from "../core/merge-text.ts";
 import { base64Of, fileText } from "../core/text.ts";
-import type { ResponseOf, BodyOf } from "../../contract/routes/table.ts";
+import type { BodyOf } from "../../contract/routes/table.ts";
 import { openQuestions } from "../../contract/open-questions.ts";
 
 export interface Draft {

@@ -3,7 +3,6 @@ import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { checkComposeIsDown } from "../../cli/stack/data-directories.ts";
-import type { Stack } from "../../compose/load.ts";
 import { assertMentions } from "../assert-error.ts";
 import { contextOf } from "./harness.ts";
 
@@ -11,7 +10,6 @@ describe("the check that Compose no longer runs a project with data", () => {
   let dir: string;
   beforeEach(() => {
     dir = fs.mkdtempSync(join(tmpdir(), "skep-compose-down-"));
-    fs.writeFileSync(join(dir, "rows"), "1");
   });
   afterEach(() => fs.rmSync(dir, { recursive: true }));
 
@@ -20,8 +18,7 @@ describe("the check that Compose no longer runs a project with data", () => {
     if (script) fs.writeFileSync(join(dir, "docker"), `#!/bin/sh\n${script}\n`, { mode: 0o755 });
     let printed = "";
     const context = contextOf(undefined, { env: { PATH: dir } }, (_, text) => (printed += text));
-    const stack = { name: "shop", compose: { directories: [{ path: dir }] } };
-    await checkComposeIsDown(stack as unknown as Stack, context);
+    await checkComposeIsDown("shop", true, context);
     return printed;
   }
 

@@ -210,10 +210,19 @@ function filtered(objects: readonly Json[], { query }: Call): readonly Json[] {
   );
 }
 
+/** The reply to a request for a stack's deployment, which changes the service `web`. */
+function deploymentReply(isPlan: boolean): Json {
+  const Local = { LostFiles: [], Copies: [], Directories: [], KnownNotes: [] };
+  const plan = { ID: "p1", Objects: [], Services: [], Removed: ["old"], LeftOver: [], Effects: [] };
+  const Services = [{ ID: id("web"), Name: "web", Changed: true }];
+  return { ...(isPlan ? plan : { Services }), Local, Warnings: [] };
+}
+
 /** The answer of the machine `host`. Other changes succeed; other reads throw `not-found`. */
 export function answerTo(call: Call, host: string): unknown {
   const { method, path } = call;
   if (path === "/info") return info(host);
+  if ((call.body as Json | undefined)?.["Project"]) return deploymentReply(path.endsWith("/plan"));
   if (path.startsWith("/distribution/"))
     return { Descriptor: { digest: `sha256:${"a".repeat(64)}` } };
   const ends = Object.keys(ANSWERS).filter(

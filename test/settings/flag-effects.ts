@@ -164,10 +164,10 @@ const COMPOSE = { "--compose": "StartPeriod" };
 const SOURCE = { ...PROFILE, ...COMPOSE, "--compose-file other.yaml": "shop_other" };
 const DEPLOY = {
   ...PROFILE,
-  ...LOGIN,
-  "--plan": "!/commit",
-  "--prune": "Action:remove",
-  "--resolve-image never": "!/distribution/",
+  "--with-registry-auth": "RegistryAuths:[{username:ann",
+  "--plan": "Nothing was changed",
+  "--prune": "Prune:true",
+  "--resolve-image never": "ResolveImage:never",
 };
 const SSH = { "--ssh beta=bob@far": "ssh bob@far", "--ssh-user ann": "ssh ann@203.0.113.72" };
 const SURVEY = {
@@ -194,17 +194,17 @@ export const FLAG_EFFECTS: Readonly<Record<string, Effects>> = {
   "up | --no-wait -y -p shop": {
     ...DEPLOY,
     "--file other.yaml": "shop_other",
-    "--https web=a.test:80": "skep.https:a.test:80",
-    "--remove-orphans": "Action:remove",
+    "--https web=a.test:80": "Https:[web=a.test:80]",
+    "--remove-orphans": "Prune:true",
   },
   "up | -y -p shop": { "--no-wait": "!The service runs" },
-  "up | --no-wait -p shop": { "--yes": "/commit" },
-  "up | --no-wait -y": { "--project-name named": "namespace=named" },
+  "up | --no-wait -p shop": { "--yes": "Consent:all" },
+  "up | --no-wait -y": { "--project-name named": "stacks/named" },
   "up | --no-wait -y -p shop -f build.yaml": { "--build": "Upload:{ID:sha256:own" },
   "up | --no-wait -y -p shop -f variable.yaml": { "--env-file /variables": "from-file" },
-  "stack deploy | -d --compose shop": { "--yes": "/commit" },
+  "stack deploy | -d --compose shop": { "--yes": "Consent:all" },
   "apply | -d -y shop": { ...DEPLOY, ...COMPOSE, "--file other.yaml": "shop_other" },
-  "apply | -d shop": { "--yes": "/commit" },
+  "apply | -d shop": { "--yes": "Consent:all" },
   "apply | -y shop": { "--detach": "!The service runs" },
   "apply | -d -y -f power.yaml shop": PRIVILEGED,
   "backup offsite restore | /r": { "--password-file pass": "Password:from-file" },

@@ -15,6 +15,8 @@ import { contextOf, words, type World } from "../cli/harness.ts";
 import { NOW } from "../cli/objects.ts";
 import { MemoryRepository } from "../fakes/repository.ts";
 import { answerTo, FILES, framesFor, streamFor } from "./answers.ts";
+import { readProject } from "../../compose/project-json.ts";
+import type { StackRequest } from "../../contract/api/stack-types.ts";
 
 /** What a command has done. */
 export interface Transcript {
@@ -144,8 +146,10 @@ class Stage {
       if (++this.#calls > CALLS_MAX) this.#abort.abort();
       this.#abort.signal.throwIfAborted();
       const { method, query = {}, body = {}, headers = {} } = call;
+      const { Project: sent } = body as StackRequest;
+      const Project = sent && readProject(call.path.split("/")[4] ?? "", sent).services;
       this.lines.push(
-        `${method} ${call.path} ${JSON.stringify({ ...query, ...(body as object), ...headers })}`,
+        `${method} ${call.path} ${JSON.stringify({ ...query, ...(body as object), Project, ...headers })}`,
       );
     };
     const hasJoined = (): boolean =>

@@ -34,6 +34,7 @@ import type { ApplyFlags } from "../../stack/apply.ts";
 import { detailedExitFlag, withDetailedExit } from "../../stack/detailed-exit.ts";
 import { addApplyFlags, buildingFor, dataFlag } from "../stack/deploy.ts";
 import type { ResolveImage } from "../../../contract/api/stack-types.ts";
+import { planService } from "../../../client/calls/services.ts";
 
 interface Flags extends ApplyFlags, AttachFlags {
   readonly alwaysRecreateDeps?: boolean;
@@ -133,13 +134,16 @@ async function complete(
     );
   }
   const rescaled = (flags.scale?.filter(isDeployed) ?? []).flatMap(([key, count]) =>
-    servicesNamed(project, [key]).map((one) => ({ ...one, count })),
+    deployedOf(servicesNamed(project, [key]))
+      .filter(({ Spec }) => count !== Spec.Mode?.Replicated?.Replicas)
+      .map((service) => ({ service, count })),
   );
+  for (const { service, count } of rescaled)
+    if (flags.plan) await planService(project.api, service, scaled(service.Spec, count), true);
+    else await editService(project.api, service.ID, (spec) => scaled(spec, count), context);
   if (flags.plan) {
     const changes = [
-      ...rescaled
-        .filter(({ deployed, count }) => count !== deployed?.Spec.Mode?.Replicated?.Replicas)
-        .map(({ name, count }) => `Service ${name} would be scaled to ${count}.\n`),
+      ...rescaled.map(({ service, count }) => `Service ${service.Spec.Name} would be scaled to ${count}.\n`),
       ...deployedOf(flags.start === false ? [] : services)
         .filter(({ Spec }) => isStopped(Spec))
         .map(({ Spec }) => `Service ${Spec.Name} would be started.\n`),
@@ -148,8 +152,6 @@ async function complete(
   }
   if (flags.build && missing.length < services.length)
     context.err.write("Note: with --no-recreate, no image is built for the deployed services.\n");
-  for (const { name, count } of rescaled)
-    await editService(project.api, name, (spec) => scaled(spec, count), context);
   if (flags.start === false) return;
   const now = await openProject(
     command,

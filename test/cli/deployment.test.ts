@@ -1,0 +1,68 @@
+import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
+import type { Call } from "../../client/api.ts";
+import { openApi } from "../../client/transport/open-api.ts";
+import { invalid } from "../../lib/errors.ts";
+import { openComposeRig, type ComposeRig } from "./compose-rig.ts";
+import type { World } from "./harness.ts";
+
+const SHOP = `  web: { image: "web:1", secrets: [key], volumes: ["rows:/rows"] }
+volumes: { rows: }
+secrets: { key: { environment: KEY } }`;
+
+describe("the requests of a deployment", function () {
+  this.timeout(60_000);
+  let rig: ComposeRig;
+  let posts: Call[];
+
+  const watched = (onPost: () => void = () => {}): World => ({
+    env: { KEY: "k" },
+    async connect(...args) {
+      const api = await openApi(...args);
+      const request = async <T>(call: Call): Promise<T> => {
+        if (call.method !== "GET" && posts.push(call)) onPost();
+        return api.request<T>(call);
+      };
+      return { ...api, request };
+    },
+  });
+
+  beforeEach(async () => {
+    rig = await openComposeRig();
+    posts = [];
+  });
+  afterEach(() => rig.close());
+
+  it("are one, which its plan sends too", async () => {
+    rig.project(SHOP);
+    await rig.deploy("--scale web=2 --dry-run", 0, watched());
+    assert.equal(await rig.names(), "");
+    await rig.deploy("--scale web=2", 0, watched());
+    assert.deepEqual(posts.map(({ path }) => path), ["/skep/v1/stacks/shop/plan", "/skep/v1/stacks/shop"]);
+    assert.deepEqual(posts[0]?.body, posts[1]?.body);
+    assert.equal(await rig.names(), "web");
+  });
+
+  it("refuse in a dry run with --no-recreate the scaling that the real run refuses", async () => {
+    rig.project('  db: { image: "postgres:17", volumes: ["rows:/var/lib/postgresql/data"] }\nvolumes: { rows: }');
+    await rig.deploy();
+    const line = "up -d --pull never --no-recreate --scale db=5";
+    assert.equal(await rig.compose(`${line} --dry-run`, 1), await rig.compose(line, 1));
+  });
+
+  it("carry more files than another request has room for", async () => {
+    for (let at = 0; at < 60; at++) rig.write(`shop/site/${at}`, randomBytes(300_000).toString("base64"));
+    rig.project('  web: { image: "web:1", volumes: ["./site:/site:ro"] }');
+    await rig.deploy();
+    const [spec] = await rig.specs();
+    assert.equal(spec?.TaskTemplate.ContainerSpec?.Secrets?.length, 60);
+  });
+
+  it("name the upgrade that an older manager needs", async () => {
+    rig.project(SHOP);
+    const asOld = watched(() => {
+      throw invalid("Files is required and must not be empty");
+    });
+    assert.match(await rig.deploy("", { code: "failed-precondition" }, asOld), /swarm upgrade/);
+  });
+});
