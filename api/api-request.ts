@@ -13,7 +13,6 @@ import type { EventLog } from "./event-log.ts";
 import type { Examiner } from "./health/examiner.ts";
 import { readFilters } from "./filters.ts";
 import type { JsonObject } from "./json-object.ts";
-import type { Loopback } from "./loopback.ts";
 import type { ApiModules } from "./modules.ts";
 import { notManager } from "./not-manager.ts";
 import { badRequest } from "./request-error.ts";
@@ -39,7 +38,6 @@ export interface Shared {
   readonly events: EventLog;
   readonly planner: Planner;
   readonly examiner: Examiner;
-  readonly loopback: Loopback;
 }
 
 /** Maximum recorded length of {@link Received.verb}, characters. */
@@ -64,7 +62,6 @@ export class ApiRequest {
   readonly events: EventLog;
   readonly planner: Planner;
   readonly examiner: Examiner;
-  readonly loopback: Loopback;
   readonly verb: string;
   readonly person: Person;
   readonly #signal: AbortSignal;
@@ -74,7 +71,7 @@ export class ApiRequest {
   constructor(
     received: Received,
     modules: ApiModules,
-    { events, planner, examiner, loopback }: Shared,
+    { events, planner, examiner }: Shared,
     signal: AbortSignal,
   ) {
     this.version = received.version;
@@ -86,7 +83,6 @@ export class ApiRequest {
     this.events = events;
     this.planner = planner;
     this.examiner = examiner;
-    this.loopback = loopback;
     this.#signal = signal;
     this.verb = received.verb.slice(0, VERB_CHARS_MAX);
     this.person = received.person;

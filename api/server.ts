@@ -33,7 +33,6 @@ import { JsonObject } from "./json-object.ts";
 import { HEADER_BYTES_MAX, openListener, type Listener, type TlsOptions } from "./listener.ts";
 import { SilentEngineError } from "./local/engine-watch.ts";
 import { isLocalPath, NO_ENGINE, noEngine } from "./local/local-paths.ts";
-import { Loopback } from "./loopback.ts";
 import type { Dashboard, ApiModules } from "./modules.ts";
 import { splitTarget } from "./query.ts";
 import { readJsonBody } from "./request-body.ts";
@@ -97,14 +96,13 @@ interface Running {
 
 export class ApiServer {
   readonly examiner: Examiner;
-  readonly loopback: Loopback;
   readonly #modules: ApiModules;
   readonly #events: EventLog;
   readonly #planner: PlannerThreads;
   readonly #authorizer: Authorizer;
   readonly #upgrades: Upgrades;
   readonly #listeners: Listener[] = [];
-  /** Serves the connections of {@link loopback}; it listens nowhere. */
+  /** Serves the connections of {@link connectAs}; it listens nowhere. */
   readonly #inner: Server = createServer({ maxHeaderSize: HEADER_BYTES_MAX })
     .on("request", (request, response) => this.#request(request, response))
     .on("upgrade", (request, socket, head) => this.#upgrade({ request, socket, head }));
@@ -124,7 +122,6 @@ export class ApiServer {
     this.examiner = new Examiner(modules.clock, (received, signal) =>
       this.#received(received, signal),
     );
-    this.loopback = new Loopback((person) => this.#connectAs(person), modules.clock);
     this.#upgrades = new Upgrades({
       ...modules,
       authorizer: this.#authorizer,
@@ -179,7 +176,7 @@ export class ApiServer {
   }
 
   /** Opens a connection from within this process. Its requests are checked and recorded as those of `person`. */
-  #connectAs(person: Person): Duplex {
+  connectAs(person: Person): Duplex {
     const [client, server] = duplexPair();
     this.#authorizer.deputize(server, person);
     this.#inner.emit("connection", server);
@@ -210,7 +207,6 @@ export class ApiServer {
       events: this.#events,
       planner: this.#planner,
       examiner: this.examiner,
-      loopback: this.loopback,
     };
     return new ApiRequest(received, this.#modules, shared, signal);
   }

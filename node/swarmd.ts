@@ -32,6 +32,7 @@ import { LocalNode } from "./local-node.ts";
 import type { Metrics } from "./metrics/endpoint.ts";
 import { startNotifier } from "./notify/start.ts";
 import type { SwarmdOptions } from "./options.ts";
+import { apiAs } from "./own-api.ts";
 import { NOTIFICATIONS_FILE, StateDir } from "./state-dir.ts";
 import { openTaskSocket } from "./task-socket.ts";
 import type { TraceExporter } from "./traces/exporter.ts";
@@ -211,7 +212,7 @@ export class Swarmd {
       const tls = await readTls(options.tls);
       dashboard = new NodeDashboard(options.hostname, {
         ...modules,
-        apiAs: (person, signal) => api.loopback.apiAs(person, signal),
+        apiAs: (person, signal) => apiAs(api, person, signal),
         openSessions: () => api.openSessions(),
       });
       const { dashboardAddr, metricsAddr } = options;

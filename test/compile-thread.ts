@@ -10,7 +10,6 @@ const ROOT = join(import.meta.dirname, "..");
 const THREADS = {
   SKEP_TEST_RAFT_THREAD: "raft/shell/thread/worker.ts",
   SKEP_TEST_PLANNER_THREAD: "api/stacks/planner-entry.ts",
-  SKEP_TEST_STACK_THREAD: "api/stacks/stack-entry.ts",
 };
 
 /** Bundled CommonJS packages need `require`. */

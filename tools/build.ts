@@ -16,7 +16,6 @@ const DIST = path.join(ROOT, "dist");
 
 /** The threads and processes that `swarmd` or systemd starts. They are found next to `swarmd`, by their file names. */
 const HELPERS = [
-  "api/stacks/stack-entry.ts",
   "api/stacks/planner-entry.ts",
   "node/socket-entry.ts",
   "raft/shell/thread/worker.ts",

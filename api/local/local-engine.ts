@@ -211,14 +211,14 @@ export class LocalEngine implements Passthrough {
     return this.#watched(this.#open(call), call.path, signal);
   }
 
-  #open({ method, path, body }: LocalCall): http.ClientRequest {
+  #open({ method, path, body, headers }: LocalCall): http.ClientRequest {
     const text = typeof body === "string" ? body : body && JSON.stringify(body);
     const type: http.OutgoingHttpHeaders = text ? { "Content-Type": "application/json" } : {};
     const upstream = http.request({
       socketPath: this.#path,
       method,
       path: this.#target(path),
-      headers: { Host: "docker", Connection: KEEP_ALIVE, ...type },
+      headers: { Host: "docker", Connection: KEEP_ALIVE, ...type, ...headers },
       agent: false,
     });
     return upstream.end(text);

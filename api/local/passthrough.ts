@@ -8,6 +8,7 @@ export interface LocalCall {
   readonly path: string;
   /** Sent as JSON; a string is sent unchanged. */
   readonly body?: unknown;
+  readonly headers?: Readonly<Record<string, string>> | undefined;
 }
 
 export interface LocalReply {

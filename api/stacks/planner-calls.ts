@@ -1,5 +1,37 @@
 /** The pure functions that the planner's thread runs. Their arguments and results are data. */
-import { recordedIn } from "../../manager/stacks/planner/deployed.ts";
+import { deserialize, serialize } from "node:v8";
 import { planStackRollback } from "../../manager/stacks/planner/plan-rollback.ts";
+import { lookupsFor, planStack, type Draft, type Lookups } from "../../manager/stacks/planner/plan-stack.ts";
+import { readDeployment, type StackCall } from "./read-deployment.ts";
+import type { ServiceSpec } from "../../contract/api/service-types.ts";
+import type { StackRecord } from "../../contract/api/stack-record-types.ts";
+import type { StackQuestions } from "../../contract/api/stack-types.ts";
+import type { StackSnapshot } from "../../contract/stack-changes.ts";
+import type { Deployment, Findings } from "../../manager/stacks/planner/prepare.ts";
+import type { ProjectNames } from "./snapshot.ts";
 
-export const PLANNER = { recordedIn, planStackRollback };
+/** A deployment between two calls. As bytes, it costs the main thread only a copy. */
+type Packed = Uint8Array;
+
+const unpack = (packed: Packed): Deployment => deserialize(packed) as Deployment;
+
+export const PLANNER = {
+  readDeployment(
+    call: StackCall,
+    snapshot: StackSnapshot | undefined,
+  ): { readonly packed: Packed; readonly names: ProjectNames } {
+    const deployment = readDeployment(call, snapshot);
+    const stacks = [deployment.stack, deployment.edit?.base ?? []].flat();
+    const namesOf = (kind: keyof ProjectNames): readonly string[] =>
+      stacks.flatMap((stack) => stack[kind].map(({ name }) => name));
+    const plain = stacks.flatMap(({ compose }) => compose?.plain.secrets ?? []);
+    const secrets = [...namesOf("secrets"), ...plain.map(({ name }) => name)];
+    const names = { networks: namesOf("networks"), secrets, configs: namesOf("configs") };
+    return { packed: serialize(deployment), names };
+  },
+  lookupsFor: (packed: Packed, live: readonly ServiceSpec[], record: StackRecord | undefined): Lookups =>
+    lookupsFor(unpack(packed), live, record),
+  planStack: (packed: Packed, findings: Findings): Draft | StackQuestions =>
+    planStack(unpack(packed), findings),
+  planStackRollback,
+};

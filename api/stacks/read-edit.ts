@@ -1,7 +1,5 @@
 /** Loads a stack's kept files, and the edited files of a request, with the inputs of the last deployment. */
 import { relative } from "node:path/posix";
-import type { Api } from "../../client/api.ts";
-import { listServices } from "../../client/calls/services.ts";
 import { MAIN_SCOPE, type StackInputs, keptProject } from "../../compose/inputs.ts";
 import type { Stack } from "../../compose/load.ts";
 import { hiddenValue, placeholdersIn, unknownValue } from "../../compose/placeholder.ts";
@@ -11,14 +9,13 @@ import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { imageLabel } from "../../compose/service.ts";
 import type { Fallback } from "../../compose/source-files.ts";
 import type { StackEdit } from "../../manager/stacks/planner/edit.ts";
-import { readRevision } from "../../manager/stacks/planner/read-kept.ts";
-import { stackFilters } from "../../client/stack/stack-objects.ts";
 import type { KeptFile, StackRequest } from "../../contract/api/stack-types.ts";
-import { failedPrecondition } from "../../lib/errors.ts";
-import { badRequest } from "../request-error.ts";
+import { failedPrecondition, invalid } from "../../lib/errors.ts";
 import type { Decoded } from "../route-input.ts";
 import { readStack, variablesOf } from "./read-stack.ts";
 import { IMAGE_LABEL } from "../../contract/api/labels.ts";
+import type { StackSnapshot } from "../../contract/stack-changes.ts";
+import { keptAt } from "../../manager/stacks/planner/read-kept.ts";
 
 type Body = Decoded<StackRequest>;
 /** The image label of each deployed service. */
@@ -53,7 +50,7 @@ function imagesOf(stack: string, specs: readonly ServiceSpec[]): Images {
 }
 
 function refuseChanged(path: string): never {
-  throw badRequest(
+  throw invalid(
     `this edit changes what ${path} becomes: deploy it from the project's folder with swarm up`,
   );
 }
@@ -155,22 +152,17 @@ function withEarlierNames(stack: Stack, earlier: StackInputs, unset: ReadonlySet
 }
 
 /**
- * The stack in a request, and with `Base` the stack that it was edited from.
+ * The stack in a request with `Base`, and the stack that it was edited from.
  * @throws SwarmError `exists` if the stack has been deployed since
  */
-export async function readEdit(
-  api: Api,
-  name: string,
+export function readEdit(
+  snapshot: StackSnapshot,
   body: Body,
-): Promise<{ readonly stack: Stack; readonly edit?: StackEdit }> {
+): { readonly stack: Stack; readonly edit: StackEdit } {
+  const { Name: name, Services: services } = snapshot;
   const { Base: revision, Revert: revert, Unset } = body;
-  if (revision === "") {
-    if (revert || Unset) throw badRequest("Revert and Unset need Base");
-    return { stack: readStack(name, body) };
-  }
-  const kept = await readRevision(api, name, revision);
+  const kept = keptAt(snapshot, revision);
   if (!kept) return { stack: readStack(name, body), edit: { revision, revert, base: undefined } };
-  const services = await listServices(api, stackFilters(name), false);
   const images = imagesOf(
     name,
     services.map(({ Spec }) => Spec),
@@ -202,7 +194,7 @@ export async function readEdit(
   for (const { path, volume } of stack.compose?.directories ?? [])
     if (!filled.has(volume)) refuseChanged(path);
   if (stack.files.length === 0)
-    throw badRequest(
+    throw invalid(
       `files with the content of a secret are not kept, so stack ${name} would lose its files and variables: ` +
         'use "environment" or "file" instead of "content"',
     );

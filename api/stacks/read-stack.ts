@@ -1,18 +1,14 @@
 import { isAbsolute, resolve } from "node:path/posix";
-import type { PlannedOptions } from "../../manager/stacks/planner/deploy.ts";
-import type { StackEdit } from "../../manager/stacks/planner/edit.ts";
-import { dataWishes } from "../../manager/stacks/planner/answers.ts";
 import { readDotEnv } from "../../compose/dot-env.ts";
 import { MAIN_SCOPE } from "../../compose/inputs.ts";
 import { Problems } from "../../compose/problems.ts";
 import type { Fallback } from "../../compose/source-files.ts";
 import type { Labels } from "../../contract/api/base-types.ts";
 import { loadStack, type Stack } from "../../compose/load.ts";
-import { registryAt } from "../../contract/api/image.ts";
-import type { RegistryLogin, StackRequest } from "../../contract/api/stack-types.ts";
-import { badRequest } from "../request-error.ts";
+import type { StackRequest } from "../../contract/api/stack-types.ts";
 import type { Decoded } from "../route-input.ts";
 import { readProject } from "../../compose/project-json.ts";
+import { invalid } from "../../lib/errors.ts";
 
 /** Size of the files that one request makes a manager read. */
 const FILES_BYTES_MAX = 1 << 20;
@@ -27,7 +23,7 @@ export function variablesOf(
   problems: Problems = new Problems(),
 ): Labels {
   if (DotEnv.length > FILES_BYTES_MAX)
-    throw badRequest(`DotEnv exceeds ${FILES_BYTES_MAX >> 20} MiB`);
+    throw invalid(`DotEnv exceeds ${FILES_BYTES_MAX >> 20} MiB`);
   const given = new Map(Object.entries(Variables));
   const earlier = (name: string): string | undefined => fallback?.variable(name, MAIN_SCOPE);
   const pasted = readDotEnv(DotEnv, DOT_ENV, (name) => given.get(name), problems, earlier);
@@ -39,7 +35,7 @@ function projectIn(name: string, body: Decoded<StackRequest>): Stack {
   const { Files, ComposeFiles, Directory, DotEnv, Variables, Profiles, Base } = body;
   const others = [Files, ComposeFiles, Directory, DotEnv, Object.keys(Variables), Profiles, Base];
   if (body.AllowPrivileged || others.some(({ length }) => length > 0))
-    throw badRequest("a Project has been parsed, so it goes without Files, their inputs and Base");
+    throw invalid("a Project has been parsed, so it goes without Files, their inputs and Base");
   return readProject(name, body.Project);
 }
 
@@ -47,10 +43,10 @@ function projectIn(name: string, body: Decoded<StackRequest>): Stack {
 export function readStack(name: string, body: Decoded<StackRequest>, fallback?: Fallback): Stack {
   if (body.Project !== "") return projectIn(name, body);
   for (const field of ["Files", "ComposeFiles"] as const)
-    if (body[field].length === 0) throw badRequest(`${field} is required and must not be empty`);
+    if (body[field].length === 0) throw invalid(`${field} is required and must not be empty`);
   const directory = body.Directory || "/";
   if (!isAbsolute(directory))
-    throw badRequest(`Directory must be an absolute path: "${directory}"`);
+    throw invalid(`Directory must be an absolute path: "${directory}"`);
   const files = new Map(
     body.Files.map((file) => [resolve(directory, file.Path), Buffer.from(file.Data, "base64")]),
   );
@@ -61,13 +57,13 @@ export function readStack(name: string, body: Decoded<StackRequest>, fallback?: 
     read.add(path);
     bytesLeft -= bytes?.length ?? 0;
     if (bytesLeft >= 0) return bytes;
-    throw badRequest(
+    throw invalid(
       `the files of the stack exceed ${FILES_BYTES_MAX >> 20} MiB: deploy it from the command line`,
     );
   };
   const sources = body.ComposeFiles.map((path) => {
     const bytes = readFile(resolve(directory, path));
-    if (!bytes) throw badRequest(`${path} is in ComposeFiles, but not in Files`);
+    if (!bytes) throw invalid(`${path} is in ComposeFiles, but not in Files`);
     return { path, bytes };
   });
   const problems = new Problems();
@@ -94,20 +90,4 @@ export function readStack(name: string, body: Decoded<StackRequest>, fallback?: 
         problems.warn({ ...start, file: Path }, "no Compose file refers to this path");
   }
   return { ...stack, warnings: [...problems.all, ...stack.warnings] };
-}
-
-export function readOptions(body: Decoded<StackRequest>, edit?: StackEdit): PlannedOptions {
-  const logins = new Map<string, RegistryLogin>();
-  for (const { serveraddress, ...login } of body.RegistryAuths) {
-    const given = Object.entries(login).filter(([, text]) => text !== "");
-    logins.set(registryAt(serveraddress), Object.fromEntries(given));
-  }
-  return {
-    resolveImage: body.ResolveImage || (edit?.base ? "changed" : "always"),
-    edit,
-    prune: body.Prune,
-    ...dataWishes(Object.entries(body.Data ?? {})),
-    planned: body.Planned || undefined,
-    logins: (registry) => logins.get(registry),
-  };
 }

@@ -1,9 +1,7 @@
 /** In Compose mode, replicas that mount one volume or directory see the same files. */
 import assert from "node:assert/strict";
 import { send } from "../../client/api.ts";
-import { commitStack, deploymentConflict } from "../../client/stack/commit.ts";
 import { effectsOf } from "../../manager/stacks/planner/effects.ts";
-import { readDeployed } from "../../client/stack/record.ts";
 import { STACK_LABEL } from "../../contract/api/labels.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { systemClock } from "../../lib/clock.ts";
@@ -262,20 +260,13 @@ describe("replicas that share data", () => {
       const own = (Name: string) => ({ ...web(2, { [STACK_LABEL]: "shop" }), Name });
       await divide(project, own("web"));
       const { api, cluster } = project;
-      const { present, recorded } = await readDeployed(api, "shop");
-      const { signal } = new AbortController();
-      const commit = commitStack(
-        { api, clock: systemClock, signal, onWarning() {} },
-        {
-          stack: "shop",
-          recorded,
-          writes: [{ spec: own("app"), service: undefined }],
-          removed: present.services,
-          record: {},
-          isRelease: true,
-          conflict: deploymentConflict("shop"),
-        },
-      );
+      const { ID, Version } = await send(api, "GET /services/:id", { id: "web" });
+      const Writes = [
+        { Action: "create", Spec: own("app") },
+        { Action: "remove", ID, Version: Version.Index },
+      ] as const;
+      const body = { Record: {}, Writes, IsRelease: true };
+      const commit = send(api, "POST /skep/v1/stacks/:name/commit", { name: "shop", body });
       await assert.rejects(commit, /the replicas of web have separate copies/);
       assert.equal(cluster.view.service.named("web").size, 1);
     });

@@ -11,7 +11,6 @@ import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { PlanEffect } from "../../../contract/api/stack-types.ts";
 import { cleanPath } from "../../../contract/bind-mount.ts";
 import { FILE_KEYS_LABEL, fileVolumeName } from "../../../contract/file-volume.ts";
-import { onCode } from "../../../lib/errors.ts";
 import type { Stack } from "../../../compose/load.ts";
 import {
   changedFiles,
@@ -24,9 +23,10 @@ import { containerSpecs } from "../../../contract/views/containers.ts";
 import { nodeName } from "../../../contract/views/swarm.ts";
 import { hasContentOf, withVersions, type FileVersions } from "./file-versions.ts";
 import { answerFor } from "./answers.ts";
-import type { FilePlan, Wishes } from "./facts.ts";
+import type { FilePlan, Warn, Wishes } from "./facts.ts";
 import type { DataQuestion } from "./questions.ts";
 import { byName, nameOf, type Use } from "../../../contract/views/storage.ts";
+import type { StackSnapshot } from "../../../contract/stack-changes.ts";
 
 /** The keys of files, by the stems of their secrets. */
 type Keys = ReadonlyMap<string, string>;

@@ -1,4 +1,20 @@
 /** What a deployment writes, and what it reports about that. */
+import { keptText } from "../../../compose/kept-files.ts";
+import type { StackFolder, StackRecordSpec } from "../../../contract/api/stack-record-types.ts";
+import type { Deployed, DeployedStack, StackStep } from "../../../contract/api/stack-types.ts";
+import type { ObjectWrite, ServiceWrite, StackChanges, StackSnapshot } from "../../../contract/stack-changes.ts";
+import { inOrder } from "../../../contract/views/dependencies.ts";
+import { hostAccessLines } from "../../../contract/views/host-access.ts";
+import { imagesIn, registryAuth } from "../../../contract/views/images.ts";
+import { isJobSpec } from "../../../contract/views/mode.ts";
+import { isStopChange } from "../../../contract/views/stopped.ts";
+import { serviceName } from "../../../contract/views/swarm.ts";
+import type { Warn } from "./facts.ts";
+import { versionNames, versionRemovals, versionWrites, withVersions } from "./file-versions.ts";
+import { nextPrevious, type Action } from "./next-previous.ts";
+import { noticesAfter, type Consent } from "./next-record.ts";
+import type { Deployment } from "./prepare.ts";
+import { isChanged, removedBy, type Prepared, type PreparedService } from "./prepared.ts";
 
 const FOLDERS_MAX = 10;
 

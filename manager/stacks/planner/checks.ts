@@ -1,4 +1,15 @@
 /** The errors of a deployment, each with its place in the files: those that the planner sees, and the leader's refusals. */
+import type { Stack } from "../../../compose/load.ts";
+import { Problems } from "../../../compose/problems.ts";
+import { NODE_NETWORKS } from "../../../contract/api/host-access.ts";
+import type { ServiceSpec } from "../../../contract/api/service-types.ts";
+import { HTTPS_LABEL, sitesIn } from "../../../contract/sites/site-option.ts";
+import type { StackRefusal, StackSnapshot } from "../../../contract/stack-changes.ts";
+import { containerSpecs } from "../../../contract/views/containers.ts";
+import { serviceName } from "../../../contract/views/swarm.ts";
+import { SwarmError } from "../../../lib/errors.ts";
+import { whyNotAbsorbed } from "./absorbed.ts";
+import type { Prepared } from "./prepared.ts";
 
 export interface Checks {
   readonly stack: string;

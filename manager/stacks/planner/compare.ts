@@ -1,4 +1,18 @@
 /** The spec that a service gets, and how it differs from the deployed one. */
+import type { Stack } from "../../../compose/load.ts";
+import { containersIn } from "../../../contract/api/extra-containers.ts";
+import { STACK_LABEL, TEAM_LABEL } from "../../../contract/api/labels.ts";
+import type { Service, ServiceSpec } from "../../../contract/api/service-types.ts";
+import type { FieldChange } from "../../../contract/api/stack-types.ts";
+import { hostAccessChange } from "../../../contract/views/host-access.ts";
+import { deployedPin, imageOf, imagesIn, registryAuth, withImages, type Pin } from "../../../contract/views/images.ts";
+import { serviceChanges } from "../../../contract/views/service-changes.ts";
+import { nameOf } from "../../../contract/views/storage.ts";
+import type { Warn } from "./facts.ts";
+import { withVersions } from "./file-versions.ts";
+import { foundFor, isImageChanged, unpinned, withTag, type Pins } from "./images.ts";
+import type { Deployment } from "./prepare.ts";
+import type { Prepared, PreparedService } from "./prepared.ts";
 
 /** The spec to write over `service`: values set by the swarm or by earlier deployments are preserved. */
 function specOver(

@@ -6,7 +6,6 @@ import { describePlaceholders, placeholdersIn } from "../../../compose/placehold
 import { Problems } from "../../../compose/problems.ts";
 import { imageLabel } from "../../../compose/service.ts";
 import { containersIn } from "../../../contract/api/extra-containers.ts";
-import { withDefaultTag } from "../../../contract/api/image.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { imageOf, withImages, type Pin } from "../../../contract/views/images.ts";
 import { serviceChanges } from "../../../contract/views/service-changes.ts";
@@ -31,6 +30,10 @@ import { hasSiteAndData } from "./update-order.ts";
 import { ORDER_FIELDS } from "../../../contract/api/stack-record-types.ts";
 import { keepingStop, startedSpec } from "../../../contract/views/stopped.ts";
 import type { VersionNames } from "../../../compose/kept-files.ts";
+import type { StackSnapshot } from "../../../contract/stack-changes.ts";
+import { presentIn, type StackObjects } from "./deployed.ts";
+import type { Warn } from "./facts.ts";
+import { tagOf } from "./images.ts";
 
 /** Where an edit began. */
 export interface StackEdit {

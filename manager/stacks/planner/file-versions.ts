@@ -2,14 +2,13 @@ import { createHash } from "node:crypto";
 import { isDeepStrictEqual } from "node:util";
 import { mapContainers, withContainer } from "../../../contract/api/extra-containers.ts";
 import type { Stack } from "../../../compose/load.ts";
-import { STACK_LABEL } from "../../../contract/api/labels.ts";
+import { STACK_LABEL, TEAM_LABEL } from "../../../contract/api/labels.ts";
 import type { StackFile } from "../../../compose/objects.ts";
-import { isSwarmError, onCode } from "../../../lib/errors.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { containerSpecs } from "../../../contract/views/containers.ts";
 import { siteSecrets, withSiteSecrets } from "../../../contract/sites/site-secrets.ts";
-import type { SecretOrConfig } from "../../../contract/api/types.ts";
 import type { VersionNames } from "../../../compose/kept-files.ts";
+import type { ObjectWrite, StackSnapshot, StoredFile } from "../../../contract/stack-changes.ts";
 
 /** The version of a secret or config that services refer to. */
 export interface FileVersion {

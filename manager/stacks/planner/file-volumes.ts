@@ -9,6 +9,7 @@ import { writableIn } from "../../../contract/views/changed-files.ts";
 import { withFilesOf } from "./plain-copies.ts";
 import type { Wishes } from "./facts.ts";
 import { byName, nameOf, sourcesOf, usesOf } from "../../../contract/views/storage.ts";
+import type { StackSnapshot } from "../../../contract/stack-changes.ts";
 
 /** The volume that an earlier spec had in the file's stead, by its name or at its place; undefined if none had. */
 function earlierVolume(

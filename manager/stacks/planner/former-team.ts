@@ -6,6 +6,7 @@ import { failedPrecondition } from "../../../lib/errors.ts";
 import { shellWord } from "../../../lib/words.ts";
 import type { Stack } from "../../../compose/load.ts";
 import type { StackFile } from "../../../compose/objects.ts";
+import type { Recorded, StackObjects } from "./deployed.ts";
 
 function givenTo(team: string, stack: Stack): Stack {
   const owned = (labels?: Labels | null): Labels => ({ [TEAM_LABEL]: team, ...labels });

@@ -10,6 +10,8 @@ import { hasSecondWriter, hasSiteAndData, withOrder } from "./update-order.ts";
 import type { PreparedService } from "./prepared.ts";
 import { startsFirst } from "../../../contract/views/mode.ts";
 import { interruptionNote, hasClients } from "../../../compose/interruption.ts";
+import type { StackSnapshot } from "../../../contract/stack-changes.ts";
+import { taskSpecs } from "./deployed.ts";
 
 /** The stack's running tasks; none unless an order or a note may depend on them. */
 export function runningTasks(snapshot: StackSnapshot, { compose }: Stack): readonly RunningTask[] {

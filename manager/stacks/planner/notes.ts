@@ -1,5 +1,6 @@
 /** What is worth knowing about a project is said by the deployment that makes it true, and not by every later one. */
 import { createHash } from "node:crypto";
+import type { Warn } from "./facts.ts";
 
 /** Further notes are repeated. */
 const TOLD_MAX = 500;

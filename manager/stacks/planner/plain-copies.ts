@@ -24,6 +24,8 @@ import { isSameForOwner } from "./file-access.ts";
 import { findVersions, withVersions } from "./file-versions.ts";
 import { byName, nameOf, sourcesOf } from "../../../contract/views/storage.ts";
 import { mountsIn } from "../../../contract/views/containers.ts";
+import type { StackSnapshot } from "../../../contract/stack-changes.ts";
+import type { Warn } from "./facts.ts";
 
 const FILE_LABELS = [WRITABLE_SECRETS_LABEL, DIRECTORIES_LABEL];
 /** The labels that follow from the form of the files. */

@@ -1,10 +1,37 @@
 /** The planner's entry: pure functions of a deployment and the state of the swarm. */
+import { describePlaceholders } from "../../../compose/placeholder.ts";
+import { problemText } from "../../../compose/problems.ts";
+import { uploadableIn, volumeNamesOf, withVolumeNames } from "../../../compose/volume-names.ts";
+import type { ServiceSpec } from "../../../contract/api/service-types.ts";
+import type { StackRecord } from "../../../contract/api/stack-record-types.ts";
+import type { DeployedStack, LocalFacts, LocalWork, StackQuestions } from "../../../contract/api/stack-types.ts";
+import { openQuestions } from "../../../contract/open-questions.ts";
+import { withRemovals } from "../../../contract/options/removals.ts";
+import type { StackChanges, StackSnapshot } from "../../../contract/stack-changes.ts";
+import { writableIn } from "../../../contract/views/changed-files.ts";
+import { isInComposeMode } from "../../../contract/views/mode.ts";
+import { sourcesOf } from "../../../contract/views/storage.ts";
+import { invalid } from "../../../lib/errors.ts";
+import { changesOf, objectSteps, objectWrites, reportOf } from "./changes.ts";
+import { checksOf, type Checks } from "./checks.ts";
+import { needsVolumes, type Warn } from "./facts.ts";
+import { withVersions } from "./file-versions.ts";
+import { imageLookups, type ImageLookup } from "./images.ts";
+import { newKeyWarnings } from "./keys.ts";
+import { localWorkOf, waitsForClient } from "./local.ts";
+import { outlineOf, type PlanOutline } from "./plan.ts";
+import { prepare, type Deployment, type Findings } from "./prepare.ts";
+import type { Prepared } from "./prepared.ts";
+import { questionJson } from "./questions.ts";
+import { getsFirstAddresses } from "./refused-addresses.ts";
 
 /** What has to be looked up outside the store before a deployment is planned. */
 export interface Lookups {
   readonly images: ReadonlyMap<string, ImageLookup>;
   /** Listing the volumes asks every node. Without a `required` list, the client's volumes could replace the swarm's. */
   readonly volumes: "none" | "wanted" | "required";
+  /** Whether the swarm's policy for volumes matters. */
+  readonly policy: boolean;
 }
 
 /** A plan, and all that follows from it. It is the same whether or not it is then stored. */
@@ -38,7 +65,7 @@ export function lookupsFor(
     (one) => local?.EngineVolumes?.includes(one) && !inUse.has(one),
   );
   const volumes = isWanted ? "wanted" : "none";
-  return { images: imageLookups(deployment, live), volumes: isRequired ? "required" : volumes };
+  return { images: imageLookups(deployment, live), volumes: isRequired ? "required" : volumes, policy: [...live, ...stack.services].some(isInComposeMode) };
 }
 
 /** The volumes that the client has just filled count as missing, so that the plan which it has confirmed stays the same. */
@@ -80,7 +107,7 @@ export function planStack(deployment: Deployment, findings: Findings): Draft | S
   const prepared = prepare(onWarning, deployment, { ...findings, snapshot });
   if ("questions" in prepared) {
     const Questions = prepared.questions.map(questionJson);
-    if (!local) throw new OpenQuestions(snapshot.Name, Questions);
+    if (!local) throw openQuestions(snapshot.Name, Questions);
     return { Questions, Warnings: [...always] };
   }
   const plan = outlineOf(prepared, snapshot);

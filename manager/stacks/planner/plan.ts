@@ -1,14 +1,10 @@
 import { createHash } from "node:crypto";
 import type { ObjectChange, ServiceChange, StackPlan } from "../../../contract/api/stack-types.ts";
-import type { Stack } from "../../../compose/load.ts";
-import type { Service } from "../../../contract/api/service-types.ts";
-import type { ServicePlan } from "../../../contract/api/skep-types.ts";
-import type { Task } from "../../../contract/api/types.ts";
-import { nodeName, serviceName, tasksByService } from "../../../contract/views/swarm.ts";
+import { serviceName } from "../../../contract/views/swarm.ts";
 import { withVersions } from "./file-versions.ts";
-import { newKeyWarnings } from "./keys.ts";
-import { prepare, type DeployOptions } from "./prepare.ts";
-import { judgeable, namesakeOf, removedBy, type Prepared } from "./prepared.ts";
+import { isChanged, removedBy, type Prepared } from "./prepared.ts";
+import type { StackSnapshot } from "../../../contract/stack-changes.ts";
+import { placementsIn } from "./deployed.ts";
 
 const PLAN_ID_CHARS = 12;
 

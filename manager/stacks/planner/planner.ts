@@ -18,7 +18,7 @@ import type { Facts, FilePlan, Wishes } from "./facts.ts";
 import { inherit } from "./inherit.ts";
 import { checkMode } from "./mode.ts";
 import { formerNamesOf, recordedVolumes } from "./next-record.ts";
-import { OpenQuestions, writerQuestions } from "./questions.ts";
+import { writerQuestions, type Question } from "./questions.ts";
 import { findPassings } from "./replacements.ts";
 import { returningProtection } from "./returning-protection.ts";
 import { checkNewVolumes, checkPassings, continuedLater } from "./selection.ts";

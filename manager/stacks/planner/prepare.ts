@@ -1,5 +1,40 @@
 /** Applies the rules of the planner to a project, in the order that README.md lists. */
 import { isDeepStrictEqual } from "node:util";
+import type { Stack } from "../../../compose/load.ts";
+import { uploadableIn, volumeNamesOf, withVolumeNames } from "../../../compose/volume-names.ts";
+import type { ServiceSpec } from "../../../contract/api/service-types.ts";
+import type { LocalFacts, PlanEffect, RegistryLogin, ResolveImage } from "../../../contract/api/stack-types.ts";
+import type { StackSnapshot } from "../../../contract/stack-changes.ts";
+import { inOrder } from "../../../contract/views/dependencies.ts";
+import { byName, nameOf, sourcesOf } from "../../../contract/views/storage.ts";
+import { serviceName } from "../../../contract/views/swarm.ts";
+import { findAbsorbed } from "./absorbed.ts";
+import { planChangedFiles, withDeployedKeys } from "./changed-files.ts";
+import { compareService, inDeployedMode, type Comparison } from "./compare.ts";
+import { withCreatedPaths } from "./created-paths.ts";
+import { withRestartedDependents } from "./dependents.ts";
+import { laggingSpecs, presentIn, recordedIn } from "./deployed.ts";
+import { applyEdit, type StackEdit } from "./edit.ts";
+import { needsVolumes, type Facts, type Warn, type Wishes } from "./facts.ts";
+import { keptAccessWarnings, withDeployedAccess } from "./file-access.ts";
+import { findVersions } from "./file-versions.ts";
+import { withDeployedVolumes } from "./file-volumes.ts";
+import { withFormerTeam } from "./former-team.ts";
+import type { Pins } from "./images.ts";
+import { interruptionNotes, runningTasks, withDeployedOrder } from "./interruptions.ts";
+import { withOfferedGpus } from "./keys.ts";
+import { engineWarnings, pathNotes } from "./local.ts";
+import type { Consent } from "./next-record.ts";
+import { tellNew, withEarlier } from "./notes.ts";
+import { withWaitForOldLeader } from "./old-leader.ts";
+import { overwrittenChanges } from "./overwritten.ts";
+import { checkFilled, findPlainCopies, withPlainCopies } from "./plain-copies.ts";
+import { planDeployment, type Plan, type Unanswered } from "./planner.ts";
+import type { Prepared, PreparedService } from "./prepared.ts";
+import { editConflict } from "./read-kept.ts";
+import { checkRefusedAddresses, withoutAddresses } from "./refused-addresses.ts";
+import { mayPassStorage } from "./replacements.ts";
+import { withRetries } from "./retries.ts";
 
 /** A request to deploy: the project, the facts about the client's machine, and the user's answers. */
 export interface Deployment extends Wishes {
@@ -24,6 +59,8 @@ export interface Deployment extends Wishes {
 export interface Findings {
   readonly snapshot: StackSnapshot;
   readonly pins: Pins;
+  /** Whether a manager can lead that lets only sticky services wait for their volumes. */
+  readonly mayLackPolicy: boolean;
   /** Why the leader refuses the first fixed addresses of these services. */
   readonly refusedAddresses: ReadonlyMap<string, string>;
 }
@@ -116,7 +153,7 @@ function planServices(
   plan: Plan,
   { loaded, stack, versions, untouched: unedited }: Adapted,
   deployment: Deployment,
-  { snapshot, pins, refusedAddresses }: Findings,
+  { snapshot, pins, mayLackPolicy, refusedAddresses }: Findings,
 ): readonly PreparedService[] {
   const present = presentIn(snapshot);
   const specs = present.services.map(({ Spec }) => Spec);
@@ -136,7 +173,7 @@ function planServices(
     (spec) => {
       const service = continued.get(nameOf(spec));
       const wanted = withCreatedPaths(
-        inDeployedMode(spec, service, loaded),
+        inDeployedMode(mayLackPolicy ? withWaitForOldLeader(spec) : spec, service, loaded),
         service?.Spec,
         isCreated,
       );

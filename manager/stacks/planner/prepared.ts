@@ -1,23 +1,10 @@
-import { mapContainers, withContainer } from "../../../contract/api/extra-containers.ts";
-import { FIXED_ADDRESSES_LABEL } from "../../../contract/fixed-address.ts";
 import type { FieldChange, HostAccessChange } from "../../../contract/api/stack-types.ts";
 import type { Stack } from "../../../compose/load.ts";
-import { entriesOf, NODE_NETWORKS } from "../../../contract/api/host-access.ts";
-import { TARGETS } from "../../../contract/options/files.ts";
-import { DEPENDS_LABEL, WRITABLE_SECRETS_LABEL } from "../../../contract/api/labels.ts";
 import type { Service, ServiceSpec } from "../../../contract/api/service-types.ts";
-import {
-  CERTIFICATE_LABEL,
-  HTTPS_LABEL,
-  isWildcardName,
-  PASSWORD_LABEL,
-  sitesIn,
-} from "../../../contract/sites/site-option.ts";
-import { containerSpecs } from "../../../contract/views/containers.ts";
 import type { Absorbed } from "./absorbed.ts";
-import { withVersions, type FileVersions } from "./file-versions.ts";
-import { neededBy } from "../../../contract/views/dependencies.ts";
+import { type FileVersions } from "./file-versions.ts";
 import type { Plan } from "./planner.ts";
+import type { Recorded, StackObjects } from "./deployed.ts";
 
 export interface PreparedService {
   readonly name: string;

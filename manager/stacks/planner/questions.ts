@@ -4,7 +4,6 @@ import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { keepsRunning } from "../../../contract/database.ts";
 import type { SecondServer } from "../../../contract/second-server.ts";
 import { groupBy } from "../../../lib/group-by.ts";
-import { SwarmError } from "../../../lib/errors.ts";
 import { shellWord } from "../../../lib/words.ts";
 import { isJobSpec } from "../../../contract/views/mode.ts";
 import type { Stack } from "../../../compose/load.ts";
@@ -256,17 +255,4 @@ export function questionJson(question: Question): StackQuestion {
     return { Kind: kindOf(question), Subject: question.from.source, ...texts };
   if (question.kind === "writer") return { Kind: "remove", Subject: question.leftOver, ...texts };
   return { Kind: "share", Subject: question.source, ...texts };
-}
-
-/** The refusal of a deployment for which only the user has the answers. */
-export class OpenQuestions extends SwarmError {
-  readonly questions: readonly Question[];
-
-  constructor(stack: string, questions: readonly Question[]) {
-    const lines = new Set(questions.map((one) => `${questionText(one)} ${adviceFor(one)}`));
-    super("failed-precondition", [`stack ${stack} was not deployed:`, ...lines].join("\n  "), {
-      details: { reason: "open-questions" },
-    });
-    this.questions = questions;
-  }
 }

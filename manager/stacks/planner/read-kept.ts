@@ -1,8 +1,10 @@
 /** Reads a stack's kept files, for showing and for editing them. */
-import { NO_REVISION, type KeptFile, type KeptStack } from "../../../contract/api/stack-types.ts";
+import { NO_REVISION, type KeptStack } from "../../../contract/api/stack-types.ts";
 import { failedPrecondition, SwarmError } from "../../../lib/errors.ts";
 import { placeholdersIn } from "../../../compose/placeholder.ts";
 import { parseKept, type Kept } from "../../../compose/kept-files.ts";
+import type { StackSnapshot } from "../../../contract/stack-changes.ts";
+import { recordedIn } from "./deployed.ts";
 
 function parse(stack: string, files: string): Kept {
   const kept = parseKept(files);

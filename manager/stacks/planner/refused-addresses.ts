@@ -5,10 +5,10 @@
 import { entriesOf } from "../../../contract/api/host-access.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { FIXED_ADDRESSES_LABEL } from "../../../contract/fixed-address.ts";
-import { isSwarmError } from "../../../lib/errors.ts";
 import type { Stack } from "../../../compose/load.ts";
 import { ProblemsError, problemText } from "../../../compose/problems.ts";
-import { judgeable, type Prepared, type PreparedService } from "./prepared.ts";
+import { type PreparedService } from "./prepared.ts";
+import type { Warn } from "./facts.ts";
 
 const addressesOf = ({ Labels }: ServiceSpec): readonly string[] =>
   entriesOf(Labels?.[FIXED_ADDRESSES_LABEL]);

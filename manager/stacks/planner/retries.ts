@@ -2,14 +2,12 @@
 import { SCHEDULE_LABEL } from "../../../contract/api/labels.ts";
 import type { Service } from "../../../contract/api/service-types.ts";
 import { isJobSpec } from "../../../contract/views/mode.ts";
-import {
-  hasEnded,
-  isOfThisRun,
-  isPaused,
-  type Snapshot,
-} from "../../../contract/views/snapshot.ts";
+import { hasEnded, isOfThisRun, isPaused, isUpdating, newestTasks, stateRank } from "../../../contract/views/snapshot.ts";
 import { neededBy } from "../../../contract/views/dependencies.ts";
 import type { PreparedService } from "./prepared.ts";
+import type { Task } from "../../../contract/api/types.ts";
+import type { StackSnapshot, StoredTask } from "../../../contract/stack-changes.ts";
+import { groupBy } from "../../../lib/group-by.ts";
 
 /** A task on a node that is down may still be running, and a failed task that is restarted has a successor. */
 function hasFailedForGood(service: Service, tasks: readonly StoredTask[]): boolean {

@@ -2,6 +2,7 @@
 import assert from "node:assert/strict";
 import { text } from "node:stream/consumers";
 import { actingPerson } from "../../../api/access/acting.ts";
+import { apiAs } from "../../../node/own-api.ts";
 import { hasRole, type Person } from "../../../api/access/person.ts";
 import { send, type Api, type Call } from "../../../client/api.ts";
 import { linked } from "../../../lib/abort.ts";
@@ -191,7 +192,7 @@ describe("every role", () => {
         person,
         team
           ? await swarm.as(role, team)
-          : await swarm.cluster.server.loopback.apiAs({ name, role, label }, life.signal),
+          : await apiAs(swarm.cluster.server, { name, role, label }, life.signal),
       );
     }
   });

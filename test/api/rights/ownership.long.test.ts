@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { send, type Api } from "../../../client/api.ts";
+import { apiAs } from "../../../node/own-api.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { oneOffSpec } from "../../../manager/node-work/one-off-service.ts";
 import { decidedBy } from "../../../manager/store/asker.ts";
@@ -388,7 +389,7 @@ describe("the objects of teams", () => {
       { Labels: { "skep.shared": "true" } },
     ];
     const person = { name: "lee", role: "operator", label: "dept=red" } as const;
-    const labelled = await swarm.cluster.server.loopback.apiAs(
+    const labelled = await apiAs(swarm.cluster.server, 
       person,
       new AbortController().signal,
     );

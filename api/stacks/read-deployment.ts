@@ -1,0 +1,63 @@
+/** Turns a request into the planner's input. */
+import type { Decoded } from "../route-input.ts";
+import { registryAt } from "../../contract/api/image.ts";
+import type { RegistryLogin, StackRequest } from "../../contract/api/stack-types.ts";
+import { checkServiceCount, type StackSnapshot } from "../../contract/stack-changes.ts";
+import { invalid } from "../../lib/errors.ts";
+import { dataWishes } from "../../manager/stacks/planner/answers.ts";
+import type { Deployment } from "../../manager/stacks/planner/prepare.ts";
+import { readEdit } from "./read-edit.ts";
+import { readStack } from "./read-stack.ts";
+
+export interface StackCall {
+  readonly name: string;
+  readonly body: Decoded<StackRequest>;
+  readonly isPlan: boolean;
+}
+
+function loginsIn({ RegistryAuths }: Decoded<StackRequest>): ReadonlyMap<string, RegistryLogin> {
+  return new Map(
+    RegistryAuths.map(({ serveraddress, ...login }) => [
+      registryAt(serveraddress),
+      Object.fromEntries(Object.entries(login).filter(([, text]) => text !== "")),
+    ]),
+  );
+}
+
+/**
+ * @param snapshot has the kept files, if the request is an edit of them
+ * @throws SwarmError `invalid` with the errors in the files; `exhausted` if they have too many services
+ */
+export function readDeployment(
+  { name, body, isPlan }: StackCall,
+  snapshot: StackSnapshot | undefined,
+): Deployment {
+  if (!snapshot && (body.Revert || body.Unset)) throw invalid("Revert and Unset need Base");
+  if (body.OneOff && !body.Local) throw invalid("OneOff needs Local");
+  const { stack, edit } = snapshot
+    ? readEdit(snapshot, body)
+    : { stack: readStack(name, body), edit: undefined };
+  // An edit writes only the services that it changes.
+  if (!edit?.base) checkServiceCount(name, stack.services.length);
+  const { data, shared = [] } = dataWishes(Object.entries(body.Data));
+  return {
+    stack,
+    edit,
+    isPlan,
+    local: body.Local,
+    resolveImage: body.ResolveImage || (edit?.base ? "changed" : "always"),
+    logins: loginsIn(body),
+    planned: body.Planned || undefined,
+    consent: body.Consent || (body.Planned ? "plan" : "none"),
+    oneOff: body.OneOff || undefined,
+    prune: body.Prune,
+    sparesInactive: body.SparesInactive,
+    changesMode: body.ChangesMode,
+    https: body.Https,
+    httpsOptions: body.HttpsOptions,
+    handOver: body.HandOver,
+    handsOverRenamed: body.HandsOverRenamed,
+    data,
+    shared: [...shared, ...body.Shared],
+  };
+}
