@@ -1,6 +1,6 @@
 import { linesOf } from "../lib/text-file.ts";
 import { Expander, type Lookup } from "./interpolate.ts";
-import type { Place, Problems } from "./problems.ts";
+import { Problems, type Place, type Problem } from "./problems.ts";
 
 /** Blanks within a line. */
 const BLANK = String.raw`[ \t\v\f\r\u0085\u00A0]`;
@@ -84,6 +84,18 @@ function unescaped(text: string): string {
   );
 }
 
+/** What follows a `$` may be the rest of a password. Only a well-formed `${NAME}` is surely meant as a variable. */
+function addUnquoted(problem: Problem, name: string, raw: string, problems: Problems): void {
+  const { level, at, reason, message } = problem;
+  const advice = "For a dollar sign, write $$ or put the value in single quotes";
+  if (reason === "syntax")
+    problems.error(at, `the value of ${name} has an invalid variable. ${advice}`, reason);
+  else if (level === "error") problems.error(at, message, reason);
+  else if (/\$\w/.test(raw))
+    problems.warn(at, `the value of ${name} has a variable that is not set. ${advice}`);
+  else problems.warn(at, message);
+}
+
 /**
  * Reads the variables of a `.env` file as Compose does. Variables in values are replaced, except within single quotes;
  * `lookup` overrides the file's earlier lines, and they override `fallback`. Messages quote no line, because it may contain a password.
@@ -115,7 +127,9 @@ export function readDotEnv(
         break;
       }
       const raw = written.quote === '"' ? unescaped(written.text) : written.text;
-      values.set(name, written.quote === "'" ? raw : expander.expand(raw, at, problems));
+      const found = new Problems();
+      values.set(name, written.quote === "'" ? raw : expander.expand(raw, at, found));
+      for (const problem of found.all) addUnquoted(problem, name, raw, problems);
     }
   }
   return values;

@@ -2,7 +2,7 @@ import { openApiServer, type ApiServer } from "../../api/server.ts";
 import type { InitRequest } from "../../api/swarm-node.ts";
 import { linked } from "../../lib/abort.ts";
 import { systemClock } from "../../lib/clock.ts";
-import { silentLog } from "../../lib/log.ts";
+import { silentLog, type Logger } from "../../lib/log.ts";
 import { systemRandom } from "../../lib/random.ts";
 import { runAllocator } from "../../manager/allocator/allocator.ts";
 import { bootstrapObjects, createObjects } from "../../manager/control/bootstrap.ts";
@@ -87,8 +87,8 @@ export class PocketCluster {
     return this.#engine!;
   }
 
-  /** Listens on `socketPath`. */
-  static async open(socketPath: string): Promise<PocketCluster> {
+  /** Listens on `socketPath`. `log` is that of the API. */
+  static async open(socketPath: string, log: Logger = silentLog): Promise<PocketCluster> {
     const cluster = new PocketCluster();
     cluster.#engine = await openApiServer(
       { hosts: [`unix://${socketPath}`] },
@@ -99,7 +99,7 @@ export class PocketCluster {
         node: cluster.node,
         clock: systemClock,
         random: systemRandom,
-        log: silentLog,
+        log,
       },
     );
     return cluster;

@@ -5,15 +5,16 @@ import tls from "node:tls";
 import { send, type Api, type Call } from "../../client/api.ts";
 import { apiOver } from "../../client/transport/open-api.ts";
 import { linked } from "../../lib/abort.ts";
+import type { Logger } from "../../lib/log.ts";
 import type { Role } from "../../contract/routes/route.ts";
 import { createTestCa } from "../fakes/certificates.ts";
 import { PocketCluster } from "./pocket-cluster.ts";
 
 /** A {@link PocketCluster} with the teams red and blue, and a managed TLS port. */
-export async function openTeamCluster() {
+export async function openTeamCluster(log?: Logger) {
   const directory = await mkdtemp(join(tmpdir(), "skep-teams-"));
   const path = join(directory, "s.sock");
-  const cluster = await PocketCluster.open(path);
+  const cluster = await PocketCluster.open(path, log);
   const life = linked(new AbortController().signal);
   const ca = await createTestCa();
   const { certificate: cert, key } = await ca.issue({ nodeId: "server" });

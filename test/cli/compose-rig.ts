@@ -1,10 +1,11 @@
 import { join } from "node:path";
+import type { Logger } from "../../lib/log.ts";
 import { openProjectRig } from "./project-rig.ts";
 import type { Ending, World } from "./harness.ts";
 
 /** A project rig for the commands of `swarm compose`. Its tasks run at once, and do nothing. */
-export async function openComposeRig() {
-  const rig = await openProjectRig();
+export async function openComposeRig(log?: Logger) {
+  const rig = await openProjectRig(log);
   const compose = (line: string, expected: Ending = 0, world: World = {}): Promise<string> =>
     rig.swarm(`compose -f ${join(rig.root, rig.file)} ${line}`, expected, world);
   return {

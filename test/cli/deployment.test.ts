@@ -3,6 +3,7 @@ import { randomBytes } from "node:crypto";
 import type { Call } from "../../client/api.ts";
 import { openApi } from "../../client/transport/open-api.ts";
 import { invalid } from "../../lib/errors.ts";
+import { openLog } from "../../lib/log.ts";
 import { openComposeRig, type ComposeRig } from "./compose-rig.ts";
 import type { World } from "./harness.ts";
 
@@ -14,6 +15,7 @@ describe("the requests of a deployment", function () {
   this.timeout(60_000);
   let rig: ComposeRig;
   let posts: Call[];
+  let logged: string;
 
   const watched = (onPost: () => void = () => {}): World => ({
     env: { KEY: "k" },
@@ -28,7 +30,9 @@ describe("the requests of a deployment", function () {
   });
 
   beforeEach(async () => {
-    rig = await openComposeRig();
+    logged = "";
+    const destination = { write: (line: string) => void (logged += line) };
+    rig = await openComposeRig(openLog({ level: "trace", destination }));
     posts = [];
   });
   afterEach(() => rig.close());
@@ -41,6 +45,43 @@ describe("the requests of a deployment", function () {
     assert.deepEqual(posts.map(({ path }) => path), ["/skep/v1/stacks/shop/plan", "/skep/v1/stacks/shop"]);
     assert.deepEqual(posts[0]?.body, posts[1]?.body);
     assert.equal(await rig.names(), "web");
+  });
+
+  it("show in a dry run with --no-recreate the scaling of the real run", async () => {
+    rig.project('  web: { image: "web:1" }');
+    await rig.deploy();
+    const replicas = async () => (await rig.specs())[0]?.Mode?.Replicated?.Replicas;
+    const line = "up -d --pull never --no-recreate --scale web=5";
+    assert.match(await rig.compose(`${line} --dry-run`), /shop_web would be scaled to 5/);
+    assert.equal(await replicas(), 1);
+    await rig.compose(line);
+    assert.equal(await replicas(), 5);
+  });
+
+  it("put no value of a secret or of .env into the output or the log", async () => {
+    const file = (more: string, secret = "") => `  web: { image: "web:1", environment: ["PW=\${PW}"], env_file: .env, secrets: [a, b], ${more} }
+secrets: { a: { environment: KEY }, b: { file: key, ${secret} } }`;
+    let printed = "";
+    const attempt = async (env: string, services: string, ending: number) => {
+      rig.write("shop/.env", `KEY=hidden-key\n${env}\n`);
+      rig.project(services);
+      printed += await rig.deploy("--dry-run", ending);
+      printed += await rig.deploy("", ending);
+    };
+    rig.write("shop/key", "hidden-file");
+    await rig.swarm("service create -d --no-resolve-image --name other -p 81:80 other:1");
+    await attempt("PW=hidden-1", file(""), 0);
+    await attempt("PW=hidden-2", file(""), 0);
+    await attempt("PW=a$hidden", file(""), 0);
+    for (const env of ["PW=a${hidden", "PW=a${hidden!}", 'PW="hidden', "PW=1\nhidden value"])
+      await attempt(env, file(""), 1);
+    for (const more of ['ports: ["81:80"]', "deploy: { placement: { constraints: [x] } }"])
+      await attempt("PW=hidden-3", file(more), 1);
+    await attempt("PW=hidden-3", file("", 'name: "no name"'), 1);
+    rig.write("shop/key", "hidden-file".repeat(100_000));
+    await attempt("PW=hidden-3", file(""), 1);
+    assert.match(logged, /request refused/);
+    assert.doesNotMatch(printed + logged, /hidden|aGlkZGVu/);
   });
 
   it("refuse in a dry run with --no-recreate the scaling that the real run refuses", async () => {

@@ -612,8 +612,7 @@ describe("an edit of a project", function () {
         asking({
           kind: "data",
           source: "shop_dir.data",
-          to: "shop_dir.data::/pg",
-          mentions: ["/pg/data"],
+          mentions: ["in the volume shop_dir.data at /pg, and no longer at /pg/data"],
         }),
       );
       await rig.up(around, "", 130, answering("n"));
@@ -699,7 +698,7 @@ describe("an edit of a project", function () {
           asking({
             kind: "data",
             source: "shop_dir.data",
-            to: "shop_dir.data:main:/pg",
+            mentions: ["would get main in the volume shop_dir.data at /pg,"],
             canKeep: true,
           }),
         );
@@ -748,7 +747,7 @@ describe("an edit of a project", function () {
       await rig.up(
         pg("db"),
         "--yes",
-        asking({ kind: "data", source: "shop_dir.data", to: "::/data" }),
+        asking({ kind: "data", source: "shop_dir.data", mentions: ["would get an empty directory at /data,"] }),
       );
       await rig.announces(pg("db"), "--data leave", "data leave-behind shop_db shop_dir.data");
     });
@@ -769,7 +768,7 @@ describe("an edit of a project", function () {
       await rig.up(
         db("db", "/srv/pg"),
         "",
-        asking({ kind: "data", source: "/srv/data", to: "/srv/pg::/data", canKeep: true }),
+        asking({ kind: "data", source: "/srv/data", mentions: ["would get /srv/pg at /data,"], canKeep: true }),
       );
       assert.doesNotMatch(await rig.up(db("db", "/srv/pg"), "--data keep"), /stays behind/);
       assert.equal(await rig.labels(CREATE_PATHS_LABEL), "");

@@ -8,6 +8,7 @@ import { stackWorkOf } from "../../cli/stack/stack-work.ts";
 import { send, type Api } from "../../client/api.ts";
 import { listServices } from "../../client/calls/services.ts";
 import type { PlanEffect } from "../../contract/api/stack-types.ts";
+import type { Logger } from "../../lib/log.ts";
 import { splitWords } from "../../lib/words.ts";
 import { make } from "../../proto/codec.ts";
 import { openTeamCluster } from "../api/team-cluster.ts";
@@ -44,8 +45,8 @@ export function printedEffects(effects: readonly PlanEffect[], printed: string):
 }
 
 /** A cluster in this process, with the proxy, and a folder `shop` from which `swarm up` deploys to it. */
-export async function openProjectRig() {
-  const teams = await openTeamCluster();
+export async function openProjectRig(log?: Logger) {
+  const teams = await openTeamCluster(log);
   const { cluster, admin } = teams;
   const root = fs.mkdtempSync(join(tmpdir(), "skep-project-"));
   const files: Record<string, string> = {};

@@ -1,35 +1,35 @@
 import assert from "node:assert/strict";
-import { OpenQuestions, type Question } from "../../manager/stacks/planner/questions.ts";
+import { hasReason, messageOf } from "../../lib/errors.ts";
 import { assertMentions } from "../assert-error.ts";
 
-/** A question of the planner, in a form that does not depend on the planner's own types. */
+/** A question, as a user reads it in the refusal of a deployment. */
 interface Asked {
-  readonly kind: Question["kind"];
+  readonly kind: "twin" | "writer" | "data";
   readonly service: string;
   /** The second server, the left-over writer, or the service that `service` may continue. Empty if there is none. */
   readonly other: string;
   /** The volume or path that has the data. */
   readonly source: string;
-  /** What the mount would get instead: `source:subpath:target`. Only questions about data have it. */
-  readonly to?: string;
-  /** Whether `--data keep` answers it. */
-  readonly canKeep?: boolean;
+  /** Whether the advice offers `--data keep`. */
+  readonly canKeep: boolean;
 }
 
-function summarize(question: Question): Asked {
-  const { kind, service } = question;
-  if (kind === "twin") return { kind, service, other: question.other, source: question.source };
-  if (kind === "writer")
-    return { kind, service, other: question.leftOver, source: question.source };
-  const { doubtful, from, to, isWithin, kept } = question;
-  return {
-    kind,
-    service,
-    other: doubtful,
-    source: from.source,
-    to: [to.source, to.subpath, to.target].join(":"),
-    canKeep: isWithin || kept !== undefined,
-  };
+const STORAGE = String.raw`(?:the volume )?(?<source>\S+)`;
+const SENTENCES: readonly (readonly [Asked["kind"], string])[] = [
+  ["twin", String.raw`^The replicas of (?<service>(?<other>\S+)) .* server on ${STORAGE},`],
+  ["twin", String.raw`^Services (?<service>\S+) and (?<other>\S+) .* program on ${STORAGE} at`],
+  ["writer", String.raw`^Service (?<other>\S+) .* It writes to ${STORAGE}, which (?<service>\S+)`],
+  [
+    "data",
+    String.raw`^Service (?<service>\S+) (?:.* the data of (?<other>\S+) in )?.* --data '?(?<source>[^=]+)=(?:keep|leave)`,
+  ],
+];
+
+function askedIn(line: string): readonly Asked[] {
+  return SENTENCES.flatMap(([kind, pattern]) => {
+    const { service, other = "", source = "" } = new RegExp(pattern).exec(line)?.groups ?? {};
+    return service ? { kind, service, other, source, canKeep: line.includes("=keep") } : [];
+  });
 }
 
 type ExpectedQuestion = Partial<Asked> & { readonly mentions?: readonly string[] };
@@ -37,13 +37,14 @@ type ExpectedQuestion = Partial<Asked> & { readonly mentions?: readonly string[]
 /** Expects a deployment to be refused with these questions, and perhaps with others. */
 export function asking(...expected: readonly ExpectedQuestion[]): (error: unknown) => true {
   return (error) => {
-    assert(error instanceof OpenQuestions, String(error));
-    const asked = error.questions.map(summarize);
+    const message = messageOf(error);
+    assert(hasReason(error, "open-questions"), message);
+    const asked = message.split("\n  ").flatMap(askedIn);
     for (const { mentions = [], ...fields } of expected) {
       const isLike = (one: Asked): boolean =>
         Object.entries(fields).every(([key, value]) => one[key as keyof Asked] === value);
-      assert(asked.some(isLike), `expected ${JSON.stringify(fields)} in ${JSON.stringify(asked)}`);
-      assertMentions(error.message, ...mentions);
+      assert(asked.some(isLike), `expected ${JSON.stringify(fields)} in ${message}`);
+      assertMentions(message, ...mentions);
     }
     return true;
   };

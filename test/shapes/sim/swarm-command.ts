@@ -11,7 +11,7 @@ export async function swarmCommand(
   cluster: SimCluster,
   client: SimClient,
   args: readonly string[],
-  user: Pick<World, "answer" | "terminal"> = {},
+  user: Pick<World, "answer" | "terminal" | "files"> = {},
 ): Promise<void> {
   const { api, clock, signal } = client;
   // The command loads its modules in real time. So virtual time passes only while it waits for a request, a socket or a timer.
