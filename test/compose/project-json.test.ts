@@ -61,7 +61,7 @@ describe("a project as JSON", () => {
       ['"services":[', '"services":[{"Name":"x"},'],
       ['"Image":"web:1"', '"Image":1'],
       ['"Mounts":[', '"Mounts":[null,'],
-      ['"bytes":0', '"bytes":99'],
+      ['"bytes":', '"bytes":99'],
       ['"places":[', '"places":[1,'],
     ] as const) {
       assert(text.includes(from), from);

@@ -158,7 +158,16 @@ const ANSWERS: Readonly<Record<string, unknown>> = {
   "GET /v1/renewals": [{ Name: "a.test", State: "done", ExpiresAt: TIME }],
   "GET /v1/sites": [{ URL: "https://a.test", ServiceName: "web", State: "ready" }],
   "GET /v1/stacks/shop": { CanStore: true },
-  "POST /commit": { IDs: [id("web"), id("web")], IsRecorded: true, Warnings: [] },
+  "GET /v1/rollouts": [
+    {
+      Service: inStack("web"),
+      State: "running",
+      Done: 2,
+      Total: 2,
+      Slots: ["1/2", "2/2"].map((Name) => ({ Name, State: "running" })),
+    },
+  ],
+  "POST /v1/intents": { ID: 3, Targets: [], Leftovers: [], Warnings: [] },
   "GET /v1/offsite": { Repository: "/r" },
   "POST /v1/oidc": { Issuer: "https://id.test" },
   "GET /v1/changes": { Changes: [CHANGE] },

@@ -48,7 +48,7 @@ const CHOICE = {
   "--task t2": `t2${ID}/exec`,
 };
 const NO_PROGRESS = { "--quiet": "!web.1" };
-const NO_WAIT = { "--detach": "!GET /tasks", "--quiet": "!running" };
+const NO_WAIT = { "--detach": "!GET /skep/v1/rollouts", "--quiet": "!1/2: running" };
 const PLACE = { "--node beta": "node:beta", "--runtime process": "runtime:process" };
 const TLS = {
   "--tlscacert /ca": "ca:/ca",
@@ -342,7 +342,7 @@ export const FLAG_EFFECTS: Readonly<Record<string, Effects>> = {
     "--ports none": "ports:none",
     "--priority 7": "priority:7",
   },
-  "proxy enable": { "--detach": "!GET /tasks" },
+  "proxy enable": { "--detach": "!GET /skep/v1/rollouts" },
   "proxy enable | -d": {
     "--acme-ca /ca": "ACMERoots:PEM of ca",
     "--acme-directory https://ca.test": "ACMEDirectory:https://ca.test",
@@ -452,7 +452,7 @@ export const FLAG_EFFECTS: Readonly<Record<string, Effects>> = {
   },
   "service restart | web": NO_WAIT,
   "service rollback | web": { ...NO_WAIT, "--to 7": "rollback:7" },
-  "service scale | web=2": { "--detach": "!GET /tasks" },
+  "service scale | web=2": { "--detach": "!GET /skep/v1/rollouts" },
   "service update | -d web": {
     ...SERVICE,
     "--abort": "/abort",
@@ -472,7 +472,7 @@ export const FLAG_EFFECTS: Readonly<Record<string, Effects>> = {
   "stack logs | shop": LOGS,
   "stack ls": { ...list("Name", "shop", "shop"), "--filter name=other": "!shop", ...FILTER },
   "stack ps | shop": TASKS,
-  "stack rm | shop": { "--detach": "!GET /tasks" },
+  "stack rm | shop": { "--detach": "Immediately:true" },
   "stack services | shop": { ...FILTER, ...list("Name", "db", "db") },
   "task exec | t1 date": COMMAND,
   "task inspect | t1": inspect(),
