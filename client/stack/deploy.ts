@@ -15,7 +15,7 @@ import type {
 } from "../../contract/api/stack-types.ts";
 import type { ResponseOf } from "../../contract/routes/table.ts";
 import { assert } from "../../lib/assert.ts";
-import { failedPrecondition, isSwarmError } from "../../lib/errors.ts";
+import { failedPrecondition, hasReason, isSwarmError } from "../../lib/errors.ts";
 import { send, type Api } from "../api.ts";
 import type { RegistryLogins } from "../calls/pin-image.ts";
 import type { StackWork } from "./steps.ts";
@@ -61,13 +61,22 @@ async function loginsFor(
   return (await Promise.all(found)).flat();
 }
 
+/** A manager of 0.6.0 refuses a project as an invalid request. The route for rollouts, which it lacks too, tells it from a later one. */
+function cannotPlan(api: Api): Promise<boolean> {
+  return send(api, "GET /skep/v1/rollouts").then(
+    () => false,
+    (error: unknown) => hasReason(error, "unknown-request"),
+  );
+}
+
 /** Explains the refusals of servers that cannot plan a project. */
-function explainRefusal(error: unknown): never {
-  if (isSwarmError(error, "invalid") && error.message.startsWith("Files is required"))
+async function explainRefusal(api: Api, error: unknown): Promise<never> {
+  if (isSwarmError(error, "invalid") && (await cannotPlan(api)))
     throw failedPrecondition(
-      "this manager is older than this client, so nothing was deployed. Next: swarm upgrade",
+      "this manager is too old to plan a deployment, so nothing was changed. Next: swarm upgrade",
+      { details: { reason: "unsupported-release" } },
     );
-  if (isSwarmError(error, "not-found") && error.message.includes("page not found"))
+  if (isSwarmError(error, "not-found") && hasReason(error, "unknown-request"))
     throw failedPrecondition(
       "this server keeps no records of stacks: only Skep's managers do. For Docker's swarm mode, use \"docker stack\", or move to Skep: swarm migrate plan",
     );
@@ -100,7 +109,7 @@ export async function sendStack(
     OneOff: options.oneOff,
   };
   const route = `POST /skep/v1/stacks/:name${action === "plan" ? "/plan" : ""}` as const;
-  const reply = await send(api, route, { name: stack.name, body }).catch(explainRefusal);
+  const reply = await send(api, route, { name: stack.name, body }).catch((error: unknown) => explainRefusal(api, error));
   assert(!("Problems" in reply), "errors in the files are a refusal");
   return reply;
 }

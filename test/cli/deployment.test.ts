@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { randomBytes } from "node:crypto";
 import type { Call } from "../../client/api.ts";
+import { refused } from "../../client/transport/errors.ts";
 import { openApi } from "../../client/transport/open-api.ts";
-import { invalid } from "../../lib/errors.ts";
 import { openLog } from "../../lib/log.ts";
 import { openComposeRig, type ComposeRig } from "./compose-rig.ts";
 import type { World } from "./harness.ts";
@@ -17,12 +17,12 @@ describe("the requests of a deployment", function () {
   let posts: Call[];
   let logged: string;
 
-  const watched = (onPost: () => void = () => {}): World => ({
+  const watched = (): World => ({
     env: { KEY: "k" },
     async connect(...args) {
       const api = await openApi(...args);
       const request = async <T>(call: Call): Promise<T> => {
-        if (call.method !== "GET" && posts.push(call)) onPost();
+        if (call.method !== "GET") posts.push(call);
         return api.request<T>(call);
       };
       return { ...api, request };
@@ -101,9 +101,17 @@ secrets: { a: { environment: KEY }, b: { file: key, ${secret} } }`;
 
   it("name the upgrade that an older manager needs", async () => {
     rig.project(SHOP);
-    const asOld = watched(() => {
-      throw invalid("Files is required and must not be empty");
-    });
-    assert.match(await rig.deploy("", { code: "failed-precondition" }, asOld), /swarm upgrade/);
+    const connect: World["connect"] = async (...args) => {
+      const api = await openApi(...args);
+      const request = async <T>(call: Call): Promise<T> => {
+        if (call.method === "POST") throw refused(400, '{"message":"Files is required"}');
+        if (call.path.endsWith("/rollouts")) throw refused(404, '{"message":"page not found"}');
+        return api.request<T>(call);
+      };
+      return { ...api, request };
+    };
+    const asOld = { env: { KEY: "k" }, connect };
+    for (const flags of ["", "--dry-run"])
+      assert.match(await rig.deploy(flags, { reason: "unsupported-release" }, asOld), /swarm upgrade/);
   });
 });
