@@ -4,7 +4,13 @@ import { nodeError, RequestError } from "../request-error.ts";
 import { swarmInfo } from "../routes/system.ts";
 import { describePlaceholders } from "../../compose/placeholder.ts";
 import { ProblemsError, type Problem } from "../../compose/problems.ts";
-import type { DeployedStack, FileProblem, PlannedStack, StackProblems, StackQuestions } from "../../contract/api/stack-types.ts";
+import type {
+  DeployedStack,
+  FileProblem,
+  PlannedStack,
+  StackProblems,
+  StackQuestions,
+} from "../../contract/api/stack-types.ts";
 import type { StackOutcome } from "../../contract/stack-changes.ts";
 import { mayLackDefaultPolicy } from "../../contract/views/volumes.ts";
 import { assert } from "../../lib/assert.ts";
@@ -27,7 +33,10 @@ async function gather(
   request: ApiRequest,
   asked: StackCall,
 ): Promise<{ readonly packed: Uint8Array; readonly findings: Findings }> {
-  const { planner, call: { signal } } = request;
+  const {
+    planner,
+    call: { signal },
+  } = request;
   const edited = asked.body.Base ? await readSnapshot(request, asked.name) : undefined;
   const { packed, names } = await planner.call("readDeployment", [asked, edited], signal);
   const snapshot = await readSnapshot(request, asked.name, names);
@@ -38,7 +47,12 @@ async function gather(
     lookups.volumes === "none" ? undefined : readVolumes(request, lookups.volumes === "required"),
   ]);
   const mayLackPolicy = lookups.policy && mayLackDefaultPolicy(await swarmInfo(request));
-  const findings = { snapshot: { ...snapshot, Volumes }, pins, mayLackPolicy, refusedAddresses: new Map() };
+  const findings = {
+    snapshot: { ...snapshot, Volumes },
+    pins,
+    mayLackPolicy,
+    refusedAddresses: new Map(),
+  };
   return { packed, findings };
 }
 
@@ -72,7 +86,12 @@ async function planAndCommit(
   const isOutdated = !asked.isPlan && Planned !== "" && Planned !== draft.plan.ID;
   const isRefused = isOutdated || draft.checks.refusals.length > 0;
   const mode = draft.isFinal ? "commit" : "forecast";
-  const outcome = await commitStack(request, findings.snapshot, draft.changes, isRefused ? "check" : mode);
+  const outcome = await commitStack(
+    request,
+    findings.snapshot,
+    draft.changes,
+    isRefused ? "check" : mode,
+  );
   // A deployed service goes on without its first fixed addresses if it cannot have them.
   const refused = outcome.Refusals.filter(
     ({ Kind, Name }) => Kind === "service" && draft.addressed.includes(Name),
@@ -135,6 +154,10 @@ export async function planStack(
   }
 }
 
-export function deployStack(request: ApiRequest, name: string, body: StackCall["body"]): Promise<Reply> {
+export function deployStack(
+  request: ApiRequest,
+  name: string,
+  body: StackCall["body"],
+): Promise<Reply> {
   return answer(request, { name, body, isPlan: false }).catch(refuse);
 }

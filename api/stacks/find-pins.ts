@@ -11,6 +11,7 @@ import { NO_ENGINE, noEngine } from "../local/local-paths.ts";
 import { RequestError } from "../request-error.ts";
 import { inventoriesOf } from "../routes/data.ts";
 import { keptImageJson, nodeImageJson } from "../translate/data.ts";
+import { ifNodesFail } from "./snapshot.ts";
 import { findPin, type FoundPin, type ImageSources } from "../../contract/find-pin.ts";
 import { nodeName } from "../../contract/views/swarm.ts";
 import { linked } from "../../lib/abort.ts";
@@ -36,7 +37,11 @@ async function askRegistry(
   return reply.body as Distribution;
 }
 
-function sourcesFor(request: ApiRequest, lookup: ImageLookup, nodes: readonly Node[]): ImageSources {
+function sourcesFor(
+  request: ApiRequest,
+  lookup: ImageLookup,
+  nodes: readonly Node[],
+): ImageSources {
   const { person, call, consistency } = request;
   const mayList = allows(person, OWN_ROUTES["GET /skep/v1/images"].right);
   return {
@@ -46,9 +51,12 @@ function sourcesFor(request: ApiRequest, lookup: ImageLookup, nodes: readonly No
         throw error;
       }),
     copies: async (reference) => {
-      const work = { kind: "listImages", listImages: make("ListImagesWork", { reference }) } as const;
-      const parts = mayList ? await inventoriesOf(request, work).catch(onCode([])) : [];
-      return parts.flatMap(({ images }) => images.map(nodeImageJson));
+      const work = {
+        kind: "listImages",
+        listImages: make("ListImagesWork", { reference }),
+      } as const;
+      const parts = mayList ? await inventoriesOf(request, work).catch(ifNodesFail) : [];
+      return (parts ?? []).flatMap(({ images }) => images.map(nodeImageJson));
     },
     kept: () =>
       request
@@ -68,7 +76,8 @@ export async function findPins(
   // Node warns of many listeners on an ordinary signal.
   using link = linked(request.call.signal);
   const found = [...lookups].map(async ([key, one]) => {
-    const find = (): Promise<FoundPin> => findPin(sourcesFor(request, one, nodes), one.image, one.before);
+    const find = (): Promise<FoundPin> =>
+      findPin(sourcesFor(request, one, nodes), one.image, one.before);
     return [key, await limit.run(find, link.signal)] as const;
   });
   return new Map(await Promise.all(found));

@@ -1,7 +1,12 @@
 /** The pure functions that the planner's thread runs. Their arguments and results are data. */
 import { deserialize, serialize } from "node:v8";
 import { planStackRollback } from "../../manager/stacks/planner/plan-rollback.ts";
-import { lookupsFor, planStack, type Draft, type Lookups } from "../../manager/stacks/planner/plan-stack.ts";
+import {
+  lookupsFor,
+  planStack,
+  type Draft,
+  type Lookups,
+} from "../../manager/stacks/planner/plan-stack.ts";
 import { readDeployment, type StackCall } from "./read-deployment.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import type { StackRecord } from "../../contract/api/stack-record-types.ts";
@@ -29,8 +34,11 @@ export const PLANNER = {
     const names = { networks: namesOf("networks"), secrets, configs: namesOf("configs") };
     return { packed: serialize(deployment), names };
   },
-  lookupsFor: (packed: Packed, live: readonly ServiceSpec[], record: StackRecord | undefined): Lookups =>
-    lookupsFor(unpack(packed), live, record),
+  lookupsFor: (
+    packed: Packed,
+    live: readonly ServiceSpec[],
+    record: StackRecord | undefined,
+  ): Lookups => lookupsFor(unpack(packed), live, record),
   planStack: (packed: Packed, findings: Findings): Draft | StackQuestions =>
     planStack(unpack(packed), findings),
   planStackRollback,

@@ -22,8 +22,7 @@ export function variablesOf(
   fallback?: Fallback,
   problems: Problems = new Problems(),
 ): Labels {
-  if (DotEnv.length > FILES_BYTES_MAX)
-    throw invalid(`DotEnv exceeds ${FILES_BYTES_MAX >> 20} MiB`);
+  if (DotEnv.length > FILES_BYTES_MAX) throw invalid(`DotEnv exceeds ${FILES_BYTES_MAX >> 20} MiB`);
   const given = new Map(Object.entries(Variables));
   const earlier = (name: string): string | undefined => fallback?.variable(name, MAIN_SCOPE);
   const pasted = readDotEnv(DotEnv, DOT_ENV, (name) => given.get(name), problems, earlier);
@@ -45,8 +44,7 @@ export function readStack(name: string, body: Decoded<StackRequest>, fallback?: 
   for (const field of ["Files", "ComposeFiles"] as const)
     if (body[field].length === 0) throw invalid(`${field} is required and must not be empty`);
   const directory = body.Directory || "/";
-  if (!isAbsolute(directory))
-    throw invalid(`Directory must be an absolute path: "${directory}"`);
+  if (!isAbsolute(directory)) throw invalid(`Directory must be an absolute path: "${directory}"`);
   const files = new Map(
     body.Files.map((file) => [resolve(directory, file.Path), Buffer.from(file.Data, "base64")]),
   );

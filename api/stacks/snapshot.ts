@@ -11,7 +11,7 @@ import type {
   StoredTask,
 } from "../../contract/stack-changes.ts";
 import { stackConfigOf, unconvertedStack } from "../../contract/stack-configs.ts";
-import { onCode } from "../../lib/errors.ts";
+import { isSwarmError, onCode } from "../../lib/errors.ts";
 import { labelOf, nameOf, ownerOf } from "../../model/owner.ts";
 import { make } from "../../proto/codec.ts";
 import { ReadConsistency, type Stack } from "../../proto/generated.ts";
@@ -20,7 +20,7 @@ import { isMember, visible } from "../access/reach.ts";
 import { exceedsLabel, rightFor } from "../access/rights.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { matchesLabels } from "../filters.ts";
-import { forbidden } from "../request-error.ts";
+import { forbidden, RequestError } from "../request-error.ts";
 import { inventoriesOf } from "../routes/data.ts";
 import { isPredefined } from "../routes/networks.ts";
 import { changeJson } from "../translate/change.ts";
@@ -61,9 +61,14 @@ export async function readVolumes(
   const listing = inventoriesOf(request, work).then((parts) =>
     parts.flatMap(({ volumes }) => volumes.map(nodeVolumeJson)),
   );
-  return isNeeded
-    ? listing
-    : listing.catch(onCode(undefined, "denied", "unavailable", "failed-precondition"));
+  return isNeeded ? listing : listing.catch(ifNodesFail);
+}
+
+/** Passes on an error unless it says that the nodes cannot be asked, or not by this caller. */
+export function ifNodesFail(error: unknown): undefined {
+  if (error instanceof RequestError && error.status === 503) return undefined;
+  if (isSwarmError(error, "denied", "unavailable", "failed-precondition")) return undefined;
+  throw error;
 }
 
 /** The record. If it was converted from a config, the record of changes says who wrote that. */

@@ -109,7 +109,9 @@ export async function sendStack(
     OneOff: options.oneOff,
   };
   const route = `POST /skep/v1/stacks/:name${action === "plan" ? "/plan" : ""}` as const;
-  const reply = await send(api, route, { name: stack.name, body }).catch((error: unknown) => explainRefusal(api, error));
+  const reply = await send(api, route, { name: stack.name, body }).catch((error: unknown) =>
+    explainRefusal(api, error),
+  );
   assert(!("Problems" in reply), "errors in the files are a refusal");
   return reply;
 }

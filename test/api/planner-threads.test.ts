@@ -1,61 +1,53 @@
 import assert from "node:assert/strict";
-import { once } from "node:events";
-import type { Duplex } from "node:stream";
-import { StackThreads, type StackJob } from "../../api/stacks/stack-thread.ts";
+import { PlannerThreads } from "../../api/stacks/planner-threads.ts";
+import { ProblemsError } from "../../compose/problems.ts";
 import { linked } from "../../lib/abort.ts";
 import { systemClock, type Clock } from "../../lib/clock.ts";
-import { duplexPair } from "../../lib/duplex-pair.ts";
 import { decodedRequest } from "./stack-request.ts";
 
-function jobOf(text: string): StackJob {
-  const body = { Files: [{ Path: "c.yml", Data: btoa(text) }], ComposeFiles: ["c.yml"] };
-  return { action: "plan", name: "app", body: decodedRequest(body), wantsProblems: true };
-}
-
-const VALID = jobOf("services: {a: {image: x}}");
+const VALID = "services: {a: {image: x}}";
 const NEVER = new AbortController().signal;
-const silent = (): Duplex => duplexPair()[0];
 
-describe("the thread of a stack", () => {
-  it("reports where the file exceeds a limit", async () => {
-    const json = await new StackThreads(systemClock).run(
-      jobOf(`a: ${"[".repeat(9_000)}`),
-      silent,
-      NEVER,
-    );
-    assert.match(
-      Buffer.from(json).toString(),
-      /^\{"Problems":\[\{"File":"c.yml","Line":1,.*nested more than 100/,
-    );
+describe("the planner's threads", () => {
+  let threads: PlannerThreads;
+  beforeEach(() => (threads = new PlannerThreads(systemClock)));
+  afterEach(() => threads.close());
+
+  function read(text: string, signal = NEVER) {
+    const body = decodedRequest({ Files: [{ Path: "c", Data: btoa(text) }], ComposeFiles: ["c"] });
+    return threads.call("readDeployment", [{ name: "app", body, isPlan: true }, undefined], signal);
+  }
+
+  it("report where a file exceeds a limit, and go on", async () => {
+    await assert.rejects(read(`a: ${"[".repeat(9_000)}`), (error) => {
+      assert(error instanceof ProblemsError);
+      return /^c:1:.*nested more than 100/.test(error.message);
+    });
+    assert.deepEqual((await read(VALID)).names.networks, ["app_default"]);
   });
 
-  it("ends when its caller disconnects, and closes its connections", async () => {
-    const [client, server] = duplexPair();
+  it("end a call when its caller disconnects", async () => {
     const [caller, reason] = [new AbortController(), new Error("gone")];
-    const running = new StackThreads(systemClock).run(VALID, () => client, caller.signal);
-    await once(server, "data");
-    const closed = once(server.resume(), "end");
+    const running = read(VALID, caller.signal);
+    await systemClock.turn();
     caller.abort(reason);
     await assert.rejects(running, reason);
-    await closed;
   });
 
-  it("is stopped when reading takes too long", async () => {
+  it("end a call that takes too long", async () => {
     const clock: Clock = { ...systemClock, after: (_ms, call) => systemClock.after(0, call) };
-    await assert.rejects(new StackThreads(clock).run(VALID, silent, NEVER), {
-      status: 400,
-      message: /took more than 120 s/,
-    });
+    threads = new PlannerThreads(clock);
+    await assert.rejects(read(VALID), { code: "invalid", message: /took more than 120 s/ });
   });
 
-  it("is refused while 36 others run or wait, and accepted after they have ended", async () => {
-    const threads = new StackThreads(systemClock);
+  it("refuse a call while 256 others run or wait, and accept it after they have ended", async () => {
     using callers = linked(NEVER);
-    const run = (): Promise<unknown> => threads.run(VALID, silent, callers.signal);
-    const others = Promise.allSettled(Array.from({ length: 36 }, run));
-    await assert.rejects(run(), { status: 503, message: /busy with 36 other requests/ });
+    const others = Promise.allSettled(
+      Array.from({ length: 256 }, () => read(VALID, callers.signal)),
+    );
+    await assert.rejects(read(VALID), { code: "unavailable", message: /busy with 256 other/ });
     callers.abort();
     await others;
-    await assert.rejects(run(), { code: "cancelled" });
+    await read(VALID);
   });
 });

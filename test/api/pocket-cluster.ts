@@ -52,7 +52,7 @@ export class PocketCluster {
   readonly #abort = linked(new AbortController().signal);
   #running: Promise<unknown> = Promise.resolve();
   #engine: ApiServer | undefined;
-  readonly #control: ControlApi;
+  readonly control: ControlApi;
 
   private constructor() {
     this.store.attach(this.#raft);
@@ -64,7 +64,7 @@ export class PocketCluster {
       learner: false,
       reachable: true,
     };
-    this.#control = openControl({
+    this.control = openControl({
       store: this.store,
       raft: {
         status: () => ({ ...this.#raft.status(), members: [member] }),
@@ -93,7 +93,7 @@ export class PocketCluster {
     cluster.#engine = await openApiServer(
       { hosts: [`unix://${socketPath}`] },
       {
-        control: () => (cluster.node.state.controlAvailable ? cluster.#control : undefined),
+        control: () => (cluster.node.state.controlAvailable ? cluster.control : undefined),
         logs: () => cluster.logs,
         taskAccess: () => cluster.#taskAccess(),
         node: cluster.node,

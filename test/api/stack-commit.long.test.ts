@@ -4,17 +4,23 @@ import { listServices } from "../../client/calls/services.ts";
 import { loadStack } from "../../compose/load.ts";
 import { removeInOrder } from "../../client/stack/intents.ts";
 import { rollBack } from "./roll-back.ts";
-import { stackFilters } from "../../client/stack/stack-objects.ts";
+import { readStackObjects, stackFilters } from "../../client/stack/stack-objects.ts";
+import { refused } from "../../client/transport/errors.ts";
 import { TEAM_LABEL } from "../../contract/api/labels.ts";
 import { WRITES_MAX, type StackWrite } from "../../contract/api/stack-record-types.ts";
 import { linked } from "../../lib/abort.ts";
 import { systemClock } from "../../lib/clock.ts";
-import { hasReason, SwarmError } from "../../lib/errors.ts";
+import { hasReason } from "../../lib/errors.ts";
 import { make } from "../../proto/codec.ts";
 import { eventually } from "../fakes/eventually.ts";
 import { errorWith } from "../assert-error.ts";
 import { openTeamCluster, type TeamCluster } from "./team-cluster.ts";
-import { deployStack, type DeployOptions, readKeptFiles } from "../../client/stack/deploy.ts";
+import {
+  deployStack,
+  planStack,
+  type DeployOptions,
+  readKeptFiles,
+} from "../../client/stack/deploy.ts";
 
 const isTooLarge = (error: unknown): boolean => hasReason(error, "too-large");
 const DENIED = { code: "denied" };
@@ -44,20 +50,54 @@ describe("a deployment that is stored as a whole", function () {
     onStep() {},
     onWarning: (text: string) => void warnings.push(text),
   });
-  function deploy(services: string, api = swarm.admin, options: DeployOptions = {}) {
-    const files = [{ path: "c", bytes: Buffer.from(`services:\n${services}`) }];
-    const around = {
+  function load(services: string) {
+    const files = [
+      {
+        path: "c",
+        bytes: Buffer.from(`services:
+${services}`),
+      },
+    ];
+    return loadStack(files, {
       stack: "app",
       variables: {},
       directory: "/p",
       profiles: [],
-      readFile: () => undefined,
-    };
-    return deployStack(workOf(api), loadStack(files, around), {
-      resolveImage: "never",
-      ...options,
+      readFile: (path) => (path.endsWith(".big") ? Buffer.alloc(450_000, path) : undefined),
     });
   }
+  const deploy = (services: string, api = swarm.admin, options: DeployOptions = {}) =>
+    deployStack(workOf(api), load(services), { resolveImage: "never", ...options });
+  const plan = (services: string) =>
+    planStack(workOf(swarm.admin), load(services), { resolveImage: "never" });
+  /** Lets `other` happen between the planning of the next deployments and their transactions. Counts those. */
+  function interfere(other: () => Promise<unknown>, times = 1) {
+    const { control } = swarm.cluster;
+    const { deployStack: store } = control;
+    const seen = { transactions: 0 };
+    let isInside = false;
+    const deployStack: typeof store = async (request, call) => {
+      if (!isInside && ++seen.transactions <= times) {
+        isInside = true;
+        await other();
+        isInside = false;
+      }
+      return store(request, call);
+    };
+    Object.assign(control, { deployStack });
+    return seen;
+  }
+  async function objectNames() {
+    const { networks, secrets, configs } = await readStackObjects(swarm.admin, "app");
+    return [...networks, ...[...secrets, ...configs].map(({ Spec }) => Spec)].map(
+      ({ Name }) => Name,
+    );
+  }
+  const takePort = () => {
+    const EndpointSpec = { Ports: [{ TargetPort: 1, PublishedPort: 8080 }] };
+    const body = { ...specOf("other", "other"), EndpointSpec };
+    return send(swarm.admin, "POST /services/create", { body });
+  };
   const services = () => listServices(swarm.admin, stackFilters("app"), false);
   const images = async () =>
     (await services())
@@ -100,39 +140,101 @@ describe("a deployment that is stored as a whole", function () {
     assert.deepEqual([...seen], [`a:1 b1:1 ${file(1)}`, `a:2 b2:2 ${file(2)}`]);
   });
 
-  it("never mixes with another one, even if they change different services", async () => {
+  it("is planned again if another one comes first, and never mixes with it", async () => {
     await deploy(service("a", 1) + service("b", 1));
-    const other = () => deploy(service("a", 1) + service("b", 1) + service("c", 3)).then(() => {});
-    await assert.rejects(
-      deploy(service("a", 2) + service("b", 2), swarm.admin, { beforeWrites: other }),
-      /changed by something else/,
+    const seen = interfere(() =>
+      deploy(service("a", 1) + service("c", 3), swarm.admin, { prune: true }),
     );
-    assert.equal(await images(), "a:1 b:1 c:3");
+    const mine = service("a", 2) + service("b", 2);
+    await deploy(mine, swarm.admin, { prune: true });
+    assert.deepEqual([await images(), await kept(), seen.transactions], ["a:2 b:2", mine, 2]);
   });
 
-  it("says so if another one has just removed a service", async () => {
-    await deploy(service("a", 1) + service("b", 1));
-    const other = () => deploy(service("a", 1), swarm.admin, { prune: true }).then(() => {});
-    await assert.rejects(
-      deploy(service("a", 2) + service("b", 2), swarm.admin, { beforeWrites: other }),
-      /changed by something else/,
-    );
+  it("is refused if another one comes first three times", async () => {
+    await deploy(service("a", 1));
+    let tag = 10;
+    interfere(() => deploy(service("a", ++tag)), Infinity);
+    await assert.rejects(deploy(service("a", 2)), /changed by something else/);
+    assert.equal(await images(), "a:13");
+  });
+
+  it("is refused if another one has changed the plan that it names", async () => {
+    await deploy(service("a", 1));
+    const { ID: planned } = await plan(service("a", 2));
+    interfere(() => deploy(service("a", 3)));
+    await assert.rejects(deploy(service("a", 2), swarm.admin, { planned }), /review the new plan/);
+    assert.equal(await images(), "a:3");
+  });
+
+  it("has the same plan and no conflict after the status of a service has changed", async () => {
+    await deploy(service("a", 1));
+    const { ID: planned } = await plan(service("a", 2));
+    const report = (message: string) =>
+      swarm.cluster.store.update((tx) => {
+        const updateStatus = make("UpdateStatus", { message });
+        tx.update("service", { ...tx.view.service.resolve("app_a"), updateStatus });
+      });
+    await report("first");
+    const seen = interfere(() => report("second"));
+    await deploy(service("a", 2), swarm.admin, { planned });
+    assert.deepEqual([await images(), seen.transactions], ["a:2", 1]);
   });
 
   it("changes nothing if the leader refuses one service", async () => {
     await deploy(service("a", 1) + service("b", 1));
-    const body = {
-      ...specOf("other", "other"),
-      EndpointSpec: { Ports: [{ TargetPort: 1, PublishedPort: 8080 }] },
-    };
-    const beforeWrites = () => send(swarm.admin, "POST /services/create", { body }).then(() => {});
+    interfere(takePort);
     await assert.rejects(
-      deploy(service("a", 2) + service("b", 2, 'ports: ["8080:80"]'), swarm.admin, {
-        beforeWrites,
-      }),
+      deploy(service("a", 2) + service("b", 2, 'ports: ["8080:80"]')),
       /service app_b: port '8080' is already in use/,
     );
     assert.equal(await images(), "a:1 b:1");
+  });
+
+  it("leaves no network, secret or config if it is refused, or only planned", async () => {
+    const file = (more: string) =>
+      service("a", 1, `secrets: [s], configs: [c], networks: [n], ${more}`) +
+      "networks: { n: }\nsecrets: { s: { file: s.big } }\nconfigs: { c: { content: x } }";
+    await takePort();
+    for (const attempt of [plan, deploy])
+      await assert.rejects(attempt(file('ports: ["8080:80"]')), /already in use/);
+    await assert.rejects(deploy(file('ports: ["81:80", "81:81"]')), { code: "invalid" });
+    assert.equal((await plan(file(""))).Objects.length, 3);
+    assert.deepEqual(await objectNames(), []);
+    await deploy(file(""));
+    assert.deepEqual(await objectNames(), ["app_n", "app_s", "app_c"]);
+  });
+
+  describe("with more secrets than fit into a transaction", () => {
+    const keys = Array.from({ length: 12 }, (_, at) => `s${at}`);
+    const file =
+      service("a", 1, `secrets: [${keys.join()}], ports: ["8080:80"]`) +
+      `secrets: { ${keys.map((key) => `${key}: { file: ${key}.big }`).join()} }`;
+
+    it("is planned and stored", async () => {
+      assert.equal((await plan(file)).Objects.length, 13);
+      await deploy(file);
+      assert.deepEqual([await images(), (await objectNames()).length], ["a:1", 13]);
+    });
+
+    it("removes them again if it is refused after its dry run", async () => {
+      interfere(takePort);
+      await assert.rejects(deploy(file), /already in use/);
+      assert.deepEqual(await objectNames(), []);
+    });
+  });
+
+  it("answers a chain of dependencies, and refuses one of 5,000", async () => {
+    const chain = (length: number) =>
+      Array.from({ length }, (_, at) =>
+        service(`s${at}`, 1, at ? `depends_on: [s${at - 1}]` : ""),
+      ).join("");
+    assert.equal((await plan(chain(100))).Services.at(-1)?.Name, "app_s99");
+    const body = {
+      Files: [{ Path: "c", Data: btoa(`services:\n${chain(5_000)}`) }],
+      ComposeFiles: ["c"],
+    };
+    for (const route of ["POST /skep/v1/stacks/:name", "POST /skep/v1/stacks/:name/plan"] as const)
+      await assert.rejects(send(swarm.admin, route, { name: "app", body }), isTooLarge);
   });
 
   it("removes no service whose volumes are being restored", async () => {
@@ -297,40 +399,13 @@ describe("a deployment that is stored as a whole", function () {
     assert.deepEqual([record?.Name, record?.Removed ?? []], ["app", []]);
   });
 
-  it("refuses too many services before any request, and too many bytes or values before any write", async () => {
-    const requests: string[] = [];
-    const api = intercepting(({ method, path }) => void requests.push(`${method} ${path}`));
+  it("is refused as a whole if it has too many services or bytes", async () => {
     const many = (count: number, more = "") =>
       Array.from({ length: count }, (_, at) => service(`s${at}`, 1, more)).join("");
-    await assert.rejects(deploy(many(WRITES_MAX + 1), api), isTooLarge);
-    assert.deepEqual(requests, []);
-    const large = `  first: { image: x, secrets: [], environment: &e [A=${"x".repeat(100_000)}] }\n`;
-    await assert.rejects(deploy(large + many(40, "environment: *e"), api), isTooLarge);
-    const variables = Array.from({ length: 1_000 }, (_, at) => `V${at}=1`).join();
-    const wordy = `  first: { image: x, environment: &e [${variables}] }\n`;
-    await assert.rejects(deploy(wordy + many(30, "environment: *e"), api), isTooLarge);
-    assert.deepEqual(
-      requests.filter((one) => !/^GET |\/plan$/.test(one)),
-      [],
-    );
-  });
-
-  it("advises finishing an upgrade only if the managers refuse a size that the client accepts", async () => {
-    const refusing = intercepting(({ path }) => {
-      if (path.endsWith("/commit"))
-        throw new SwarmError("invalid", "too many writes", { details: { reason: "too-large" } });
-    });
-    const adviceOf = (failing: Promise<unknown>) =>
-      failing.then(
-        () => assert.fail("it is deployed"),
-        (error: Error) => [
-          isTooLarge(error),
-          ...["swarm upgrade", "volumes"].map((word) => error.message.includes(word)),
-        ],
-      );
-    assert.deepEqual(await adviceOf(deploy(service("a", 1), refusing)), [true, true, true]);
-    const many = Array.from({ length: WRITES_MAX + 1 }, (_, at) => service(`s${at}`, 1)).join("");
-    assert.deepEqual(await adviceOf(deploy(many)), [true, false, true]);
+    const large = `  first: { image: x, environment: &e [A=${"x".repeat(100_000)}] }\n`;
+    for (const file of [many(WRITES_MAX + 1), large + many(45, "environment: *e")])
+      for (const attempt of [plan, deploy]) await assert.rejects(attempt(file), isTooLarge);
+    assert.deepEqual([await images(), await objectNames()], ["", []]);
   });
 
   it("removes a stack that has more services than one deployment can write", async () => {
@@ -363,7 +438,7 @@ describe("a deployment that is stored as a whole", function () {
 
   it("is refused by a server without records, before any write", async () => {
     const docker = intercepting(({ path }) => {
-      if (path.startsWith("/skep/")) throw new SwarmError("not-found", "page not found");
+      if (path.startsWith("/skep/")) throw refused(404, "page not found");
     });
     await assert.rejects(deploy(service("a", 1), docker), { code: "failed-precondition" });
     assert.equal((await services()).length, 0);

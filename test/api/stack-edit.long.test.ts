@@ -1,9 +1,5 @@
 import assert from "node:assert/strict";
 import { readFileSync } from "node:fs";
-import type { Decoded } from "../../api/route-input.ts";
-import { readEdit } from "../../api/stacks/read-edit.ts";
-import { readOptions } from "../../api/stacks/read-stack.ts";
-import { withSteps } from "../../api/stacks/with-steps.ts";
 import { send, type Api } from "../../client/api.ts";
 import { withReplaced } from "../../client/calls/edit-service.ts";
 import { withImages } from "../../contract/views/images.ts";
@@ -11,18 +7,13 @@ import { readService, writeService } from "../../client/calls/services.ts";
 import { loadStack } from "../../compose/load.ts";
 import { withImageLabels } from "../../compose/service.ts";
 import { containerSpecs } from "../../contract/views/containers.ts";
-import { deployStack } from "../../manager/stacks/planner/deploy.ts";
-import { readKeptStack } from "../../manager/stacks/planner/read-kept.ts";
-import { planIdOf } from "../../manager/stacks/planner/plan.ts";
-import { prepare } from "../../manager/stacks/planner/prepare.ts";
+import { deployStack } from "../../client/stack/deploy.ts";
 import { readStackObjects } from "../../client/stack/stack-objects.ts";
-import type { StackWork } from "../../client/stack/steps.ts";
-import { linked } from "../../lib/abort.ts";
 import { systemClock } from "../../lib/clock.ts";
+import { unavailable } from "../../lib/errors.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
-import type { StackRequest } from "../../contract/api/stack-types.ts";
+import type { DeployedStack, StackRequest } from "../../contract/api/stack-types.ts";
 import { openTeamCluster, type TeamCluster } from "./team-cluster.ts";
-import { decodedRequest } from "./stack-request.ts";
 
 const DIGEST = `@sha256:${"a".repeat(64)}`;
 const GOLDEN = new URL("../golden/stack-files-2/shop.json", import.meta.url);
@@ -73,7 +64,7 @@ const PLAIN = `services:
 secrets: { password: { file: secrets/pw.txt } }
 `;
 
-type Fields = Partial<Decoded<StackRequest>>;
+type Fields = StackRequest;
 const filesOf = (texts: Readonly<Record<string, string>>) =>
   Object.entries(texts).map(([Path, text]) => ({ Path, Data: btoa(text) }));
 
@@ -90,10 +81,7 @@ describe("an edit of a stack's kept files", () => {
     name = `s${++count}`;
   });
 
-  async function run<T>(act: (work: StackWork) => Promise<T>) {
-    using link = linked(new AbortController().signal);
-    return await withSteps({ api, clock: systemClock, signal: link.signal }, act);
-  }
+  const readKept = () => send(api, "GET /skep/v1/stacks/:name/files", { name });
 
   /** Deploys as the CLI does, with builds and digests. */
   async function deploy(text: string, format = 2) {
@@ -118,38 +106,26 @@ describe("an edit of a stack's kept files", () => {
       );
     });
     const pinned = { ...stack, services, ...(format === 2 && inputs && { inputs }) };
-    await run((work) => deployStack(work, pinned, { resolveImage: "never" }));
-    return pinned;
+    const { signal } = new AbortController();
+    const work = { api, clock: systemClock, signal, onStep() {}, onWarning() {} };
+    await deployStack(work, pinned, { resolveImage: "never" });
   }
 
-  /** What the route does, without the time that its thread takes to start. */
   async function edit(from = "", to = "", { Files = [], ...fields }: Fields = {}) {
-    const kept = await readKeptStack(api, name);
-    const body = decodedRequest({
+    const kept = await readKept();
+    const body = {
       Files: [
         ...filesOf({ "compose.yaml": atob(kept.Files[0]!.Data).replace(from, () => to) }),
         ...Files,
       ],
       ComposeFiles: ["compose.yaml"],
       Base: kept.Revision,
-      Directory: "",
-      Variables: {},
-      DotEnv: "",
-      Profiles: [],
-      AllowPrivileged: false,
       Prune: true,
-      Data: {},
-      ResolveImage: "",
-      Planned: "",
-      RegistryAuths: [],
-      Revert: false,
-      Unset: undefined,
       ...fields,
-    });
-    return run(async (work) => {
-      const read = await readEdit(api, name, body);
-      return deployStack(work, read.stack, readOptions(body, read.edit));
-    });
+    };
+    const reply = (await send(api, "POST /skep/v1/stacks/:name", { name, body })) as DeployedStack;
+    // Those of the loader do not depend on the edit.
+    return { ...reply, Warnings: reply.Warnings.filter((one) => !one.startsWith("compose.yaml:")) };
   }
 
   const specOf = async (key = "api") => (await readService(api, `${name}_${key}`)).Spec;
@@ -237,7 +213,7 @@ secrets: { pw: { file: secrets/pw.txt } }`);
       ["[debug]", "[tools]", /the variable DEBUG_PW/],
       ["environment: KEY", "content: x", /would lose its files/],
     ] as const)
-      await assert.rejects(edit(from, to), { status: 400, message });
+      await assert.rejects(edit(from, to), { code: "invalid", message });
   });
 
   it("replaces values on request, and reads pasted variables as .env", async () => {
@@ -365,48 +341,36 @@ secrets: { pw: { file: secrets/pw.txt } }`);
 
   it("lets one of several edits of a revision win", async () => {
     await deploy(PLAIN);
-    const { Revision: Base } = await readKeptStack(api, name);
+    const { Revision: Base } = await readKept();
     const results = await Promise.all(
       ["a", "b", "c"].map((note) =>
         edit("note: one", `note: ${note}`, { Base }).then(
           () => note,
-          (error: { status: number }) => error.status,
+          (error: { code: string }) => error.code,
         ),
       ),
     );
     assert.deepEqual(
-      results.filter((one) => one !== 409),
+      results.filter((one) => one !== "exists"),
       [(await specOf()).Labels?.["note"]],
     );
-    await assert.rejects(edit("", "", { Base: "none" }), { status: 409 });
-    const { Revision } = await readKeptStack(api, name);
+    await assert.rejects(edit("", "", { Base: "none" }), { code: "exists" });
+    const { Revision } = await readKept();
     await edit("", "", { Files: filesOf({ "secrets/pw.txt": "other" }) });
-    await assert.rejects(edit("", "", { Base: Revision }), { status: 409 });
+    await assert.rejects(edit("", "", { Base: Revision }), { code: "exists" });
   });
 
-  it("can be repeated after its deployment has failed", async () => {
+  it("changes nothing if it cannot be stored", async () => {
     await deploy(PLAIN);
     const before = await state();
-    api = {
-      ...rig.admin,
-      request: (call) =>
-        call.path.endsWith("/commit") ? Promise.reject(new Error("cut")) : rig.admin.request(call),
-    };
-    await assert.rejects(edit("note: one", "note: two"), /cut/);
+    const { control } = rig.cluster;
+    const { deployStack: store } = control;
+    Object.assign(control, { deployStack: () => Promise.reject(unavailable("cut")) });
+    const Files = filesOf({ "secrets/pw.txt": "other" });
+    const edited = edit("note: one", "note: two", { Files });
+    await assert
+      .rejects(edited, /cut/)
+      .finally(() => Object.assign(control, { deployStack: store }));
     assert.deepEqual(await state(), before);
-  });
-
-  it("has a plan that depends on the specs of services, but not on their progress", async () => {
-    const stack = await deploy(PLAIN);
-    const prepared = await run((work) => prepare(work, stack, {}));
-    const idWith = (fields: object): string => {
-      const services = prepared.present.services.map((one) => ({ ...one, ...fields }));
-      return planIdOf({ ...prepared, present: { ...prepared.present, services } });
-    };
-    assert.equal(
-      idWith({ Version: { Index: 1e6 }, UpdateStatus: { State: "completed" } }),
-      idWith({}),
-    );
-    assert.notEqual(idWith({ Spec: {} }), idWith({}));
   });
 });

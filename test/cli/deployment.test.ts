@@ -42,7 +42,10 @@ describe("the requests of a deployment", function () {
     await rig.deploy("--scale web=2 --dry-run", 0, watched());
     assert.equal(await rig.names(), "");
     await rig.deploy("--scale web=2", 0, watched());
-    assert.deepEqual(posts.map(({ path }) => path), ["/skep/v1/stacks/shop/plan", "/skep/v1/stacks/shop"]);
+    assert.deepEqual(
+      posts.map(({ path }) => path),
+      ["/skep/v1/stacks/shop/plan", "/skep/v1/stacks/shop"],
+    );
     assert.deepEqual(posts[0]?.body, posts[1]?.body);
     assert.equal(await rig.names(), "web");
   });
@@ -59,7 +62,10 @@ describe("the requests of a deployment", function () {
   });
 
   it("put no value of a secret or of .env into the output or the log", async () => {
-    const file = (more: string, secret = "") => `  web: { image: "web:1", environment: ["PW=\${PW}"], env_file: .env, secrets: [a, b], ${more} }
+    const file = (
+      more: string,
+      secret = "",
+    ) => `  web: { image: "web:1", environment: ["PW=\${PW}"], env_file: .env, secrets: [a, b], ${more} }
 secrets: { a: { environment: KEY }, b: { file: key, ${secret} } }`;
     let printed = "";
     const attempt = async (env: string, services: string, ending: number) => {
@@ -85,14 +91,17 @@ secrets: { a: { environment: KEY }, b: { file: key, ${secret} } }`;
   });
 
   it("refuse in a dry run with --no-recreate the scaling that the real run refuses", async () => {
-    rig.project('  db: { image: "postgres:17", volumes: ["rows:/var/lib/postgresql/data"] }\nvolumes: { rows: }');
+    rig.project(
+      '  db: { image: "postgres:17", volumes: ["rows:/var/lib/postgresql/data"] }\nvolumes: { rows: }',
+    );
     await rig.deploy();
     const line = "up -d --pull never --no-recreate --scale db=5";
     assert.equal(await rig.compose(`${line} --dry-run`, 1), await rig.compose(line, 1));
   });
 
   it("carry more files than another request has room for", async () => {
-    for (let at = 0; at < 60; at++) rig.write(`shop/site/${at}`, randomBytes(300_000).toString("base64"));
+    for (let at = 0; at < 60; at++)
+      rig.write(`shop/site/${at}`, randomBytes(300_000).toString("base64"));
     rig.project('  web: { image: "web:1", volumes: ["./site:/site:ro"] }');
     await rig.deploy();
     const [spec] = await rig.specs();
@@ -112,6 +121,9 @@ secrets: { a: { environment: KEY }, b: { file: key, ${secret} } }`;
     };
     const asOld = { env: { KEY: "k" }, connect };
     for (const flags of ["", "--dry-run"])
-      assert.match(await rig.deploy(flags, { reason: "unsupported-release" }, asOld), /swarm upgrade/);
+      assert.match(
+        await rig.deploy(flags, { reason: "unsupported-release" }, asOld),
+        /swarm upgrade/,
+      );
   });
 });

@@ -747,7 +747,11 @@ describe("an edit of a project", function () {
       await rig.up(
         pg("db"),
         "--yes",
-        asking({ kind: "data", source: "shop_dir.data", mentions: ["would get an empty directory at /data,"] }),
+        asking({
+          kind: "data",
+          source: "shop_dir.data",
+          mentions: ["would get an empty directory at /data,"],
+        }),
       );
       await rig.announces(pg("db"), "--data leave", "data leave-behind shop_db shop_dir.data");
     });
@@ -768,7 +772,12 @@ describe("an edit of a project", function () {
       await rig.up(
         db("db", "/srv/pg"),
         "",
-        asking({ kind: "data", source: "/srv/data", mentions: ["would get /srv/pg at /data,"], canKeep: true }),
+        asking({
+          kind: "data",
+          source: "/srv/data",
+          mentions: ["would get /srv/pg at /data,"],
+          canKeep: true,
+        }),
       );
       assert.doesNotMatch(await rig.up(db("db", "/srv/pg"), "--data keep"), /stays behind/);
       assert.equal(await rig.labels(CREATE_PATHS_LABEL), "");

@@ -65,7 +65,7 @@ describe("the output of a release", function () {
       let isStored = false;
       const request = <T>(call: Call): Promise<T> => {
         if (isStored && call.path === "/tasks") interrupt.abort(cancelled("interrupted"));
-        isStored ||= (call.method === "POST" && /stacks\/[^/]+$/.test(call.path));
+        isStored ||= call.method === "POST" && /stacks\/[^/]+$/.test(call.path);
         return api.request<T>(call);
       };
       return { ...api, request };

@@ -49,7 +49,10 @@ describe("a project as JSON", () => {
   it("lets the manager make a volume of a file that is sent along", () => {
     const read = readProject("shop", projectJson(load()));
     const { directories, writable } = withVolumes(read, new Set(["/p/a.conf"]));
-    assert.deepEqual([directories.map(({ shown }) => shown), writable], [["./data", "./a.conf"], []]);
+    assert.deepEqual(
+      [directories.map(({ shown }) => shown), writable],
+      [["./data", "./a.conf"], []],
+    );
   });
 
   it("is refused if a value has another type", () => {
@@ -65,7 +68,11 @@ describe("a project as JSON", () => {
       ['"places":[', '"places":[1,'],
     ] as const) {
       assert(text.includes(from), from);
-      assert.throws(() => readProject("shop", packed(text.replace(from, to))), { code: "invalid" }, to);
+      assert.throws(
+        () => readProject("shop", packed(text.replace(from, to))),
+        { code: "invalid" },
+        to,
+      );
     }
   });
 
@@ -73,7 +80,8 @@ describe("a project as JSON", () => {
     for (const sent of ["hidden", packed('{"a": hidden}'), packed(Buffer.alloc(129 << 20))])
       assert.throws(
         () => readProject("shop", sent),
-        (error: Error & { code: string }) => error.code === "invalid" && !/hidden/.test(error.message),
+        (error: Error & { code: string }) =>
+          error.code === "invalid" && !/hidden/.test(error.message),
       );
   }).timeout(20_000);
 });

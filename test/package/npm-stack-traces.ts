@@ -18,7 +18,8 @@ process.send = () => {};`;
 const START_THREAD = `
 new (require("node:worker_threads").Worker)(process.argv[1], { workerData: null, execArgv: [] })
   .on("message", ({ error }) => console.error(error.stack))
-  .on("error", (error) => console.error(error.stack));`;
+  .on("error", (error) => console.error(error.stack))
+  .postMessage(null);`;
 
 /** The built file, its source, and a part of the line that fails. */
 const PROCESSES = [
@@ -30,7 +31,7 @@ const PROCESSES = [
 ] as const;
 const THREADS = [
   ["node/worker.js", "raft/shell/thread/worker.ts", "function main("],
-  ["node/stack-entry.js", "api/stacks/stack-entry.ts", "{ body } = job"],
+  ["node/planner-entry.js", "api/stacks/planner-entry.ts", "{ name, args } = call"],
 ] as const;
 
 /** Checks that every stack trace names the source file and the line that failed. */

@@ -4,7 +4,6 @@ import { send } from "../../client/api.ts";
 import { effectsOf } from "../../manager/stacks/planner/effects.ts";
 import { STACK_LABEL } from "../../contract/api/labels.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
-import { systemClock } from "../../lib/clock.ts";
 import { troublesIn } from "../../manager/volumes/records/troubles.ts";
 import type { StoreView } from "../../manager/store/tables.ts";
 import { isRunning, isWanted } from "../../model/task-state.ts";

@@ -143,7 +143,9 @@ async function complete(
     else await editService(project.api, service.ID, (spec) => scaled(spec, count), context);
   if (flags.plan) {
     const changes = [
-      ...rescaled.map(({ service, count }) => `Service ${service.Spec.Name} would be scaled to ${count}.\n`),
+      ...rescaled.map(
+        ({ service, count }) => `Service ${service.Spec.Name} would be scaled to ${count}.\n`,
+      ),
       ...deployedOf(flags.start === false ? [] : services)
         .filter(({ Spec }) => isStopped(Spec))
         .map(({ Spec }) => `Service ${Spec.Name} would be started.\n`),

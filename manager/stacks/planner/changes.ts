@@ -2,7 +2,12 @@
 import { keptText } from "../../../compose/kept-files.ts";
 import type { StackFolder, StackRecordSpec } from "../../../contract/api/stack-record-types.ts";
 import type { Deployed, DeployedStack, StackStep } from "../../../contract/api/stack-types.ts";
-import type { ObjectWrite, ServiceWrite, StackChanges, StackSnapshot } from "../../../contract/stack-changes.ts";
+import type {
+  ObjectWrite,
+  ServiceWrite,
+  StackChanges,
+  StackSnapshot,
+} from "../../../contract/stack-changes.ts";
 import { inOrder } from "../../../contract/views/dependencies.ts";
 import { hostAccessLines } from "../../../contract/views/host-access.ts";
 import { imagesIn, registryAuth } from "../../../contract/views/images.ts";

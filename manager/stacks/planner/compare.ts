@@ -5,7 +5,14 @@ import { STACK_LABEL, TEAM_LABEL } from "../../../contract/api/labels.ts";
 import type { Service, ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { FieldChange } from "../../../contract/api/stack-types.ts";
 import { hostAccessChange } from "../../../contract/views/host-access.ts";
-import { deployedPin, imageOf, imagesIn, registryAuth, withImages, type Pin } from "../../../contract/views/images.ts";
+import {
+  deployedPin,
+  imageOf,
+  imagesIn,
+  registryAuth,
+  withImages,
+  type Pin,
+} from "../../../contract/views/images.ts";
 import { serviceChanges } from "../../../contract/views/service-changes.ts";
 import { nameOf } from "../../../contract/views/storage.ts";
 import type { Warn } from "./facts.ts";

@@ -1,10 +1,20 @@
 /** Which tags a deployment resolves, and what its services get for them. The lookups come before the plan, which is pure. */
 import { placeholdersIn } from "../../../compose/placeholder.ts";
-import { containersIn, mapContainers, withContainer } from "../../../contract/api/extra-containers.ts";
+import {
+  containersIn,
+  mapContainers,
+  withContainer,
+} from "../../../contract/api/extra-containers.ts";
 import { PROCESS_IMAGE, withDefaultTag } from "../../../contract/api/image.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { FoundPin } from "../../../contract/find-pin.ts";
-import { deployedPin, imageOf, registryAuth, withImages, type Pin } from "../../../contract/views/images.ts";
+import {
+  deployedPin,
+  imageOf,
+  registryAuth,
+  withImages,
+  type Pin,
+} from "../../../contract/views/images.ts";
 import { byName, nameOf } from "../../../contract/views/storage.ts";
 import type { Deployment } from "./prepare.ts";
 import { imageLabel } from "../../../compose/service.ts";

@@ -172,7 +172,7 @@ export function findPlainCopies(
         }) && covers(plain).every((target) => covers(live).includes(target))
       );
     };
-    return facts.isEdit || (isUnchanged())
+    return facts.isEdit || isUnchanged()
       ? ", as it was deployed. They will be as in Compose once you deploy a change to one of them"
       : "";
   }

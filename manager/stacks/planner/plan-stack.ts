@@ -4,7 +4,12 @@ import { problemText } from "../../../compose/problems.ts";
 import { uploadableIn, volumeNamesOf, withVolumeNames } from "../../../compose/volume-names.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { StackRecord } from "../../../contract/api/stack-record-types.ts";
-import type { DeployedStack, LocalFacts, LocalWork, StackQuestions } from "../../../contract/api/stack-types.ts";
+import type {
+  DeployedStack,
+  LocalFacts,
+  LocalWork,
+  StackQuestions,
+} from "../../../contract/api/stack-types.ts";
 import { openQuestions } from "../../../contract/open-questions.ts";
 import { withRemovals } from "../../../contract/options/removals.ts";
 import type { StackChanges, StackSnapshot } from "../../../contract/stack-changes.ts";
@@ -65,7 +70,11 @@ export function lookupsFor(
     (one) => local?.EngineVolumes?.includes(one) && !inUse.has(one),
   );
   const volumes = isWanted ? "wanted" : "none";
-  return { images: imageLookups(deployment, live), volumes: isRequired ? "required" : volumes, policy: [...live, ...stack.services].some(isInComposeMode) };
+  return {
+    images: imageLookups(deployment, live),
+    volumes: isRequired ? "required" : volumes,
+    policy: [...live, ...stack.services].some(isInComposeMode),
+  };
 }
 
 /** The volumes that the client has just filled count as missing, so that the plan which it has confirmed stays the same. */

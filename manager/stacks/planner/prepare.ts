@@ -3,7 +3,12 @@ import { isDeepStrictEqual } from "node:util";
 import type { Stack } from "../../../compose/load.ts";
 import { uploadableIn, volumeNamesOf, withVolumeNames } from "../../../compose/volume-names.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
-import type { LocalFacts, PlanEffect, RegistryLogin, ResolveImage } from "../../../contract/api/stack-types.ts";
+import type {
+  LocalFacts,
+  PlanEffect,
+  RegistryLogin,
+  ResolveImage,
+} from "../../../contract/api/stack-types.ts";
 import type { StackSnapshot } from "../../../contract/stack-changes.ts";
 import { inOrder } from "../../../contract/views/dependencies.ts";
 import { byName, nameOf, sourcesOf } from "../../../contract/views/storage.ts";

@@ -2,7 +2,14 @@
 import { SCHEDULE_LABEL } from "../../../contract/api/labels.ts";
 import type { Service } from "../../../contract/api/service-types.ts";
 import { isJobSpec } from "../../../contract/views/mode.ts";
-import { hasEnded, isOfThisRun, isPaused, isUpdating, newestTasks, stateRank } from "../../../contract/views/snapshot.ts";
+import {
+  hasEnded,
+  isOfThisRun,
+  isPaused,
+  isUpdating,
+  newestTasks,
+  stateRank,
+} from "../../../contract/views/snapshot.ts";
 import { neededBy } from "../../../contract/views/dependencies.ts";
 import type { PreparedService } from "./prepared.ts";
 import type { Task } from "../../../contract/api/types.ts";

@@ -389,10 +389,7 @@ describe("the objects of teams", () => {
       { Labels: { "skep.shared": "true" } },
     ];
     const person = { name: "lee", role: "operator", label: "dept=red" } as const;
-    const labelled = await apiAs(swarm.cluster.server, 
-      person,
-      new AbortController().signal,
-    );
+    const labelled = await apiAs(swarm.cluster.server, person, new AbortController().signal);
     for (const api of [red, operator, labelled]) {
       for (const setting of settings) await assert.rejects(network(api, "odd", setting), DENIED);
       await assert.rejects(send(api, "DELETE /networks/:id", { id: "ingress" }), DENIED);

@@ -74,7 +74,7 @@ async function runSkep(directory: string, call: Call): Promise<Stack | string> {
   try {
     const stack = await readStack(call.name ?? "", source, context);
     // Only a service that is deployed already goes on without an address that it cannot have.
-    checkRefusedAddresses({ onWarning() {} }, stack, []);
+    checkRefusedAddresses(() => {}, stack, []);
     return stack;
   } catch (error) {
     if (isSwarmError(error)) return error.message;
