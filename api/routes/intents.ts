@@ -17,7 +17,8 @@ import { specJsonWithoutPorts } from "../translate/service-spec.ts";
 import { serviceJson } from "../translate/service.ts";
 import { findService } from "./services.ts";
 
-const POLL_MS = 100;
+const POLL_MS = 200;
+const TIMEOUT_MAX = 999_999;
 
 /** Throws 403 unless the caller may make this write by itself. */
 async function checkWrite(
@@ -98,6 +99,9 @@ export const intentRoutes = {
     if (Action === "") throw badRequest("the request needs an Action");
     if ((MustRun && Action !== "start") || (Immediately && (Action !== "remove" || Timeout)))
       throw badRequest("MustRun needs the action start, and Immediately remove without a Timeout");
+    if (Timeout > TIMEOUT_MAX) throw badRequest(`Timeout may be ${TIMEOUT_MAX} seconds at most`);
+    if (Action === "start" && request.body.has("Timeout"))
+      throw badRequest("a start stops nothing, so it takes no Timeout");
     const given = {
       Services: request.body.has("Services") ? body.Services : undefined,
       Timeout: request.body.has("Timeout") ? Timeout : undefined,

@@ -4,11 +4,14 @@ import { DETACHED_LABEL, FILES_OF_LABEL } from "../../contract/api/labels.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { StackStep } from "../../contract/api/stack-types.ts";
 import { intentProgress } from "../../contract/views/intent.ts";
-import { send, type Requests } from "../api.ts";
+import { failedPrecondition } from "../../lib/errors.ts";
+import { ifFound, send, type Requests } from "../api.ts";
 import { polls, type Polling } from "../progress/poll.ts";
 
 /** The address of a request has a size limit. */
 const IDS_MAX = 200;
+/** A long chain of dependencies is followed this many services at a time. Reading all at each step would cost the square of its length. */
+const WATCHED_MAX = 25;
 
 /** The words for a service whose turn has come, and for one that is done. */
 const WORDS = {
@@ -31,6 +34,15 @@ async function readServices(api: Requests, ids: readonly string[]): Promise<read
   return services;
 }
 
+/** The leader leaves a network, secret or config that was changed or came into use while the services stopped. */
+async function mustBeGone(api: Requests, { Kind, ID, Name }: Target): Promise<void> {
+  if (Kind === "service" || Kind === "job") return;
+  if (await ifFound(send(api, `GET /${Kind}s/:id`, { id: ID })))
+    throw failedPrecondition(
+      `${Kind} ${Name} stays, because it was changed or came into use during the removal. Next: swarm ${Kind} rm ${Name}`,
+    );
+}
+
 /** Sends the request, and waits until it is done. Throws if it cannot go on, or a later request has replaced it. */
 export async function runIntent(
   work: Watching,
@@ -39,24 +51,32 @@ export async function runIntent(
 ): Promise<void> {
   const recorded = await send(work.api, "POST /skep/v1/intents", { body });
   for (const text of recorded.Warnings) work.onWarning(`Warning: ${text}`);
-  const targets = recorded.Targets.filter(({ Kind }) => Kind === "service");
-  const ids = targets.map(({ ID }) => ID);
   const shown = new Map<Target, number>();
-  for await (const services of polls(() => readServices(work.api, ids), work)) {
-    const { intents, isOver, error } = intentProgress(body, recorded, services);
-    for (const target of targets) {
-      const { Action = "wait", Phase, Error, Warning } = intents.get(target.ID) ?? {};
-      const before = shown.get(target) ?? 0;
-      const reached = Phase === "begun" ? 1 : Phase === "done" && !Error ? 2 : 0;
-      if (reached <= before) continue;
-      shown.set(target, reached);
-      for (const word of WORDS[Action].slice(before, reached)) onStep(target, word);
-      if (Warning && Action !== "remove") work.onWarning(`Warning: ${Warning}`);
+  async function watch(Targets: readonly Target[], isWhole: boolean): Promise<void> {
+    const ids = Targets.map(({ ID }) => ID);
+    for await (const services of polls(() => readServices(work.api, ids), work)) {
+      const progress = intentProgress(body, { ...recorded, Targets }, services);
+      for (const target of Targets) {
+        const { Action = "wait", Phase, Error, Warning } = progress.intents.get(target.ID) ?? {};
+        const before = shown.get(target) ?? 0;
+        const reached = Phase === "begun" ? 1 : Phase === "done" && !Error ? 2 : 0;
+        if (reached <= before) continue;
+        shown.set(target, reached);
+        for (const word of WORDS[Action].slice(before, reached)) onStep(target, word);
+        if (Warning && Action !== "remove") work.onWarning(`Warning: ${Warning}`);
+      }
+      if (isWhole && progress.error) throw progress.error;
+      if (isWhole ? progress.isOver : progress.isSettled) return;
     }
-    if (error) throw error;
-    if (isOver) break;
   }
-  for (const target of recorded.Targets.slice(targets.length)) onStep(target, "Removing");
+  const targets = recorded.Targets.filter(({ Kind }) => Kind === "service");
+  for (let at = 0; targets.length > WATCHED_MAX && at < targets.length; at += WATCHED_MAX)
+    await watch(targets.slice(at, at + WATCHED_MAX), false);
+  await watch(targets, true);
+  for (const target of recorded.Targets.slice(targets.length)) {
+    if (targets.length > 0) await mustBeGone(work.api, target);
+    onStep(target, "Removing");
+  }
 }
 
 /** {@link runIntent} for a removal. With only a `Stack`, it removes everything of that stack, apart from volumes. */

@@ -6,7 +6,7 @@ export interface IntentRequest {
   readonly Services?: readonly string[] | undefined;
   /** With `remove`, its networks, secrets and configs go too, unless one of its services stays. */
   readonly Stack?: string | undefined;
-  /** Seconds that replace the stop grace period of each service. With 0, the tasks are killed. @minimum 0 @maximum 999999 */
+  /** Seconds that replace the stop grace period of each service, up to 999,999. With 0, the tasks are killed. @minimum 0 */
   readonly Timeout?: number | undefined;
   /** With `start`, a program that ends with an error has failed even if no other service waits for it. */
   readonly MustRun?: boolean | undefined;

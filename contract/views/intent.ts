@@ -7,41 +7,65 @@ export function isPending({ Intent }: Pick<Service, "Intent">): boolean {
   return Intent !== undefined && (Intent.Phase !== "done" || Intent.Action === "remove");
 }
 
+/** For each action, those of a later request that leave a service in the same state. */
+const FULFILLED_BY: Readonly<Record<IntentRequest["Action"], readonly ServiceIntent["Action"][]>> =
+  {
+    stop: ["stop", "remove"],
+    start: ["start", "restart", "wait"],
+    restart: ["start", "restart", "wait"],
+    remove: ["remove"],
+  };
+
 export interface IntentProgress {
   /** For each service of the request, by its ID. */
   readonly intents: ReadonlyMap<string, ServiceIntent>;
+  /** Whether each service is done, or cannot go on. */
+  readonly isSettled: boolean;
   /** Whether nothing more happens unless somebody acts. */
   readonly isOver: boolean;
   /** Set if it is over, but not complete. */
   readonly error?: SwarmError | undefined;
 }
 
+type Present = Pick<Service, "ID" | "Version" | "Intent">;
+
+/** The part that a service has in the request `ID`. */
+function partOf(
+  { ID, Action }: Pick<RecordedIntent, "ID"> & Pick<IntentRequest, "Action">,
+  name: string,
+  service: Present | undefined,
+): ServiceIntent {
+  const done = { ID, Action, Phase: "done" } as const;
+  const during = `during the ${Action === "remove" ? "removal" : Action}`;
+  if (!service)
+    return Action === "remove" ? done : { ...done, Error: `${name} was removed ${during}` };
+  // The manager that answers has not applied the request yet.
+  if (service.Version.Index <= ID) return { ID, Action, Phase: "waiting" };
+  const { Intent } = service;
+  if (Intent && Intent.ID >= ID && FULFILLED_BY[Action].includes(Intent.Action)) return Intent;
+  return {
+    ...done,
+    Error: `${name} was changed by a later request ${during}. Next: swarm ps ${name}`,
+  };
+}
+
 /** How far a request is, given those of its services that exist now. */
 export function intentProgress(
   { Action }: Pick<IntentRequest, "Action">,
   { ID, Targets, Leftovers }: RecordedIntent,
-  services: readonly Pick<Service, "ID" | "Version" | "Intent">[],
+  services: readonly Present[],
 ): IntentProgress {
   const present = new Map(services.map((one) => [one.ID, one]));
-  const intents = new Map<string, ServiceIntent>();
-  for (const { ID: id, Name } of Targets.filter(({ Kind }) => Kind === "service")) {
-    const { Version, Intent } = present.get(id) ?? {};
-    const why = `${Name} was ${Version ? "changed by a later request" : "removed"} during the ${Action === "remove" ? "removal" : Action}`;
-    if (Intent?.ID === ID) intents.set(id, Intent);
-    // The manager that answers has not applied the request yet.
-    else if (Version && Version.Index <= ID) intents.set(id, { ID, Action, Phase: "waiting" });
-    else
-      intents.set(id, {
-        ID,
-        Action,
-        Phase: "done",
-        ...((Version || Action !== "remove") && { Error: why }),
-      });
-  }
+  const intents = new Map(
+    Targets.filter(({ Kind }) => Kind === "service").map((target) => [
+      target.ID,
+      partOf({ ID, Action }, target.Name, present.get(target.ID)),
+    ]),
+  );
   const all = [...intents.values()];
   const text = all.find(({ Error }) => Error)?.Error;
-  const isQuiet = all.every(({ Phase, Error }) => Phase === "done" || Error);
-  const isOver = isQuiet && (Boolean(text) || Action !== "remove" || present.size === 0);
+  const isSettled = all.every(({ Phase, Error }) => Phase === "done" || Error);
+  const isOver = isSettled && (Boolean(text) || Action !== "remove" || present.size === 0);
   const failure = isOver && (text ?? Leftovers.join("; "));
-  return { intents, isOver, error: failure ? failedPrecondition(failure) : undefined };
+  return { intents, isSettled, isOver, error: failure ? failedPrecondition(failure) : undefined };
 }

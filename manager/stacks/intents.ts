@@ -13,8 +13,12 @@ import { slotIdOf } from "../../model/stop-rule.ts";
 import * as state from "../../model/task-state.ts";
 import { isJob, workloadOf } from "../../model/workload.ts";
 import { TaskState, type ServiceIntent, type Task } from "../../proto/generated.ts";
-import { afterIntent, currentTasks } from "../control/stacks/intents.ts";
-import { lostTaskWarnings, writeRemovals } from "../control/stacks/intents.ts";
+import {
+  afterIntent,
+  currentTasks,
+  lostTaskWarnings,
+  writeRemovals,
+} from "../control/stacks/intents.ts";
 import { decidedBy } from "../store/asker.ts";
 import { runController, type Controller, type WithStore } from "../store/controller.ts";
 import { Isolation } from "../store/isolation.ts";
@@ -26,7 +30,7 @@ import { Transaction } from "../store/transaction.ts";
 const CHECK_MS = 1_000;
 /** How long after their grace period the tasks may still run before that is an error. A silent node counts as down by then. */
 const STOP_MARGIN_MS = 120_000;
-/** Each of these writes has a whole spec, and a transaction has a size limit. */
+/** Each of these writes may have a whole spec, and a transaction has a size limit. */
 const WRITES_MAX = 25;
 
 type Progress = Partial<Pick<ServiceIntent, "phase" | "error" | "warning">>;

@@ -6,15 +6,17 @@ import { hasEnded, keepsRunning } from "../../model/task-state.ts";
 import { make } from "../../proto/codec.ts";
 import { TaskState, type Service, type Task } from "../../proto/generated.ts";
 import { openComposeRig, type ComposeRig } from "./compose-rig.ts";
+import { QUICK } from "./release-rig.ts";
 import { send } from "../../client/api.ts";
 import { isPending } from "../../model/intent.ts";
 import { eventually } from "../fakes/eventually.ts";
 
 const PROJECT = `
-  db: { image: db, restart: always }
+  db: { image: db, restart: always, deploy: { ${QUICK} } }
   migrate: { image: migrate, depends_on: [db] }
   web:
     image: web
+    deploy: { ${QUICK} }
     restart: always
     depends_on:
       db: { condition: service_started, restart: true }
@@ -45,6 +47,12 @@ describe("swarm compose stop, start, restart and kill", function () {
     await rig.deploy();
     await rig.compose("start --wait");
   }
+  /** A rollback returns only to a release that has served well. */
+  const untilServed = (): Promise<unknown> =>
+    eventually("the release is done", async () => {
+      const { Record } = await send(rig.admin, "GET /skep/v1/stacks/:name", { name: "shop" });
+      return Record?.Releases.at(-1)?.State === "done";
+    });
 
   it("stops dependents first, and starts them after their dependencies and migration", async () => {
     await deploy(PROJECT);
@@ -107,6 +115,7 @@ describe("swarm compose stop, start, restart and kill", function () {
 
   it("takes a migration that a rollback has skipped as complete", async () => {
     await deploy(PROJECT);
+    await untilServed();
     await deploy(PROJECT.replace("image: migrate", 'image: "migrate:2"'));
     await rig.swarm("stack rollback --yes shop");
     assert.equal((await readService(rig.admin, "shop_migrate")).JobStatus?.Completions, 1);
@@ -134,6 +143,7 @@ describe("swarm compose stop, start, restart and kill", function () {
   it("leaves a dependent stopped if its migration fails, reports that, and goes on later", async () => {
     await failMigration();
     assert.deepEqual(await unfinished(), ["shop_migrate", "shop_web"]);
+    assert.match(await rig.swarm("status", 2), /start of service shop_web is not finished/);
     await rig.compose("start migrate");
     await untilDone();
     assert.equal(running(), "db web");
@@ -146,6 +156,38 @@ describe("swarm compose stop, start, restart and kill", function () {
     await rig.compose("start migrate");
     await untilDone();
     assert.equal(running(), "db");
+  });
+
+  it("lets two commands start the same services, and a start join a restart", async () => {
+    await deploy(PROJECT);
+    await rig.compose("stop");
+    rig.cluster.fate = (task) => (keyOf(task) === "db" ? { prepareMs: 500 } : undefined);
+    await Promise.all([rig.compose("start"), rig.compose("start --wait")]);
+    assert.equal(running(), "db web");
+    const before = tasks("web").map(({ id }) => id);
+    const restart = rig.compose("restart");
+    await eventually("db restarts", () => running() === "web");
+    await Promise.all([restart, rig.compose("start")]);
+    assert.ok(tasks("web").some((task) => keepsRunning(task) && !before.includes(task.id)));
+  });
+
+  it("fails a stop that a later start has replaced", async () => {
+    rig.cluster.fate = (task) => (keyOf(task) === "web" ? { stopMs: 1_000 } : undefined);
+    await deploy(PROJECT);
+    const stop = rig.compose("stop", 1);
+    await eventually("web stops", () => running() === "db");
+    await rig.compose("start");
+    assert.match(await stop, /changed by a later request during the stop/);
+    assert.deepEqual([running(), tasks("db").length], ["db web", 1]);
+  });
+
+  it("fails if a network comes into use while the services stop", async () => {
+    rig.cluster.fate = () => ({ stopMs: 2_000 });
+    await deploy("  db: { image: db }");
+    const down = rig.compose("down", 1);
+    await eventually("db stops", () => running() === "");
+    await rig.swarm("service create -d --no-resolve-image --name other --network shop_default web");
+    assert.match(await down, /network shop_default stays/);
   });
 
   it("lets a later deployment end a removal that is not finished", async () => {
@@ -189,8 +231,9 @@ describe("swarm compose stop, start, restart and kill", function () {
   });
 
   it("raises no alarm, and stays stopped through a rollback of the stack", async () => {
-    await deploy("  db: { image: db, restart: always }");
-    await deploy("  db: { image: db:2, restart: always }");
+    await deploy(`  db: { image: db, restart: always, deploy: { ${QUICK} } }`);
+    await untilServed();
+    await deploy(`  db: { image: db:2, restart: always, deploy: { ${QUICK} } }`);
     await rig.compose("stop");
     assert.match(await rig.swarm("service ls"), /shop_db .* 0\/0 \(stopped\)/);
     const { Findings } = await send(rig.admin, "GET /skep/v1/health");

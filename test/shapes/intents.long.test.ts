@@ -7,6 +7,7 @@ import { nameOf } from "../../model/owner.ts";
 import { isAvailable, isOnNode, isWanted } from "../../model/task-state.ts";
 import type { Task } from "../../proto/generated.ts";
 import { fateOf, Machines } from "./machines.ts";
+import type { Fate } from "../sim/cluster/fate.ts";
 import { SimCluster } from "./sim/cluster.ts";
 
 type Action = IntentRequest["Action"];
@@ -19,7 +20,40 @@ const STACK = { "com.docker.stack.namespace": "app" };
 const STRIDES: Readonly<Record<Victim, number>> = { client: 7, leader: 1 };
 const SETTLE_MS = 120_000;
 
-async function deploy(cluster: SimCluster): Promise<void> {
+function openCluster({ onPropose = () => {}, fate = (): Partial<Fate> => ({}) }): SimCluster {
+  const machines: Machines = new Machines(() => cluster.nodes);
+  const cluster = new SimCluster(
+    { seed: 1, policy: "wait" },
+    {
+      onChange: () => {},
+      onRequest: () => {},
+      onRead: () => {},
+      onPropose,
+      commandHangs: () => false,
+      fateOf: (task, random) => ({
+        ...fateOf(task, random, false),
+        prepareMs: 100,
+        stopMs: 700,
+        ...fate(),
+      }),
+      hostPathsOf: (nodeId) => machines.hostPathsOf(nodeId),
+    },
+  );
+  return cluster;
+}
+
+type Outcome = Awaited<ReturnType<SimCluster["command"]>>;
+
+function ask(cluster: SimCluster, body: IntentRequest, killed?: AbortSignal): Promise<Outcome> {
+  return cluster.command(
+    ({ api, clock, signal, lines }) =>
+      runIntent({ api, clock, signal, onWarning: (text) => lines.push(text) }, body, () => {}),
+    killed && { signal: killed },
+  );
+}
+
+/** Returns the IDs of the tasks, once they run. */
+async function deploy(cluster: SimCluster, Placement = {}): Promise<ReadonlySet<string>> {
   const { api } = cluster.client();
   const object = { Name: "app_one", Labels: STACK };
   await send(api, "POST /networks/create", { body: { ...object, Driver: "overlay" } });
@@ -30,9 +64,12 @@ async function deploy(cluster: SimCluster): Promise<void> {
     const TaskTemplate = {
       ContainerSpec: { Image: "app:1-good" },
       Networks: [{ Target: "app_one" }],
+      ...(at === 0 && { Placement }),
     };
     await send(api, "POST /services/create", { body: { Name, Labels, TaskTemplate } });
   }
+  while (!tasksOf(cluster, "app_web").some(isAvailable)) await cluster.sleep(500);
+  return new Set([...cluster.view.task.all()].map(({ id }) => id));
 }
 
 function tasksOf({ view }: SimCluster, name: string): readonly Task[] {
@@ -74,31 +111,12 @@ const OUTCOMES: Readonly<Record<Action, readonly [before: string, after: string]
 /** Kills the victim at the leader's write with that number. Returns false if the request is complete before that. */
 async function killAt(Action: Action, victim: Victim, moment: number): Promise<boolean> {
   let onPropose: (() => void) | undefined;
-  const machines: Machines = new Machines(() => cluster.nodes);
-  const cluster = new SimCluster(
-    { seed: 1, policy: "wait" },
-    {
-      onChange: () => {},
-      onRequest: () => {},
-      onRead: () => {},
-      onPropose: () => onPropose?.(),
-      commandHangs: () => false,
-      fateOf: (task, random) => ({ ...fateOf(task, random, false), prepareMs: 100, stopMs: 700 }),
-      hostPathsOf: (nodeId) => machines.hostPathsOf(nodeId),
-    },
-  );
+  const cluster = openCluster({ onPropose: () => onPropose?.() });
   const client = new AbortController();
-  const run = (body: IntentRequest): Promise<{ readonly isDone: boolean }> =>
-    cluster.command(
-      ({ api, clock, signal }) =>
-        runIntent({ api, clock, signal, onWarning: () => {} }, body, () => {}),
-      { signal: client.signal },
-    );
+  const run = (body: IntentRequest): Promise<Outcome> => ask(cluster, body, client.signal);
   let fault: Promise<void> | undefined;
   await cluster.drive(async () => {
-    await deploy(cluster);
-    while (!tasksOf(cluster, "app_web").some(isAvailable)) await cluster.sleep(500);
-    const first = new Set([...cluster.view.task.all()].map(({ id }) => id));
+    const first = await deploy(cluster);
     if (Action === "start") await run({ Action: "stop", Stack: "app" });
     const [before, after] = OUTCOMES[Action];
     assert.equal(stateOf(cluster, first), before);
@@ -138,4 +156,52 @@ describe("a stop, start, restart or removal of a stack", function () {
         while (await killAt(action, victim, moment)) moment += STRIDES[victim];
         assert.ok(moment > 2 * CHAIN.length, `it has only ${moment} moments`);
       });
+
+  async function untilState(cluster: SimCluster, first: ReadonlySet<string>, state: string) {
+    for (let ms = 0; ms < SETTLE_MS && stateOf(cluster, first) !== state; ms += 500)
+      await cluster.sleep(500);
+    assert.equal(stateOf(cluster, first), state);
+  }
+  const errorsIn = ({ view }: SimCluster): readonly string[] =>
+    CHAIN.filter((name) => view.service.resolve(name).intent?.error);
+
+  it("leaves the dependents running while a restarted dependency does not become healthy", async () => {
+    let unhealthy = false;
+    const cluster = openCluster({ fate: () => ({ unhealthy }) });
+    await cluster.drive(async () => {
+      const first = await deploy(cluster);
+      unhealthy = true;
+      const body = { Action: "restart", Stack: "app" } as const;
+      await send(cluster.client().api, "POST /skep/v1/intents", { body });
+      await cluster.sleep(2 * SETTLE_MS);
+      assert.match(cluster.view.service.resolve("app_db").intent!.error, /unhealthy/);
+      assert.match(stateOf(cluster, first), /^\w+ old old 3 /);
+      assert.deepEqual(errorsIn(cluster), CHAIN);
+      unhealthy = false;
+      // A task that keeps failing is replaced at longer and longer intervals.
+      await cluster.sleep(3 * SETTLE_MS);
+      await untilState(cluster, first, "new new new 3");
+      assert.deepEqual(errorsIn(cluster), []);
+    });
+  });
+
+  it("stops without a node that is down, and starts when that is back", async () => {
+    const cluster = openCluster({});
+    await cluster.drive(async () => {
+      const { id, hostname } = cluster.nodes.at(-1)!;
+      const first = await deploy(cluster, { Constraints: [`node.id==${id}`] });
+      cluster.setCut(id, true);
+      const stop = await ask(cluster, { Action: "stop", Stack: "app" });
+      assert.ok(stop.isDone, stop.text);
+      assert.match(stop.text, new RegExp(`node ${hostname} is down`));
+      const start = await ask(cluster, { Action: "start", Stack: "app" });
+      assert.match(start.text, /app_db did not start/);
+      assert.deepEqual([start.isDone, errorsIn(cluster)], [false, CHAIN]);
+      cluster.setCut(id, false);
+      await untilState(cluster, first, "new new new 3");
+      cluster.setCut(id, true);
+      assert.ok((await ask(cluster, { Action: "remove", Stack: "app" })).isDone);
+      assert.equal(cluster.view.service.size, 0);
+    });
+  });
 });

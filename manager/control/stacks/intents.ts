@@ -2,7 +2,7 @@
 import { STACK_LABEL } from "../../../contract/api/labels.ts";
 import { failedPrecondition, isSwarmError, noSuchObject } from "../../../lib/errors.ts";
 import { groupBy } from "../../../lib/group-by.ts";
-import { endsTasks, intentOrder, type WithIntent } from "../../../model/intent.ts";
+import { endsTasks, intentOrder, isPending, type WithIntent } from "../../../model/intent.ts";
 import { labelOf, nameOf } from "../../../model/owner.ts";
 import { isStoppedOrAtZero } from "../../../model/scale.ts";
 import { precedesStart, withoutStop } from "../../../model/stopped.ts";
@@ -31,6 +31,9 @@ import { writeRemoval } from "../service-writes.ts";
 import { withStopNoted } from "../stop-and-start.ts";
 import { viewsAtEnd } from "./end-state.ts";
 import { noteRemoval, servicesOf } from "./record.ts";
+
+/** When a start is done. Each asks for more than the one before. */
+const GOALS: readonly string[] = ["started", "running", "completed"];
 
 type Removed = Pick<RecordIntentResponse, "targets" | "leftovers">;
 
@@ -121,6 +124,15 @@ function needsStart(view: StoreView, service: Service): boolean {
   return isIdle && tasks.length > 0 && tasks.every(hasEnded);
 }
 
+/** Several commands may start one service at once. A start drops neither a restart that is under way, nor what an earlier start waits for. */
+function joined(stored: Service, later: ServiceIntent): ServiceIntent {
+  if (!isPending(stored) || later.action === "restart") return later;
+  const { intent } = stored;
+  if (endsTasks(intent) || intent.error !== "") return later;
+  const goal = GOALS.indexOf(later.goal) > GOALS.indexOf(intent.goal) ? later.goal : intent.goal;
+  return { ...(intent.action === "wait" ? later : intent), id: later.id, goal };
+}
+
 /** The services of a start or restart, each with what its dependents need of it. */
 function withGoals(
   view: StoreView,
@@ -142,7 +154,10 @@ function withGoals(
         `${nameOf(service)} is missing dependency ${missing.serviceName}, which is not deployed. Next: swarm up`,
       );
     const action = isRestart || needsStart(view, service) ? intent.action : "wait";
-    return { ...service, intent: { ...intent, action, goal } };
+    return {
+      ...service,
+      intent: joined(view.service.resolve(service.id), { ...intent, action, goal }),
+    };
   });
 }
 

@@ -333,6 +333,8 @@ describe("the OpenAPI document and a real swarmd", () => {
     await call("GET /skep/v1/usage");
     await call("GET /skep/v1/nodes/:id/usage", m1);
     await call("GET /skep/v1/services/:id/usage", web);
+    const stop = { body: { Action: "stop", Stack: ref } } as const;
+    assertFilled((await call("POST /skep/v1/intents", stop)).Targets);
     assertFilled(
       (await call("DELETE /skep/v1/stacks/:name", { ref, query: { detach: true } })).Steps,
     );

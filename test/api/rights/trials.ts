@@ -126,6 +126,10 @@ export const ROUTE_TRIALS: Partial<Record<RouteKey, Trial>> = {
   "DELETE /skep/v1/stacks/:name": STACK,
   "GET /skep/v1/stacks/:name/files": STACK,
   "POST /skep/v1/stacks/:name/rollback": STACK,
+  "POST /skep/v1/intents": operate({
+    on: "service",
+    input: ({ ref }) => ({ body: { Action: "stop", Services: [ref] } }),
+  }),
   "POST /skep/v1/services/plan": operate({ on: "service", input: service }),
   "GET /skep/v1/services/:id/history": view({ on: "service" }),
   "GET /skep/v1/services/:id/autoscale": view({ on: "service" }),

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { systemClock } from "../../../lib/clock.ts";
 import { isSwarmError } from "../../../lib/errors.ts";
 import { SeededRandom } from "../../../lib/random.ts";
+import { openControl } from "../../../manager/control/control.ts";
 import { Store } from "../../../manager/store/store.ts";
 import { heldBack } from "../../../manager/store/unstorable.ts";
 import { BASELINE_FIELDS } from "../../../proto/baseline-fields.ts";
@@ -142,6 +143,34 @@ describe("fields that an older manager cannot store", () => {
       keys.filter((key) => held().has(key)),
       ["Task.23"],
     );
+  });
+
+  it("include a stored stop, which a leader of 0.6.0 would not finish", async () => {
+    const {
+      leader: store,
+      raft,
+      says,
+    } = await openGroup([...BASELINE_FIELDS].join(" "), BASELINE_FIELDS);
+    await store.update((tx) => tx.create("service", aService("s1")));
+    const control = openControl({
+      store,
+      raft: { status: () => raft.status(), readBarrier: async () => 0 },
+      clock: systemClock,
+      random: new SeededRandom("control"),
+    });
+    const caller = { nodeId: "m1", role: "manager", clusterId: "c1", addr: "" } as const;
+    const call = { signal: new AbortController().signal, caller };
+    const ask = (action: string) =>
+      control.recordIntent(make("RecordIntentRequest", { action, serviceIds: ["s1"] }), call);
+    const { version } = store;
+    for (const action of ["stop", "start", "restart", "remove"])
+      await assert.rejects(ask(action), {
+        details: { reason: "not-storable-yet", field: "Service.intent", managers: "m2" },
+      });
+    assert.equal(store.version, version);
+    await says(STORABLE);
+    await ask("stop");
+    assert.equal(store.view.service.get("s1")?.intent?.action, "stop");
   });
 
   it("are all written for a kind of object that is in use", async () => {
