@@ -56,7 +56,7 @@ function socketPair(): readonly [Duplex, Duplex] {
   return [end(down, up), end(up, down)];
 }
 
-function modulesOf({ control, clock, leader }: SimManager): ApiModules {
+function modulesOf({ control, clock, random, leader }: SimManager): ApiModules {
   const node = new FakeSwarmNode();
   const ids = { nodeId: MANAGER, clusterId: CLUSTER_ID };
   node.state = { ...INACTIVE, ...ids, state: "active", controlAvailable: true };
@@ -71,6 +71,7 @@ function modulesOf({ control, clock, leader }: SimManager): ApiModules {
     taskAccess,
     node,
     clock,
+    random,
     log: silentLog,
   } as unknown as ApiModules;
 }

@@ -76,6 +76,8 @@ export class SimManager implements Process, Server {
   readonly lane: Lane;
   readonly machineClock: SimClock;
   readonly clock: Clock;
+  /** For its API. */
+  readonly random: SeededRandom;
   readonly store: Store;
   readonly control: ControlApi;
   readonly leader: Leader;
@@ -94,6 +96,7 @@ export class SimManager implements Process, Server {
     this.lane = new Lane(this, "");
     this.#world = world;
     this.#random = random.split("raft");
+    this.random = random.split("api");
     this.machineClock = new SimClock(world.scheduler, 0, world.epochMs);
     const clock = this.machineClock.on(this.lane);
     const store = new Store({ clock, random });
