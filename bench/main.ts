@@ -14,6 +14,7 @@ import { dataSuite } from "./data.ts";
 import { footprintSuite } from "./footprint.ts";
 import { httpsSuite } from "./https.ts";
 import { parseCommandLine } from "./options.ts";
+import { healthSuite } from "./health.ts";
 import { metricsSuite } from "./metrics.ts";
 import { networksSuite } from "./networks/suite.ts";
 import { nomadSuite } from "./nomad/suite.ts";
@@ -43,6 +44,7 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["allocator", allocatorSuite],
   ["autoscale", autoscaleSuite],
   ["metrics", metricsSuite],
+  ["health", healthSuite],
   ["writes", writesSuite],
   ["cluster", clusterSuite],
   ["failover", failoverSuite],

@@ -39,8 +39,8 @@ export function useStatus(view: View, { health, error }: Followed): PageStatus {
       statusOf({
         ...swarm,
         health,
-        // While the lists are outdated, so are the sites, and the view then calls no service healthy.
-        sites: error === undefined ? current(sites) : undefined,
+        isOutdated: error !== undefined,
+        sites: current(sites),
         stacks: current(stacks),
         offsite: current(offsite),
       }),

@@ -39,7 +39,7 @@ async function play(
 }
 
 /** `longest` is the maximum CPU time of the daemon's main thread between two replies since its last call, in ms. */
-function startPings({
+export function startPings({
   socketPath,
   process: { pid },
 }: Daemon): AsyncDisposable & { readonly longest: () => Promise<number> } {

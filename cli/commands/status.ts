@@ -1,5 +1,5 @@
 import { onlyHealth, readStatusFacts } from "../../client/calls/status.ts";
-import { projectStatus, statusOf, type Status } from "../../client/views/status.ts";
+import { projectStatus, statusOf, type Status, type StatusFacts } from "../../client/views/status.ts";
 import { abortable } from "../../lib/abort.ts";
 import { namesText } from "../../lib/counted.ts";
 import { deadline } from "../../lib/deadline.ts";
@@ -18,7 +18,9 @@ const READ_LIMIT_MS = 20_000;
 export function addStatus(command: SwarmCommand, context: Context): void {
   addAnswerFlags(command.argument("[PROJECT]")).action(
     async (name: string | undefined, flags: AnswerFlags) => {
-      const { all, areProjectsKnown } = await read(command, context);
+      const facts = await read(command, context);
+      const all = statusOf(facts);
+      const areProjectsKnown = facts.services !== undefined;
       const isOne = name !== undefined && areProjectsKnown;
       const status = isOne ? (projectStatus(all, name) ?? unknownProject(all, name)) : all;
       const style = { nowMs: context.clock.now(), isColoured: flags.isColoured ?? false };
@@ -30,9 +32,8 @@ export function addStatus(command: SwarmCommand, context: Context): void {
       // A script must not take a state that is not known for a good one.
       const rows = [...status.Projects, ...status.Services, ...(isOne ? [] : status.Nodes)];
       const states = new Set(rows.map(({ Health }) => Health.State));
-      // A row may have failed after the findings were read.
       const isInDoubt =
-        !areProjectsKnown || states.has("unknown") || states.has("warning") || states.has("broken");
+        facts.failure !== undefined || states.has("unknown") || states.has("warning") || states.has("broken");
       exitBy([...status.Attention, { Level: isInDoubt ? "warning" : "note" }]);
     },
   );
@@ -41,14 +42,13 @@ export function addStatus(command: SwarmCommand, context: Context): void {
 async function read(
   command: SwarmCommand,
   context: Context,
-): Promise<{ readonly all: Status; readonly areProjectsKnown: boolean }> {
+): Promise<StatusFacts> {
   const health = await examine(command, context, true);
-  if (isUnanswered(health)) return { all: statusOf(onlyHealth(health)), areProjectsKnown: false };
-  const facts = await readStatusFacts(await apiOf(command, context), health, async (request) => {
+  if (isUnanswered(health)) return onlyHealth(health);
+  return readStatusFacts(await apiOf(command, context), health, async (request) => {
     using limit = deadline(context.clock, READ_LIMIT_MS, context.signal);
     return await abortable(request, limit.signal);
   });
-  return { all: statusOf(facts), areProjectsKnown: facts.services !== undefined };
 }
 
 function unknownProject({ Projects, TakenDown }: Status, name: string): never {

@@ -132,11 +132,7 @@ export function overviewText(status: Status, areProjectsKnown: boolean, style: S
     status.AreBackupsOff
       ? `The swarm's backups are switched off. To switch them on: ${BACKUPS_ON_COMMAND}\n`
       : "",
-    attentionText(
-      areProjectsKnown ? status : { ...status, Unknown: [] },
-      SHOWN_MAX.findings,
-      style,
-    ),
+    attentionText(status, SHOWN_MAX.findings, style),
   ];
   return parts.filter(Boolean).join("\n");
 }

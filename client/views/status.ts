@@ -1,24 +1,24 @@
-/** What a team asks each morning, for `swarm status` and the dashboard. Its fields are those of `swarm status --format json`. */
+/**
+ * The rows of `swarm status` and the dashboard, with the fields of `swarm status --format json`. Only the managers' findings
+ * say that something is wrong; the lists say what there is, and what is starting or stopped.
+ */
 import { FILES_OF_LABEL } from "../../contract/api/labels.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Finding, Health } from "../../contract/api/skep-types.ts";
 import type { StackRecord, StackRelease } from "../../contract/api/stack-record-types.ts";
-import type { Node, Task } from "../../contract/api/types.ts";
-import { ruleOf } from "../../contract/node-conditions.ts";
+import type { Node } from "../../contract/api/types.ts";
 import type { Site } from "../../contract/sites/site-types.ts";
 import { byName } from "../../lib/by-name.ts";
 import { counted, namesText } from "../../lib/counted.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { completedOf } from "../../contract/views/completion.ts";
-import { byLevel, findingsBySubject, subjectsOf } from "../../contract/views/findings.ts";
 import { releaseStateText } from "../../contract/views/rollout.ts";
+import { byLevel, findingsBySubject } from "../../contract/views/findings.ts";
 import { lastBackups, type LastBackup, type OffsiteReach } from "./last-backup.ts";
 import { lastStateBackup, type LastStateBackup } from "./state-backup.ts";
-import { leaderlessText } from "./quorum.ts";
 import { stackOf } from "../../contract/views/stacks.ts";
-import { unreported, withWayBack } from "./status-findings.ts";
 import { wantsNoTasks } from "../../contract/views/stopped.ts";
-import { isJob, isLive, nodeName, serviceName } from "../../contract/views/swarm.ts";
+import { isJob, nodeName, serviceName } from "../../contract/views/swarm.ts";
 import { localVolumes } from "../../contract/views/volumes.ts";
 
 /** What the API has answered. Undefined means that it could not be read. */
@@ -31,8 +31,10 @@ export interface StatusFacts {
   readonly health: Health | undefined;
   readonly stacks: readonly StackRecord[] | undefined;
   readonly offsite: OffsiteReach | undefined;
-  /** At least the running tasks of the nodes that have findings. */
-  readonly tasks: readonly Task[] | undefined;
+  /** Why lists are missing. @default no reason is known */
+  readonly failure?: string | undefined;
+  /** Whether the lists could not be refreshed. @default false */
+  readonly isOutdated?: boolean;
 }
 
 /** The worst first. `changing`: it starts or is being updated. `note`: it works, and a note concerns it. */
@@ -157,11 +159,9 @@ function serviceHealth(service: Service, { isCurrent, about, sites }: Known): Se
   const update = service.UpdateStatus?.State;
   const Health = worstOf([
     isBroken && Ready === 0 && Wanted > 0 && { State: "broken", Text: "down" },
-    states.has("failing") && { State: "broken", Text: "site failing" },
+    isBroken && states.has("failing") && { State: "broken", Text: "site failing" },
     isFailing && Ready < Wanted && { State: "warning", Text: "degraded" },
     ...found.filter((one) => one !== NOTED),
-    (states.has("warning") || update?.endsWith("paused")) && WARNED,
-    states.has("maintenance") && { State: "warning", Text: "maintenance" },
     !isCurrent && UNKNOWN,
     !isStopped && update === "updating" && { State: "changing", Text: "updating" },
     !isStopped && update === "rollback_started" && { State: "changing", Text: "rolling back" },
@@ -225,21 +225,21 @@ function ownerOf(service: Service): string | undefined {
 /** The findings after which nothing is known about any service. */
 const BLINDING: ReadonlySet<string> = new Set(["check-failed", "quorum-lost", "no-leader"]);
 
-function isCurrentIn({ services, sites, nodes, health }: StatusFacts): boolean {
-  if (!services || !sites || !health || leaderlessText(nodes)) return false;
+function isCurrentIn({ services, sites, health, isOutdated }: StatusFacts): boolean {
+  if (!services || !sites || !health || isOutdated) return false;
   // What was not checked has no code. The doctor also lists there what a role may not read, such as receivers.
-  const isUnchecked = health.Unknown?.some((what) => /\b(?:services|tasks)\b/.test(what));
+  const isUnchecked = health.Unknown?.some((what) => what.includes("nodes and services"));
   return !isUnchecked && !health.Findings.some(({ Code }) => BLINDING.has(Code));
 }
 
 function unknownIn(facts: StatusFacts): readonly string[] {
-  const { services, nodes, sites, health, stacks, offsite } = facts;
+  const { services, nodes, sites, health, stacks, offsite, failure = "could not be read" } = facts;
   const parts = { services, nodes, sites, releases: stacks, findings: health };
   const hasBackups = services?.some(({ BackupStatus }) => BackupStatus?.LastSuccessAt);
   const unread = Object.entries({ ...parts, ...(hasBackups && { "off-site copies": offsite }) })
     .filter(([, value]) => value === undefined)
     .map(([what]) => what);
-  const own = unread.length > 0 ? [`${unread.join(", ")} (could not be read)`] : [];
+  const own = unread.length > 0 ? [`${unread.join(", ")} (${failure})`] : [];
   return [...own, ...(health?.Unknown ?? [])];
 }
 
@@ -269,20 +269,16 @@ function summarized(status: Omit<Status, "IsWell" | "Summary">): Status {
 
 /** The state of all projects, services and nodes in `facts`. */
 export function statusOf(facts: StatusFacts): Status {
-  const { services = [], nodes = [], stacks = [], tasks = [] } = facts;
+  const { services = [], nodes = [], stacks = [] } = facts;
   const records = new Map(stacks.map((record) => [record.Name, record]));
-  const reported = facts.health?.Findings ?? [];
-  const isCurrent = isCurrentIn(facts);
-  const added = unreported(reported, services, isCurrent ? (facts.sites ?? []) : [], records);
-  const Attention = withWayBack([...reported, ...added], services, records).toSorted(byLevel);
+  const Attention = (facts.health?.Findings ?? []).toSorted(byLevel);
   const parts = Attention.flatMap((finding) => [finding, ...(finding.Effects ?? [])]);
   const known: Known = {
-    isCurrent,
+    isCurrent: isCurrentIn(facts),
     about: groupBy(parts, ({ Subject }) => Subject.ID),
     sites: groupBy(facts.sites ?? [], ({ ServiceID }) => ServiceID),
   };
   const backupOf = lastBackups(services, facts.offsite, facts.nodes);
-  const placed = groupBy(tasks.filter(isLive), ({ ServiceID }) => ServiceID);
   const passing = groupBy(services, ownerOf);
   const concerning = findingsBySubject(Attention);
 
@@ -290,15 +286,10 @@ export function statusOf(facts: StatusFacts): Status {
     const owners = [Name, ...own.map(({ ID }) => ID)];
     const runs = owners.flatMap((owner) => passing.get(owner) ?? []);
     const ids = new Set([...own, ...runs].map(({ ID }) => ID));
-    const hosts = new Set(own.flatMap(({ ID }) => placed.get(ID) ?? []).map((one) => one.NodeID));
     const Backup = withEarlierSets(backupOf(own), own, record);
-    const near = [...ids, ...hosts, ""].flatMap((id) => concerning.get(id ?? "") ?? []);
-    const Findings = [...new Set(near)].toSorted(byLevel).filter((finding) => {
-      const { Code, Level, Subject } = finding;
-      if (subjectsOf(finding).some(({ ID }) => ids.has(ID))) return true;
-      if (Subject.Kind === "cluster") return isAmong(finding, Backup, record);
-      return ruleOf(Code) !== undefined && Level !== "note" && hosts.has(Subject.ID);
-    });
+    const ofSwarm = (concerning.get("") ?? []).filter((one) => isAmong(one, Backup, record));
+    const near = [...ids].flatMap((id) => concerning.get(id) ?? []);
+    const Findings = [...new Set([...near, ...ofSwarm])].toSorted(byLevel);
     const Services = worstFirst(own.map((service) => serviceHealth(service, known)));
     const counting = own.filter((service) => !isJob(service) || wantsNoTasks(service.Spec));
     const stopped = counting.filter(({ Spec }) => wantsNoTasks(Spec)).length;

@@ -103,6 +103,20 @@ tests:
               summary: Writes to the Raft log of m1 take 495ms
               runbook: "On the node: iostat -x 5 3"
 
+  - name: checks that cannot be made
+    interval: 1m
+    input_series:
+      - { series: 'swarm_health_unknown{instance="m1"}', values: 1x15 }
+      - { series: 'swarm_health_unknown{instance="m2"}', values: 0 1 0x13 }
+    alert_rule_test:
+      - eval_time: 11m
+        alertname: SwarmHealthUnknown
+        exp_alerts:
+          - exp_labels: { severity: warning, instance: m1 }
+            exp_annotations:
+              summary: m1 cannot make all its checks, so other alerts may be missing
+              runbook: "On the node: swarm doctor"
+
   - name: restore drills
     interval: 1m
     input_series:

@@ -154,6 +154,14 @@ groups:
           summary: A scheduled backup on {{ $labels.instance }} has failed
           runbook: "On the node: journalctl -u swarmd --grep backup"
 
+      - alert: SwarmHealthUnknown
+        expr: swarm_health_unknown > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot make all its checks, so other alerts may be missing"
+          runbook: "On the node: swarm doctor"
+
       - alert: SwarmOffsiteCopyFailed
         expr: max by (code) (swarm_health_findings{code=~"offsite-.*"}) > 0
         for: 30m

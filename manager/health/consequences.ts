@@ -3,10 +3,12 @@ import { byLevel, effectsOf } from "../../contract/views/findings.ts";
 import { serviceName, slotsOf, tasksByService } from "../../contract/views/swarm.ts";
 import type { Finding } from "../../contract/api/skep-types.ts";
 import { OPT_OUT } from "../../contract/lost-data.ts";
+import { ruleOf } from "../../contract/node-conditions.ts";
 import type { Site } from "../../contract/sites/site-types.ts";
 import { namesText } from "../../lib/counted.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { causesAmong, lastNodeOf, OUTAGES } from "./causes.ts";
+import { aboutService } from "./check.ts";
 import type { Facts } from "./facts.ts";
 
 const NAMED_MAX = 3;
@@ -73,7 +75,23 @@ export function foldConsequences(findings: readonly Finding[], facts: Facts): re
     );
   }
 
-  return [...byRoot(findings, facts)].map(([root, all]): Finding => {
+  const named = new Map(facts.services?.map((service) => [service.ID, aboutService(service)]));
+  const placed = groupBy(facts.placements ?? [], ({ NodeID }) => NodeID);
+  /** A condition of a node concerns the services that run there, although it has not stopped them yet. */
+  function withExposed(finding: Finding): Finding {
+    const { Code, Level, Subject } = finding;
+    if (!ruleOf(Code) || Level === "note") return finding;
+    const ids = new Set(placed.get(Subject.ID)?.map(({ ServiceID = "" }) => ServiceID));
+    const exposed = [...ids].flatMap((id) => named.get(id) ?? []).map((one) => ({
+      Code,
+      Level: "note" as const,
+      Subject: one,
+      Cause: `service ${one.Name} runs on that node`,
+    }));
+    return ids.size === 0 ? finding : { ...finding, Effects: [...(finding.Effects ?? []), ...exposed] };
+  }
+
+  const folded = [...byRoot(findings, facts)].map(([root, all]): Finding => {
     const effects = all.filter((one) => one !== root);
     const stricken = new Set([
       ...all.filter(isOutage).map(({ Subject }) => Subject.ID),
@@ -121,4 +139,5 @@ export function foldConsequences(findings: readonly Finding[], facts: Facts): re
       Effects: [...effectsOf(effects), ...needing],
     };
   });
+  return folded.map(withExposed);
 }

@@ -1,4 +1,5 @@
 /** Which failures of tasks are worth reporting. */
+import { ROLLBACK_NEWS_MS } from "../../contract/views/rollout.ts";
 import { isDeepStrictEqual } from "node:util";
 import { hasEnded, isOfThisRun } from "../../contract/views/snapshot.ts";
 import { hasFailed, isLive, isWanted, restartsOf, type Slot } from "../../contract/views/swarm.ts";
@@ -26,6 +27,11 @@ export const OF_STARTS = new Set(["tasks-missing", "dependency-unmet", "task-not
 /** How long ago something happened. A future time means that the clock was set back, and counts as old. */
 export function ageOf(atMs: number, now: number): number {
   return atMs > now + AHEAD_MS_MAX ? Infinity : now - atMs;
+}
+
+/** Whether a rollback of the service has ended within the last hour. */
+export function isRecentRollback({ UpdateStatus }: Service, now: number): boolean {
+  return ageOf(Date.parse(UpdateStatus?.CompletedAt ?? ""), now) < ROLLBACK_NEWS_MS;
 }
 
 /** When the task changed last, by the leader's clock. The time in its status comes from the clock of its node. */

@@ -1,5 +1,5 @@
-import { ROLLBACK_NEWS_MS, waitsForUser } from "../../contract/views/rollout.ts";
-import { dependencyText } from "../../contract/views/stacks.ts";
+import { waitsForUser } from "../../contract/views/rollout.ts";
+import { dependencyText, stackOf } from "../../contract/views/stacks.ts";
 import {
   hasFailed,
   isJob,
@@ -18,17 +18,21 @@ import { humanDuration } from "../../lib/ago.ts";
 import { SLOTS_SHOWN_MAX } from "../../contract/api/extensions.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { KnownFinding } from "../../contract/api/skep-types.ts";
+import type { StackRelease } from "../../contract/api/stack-record-types.ts";
+import type { Site } from "../../contract/sites/site-types.ts";
 import type { Task } from "../../contract/api/types.ts";
 import { localDirectories, localVolumes } from "../../contract/views/volumes.ts";
 import { DETACHED_LABEL, FILES_OF_LABEL, WAITS_FOR_LABEL } from "../../contract/api/labels.ts";
+import { namesText } from "../../lib/counted.ts";
+import { groupBy } from "../../lib/group-by.ts";
 import { shellWord } from "../../lib/words.ts";
 import { aboutService, type Check } from "./check.ts";
 import {
-  ageOf,
   changedAt,
   failedInRun,
   failingSlots,
   isFirstStart,
+  isRecentRollback,
   OF_STARTS,
 } from "./failures.ts";
 import { neededBy } from "../../contract/views/dependencies.ts";
@@ -56,6 +60,11 @@ interface Examined {
   readonly names: ReadonlySet<string>;
   /** The names of those that another one depends on. */
   readonly needed: ReadonlySet<string>;
+  /** Its sites that are down for lack of a ready task. */
+  readonly downSites: readonly Site[];
+  /** The latest release of its stack, and the services of that stack. */
+  readonly release: StackRelease | undefined;
+  readonly siblings: readonly Service[];
   readonly now: number;
 }
 
@@ -293,8 +302,37 @@ function short({ service, name, word, stopped }: Examined, isStarting: boolean):
   };
 }
 
+/** A site that is down although no other finding says why, as while a backup has stopped its only replica. */
+function unserved({ service, name, word, downSites: [site] }: Examined): Found | undefined {
+  const isHeld = Boolean(service.HeldSlots?.length);
+  const isUpdating = ["updating", "rollback_started"].includes(service.UpdateStatus?.State ?? "");
+  return (
+    site && {
+      Code: "tasks-missing",
+      Level: isHeld || isUpdating ? "note" : "broken",
+      Cause: `service ${name} ${isHeld ? "is stopped while its volumes are copied" : "has no ready task"}`,
+      Evidence: `${site.URL} is down`,
+      Next: `swarm service ps ${word}`,
+    }
+  );
+}
+
+/** If the swarm has undone only this service's part of a release, the finding names the others, and the command that rolls them back. */
+function withWayBack(found: Found, { service, release, siblings }: Examined): Found {
+  const isOfRelease = ({ UpdateStatus }: Service): boolean =>
+    Date.parse(UpdateStatus?.StartedAt ?? "") >= Date.parse(release?.At ?? "");
+  const ahead = siblings.filter((one) => one.UpdateStatus?.State === "completed" && isOfRelease(one));
+  if (!service.UpdateStatus?.Failure || !isOfRelease(service) || ahead.length === 0) return found;
+  return {
+    ...found,
+    Cause: `${found.Cause}, but ${namesText(ahead.map(serviceName))} ${ahead.length === 1 ? "runs" : "run"} the new release`,
+    Next: `${found.Next}; to take the whole project back: swarm stack rollback ${shellWord(stackOf(service))}`,
+  };
+}
+
 /** An update that needs a decision, or was rolled back. */
-function update({ service, name, word, now }: Examined): Found | undefined {
+function update(examined: Examined): Found | undefined {
+  const { service, name, word, release, now } = examined;
   const { State, Message: Evidence = "", CompletedAt = "" } = service.UpdateStatus ?? {};
   const goOn = `swarm service update --continue ${word}`;
   if (waitsForUser(service)) {
@@ -309,18 +347,20 @@ function update({ service, name, word, now }: Examined): Found | undefined {
     const Cause = `the rollback of service ${name} is paused`;
     return { Code: "update-paused", Cause, Evidence, Next: goOn };
   }
-  if (State !== "rollback_completed" || !(ageOf(Date.parse(CompletedAt), now) < ROLLBACK_NEWS_MS))
-    return undefined;
-  const { Failure, FailedTaskID: TaskID } = service.UpdateStatus ?? {};
-  return {
+  const { Failure, FailedTaskID: TaskID, ChangedSince } = service.UpdateStatus ?? {};
+  // An update that has failed at night must still be seen in the morning, so it stays until the next change.
+  const isLatest = Failure && !ChangedSince && !(Date.parse(release?.At ?? "") > Date.parse(CompletedAt));
+  if (State !== "rollback_completed" || !(isLatest || isRecentRollback(service, now))) return undefined;
+  const found: Found = {
     Code: "update-rolled-back",
     // The previous release serves, so nothing is broken now.
     Level: "note",
     Cause: `the update of service ${name} ${Failure ? "failed, and " : ""}was rolled back`,
     Evidence: Failure ?? Evidence,
-    Next: TaskID ? `swarm task logs ${TaskID}` : `swarm service history ${word}`,
+    Next: TaskID && isRecentRollback(service, now) ? `swarm task logs ${TaskID}` : `swarm service history ${word}`,
     ...(TaskID && { TaskID }),
   };
+  return withWayBack(found, examined);
 }
 
 /** The job of an init step has the label too, if it shares its service's files. */
@@ -352,18 +392,22 @@ function findingsOf(examined: Examined): readonly KnownFinding[] {
   // Only some slots of a large service are listed.
   const isStarting = starts > 0 && starts >= Math.min(DesiredTasks - RunningTasks, SLOTS_SHOWN_MAX);
   const missing = waits ?? (failure || isOneOff ? undefined : short(examined, isStarting));
-  return [
+  const Subject = aboutService(service);
+  const findings = [
     ...explained,
     missing,
     exited(examined),
     unready(examined),
     failingSidecar(examined),
-  ].flatMap((found) => {
+  ].flatMap((found): readonly KnownFinding[] => {
     if (!found) return [];
     const isExpected = isStarting && NotReadyTasks === 0 && OF_STARTS.has(found.Code);
     const Level = isExpected ? "note" : isDown ? "broken" : "warning";
-    return [{ Level, Subject: aboutService(service), ...found }];
+    return [{ Level, Subject, ...found }];
   });
+  const isOutageTold = findings.some(({ Code, Level }) => Level === "broken" || OF_STARTS.has(Code));
+  const outage = isOutageTold ? undefined : unserved(examined);
+  return outage ? [...findings, { Level: "broken", Subject, ...outage }] : findings;
 }
 
 /** Finds services whose tasks fail, wait or are missing, and updates that need a user. */
@@ -377,6 +421,12 @@ export const services: Check = (facts) => {
   const names = new Set(all.map(serviceName));
   const needed = new Set(all.flatMap(({ Spec }) => neededBy(Spec)));
   const replicas = operations.flatMap(({ Stopped = [] }) => Stopped);
+  const downSites = groupBy(
+    (facts.sites ?? []).filter(({ State, Stopped }) => State === "down" && !Stopped),
+    ({ ServiceID }) => ServiceID,
+  );
+  const releases = new Map(facts.stacks?.map(({ Name, Releases }) => [Name, Releases.at(-1)]));
+  const byStack = groupBy(all, stackOf);
   const findings = all.flatMap((service) => {
     if (isStopped(service.Spec)) return [];
     const name = serviceName(service);
@@ -398,6 +448,9 @@ export const services: Check = (facts) => {
       names,
       needed,
       stopped,
+      downSites: downSites.get(service.ID) ?? [],
+      release: releases.get(stackOf(service)),
+      siblings: byStack.get(stackOf(service)) ?? [],
       now,
     });
   });

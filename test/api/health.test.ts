@@ -2,6 +2,10 @@ import assert from "node:assert/strict";
 import { actingPerson } from "../../api/access/acting.ts";
 import { LOCAL, type Person } from "../../api/access/person.ts";
 import { send, type Api } from "../../client/api.ts";
+import { onlyHealth } from "../../client/calls/status.ts";
+import { followSwarm } from "../../client/follow/follow.ts";
+import { statusOf, type Status } from "../../client/views/status.ts";
+import type { Finding, Health } from "../../contract/api/skep-types.ts";
 import { TROUBLED_FILTER } from "../../contract/api/extensions.ts";
 import { STACK_LABEL } from "../../contract/api/labels.ts";
 import type { Role } from "../../contract/routes/route.ts";
@@ -9,8 +13,11 @@ import { linked } from "../../lib/abort.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { deferred } from "../../lib/deferred.ts";
 import { isSwarmError } from "../../lib/errors.ts";
+import { leaderlessSurvey, leaderSurvey } from "../../manager/health/notices/survey.ts";
+import { healthFamilies } from "../../node/metrics/findings.ts";
 import { make } from "../../proto/codec.ts";
 import { TaskState, UpdateStatusState } from "../../proto/generated.ts";
+import { runSwarm } from "../cli/harness.ts";
 import { attempts } from "../fakes/attempts.ts";
 import { serviceOf } from "./rights/trials.ts";
 import { openTeamCluster, type TeamCluster } from "./team-cluster.ts";
@@ -103,6 +110,44 @@ describe("GET /skep/v1/health", function () {
       assert.doesNotMatch(JSON.stringify(health), /planted/);
       assert.match(health.Unknown!.join(), /the sites.*not allowed for your role/);
     }
+  });
+
+  it("gives the status, the doctor, the dashboard, the metrics and the receivers the same findings", async () => {
+    const { store, server } = swarm.cluster;
+    await plant();
+    await store.update((tx) => {
+      const updateStatus = make("UpdateStatus", { state: UpdateStatusState.ROLLBACK_COMPLETED, failure: "exit", completedAtMs: 1 });
+      tx.update("service", { ...tx.view.service.resolve("planted-red-service"), updateStatus });
+    });
+    const keysOf = (findings: readonly Finding[]): readonly string[] => {
+      const all = findings.flatMap((one) => [one, ...(one.Effects ?? [])]);
+      return all.map(({ Code, Subject }) => `${Code} ${Subject.Name}`).toSorted();
+    };
+    const printed = async <T>(command: string): Promise<T> => {
+      const world = { connect: async () => swarm.admin };
+      return JSON.parse((await runSwarm([command, "--format", "json"], undefined, world)).out) as T;
+    };
+    const { Findings } = await printed<Health>("doctor");
+    const expected = keysOf(Findings);
+    assert.ok(expected.includes("update-rolled-back planted-red-service"), expected.join());
+    assert.deepEqual(keysOf((await printed<Status>("status")).Attention), expected);
+
+    using page = linked(signal);
+    const shown = deferred<Health>();
+    const modules = { api: swarm.admin, clock: systemClock, signal: page.signal };
+    followSwarm(modules, ({ health }) => health && shown.resolve(health));
+    assert.deepEqual(keysOf(statusOf(onlyHealth(await shown.promise)).Attention), expected);
+    page.abort();
+
+    const { health, facts } = await server.examiner.examine(LOCAL, signal);
+    const series = healthFamilies(health)[0]!.values.flatMap(({ labels, value }) =>
+      Array.from({ length: value }, () => `${labels?.["code"]} ${labels?.["name"]}`),
+    );
+    assert.deepEqual(series.toSorted(), expected);
+
+    // Receivers get no notes, and each manager reports a missing leader by itself.
+    const sent = [leaderSurvey(facts), leaderlessSurvey(facts)].flatMap(({ findings }) => findings);
+    assert.deepEqual(keysOf(sent), keysOf(Findings.filter(({ Level }) => Level !== "note")));
   });
 
   it("examines exactly what the routes show to the same caller", async () => {
@@ -201,5 +246,9 @@ describe("GET /skep/v1/health", function () {
     assert.match(health.Unknown!.join(), /managers \(could not be read\)/);
     assert.doesNotMatch(health.Passed.join(), /services|nodes|quorum/);
     assert.doesNotMatch(JSON.stringify(health), /secret/);
+    const { status, out } = await runSwarm(["status"], undefined, { connect: async () => swarm.admin });
+    assert.match(out, /^unknown .*managers \(could not be read\)$/m);
+    assert.deepEqual([status > 0, out.includes("All is well")], [true, false]);
+    assert.equal(healthFamilies(health)[1]!.values[0]!.value, 1);
   });
 });

@@ -26,7 +26,6 @@ describe("swarm status", () => {
       "/info": { Swarm: MORNING.swarm },
       "/services": facts.services,
       "/nodes": facts.nodes,
-      "/tasks": facts.tasks,
       "/skep/v1/health": facts.health,
       "/skep/v1/sites": facts.sites,
       "/skep/v1/stacks": facts.stacks,
@@ -80,12 +79,12 @@ describe("swarm status", () => {
     const failure = { status: 500, json: { message: "boom" } };
     const { status, out } = await run("status", answersOf(), { "/skep/v1/sites": failure });
     assert.equal(status, 1);
-    assert.match(out, /^shop +unknown +#31[^]*sites: boom/m);
+    assert.match(out, /^shop +unknown +#31[^]*^unknown +sites \(could not be read: boom\)/m);
   });
 
   it("shows the last known state without a quorum", async () => {
     const nodes = MORNING.nodes.map((one) => ({ ...one, ManagerStatus: {} }));
-    const { status, out } = await run("status", answersOf({ nodes }));
+    const { status, out } = await run("status", answersOf({ nodes, isLeaderless: true }));
     assert.equal(status, 1);
     assert.match(out, /^shop +unknown +#31.* 6 hours ago/m);
     assert.doesNotMatch(out, /healthy|ready|is well/);
@@ -98,11 +97,11 @@ describe("swarm status", () => {
       run("status shop", answersOf(), { "/info": { json: { Swarm: { LocalNodeState } } } });
     const runs = [await on("inactive"), await on("active"), await runSwarm(["status"], undefined)];
     assert.deepEqual(
-      runs.map(({ status, out }) => `${status} ${/Next: (.*)/.exec(out)?.[1]}`),
+      runs.map(({ status, out }) => `${status} ${/(?:Next|To start one here|On a manager): [a-z ]*/.exec(out)?.[0]}`),
       [
-        "1 to start one here: swarm init",
-        "1 on a manager: swarm status",
-        "2 systemctl status swarmd",
+        "1 To start one here: swarm init",
+        "1 On a manager: swarm status",
+        "2 Next: systemctl status swarmd",
       ],
     );
   });

@@ -34,7 +34,7 @@ describe("the status of projects", () => {
     assert.match(shop(answersOf({ ...withWeb([0, 1]), tasks, sites })), /^starting: Services are/);
   });
 
-  it("shows a failed update until the next release, long after the doctor", () => {
+  it("shows a failed update until the next release", () => {
     const UpdateStatus = {
       State: "rollback_completed",
       Failure: "exit",
@@ -98,11 +98,12 @@ describe("the status of projects", () => {
     assert.deepEqual([HOUR, 9 * HOUR].map(textAfter), ["none since redeployed", "none"]);
   });
 
-  it("reports a site that is down or failing without a finding", () => {
+  it("reports a site that is down or failing, although its tasks run", () => {
     const sites = [site("shop_web", "down")];
     assert.equal(shop(answersOf({ sites })), "broken: 1 problem needs attention");
-    const failing = [site("shop_web", "failing")];
-    assert.equal(shop(answersOf({ sites: failing })), "site failing: Something needs attention");
+    const Problem = { Code: "site-unanswered", Text: "no answer", Next: "swarm logs shop_web" };
+    const failing = [{ ...site("shop_web", "failing"), Problem }];
+    assert.equal(shop(answersOf({ sites: failing })), "site failing: 1 problem needs attention");
   });
 
   it("is not well while anything could not be read", () => {
@@ -116,7 +117,7 @@ describe("the status of projects", () => {
 
   it("is unknown without a leader", () => {
     const nodes = MORNING.nodes.map((one) => ({ ...one, ManagerStatus: {} }));
-    assert.match(shop(answersOf({ nodes })), /^unknown: /);
+    assert.match(shop(answersOf({ nodes, isLeaderless: true })), /^unknown: /);
   });
 
   it("counts a node's full disk only for the projects that run there", () => {
@@ -124,8 +125,8 @@ describe("the status of projects", () => {
     const nodes = MORNING.nodes.map((one) =>
       one.ID === "m2" ? { ...one, Status: { State: "ready", Conditions } } : one,
     );
-    const tasks = [task("running", HOUR, { ServiceID: "shop_db", NodeID: "m2" })];
-    const { Projects, Nodes } = statusOf(answersOf({ nodes, tasks }));
+    const placements = [{ ServiceID: "shop_db", NodeID: "m2" }];
+    const { Projects, Nodes } = statusOf(answersOf({ nodes, placements }));
     assert.deepEqual(
       [...Projects, Nodes[0]!].map(({ Name, Health }) => `${Name} ${Health.Text}`),
       ["shop needs attention", "blog healthy", "m2 broken"],

@@ -102,10 +102,9 @@ export const BAD_MORNING: Facts = {
   sites: [site("blog_web"), site("shop_web", "down")],
 };
 
-/** With the findings of the real checks. The facts about hosts and managers count as checked. */
+/** With the findings of the real checks. */
 export function answersOf(changed: Partial<Facts> = {}): StatusFacts {
   const facts: Facts = { ...MORNING, ...changed };
-  const { services, nodes, sites, stacks, tasks, offsiteContents: offsite } = facts;
-  const health = { ...diagnose(facts), Unknown: [] };
-  return { services, nodes, sites, stacks, tasks, offsite, health };
+  const { services, nodes, sites, stacks, offsiteContents: offsite } = facts;
+  return { services, nodes, sites, stacks, offsite, health: diagnose(facts) };
 }

@@ -4,7 +4,7 @@ import { ruleOf } from "../../../contract/node-conditions.ts";
 import { aboutNode, CLUSTER, SHOW_LOG } from "../check.ts";
 import { diagnoseInFull } from "../diagnose.ts";
 import type { Facts } from "../facts.ts";
-import { STARTING_MS } from "../failures.ts";
+import { isRecentRollback, STARTING_MS } from "../failures.ts";
 
 /** How long a finding must last before it is reported, unless a rule below gives it longer. */
 const PATIENCE_MS = 30_000;
@@ -68,15 +68,18 @@ export function leaderlessSurvey(facts: Facts): Survey {
   return { findings, patienceMs: () => PATIENCE_MS, isChecked: () => false };
 }
 
-/** Notes may describe intended states, except the note about an update that did not happen. */
-function isReported({ Code, Level }: Finding): boolean {
+/**
+ * Notes may describe intended states, except the note about an update that did not happen. That is an event: it is sent only
+ * while it is recent, so that the next one is new again.
+ */
+function isReported({ Code, Level, Subject }: Finding, { services = [], nowMs }: Facts): boolean {
   if (LEADERLESS.has(Code)) return false;
   // The time of a start counts towards the patience, which is no shorter than the start may be.
   return (
     Level === "broken" ||
     Level === "warning" ||
     OF_UPDATES.has(Code) ||
-    Code === "update-rolled-back"
+    (Code === "update-rolled-back" && services.some((one) => one.ID === Subject.ID && isRecentRollback(one, nowMs)))
   );
 }
 
@@ -95,12 +98,15 @@ function patienceIn(facts: Facts): Survey["patienceMs"] {
       )
       .map(({ ID }) => ID),
   );
+  const copied = new Set(services.filter(({ HeldSlots }) => HeldSlots?.length).map(({ ID }) => ID));
   const waiting = new Set(
     services.flatMap(({ ServiceStatus }) => ServiceStatus?.Waits ?? []).map(({ TaskID }) => TaskID),
   );
   return ({ Code, Level, Subject: { ID }, TaskID = "" }) => {
     // No grace period ends the wait of a replica for its data.
     if (waiting.has(TaskID)) return 0;
+    // A stop for a backup is planned. One that lasts too long is more than a note.
+    if (Code === "tasks-missing" && Level === "note" && copied.has(ID)) return Infinity;
     if (Code === "version-differs") return UPGRADING_MS;
     if (announced.has(ID) || (Code === "quorum-at-risk" && isManagerExpected)) return ANNOUNCED_MS;
     if (OF_UPDATES.has(Code) && updating.has(ID))
@@ -143,7 +149,7 @@ function checkedIn(
 export function leaderSurvey(facts: Facts): Survey {
   const health = diagnoseInFull({ ...facts, isReadElsewhere: true });
   return {
-    findings: health.Findings.filter(isReported),
+    findings: health.Findings.filter((finding) => isReported(finding, facts)),
     patienceMs: patienceIn(facts),
     isChecked: checkedIn(facts, health),
   };
