@@ -1,6 +1,6 @@
 import type { Duplex } from "node:stream";
-import { setImmediate } from "node:timers/promises";
 import type { OwnRouteKey, ResponseOf, RouteKey } from "../contract/routes/table.ts";
+import { turnQueue } from "../lib/clock.ts";
 import type { ApiRequest } from "./api-request.ts";
 import { pageNotFound } from "./api-version.ts";
 import type { RouteInput } from "./route-input.ts";
@@ -55,6 +55,12 @@ export function empty(): Reply<void> {
   return { kind: "empty" };
 }
 
+/**
+ * Reads and the slices of their lists take turns, so that hundreds of them never add up to one long delay. The queue is not that
+ * of the clock, where controllers and examinations would wait behind all of them for each of their own slices.
+ */
+export const readTurn: () => Promise<void> = turnQueue();
+
 /** Number of objects translated in one go, which takes a few milliseconds at most. */
 const SLICE_OBJECTS = 100;
 
@@ -67,7 +73,7 @@ async function* translateSlices<T, S>(
   translate: (slice: readonly T[]) => S | Promise<S>,
 ): AsyncGenerator<S> {
   for (let start = 0; start < items.length; start += SLICE_OBJECTS) {
-    if (start > 0) await setImmediate();
+    if (start > 0) await readTurn();
     yield await translate(items.slice(start, start + SLICE_OBJECTS));
   }
 }

@@ -38,6 +38,7 @@ import { splitTarget } from "./query.ts";
 import { readJsonBody } from "./request-body.ts";
 import { RequestError, toHttpError, badRequest, lateError } from "./request-error.ts";
 import { Responder } from "./respond.ts";
+import { readTurn } from "./route.ts";
 import { findRoute, type Found } from "./router.ts";
 import { PlannerThreads } from "./stacks/planner-threads.ts";
 import { refuseUnsupportedClient } from "./unsupported-clients.ts";
@@ -367,6 +368,10 @@ export class ApiServer {
     const isTimed = !running.streams && !route.traits.includes("untimed");
     const cancel = isTimed ? this.#limit(route, running) : (): void => {};
     try {
+      if (route.key.startsWith("GET ") && route.key !== "GET /_ping" && !running.streams) {
+        await readTurn();
+        abort.signal.throwIfAborted();
+      }
       const reply = await route.handle(request);
       assert("kind" in reply, "only a route that upgrades takes over its connection");
       abort.signal.throwIfAborted();

@@ -43,19 +43,20 @@ export const systemClock: Clock = {
     let timer = arm();
     return () => clearTimeout(timer);
   },
-  turn: () =>
-    new Promise((resolve) => {
-      turns.push(resolve);
-      if (turns.length === 1) setImmediate(nextTurn);
-    }),
+  turn: turnQueue(),
 };
 
-/** Callers of `turn` in order. One of them continues in each round of the event loop. */
-const turns: (() => void)[] = [];
-
-function nextTurn(): void {
-  turns.shift()?.();
-  if (turns.length > 0) setImmediate(nextTurn);
+/** A function like {@link Clock.turn} with a queue of its own. In each round of the event loop, one caller of each queue continues. */
+export function turnQueue(): () => Promise<void> {
+  const waiting: (() => void)[] = [];
+  const next = (): void => {
+    waiting.shift()?.();
+    if (waiting.length > 0) setImmediate(next);
+  };
+  return () =>
+    new Promise((resolve) => {
+      if (waiting.push(resolve) === 1) setImmediate(next);
+    });
 }
 
 export function readClocks(clock: Pick<Clock, "now" | "monotonic">): Reading {

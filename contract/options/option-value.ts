@@ -5,8 +5,15 @@ import type { SkepOption } from "./table.ts";
 export const isSet = (value: unknown): boolean =>
   Array.isArray(value) ? value.length > 0 : Boolean(value);
 
+/** Every service in a list needs the path of every option. */
+const paths = new Map<string, readonly string[]>();
+
 /** The names in an option's `field`. */
-export const pathOf = (field: string): readonly string[] => (field === "" ? [] : field.split("."));
+export function pathOf(field: string): readonly string[] {
+  let path = paths.get(field);
+  if (!path) paths.set(field, (path = field === "" ? [] : field.split(".")));
+  return path;
+}
 
 /** The value of an option in `spec`; undefined if it has the default. */
 export function optionValue(spec: object | null, { field }: SkepOption): unknown {

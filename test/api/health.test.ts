@@ -222,6 +222,19 @@ describe("GET /skep/v1/health", function () {
     assert.equal(paused?.length, store.view.service.size);
   });
 
+  it("runs the other reads of its callers one at a time, although they arrive together", async () => {
+    let [inRound, mostInRound] = [0, 0];
+    swarm.cluster.node.askManagers = async () => {
+      mostInRound = Math.max(mostInRound, ++inRound);
+      setImmediate(() => inRound--);
+      return [];
+    };
+    const read = () => send(swarm.admin, "GET /skep/v1/managers");
+    // The first time opens the connections.
+    for (let n = 0; n < 2; n++) await Promise.all(Array.from({ length: 50 }, read));
+    assert.ok(mostInRound <= 2, `${mostInRound} reads in two rounds of the event loop`);
+  });
+
   it("shows a change to its maker, although an examination is under way", async () => {
     const { server, node } = swarm.cluster;
     await send(swarm.admin, "POST /services/create", { body: serviceOf("web") });
