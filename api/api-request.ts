@@ -10,7 +10,7 @@ import {
 import type { Person } from "./access/person.ts";
 import type { ApiVersion } from "./api-version.ts";
 import type { EventLog } from "./event-log.ts";
-import type { Examiner } from "./health/examiner.ts";
+import type { Examinations } from "./health/examination.ts";
 import { readFilters } from "./filters.ts";
 import type { JsonObject } from "./json-object.ts";
 import type { ApiModules } from "./modules.ts";
@@ -37,7 +37,7 @@ export interface Received {
 export interface Shared {
   readonly events: EventLog;
   readonly planner: Planner;
-  readonly examiner: Examiner;
+  readonly examiner: Examinations;
 }
 
 /** Maximum recorded length of {@link Received.verb}, characters. */
@@ -61,7 +61,7 @@ export class ApiRequest {
   readonly modules: ApiModules;
   readonly events: EventLog;
   readonly planner: Planner;
-  readonly examiner: Examiner;
+  readonly examiner: Examinations;
   readonly verb: string;
   readonly person: Person;
   readonly #signal: AbortSignal;

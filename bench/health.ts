@@ -52,7 +52,8 @@ export async function healthSuite(
   const begin = skepDaemons(directory, loopback(1), undefined, {}, options.checkout);
   await using swarm = await Swarm.form(begin, 0, signal);
   const daemon = await swarm.add("Manager");
-  for (let n = 0; n < PROJECTS; n++) await swarm.client.call("POST", `/skep/v1/stacks/p${n}`, PROJECT);
+  for (let n = 0; n < PROJECTS; n++)
+    await swarm.client.call("POST", `/skep/v1/stacks/p${n}`, PROJECT);
   await swarm.client.call("GET", HEALTH);
   await using pings = startPings(daemon);
   const results: CaseResult[] = [];

@@ -74,7 +74,10 @@ export function parseCommandLine(argv: readonly string[], names: readonly string
     .addOption(new Option("--minutes <n>", "cluster: of churn").argParser(count).default(0))
     .addOption(new Option("--profile <dir>", "cluster: write CPU profiles there").default(""))
     .addOption(
-      new Option("--checkout <dir>", "failover, sets, footprint, health: measure its swarmd").default(""),
+      new Option(
+        "--checkout <dir>",
+        "failover, sets, footprint, health: measure its swarmd",
+      ).default(""),
     )
     .addOption(
       new Option("--stores <list>", "release: image stores")

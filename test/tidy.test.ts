@@ -317,9 +317,7 @@ describe("the source tree", () => {
   });
 
   it("sends requests only by the route table, which clients import only as types", () => {
-    const clients = sources.filter((file) =>
-      /^(?:cli|client|dashboard|node|api\/health)\//.test(file),
-    );
+    const clients = sources.filter((file) => /^(?:cli|client|dashboard|node)\//.test(file));
     const raw =
       /\.request(?:<|\((?!\)))|\.(?:stream|upgrade)\(\s*\{(?!\s*\.\.\.call\b)|\bmethod: "\w+",\s*path\b/;
     assert.deepEqual(

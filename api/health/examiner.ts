@@ -7,20 +7,13 @@ import { actingPerson } from "../access/acting.ts";
 import { LOCAL, type Person } from "../access/person.ts";
 import type { ApiRequest, Received } from "../api-request.ts";
 import { JsonObject } from "../json-object.ts";
+import type { Examination, Examinations } from "./examination.ts";
 import type { FactReader } from "./read-facts.ts";
 
 type MakeRequest = (received: Received, signal: AbortSignal) => ApiRequest;
 
-/** What the callers of one examination share. */
-export interface Examination {
-  readonly facts: Facts;
-  readonly health: Health;
-  /** `health` as JSON. If `isGrouped`, a finding that only follows from another is a part of that. */
-  json(isGrouped: boolean): Uint8Array;
-}
-
 /** Examines this node and its swarm. Concurrent callers with the same role, label and team share one examination. */
-export class Examiner {
+export class Examiner implements Examinations {
   readonly #clock: Clock;
   readonly #makeRequest: MakeRequest;
   readonly #runs: SharedRuns<Examination>;
@@ -32,7 +25,6 @@ export class Examiner {
     this.#runs = new SharedRuns(clock);
   }
 
-  /** What `person` may see. With `isFresh`, no earlier probe of the disk or the managers is reused. */
   examine(person: Person, signal: AbortSignal, isFresh = false): Promise<Examination> {
     if (isFresh) this.#reader?.expireProbes();
     // The reads get nothing else of the person, so two callers with the same key cannot differ in what they may see.

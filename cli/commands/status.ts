@@ -1,5 +1,10 @@
 import { onlyHealth, readStatusFacts } from "../../client/calls/status.ts";
-import { projectStatus, statusOf, type Status, type StatusFacts } from "../../client/views/status.ts";
+import {
+  projectStatus,
+  statusOf,
+  type Status,
+  type StatusFacts,
+} from "../../client/views/status.ts";
 import { abortable } from "../../lib/abort.ts";
 import { namesText } from "../../lib/counted.ts";
 import { deadline } from "../../lib/deadline.ts";
@@ -33,16 +38,16 @@ export function addStatus(command: SwarmCommand, context: Context): void {
       const rows = [...status.Projects, ...status.Services, ...(isOne ? [] : status.Nodes)];
       const states = new Set(rows.map(({ Health }) => Health.State));
       const isInDoubt =
-        facts.failure !== undefined || states.has("unknown") || states.has("warning") || states.has("broken");
+        facts.failure !== undefined ||
+        states.has("unknown") ||
+        states.has("warning") ||
+        states.has("broken");
       exitBy([...status.Attention, { Level: isInDoubt ? "warning" : "note" }]);
     },
   );
 }
 
-async function read(
-  command: SwarmCommand,
-  context: Context,
-): Promise<StatusFacts> {
+async function read(command: SwarmCommand, context: Context): Promise<StatusFacts> {
   const health = await examine(command, context, true);
   if (isUnanswered(health)) return onlyHealth(health);
   return readStatusFacts(await apiOf(command, context), health, async (request) => {

@@ -82,13 +82,17 @@ export function foldConsequences(findings: readonly Finding[], facts: Facts): re
     const { Code, Level, Subject } = finding;
     if (!ruleOf(Code) || Level === "note") return finding;
     const ids = new Set(placed.get(Subject.ID)?.map(({ ServiceID = "" }) => ServiceID));
-    const exposed = [...ids].flatMap((id) => named.get(id) ?? []).map((one) => ({
-      Code,
-      Level: "note" as const,
-      Subject: one,
-      Cause: `service ${one.Name} runs on that node`,
-    }));
-    return ids.size === 0 ? finding : { ...finding, Effects: [...(finding.Effects ?? []), ...exposed] };
+    const exposed = [...ids]
+      .flatMap((id) => named.get(id) ?? [])
+      .map((one) => ({
+        Code,
+        Level: "note" as const,
+        Subject: one,
+        Cause: `service ${one.Name} runs on that node`,
+      }));
+    return ids.size === 0
+      ? finding
+      : { ...finding, Effects: [...(finding.Effects ?? []), ...exposed] };
   }
 
   const folded = [...byRoot(findings, facts)].map(([root, all]): Finding => {

@@ -321,7 +321,9 @@ function unserved({ service, name, word, downSites: [site] }: Examined): Found |
 function withWayBack(found: Found, { service, release, siblings }: Examined): Found {
   const isOfRelease = ({ UpdateStatus }: Service): boolean =>
     Date.parse(UpdateStatus?.StartedAt ?? "") >= Date.parse(release?.At ?? "");
-  const ahead = siblings.filter((one) => one.UpdateStatus?.State === "completed" && isOfRelease(one));
+  const ahead = siblings.filter(
+    (one) => one.UpdateStatus?.State === "completed" && isOfRelease(one),
+  );
   if (!service.UpdateStatus?.Failure || !isOfRelease(service) || ahead.length === 0) return found;
   return {
     ...found,
@@ -349,15 +351,20 @@ function update(examined: Examined): Found | undefined {
   }
   const { Failure, FailedTaskID: TaskID, ChangedSince } = service.UpdateStatus ?? {};
   // An update that has failed at night must still be seen in the morning, so it stays until the next change.
-  const isLatest = Failure && !ChangedSince && !(Date.parse(release?.At ?? "") > Date.parse(CompletedAt));
-  if (State !== "rollback_completed" || !(isLatest || isRecentRollback(service, now))) return undefined;
+  const isLatest =
+    Failure && !ChangedSince && !(Date.parse(release?.At ?? "") > Date.parse(CompletedAt));
+  if (State !== "rollback_completed" || !(isLatest || isRecentRollback(service, now)))
+    return undefined;
   const found: Found = {
     Code: "update-rolled-back",
     // The previous release serves, so nothing is broken now.
     Level: "note",
     Cause: `the update of service ${name} ${Failure ? "failed, and " : ""}was rolled back`,
     Evidence: Failure ?? Evidence,
-    Next: TaskID && isRecentRollback(service, now) ? `swarm task logs ${TaskID}` : `swarm service history ${word}`,
+    Next:
+      TaskID && isRecentRollback(service, now)
+        ? `swarm task logs ${TaskID}`
+        : `swarm service history ${word}`,
     ...(TaskID && { TaskID }),
   };
   return withWayBack(found, examined);
@@ -405,7 +412,9 @@ function findingsOf(examined: Examined): readonly KnownFinding[] {
     const Level = isExpected ? "note" : isDown ? "broken" : "warning";
     return [{ Level, Subject, ...found }];
   });
-  const isOutageTold = findings.some(({ Code, Level }) => Level === "broken" || OF_STARTS.has(Code));
+  const isOutageTold = findings.some(
+    ({ Code, Level }) => Level === "broken" || OF_STARTS.has(Code),
+  );
   const outage = isOutageTold ? undefined : unserved(examined);
   return outage ? [...findings, { Level: "broken", Subject, ...outage }] : findings;
 }

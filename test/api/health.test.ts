@@ -116,7 +116,11 @@ describe("GET /skep/v1/health", function () {
     const { store, server } = swarm.cluster;
     await plant();
     await store.update((tx) => {
-      const updateStatus = make("UpdateStatus", { state: UpdateStatusState.ROLLBACK_COMPLETED, failure: "exit", completedAtMs: 1 });
+      const updateStatus = make("UpdateStatus", {
+        state: UpdateStatusState.ROLLBACK_COMPLETED,
+        failure: "exit",
+        completedAtMs: 1,
+      });
       tx.update("service", { ...tx.view.service.resolve("planted-red-service"), updateStatus });
     });
     const keysOf = (findings: readonly Finding[]): readonly string[] => {
@@ -259,7 +263,9 @@ describe("GET /skep/v1/health", function () {
     assert.match(health.Unknown!.join(), /managers \(could not be read\)/);
     assert.doesNotMatch(health.Passed.join(), /services|nodes|quorum/);
     assert.doesNotMatch(JSON.stringify(health), /secret/);
-    const { status, out } = await runSwarm(["status"], undefined, { connect: async () => swarm.admin });
+    const { status, out } = await runSwarm(["status"], undefined, {
+      connect: async () => swarm.admin,
+    });
     assert.match(out, /^unknown .*managers \(could not be read\)$/m);
     assert.deepEqual([status > 0, out.includes("All is well")], [true, false]);
     assert.equal(healthFamilies(health)[1]!.values[0]!.value, 1);

@@ -97,7 +97,10 @@ describe("swarm status", () => {
       run("status shop", answersOf(), { "/info": { json: { Swarm: { LocalNodeState } } } });
     const runs = [await on("inactive"), await on("active"), await runSwarm(["status"], undefined)];
     assert.deepEqual(
-      runs.map(({ status, out }) => `${status} ${/(?:Next|To start one here|On a manager): [a-z ]*/.exec(out)?.[0]}`),
+      runs.map(
+        ({ status, out }) =>
+          `${status} ${/(?:Next|To start one here|On a manager): [a-z ]*/.exec(out)?.[0]}`,
+      ),
       [
         "1 To start one here: swarm init",
         "1 On a manager: swarm status",

@@ -79,7 +79,8 @@ function isReported({ Code, Level, Subject }: Finding, { services = [], nowMs }:
     Level === "broken" ||
     Level === "warning" ||
     OF_UPDATES.has(Code) ||
-    (Code === "update-rolled-back" && services.some((one) => one.ID === Subject.ID && isRecentRollback(one, nowMs)))
+    (Code === "update-rolled-back" &&
+      services.some((one) => one.ID === Subject.ID && isRecentRollback(one, nowMs)))
   );
 }
 
