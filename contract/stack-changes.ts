@@ -29,6 +29,13 @@ export interface StoredTask extends Task {
   readonly IsUpToDate: boolean;
 }
 
+/** The names of the networks, secrets and configs in a project, also of external ones. */
+export interface ProjectNames {
+  readonly networks?: readonly string[];
+  readonly secrets?: readonly string[];
+  readonly configs?: readonly string[];
+}
+
 /** One state of a stack, as far as the caller may see it. */
 export interface StackSnapshot {
   readonly Name: string;

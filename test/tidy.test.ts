@@ -134,8 +134,9 @@ const LAYERS: ReadonlyMap<string, readonly string[]> = new Map(
 );
 
 function layerOf(file: string): string {
-  const [top = "", part = ""] = file.split("/");
-  return LAYERS.has(`${top}/${part}`) ? `${top}/${part}` : top;
+  const parts = file.split("/");
+  const folders = parts.map((_, at) => parts.slice(0, at + 1).join("/"));
+  return folders.findLast((folder) => LAYERS.has(folder)) ?? parts[0] ?? "";
 }
 
 const foldersIn = (parent: string): readonly string[] =>
@@ -267,7 +268,7 @@ describe("the source tree", () => {
       /-thread\.ts$/,
       // The build injects it.
       /^lib\/map-uncaught\.ts$/,
-      /\/(?:launch|fabric|socket|stack)-entry\.ts$/,
+      /\/(?:launch|fabric|socket|planner)-entry\.ts$/,
       /^tools\/demo\/(?:counter|replica)\.ts$/,
       // In-memory versions of what is on disk, for simulations.
       /\/memory-[\w-]+\.ts$/,

@@ -15,7 +15,7 @@ import type { StackOutcome } from "../../contract/stack-changes.ts";
 import { mayLackDefaultPolicy } from "../../contract/views/volumes.ts";
 import { assert } from "../../lib/assert.ts";
 import { failedPrecondition, isSwarmError } from "../../lib/errors.ts";
-import { throwRefusals } from "../../manager/stacks/planner/checks.ts";
+import { throwRefusals } from "../../manager/stacks/planner/refusals.ts";
 import type { Draft } from "../../manager/stacks/planner/plan-stack.ts";
 import type { Findings } from "../../manager/stacks/planner/prepare.ts";
 import { commitStack } from "./commit.ts";

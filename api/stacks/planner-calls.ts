@@ -1,6 +1,7 @@
 /** The pure functions that the planner's thread runs. Their arguments and results are data. */
 import { deserialize, serialize } from "node:v8";
 import { planStackRollback } from "../../manager/stacks/planner/plan-rollback.ts";
+import { keptStackIn } from "../../manager/stacks/planner/read-kept.ts";
 import {
   lookupsFor,
   planStack,
@@ -11,9 +12,9 @@ import { readDeployment, type StackCall } from "./read-deployment.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import type { StackRecord } from "../../contract/api/stack-record-types.ts";
 import type { StackQuestions } from "../../contract/api/stack-types.ts";
-import type { StackSnapshot } from "../../contract/stack-changes.ts";
-import type { Deployment, Findings } from "../../manager/stacks/planner/prepare.ts";
-import type { ProjectNames } from "./snapshot.ts";
+import type { ProjectNames, StackSnapshot } from "../../contract/stack-changes.ts";
+import type { Findings } from "../../manager/stacks/planner/prepare.ts";
+import type { Deployment } from "../../manager/stacks/planner/deployment.ts";
 
 /** A deployment between two calls. As bytes, it costs the main thread only a copy. */
 type Packed = Uint8Array;
@@ -42,4 +43,5 @@ export const PLANNER = {
   planStack: (packed: Packed, findings: Findings): Draft | StackQuestions =>
     planStack(unpack(packed), findings),
   planStackRollback,
+  keptStackIn,
 };

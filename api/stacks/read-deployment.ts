@@ -5,9 +5,9 @@ import type { RegistryLogin, StackRequest } from "../../contract/api/stack-types
 import { checkServiceCount, type StackSnapshot } from "../../contract/stack-changes.ts";
 import { invalid } from "../../lib/errors.ts";
 import { dataWishes } from "../../manager/stacks/planner/answers.ts";
-import type { Deployment } from "../../manager/stacks/planner/prepare.ts";
 import { readEdit } from "./read-edit.ts";
 import { readStack } from "./read-stack.ts";
+import type { Deployment } from "../../manager/stacks/planner/deployment.ts";
 
 export interface StackCall {
   readonly name: string;

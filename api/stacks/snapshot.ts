@@ -5,6 +5,7 @@ import type { StackRecord } from "../../contract/api/stack-record-types.ts";
 import type { SecretOrConfig } from "../../contract/api/types.ts";
 import { OWN_ROUTES } from "../../contract/routes/table.ts";
 import type {
+  ProjectNames,
   StackSnapshot,
   StoredFile,
   StoredService,
@@ -35,13 +36,6 @@ import { taskJson } from "../translate/task.ts";
 
 /** Tasks that are translated between two turns of the event loop. */
 const SLICE_TASKS = 200;
-
-/** The names of the networks, secrets and configs in a project, also of external ones. */
-export interface ProjectNames {
-  readonly networks?: readonly string[];
-  readonly secrets?: readonly string[];
-  readonly configs?: readonly string[];
-}
 
 /**
  * The volumes on the nodes; undefined if the caller may not list them, or the nodes cannot be asked. The records of volumes

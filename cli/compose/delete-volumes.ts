@@ -33,17 +33,17 @@ export async function planVolumes(
   context: Context,
   runs: readonly Service[] = [],
 ): Promise<VolumePlan> {
-  const { present, recorded } = await readDeployed(api, name);
+  const { present, record } = await readDeployed(api, name);
+  const { Removed = [], Volumes: recorded = [] } = record ?? {};
   const live = present.services.map(({ Spec }) => Spec);
-  const earlier = [...live, ...(recorded.record?.Removed ?? [])];
+  const earlier = [...live, ...Removed];
   const names = new Set(going.map((one) => one.name));
   // Without files, the services that were removed earlier are known only from the record.
   const isGoing = (spec: ServiceSpec): boolean =>
     names.has(nameOf(spec)) || (scope === "whole" && !hasFiles);
   const named = going.flatMap(({ key, isActive }) => (isActive ? key : []));
   const loaded = hasFiles ? await readStack(name, { ...source, named }, context) : undefined;
-  const written =
-    loaded && withVolumeNames(loaded, volumeNamesOf(loaded, recorded.volumes, earlier));
+  const written = loaded && withVolumeNames(loaded, volumeNamesOf(loaded, recorded, earlier));
   const plan = planVolumeRemoval({
     stack: name,
     described: (written?.services ?? earlier).filter(isGoing),
@@ -51,7 +51,7 @@ export async function planVolumes(
     staying: [...live, ...(written?.services ?? [])]
       .filter((spec) => !isGoing(spec))
       .concat(runs.map(({ Spec }) => Spec)),
-    recorded: recorded.volumes,
+    recorded,
     onlyUnnamed: scope === "unnamed",
     volumes: (await listVolumes(api, {})).Volumes,
   });

@@ -7,6 +7,7 @@ import { SwarmError } from "../../../lib/errors.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { stackOrProject } from "../../short-names.ts";
+import { recordedServices } from "../../../contract/views/recorded-services.ts";
 
 function serviceJson(spec: ServiceSpec): object {
   const settings = Object.entries(spec.Labels ?? {}).filter(([label]) => isSetting(label));
@@ -30,15 +31,14 @@ export function addStackInspect(parent: SwarmCommand, context: Context): void {
     .argument("[STACK]", "by default the project in this folder");
   command.action(async (named: string | undefined) => {
     const name = await stackOrProject(named, context);
-    const { present, recorded } = await readDeployed(await apiOf(command, context), name);
-    const { record, services, previous } = recorded;
+    const { present, record } = await readDeployed(await apiOf(command, context), name);
     if (!record)
       throw new SwarmError(
         "not-found",
         `stack ${name} has no record. It gets one when swarm deploys it. Next: swarm stack ls`,
       );
     const { Name, IsCompose, Releases, Volumes, Notices, Removed = [] } = record;
-    const origins = new Map(services.map((one) => [one.Name, one]));
+    const origins = recordedServices(record, present.services);
     const shown = (spec: ServiceSpec): object => ({
       ...serviceJson(spec),
       ...origins.get(nameOf(spec)),
@@ -51,7 +51,7 @@ export function addStackInspect(parent: SwarmCommand, context: Context): void {
       Removed: Removed.map(shown),
       Volumes,
       Notices,
-      Previous: readJson<{ readonly Services?: unknown }>(previous)?.Services,
+      Previous: readJson<{ readonly Services?: unknown }>(record.Previous ?? "")?.Services,
     };
     context.out.write(`${JSON.stringify(json, null, 2)}\n`);
   });

@@ -18,8 +18,8 @@ import type { Warn } from "./facts.ts";
 import { versionNames, versionRemovals, versionWrites, withVersions } from "./file-versions.ts";
 import { nextPrevious, type Action } from "./next-previous.ts";
 import { noticesAfter, type Consent } from "./next-record.ts";
-import type { Deployment } from "./prepare.ts";
 import { isChanged, removedBy, type Prepared, type PreparedService } from "./prepared.ts";
+import type { Deployment } from "./deployment.ts";
 
 const FOLDERS_MAX = 10;
 

@@ -1,27 +1,13 @@
-/** The errors of a deployment, each with its place in the files: those that the planner sees, and the leader's refusals. */
-import type { Stack } from "../../../compose/load.ts";
-import { Problems } from "../../../compose/problems.ts";
+/** The errors of a deployment that the planner sees, and what explains the leader's refusals. */
 import { NODE_NETWORKS } from "../../../contract/api/host-access.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { HTTPS_LABEL, sitesIn } from "../../../contract/sites/site-option.ts";
 import type { StackRefusal, StackSnapshot } from "../../../contract/stack-changes.ts";
 import { containerSpecs } from "../../../contract/views/containers.ts";
 import { serviceName } from "../../../contract/views/swarm.ts";
-import { SwarmError } from "../../../lib/errors.ts";
 import { whyNotAbsorbed } from "./absorbed.ts";
 import type { Prepared } from "./prepared.ts";
-
-export interface Checks {
-  readonly stack: string;
-  readonly places: Stack["places"];
-  readonly refusals: readonly StackRefusal[];
-  /** The services that the leader would refuse only as a consequence of those. */
-  readonly affected: ReadonlySet<string>;
-  /** The services whose mode would change, and whether each is a job now. */
-  readonly changedModes: ReadonlyMap<string, boolean>;
-  /** The new services with a site that does not come from the files. */
-  readonly keptSites: ReadonlySet<string>;
-}
+import type { Checks } from "./refusals.ts";
 
 /** What only one service can have: the ports that it publishes on every node, and its sites. */
 function claimsOf(spec: ServiceSpec): ReadonlySet<string> {
@@ -89,36 +75,4 @@ export function checksOf(prepared: Prepared, { NetworkNames }: StackSnapshot): C
     changedModes: new Map(changedModes),
     keptSites: new Set(keptSites),
   };
-}
-
-/** @throws SwarmError `invalid` with every error and its place, or else the first refusal that the files have not caused */
-export function throwRefusals(checks: Checks, ofLeader: readonly StackRefusal[]): void {
-  const { stack, places, affected, changedModes, keptSites } = checks;
-  const problems = new Problems();
-  const others = ofLeader.filter(({ Kind, Name }) => Kind !== "service" || !affected.has(Name));
-  for (const { Kind, Name, Code, Message, Details } of [...checks.refusals, ...others]) {
-    const text = `${Kind} ${Name}: ${Message}`;
-    // In Compose mode, a service is a job for as long as another one waits for its end. So an edit elsewhere can change its mode.
-    if (Code === "unimplemented" && changedModes.has(Name)) {
-      const keep = changedModes.get(Name)
-        ? " It was deployed as a job. To keep that, write mode: replicated-job under its deploy key."
-        : "";
-      throw new SwarmError(
-        Code,
-        `${text}, so nothing was deployed.${keep} To change its mode, remove it first: swarm service rm ${Name}`,
-      );
-    }
-    const isOfFiles = ["invalid", "exists", "failed-precondition", "not-found"].includes(Code);
-    if (Kind === "service" && !isOfFiles) throw new SwarmError(Code, text, { details: Details });
-    const hint =
-      keptSites.has(Name) && Details["reason"] === "site-unavailable"
-        ? `. To deploy it without its site, add --https ${Name.slice(stack.length + 1)}=`
-        : "";
-    problems.error(
-      places.get(`${Kind}/${Name}`) ?? { file: stack, line: 1, column: 1 },
-      text + hint,
-      Details.reason,
-    );
-  }
-  problems.throwErrors();
 }

@@ -18,8 +18,8 @@ import { nameOf } from "../../../contract/views/storage.ts";
 import type { Warn } from "./facts.ts";
 import { withVersions } from "./file-versions.ts";
 import { foundFor, isImageChanged, unpinned, withTag, type Pins } from "./images.ts";
-import type { Deployment } from "./prepare.ts";
 import type { Prepared, PreparedService } from "./prepared.ts";
+import type { Deployment } from "./deployment.ts";
 
 /** The spec to write over `service`: values set by the swarm or by earlier deployments are preserved. */
 function specOver(

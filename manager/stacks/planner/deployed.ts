@@ -2,7 +2,6 @@
 import type { Service, ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { ServicePlan } from "../../../contract/api/skep-types.ts";
 import {
-  ORDER_FIELDS,
   type RecordedService,
   type RecordedVolume,
   type StackRecord,
@@ -13,10 +12,9 @@ import type { Network } from "../../../contract/api/types.ts";
 import { STACK_LABEL } from "../../../contract/api/labels.ts";
 import type { StackSnapshot, StoredFile, StoredTask } from "../../../contract/stack-changes.ts";
 import { hasEnded } from "../../../contract/views/snapshot.ts";
-import { nameOf } from "../../../contract/views/storage.ts";
 import { nodeName } from "../../../contract/views/swarm.ts";
 import { groupBy } from "../../../lib/group-by.ts";
-import { isInComposeMode } from "../../../contract/views/mode.ts";
+import { recordedServices } from "../../../contract/views/recorded-services.ts";
 
 /** Everything in the swarm that belongs to a stack, whoever deployed it. */
 export interface StackObjects {
@@ -44,12 +42,6 @@ export interface Recorded {
   readonly volumes: readonly RecordedVolume[];
 }
 
-/** The entry of a service that the record lacks, as after `docker stack deploy`. Its settings count as set beside the files, so they are kept. */
-function defaultEntry(spec: ServiceSpec): RecordedService {
-  const Inferred = isInComposeMode(spec) ? Object.values(ORDER_FIELDS) : [];
-  return { Name: nameOf(spec), Written: [], Inferred };
-}
-
 function revisionOf({ Releases, Files }: StackRecord): string {
   const last = Releases.at(-1);
   return last && Files ? `${last.Number}-${Date.parse(last.At)}` : NO_REVISION;
@@ -67,9 +59,6 @@ export function presentIn(snapshot: StackSnapshot): StackObjects {
 }
 
 export function recordedIn({ Record: record, Team, Services: services }: StackSnapshot): Recorded {
-  const entries = new Map(record?.Services?.map((one) => [one.Name, one]));
-  for (const { Spec } of services)
-    if (!entries.has(nameOf(Spec))) entries.set(nameOf(Spec), defaultEntry(Spec));
   return {
     record,
     team: Team,
@@ -77,7 +66,7 @@ export function recordedIn({ Record: record, Team, Services: services }: StackSn
     revision: record && services.length > 0 ? revisionOf(record) : NO_REVISION,
     previous: record?.Previous ?? "",
     previousWriter: record?.PreviousWriter,
-    services: [...entries.values()],
+    services: [...recordedServices(record, services).values()],
     volumes: record?.Volumes ?? [],
   };
 }

@@ -16,8 +16,8 @@ import {
   type Pin,
 } from "../../../contract/views/images.ts";
 import { byName, nameOf } from "../../../contract/views/storage.ts";
-import type { Deployment } from "./prepare.ts";
 import { imageLabel } from "../../../compose/service.ts";
+import type { Deployment } from "./deployment.ts";
 
 /** A tag to resolve for a container that has `before` now. */
 export interface ImageLookup {

@@ -18,17 +18,19 @@ import { isInComposeMode } from "../../../contract/views/mode.ts";
 import { sourcesOf } from "../../../contract/views/storage.ts";
 import { invalid } from "../../../lib/errors.ts";
 import { changesOf, objectSteps, objectWrites, reportOf } from "./changes.ts";
-import { checksOf, type Checks } from "./checks.ts";
+import { checksOf } from "./checks.ts";
 import { needsVolumes, type Warn } from "./facts.ts";
 import { withVersions } from "./file-versions.ts";
 import { imageLookups, type ImageLookup } from "./images.ts";
 import { newKeyWarnings } from "./keys.ts";
 import { localWorkOf, waitsForClient } from "./local.ts";
 import { outlineOf, type PlanOutline } from "./plan.ts";
-import { prepare, type Deployment, type Findings } from "./prepare.ts";
+import { prepare, type Findings } from "./prepare.ts";
 import type { Prepared } from "./prepared.ts";
 import { questionJson } from "./questions.ts";
 import { getsFirstAddresses } from "./refused-addresses.ts";
+import type { Deployment } from "./deployment.ts";
+import type { Checks } from "./refusals.ts";
 
 /** What has to be looked up outside the store before a deployment is planned. */
 export interface Lookups {

@@ -3,12 +3,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { Stack } from "../../../compose/load.ts";
 import { uploadableIn, volumeNamesOf, withVolumeNames } from "../../../compose/volume-names.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
-import type {
-  LocalFacts,
-  PlanEffect,
-  RegistryLogin,
-  ResolveImage,
-} from "../../../contract/api/stack-types.ts";
+import type { PlanEffect } from "../../../contract/api/stack-types.ts";
 import type { StackSnapshot } from "../../../contract/stack-changes.ts";
 import { inOrder } from "../../../contract/views/dependencies.ts";
 import { byName, nameOf, sourcesOf } from "../../../contract/views/storage.ts";
@@ -19,8 +14,8 @@ import { compareService, inDeployedMode, type Comparison } from "./compare.ts";
 import { withCreatedPaths } from "./created-paths.ts";
 import { withRestartedDependents } from "./dependents.ts";
 import { laggingSpecs, presentIn, recordedIn } from "./deployed.ts";
-import { applyEdit, type StackEdit } from "./edit.ts";
-import { needsVolumes, type Facts, type Warn, type Wishes } from "./facts.ts";
+import { applyEdit } from "./edit.ts";
+import { needsVolumes, type Facts, type Warn } from "./facts.ts";
 import { keptAccessWarnings, withDeployedAccess } from "./file-access.ts";
 import { findVersions } from "./file-versions.ts";
 import { withDeployedVolumes } from "./file-volumes.ts";
@@ -29,7 +24,6 @@ import type { Pins } from "./images.ts";
 import { interruptionNotes, runningTasks, withDeployedOrder } from "./interruptions.ts";
 import { withOfferedGpus } from "./keys.ts";
 import { engineWarnings, pathNotes } from "./local.ts";
-import type { Consent } from "./next-record.ts";
 import { tellNew, withEarlier } from "./notes.ts";
 import { withWaitForOldLeader } from "./old-leader.ts";
 import { overwrittenChanges } from "./overwritten.ts";
@@ -40,25 +34,7 @@ import { editConflict } from "./read-kept.ts";
 import { checkRefusedAddresses, withoutAddresses } from "./refused-addresses.ts";
 import { mayPassStorage } from "./replacements.ts";
 import { withRetries } from "./retries.ts";
-
-/** A request to deploy: the project, the facts about the client's machine, and the user's answers. */
-export interface Deployment extends Wishes {
-  readonly stack: Stack;
-  /** Deploys only the difference from the kept files. */
-  readonly edit: StackEdit | undefined;
-  /** Undefined for a client that can neither ask nor copy. */
-  readonly local: LocalFacts | undefined;
-  readonly resolveImage: ResolveImage;
-  /** By registry. They are used to look digests up, and stored with the services for their nodes. */
-  readonly logins: ReadonlyMap<string, RegistryLogin>;
-  /** Whether only the plan is asked for. It repeats the notes that earlier deployments have given. */
-  readonly isPlan: boolean;
-  /** The ID of the only plan that may be deployed. */
-  readonly planned: string | undefined;
-  readonly consent: Consent;
-  /** The service for which only a one-off task is prepared. */
-  readonly oneOff: string | undefined;
-}
+import type { Deployment } from "./deployment.ts";
 
 /** What the manager has found out for a deployment. */
 export interface Findings {
