@@ -12,3 +12,8 @@ export function slotOf({ Slot, JobIteration }: Task): number | undefined {
 export function placeOf(task: Task): string {
   return String(slotOf(task) ?? task.NodeID ?? "");
 }
+
+/** Milliseconds since the epoch. */
+export function createdAt(task: Task): number {
+  return Date.parse(task.OrderedAt ?? task.CreatedAt);
+}

@@ -2,14 +2,12 @@ import { failedPrecondition, isSwarmError, SwarmError } from "../../../lib/error
 import { ifFound, send, type Api } from "../../../client/api.ts";
 import { readNode } from "../../../client/calls/nodes.ts";
 import { currentTask, slotsOf } from "../../../contract/views/swarm.ts";
-import { placeOf } from "../../../contract/views/task-place.ts";
+import { createdAt, placeOf } from "../../../contract/views/task-place.ts";
 import { readTask, tasksOf } from "../../../client/calls/tasks.ts";
 import type { Task } from "../../../contract/api/types.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { lastOutput } from "../../progress/advice.ts";
-import { countFailures, failureText } from "../../../contract/views/failures.ts";
-import { hasEnded } from "../../../contract/views/snapshot.ts";
 import { whyNotText, whyText } from "../../render/forecast-text.ts";
 import { printable } from "../../render/printable.ts";
 import { addAnswerFlags, printAnswer, type AnswerFlags } from "../../verbs/answer.ts";
@@ -59,11 +57,18 @@ async function failuresText(api: Api, task: Task): Promise<string> {
   if (task.Status.State === "running" || !task.ServiceID) return "";
   const place = placeOf(task);
   const there = (await tasksOf(api, task.ServiceID)).filter((one) => placeOf(one) === place);
-  const failure = countFailures(new Map(), there.filter(hasEnded)).get(place);
-  if (!failure) return "";
-  const output = await lastOutput(api, failure.task);
-  const printed = output.map((line) => `${printable(line)}\n`).join("");
-  return `\nIt ${printable(failureText(failure))}\n${printed}Full output: swarm task logs ${failure.task.ID}\n`;
+  const failed = there.filter(
+    ({ Status }) => Status.State === "failed" || Status.State === "rejected",
+  );
+  const last = failed.toSorted((a, b) => createdAt(a) - createdAt(b)).at(-1);
+  if (!last) return "";
+  const times = failed.length === 1 ? "once" : `${failed.length} times`;
+  const reason = (last.Status.Err || last.Status.Message || "no reason given").replaceAll(
+    "\n",
+    " ",
+  );
+  const printed = (await lastOutput(api, last)).map((line) => `${printable(line)}\n`).join("");
+  return `\nIt failed ${times}: ${printable(reason)}\n${printed}Full output: swarm task logs ${last.ID}\n`;
 }
 
 export function addTaskWhyNot(parent: SwarmCommand, context: Context): void {
