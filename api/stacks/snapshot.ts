@@ -37,6 +37,9 @@ import { taskJson } from "../translate/task.ts";
 /** Tasks that are translated between two turns of the event loop. */
 const SLICE_TASKS = 200;
 
+/** The planner compares specs with stored JSON, in which no field is undefined. */
+const asJson = <T>(value: T): T => JSON.parse(JSON.stringify(value)) as T;
+
 /**
  * The volumes on the nodes; undefined if the caller may not list them, or the nodes cannot be asked. The records of volumes
  * cannot tell whether one is empty now.
@@ -107,7 +110,7 @@ export async function readSnapshot(
   ): readonly StoredFile[] =>
     all
       .filter((one) => (isMember(request) ? shown.has(one) : isOwn(one)))
-      .map((one) => ({ ...json(one), Digest: isOwn(one) ? digests[one.id] : undefined }));
+      .map((one) => ({ ...asJson(json(one)), Digest: isOwn(one) ? digests[one.id] : undefined }));
   const Configs = files(state.configs, configJson);
   const old = Configs.find(({ Spec }) => stackConfigOf(Spec.Name, Spec.Labels)?.stack === name);
   if (old) throw unconvertedStack(name, old.Spec.Name);
@@ -115,24 +118,26 @@ export async function readSnapshot(
   for (const service of state.services) {
     await modules.clock.turn();
     const json = serviceJson(service, undefined, state.backups[service.id]);
-    Services.push({
-      ...json,
-      SpecDigest: digests[service.id] ?? "",
-      Revisions: revisionsJson(service),
-    });
+    Services.push(
+      asJson({
+        ...json,
+        SpecDigest: digests[service.id] ?? "",
+        Revisions: revisionsJson(service),
+      }),
+    );
   }
   const byId = new Map(state.networks.map((one) => [one.id, one]));
   const upToDate = new Set(state.upToDateTaskIds);
   const Tasks: StoredTask[] = [];
   for (const task of state.tasks) {
     if (Tasks.length % SLICE_TASKS === 0) await modules.clock.turn();
-    Tasks.push({ ...taskJson(task, byId), IsUpToDate: upToDate.has(task.id) });
+    Tasks.push({ ...asJson(taskJson(task, byId)), IsUpToDate: upToDate.has(task.id) });
   }
   const networks = state.networks.filter((one) => shown.has(one) || isPredefined(one));
   return {
     Name: name,
     Caller: { Name: person.name, Label: label },
-    Record: stack ? await recordJson(request, stack) : undefined,
+    Record: stack ? asJson(await recordJson(request, stack)) : undefined,
     RecordDigest: state.recordDigest,
     Team: (stack?.spec?.isCompose && label === "" && ownerOf(stack.spec)) || undefined,
     Services,

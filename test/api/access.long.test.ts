@@ -350,16 +350,18 @@ describe("users over TCP", () => {
         await status("ada", "POST /networks/create", { ...network, Driver: "overlay" }),
         201,
       );
-    const updateStack: ControlApi["updateStack"] = async ({ writes }, call) => {
+    const deployStack: ControlApi["deployStack"] = async ({ writes }, call) => {
       const serviceIds: string[] = [];
       for (const one of writes) {
         assert(one.write === "create");
         serviceIds.push((await control.createService(one.create, call)).service!.id);
       }
-      return { serviceIds, warnings: [], isRecorded: true, refusals: [], forecasts: {} };
+      return make("UpdateStackResponse", { serviceIds, isRecorded: true });
     };
-    const planService = () => Promise.resolve(make("PlanServiceResponse"));
-    Object.assign(control, { planService, updateStack });
+    const networks = [...control.networks.rows.values()];
+    const readStack = () => Promise.resolve(make("ReadStackResponse", { networks }));
+    const getStackOutcome = () => Promise.resolve(make("UpdateStackResponse"));
+    Object.assign(control, { readStack, getStackOutcome, deployStack });
     const deploy = (fields: string, AllowPrivileged: boolean): Promise<Asked> =>
       ask("otto", "POST /skep/v1/stacks/app", {
         Files: [

@@ -34,14 +34,22 @@ export function throwRefusals(checks: Checks, ofLeader: readonly StackRefusal[])
       );
     }
     const isOfFiles = ["invalid", "exists", "failed-precondition", "not-found"].includes(Code);
-    if (Kind === "service" && !isOfFiles) throw new SwarmError(Code, text, { details: Details });
+    const isAboutStack = Code === "denied" && Details["kind"] === "stack";
+    if ((Kind === "service" && !isOfFiles) || isAboutStack)
+      throw new SwarmError(Code, text, { details: Details });
+    const why =
+      Kind !== "service" && Code === "exists"
+        ? `the name ${Name} is taken by a ${Kind} of another stack or owner: choose another name`
+        : Message;
     const hint =
       keptSites.has(Name) && Details["reason"] === "site-unavailable"
         ? `. To deploy it without its site, add --https ${Name.slice(stack.length + 1)}=`
         : "";
     problems.error(
-      places.get(`${Kind}/${Name}`) ?? { file: stack, line: 1, column: 1 },
-      text + hint,
+      places.get(`${Kind}/${Name}`) ??
+        // A new version of a secret or config has a number after its name.
+        places.get(`${Kind}/${Name.replace(/\.\d+$/, "")}`) ?? { file: stack, line: 1, column: 1 },
+      `${Kind} ${Name}: ${why}${hint}`,
       Details.reason,
     );
   }
