@@ -34,7 +34,7 @@ export async function withWaitForOldLeader(
   return { ...spec, task: { ...task, placement } };
 }
 
-/** A leader of release 0.6.0 does not look for second servers, so a database in Compose mode gets no further server until there is none. */
+/** A leader of release 0.6.0 does not look for second servers, so a database in Compose mode gets no further server while one can lead. */
 export async function checkLeaderGuards(
   request: ApiRequest,
   spec: ServiceSpec | null,
@@ -45,9 +45,9 @@ export async function checkLeaderGuards(
   if (labelOf(spec, COMPOSE_LABEL) !== "true" || countOf(spec) <= countOf(stored)) return;
   const all = { filter: null, page: null, consistency: request.consistency };
   const { nodes } = await request.control().listNodes(all, request.call);
-  if (!managersWaitByDefault(nodes.filter(({ managerStatus }) => managerStatus?.leader)))
+  if (!managersWaitByDefault(nodes))
     throw failedPrecondition(
-      `a server of ${nameOf({ spec })} cannot be started while the leader runs Skep 0.6.0, which would not notice a second one. Next: swarm upgrade`,
+      `a server of ${nameOf({ spec })} cannot be started while a manager runs Skep 0.6.0, which as leader would not notice a second one. Next: swarm upgrade`,
     );
 }
 

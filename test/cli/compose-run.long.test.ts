@@ -2,72 +2,19 @@ import assert from "node:assert/strict";
 import { join } from "node:path";
 import { PassThrough } from "node:stream";
 import { send } from "../../client/api.ts";
-import { linked } from "../../lib/abort.ts";
-import { systemClock } from "../../lib/clock.ts";
 import { invalid } from "../../lib/errors.ts";
-import { silentLog } from "../../lib/log.ts";
-import { systemRandom } from "../../lib/random.ts";
-import { runChecks } from "../../manager/control/one-off.ts";
-import { DetachedRuns } from "../../manager/one-off/detached-runs.ts";
-import { Leases } from "../../manager/node-work/leases.ts";
-import type { DataModules } from "../../manager/volumes/modules.ts";
-import { operate } from "../../manager/node-work/operation.ts";
-import { runSpec } from "../../manager/one-off/run-spec.ts";
-import { runController } from "../../manager/store/controller.ts";
 import { auditFields, checkAsk } from "../../manager/task-access/ask.ts";
 import { make } from "../../proto/codec.ts";
 import { TaskState, type ExecAsk, type Task } from "../../proto/generated.ts";
-import type { RaftStatus } from "../../raft/index.ts";
 import { eventually } from "../fakes/eventually.ts";
 import { assertMentions } from "../assert-error.ts";
 import { openComposeRig, type ComposeRig } from "./compose-rig.ts";
+import { serveRuns } from "./serve-runs.ts";
 
 const SHOP = `  db: { image: db }
   web: { image: "web:1", command: serve, depends_on: [db], volumes: ["media:/media"], ports: ["8080:80"], labels: [a=b] }
   tool: { image: tool, profiles: [tools], deploy: { mode: replicated-job } }
 volumes: { media: {} }`;
-
-/** The leader's real work on a run. Its command prints `done`. */
-function serveRuns({ cluster }: ComposeRig, onRun: (task: Task, ask: ExecAsk) => Promise<unknown>) {
-  const { store } = cluster;
-  const life = linked(new AbortController().signal);
-  const base = { store, clock: systemClock, random: systemRandom, log: silentLog };
-  const leases = new Leases(store);
-  const nodes = {
-    async *ask(_: string, { taskIds, attach }: { taskIds: string[]; attach: ExecAsk }) {
-      await onRun(store.view.task.resolve(taskIds[0]!), attach);
-      yield { kind: "started", started: true };
-      yield { kind: "stdout", stdout: Buffer.from("done") };
-      yield { kind: "exit", exit: 0 };
-    },
-  };
-  const modules = {
-    ...base,
-    leases,
-    nodes,
-  } as unknown as DataModules;
-  const checks = runChecks({ raft: { status: () => ({ members: [] }) as unknown as RaftStatus } });
-  cluster.access = {
-    async *open(inputs, { caller, signal }) {
-      const { value: first } = await inputs[Symbol.asyncIterator]().next();
-      if (first.ask.kind !== "runSpec")
-        return yield {
-          kind: "inventory",
-          inventory: make("Inventory", { volumes: cluster.volumes }),
-        };
-      yield* operate(
-        (client) => runSpec(first.ask.runSpec, modules, checks, { ...client, caller }),
-        inputs,
-        systemClock,
-        signal,
-      );
-    },
-  };
-  const running = Promise.all(
-    [leases, new DetachedRuns(store)].map((one) => runController(one, base, life.signal)),
-  );
-  return () => (life.abort(), running);
-}
 
 describe("swarm compose run", function () {
   this.timeout(30_000);
@@ -428,7 +375,7 @@ volumes: { rows: {} }`);
     await rig.swarm(
       `node update --availability pause ${nodeBesides(runningOf("shop_db")!.nodeId)}`,
     );
-    assert.match(await rig.compose("run db", 1), /second PostgreSQL server.*swarm stop shop_db/);
+    await rig.compose("run db", { reason: "second-writer", mentions: ["swarm stop shop_db"] });
     await rig.compose("run db psql");
     await rig.compose("run --data share db");
     await rig.compose("stop db");

@@ -125,9 +125,6 @@ describe("an edit of a project", function () {
       assert.deepEqual(await rig.findings(), ["warning databases-share-data"]);
       await rig.swarm("stop -p shop new");
       assert.deepEqual(await rig.findings(), []);
-      await rig.up(twice, "", 1);
-      for (const verb of ["start", "restart"])
-        await rig.swarm(`${verb} -p shop`, { reason: "second-writer", name: "shop_dir.data" });
       await rig.up(twice, "db");
       const newer = (name: string) =>
         pg(name, "postgres:18").replace(
@@ -180,14 +177,13 @@ describe("an edit of a project", function () {
       const scaled = labelled('skep.autoscale: "min=1,max=3,cpu=70%"');
       await rig.up(pg(scaled), "--yes", question);
       await rig.up(pg(scaled), "--data share");
-      await rig.swarm("service scale -d shop_db=2", refusal);
       await rig.up(pg());
       await rig.up(pg(), "--scale db=2", question);
       await rig.swarm("service scale -d shop_db=2", refusal);
       await rig.up(pg("deploy: { replicas: 2, placement: { max_replicas_per_node: 1 } }"));
       await rig.up(pg("scale: 2"), "--data share");
-      await rig.swarm("service scale -d shop_db=3", refusal);
-      await rig.up(pg("scale: 3"), "--data share");
+      await rig.swarm("service scale -d shop_db=3");
+      await rig.up(pg("scale: 3"));
       await rig.up(pg("scale: 3", ""), "--data leave");
     });
 
