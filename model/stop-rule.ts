@@ -92,7 +92,7 @@ export interface RuleContext extends DataContext {
   readonly isDelayed: (task: Task) => boolean;
   /** See {@link availableSlots}. It reads all running tasks, so it is called only when it matters. */
   readonly available: () => ReadonlySet<SlotId>;
-  /** The tasks of removed services that may still write to the storage of `task`. */
+  /** The tasks that may still write to the storage of `task`: of removed services, and of database servers that have given it up. */
   readonly formerWriters: (task: Task) => readonly Task[];
   readonly handoverHold: (task: Task) => HandoverHold | undefined;
   /** Whether some running task {@link isUnconfirmed}. Called only for stops that have to wait, or have had to. */

@@ -1,5 +1,7 @@
 import { overlappingKeys } from "../../model/data/bind-sources.ts";
 import { roleOf } from "../../model/data/copy-state.ts";
+import { databaseKeysOf } from "../../model/data/database-servers.ts";
+import { isStoppedOrAtZero } from "../../model/scale.ts";
 import { gracesOf, isGivenUp } from "../../model/graces.ts";
 import {
   availableSlots,
@@ -22,6 +24,17 @@ export interface StoredRuleContext extends RuleContext {
   readonly noteDown: (slot: SlotId) => void;
 }
 
+/** Whether the task's service was removed, or no longer serves one of `databases`. The task may still be running. */
+function isFormerWriter(view: StoreView, task: Task, databases: readonly string[]): boolean {
+  const own = view.service.get(task.serviceId);
+  if (!own?.spec) return true;
+  if (databases.length === 0) return false;
+  const kept = isStoppedOrAtZero(own) ? [] : databaseKeysOf(own);
+  return databaseKeysOf({ spec: { ...own.spec, task: task.spec } }).some(
+    (key) => databases.includes(key) && !kept.includes(key),
+  );
+}
+
 /**
  * What the stop rule knows about `service` in `view`. Only the orchestrator starts tasks, and adds what delays them.
  * @param nowMs given by those who stop tasks. Forecasts leave it out, and trust a node as soon as it is back.
@@ -41,10 +54,14 @@ export function ruleContextOf(
   const running = (): readonly Task[] => [...view.task.by("running", service.id)];
   const isConfirmed = (task: Task): boolean => !isUnconfirmed(task, node, nowMs);
   const former = new Map<string, readonly Task[]>();
+  let databases: readonly string[] | undefined;
+  const isFormer = (task: Task): boolean =>
+    task.serviceId !== service.id &&
+    isFormerWriter(view, task, (databases ??= databaseKeysOf(service)));
   const formerWritersOf = (key: string): readonly Task[] => {
     const tasks =
       former.get(key) ??
-      [...view.task.by("written", key)].filter(({ serviceId }) => !view.service.get(serviceId));
+      [...view.task.by("written", key)].filter(isFormer);
     former.set(key, tasks);
     return tasks;
   };

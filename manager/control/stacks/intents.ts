@@ -74,7 +74,7 @@ function removeObjects(tx: Transaction, end: StoreView, intent: ServiceIntent): 
   const { id, stack, label } = intent;
   const removed = { targets: [] as Removed["targets"][number][], leftovers: [] as string[] };
   for (const kind of ["secret", "config", "network"] as const)
-    for (const object of [...end[kind].all()]) {
+    for (const object of end[kind].all()) {
       const labels = object.spec?.annotations?.labels ?? {};
       if (labels[STACK_LABEL] !== stack || versionOf(object) > id) continue;
       if (label !== "" && !hasLabel(labels, label)) continue;
