@@ -24,5 +24,5 @@ SAFETY_TESTS=(
   test/node/{swarmd,member,damaged-state,dashboard-login,known-providers}.long.test.ts
   test/manager/handovers.long.test.ts
   test/model/data/copy-transitions.long.test.ts
-  test/cli/{project-files,project-rollbacks,site-options,compose-stop}.long.test.ts
+  test/cli/{project-files,project-rollbacks,site-options,compose-stop,service-guards}.long.test.ts
 )

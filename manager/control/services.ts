@@ -40,6 +40,7 @@ import { withSafeOrder } from "./stacks/inferred-order.ts";
 import { recordIntent } from "./stacks/intents.ts";
 import { checkKeptVolumes } from "./stacks/kept-volumes.ts";
 import { noteRemoval } from "./stacks/record.ts";
+import { checkSeparateCopies } from "./stacks/separate-copies.ts";
 import { readStack } from "./stacks/read-stack.ts";
 import { deployStack, getStackOutcome, listStacks, updateStack } from "./stacks/update-stack.ts";
 import { steered } from "./steer-update.ts";
@@ -104,6 +105,7 @@ async function writeOne(
     const draft = withFormerName(tx.view, withSafeOrder(tx.view, draftIn(tx.view)));
     checkKeptVolumes(tx.view, draft);
     checkHiddenVolumes(tx.view, draft);
+    if (!draft.stored) checkSeparateCopies(tx.view, { created: [draft.service] });
     notes = [
       ...(draft.warnings ?? []),
       ...formerTeamWarnings(tx.view, draft.service, call.caller),

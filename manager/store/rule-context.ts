@@ -59,9 +59,7 @@ export function ruleContextOf(
     task.serviceId !== service.id &&
     isFormerWriter(view, task, (databases ??= databaseKeysOf(service)));
   const formerWritersOf = (key: string): readonly Task[] => {
-    const tasks =
-      former.get(key) ??
-      [...view.task.by("written", key)].filter(isFormer);
+    const tasks = former.get(key) ?? [...view.task.by("written", key)].filter(isFormer);
     former.set(key, tasks);
     return tasks;
   };

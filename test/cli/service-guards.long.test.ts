@@ -1,12 +1,14 @@
 import assert from "node:assert/strict";
 import { send } from "../../client/api.ts";
 import { withContainer } from "../../contract/api/extra-containers.ts";
+import type { IntentRequest } from "../../contract/api/intent-types.ts";
 import { SHARES_DATA_LABEL } from "../../contract/api/labels.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { startedSpec } from "../../contract/views/stopped.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { withLabel } from "../../model/owner.ts";
 import { errorWith } from "../assert-error.ts";
+import { eventually } from "../fakes/eventually.ts";
 import { openComposeRig, type ComposeRig } from "./compose-rig.ts";
 import { serveRuns } from "./serve-runs.ts";
 
@@ -51,6 +53,7 @@ describe("the leader's guards", function () {
     send(rig.admin, "POST /services/create", {
       body: edit({ ...(await read(name)).Spec, Name: "shop_copy" }),
     });
+  const intent = (body: IntentRequest) => send(rig.admin, "POST /skep/v1/intents", { body });
   const up = (services: string, flags = "") => rig.up(services + VOLUMES, flags);
 
   /** A change that is refused: how to prepare it, and a line of `swarm` or a request that attempts it. */
@@ -86,6 +89,7 @@ describe("the leader's guards", function () {
     ],
     "removing the stopped label": [stopped, () => update("db2", startedSpec)],
     "swarm start": [stopped, "start -p shop"],
+    "the dashboard's start": [stopped, () => intent({ Action: "start", Stack: "shop" })],
     "swarm restart": [stopped, "restart -p shop"],
     "a rollback": [replaced, () => update("db2", (spec) => spec, "previous")],
     "a rollback to a revision": [replaced, "service rollback -d --to 1 shop_db2"],
@@ -174,6 +178,18 @@ describe("the leader's guards", function () {
       ),
       Array(4).fill("second-writer"),
     );
+  });
+
+  it("checks a stored start again when its turn has come", async () => {
+    await up("  slow: { image: web }\n" + pg("db", "scale: 0") + pg("db2", "depends_on: [slow]"));
+    await rig.swarm("stop -p shop");
+    await update("db", startedSpec);
+    rig.cluster.fate = () => ({ prepareMs: 1_500 });
+    await intent({ Action: "start", Services: ["shop_slow", "shop_db2"] });
+    await update("db", scaled(1));
+    const error = await eventually("it is refused", async () => (await read("db2")).Intent?.Error);
+    assert.match(error, /two database servers/);
+    assert.equal((await read("db2")).Spec.Labels?.["skep.stopped"], "true");
   });
 
   it("keeps an agreement for as long as that pair is in the files", async () => {

@@ -4,6 +4,7 @@ import { send } from "../../client/api.ts";
 import { effectsOf } from "../../manager/stacks/planner/effects.ts";
 import { STACK_LABEL } from "../../contract/api/labels.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
+import { sharingWith } from "../../contract/second-server.ts";
 import { troublesIn } from "../../manager/volumes/records/troubles.ts";
 import type { StoreView } from "../../manager/store/tables.ts";
 import { isRunning, isWanted } from "../../model/task-state.ts";
@@ -69,6 +70,11 @@ function database(spec: ServiceSpec): ServiceSpec {
     ...spec,
     TaskTemplate: { ...spec.TaskTemplate, ContainerSpec: { Image: "postgres:16", Mounts } },
   };
+}
+
+/** Without this label, the leader refuses a second server. */
+function agreed(spec: ServiceSpec): ServiceSpec {
+  return sharingWith(spec, ["web"]);
 }
 
 describe("replicas that share data", () => {
@@ -284,6 +290,8 @@ describe("replicas that share data", () => {
         return send(project.api, "POST /skep/v1/stacks/:name/commit", { name: "shop", body });
       };
       await assert.rejects(add("web"), /deploy it as web/);
+      const create = send(project.api, "POST /services/create", { body: own("app") });
+      await assert.rejects(create, /deploy it as web/);
       assert.equal((await add()).IDs.length, 1);
     });
 
@@ -304,7 +312,8 @@ describe("replicas that share data", () => {
     });
 
     story(`are not joined on a ${mount.Type} while they are database servers`, async (project) => {
-      const before = await divide(project, database(web(2)));
+      const before = await divide(project, agreed(database(web(2))));
+      await project.deploy(database(web(2)));
       assert.match(await project.evidence(code), /separate databases.*deploy it with one replica$/);
       await assert.rejects(choose(project, before[0]!), /two database servers/);
       await assert.rejects(project.deploy(database(web(3))), /each run a database server/);
@@ -319,7 +328,7 @@ describe("replicas that share data", () => {
   }
 
   story("are reported if they are database servers on one directory", async (project) => {
-    await project.deploy(database(times(2, service("web", VOLUME))));
+    await project.deploy(agreed(database(times(2, service("web", VOLUME)))));
     await project.starts();
     assert.equal((await project.advice())["databases-share-data"], "swarm service scale web=1");
   });

@@ -247,7 +247,7 @@ function writeServices(
   );
   // The checks of the whole stack would judge an incomplete one.
   if (refusals.all.length > 0) throw refusals;
-  checkSeparateCopies(view, request, { created, gone });
+  checkSeparateCopies(view, { created, gone, planned: spec });
   checkServiceWrites(tx, { plannedStack: name, isRollback: drafts.some((one) => one.isRollback) });
   // The deployment wins over a stop, start or removal that is not finished, also for the services that it leaves as they are.
   for (const service of servicesOf(view, name))
