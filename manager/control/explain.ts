@@ -1,3 +1,4 @@
+import type { QuotaChange } from "../../contract/api/quotas.ts";
 import { assert } from "../../lib/assert.ts";
 import { newId } from "../../lib/ids.ts";
 import { make } from "../../proto/codec.ts";
@@ -155,13 +156,7 @@ const planService: Rpc<"planService"> = async (modules, request, call) => {
       });
   // Only for its refusals: the transaction is not committed.
   withDataAccess(new Transaction(store.view), planned, call.caller, { stored });
-  const quota = planQuota(store.view, planned.spec, stored?.spec ?? null).map((one) => ({
-    team: one.Team,
-    resource: one.Resource,
-    limit: one.Limit,
-    used: one.Used,
-    added: one.Added,
-  }));
+  const quota = planQuota(store.view, planned.spec, stored?.spec ?? null).map(quotaMessage);
   if (request.checkOnly) return make("PlanServiceResponse", { quota });
   return { ...(await forecastTasks(modules, planned, call.signal)), quota };
 };
@@ -219,3 +214,8 @@ export async function forecastTasks(
 }
 
 export const explainCalls = { explainTask, planService, planNode, whatIf };
+
+export function quotaMessage(change: QuotaChange): PlanServiceResponse["quota"][number] {
+  const { Team, Resource, Limit, Used, Added } = change;
+  return { team: Team, resource: Resource, limit: Limit, used: Used, added: Added };
+}

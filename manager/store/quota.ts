@@ -67,11 +67,8 @@ export function limitedTeam(view: StoreView, spec: ServiceSpec | null): Team | u
   return team?.spec?.quota.length ? team : undefined;
 }
 
-/**
- * What replacing `stored` by `spec` does to the quota of its team.
- * @throws SwarmError `failed-precondition` if that does not fit, or adds tasks that state no amount of a limited resource
- */
-export function planQuota(
+/** What replacing `stored` by `spec` does to the quota of its team. */
+export function quotaChanges(
   view: StoreView,
   spec: ServiceSpec | null,
   stored: ServiceSpec | null,
@@ -80,11 +77,29 @@ export function planQuota(
   if (!quota) return [];
   const Team = ownerOf(spec);
   const used = usageOf(view, Team);
-  const charged = ownerOf(stored) === Team ? stored : null;
+  const before = chargeOf(ownerOf(stored) === Team ? stored : null, view.node.size);
+  const after = chargeOf(spec, view.node.size);
+  return quota.map(({ resource, amount: Limit }) => {
+    const Resource = resource as QuotaResource;
+    const Added =
+      Resource === "priority"
+        ? Math.max(0, after.priority - used.priority)
+        : after[Resource] - before[Resource];
+    return { Team, Resource, Limit, Used: used[Resource], Added };
+  });
+}
+
+/** @throws SwarmError `failed-precondition` if the {@link quotaChanges} do not fit, or add tasks that state no amount of a limited resource */
+export function planQuota(
+  view: StoreView,
+  spec: ServiceSpec | null,
+  stored: ServiceSpec | null,
+): readonly QuotaChange[] {
+  const changes = quotaChanges(view, spec, stored);
+  const charged = ownerOf(stored) === ownerOf(spec) ? stored : null;
   const before = chargeOf(charged, view.node.size);
   const after = chargeOf(spec, view.node.size);
-  const changes = quota.map(({ resource, amount: Limit }): QuotaChange => {
-    const Resource = resource as QuotaResource;
+  for (const { Team, Resource, Limit } of changes) {
     const grows = after.priority > before.priority || after.tasks > before.tasks;
     if (Resource === "priority" && after.priority > Limit && grows)
       throw failedPrecondition(
@@ -97,17 +112,7 @@ export function planQuota(
           `--limit-${Resource === "cpus" ? "cpu" : Resource}, or deploy.resources.limits.${Resource} in a Compose file`,
         { details: { reason: "missing-field", field: Resource } },
       );
-    return {
-      Team,
-      Resource,
-      Limit,
-      Used: used[Resource],
-      Added:
-        Resource === "priority"
-          ? Math.max(0, after.priority - used.priority)
-          : after[Resource] - before[Resource],
-    };
-  });
+  }
   checkQuota(changes);
   return changes;
 }

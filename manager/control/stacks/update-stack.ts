@@ -1,5 +1,6 @@
 /** Stores a deployment as a whole: the objects of a stack and its record change in one transaction, or not at all. */
 import { STACK_LABEL } from "../../../contract/api/labels.ts";
+import { checkQuota, totalChanges } from "../../../contract/api/quotas.ts";
 import { RECORD_TEXT_BYTES_MAX } from "../../../contract/api/stack-record-types.ts";
 import { checkServiceCount } from "../../../contract/stack-changes.ts";
 import { stackConfigOf, unconvertedStack } from "../../../contract/stack-configs.ts";
@@ -32,6 +33,7 @@ import { handoverTexts } from "./handover-texts.ts";
 import { beginHandovers } from "./handovers.ts";
 import { checkServiceWrites } from "../../store/service-guards.ts";
 import { withReleaseStates } from "../../stacks/releases.ts";
+import { quotaChanges } from "../../store/quota.ts";
 import { leavesData } from "../../store/stack-data.ts";
 import { versionOf } from "../../store/table.ts";
 import type { StoreView } from "../../store/tables.ts";
@@ -39,7 +41,7 @@ import { Transaction } from "../../store/transaction.ts";
 import { checkVersion, readView, type ControlModules, type Rpc } from "../context.ts";
 import { formerTeamWarnings, splitOwnerWarnings } from "../data-access.ts";
 import { dataNotices } from "../data-notices.ts";
-import { forecastTasks } from "../explain.ts";
+import { forecastTasks, quotaMessage } from "../explain.ts";
 import { addressWarnings } from "../fixed-addresses.ts";
 import { checkNewName } from "../service-references.ts";
 import {
@@ -154,6 +156,15 @@ function checkSteps(name: string, steps: readonly Step[]): void {
   if (other) throw invalid(`service ${nameOf(other)} is not in stack ${name}`);
 }
 
+/** Refuses with the amount that the whole deployment needs. Each write is checked too, but would name only its own. */
+function checkTotalQuota(view: StoreView, drafts: readonly Draft[]): void {
+  if (drafts.some(({ isRollback }) => isRollback)) return;
+  const changes = drafts.flatMap(({ service, stored }) =>
+    quotaChanges(view, service.spec, stored?.spec ?? null),
+  );
+  checkQuota(totalChanges(changes).filter(({ Resource }) => Resource !== "priority"));
+}
+
 /** Writes the record, if the caller has access to all that it is about. Returns whether that is so. */
 function writeRecord(
   tx: Transaction,
@@ -237,6 +248,7 @@ function writeServices(
   for (const service of gone) writeRemoval(tx, service);
   // A request that only removes has no record, and counts like the removal of single services.
   if (spec === null && drafts.length === 0) noteRemoval(tx, gone);
+  checkTotalQuota(viewAfter(tx), drafts);
   const atEnd = viewsAtEnd(view, end);
   const written = drafts.flatMap((draft) =>
     refusals.attempt("service", nameOf(draft.service), () => {
@@ -345,7 +357,10 @@ export const getStackOutcome: Rpc<"getStackOutcome"> = async (modules, request, 
     if (change.kind !== "service" || change.action === "remove") continue;
     await clock.turn();
     const { object } = change;
-    forecasts.push([nameOf(object), await forecastTasks(modules, object, call.signal)]);
+    const stored = store.view.service.get(object.id)?.spec ?? null;
+    const quota = quotaChanges(store.view, object.spec, stored).map(quotaMessage);
+    const tasks = await forecastTasks(modules, object, call.signal);
+    forecasts.push([nameOf(object), { ...tasks, quota }]);
   }
   return { ...done, forecasts: Object.fromEntries(forecasts) };
 };
