@@ -8,7 +8,6 @@ import { sidecarsIn } from "../../contract/views/containers.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { imageLabel } from "../../compose/service.ts";
 import type { Fallback } from "../../compose/source-files.ts";
-import type { StackEdit } from "../../manager/stacks/planner/edit.ts";
 import type { KeptFile, StackRequest } from "../../contract/api/stack-types.ts";
 import { failedPrecondition, invalid } from "../../lib/errors.ts";
 import type { Decoded } from "../route-input.ts";
@@ -16,6 +15,7 @@ import { readStack, variablesOf } from "./read-stack.ts";
 import { IMAGE_LABEL } from "../../contract/api/labels.ts";
 import type { StackSnapshot } from "../../contract/stack-changes.ts";
 import { keptAt } from "../../manager/stacks/planner/read-kept.ts";
+import type { StackEdit } from "../../manager/stacks/planner/deployment.ts";
 
 type Body = Decoded<StackRequest>;
 /** The image label of each deployed service. */

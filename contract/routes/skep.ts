@@ -51,7 +51,7 @@ export const SKEP_ROUTES = {
   "GET /skep/v1/stacks": route<Get<readonly Records.StackRecord[]>>(view("common"), "dashboard"),
   /** getStack: The record of a stack. */
   "GET /skep/v1/stacks/:name": route<Get<Records.FoundStack>>(operate("common")),
-  /** commitStack: Changes the services of a stack and its record at once, or nothing. It fails with `update out of sequence` if a version has changed. */
+  /** commitStack: Changes the services of a stack and its record at once, or nothing, as the caller has planned it. To deploy Compose files, use `POST /skep/v1/stacks/{name}`. It fails with `update out of sequence` if a version has changed. */
   "POST /skep/v1/stacks/:name/commit": route<Post<Records.StackCommit, Records.StackCommitted>>(
     COMPOSITE,
     "traced",

@@ -152,6 +152,12 @@ function dependenciesOf(view: StoreView, name: string): readonly string[] {
   return service?.spec?.dependsOn.map(({ serviceName }) => serviceName) ?? [];
 }
 
+/** Whether no cycle can be reached from these services. One search serves them all. */
+export function isAcyclic(view: StoreView, names: readonly string[]): boolean {
+  const lower = (all: readonly string[]): readonly string[] => all.map((one) => one.toLowerCase());
+  return !depthFirst(lower(names), (name) => lower(dependenciesOf(view, name))).cycle;
+}
+
 /** Refuses circular dependencies: the services would wait for each other forever. */
 function checkNoCycle(view: StoreView, spec: ServiceSpec): void {
   const self = spec.annotations?.name ?? "";
@@ -178,6 +184,7 @@ function checkNoCycle(view: StoreView, spec: ServiceSpec): void {
 /**
  * Checks a service's references against the state. Returns its spec with network names replaced by ids.
  * @param selfId the id of the service itself; empty for a new one
+ * @param hasNoCycle whether {@link isAcyclic} holds with this spec
  * @throws SwarmError `not-found`, `invalid`, `failed-precondition`
  */
 export function checkReferences(
@@ -185,6 +192,7 @@ export function checkReferences(
   { members }: RaftStatus,
   spec: ServiceSpec,
   selfId: string,
+  hasNoCycle = false,
 ): ServiceSpec {
   const resolved = resolveNetworks(view, behindProxy(view, spec));
   const before = view.service.get(selfId)?.spec ?? null;
@@ -198,7 +206,7 @@ export function checkReferences(
     throw failedPrecondition("service needs ingress network, but no ingress network is present");
   checkSecretsAndConfigs(view, resolved);
   checkSecretValues(view, resolved);
-  checkNoCycle(view, resolved);
+  if (!hasNoCycle) checkNoCycle(view, resolved);
   checkSites(view, resolved, selfId);
   return resolved;
 }

@@ -54,6 +54,8 @@ interface Writer {
   readonly call: Call;
   /** The state to check against. It has the service as it is stored. */
   readonly view: StoreView;
+  /** Whether the caller has searched for cycles of dependencies, and found none. @default false */
+  readonly hasNoCycle?: boolean;
 }
 
 /** A service without a mode has one replica, as everywhere in Docker's API. */
@@ -144,13 +146,14 @@ export function updateDraft(
 
 /** Checks a draft, and adds it to the transaction. */
 export function writeDraft(tx: Transaction, draft: Draft, writer: Writer): Service {
-  const { modules, call, view } = writer;
+  const { modules, call, view, hasNoCycle } = writer;
   const { stored, isRollback } = draft;
   const timeMs = modules.clock.now();
   const wanted = withScheduleNoted(draft.service, stored, timeMs);
   const traceparent = traceparentOf(call);
   const spec =
-    wanted.spec && checkReferences(view, modules.raft.status(), wanted.spec, stored?.id ?? "");
+    wanted.spec &&
+    checkReferences(view, modules.raft.status(), wanted.spec, stored?.id ?? "", hasNoCycle);
   if (!stored) {
     assert(spec, "a new service has a spec");
     const service: Service = {

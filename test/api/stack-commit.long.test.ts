@@ -294,6 +294,13 @@ ${services}`),
     }
   });
 
+  it("is refused if it closes a cycle of dependencies with a service that stays", async () => {
+    const waiting = (name: string, other: string) =>
+      `  ${name}: { image: x, deploy: { labels: { skep.depends-on: app_${other} } } }\n`;
+    await deploy(waiting("a", "b") + service("b", 1));
+    await assert.rejects(deploy(waiting("b", "a")), /wait for each other: app_b → app_a → app_b/);
+  });
+
   it("counts a quota by its end state", async () => {
     const red = await swarm.as("operator", "red");
     await send(swarm.admin, "POST /skep/v1/teams/:name/quota", {

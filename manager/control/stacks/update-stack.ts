@@ -43,7 +43,7 @@ import { formerTeamWarnings, splitOwnerWarnings } from "../data-access.ts";
 import { dataNotices } from "../data-notices.ts";
 import { forecastTasks, quotaMessage } from "../explain.ts";
 import { addressWarnings } from "../fixed-addresses.ts";
-import { checkNewName } from "../service-references.ts";
+import { checkNewName, isAcyclic } from "../service-references.ts";
 import {
   newDraft,
   retryOnConflict,
@@ -250,9 +250,14 @@ function writeServices(
   if (spec === null && drafts.length === 0) noteRemoval(tx, gone);
   checkTotalQuota(viewAfter(tx), drafts);
   const atEnd = viewsAtEnd(view, end);
+  // A search for each service would take quadratic time for a chain.
+  const hasNoCycle = isAcyclic(
+    atEnd(),
+    drafts.map(({ service }) => nameOf(service)),
+  );
   const written = drafts.flatMap((draft) =>
     refusals.attempt("service", nameOf(draft.service), () => {
-      const writer = { modules, call, view: atEnd(draft.service.id) };
+      const writer = { modules, call, view: atEnd(draft.service.id), hasNoCycle };
       if (!draft.stored) checkNewName(writer.view, draft.service.spec);
       return writeDraft(tx, draft, writer);
     }),

@@ -1,8 +1,22 @@
 import type { Wishes } from "./facts.ts";
 import type { Stack } from "../../../compose/load.ts";
 import type { LocalFacts, RegistryLogin, ResolveImage } from "../../../contract/api/stack-types.ts";
-import type { StackEdit } from "./edit.ts";
 import type { Consent } from "./next-record.ts";
+import type { VersionNames } from "../../../compose/kept-files.ts";
+
+/** Where an edit began. */
+export interface StackEdit {
+  /** The revision of the kept files. */
+  readonly revision: string;
+  /** The stack that they describe; undefined if none are kept. */
+  readonly base: Stack | undefined;
+  /** The versions of secrets and configs that they were deployed with. @default unknown */
+  readonly baseVersions?: VersionNames | undefined;
+  /** The variables that the edit sets to their kept values. @default none */
+  readonly repeated?: readonly string[];
+  /** Also undoes the changes that were made outside the files. */
+  readonly revert: boolean;
+}
 
 /** A request to deploy: the project, the facts about the client's machine, and the user's answers. */
 export interface Deployment extends Wishes {

@@ -29,25 +29,11 @@ import { withKeptSettings } from "./settings.ts";
 import { hasSiteAndData } from "./update-order.ts";
 import { ORDER_FIELDS } from "../../../contract/api/stack-record-types.ts";
 import { keepingStop, startedSpec } from "../../../contract/views/stopped.ts";
-import type { VersionNames } from "../../../compose/kept-files.ts";
 import type { StackSnapshot } from "../../../contract/stack-changes.ts";
 import { presentIn, type StackObjects } from "./deployed.ts";
 import type { Warn } from "./facts.ts";
 import { tagOf } from "./images.ts";
-
-/** Where an edit began. */
-export interface StackEdit {
-  /** The revision of the kept files. */
-  readonly revision: string;
-  /** The stack that they describe; undefined if none are kept. */
-  readonly base: Stack | undefined;
-  /** The versions of secrets and configs that they were deployed with. @default unknown */
-  readonly baseVersions?: VersionNames | undefined;
-  /** The variables that the edit sets to their kept values. @default none */
-  readonly repeated?: readonly string[];
-  /** Also undoes the changes that were made outside the files. */
-  readonly revert: boolean;
-}
+import type { StackEdit } from "./deployment.ts";
 
 export interface Edited {
   readonly stack: Stack;
