@@ -1,11 +1,12 @@
 /** What a rollback returns to. */
 import type { Service, ServiceSpec } from "../api/service-types.ts";
 import type { Revision } from "../api/skep-types.ts";
-import type { StackRollback } from "../api/stack-types.ts";
+import type { FieldChange, StackRollback } from "../api/stack-types.ts";
 import { isJobSpec } from "./mode.ts";
 import { serviceChanges } from "./service-changes.ts";
 import { specChanges } from "./spec-changes.ts";
 import { startedSpec } from "./stopped.ts";
+import { STICKY } from "./volumes.ts";
 
 /**
  * The default rollback target: the previous spec or, if the service was only restarted since, the latest earlier revision
@@ -45,9 +46,14 @@ export function differs(before: ServiceSpec, after: ServiceSpec): boolean {
   );
 }
 
-/** Whether the specs differ at most in a stop, and in the counts of restarts and replicas. */
+/** Whether a change removes the label that `swarm up` sets while a manager of 0.6.0 can lead. */
+export function dropsSticky({ Field, Before, After }: FieldChange): boolean {
+  return Field === `Labels.${STICKY.key}` && Before === STICKY.value && After === undefined;
+}
+
+/** Whether the specs differ at most in a stop, in that label, and in the counts of restarts and replicas. */
 export function isSameRelease(a: ServiceSpec, b: ServiceSpec): boolean {
   return serviceChanges(startedSpec(a), startedSpec(b), new Map()).every(
-    ({ Field }) => Field === "ForceUpdate" || Field === "Replicated.Replicas",
+    (one) => one.Field === "ForceUpdate" || one.Field === "Replicated.Replicas" || dropsSticky(one),
   );
 }

@@ -57,6 +57,19 @@ describe("a project with data while its swarm is upgraded from 0.6.0", function 
     );
   });
 
+  it("rolls back the user's last change, and not the removal of that label", async () => {
+    await setUpgraded(false);
+    await rig.up(SHOP);
+    const second = SHOP.replace("db:1", "db:2");
+    await rig.up(second);
+    await setUpgraded(true);
+    await rig.up(second);
+    // The rig runs no tasks, so no release has served.
+    await rig.swarm("stack rollback --force shop");
+    const db = (await rig.specs()).find(({ Name }) => Name === "shop_db")!;
+    assert.match(db.TaskTemplate.ContainerSpec!.Image!, /^db:1/);
+  });
+
   it("loses nothing but that label when it is deployed after the upgrade", async () => {
     await setUpgraded(false);
     await rig.up(SHOP);

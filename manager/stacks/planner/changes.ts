@@ -1,7 +1,12 @@
 /** What a deployment writes, and what it reports about that. */
 import { keptText } from "../../../compose/kept-files.ts";
 import type { StackFolder, StackRecordSpec } from "../../../contract/api/stack-record-types.ts";
-import type { Deployed, DeployedStack, StackStep } from "../../../contract/api/stack-types.ts";
+import type {
+  Deployed,
+  DeployedStack,
+  FieldChange,
+  StackStep,
+} from "../../../contract/api/stack-types.ts";
 import type {
   ObjectWrite,
   ServiceWrite,
@@ -12,6 +17,7 @@ import { inOrder } from "../../../contract/views/dependencies.ts";
 import { hostAccessLines } from "../../../contract/views/host-access.ts";
 import { imagesIn, registryAuth } from "../../../contract/views/images.ts";
 import { isJobSpec } from "../../../contract/views/mode.ts";
+import { dropsSticky } from "../../../contract/views/rollback-target.ts";
 import { isStopChange } from "../../../contract/views/stopped.ts";
 import { serviceName } from "../../../contract/views/swarm.ts";
 import type { Warn } from "./facts.ts";
@@ -66,12 +72,15 @@ export function changesOf(
     onWarning(
       "The Compose files are not kept with the stack, because they contain the content of a secret.",
     );
-  const actions = new Map<string, Action>();
-  for (const { name, service, changes } of services)
-    if (!service || !changes.every(isStopChange)) actions.set(name, "write");
-  for (const service of removed) actions.set(serviceName(service), "remove");
   // The kept files of an edit differ in form from those that they were read from, even if nothing was edited.
   const before = edit?.base ? keptText(edit.base, edit.baseVersions ?? {}) : recorded.files;
+  // The first deployment after an upgrade drops a label by itself. A rollback still has to undo the user's last change.
+  const isIncidental = (change: FieldChange): boolean =>
+    isStopChange(change) || (Files === before && dropsSticky(change));
+  const actions = new Map<string, Action>();
+  for (const { name, service, changes } of services)
+    if (!service || !changes.every(isIncidental)) actions.set(name, "write");
+  for (const service of removed) actions.set(serviceName(service), "remove");
   const IsRelease = actions.size > 0 || Files !== before;
   const { previous, text: Previous } = nextPrevious(snapshot, actions);
   const restorable = previous?.Services.flatMap(({ Spec }) => Spec ?? []) ?? [];
