@@ -24,6 +24,7 @@ import { handlerOf } from "./backups/requests.ts";
 import { runDrillSchedules } from "./backups/drill-schedule.ts";
 import { runSchedule } from "./backups/schedule-loop.ts";
 import { dueBackups } from "./backups/schedule.ts";
+import { runIntents } from "./stacks/intents.ts";
 import { ReleaseRecorder } from "./stacks/releases.ts";
 import { runStackExpiry } from "./stacks/forget-stacks.ts";
 import { DetachedRuns } from "./one-off/detached-runs.ts";
@@ -264,6 +265,7 @@ export class Leader implements StandbyApi {
       offsiteCopies: (inner) => runSchedule(dueCopies, operations, data, inner),
       drills: (inner) => runDrillSchedules(operations, data, inner),
       stackRecords: (inner) => runStackExpiry(data, inner),
+      intents: (inner) => runIntents(modules, inner),
       releases: (inner) => runController(new ReleaseRecorder(modules), modules, inner),
       keptImages: (inner) => work.keepImages(inner),
       imagesAhead: (inner) => work.sendImagesAhead(inner),

@@ -33,8 +33,8 @@ const MANAGER_PARTS: Readonly<Record<string, readonly string[]>> = {
   backups: ["store", "scheduler", "node-work", "volumes", "images/images.ts"],
   "one-off": ["store", "node-work", "volumes"],
   health: [],
-  // The record of a stack stays as long as the stack has backups.
-  stacks: ["store", "volumes", "backups/catalog.ts"],
+  // The record of a stack stays as long as the stack has backups. A stored request makes the writes that control has checked.
+  stacks: ["store", "volumes", "backups/catalog.ts", "control/stacks/intents.ts"],
   dispatcher: ["store"],
   gates: ["store", "metric", "task-access/run-command.ts"],
   logs: ["store", "sites/site-lookup.ts"],

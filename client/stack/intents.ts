@@ -1,5 +1,5 @@
 /** Asks the managers to stop, start, restart or remove services, and reports their progress. They finish without the client. */
-import type { IntentRequest } from "../../contract/api/intent-types.ts";
+import type { IntentRequest, IntentTarget as Target } from "../../contract/api/intent-types.ts";
 import { DETACHED_LABEL, FILES_OF_LABEL } from "../../contract/api/labels.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { StackStep } from "../../contract/api/stack-types.ts";
@@ -23,7 +23,6 @@ const WORDS = {
 } as const;
 
 type Watching = Polling & { readonly api: Requests };
-type Target = Omit<StackStep, "Action">;
 
 async function readServices(api: Requests, ids: readonly string[]): Promise<readonly Service[]> {
   const services: Service[] = [];
@@ -36,7 +35,6 @@ async function readServices(api: Requests, ids: readonly string[]): Promise<read
 
 /** The leader leaves a network, secret or config that was changed or came into use while the services stopped. */
 async function mustBeGone(api: Requests, { Kind, ID, Name }: Target): Promise<void> {
-  if (Kind === "service" || Kind === "job") return;
   if (await ifFound(send(api, `GET /${Kind}s/:id`, { id: ID })))
     throw failedPrecondition(
       `${Kind} ${Name} stays, because it was changed or came into use during the removal. Next: swarm ${Kind} rm ${Name}`,

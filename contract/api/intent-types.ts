@@ -1,5 +1,3 @@
-import type { StackStep } from "./stack-types.ts";
-
 export interface IntentRequest {
   readonly Action: "stop" | "start" | "restart" | "remove";
   /** IDs or names. Without the field, all services of `Stack`, and for `remove` also its detached runs. */
@@ -14,11 +12,17 @@ export interface IntentRequest {
   readonly Immediately?: boolean | undefined;
 }
 
+export interface IntentTarget {
+  readonly Kind: "service" | "network" | "secret" | "config";
+  readonly Name: string;
+  readonly ID: string;
+}
+
 export interface RecordedIntent {
   /** The `Intent.ID` of its services. */
   readonly ID: number;
   /** In the order in which they are handled. */
-  readonly Targets: readonly Omit<StackStep, "Action">[];
+  readonly Targets: readonly IntentTarget[];
   readonly Warnings: readonly string[];
   /** A sentence for each network, secret and config that a removal leaves, because it is in use. */
   readonly Leftovers: readonly string[];

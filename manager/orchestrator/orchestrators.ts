@@ -1,4 +1,3 @@
-import { runIntents } from "../stacks/intents.ts";
 import type { WithStore } from "../store/controller.ts";
 import { runConstraintEnforcer } from "./constraint-enforcer.ts";
 import { runDirectoryRecords } from "./directory-records.ts";
@@ -14,7 +13,6 @@ export const ORCHESTRATORS: Readonly<Record<string, OrchestratorLoop>> = {
   global: runGlobal,
   "replicated-job": runReplicatedJobs,
   "global-job": runGlobalJobs,
-  intents: runIntents,
   schedules: runSchedules,
   "task-reaper": runTaskReaper,
   "constraint-enforcer": runConstraintEnforcer,

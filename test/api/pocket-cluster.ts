@@ -8,6 +8,7 @@ import { runAllocator } from "../../manager/allocator/allocator.ts";
 import { bootstrapObjects, createObjects } from "../../manager/control/bootstrap.ts";
 import { openControl } from "../../manager/control/control.ts";
 import type { OpenAuthority } from "../../manager/sites/authority.ts";
+import { runIntents } from "../../manager/stacks/intents.ts";
 import { ORCHESTRATORS } from "../../manager/orchestrator/orchestrators.ts";
 import { runController } from "../../manager/store/controller.ts";
 import { Store } from "../../manager/store/store.ts";
@@ -177,7 +178,7 @@ export class PocketCluster {
         signal,
       ),
       runAllocator(modules, signal),
-      ...Object.values(ORCHESTRATORS).map((loop) => loop(modules, signal)),
+      ...[...Object.values(ORCHESTRATORS), runIntents].map((loop) => loop(modules, signal)),
     ]);
   }
 }

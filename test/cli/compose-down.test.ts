@@ -57,7 +57,14 @@ describe("swarm compose down", function () {
   it("kills the tasks sooner with -t, and starts them again with up", async () => {
     rig.project(service("web"));
     await rig.deploy();
-    assert.match(await rig.compose("down -t 1"), /shop_web Stopped/);
+    const timeouts = new Set<number>();
+    rig.cluster.store.onCommit(({ events }) => {
+      for (const event of events)
+        if (event.kind === "service" && event.object.spec?.stopped)
+          timeouts.add(event.object.spec.stopTimeoutNs?.value ?? 0);
+    });
+    await rig.compose("down -t 1");
+    assert.deepEqual([...timeouts], [1e9]);
     await rig.deploy();
     assert.equal(await rig.labels("skep.stopped"), "");
   });

@@ -1,6 +1,6 @@
 /** Records a stop, start, restart or removal on its services, and has the writes with which manager/stacks/intents.ts carries it out. */
 import { STACK_LABEL } from "../../../contract/api/labels.ts";
-import { failedPrecondition, isSwarmError, noSuchObject } from "../../../lib/errors.ts";
+import { failedPrecondition, isSwarmError, noSuchObject, SwarmError } from "../../../lib/errors.ts";
 import { groupBy } from "../../../lib/group-by.ts";
 import { endsTasks, intentOrder, isPending, type WithIntent } from "../../../model/intent.ts";
 import { labelOf, nameOf } from "../../../model/owner.ts";
@@ -100,7 +100,7 @@ export function writeRemovals(
     // Its holds would end with it, and a later deployment could start on volumes that are half moved or half restored.
     if (service.holds.some(({ isReleased }) => !isReleased))
       throw failedPrecondition(
-        `service ${nameOf(service)} cannot be removed while an operation on its data holds it. Next: swarm backup operations`,
+        `service ${nameOf(service)} is held by an operation on its data. Next: swarm backup operations`,
         { details: { reason: "busy", name: nameOf(service) } },
       );
     writeRemoval(tx, service);
@@ -113,6 +113,17 @@ export function writeRemovals(
     noteRemoval(tx, ofStack);
   const isEmpty = intent.stack !== "" && servicesOf(end, intent.stack).length === 0;
   return isEmpty ? removeObjects(tx, end, intent) : { targets: [], leftovers: [] };
+}
+
+/** {@link writeRemovals}, with an error that says that the other services stay too. */
+function checkedRemovals(...removal: Parameters<typeof writeRemovals>): Removed {
+  try {
+    return writeRemovals(...removal);
+  } catch (error) {
+    if (!isSwarmError(error)) throw error;
+    const { code, message, details } = error;
+    throw new SwarmError(code, `nothing was removed, because ${message}`, { details });
+  }
 }
 
 /** Whether the service is stopped, or all its tasks have ended by themselves and none follows. */
@@ -177,7 +188,7 @@ export const recordIntent: Rpc<"recordIntent"> = ({ store, clock }, request, cal
     // The end state is written to a transaction that is dropped, so that each refusal comes before anything changes.
     const isImmediate = action === "remove" && (request.isImmediate || services.length === 0);
     const end = isImmediate ? tx : new Transaction(view);
-    const removed = action === "remove" ? writeRemovals(end, services, intent) : undefined;
+    const removed = action === "remove" ? checkedRemovals(end, services, intent) : undefined;
     if (!removed) {
       for (const service of services) end.update("service", afterIntent(service, clock.now()));
       checkServiceWrites(end);
