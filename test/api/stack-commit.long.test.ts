@@ -73,7 +73,7 @@ ${services}`),
   /** Lets `other` happen between the planning of the next deployments and their transactions. Counts those. */
   function interfere(other: () => Promise<unknown>, times = 1) {
     const { control } = swarm.cluster;
-    const { deployStack: store } = control;
+    const store = control.deployStack.bind(control);
     const seen = { transactions: 0 };
     let isInside = false;
     const deployStack: typeof store = async (request, call) => {

@@ -364,7 +364,7 @@ secrets: { pw: { file: secrets/pw.txt } }`);
     await deploy(PLAIN);
     const before = await state();
     const { control } = rig.cluster;
-    const { deployStack: store } = control;
+    const store = control.deployStack.bind(control);
     Object.assign(control, { deployStack: () => Promise.reject(unavailable("cut")) });
     const Files = filesOf({ "secrets/pw.txt": "other" });
     const edited = edit("note: one", "note: two", { Files });
