@@ -27,7 +27,7 @@ async function askRegistry(
   { modules: { passthrough }, call: { signal } }: ApiRequest,
   { image, auth }: ImageLookup,
 ): Promise<Distribution> {
-  const path = `/distribution/${image.split("/").map(encodeURIComponent).join("/")}/json`;
+  const path = `/distribution/${encodeURIComponent(image).replaceAll("%3A", ":")}/json`;
   if (!passthrough) throw noEngine(path, NO_ENGINE);
   if ((await passthrough.glance("/_ping", signal)) === "silent")
     throw new SilentEngineError("it cannot ask the registry");

@@ -7,6 +7,7 @@ import { BRIDGE_WAIT_MS } from "../../api/routes/networks.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { silentLog } from "../../lib/log.ts";
 import { OVERLAY_LABEL } from "../../model/overlay.ts";
+import { make } from "../../proto/codec.ts";
 import { FakeContainerEngine } from "../fakes/container-engine.ts";
 import { SimClock } from "../fakes/sim-clock.ts";
 import { Rig } from "./rig.ts";
@@ -48,6 +49,28 @@ describe("a container engine behind the HTTP API", () => {
     assert.match(
       engine.seen.at(-1) ?? "",
       /^POST \S*\/networks\/create {"Name":"lan","ConfigOnly":true}$/,
+    );
+  });
+
+  it("is asked for the digest of a stack's image, with the login for its registry", async () => {
+    const digest = `sha256:${"a".repeat(64)}`;
+    engine.replies["/distribution/r.example%2Fa%2Fweb:1/json"] = { Descriptor: { digest } };
+    const forecasts = { app_web: make("PlanServiceResponse") };
+    Object.assign(rig.control, {
+      readStack: async () => make("ReadStackResponse"),
+      getStackOutcome: async () => make("UpdateStackResponse", { forecasts }),
+    });
+    const file = "services: { web: { image: 'r.example/a/web:1' } }";
+    const login = { username: "ann", password: "pw", serveraddress: "r.example" };
+    const { text } = await rig.post("/skep/v1/stacks/app/plan", {
+      Files: [{ Path: "c", Data: btoa(file) }],
+      ComposeFiles: ["c"],
+      RegistryAuths: [login, { ...login, serveraddress: "other.example" }],
+    });
+    assert.match(text, new RegExp(`"Image":"r.example/a/web:1@${digest}"`));
+    assert.deepEqual(
+      engine.logins.map((one) => JSON.parse(Buffer.from(one, "base64url").toString())),
+      [login],
     );
   });
 

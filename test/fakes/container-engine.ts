@@ -23,6 +23,8 @@ const OLD_ENGINE: FakeVersions = { max: "1.41", min: "1.12", builder: "1" };
 export class FakeContainerEngine {
   /** Requests in order: method, path and body. */
   readonly seen: string[] = [];
+  /** The values of `X-Registry-Auth`, in order. */
+  readonly logins: string[] = [];
   /** Paths that a proxy in front of it forbids, with an HTML page. */
   readonly barred = new Set<string>();
   networks: readonly FakeNetwork[] = [{ Id: "n1", Name: "bridge" }];
@@ -32,6 +34,7 @@ export class FakeContainerEngine {
   isHung = false;
   readonly #directory: string;
   readonly #server = http.createServer((request, response) => {
+    this.logins.push(...(request.headersDistinct["x-registry-auth"] ?? []));
     void this.#answer(request, response);
   });
 
