@@ -65,6 +65,8 @@ export interface Stack {
   readonly builds?: readonly Build[];
   /** Also those of the services that were not selected. @default builds */
   readonly allBuilds?: readonly Build[];
+  /** What a manager gets in place of the builds: a hash for each service, which is equal for those that are built alike. */
+  readonly recipes?: ReadonlyMap<string, string>;
   /** The networks that services use. */
   readonly networks: readonly StackNetwork[];
   readonly secrets: readonly StackFile[];

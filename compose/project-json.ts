@@ -1,10 +1,13 @@
 /** A parsed project on its way from a client to a manager: JSON, compressed, in base64. */
+import { createHash } from "node:crypto";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { resolved, type Schema } from "../contract/routes/openapi.ts";
 import { invalid, messageOf } from "../lib/errors.ts";
 import { isTree } from "../lib/json-tree.ts";
 import { CHARS_MAX } from "./budget.ts";
+import { recipeOf } from "./build-plan.ts";
 import type { Stack } from "./load.ts";
+import { serviceNameOf } from "./objects.ts";
 
 /** Changes whenever a manager would misread what a client sends. */
 const FORMAT = 1;
@@ -13,9 +16,15 @@ const JSON_BYTES_MAX = 4 * CHARS_MAX;
 
 /** Maps and sets become lists. The contents of files come last, because a file may be in two secrets. */
 export function projectJson(stack: Stack): string {
-  const { builds: _, allBuilds: __, ...sent } = stack;
+  const { builds, allBuilds: _, ...rest } = stack;
+  // The arguments and secrets of a build stay on this machine.
+  const recipes = builds?.map((build) => [
+    serviceNameOf(stack.name, build.key),
+    createHash("sha256").update(recipeOf(build)).digest("hex"),
+  ]);
+  const sent = { ...rest, recipes, warnings: [] };
   const contents = new Map<Uint8Array, number>();
-  const project = JSON.stringify({ ...sent, warnings: [] }, function (this: object, key, json) {
+  const project = JSON.stringify(sent, function (this: object, key, json) {
     // A Buffer has been converted by now.
     const value: unknown = Reflect.get(this, key);
     if (value instanceof Map || value instanceof Set) return [...value];
@@ -123,6 +132,7 @@ function projectReader(contents: readonly Uint8Array[]): Read {
     refusedAddresses: optional(
       list(object({ service: text, problem: object({ message: text, at: place }) })),
     ),
+    recipes: optional(map(text)),
     networks: list(object({ ...named, create: object({}) })),
     secrets: files,
     configs: files,

@@ -10,10 +10,8 @@ import { ORDER_FIELDS } from "../../../contract/api/stack-record-types.ts";
 import { areKeptApart, databasesIn } from "../../../contract/database.ts";
 import { isSpread } from "../../../contract/spread.ts";
 import { imageOf } from "../../../contract/views/images.ts";
-import { recipeOf } from "../../../compose/build-plan.ts";
 import { claimsNode } from "../../../compose/compose-mode.ts";
 import type { Stack } from "../../../compose/load.ts";
-import { serviceNameOf } from "../../../compose/objects.ts";
 import type { Facts } from "./facts.ts";
 import { repositoryOf } from "./renames.ts";
 import { byName, nameOf, writesOf, type Use } from "../../../contract/views/storage.ts";
@@ -29,12 +27,9 @@ export const hasSiteAndData = (spec: ServiceSpec): boolean =>
   sitesIn(spec).length > 0 && writesOf(spec).length > 0;
 
 /** Whether both have one image, or images that are built alike. */
-function haveOneImage(a: ServiceSpec, b: ServiceSpec, { name, builds = [] }: Stack): boolean {
+function haveOneImage(a: ServiceSpec, b: ServiceSpec, { recipes }: Stack): boolean {
   const [first, second] = [a, b].map((spec) => imageOf(spec).replace(/.*@/, ""));
-  const [one, other] = [a, b].map((spec) => {
-    const build = builds.find(({ key }) => serviceNameOf(name, key) === spec.Name);
-    return build && recipeOf(build);
-  });
+  const [one, other] = [a, b].map((spec) => recipes?.get(nameOf(spec)));
   return first === second || (one !== undefined && one === other);
 }
 
