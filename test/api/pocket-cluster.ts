@@ -1,3 +1,4 @@
+import type { Passthrough } from "../../api/local/passthrough.ts";
 import { openApiServer, type ApiServer } from "../../api/server.ts";
 import type { InitRequest } from "../../api/swarm-node.ts";
 import { linked } from "../../lib/abort.ts";
@@ -17,6 +18,7 @@ import {
   TaskState,
   type ControlApi,
   type LogsApi,
+  type NodeImage,
   type NodeVolume,
   type ReachApi,
   type Task,
@@ -42,6 +44,10 @@ export class PocketCluster {
   fate: (task: Task) => Fate | undefined = () => undefined;
   /** What its nodes list. While it is undefined, the nodes cannot be asked for anything. */
   volumes: readonly NodeVolume[] | undefined;
+  /** Its nodes' copies of an image. */
+  images: (reference: string) => readonly NodeImage[] = () => [];
+  /** The manager's container engine. */
+  passthrough: Passthrough | undefined;
   /** The names of the volumes that its nodes were asked to remove. */
   readonly removedVolumes: string[] = [];
   /** Answers all requests for access to tasks and nodes, in place of {@link volumes}. */
@@ -97,6 +103,9 @@ export class PocketCluster {
         control: () => (cluster.node.state.controlAvailable ? cluster.control : undefined),
         logs: () => cluster.logs,
         taskAccess: () => cluster.#taskAccess(),
+        get passthrough() {
+          return cluster.passthrough;
+        },
         node: cluster.node,
         clock: systemClock,
         random: systemRandom,
@@ -113,7 +122,7 @@ export class PocketCluster {
   }
 
   #taskAccess(): ReachApi | undefined {
-    const { volumes, removedVolumes, access } = this;
+    const { volumes, removedVolumes, access, images: copiesOf } = this;
     if (access) return access;
     return (
       volumes && {
@@ -121,7 +130,9 @@ export class PocketCluster {
           const { value: first } = await inputs[Symbol.asyncIterator]().next();
           const removed = first?.ask?.work?.removeVolume?.volume?.name;
           if (removed) removedVolumes.push(removed);
-          yield { kind: "inventory", inventory: make("Inventory", { volumes }) };
+          const listed = first?.ask?.work?.listImages;
+          const images = listed ? copiesOf(listed.reference) : [];
+          yield { kind: "inventory", inventory: make("Inventory", { volumes, images }) };
         },
       }
     );

@@ -3,6 +3,8 @@ import { createHash } from "node:crypto";
 import fs from "node:fs";
 import { join } from "node:path";
 import { Duplex } from "node:stream";
+import type { Passthrough } from "../../api/local/passthrough.ts";
+import { nodeImageJson } from "../../api/translate/data.ts";
 import type { Context } from "../../cli/context.ts";
 import { runProgram } from "../../cli/program.ts";
 import type { Api, Call } from "../../client/api.ts";
@@ -14,6 +16,8 @@ import type { BuildRequest, PushRequest } from "../../contract/api/request-types
 import { SwarmError } from "../../lib/errors.ts";
 import { encodeFrame, EXEC_FRAMES } from "../../lib/frames.ts";
 import { splitWords } from "../../lib/words.ts";
+import { make } from "../../proto/codec.ts";
+import type { NodeImage } from "../../proto/generated.ts";
 import { assertMentions } from "../assert-error.ts";
 import { openComposeRig, type ComposeRig } from "./compose-rig.ts";
 import { contextOf, assertEnding, type Ending } from "./harness.ts";
@@ -65,8 +69,30 @@ describe("the images of a project", function () {
     rig.write("docker", DOCKER, 0o755);
     rig.write("calls", "");
     source("one");
+    rig.cluster.images = copiesOf;
+    rig.cluster.passthrough = engine as Passthrough;
   });
   afterEach(() => rig.close());
+
+  /** The manager's engine, which only asks the registry. */
+  const engine: Pick<Passthrough, "glance" | "call" | "greet"> = {
+    greet: async () => {},
+    glance: async () => "none",
+    async call({ path }) {
+      const [, name = ""] = /^\/distribution\/(.*)\/json$/.exec(path) ?? [];
+      const digest = registry.get(decodeURIComponent(name));
+      if (!digest) return { status: 404, body: { message: "manifest unknown" } };
+      return { status: 200, body: { Descriptor: { digest } } };
+    },
+  };
+
+  function copiesOf(reference: string): readonly NodeImage[] {
+    const [tag = "", id] = reference.split("@");
+    const tagged = id === lost ? undefined : tags.get(nameIn(tag));
+    if (!tagged) return [];
+    const fields = { id: id ?? tagged.ID, taggedAtMs: Date.parse(tagged.TaggedAt) };
+    return [make("NodeImage", { ...fields, nodeId: "a", os: "linux", architecture: "amd64" })];
+  }
 
   function withImages(api: Api): Api {
     const request = async (call: Call): Promise<unknown> => {
@@ -83,12 +109,7 @@ describe("the images of a project", function () {
       }
       if (call.path === "/skep/v1/images/kept") return kept;
       if (call.path !== "/skep/v1/images") return api.request(call);
-      const [tag = "", ID] = String(call.query?.["reference"]).split("@");
-      const tagged = ID === lost ? undefined : tags.get(nameIn(tag));
-      const found = tagged && ID ? { ...tagged, ID } : tagged;
-      const Images = found
-        ? [{ ...found, NodeID: "a", Layers: [], Digests: [], OS: "linux", Architecture: "amd64" }]
-        : [];
+      const Images = copiesOf(String(call.query?.["reference"])).map(nodeImageJson);
       return { Images, SkippedNodes: silent.map((NodeID) => ({ NodeID })) };
     };
     const upgrade = async ({ body }: Call): Promise<Duplex> => {

@@ -354,7 +354,7 @@ volumes: { rows: {} }`);
       await detach("pg");
       const back = await rig.swarm("stack rollback -d --force --yes shop", {
         reason: "second-writer",
-        mentions: ["not rolled back", "shop_db"],
+        mentions: ["two database servers", "shop_db"],
       });
       assert.doesNotMatch(back + (await rig.deploy("", 1)), /(Removing|Creating|Updating) service/);
     });

@@ -1067,6 +1067,7 @@ describe("an edit of a project", function () {
     await rig.up(web(), "--https web=shop.test:80");
     await rig.up(web() + front(), "--https front=shop.test:81");
     assert.equal(await rig.labels(SITE), "shop_front=shop.test:81");
+    await rig.served();
     await rig.up(web("web", labelled(`${SITE}: "shop.test:80"`)) + front());
     assert.equal(await rig.labels(SITE), "shop_web=shop.test:80");
     await rig.swarm("stack rollback -d shop");
@@ -1084,9 +1085,7 @@ describe("an edit of a project", function () {
 
   it("asks before a rollback ends a site, unless --yes says so", async () => {
     await rig.up(web());
-    await eventually("it runs", async () =>
-      /Running/.test(await rig.swarm("service ps shop_web --format {{.CurrentState}}")),
-    );
+    await rig.served();
     await rig.up(web(), "--https web=shop.test:80");
     await rig.swarm("stack rollback -d shop", 130, answering("n"));
     await rig.swarm("stack rollback -d --yes shop", 0, answering("n"));

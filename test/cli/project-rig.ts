@@ -12,6 +12,7 @@ import type { Logger } from "../../lib/log.ts";
 import { splitWords } from "../../lib/words.ts";
 import { make } from "../../proto/codec.ts";
 import { openTeamCluster } from "../api/team-cluster.ts";
+import { eventually } from "../fakes/eventually.ts";
 import { assertEnding, runSwarm, type Ending, type World, contextOf } from "./harness.ts";
 import { mountsIn } from "../../contract/views/containers.ts";
 import { planStack } from "../../client/stack/deploy.ts";
@@ -102,6 +103,12 @@ export async function openProjectRig(log?: Logger) {
         assert(announced.includes(one), `expected "${one}" in ${JSON.stringify(announced)}`);
       return said;
     },
+    /** Waits until the last release is done, so that a rollback may return to it. */
+    served: (): Promise<unknown> =>
+      eventually("the release is done", async () => {
+        const { Record } = await send(admin, "GET /skep/v1/stacks/:name", { name: "shop" });
+        return Record?.Releases.at(-1)?.State === "done";
+      }),
     /** `service:source` for each mount, sorted. */
     async mounts(): Promise<string> {
       const all = (await specs()).flatMap((spec) =>

@@ -468,7 +468,7 @@ describe("the options of a project's sites", function () {
   it("keep all of a stack that protects a path of another service", async () => {
     await rig.up(web() + web("api", "depends_on: [web]"), `${SITE} ${LOCK}`);
     await rig.swarm("service create -d --name side --https shop.test/side:80 nginx");
-    assert.match(await rig.swarm("stack rm shop", 1), /nothing was removed, .*shop.test\/side/);
+    assert.match(await rig.swarm("stack rm shop", 1), /shop.test\/side of service side would lose/);
     assert.equal((await rig.specs()).filter(({ Name }) => Name?.startsWith("shop_")).length, 2);
   });
 
