@@ -20,6 +20,7 @@ import type { NodeSet } from "../scheduler/node-set.ts";
 import { Pace } from "../scheduler/pace.ts";
 import { judge, smallestChange, type NodeFit } from "../scheduler/verdict.ts";
 import { planQuota } from "../store/quota.ts";
+import { refusalOfServices } from "../store/service-guards.ts";
 import { Transaction } from "../store/transaction.ts";
 import type { ControlModules, Rpc } from "./context.ts";
 import { withDataAccess } from "./data-access.ts";
@@ -156,6 +157,9 @@ const planService: Rpc<"planService"> = async (modules, request, call) => {
       });
   // Only for its refusals: the transaction is not committed.
   withDataAccess(new Transaction(store.view), planned, call.caller, { stored });
+  // A new spec may only ask where a volume belongs, with the mounts of a service that runs.
+  const refusal = stored && refusalOfServices(store.view, new Map([[id, planned]]), {});
+  if (refusal) throw refusal;
   const quota = planQuota(store.view, planned.spec, stored?.spec ?? null).map(quotaMessage);
   if (request.checkOnly) return make("PlanServiceResponse", { quota });
   return { ...(await forecastTasks(modules, planned, call.signal)), quota };
