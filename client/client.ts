@@ -52,7 +52,7 @@ export interface LoadStackOptions {
 }
 
 interface Stepped {
-  /** Called before each object is created, updated or removed; for the services of a deployment or rollback, once all are stored. */
+  /** Called for each object: in a deployment once all are stored, and in a removal when its turn has come. */
   readonly onStep?: (step: StackStep) => void;
 }
 

@@ -1,28 +1,16 @@
-/** A parsed project on its way from a client to a manager: JSON, compressed, in base64. */
-import { createHash } from "node:crypto";
-import { gunzipSync, gzipSync } from "node:zlib";
+/** A parsed project as JSON, on its way from a client to a manager. */
 import { resolved, type Schema } from "../contract/routes/openapi.ts";
-import { invalid, messageOf } from "../lib/errors.ts";
+import { invalid } from "../lib/errors.ts";
 import { isTree } from "../lib/json-tree.ts";
-import { CHARS_MAX } from "./budget.ts";
-import { recipeOf } from "./build-plan.ts";
 import type { Stack } from "./load.ts";
-import { serviceNameOf } from "./objects.ts";
 
 /** Changes whenever a manager would misread what a client sends. */
 const FORMAT = 1;
-/** The files of a project expand to at most {@link CHARS_MAX}. Base64 and the other forms of its services add to that. */
-const JSON_BYTES_MAX = 4 * CHARS_MAX;
 
 /** Maps and sets become lists. The contents of files come last, because a file may be in two secrets. */
 export function projectJson(stack: Stack): string {
-  const { builds, allBuilds: _, ...rest } = stack;
-  // The arguments and secrets of a build stay on this machine.
-  const recipes = builds?.map((build) => [
-    serviceNameOf(stack.name, build.key),
-    createHash("sha256").update(recipeOf(build)).digest("hex"),
-  ]);
-  const sent = { ...rest, recipes, warnings: [] };
+  const { builds: _, allBuilds: __, ...rest } = stack;
+  const sent = { ...rest, warnings: [] };
   const contents = new Map<Uint8Array, number>();
   const project = JSON.stringify(sent, function (this: object, key, json) {
     // A Buffer has been converted by now.
@@ -33,8 +21,7 @@ export function projectJson(stack: Stack): string {
     return contents.get(value);
   });
   const texts = [...contents.keys()].map((bytes) => Buffer.from(bytes).toString("base64"));
-  const json = `{"format":${FORMAT},"project":${project},"contents":${JSON.stringify(texts)}}`;
-  return gzipSync(json, { level: 1 }).toString("base64");
+  return `{"format":${FORMAT},"project":${project},"contents":${JSON.stringify(texts)}}`;
 }
 
 /** Checks a value of the JSON, and returns what it stands for. */
@@ -161,13 +148,10 @@ function projectReader(contents: readonly Uint8Array[]): Read {
 
 function parse(sent: string): unknown {
   try {
-    const options = { maxOutputLength: JSON_BYTES_MAX };
-    return JSON.parse(gunzipSync(Buffer.from(sent, "base64"), options).toString());
-  } catch (error) {
+    return JSON.parse(sent);
+  } catch {
     // The parser's message could quote a secret.
-    throw invalid(
-      `invalid Project: ${error instanceof SyntaxError ? "it is no JSON" : messageOf(error)}`,
-    );
+    throw invalid("invalid Project: it is no JSON");
   }
 }
 

@@ -1,5 +1,9 @@
 /** Sends a project to a manager, which plans its deployment and stores it. */
+import { createHash } from "node:crypto";
+import { gzipSync } from "node:zlib";
+import { recipeOf } from "../../compose/build-plan.ts";
 import type { Stack } from "../../compose/load.ts";
+import { serviceNameOf } from "../../compose/objects.ts";
 import { projectJson } from "../../compose/project-json.ts";
 import { containersIn } from "../../contract/api/extra-containers.ts";
 import { PROCESS_IMAGE, registryOf } from "../../contract/api/image.ts";
@@ -46,6 +50,17 @@ export interface LocalOptions extends DeployOptions {
 
 export type StackReply = ResponseOf<"POST /skep/v1/stacks/:name">;
 
+/** The `Project` of a request. The arguments and secrets of builds stay on this machine. */
+function packProject(stack: Stack): string {
+  const recipes = new Map(
+    stack.builds?.map((build) => [
+      serviceNameOf(stack.name, build.key),
+      createHash("sha256").update(recipeOf(build)).digest("hex"),
+    ]),
+  );
+  return gzipSync(projectJson({ ...stack, recipes }), { level: 1 }).toString("base64");
+}
+
 async function loginsFor(
   { services }: Stack,
   logins: RegistryLogins,
@@ -91,7 +106,7 @@ export async function sendStack(
   options: LocalOptions,
 ): Promise<StackReply> {
   const body: StackRequest = {
-    Project: projectJson(stack),
+    Project: packProject(stack),
     Local: options.local,
     ResolveImage: options.resolveImage,
     RegistryAuths: options.logins && (await loginsFor(stack, options.logins)),

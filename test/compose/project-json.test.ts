@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { gunzipSync, gzipSync } from "node:zlib";
+import { gzipSync } from "node:zlib";
+import { unpackProject } from "../../api/stacks/unpack-project.ts";
 import { loadStack, withVolumes, type Stack } from "../../compose/load.ts";
 import { projectJson, readProject } from "../../compose/project-json.ts";
 
@@ -56,7 +57,7 @@ describe("a project as JSON", () => {
   });
 
   it("is refused if a value has another type", () => {
-    const text = gunzipSync(Buffer.from(projectJson(load()), "base64")).toString();
+    const text = projectJson(load());
     for (const [from, to] of [
       ['"format":1', '"format":2'],
       ['"name":"shop"', '"name":"other"'],
@@ -68,18 +69,14 @@ describe("a project as JSON", () => {
       ['"places":[', '"places":[1,'],
     ] as const) {
       assert(text.includes(from), from);
-      assert.throws(
-        () => readProject("shop", packed(text.replace(from, to))),
-        { code: "invalid" },
-        to,
-      );
+      assert.throws(() => readProject("shop", text.replace(from, to)), { code: "invalid" }, to);
     }
   });
 
   it("is refused if it is damaged or expands too far, and is not quoted", () => {
     for (const sent of ["hidden", packed('{"a": hidden}'), packed(Buffer.alloc(129 << 20))])
       assert.throws(
-        () => readProject("shop", sent),
+        () => unpackProject("shop", sent),
         (error: Error & { code: string }) =>
           error.code === "invalid" && !/hidden/.test(error.message),
       );

@@ -116,7 +116,9 @@ for (const release of ["0.5.0", "0.6.0"] as const)
       const before = await spec();
       await swarm(`up --no-wait --resolve-image never -f ${compose}`);
       assert.equal(await spec(), before);
-      assert.match(await swarm("stack ls"), /^wiki +\d+ +\d+ \(done\)$/m);
+      await eventually("its release is done", async () =>
+        /^wiki +\d+ +\d+ \(done\)$/m.test(await swarm("stack ls")),
+      );
       await swarm("stack rollback wiki");
       assert.match(await spec(), /EDITION=first/);
 

@@ -15,7 +15,7 @@ import { contextOf, words, type World } from "../cli/harness.ts";
 import { NOW } from "../cli/objects.ts";
 import { MemoryRepository } from "../fakes/repository.ts";
 import { answerTo, FILES, framesFor, streamFor } from "./answers.ts";
-import { readProject } from "../../compose/project-json.ts";
+import { unpackProject } from "../../api/stacks/unpack-project.ts";
 import type { StackRequest } from "../../contract/api/stack-types.ts";
 
 /** What a command has done. */
@@ -147,7 +147,7 @@ class Stage {
       this.#abort.signal.throwIfAborted();
       const { method, query = {}, body = {}, headers = {} } = call;
       const { Project: sent } = body as StackRequest;
-      const Project = sent && readProject(call.path.split("/")[4] ?? "", sent).services;
+      const Project = sent && unpackProject(call.path.split("/")[4] ?? "", sent).services;
       this.lines.push(
         `${method} ${call.path} ${JSON.stringify({ ...query, ...(body as object), Project, ...headers })}`,
       );
