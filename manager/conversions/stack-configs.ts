@@ -7,7 +7,7 @@ import { nameOf, ownerOf } from "../../model/owner.ts";
 import { make } from "../../proto/codec.ts";
 import type { Annotations, Config, Service, Stack, StackSpec } from "../../proto/generated.ts";
 import { annotationsOf, isInComposeMode, servicesOf } from "../control/stacks/record.ts";
-import { withRelease } from "../stacks/releases.ts";
+import { withRelease } from "../../model/release-state.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Conversion } from "./conversion.ts";
 import { directoryVolumes, labelled, serviceEntries } from "./kept-files.ts";

@@ -264,7 +264,7 @@ describe("the dashboard in a browser", function () {
     await page.getByRole("row", { name: "blog_cache" }).waitFor();
     await page.locator(".title").getByRole("button", { name: "Roll back" }).click();
     const dialog = page.getByRole("dialog");
-    await dialog.getByText(/This undoes|no forecast/).waitFor();
+    await dialog.getByText(/This returns to release 1,|no forecast/).waitFor();
     assert.match(await dialog.innerText(), /blog_web: Args -2 \+1\s+blog_cache is removed/);
     await dialog.locator("[type=submit]").click();
     await page.getByText("Roll back stack blog: done").waitFor();

@@ -6,7 +6,7 @@ import { labelOf, nameOf, type Annotated } from "../../../model/owner.ts";
 import { configIds, networkIds, secretIds } from "../../../model/workload.ts";
 import { codec, make } from "../../../proto/codec.ts";
 import type { Config, Secret, Service, ServiceSpec, Stack } from "../../../proto/generated.ts";
-import { withReleaseStates } from "../../stacks/releases.ts";
+import { withReleaseStates } from "../../../model/release-state.ts";
 import { Coverage } from "../../store/backup-coverage.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { readView, type Rpc } from "../context.ts";

@@ -1,4 +1,6 @@
 /** The parts of a stack's record that only the leader writes: who may access it, its releases, and its removed services. */
+import { hash } from "node:crypto";
+import type { KeptFile } from "../../../contract/api/stack-types.ts";
 import {
   COMPOSE_LABEL,
   IMAGE_LABEL,
@@ -18,13 +20,30 @@ import type {
   StackSpec,
 } from "../../../proto/generated.ts";
 import { rememberedSpec } from "../../../model/site-protection.ts";
-import { withRelease } from "../../stacks/releases.ts";
+import { withRelease } from "../../../model/release-state.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
 import { redactServiceSpec } from "../redact.ts";
 
 const REMOVED_MAX = 100;
 const REMOVED_BYTES_MAX = 512 << 10;
+const FILES_MAX = 20;
+const PATH_CHARS_MAX = 500;
+
+/** Each kept file as `PATH@DIGEST`. Any operator can write the text. */
+function filesIn(text: string): readonly string[] {
+  try {
+    return (JSON.parse(text) as { readonly Files: readonly KeptFile[] }).Files.slice(
+      0,
+      FILES_MAX,
+    ).map(
+      ({ Path, Data }) =>
+        `${Path.slice(-PATH_CHARS_MAX)}@${hash("sha256", Buffer.from(Data, "base64")).slice(0, 12)}`,
+    );
+  } catch {
+    return [];
+  }
+}
 
 export function servicesOf(view: StoreView, stack: string): readonly Service[] {
   return [...view.service.by("stack", stack)];
@@ -177,7 +196,10 @@ export function deployedRecord(
       isCompose: services.some(isInComposeMode),
       notices,
     },
-    releases: isRelease || !before ? withRelease(view, stack, deployment) : stack.releases,
+    releases:
+      isRelease || !before
+        ? withRelease(view, stack, { ...deployment, files: filesIn(spec.files) })
+        : stack.releases,
     ...withRemoved(stack, removed, gone),
     ...(spec.previous !== stack.spec?.previous && {
       previousWriter: make("StackWriter", { timeMs, person }),

@@ -32,7 +32,7 @@ import { asErrorCode } from "../../../proto/rpc-error.ts";
 import { handoverTexts } from "./handover-texts.ts";
 import { beginHandovers } from "./handovers.ts";
 import { checkServiceWrites } from "../../store/service-guards.ts";
-import { withReleaseStates } from "../../stacks/releases.ts";
+import { withReleaseStates } from "../../../model/release-state.ts";
 import { quotaChanges } from "../../store/quota.ts";
 import { leavesData } from "../../store/stack-data.ts";
 import { versionOf } from "../../store/table.ts";

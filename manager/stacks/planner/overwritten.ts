@@ -48,7 +48,7 @@ export function overwrittenChanges(
       Action: "overwrite",
       Service: service,
       Subject: String(number),
-      Text: `Service ${service} loses what ${Person} changed at ${Time.slice(0, 19)}Z (revision ${number}): ${lost.join(", ")}`,
+      Text: `Service ${service} loses what ${Person} changed at ${Time.slice(0, 19)}Z (revision ${number}): ${lost.toSorted().join(", ")}`,
       Weight: "risky",
     });
   }

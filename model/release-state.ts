@@ -1,0 +1,119 @@
+/** The state of a stack's releases. That of the latest follows from its services until it is final, and is stored then. */
+import type { ReleaseState } from "../contract/api/stack-record-types.ts";
+import { imagesOf } from "./containers.ts";
+import { nameOf } from "./owner.ts";
+import { isWaiting } from "./release.ts";
+import { changedAt, rolloutsOf, type RolloutView } from "./rollout.ts";
+import { isUpdating } from "./update-options.ts";
+import { make } from "../proto/codec.ts";
+import {
+  UpdateStatusState,
+  type Service,
+  type Stack,
+  type StackRelease,
+} from "../proto/generated.ts";
+
+const RELEASES_MAX = 10;
+const REASON_CHARS_MAX = 500;
+
+export interface ReleaseView extends RolloutView {
+  readonly service: { by(index: "stack", key: string): Iterable<Service> };
+}
+
+function servicesOf(view: ReleaseView, { id }: Stack): readonly Service[] {
+  return [...view.service.by("stack", id)].filter((one) => !one.stepOf && !one.isOneOff);
+}
+
+function judged(
+  view: ReleaseView,
+  stack: Stack,
+  release: StackRelease,
+  nowMs: number,
+): StackRelease {
+  const sinceMs = release.timeMs;
+  const is = (state: ReleaseState, reason = ""): StackRelease => ({
+    ...release,
+    state,
+    reason: reason.slice(0, REASON_CHARS_MAX),
+  });
+  const all = servicesOf(view, stack);
+  // A stopped service shows nothing about the release, and is judged when it is started.
+  const services = all.filter(({ spec }) => !spec?.stopped);
+  if (services.length === 0) return is(all.length === 0 ? "unknown" : "stopped");
+  const asked = (service: Service): "update" | "nothing" | undefined => {
+    const changedMs = changedAt(service);
+    // A rollback that the release itself has asked for has not undone it, even if it was continued later.
+    const isOwn = release.returnsTo > 0 && changedMs <= sinceMs;
+    if (!isOwn && (service.updateStatus?.startedAtMs ?? 0) > sinceMs) return "update";
+    return changedMs > (stack.releases.at(-2)?.timeMs ?? 0) ? undefined : "nothing";
+  };
+  const rollouts = rolloutsOf(view, services, { nowMs, sinceMs, asked });
+  const open = rollouts.flatMap((one, at) =>
+    one.state === "running" ? [] : { ...one, service: services[at]! },
+  );
+  const isRolling = open.some(({ state }) => state === "converging");
+  const undone = open.find((one) => one.isUndone && one.state === "failed");
+  const [failed] = open.filter(({ state }) => state !== "converging");
+  if (isRolling || (!failed && services.some(isWaiting))) return is("rolling-out");
+  // Nobody has watched a release of 0.6.0. What has happened after its update, or after a later change, says nothing about it.
+  const isLater = (one: Service): boolean =>
+    changedAt(one) > sinceMs || one.updateStatus?.state === UpdateStatusState.COMPLETED;
+  if (failed && release.files.length === 0 && open.every(({ service }) => isLater(service)))
+    return is("unknown");
+  if (undone) return is("rolled-back", `${nameOf(undone.service)}: ${undone.reason}`);
+  return failed ? is("failed", `${nameOf(failed.service)}: ${failed.reason}`) : is("done");
+}
+
+/** The latest release with its present state, and whether that can no longer change. Undefined if its state is stored. */
+export function openRelease(
+  view: ReleaseView,
+  stack: Stack,
+  nowMs: number,
+): { readonly release: StackRelease; readonly isFinal: boolean } | undefined {
+  const latest = stack.releases.at(-1);
+  if (latest?.state !== "") return undefined;
+  const release = judged(view, stack, latest, nowMs);
+  // The last tasks of an update can still fail it after it has reported success.
+  const isWatched = servicesOf(view, stack).some((one) => isUpdating(one) && !one.spec?.stopped);
+  return {
+    release,
+    isFinal: release.state === "rolled-back" || (release.state === "done" && !isWatched),
+  };
+}
+
+/** The record with a state for each release. Releases before 0.7.0 stored none. */
+export function withReleaseStates(view: ReleaseView, stack: Stack, nowMs: number): Stack {
+  const releases = stack.releases.map((release, at) => {
+    if (release.state !== "") return release;
+    const isLatest = at === stack.releases.length - 1;
+    return isLatest ? judged(view, stack, release, nowMs) : { ...release, state: "unknown" };
+  });
+  return { ...stack, releases };
+}
+
+interface NextRelease extends Pick<StackRelease, "timeMs" | "person"> {
+  readonly files?: readonly string[];
+  readonly services: readonly Service[];
+  readonly returnsTo?: number | undefined;
+}
+
+/**
+ * The releases of `stack`, and one more. The earlier ones keep the state that they have in `view`, which is from before the
+ * change. A rollback undoes all that came after its target.
+ */
+export function withRelease(
+  view: ReleaseView,
+  stack: Stack,
+  next: NextRelease,
+): readonly StackRelease[] {
+  const { files = [], services, timeMs, person, returnsTo = 0 } = next;
+  const images = [...new Set(services.flatMap((one) => imagesOf(one.spec?.task)))].toSorted();
+  const number = (stack.releases.at(-1)?.number ?? 0) + 1;
+  const earlier = withReleaseStates(view, stack, timeMs).releases.map((one) => {
+    if (returnsTo > 0 && one.number > returnsTo) return { ...one, state: "rolled-back" };
+    const isOpen = one.state === "rolling-out" || one.state === "stopped";
+    return isOpen ? { ...one, state: "superseded" } : one;
+  });
+  const release = make("StackRelease", { number, timeMs, person, images, files, returnsTo });
+  return [...earlier, release].slice(-RELEASES_MAX);
+}
