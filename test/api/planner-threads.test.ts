@@ -26,6 +26,14 @@ describe("the planner's threads", () => {
     assert.deepEqual((await read(VALID)).names.networks, ["app_default"]);
   });
 
+  it("refuse files of which none is a Compose file", async () => {
+    const call = { name: "app", body: decodedRequest({ Files: [{}] }), isPlan: true };
+    await assert.rejects(threads.call("readDeployment", [call, undefined], NEVER), {
+      code: "invalid",
+      message: /ComposeFiles is required/,
+    });
+  });
+
   it("end a call when its caller disconnects", async () => {
     const [caller, reason] = [new AbortController(), new Error("gone")];
     const running = read(VALID, caller.signal);

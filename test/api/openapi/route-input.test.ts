@@ -29,7 +29,6 @@ const REFUSED: readonly (readonly [RouteKey, string | object, RegExp])[] = [
   [STACK, { Prune: "true" }, /Prune must be true or false/],
   [STACK, { Files: [{}, { Path: 1 }] }, /Files\[1\]\.Path must be a string/],
   [STACK, { Files: [{ Data: "a!" }] }, /illegal base64 data at input byte 1/],
-  [STACK, { Files: [{}], ComposeFiles: [] }, /ComposeFiles is required/],
   [PUSH, { Name: null }, /Name is required/],
   [PUSH, { Name: "a", Upload: [] }, /Upload must be an object/],
   [CHANGES, "limit=-1", /invalid limit "-1": use a whole number/],
