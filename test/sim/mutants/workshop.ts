@@ -22,6 +22,7 @@ const COPIED = [
   "model",
   "api",
   "client",
+  "test/api/roll-back.ts",
   "test/fakes",
   "test/seed.ts",
   "test/shapes",
