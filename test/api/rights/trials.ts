@@ -128,7 +128,8 @@ export const ROUTE_TRIALS: Partial<Record<RouteKey, Trial>> = {
   "POST /skep/v1/stacks/:name/rollback": STACK,
   "POST /skep/v1/intents": operate({
     on: "service",
-    input: ({ ref }) => ({ body: { Action: "stop", Services: [ref] } }),
+    // A stop would leave the later trials without tasks.
+    input: ({ ref }) => ({ body: { Action: "start", Services: [ref] } }),
   }),
   "POST /skep/v1/services/plan": operate({ on: "service", input: service }),
   "GET /skep/v1/services/:id/history": view({ on: "service" }),
