@@ -3,7 +3,7 @@ import type { IntentRequest, RecordedIntent, ServiceIntent } from "../api/intent
 import type { Service } from "../api/service-types.ts";
 
 /** Whether the managers still have to stop, start, restart or remove the service. */
-export function isPending({ Intent }: Pick<Service, "Intent">): boolean {
+function isPending({ Intent }: Pick<Service, "Intent">): boolean {
   return Intent !== undefined && (Intent.Phase !== "done" || Intent.Action === "remove");
 }
 

@@ -330,6 +330,7 @@ describe("the OpenAPI document and a real swarmd", () => {
     await call("POST /skep/v1/services/:id/abort", web);
     await call("POST /skep/v1/stacks/:name/rollback", { ref, body: {} });
     assertFilled((await call("GET /skep/v1/services/:id/history", web)).Revisions);
+    assertFilled(await call("GET /skep/v1/rollouts"));
     await call("GET /skep/v1/usage");
     await call("GET /skep/v1/nodes/:id/usage", m1);
     await call("GET /skep/v1/services/:id/usage", web);
