@@ -30,6 +30,7 @@ const TABLE: Readonly<Record<string, Permission>> = {
   "/skep.v1.Control/RemoveService": "manager",
   "/skep.v1.Control/ListStacks": "manager",
   "/skep.v1.Control/ReadStack": "manager",
+  "/skep.v1.Control/RecordIntent": "manager",
   "/skep.v1.Control/DeployStack": "manager",
   "/skep.v1.Control/GetStackOutcome": "manager",
   "/skep.v1.Control/UpdateStack": "manager",
