@@ -1,4 +1,4 @@
-/** The limits of a request's JSON beyond its size. A client checks them before the first of several writes. */
+/** The limits of a request's JSON beyond its size. */
 
 /** Maximum nesting depth; Docker's API needs ten levels. */
 export const DEPTH_MAX = 100;
@@ -33,7 +33,7 @@ function endOfString(json: Buffer, start: number): number {
 }
 
 /** The limit that `json` exceeds; undefined if none. */
-export function exceededLimit(json: Buffer): "depth" | "values" | undefined {
+export function exceededLimit(json: Buffer, valuesMax: number = VALUES_MAX): "depth" | "values" | undefined {
   const open: { readonly isList: boolean; fields: number }[] = [];
   let values = 0;
   for (let at = 0; at < json.length; at++) {
@@ -52,7 +52,7 @@ export function exceededLimit(json: Buffer): "depth" | "values" | undefined {
       values++;
     }
     if (open.length > DEPTH_MAX) return "depth";
-    if (values > VALUES_MAX) return "values";
+    if (values > valuesMax) return "values";
   }
   return undefined;
 }

@@ -2,20 +2,28 @@ import { gunzipSync } from "node:zlib";
 import { CHARS_MAX } from "../../compose/budget.ts";
 import type { Stack } from "../../compose/load.ts";
 import { readProject } from "../../compose/project-json.ts";
+import { DEPTH_MAX, exceededLimit } from "../../contract/json-limits.ts";
+import { stackTooLarge } from "../../contract/stack-changes.ts";
 import { invalid, messageOf } from "../../lib/errors.ts";
 
 /** The files of a project expand to at most {@link CHARS_MAX}. Base64 and the other forms of its services add to that. */
 const JSON_BYTES_MAX = 4 * CHARS_MAX;
+/** Neither the heap limit nor the end of a thread interrupts `JSON.parse`, so the values are counted first. */
+const VALUES_MAX = 2_000_000;
 
-function expand(sent: string): string {
+function expand(sent: string): Buffer {
   try {
-    return gunzipSync(Buffer.from(sent, "base64"), { maxOutputLength: JSON_BYTES_MAX }).toString();
+    return gunzipSync(Buffer.from(sent, "base64"), { maxOutputLength: JSON_BYTES_MAX });
   } catch (error) {
     throw invalid(`invalid Project: ${messageOf(error)}`);
   }
 }
 
-/** Reads the `Project` of a request: JSON, compressed, in base64. @throws SwarmError `invalid` */
+/** Reads the `Project` of a request: JSON, compressed, in base64. @throws SwarmError `invalid`, `exhausted` */
 export function unpackProject(name: string, sent: string): Stack {
-  return readProject(name, expand(sent));
+  const json = expand(sent);
+  const limit = exceededLimit(json, VALUES_MAX);
+  if (limit === "depth") throw invalid(`invalid Project: more than ${DEPTH_MAX} levels deep`);
+  if (limit) throw stackTooLarge(name, `its project has more than ${VALUES_MAX} values`);
+  return readProject(name, json.toString());
 }

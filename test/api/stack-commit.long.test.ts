@@ -237,6 +237,31 @@ ${services}`),
       await assert.rejects(send(swarm.admin, route, { name: "app", body }), isTooLarge);
   });
 
+  it("is refused by the planner if it has too many networks, secrets or values", async () => {
+    const stack = load(
+      `${service("a", 1, "secrets: [s]")}secrets: { s: { file: s.big } }`,
+    );
+    const [spec, network, secret] = [stack.services[0]!, stack.networks[0]!, stack.secrets[0]!];
+    const many = <T>(length: number, one: (name: string) => T) =>
+      Array.from({ length }, (_, at) => one(`app_n${at}`));
+    const withArgs = (Name: string, Args: string[]) => ({
+      ...spec,
+      Name,
+      TaskTemplate: { ContainerSpec: { Image: "a:1", Args } },
+    });
+    for (const [more, message] of [
+      [{ networks: many(201, (name) => ({ ...network, name })) }, /200 new networks/],
+      [{ secrets: many(10_001, (name) => ({ ...secret, name, data: Buffer.of(1) })) }, /10000 sec/],
+      [{ services: [withArgs("app_a", many(30_000, String))] }, /app_a has more than 85000/],
+      [{ services: many(7, (name) => withArgs(name, many(25_000, String))) }, /its specs have/],
+      [{ services: [withArgs("app_a", ["x".repeat(13 << 20)])] }, /its specs have/],
+    ] as const)
+      await assert.rejects(
+        planStack(workOf(swarm.admin), { ...stack, ...more }, { resolveImage: "never" }),
+        { code: "exhausted", message },
+      );
+  });
+
   it("removes no service whose volumes are being restored", async () => {
     await deploy(service("a", 1));
     const holds = [make("SlotHold", { slot: 1, isPinned: true })];

@@ -73,6 +73,12 @@ describe("a project as JSON", () => {
     }
   });
 
+  it("is refused before it is parsed if it has too many values or levels", () => {
+    const unpack = (text: string) => () => unpackProject("shop", packed(text));
+    assert.throws(unpack(`[${"{},".repeat(1_100_000)}`), { code: "exhausted" });
+    assert.throws(unpack("[".repeat(200)), { code: "invalid", message: /100 levels/ });
+  });
+
   it("is refused if it is damaged or expands too far, and is not quoted", () => {
     for (const sent of ["hidden", packed('{"a": hidden}'), packed(Buffer.alloc(129 << 20))])
       assert.throws(

@@ -29,6 +29,7 @@ import { prepare, type Findings } from "./prepare.ts";
 import type { Prepared } from "./prepared.ts";
 import { questionJson } from "./questions.ts";
 import { getsFirstAddresses } from "./refused-addresses.ts";
+import { checkSize } from "./size.ts";
 import type { Deployment } from "./deployment.ts";
 import type { Checks } from "./refusals.ts";
 
@@ -129,6 +130,7 @@ export function planStack(deployment: Deployment, findings: Findings): Draft | S
       if (Weight !== "routine" && (!oneOff || Action === "copy-in")) onWarning(Text);
   const run = oneOff ? oneOffDraft(prepared, snapshot, oneOff) : undefined;
   const changes = run?.changes ?? changesOf(onStored, prepared, deployment, snapshot);
+  checkSize(snapshot.Name, changes);
   const report = run?.report ?? reportOf(onStored, prepared, changes);
   const work =
     local &&
