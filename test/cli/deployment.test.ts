@@ -99,6 +99,14 @@ secrets: { a: { environment: KEY }, b: { file: key, ${secret} } }`;
     assert.equal(await rig.compose(`${line} --dry-run`, 1), await rig.compose(line, 1));
   });
 
+  it("need the list of volumes if the folder has data", async () => {
+    rig.write("shop/data/rows", "1");
+    rig.project('  web: { image: "web:1", volumes: ["./data:/data"] }');
+    await rig.deploy("--dry-run");
+    rig.cluster.volumes = undefined;
+    await rig.deploy("--dry-run", 1);
+  });
+
   it("carry more files than another request has room for", async () => {
     for (let at = 0; at < 60; at++)
       rig.write(`shop/site/${at}`, randomBytes(300_000).toString("base64"));

@@ -139,6 +139,9 @@ describe("swarm up", function () {
     const refused = await run(`${up} -f`);
     assert.match(refused.err, /save them first[^]*--yes/);
     assert.deepEqual([refused.status, (await containerOf("own-volume_db")).Image], [1, "db:1"]);
+    swarm.cluster.volumes = undefined;
+    assert.match((await run(`${up} -f`)).err, /cannot be listed[^]*--yes/);
+    assert.equal((await containerOf("own-volume_db")).Image, "db:1");
     await mount(true);
     await succeeds(`${up} -f`);
   });

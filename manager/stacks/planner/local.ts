@@ -20,9 +20,12 @@ import { changesMode } from "./mode.ts";
 import type { Prepared } from "./prepared.ts";
 import { uploadableIn } from "../../../compose/volume-names.ts";
 
+const UNKNOWN_FILES =
+  "the volumes of the nodes cannot be listed, so a changed service may have files in a volume that ends with its task";
+
 export interface LocalState {
   readonly local: LocalFacts;
-  /** Without those in `local.Copied`; undefined if the caller may not list them. */
+  /** Without those in `local.Copied`; undefined if they cannot be listed. */
   readonly volumes: readonly NodeVolume[] | undefined;
   readonly tasks: readonly Task[];
 }
@@ -159,6 +162,10 @@ export function localWorkOf(
   const tasks = stack.compose && !isOneOff ? state.tasks : [];
   const { risky, notes } = imageVolumesOf(present.services, tasks, state.volumes ?? []);
   const changed = changedBy(prepared);
+  const isUnknown =
+    !state.volumes &&
+    tasks.some(({ ServiceID = "", Status }) => Status.State === "running" && changed.has(ServiceID));
+  const lost = risky.filter(({ serviceId, hasData }) => hasData && changed.has(serviceId));
   // Whoever has just chosen to leave data behind is not asked about it again.
   const open = plan.effects.filter(({ Action, Subject }) =>
     isOneOff ? Action === "copy-in" : Action !== "leave-behind" || !plan.answered.has(Subject),
@@ -167,9 +174,7 @@ export function localWorkOf(
     IsFirst: live.length === 0,
     ChangesMode: changesMode(stack, live),
     IsRisky: open.some(({ Weight }) => Weight === "risky"),
-    LostFiles: risky.flatMap(({ serviceId, hasData, advice }) =>
-      hasData && changed.has(serviceId) ? advice : [],
-    ),
+    LostFiles: isUnknown ? [UNKNOWN_FILES] : lost.map(({ advice }) => advice),
     Copies: copiesOf(prepared, inUse, state),
     Directories: copiedIn(stack, state).map((one) => ({
       ...one,

@@ -36,7 +36,7 @@ import type { Checks } from "./refusals.ts";
 /** What has to be looked up outside the store before a deployment is planned. */
 export interface Lookups {
   readonly images: ReadonlyMap<string, ImageLookup>;
-  /** Listing the volumes asks every node. Without a `required` list, the client's volumes could replace the swarm's. */
+  /** Listing the volumes asks every node. It is `required` to choose between the client's data and the swarm's. */
   readonly volumes: "none" | "wanted" | "required";
   /** Whether the swarm's policy for volumes matters. */
   readonly policy: boolean;
@@ -69,9 +69,10 @@ export function lookupsFor(
     live.some((spec) => writableIn(spec).length > 0) ||
     needsVolumes({ stack: named, live, removed });
   const inUse = sourcesOf(live);
-  const isRequired = uploadableIn(named).some(
-    (one) => local?.EngineVolumes?.includes(one) && !inUse.has(one),
-  );
+  const filled = new Set(local?.FilledPaths);
+  const isRequired =
+    stack.compose?.directories.some(({ path }) => filled.has(path)) ||
+    uploadableIn(named).some((one) => local?.EngineVolumes?.includes(one) && !inUse.has(one));
   const volumes = isWanted ? "wanted" : "none";
   return {
     images: imageLookups(deployment, live),
