@@ -3,12 +3,12 @@ import type { Distribution } from "../../contract/api/engine-types.ts";
 import { OWN_ROUTES } from "../../contract/routes/table.ts";
 import { Limit } from "../../lib/limit.ts";
 import { make } from "../../proto/codec.ts";
-import { allows } from "../access/rights.ts";
+import { allows, rightToEngine } from "../access/rights.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { SilentEngineError } from "../local/engine-watch.ts";
 import { refusalOf } from "../local/local-engine.ts";
 import { NO_ENGINE, noEngine } from "../local/local-paths.ts";
-import { RequestError } from "../request-error.ts";
+import { forbidden, RequestError } from "../request-error.ts";
 import { inventoriesOf } from "../routes/data.ts";
 import { keptImageJson, nodeImageJson } from "../translate/data.ts";
 import { ifNodesFail } from "./snapshot.ts";
@@ -24,10 +24,12 @@ const LOOKUPS_MAX = 8;
 
 /** What this node's engine gets from the registry. */
 async function askRegistry(
-  { modules: { passthrough }, call: { signal } }: ApiRequest,
+  { person, modules: { passthrough }, call: { signal } }: ApiRequest,
   { image, auth }: ImageLookup,
 ): Promise<Distribution> {
   const path = `/distribution/${encodeURIComponent(image).replaceAll("%3A", ":")}/json`;
+  if (!allows(person, rightToEngine("GET", path)))
+    throw forbidden(`${person.name} may not look up an image of that name`);
   if (!passthrough) throw noEngine(path, NO_ENGINE);
   if ((await passthrough.glance("/_ping", signal)) === "silent")
     throw new SilentEngineError("it cannot ask the registry");
