@@ -37,6 +37,8 @@ import { readObjectWrite, readServiceWrite, withCreated } from "./writes.ts";
 const ENTRIES_MAX = 1_000;
 /** How much content of secrets and configs goes into one transaction, which may have 4 MiB. */
 const FILE_BYTES_MAX = 3 << 20;
+/** How many such batches go into a request to the leader, which may have 16 MiB. */
+const REQUEST_BATCHES_MAX = 3;
 const CLEAN_UP_MS = 10_000;
 
 const CODE_BY_STATUS: Readonly<Record<number, ErrorCode>> = {
@@ -190,6 +192,31 @@ function inBatches(files: readonly StackObjectWrite[]): readonly (readonly Stack
   return batches;
 }
 
+const only = (name: string, objects: readonly StackObjectWrite[]): UpdateStackRequest =>
+  make("UpdateStackRequest", { name, objects });
+
+/** The write with one byte as the content of its secret or config. */
+function withoutContent(write: StackObjectWrite): StackObjectWrite {
+  const { kind, object } = objectOf(write);
+  return { ...write, [kind]: { ...object, spec: { ...object.spec, data: Uint8Array.of(1) } } };
+}
+
+/** Has the leader build the transaction and drop it. Content that does not fit into that request is checked by itself. */
+async function dryRun(
+  request: ApiRequest,
+  wanted: UpdateStackRequest,
+): Promise<UpdateStackResponse> {
+  const control = request.control();
+  const surplus = inBatches(wanted.objects.filter(isNewFile)).slice(REQUEST_BATCHES_MAX);
+  for (const batch of surplus) {
+    const done = await control.getStackOutcome(only(wanted.name, batch), request.call);
+    if (done.refusals.length > 0) return done;
+  }
+  const checked = new Set(surplus.flat());
+  const objects = wanted.objects.map((one) => (checked.has(one) ? withoutContent(one) : one));
+  return control.getStackOutcome({ ...wanted, objects }, request.call);
+}
+
 /**
  * Stores a deployment. If its new secrets and configs make it too large for a transaction, a dry run comes first, then those
  * are stored, and then the rest. Nothing uses them until then, and they are removed if the rest is refused after all.
@@ -207,14 +234,12 @@ async function store(
     } catch (error) {
       if (!hasReason(error, "too-large") || batches.length === 0) throw error;
     }
-  let done = await control.getStackOutcome(wanted, call);
+  let done = await dryRun(request, wanted);
   if (done.refusals.length > 0) return done;
-  const only = (objects: readonly StackObjectWrite[]): UpdateStackRequest =>
-    make("UpdateStackRequest", { name: wanted.name, objects });
   const rest = { ...wanted, objects: wanted.objects.filter((one) => !isNewFile(one)) };
   let isStored = false;
   try {
-    for (const part of [...batches.map(only), rest]) {
+    for (const part of [...batches.map((batch) => only(wanted.name, batch)), rest]) {
       done = await control.deployStack(part, call);
       if (done.refusals.length > 0) return done;
     }
@@ -225,7 +250,7 @@ async function store(
     using limit = deadline(modules.clock, CLEAN_UP_MS, new AbortController().signal);
     for (const batch of isStored ? [] : batches) {
       const removals = batch.map((one) => ({ ...one, action: ChangeKind.REMOVE }));
-      await control.deployStack(only(removals), { ...call, signal: limit.signal }).catch((err) => {
+      await control.deployStack(only(wanted.name, removals), { ...call, signal: limit.signal }).catch((err) => {
         modules.log.warn({ err, stack: wanted.name }, "unused secrets of a deployment remain");
       });
     }
@@ -246,8 +271,7 @@ export async function commitStack(
   checkServiceCount(name, changes.Services.length);
   const { wanted, refusals, warnings } = await admit(request, snapshot, changes);
   const withForecasts = mode === "forecast" && refusals.length === 0;
-  const check = (): Promise<UpdateStackResponse> =>
-    request.control().getStackOutcome({ ...wanted, withForecasts }, request.call);
+  const check = (): Promise<UpdateStackResponse> => dryRun(request, { ...wanted, withForecasts });
   let done: UpdateStackResponse;
   try {
     done = await (mode === "commit" && refusals.length === 0 ? store(request, wanted) : check());
