@@ -12,7 +12,7 @@ export const stackRoutes = {
     json(await deployStack(request, name, body)),
 
   "POST /skep/v1/stacks/:name/rollback": async (request, { name, body }) =>
-    json(await rollBackStack(request, name, body)),
+    json(await rollBackStack(request, name, body).catch(throwNodeError)),
 
   "GET /skep/v1/stacks/:name/files": async (request, { name }) => {
     const kept = await readSnapshot(request, name)

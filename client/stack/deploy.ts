@@ -76,21 +76,20 @@ async function loginsFor(
   return (await Promise.all(found)).flat();
 }
 
-/** A manager of 0.6.0 refuses a project as an invalid request. The route for rollouts, which it lacks too, tells it from a later one. */
-function cannotPlan(api: Api): Promise<boolean> {
-  return send(api, "GET /skep/v1/rollouts").then(
-    () => false,
-    (error: unknown) => hasReason(error, "unknown-request"),
-  );
+/** Refuses a manager of 0.6.0, which ignores the fields that it does not know. It also lacks the route for rollouts. */
+export async function mustPlanStacks(api: Api): Promise<void> {
+  await send(api, "GET /skep/v1/rollouts").catch((error: unknown) => {
+    if (!hasReason(error, "unknown-request")) return;
+    throw failedPrecondition(
+      "this manager is too old to plan a deployment or a rollback, so nothing was changed. Next: swarm upgrade",
+      { details: { reason: "unsupported-release" } },
+    );
+  });
 }
 
 /** Explains the refusals of servers that cannot plan a project. */
 async function explainRefusal(api: Api, error: unknown): Promise<never> {
-  if (isSwarmError(error, "invalid") && (await cannotPlan(api)))
-    throw failedPrecondition(
-      "this manager is too old to plan a deployment, so nothing was changed. Next: swarm upgrade",
-      { details: { reason: "unsupported-release" } },
-    );
+  if (isSwarmError(error, "invalid")) await mustPlanStacks(api);
   if (isSwarmError(error, "not-found") && hasReason(error, "unknown-request"))
     throw failedPrecondition(
       "this server keeps no records of stacks: only Skep's managers do. For Docker's swarm mode, use \"docker stack\", or move to Skep: swarm migrate plan",

@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
+import type { Passthrough } from "../../api/local/passthrough.ts";
 import { send, type Api, type Call } from "../../client/api.ts";
 import { listServices } from "../../client/calls/services.ts";
 import { loadStack } from "../../compose/load.ts";
 import { removeInOrder } from "../../client/stack/intents.ts";
-import { rollBack } from "./roll-back.ts";
+import { askRollback, rollBack } from "./roll-back.ts";
 import { readStackObjects, stackFilters } from "../../client/stack/stack-objects.ts";
 import { refused } from "../../client/transport/errors.ts";
 import { TEAM_LABEL } from "../../contract/api/labels.ts";
@@ -158,6 +159,16 @@ ${services}`),
     assert.equal(await images(), "a:13");
   });
 
+  it("is not rolled back if another one comes first, and says why", async () => {
+    for (const tag of [1, 2]) await deploy(service("a", tag));
+    const { ID: Planned } = await askRollback(swarm.admin, "app", { Force: true });
+    interfere(() => deploy(service("a", 3)));
+    await assert.rejects(askRollback(swarm.admin, "app", { Planned, Force: true }), {
+      message: /^stack app was changed by something else/,
+    });
+    assert.equal(await images(), "a:3");
+  });
+
   it("is refused if another one has changed the plan that it names", async () => {
     await deploy(service("a", 1));
     const { ID: planned } = await plan(service("a", 2));
@@ -258,7 +269,7 @@ ${services}`),
     ] as const)
       await assert.rejects(
         planStack(workOf(swarm.admin), { ...stack, ...more }, { resolveImage: "never" }),
-        { code: "exhausted", message },
+        (error: Error) => isTooLarge(error) && message.test(error.message),
       );
   });
 
@@ -338,6 +349,19 @@ ${services}`),
     const { ID, Version } = (await services())[0]!;
     await commit(red, [create("app_c"), { Action: "remove", ID, Version: Version.Index }]);
     assert.equal((await services()).length, 2);
+  });
+
+  it("asks the engine about no image whose name leads to another route", async () => {
+    const asked: string[] = [];
+    const reply = { status: 200, body: {} };
+    swarm.cluster.passthrough = {
+      glance: async () => reply,
+      call: async ({ path }: { path: string }) => (asked.push(path), reply),
+    } as unknown as Passthrough;
+    const file = `${service("a", 1)}  b: { image: "../images/b" }`;
+    const operator = await swarm.as("operator");
+    await assert.rejects(deploy(file, operator, { resolveImage: "always" }), /not a valid repo/);
+    assert.deepEqual(asked, ["/distribution/a:1/json"]);
   });
 
   it("has the checks of each of its writes", async () => {

@@ -4,6 +4,8 @@ import type { Call } from "../../client/api.ts";
 import { refused } from "../../client/transport/errors.ts";
 import { openApi } from "../../client/transport/open-api.ts";
 import { openLog } from "../../lib/log.ts";
+import { codec } from "../../proto/codec.ts";
+import { MESSAGE_BYTES_MAX } from "../../proto/node-stream/carried-call.ts";
 import { openComposeRig, type ComposeRig } from "./compose-rig.ts";
 import type { World } from "./harness.ts";
 
@@ -111,7 +113,16 @@ secrets: { a: { environment: KEY }, b: { file: key, ${secret} } }`;
     for (let at = 0; at < 60; at++)
       rig.write(`shop/site/${at}`, randomBytes(300_000).toString("base64"));
     rig.project('  web: { image: "web:1", volumes: ["./site:/site:ro"] }');
+    const { control } = rig.cluster;
+    const check = control.getStackOutcome.bind(control);
+    const sizes: number[] = [];
+    const getStackOutcome: typeof check = (request, call) => {
+      sizes.push(codec("UpdateStackRequest").encode(request).length);
+      return check(request, call);
+    };
+    Object.assign(control, { getStackOutcome });
     await rig.deploy();
+    assert(sizes.length > 0 && Math.max(...sizes) < MESSAGE_BYTES_MAX, "a follower can send them");
     const [spec] = await rig.specs();
     assert.equal(spec?.TaskTemplate.ContainerSpec?.Secrets?.length, 60);
   });
@@ -133,5 +144,6 @@ secrets: { a: { environment: KEY }, b: { file: key, ${secret} } }`;
         await rig.deploy(flags, { reason: "unsupported-release" }, asOld),
         /swarm upgrade/,
       );
+    await rig.swarm("stack rollback shop", { reason: "unsupported-release" }, asOld);
   });
 });

@@ -1,4 +1,5 @@
 import { send } from "../../../client/api.ts";
+import { mustPlanStacks } from "../../../client/stack/deploy.ts";
 import { returnText } from "../../../contract/views/rollback-target.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
@@ -33,6 +34,7 @@ export function addStackRollback(parent: SwarmCommand, context: Context): void {
   command.action(async (name: string, flags: Flags) => {
     const { out, err } = context;
     const api = await apiOf(command, context);
+    await mustPlanStacks(api);
     const Force = flags.force;
     const plan = await send(api, ROUTE, { name, body: { Force } });
     out.write(
