@@ -167,7 +167,7 @@ async function readStore(reads: Reads, nodes: readonly Node[] = []): Promise<Par
     ),
     proxy: await reads.get("the proxy", "GET /skep/v1/proxy", proxyStatus),
     stacks: await reads.get("the records of stacks", "GET /skep/v1/stacks", async (request) =>
-      (await readRecords(request)).stacks.map(stackSummaryJson),
+      (await readRecords(request)).stacks.map((one) => stackSummaryJson(one, false)),
     ),
     placements: await reads.get("the tasks of nodes with conditions", "GET /tasks", (request) =>
       readPlacements(request, nodes),

@@ -3,6 +3,7 @@ import { WRITES_MAX } from "../../contract/api/stack-record-types.ts";
 import { ownerOf } from "../../model/owner.ts";
 import { make } from "../../proto/codec.ts";
 import type { ListStacksResponse } from "../../proto/generated.ts";
+import { hasRole } from "../access/person.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { JsonObject } from "../json-object.ts";
 import { badRequest } from "../request-error.ts";
@@ -18,8 +19,10 @@ export function readRecords(request: ApiRequest, name = ""): Promise<ListStacksR
 }
 
 export const stackRecordRoutes = {
-  "GET /skep/v1/stacks": async (request) =>
-    json((await readRecords(request)).stacks.map(stackSummaryJson)),
+  "GET /skep/v1/stacks": async (request) => {
+    const { stacks } = await readRecords(request);
+    return json(stacks.map((one) => stackSummaryJson(one, hasRole(request.person, "operator"))));
+  },
 
   "GET /skep/v1/stacks/:name": async (request, { name }) => {
     const { stacks, handovers } = await readRecords(request, name);

@@ -11,8 +11,11 @@ import type { Decoded } from "../route-input.ts";
 import { some, timeText } from "./common.ts";
 import { serviceSpecJson } from "./service-spec.ts";
 
-/** A record without what may contain passwords: its files, and the specs of removed services. */
-export function stackSummaryJson({ id, meta, spec, releases }: Stack): StackRecord {
+/**
+ * A record without what may contain passwords: its files, and the specs of removed services.
+ * @param mayReadFiles whether it has their digests, against which one could test guesses of a password
+ */
+export function stackSummaryJson({ id, meta, spec, releases }: Stack, mayReadFiles: boolean): StackRecord {
   const { isCompose, services, volumes, notices, folders } = spec ?? make("StackSpec");
   const good = releases.findLast(({ state }) => state === "done" || state === "unknown");
   // A later release that is unfinished or has failed may have replaced its tasks.
@@ -26,7 +29,7 @@ export function stackSummaryJson({ id, meta, spec, releases }: Stack): StackReco
       At: timeText(one.timeMs),
       Person: one.person,
       Images: one.images,
-      Files: some(one.files),
+      Files: mayReadFiles ? some(one.files) : undefined,
       State: (one.state || "unknown") as ReleaseState,
       Reason: some(one.reason),
       IsServing: some(isServing && one === good),
@@ -63,7 +66,7 @@ function writerJson({ timeMs, person, configId, configName }: Writer): StackWrit
 export function stackRecordJson(stack: Stack): StackRecord {
   const { spec, removed, previousWriter: writer } = stack;
   return {
-    ...stackSummaryJson(stack),
+    ...stackSummaryJson(stack, true),
     Files: some(spec?.files),
     Removed: removed.map((one) => serviceSpecJson(one)),
     Previous: some(spec?.previous),

@@ -88,7 +88,7 @@ export interface StackRelease {
   readonly At: string;
   readonly Person: string;
   readonly Images: readonly string[];
-  /** Its kept Compose files, each as `PATH@DIGEST`. */
+  /** Its kept Compose files, each as `PATH@DIGEST`. Viewers do not get them. */
   readonly Files?: readonly string[];
   /** `done` stays so, whatever its services do later, until a rollback undoes it. A `stopped` release is judged when its services are started. A `superseded` one was followed by another before it had a result. The result of one from 0.6.0 may be `unknown`. */
   readonly State: ReleaseState;

@@ -417,8 +417,7 @@ describe("the objects of teams", () => {
   it("withhold the stack's files from viewers", async () => {
     for (const viewer of [await swarm.as("viewer", "red"), await swarm.as("viewer")]) {
       await assert.rejects(send(viewer, "GET /skep/v1/stacks/:name", { name: "shop" }), DENIED);
-      // A release lists only the names and digests of its files.
-      assert.doesNotMatch(JSON.stringify(await send(viewer, "GET /skep/v1/stacks")), /"Files":"/);
+      assert.doesNotMatch(JSON.stringify(await send(viewer, "GET /skep/v1/stacks")), /"Files"/);
       await assert.rejects(readKeptFiles(viewer, "shop"), DENIED);
       const configs = await send(viewer, "GET /configs", {
         query: { filters: { name: ["shop"] } },
