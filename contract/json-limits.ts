@@ -33,7 +33,10 @@ function endOfString(json: Buffer, start: number): number {
 }
 
 /** The limit that `json` exceeds; undefined if none. */
-export function exceededLimit(json: Buffer, valuesMax: number = VALUES_MAX): "depth" | "values" | undefined {
+export function exceededLimit(
+  json: Buffer,
+  valuesMax: number = VALUES_MAX,
+): "depth" | "values" | undefined {
   const open: { readonly isList: boolean; fields: number }[] = [];
   let values = 0;
   for (let at = 0; at < json.length; at++) {

@@ -250,9 +250,11 @@ async function store(
     using limit = deadline(modules.clock, CLEAN_UP_MS, new AbortController().signal);
     for (const batch of isStored ? [] : batches) {
       const removals = batch.map((one) => ({ ...one, action: ChangeKind.REMOVE }));
-      await control.deployStack(only(wanted.name, removals), { ...call, signal: limit.signal }).catch((err) => {
-        modules.log.warn({ err, stack: wanted.name }, "unused secrets of a deployment remain");
-      });
+      await control
+        .deployStack(only(wanted.name, removals), { ...call, signal: limit.signal })
+        .catch((err) => {
+          modules.log.warn({ err, stack: wanted.name }, "unused secrets of a deployment remain");
+        });
     }
   }
 }

@@ -15,7 +15,10 @@ import { serviceSpecJson } from "./service-spec.ts";
  * A record without what may contain passwords: its files, and the specs of removed services.
  * @param mayReadFiles whether it has their digests, against which one could test guesses of a password
  */
-export function stackSummaryJson({ id, meta, spec, releases }: Stack, mayReadFiles: boolean): StackRecord {
+export function stackSummaryJson(
+  { id, meta, spec, releases }: Stack,
+  mayReadFiles: boolean,
+): StackRecord {
   const { isCompose, services, volumes, notices, folders } = spec ?? make("StackSpec");
   const good = releases.findLast(({ state }) => state === "done" || state === "unknown");
   // A later release that is unfinished or has failed may have replaced its tasks.

@@ -249,9 +249,7 @@ ${services}`),
   });
 
   it("is refused by the planner if it has too many networks, secrets or values", async () => {
-    const stack = load(
-      `${service("a", 1, "secrets: [s]")}secrets: { s: { file: s.big } }`,
-    );
+    const stack = load(`${service("a", 1, "secrets: [s]")}secrets: { s: { file: s.big } }`);
     const [spec, network, secret] = [stack.services[0]!, stack.networks[0]!, stack.secrets[0]!];
     const many = <T>(length: number, one: (name: string) => T) =>
       Array.from({ length }, (_, at) => one(`app_n${at}`));

@@ -164,7 +164,9 @@ export function localWorkOf(
   const changed = changedBy(prepared);
   const isUnknown =
     !state.volumes &&
-    tasks.some(({ ServiceID = "", Status }) => Status.State === "running" && changed.has(ServiceID));
+    tasks.some(
+      ({ ServiceID = "", Status }) => Status.State === "running" && changed.has(ServiceID),
+    );
   const lost = risky.filter(({ serviceId, hasData }) => hasData && changed.has(serviceId));
   // Whoever has just chosen to leave data behind is not asked about it again.
   const open = plan.effects.filter(({ Action, Subject }) =>

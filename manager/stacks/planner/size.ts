@@ -16,7 +16,11 @@ export function checkSize(stack: string, { Objects, Services }: StackChanges): v
     throw tooLarge(`it has more than ${NETWORKS_MAX} new networks`);
   if (Objects.length > OBJECTS_MAX)
     throw tooLarge(`more than ${OBJECTS_MAX} secrets and configs would be written or removed`);
-  const specs = [...Services, ...Objects].map(({ Spec }) => ({ Name: "", ...Spec, Data: undefined }));
+  const specs = [...Services, ...Objects].map(({ Spec }) => ({
+    Name: "",
+    ...Spec,
+    Data: undefined,
+  }));
   // Each has the limit of a request of its own.
   const large = specs.find((spec) => exceededLimit(Buffer.from(JSON.stringify(spec))));
   if (large) throw tooLarge(`${large.Name} has ${TOO_MANY_VALUES}`);
