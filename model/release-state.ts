@@ -4,7 +4,8 @@ import { imagesOf } from "./containers.ts";
 import { nameOf } from "./owner.ts";
 import { isWaiting } from "./release.ts";
 import { changedAt, rolloutsOf, type RolloutView } from "./rollout.ts";
-import { isUpdating } from "./update-options.ts";
+import { hasFailed } from "./task-state.ts";
+import { isHalted, isUpdating } from "./update-options.ts";
 import { make } from "../proto/codec.ts";
 import {
   UpdateStatusState,
@@ -24,6 +25,22 @@ function servicesOf(view: ReleaseView, { id }: Stack): readonly Service[] {
   return [...view.service.by("stack", id)].filter((one) => !one.stepOf && !one.isOneOff);
 }
 
+/** What the stop of `service` has cut off of the release made at `sinceMs`. Undefined if it is not stopped, or nothing was wrong. */
+function cutOffByStop(
+  view: ReleaseView,
+  service: Service,
+  sinceMs: number,
+): "failure" | "update" | undefined {
+  const { id, spec, updateStatus: update } = service;
+  if (!spec?.stopped) return undefined;
+  const tasks = [...view.task.by("service", id)];
+  if (tasks.some((task) => hasFailed(task) && (task.meta?.createdAtMs ?? 0) >= sinceMs))
+    return "failure";
+  if (!update || update.startedAtMs < sinceMs) return undefined;
+  if (isHalted(service)) return "failure";
+  return update.state === UpdateStatusState.UPDATING ? "update" : undefined;
+}
+
 function judged(
   view: ReleaseView,
   stack: Stack,
@@ -37,7 +54,12 @@ function judged(
     reason: reason.slice(0, REASON_CHARS_MAX),
   });
   const all = servicesOf(view, stack);
-  // A stopped service shows nothing about the release, and is judged when it is started.
+  // A stopped service is judged when it is started. Until then, its stop must not turn a bad release into one that has served well.
+  const cutOff = all.map((one) => cutOffByStop(view, one, sinceMs));
+  const failing = all[cutOff.indexOf("failure")];
+  // Nobody has watched a release of 0.6.0, so the failure may have come long after it.
+  if (failing && release.files.length > 0)
+    return is("failed", `${nameOf(failing)}: it was stopped after a failure`);
   const services = all.filter(({ spec }) => !spec?.stopped);
   if (services.length === 0) return is(all.length === 0 ? "unknown" : "stopped");
   const asked = (service: Service): "update" | "nothing" | undefined => {
@@ -61,7 +83,8 @@ function judged(
   if (failed && release.files.length === 0 && open.every(({ service }) => isLater(service)))
     return is("unknown");
   if (undone) return is("rolled-back", `${nameOf(undone.service)}: ${undone.reason}`);
-  return failed ? is("failed", `${nameOf(failed.service)}: ${failed.reason}`) : is("done");
+  if (failed) return is("failed", `${nameOf(failed.service)}: ${failed.reason}`);
+  return is(cutOff.includes("update") ? "stopped" : "done");
 }
 
 /** The latest release with its present state, and whether that can no longer change. Undefined if its state is stored. */

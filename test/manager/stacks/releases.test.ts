@@ -4,8 +4,10 @@ import { systemClock } from "../../../lib/clock.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { ReleaseRecorder } from "../../../manager/stacks/releases.ts";
 import { runController } from "../../../manager/store/controller.ts";
+import { hasFailed } from "../../../model/task-state.ts";
+import { isUpdating } from "../../../model/update-options.ts";
 import { TaskState } from "../../../proto/generated.ts";
-import { openReleaseRig, type ReleaseRig } from "../../cli/release-rig.ts";
+import { openReleaseRig, QUICK, type ReleaseRig } from "../../cli/release-rig.ts";
 import { eventually } from "../../fakes/eventually.ts";
 
 const web = (tag: number, action = "rollback") =>
@@ -67,6 +69,32 @@ describe("the state of a stack's releases", function () {
     assert.equal((await releases()).at(-1)!.State, "stopped");
     await rig.swarm("start app_web");
     await eventually("the rollback is done", async () => (await states()).endsWith(",done*"));
+  });
+
+  for (const action of ["pause", "continue"])
+    it(`does not become done when its failing service is stopped (failure_action: ${action})`, async () => {
+      const db = `  db: { image: "db:1", deploy: { ${QUICK} } }\n`;
+      await rig.deploy(db + web(2));
+      await rig.deploy(db + web(9, action), 0, "--detach");
+      await eventually("a task has failed", () =>
+        [...rig.cluster.store.view.task.all()].some(hasFailed),
+      );
+      await rig.swarm("stop app_web");
+      assert.equal(await states(), "done,done,failed");
+      await rig.deploy(db + web(3));
+      assert.match(await rig.swarm("stack rollback app"), /returns to release 2,/);
+    });
+
+  it("has no result while a service is stopped in the middle of its update", async () => {
+    const db = `  db: { image: "db:1", deploy: { ${QUICK} } }\n`;
+    await rig.deploy(db + web(2));
+    rig.cluster.fate = () => ({ prepareMs: 60_000 });
+    await rig.deploy(db + web(3), 0, "--detach");
+    await eventually("the update has begun", () =>
+      isUpdating(rig.cluster.store.view.service.resolve("app_web")),
+    );
+    await rig.swarm("stop app_web");
+    assert.equal(await states(), "done,done,stopped");
   });
 
   it("is done after a rollback of a paused update", async () => {
