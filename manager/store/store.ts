@@ -292,7 +292,8 @@ export class Store implements StateMachine {
   }
 
   #isUrgent({ changes, view }: Transaction, isAsked: boolean): boolean {
-    if (isAsked) return windsDown(changes, view);
+    if (windsDown(changes, view)) return true;
+    if (isAsked) return false;
     return this.#clock.monotonic() < this.#windDownEnd || changes.every(keepsTrack);
   }
 

@@ -10,10 +10,11 @@ import type { Change, StoreEvent, StoreView } from "./tables.ts";
  */
 export const WIND_DOWN_MS = 60_000;
 
-/** Whether the change stops the service, scales it to 0, or asks for its stop or removal. */
+/** Whether the change stops the service, scales it to 0, or records or advances its stored stop or removal. */
 function endsItsTasks(service: Service, old: Service): boolean {
   const { intent } = service;
-  if (intent && intent.id !== old.intent?.id) return endsTasks(intent);
+  if (intent && (intent.id !== old.intent?.id || intent.phase !== old.intent.phase))
+    return endsTasks(intent);
   return isStoppedOrAtZero(service) && !isStoppedOrAtZero(old);
 }
 
@@ -24,7 +25,7 @@ export function endsService(event: StoreEvent): boolean {
   return event.old !== undefined && endsItsTasks(event.object, event.old);
 }
 
-/** Whether a user's change may free disk space: it removes an object, or scales a service to 0. */
+/** Whether a change may free disk space: it removes an object, or scales a service to 0. */
 function freesSpace(change: Change, view: StoreView): boolean {
   if (change.action === "remove") return true;
   if (change.kind !== "service" || change.action !== "update") return false;
@@ -32,7 +33,7 @@ function freesSpace(change: Change, view: StoreView): boolean {
   return stored !== undefined && endsItsTasks(change.object, stored);
 }
 
-/** Whether a user's transaction may free disk space. The record of a stack only accompanies the removal of its services. */
+/** Whether a transaction may free disk space. The record of a stack only accompanies the removal of its services. */
 export function windsDown(changes: readonly Change[], view: StoreView): boolean {
   const others = changes.filter(({ kind }) => kind !== "stack");
   return others.length > 0 && others.every((change) => freesSpace(change, view));

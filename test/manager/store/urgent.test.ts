@@ -66,6 +66,25 @@ describe("a store whose leader's disk is nearly full", () => {
     await assert.rejects(createTask("t2"), REFUSED);
   });
 
+  it("lets a stored removal go on, however long its tasks take to stop", async () => {
+    const reach =
+      (phase: string): Build =>
+      (tx) => {
+        const intent = make("ServiceIntent", { id: 1, action: "remove", phase });
+        tx.update("service", { ...tx.view.service.resolve(web.id), intent });
+      };
+    await ask(reach("waiting"));
+    await store.update(reach("begun"));
+    await clock.advance(WIND_DOWN_MS);
+    await store.update(reach("done"));
+    // The removal also writes the record of the stack.
+    await store.update((tx) => {
+      remove(tx);
+      tx.create("stack", make("Stack", { id: "app" }));
+    });
+    assert.equal(store.view.service.get(web.id), undefined);
+  });
+
   for (const [what, build] of [
     ["removed", remove],
     ["scaled to 0", scale(0)],
