@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { planVolumeRemoval } from "../../client/stack/own-volumes.ts";
 import type { NodeVolume } from "../../contract/api/data-types.ts";
+import { nameOf } from "../../model/owner.ts";
 import { assertMentions } from "../assert-error.ts";
 import { openComposeRig, type ComposeRig } from "./compose-rig.ts";
 import { answering } from "./project-rig.ts";
@@ -37,6 +38,20 @@ describe("swarm compose down", function () {
     await rig.compose("down web wbe", 1);
     assert.doesNotMatch(await rig.compose("down web"), /network/);
     assert.equal(await rig.names(), "cdn db");
+  });
+
+  it("asks for the networks only with the last service, since that takes more rights", async () => {
+    rig.project(service("db") + service("web"));
+    await rig.deploy();
+    const asked = new Map<string, string>();
+    rig.cluster.store.onCommit(({ events }) => {
+      for (const event of events)
+        if (event.kind === "service" && event.object.intent)
+          asked.set(nameOf(event.object), event.object.intent.stack);
+    });
+    await rig.compose("down web");
+    assert.match(await rig.compose("down db"), /network shop_default/);
+    assert.deepEqual(Object.fromEntries(asked), { shop_web: "", shop_db: "shop" });
   });
 
   it("names the orphans and the services of other profiles that it leaves", async () => {

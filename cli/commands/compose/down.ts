@@ -74,8 +74,8 @@ async function takeDown(
       keys.length === 0 || going.some(({ name }) => name === Spec.Labels?.[DETACHED_LABEL]),
   );
   const Services = [...goingRuns, ...removed].map(({ ID }) => ID);
-  // A run that stays needs the networks, secrets and configs.
-  const Stack = goingRuns.length === runs.length ? project.name : undefined;
+  // A service or run that stays needs the networks, secrets and configs, so the caller needs no right to remove them.
+  const Stack = staying.length === 0 && goingRuns.length === runs.length ? project.name : undefined;
   await removeInOrder(stackWorkOf(project.api, context), {
     Services,
     Stack,
