@@ -12,6 +12,7 @@ import { slotCount } from "../../model/scale.ts";
 import { slotIdOf } from "../../model/stop-rule.ts";
 import * as state from "../../model/task-state.ts";
 import { isJob, workloadOf } from "../../model/workload.ts";
+import { codec } from "../../proto/codec.ts";
 import { TaskState, type ServiceIntent, type Task } from "../../proto/generated.ts";
 import {
   afterIntent,
@@ -30,8 +31,8 @@ import { Transaction } from "../store/transaction.ts";
 const CHECK_MS = 1_000;
 /** How long after their grace period the tasks may still run before that is an error. A silent node counts as down by then. */
 const STOP_MARGIN_MS = 120_000;
-/** Each of these writes may have a whole spec, and a transaction has a size limit. */
-const WRITES_MAX = 25;
+/** A stop or a start writes the whole spec, and a transaction has a size limit. No service is added to one with specs of this size. */
+const SPECS_BYTES_MAX = 32 << 10;
 
 type Progress = Partial<Pick<ServiceIntent, "phase" | "error" | "warning">>;
 
@@ -109,7 +110,10 @@ function advance(
   const progress = endsTasks(intent) ? stopProgress : startProgress;
   if (intent.phase === "begun") return note(tx, service, progress(tx.view, service, nowMs));
   if (intent.phase === "done") return;
-  const open = earlier.filter((one) => one.intent.phase !== "done");
+  // What has failed in an older request is no part of this one, and may stay so for ever.
+  const open = earlier.filter(
+    ({ intent: { id, phase, error } }) => phase !== "done" && (error === "" || id >= intent.id),
+  );
   const stuck = open.find((one) => one.intent.error !== "");
   const name = nameOf(service);
   const error = stuck ? `${name} waits for ${nameOf(stuck)}. Next: swarm doctor` : "";
@@ -189,10 +193,13 @@ class Intents implements Controller {
       else if (error) note(tx, first, { error });
       return;
     }
+    let bytes = 0;
     for (const service of services) {
-      if (tx.size >= WRITES_MAX) return;
-      const earlier = order.get(service) ?? [];
+      const [earlier, writes] = [order.get(service) ?? [], tx.size];
       this.isolation.attempt(service.id, () => advance(tx, service, earlier, nowMs));
+      if (tx.size > writes && service.spec)
+        bytes += codec("ServiceSpec").encode(service.spec).length;
+      if (bytes >= SPECS_BYTES_MAX) return;
     }
   }
 }

@@ -185,6 +185,43 @@ describe("a stop, start, restart or removal of a stack", function () {
     });
   });
 
+  it("does not wait for a dependency whose part in an earlier request has failed", async () => {
+    let unhealthy = false;
+    const cluster = openCluster({ fate: () => ({ unhealthy }) });
+    await cluster.drive(async () => {
+      const first = await deploy(cluster);
+      unhealthy = true;
+      const restart = (name: string) =>
+        send(cluster.client().api, "POST /skep/v1/intents", {
+          body: { Action: "restart", Services: [name] },
+        });
+      await restart("app_db");
+      await cluster.sleep(2 * SETTLE_MS);
+      assert.deepEqual(errorsIn(cluster), ["app_db"]);
+      await restart("app_worker");
+      await cluster.sleep(5_000);
+      assert.equal(cluster.view.service.resolve("app_worker").intent!.phase, "begun");
+      assert.ok(tasksOf(cluster, "app_worker").some(({ id }) => !first.has(id)));
+    });
+  });
+
+  it("stops services whose specs together exceed the size of a transaction", async () => {
+    const cluster = openCluster({});
+    await cluster.drive(async () => {
+      const Env = Array.from({ length: 8 }, (_, at) => `A${at}=${"x".repeat(100_000)}`);
+      const TaskTemplate = { ContainerSpec: { Image: "app:1-good", Env } };
+      for (let at = 0; at < 6; at++) {
+        const Mode = { Replicated: { Replicas: 0 } };
+        const body = { Name: `app_${at}`, Labels: STACK, TaskTemplate, Mode };
+        await send(cluster.client().api, "POST /services/create", { body });
+      }
+      const body = { Action: "stop", Stack: "app" } as const;
+      await send(cluster.client().api, "POST /skep/v1/intents", { body });
+      await cluster.sleep(5_000);
+      assert.deepEqual([...cluster.view.service.all()].filter(isPending).map(nameOf), []);
+    });
+  });
+
   it("stops without a node that is down, and starts when that is back", async () => {
     const cluster = openCluster({});
     await cluster.drive(async () => {
