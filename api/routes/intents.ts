@@ -2,7 +2,7 @@
 import type { IntentRequest, RecordedIntent } from "../../contract/api/intent-types.ts";
 import { DETACHED_LABEL, FILES_OF_LABEL, STACK_LABEL } from "../../contract/api/labels.ts";
 import { OWN_ROUTES, type OwnRouteKey } from "../../contract/routes/table.ts";
-import { intentProgress } from "../../contract/views/intent.ts";
+import { intentProgress, notRemoved } from "../../contract/views/intent.ts";
 import { sleep } from "../../lib/clock.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { make } from "../../proto/codec.ts";
@@ -52,17 +52,21 @@ async function servicesOf(request: ApiRequest, what: IntentRequest): Promise<rea
   return [...runs, ...(await list(`${STACK_LABEL}=${Stack}`)).filter(({ stepOf }) => !stepOf)];
 }
 
-/** Checks the removal of the stack's secrets, configs and networks, and returns their number. */
-async function checkObjects(request: ApiRequest, stack: string): Promise<number> {
+/** The stack's secrets, configs and networks that the caller may see. */
+async function objectsOf(
+  request: ApiRequest,
+  stack: string,
+): Promise<readonly { readonly kind: "secret" | "config" | "network"; readonly id: string }[]> {
   const [control, { call }] = [request.control(), request];
   const wanted = labelled(request, `${STACK_LABEL}=${stack}`);
   const { secrets } = await control.listSecrets(wanted, call);
   const { configs } = await control.listConfigs(wanted, call);
   const { networks } = await control.listNetworks(wanted, call);
-  for (const { id } of secrets) await checkWrite(request, "DELETE /secrets/:id", id);
-  for (const { id } of configs) await checkWrite(request, "DELETE /configs/:id", id);
-  for (const { id } of networks) await checkWrite(request, "DELETE /networks/:id", id);
-  return secrets.length + configs.length + networks.length;
+  return [
+    ...secrets.map(({ id }) => ({ kind: "secret", id }) as const),
+    ...configs.map(({ id }) => ({ kind: "config", id }) as const),
+    ...networks.map(({ id }) => ({ kind: "network", id }) as const),
+  ];
 }
 
 async function record(request: ApiRequest, what: IntentRequest): Promise<RecordedIntent> {
@@ -75,8 +79,9 @@ async function record(request: ApiRequest, what: IntentRequest): Promise<Recorde
       await checkWrite(request, "POST /services/:id/update", id, specJsonWithoutPorts(spec));
     else throw badRequest(`service ${id} is a one-off run or an init step: it can only be removed`);
   }
-  const objects = stack === "" ? 0 : await checkObjects(request, stack);
-  if (!what.Services && services.length + objects === 0)
+  const objects = stack === "" ? [] : await objectsOf(request, stack);
+  for (const { kind, id } of objects) await checkWrite(request, `DELETE /${kind}s/:id`, id);
+  if (!what.Services && services.length + objects.length === 0)
     throw new SwarmError("not-found", `no such stack: ${Stack}. "swarm stack ls" lists them`);
   const wanted = {
     action,
@@ -123,6 +128,10 @@ export const intentRoutes = {
       if (isOver) break;
       await sleep(modules.clock, POLL_MS, call.signal);
     }
+    // Without services, everything has gone at once, which this manager may not have applied yet.
+    const left = Targets[0]?.Kind === "service" ? await objectsOf(request, name) : [];
+    const staying = Targets.find(({ ID }) => left.some(({ id }) => id === ID));
+    if (staying) throw notRemoved(staying);
     return json({ Steps: Targets.map((one) => ({ Action: "remove" as const, ...one })), Warnings });
   },
 } satisfies Handlers;

@@ -3,8 +3,7 @@ import type { IntentRequest, IntentTarget as Target } from "../../contract/api/i
 import { DETACHED_LABEL, FILES_OF_LABEL } from "../../contract/api/labels.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { StackStep } from "../../contract/api/stack-types.ts";
-import { intentProgress } from "../../contract/views/intent.ts";
-import { failedPrecondition } from "../../lib/errors.ts";
+import { intentProgress, notRemoved } from "../../contract/views/intent.ts";
 import { ifFound, send, type Requests } from "../api.ts";
 import { polls, type Polling } from "../progress/poll.ts";
 
@@ -31,14 +30,6 @@ async function readServices(api: Requests, ids: readonly string[]): Promise<read
     services.push(...(await send(api, "GET /services", { query: { filters } })));
   }
   return services;
-}
-
-/** The leader leaves a network, secret or config that was changed or came into use while the services stopped. */
-async function mustBeGone(api: Requests, { Kind, ID, Name }: Target): Promise<void> {
-  if (await ifFound(send(api, `GET /${Kind}s/:id`, { id: ID })))
-    throw failedPrecondition(
-      `${Kind} ${Name} stays, because it was changed or came into use during the removal. Next: swarm ${Kind} rm ${Name}`,
-    );
 }
 
 /** Sends the request, and waits until it is done. Throws if it cannot go on, or a later request has replaced it. */
@@ -72,7 +63,9 @@ export async function runIntent(
     await watch(targets.slice(at, at + WATCHED_MAX), false);
   await watch(targets, true);
   for (const target of recorded.Targets.slice(targets.length)) {
-    if (targets.length > 0) await mustBeGone(work.api, target);
+    const { Kind, ID: id } = target;
+    if (targets.length > 0 && (await ifFound(send(work.api, `GET /${Kind}s/:id`, { id }))))
+      throw notRemoved(target);
     onStep(target, "Removing");
   }
 }

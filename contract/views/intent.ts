@@ -1,5 +1,10 @@
 import { failedPrecondition, type SwarmError } from "../../lib/errors.ts";
-import type { IntentRequest, RecordedIntent, ServiceIntent } from "../api/intent-types.ts";
+import type {
+  IntentRequest,
+  IntentTarget,
+  RecordedIntent,
+  ServiceIntent,
+} from "../api/intent-types.ts";
 import type { Service } from "../api/service-types.ts";
 
 /** Whether the managers still have to stop, start, restart or remove the service. */
@@ -68,4 +73,11 @@ export function intentProgress(
   const isOver = isSettled && (Boolean(text) || Action !== "remove" || present.size === 0);
   const failure = isOver && (text ?? Leftovers.join("; "));
   return { intents, isSettled, isOver, error: failure ? failedPrecondition(failure) : undefined };
+}
+
+/** The error for a network, secret or config that the leader has left, although it was to go with the services. */
+export function notRemoved({ Kind, Name }: IntentTarget): SwarmError {
+  return failedPrecondition(
+    `${Kind} ${Name} stays, because it was changed or came into use during the removal. Next: swarm ${Kind} rm ${Name}`,
+  );
 }

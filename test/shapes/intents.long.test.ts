@@ -222,6 +222,22 @@ describe("a stop, start, restart or removal of a stack", function () {
     });
   });
 
+  it("fails if a network stays, because it has come into use during the removal", async () => {
+    const cluster = openCluster({ fate: () => ({ stopMs: 3_000 }) });
+    await cluster.drive(async () => {
+      await deploy(cluster);
+      const { api } = cluster.client();
+      const removal = send(api, "DELETE /skep/v1/stacks/:name", { name: "app" });
+      const refusal = assert.rejects(removal, /network app_one stays, because it was changed/);
+      await cluster.sleep(1_000);
+      const Networks = [{ Target: "app_one" }];
+      const TaskTemplate = { ContainerSpec: { Image: "app:1-good" }, Networks };
+      await send(api, "POST /services/create", { body: { Name: "other", TaskTemplate } });
+      await refusal;
+      assert.deepEqual([...cluster.view.service.all()].map(nameOf), ["other"]);
+    });
+  });
+
   it("stops without a node that is down, and starts when that is back", async () => {
     const cluster = openCluster({});
     await cluster.drive(async () => {
