@@ -7,11 +7,6 @@ import type {
 } from "../api/intent-types.ts";
 import type { Service } from "../api/service-types.ts";
 
-/** Whether the managers still have to stop, start, restart or remove the service. */
-function isPending({ Intent }: Pick<Service, "Intent">): boolean {
-  return Intent !== undefined && (Intent.Phase !== "done" || Intent.Action === "remove");
-}
-
 /** For each action, those of a later request that leave a service in the same state. */
 const FULFILLED_BY: Readonly<Record<IntentRequest["Action"], readonly ServiceIntent["Action"][]>> =
   {
