@@ -4,10 +4,12 @@ import { imagesOf } from "./containers.ts";
 import { nameOf } from "./owner.ts";
 import { isWaiting } from "./release.ts";
 import { changedAt, rolloutsOf, type RolloutView } from "./rollout.ts";
+import { slotIdOf } from "./stop-rule.ts";
 import { hasFailed } from "./task-state.ts";
 import { isHalted, isUpdating } from "./update-options.ts";
 import { make } from "../proto/codec.ts";
 import {
+  TaskState,
   UpdateStatusState,
   type Service,
   type Stack,
@@ -16,6 +18,10 @@ import {
 
 const RELEASES_MAX = 10;
 const REASON_CHARS_MAX = 500;
+/** Crashes that come this soon after a release are put down to it. */
+const BLAMED_MS = 3_600_000;
+/** A service that has not crashed for this long has recovered. */
+const RECOVERED_MS = 300_000;
 
 export interface ReleaseView extends RolloutView {
   readonly service: { by(index: "stack", key: string): Iterable<Service> };
@@ -104,11 +110,36 @@ export function openRelease(
   };
 }
 
+/** `release`, the latest and done, or a failed one while a service that it has changed keeps crashing after its monitor period. */
+function withLateCrashes(
+  view: ReleaseView,
+  stack: Stack,
+  release: StackRelease,
+  nowMs: number,
+): StackRelease {
+  if (nowMs - release.timeMs > BLAMED_MS) return release;
+  // The record was last written when the release became done, or later. Earlier crashes belong to the start.
+  const doneMs = stack.meta?.updatedAtMs ?? 0;
+  const crashing = servicesOf(view, stack).find((service) => {
+    const changedMs = changedAt(service);
+    if (changedMs > release.timeMs || changedMs <= (stack.releases.at(-2)?.timeMs ?? 0))
+      return false;
+    const crashes = [...view.task.by("service", service.id)].filter(
+      ({ status }) => status?.state === TaskState.FAILED && status.appliedAtMs > doneMs,
+    );
+    const isRepeated = new Set(crashes.map(slotIdOf)).size < crashes.length;
+    return isRepeated && crashes.some(({ status }) => nowMs - status!.appliedAtMs < RECOVERED_MS);
+  });
+  if (!crashing) return release;
+  return { ...release, state: "failed", reason: `${nameOf(crashing)}: it keeps failing` };
+}
+
 /** The record with a state for each release. Releases before 0.7.0 stored none. */
 export function withReleaseStates(view: ReleaseView, stack: Stack, nowMs: number): Stack {
   const releases = stack.releases.map((release, at) => {
-    if (release.state !== "") return release;
     const isLatest = at === stack.releases.length - 1;
+    if (isLatest && release.state === "done") return withLateCrashes(view, stack, release, nowMs);
+    if (release.state !== "") return release;
     return isLatest ? judged(view, stack, release, nowMs) : { ...release, state: "unknown" };
   });
   return { ...stack, releases };

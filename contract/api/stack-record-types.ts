@@ -90,7 +90,7 @@ export interface StackRelease {
   readonly Images: readonly string[];
   /** Its kept Compose files, each as `PATH@DIGEST`. Viewers do not get them. */
   readonly Files?: readonly string[];
-  /** `done` stays so, whatever its services do later, until a rollback undoes it. A `stopped` release is judged when its services are started. A `superseded` one was followed by another before it had a result. The result of one from 0.6.0 may be `unknown`. */
+  /** `done` stays so until a rollback undoes it, unless a service keeps crashing in the first hour. A `stopped` release is judged when its services are started. A `superseded` one was followed by another before it had a result. The result of one from 0.6.0 may be `unknown`. */
   readonly State: ReleaseState;
   /** Why it has failed, or has rolled itself back. */
   readonly Reason?: string;

@@ -45,6 +45,30 @@ describe("the state of a stack's releases", function () {
     assert.match(await rig.swarm("stack ls"), /^app +1 +1 \(done\)$/m);
   });
 
+  it("is failed while a service that it has changed keeps crashing after it was done, and no rollback returns to it", async () => {
+    const { store } = rig.cluster;
+    await rig.deploy(web(2));
+    const modules = { store, clock: systemClock, log: silentLog };
+    const leading = new AbortController();
+    const recording = runController(new ReleaseRecorder(modules), modules, leading.signal);
+    await eventually("the state is stored", () => stored().releases[1]!.state === "done");
+    leading.abort();
+    await recording;
+    const running = () =>
+      [...store.view.task.all()].find(({ status }) => status?.state === TaskState.RUNNING);
+    for (const expected of ["done,done*", "done,failed"]) {
+      await eventually("a task runs", running, 15_000);
+      await store.update((tx) => {
+        const task = running()!;
+        const status = { ...task.status!, state: TaskState.FAILED, appliedAtMs: Date.now() + 1 };
+        tx.update("task", { ...task, status });
+      });
+      assert.equal(await states(), expected);
+    }
+    await rig.deploy(web(3));
+    assert.match(await rig.swarm("stack rollback app"), /returns to release 1,/);
+  });
+
   it("says that the earlier one serves after a release has rolled itself back", async () => {
     await rig.deploy(web(9), 1);
     assert.equal(await states(), "done*,rolled-back");
