@@ -330,7 +330,10 @@ describe("the OpenAPI document and a real swarmd", () => {
     await call("POST /skep/v1/services/:id/abort", web);
     await call("POST /skep/v1/stacks/:name/rollback", { ref, body: {} });
     assertFilled((await call("GET /skep/v1/services/:id/history", web)).Revisions);
-    assertFilled(await call("GET /skep/v1/rollouts"));
+    const { ID } = (
+      await checkedRequest(cluster.node("m1").socket, "GET", "/services/shop_web")
+    ).json() as { ID: string };
+    assertFilled(await call("GET /skep/v1/rollouts", { query: { services: [ID] } }));
     await call("GET /skep/v1/usage");
     await call("GET /skep/v1/nodes/:id/usage", m1);
     await call("GET /skep/v1/services/:id/usage", web);
