@@ -63,7 +63,7 @@ export async function pinImages(
   // The server may be a Docker Engine, or the user may not list images.
   const sources: ImageSources = {
     distribution: async (image) => readDistribution(api, image, await headersFor([image], logins)),
-    copies: (reference) => listImages(api, reference).then(({ Images = [] }) => Images, onCode([])),
+    copies: (reference) => listImages(api, reference).then(({ Images }) => Images, onCode([])),
     kept: () => send(api, "GET /skep/v1/images/kept").catch(onCode([])),
     nodeName: (id) => readNode(api, id).then(nodeName, onCode(id)),
   };

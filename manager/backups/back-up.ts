@@ -135,9 +135,12 @@ export class Backup implements Disposable {
 
   /** Waits until the replicas that were stopped or paused run again, and releases the volumes. */
   async end(): Promise<void> {
-    using _ = this;
-    await this.#paused.resume();
-    await this.#stopped.start();
+    try {
+      await this.#paused.resume();
+      await this.#stopped.start();
+    } finally {
+      this[Symbol.dispose]();
+    }
   }
 
   [Symbol.dispose](): void {

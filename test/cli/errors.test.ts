@@ -188,8 +188,8 @@ describe("a swarm without a leader", () => {
 
   it("is tolerated while a service converges", async () => {
     let refusals = 3;
-    api.script(({ path }) =>
-      path === "/tasks" && refusals-- > 0 ? { status: 500, json: { message } } : undefined,
+    api.script(({ query }) =>
+      query["waited"] && refusals-- > 0 ? { status: 500, json: { message } } : undefined,
     );
     const run = await runSwarm(words("service rollback web"), api);
     assert.equal(run.status, 0, run.err);
@@ -208,7 +208,7 @@ describe("a swarm without a leader", () => {
       },
       turn: () => Promise.resolve(),
     };
-    api.script(({ path }) => (path === "/tasks" ? { status: 500, json: { message } } : undefined));
+    api.script(({ query }) => (query["waited"] ? { status: 500, json: { message } } : undefined));
     const run = await runSwarm(words("service rollback web"), api, { clock });
     assert.equal(run.status, 1);
     assertError(run.error, { code: "no-leader" });

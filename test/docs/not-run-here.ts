@@ -81,6 +81,7 @@ export const DEVELOPER_COMMANDS: readonly Blocks[] = [
 /** Drawings. */
 export const DIAGRAMS: readonly Blocks[] = [
   { page: "manager/orchestrator/README.md" },
+  { page: "manager/health/README.md" },
   { page: "docs/architecture.md", words: "─▶ store.apply ─▶" },
   { page: "docs/architecture.md", words: "▶ left behind" },
   { page: "worker/network/README.md", words: "─ docker_gwbridge ─" },

@@ -44,8 +44,8 @@ const REMOVAL: readonly Mutant[] = [
     ["orphans-forgotten", "a node goes, and its tasks stay as they were"],
     [
       "control/node-removal.ts",
-      'for (const task of tasks) tx.update("task", orphaned(task, nowMs));',
-      'for (const task of tasks.slice(1)) tx.update("task", orphaned(task, nowMs));',
+      "for (const task of tasks)\n",
+      "for (const task of tasks.slice(1))\n",
     ],
   ),
   managerMutant(
