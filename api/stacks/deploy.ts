@@ -5,11 +5,14 @@ import { swarmInfo } from "../routes/system.ts";
 import { describePlaceholders } from "../../compose/placeholder.ts";
 import { ProblemsError, type Problem } from "../../compose/problems.ts";
 import type {
+  DeferredStack,
   DeployedStack,
   FileProblem,
   PlannedStack,
   StackProblems,
   StackQuestions,
+  UnansweredPlan,
+  UnansweredStack,
 } from "../../contract/api/stack-types.ts";
 import type { StackOutcome } from "../../contract/stack-changes.ts";
 import { mayLackDefaultPolicy } from "../../contract/views/volumes.ts";
@@ -143,21 +146,24 @@ export async function planStack(
   name: string,
   body: StackCall["body"],
   wantsProblems: boolean,
-): Promise<PlannedStack | StackQuestions | StackProblems> {
+): Promise<PlannedStack | UnansweredPlan | StackProblems> {
   try {
     const reply = await answer(request, { name, body, isPlan: true });
     assert("Effects" in reply || "Questions" in reply, "a plan stores nothing");
-    return reply;
+    return "Questions" in reply ? { ...reply, Problems: [] } : reply;
   } catch (error) {
     if (!wantsProblems || !(error instanceof ProblemsError)) refuse(error);
     return { Problems: error.problems.map(problemJson), Warnings: [] };
   }
 }
 
-export function deployStack(
+export async function deployStack(
   request: ApiRequest,
   name: string,
   body: StackCall["body"],
-): Promise<Reply> {
-  return answer(request, { name, body, isPlan: false }).catch(refuse);
+): Promise<DeployedStack | DeferredStack | UnansweredStack> {
+  const reply = await answer(request, { name, body, isPlan: false }).catch(refuse);
+  // Every reply has the fields that the route promises.
+  if ("Questions" in reply) return { ...reply, Services: [] };
+  return "Effects" in reply ? { Plan: reply, Services: [], Warnings: [] } : reply;
 }

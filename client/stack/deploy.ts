@@ -9,15 +9,16 @@ import { containersIn } from "../../contract/api/extra-containers.ts";
 import { PROCESS_IMAGE, registryOf } from "../../contract/api/image.ts";
 import type {
   Deployed,
+  DeployedStack,
   KeptFile,
   LocalFacts,
   PlannedStack,
   ResolveImage,
   StackPlan,
+  StackQuestions,
   StackReport,
   StackRequest,
 } from "../../contract/api/stack-types.ts";
-import type { ResponseOf } from "../../contract/routes/table.ts";
 import { assert } from "../../lib/assert.ts";
 import { failedPrecondition, hasReason, isSwarmError } from "../../lib/errors.ts";
 import { send, type Api } from "../api.ts";
@@ -48,7 +49,7 @@ export interface LocalOptions extends DeployOptions {
   readonly oneOff?: string;
 }
 
-export type StackReply = ResponseOf<"POST /skep/v1/stacks/:name">;
+export type StackReply = DeployedStack | PlannedStack | StackQuestions;
 
 /** The `Project` of a request. The arguments and secrets of builds stay on this machine. */
 function packProject(stack: Stack): string {
@@ -126,8 +127,9 @@ export async function sendStack(
   const reply = await send(api, route, { name: stack.name, body }).catch((error: unknown) =>
     explainRefusal(api, error),
   );
+  if ("Questions" in reply) return reply;
   assert(!("Problems" in reply), "errors in the files are a refusal");
-  return reply;
+  return "Plan" in reply ? reply.Plan : reply;
 }
 
 export const isPlan = (reply: StackReply): reply is PlannedStack => "Effects" in reply;

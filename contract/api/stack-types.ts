@@ -305,6 +305,12 @@ export type PlannedStack = StackPlan & StackReport;
 export type StackQuestions = { readonly Questions: readonly StackQuestion[] } & StackReport;
 export type StackProblems = { readonly Problems: readonly FileProblem[] } & StackReport;
 export type DeployedStack = { readonly Services: readonly Deployed[] } & StackReport;
+/** `Services` is empty, because the client first has to confirm or copy what `Plan` says. */
+export type DeferredStack = DeployedStack & { readonly Plan: PlannedStack };
+/** `Services` is empty, because the questions come first. */
+export type UnansweredStack = DeployedStack & StackQuestions;
+/** There is no plan yet, although `Problems` is empty. */
+export type UnansweredPlan = StackProblems & StackQuestions;
 export type StackFiles = KeptStack & StackReport;
 
 export interface RollbackRequest {

@@ -60,13 +60,13 @@ export const SKEP_ROUTES = {
   "POST /skep/v1/stacks/:name/plan": route<
     Post<
       Stack.StackRequest,
-      Stack.PlannedStack | Stack.StackProblems | Stack.StackQuestions,
+      Stack.PlannedStack | Stack.StackProblems | Stack.UnansweredPlan,
       { problems?: boolean }
     >
   >(COMPOSITE, "dashboard", "untimed", "project"),
   /** deployStack: Deploys a stack, and does not wait for its tasks. Only a request with `Local` may get questions or a plan instead. */
   "POST /skep/v1/stacks/:name": route<
-    Post<Stack.StackRequest, Stack.DeployedStack | Stack.PlannedStack | Stack.StackQuestions>
+    Post<Stack.StackRequest, Stack.DeployedStack | Stack.DeferredStack | Stack.UnansweredStack>
   >(COMPOSITE, "dashboard", "untimed", "project"),
   /** removeStack: Removes a stack. Each service waits until those that depend on it have stopped, unless `detach` is set. */
   "DELETE /skep/v1/stacks/:name": route<Get<Stack.StackReport, { detach?: boolean }>>(
