@@ -53,7 +53,7 @@ export interface StackSnapshot {
   /** Those with the stack's label. */
   readonly Networks: readonly Network[];
   /** By ID: the names of those networks, of the ones that `Services`, their revisions or the project use, and of `ingress`. */
-  readonly NetworkNames: Readonly<Record<string, string>>;
+  readonly NetworkNames: ReadonlyMap<string, string>;
   /** Those with the stack's label, those that `Services` use, and all versions of those that the project names. */
   readonly Secrets: readonly StoredFile[];
   readonly Configs: readonly StoredFile[];

@@ -145,7 +145,7 @@ export async function readSnapshot(
     Networks: networks
       .filter(({ spec }) => labelOf(spec, STACK_LABEL) === name)
       .map((one) => networkJson(one)),
-    NetworkNames: Object.fromEntries(networks.map((one) => [one.id, nameOf(one)])),
+    NetworkNames: new Map(networks.map((one) => [one.id, nameOf(one)])),
     Secrets: files(state.secrets, secretJson),
     Configs,
     Nodes: state.nodes.map(nodeJson),

@@ -11,7 +11,6 @@ import type {
   ObjectWrite,
   ServiceWrite,
   StackChanges,
-  StackSnapshot,
 } from "../../../contract/stack-changes.ts";
 import { inOrder } from "../../../contract/views/dependencies.ts";
 import { hostAccessLines } from "../../../contract/views/host-access.ts";
@@ -33,7 +32,7 @@ const FOLDERS_MAX = 10;
 const isLeftJob = (one: PreparedService): boolean => !isChanged(one) && isJobSpec(one.spec);
 
 function recordOf(
-  { plan, told, recorded: { record } }: Prepared,
+  { plan, told, snapshot: { Record: record } }: Prepared,
   folder: StackFolder | undefined,
   consent: Consent,
 ): StackRecordSpec {
@@ -49,10 +48,8 @@ function recordOf(
 
 /** The networks and the versions of secrets and configs that the services need. */
 export function objectWrites(
-  { stack, present, versions }: Prepared,
-  snapshot: StackSnapshot,
-): readonly ObjectWrite[] {
-  const known = new Set(present.networks.map(({ Name }) => Name));
+{ stack, snapshot, versions }: Prepared): readonly ObjectWrite[] {
+  const known = new Set(snapshot.Networks.map(({ Name }) => Name));
   const networks = stack.networks
     .filter(({ name, isExternal }) => !isExternal && !known.has(name))
     .map(({ create }): ObjectWrite => ({ Kind: "network", Action: "create", Spec: { ...create } }));
@@ -63,9 +60,9 @@ export function changesOf(
   onWarning: Warn,
   prepared: Prepared,
   { stack, edit, local, logins, consent }: Deployment,
-  snapshot: StackSnapshot,
 ): StackChanges {
-  const { recorded, services, versions } = prepared;
+  const { snapshot, services, versions } = prepared;
+  const kept = snapshot.Record?.Files ?? "";
   const removed = removedBy(prepared);
   const Files = keptText(stack, versionNames(stack, versions, edit?.baseVersions));
   if (Files === "")
@@ -73,7 +70,7 @@ export function changesOf(
       "The Compose files are not kept with the stack, because they contain the content of a secret.",
     );
   // The kept files of an edit differ in form from those that they were read from, even if nothing was edited.
-  const before = edit?.base ? keptText(edit.base, edit.baseVersions ?? {}) : recorded.files;
+  const before = edit?.base ? keptText(edit.base, edit.baseVersions ?? {}) : kept;
   // The first deployment after an upgrade drops a label by itself. A rollback still has to undo the user's last change.
   const isIncidental = (change: FieldChange): boolean =>
     isStopChange(change) || (Files === before && dropsSticky(change));
@@ -95,13 +92,13 @@ export function changesOf(
     }));
   return {
     Objects: [
-      ...objectWrites(prepared, snapshot),
+      ...objectWrites(prepared),
       ...versionRemovals(snapshot, prepared.stack, versions, restorable),
     ],
     Services: [...writes, ...removed.map(({ ID }): ServiceWrite => ({ Action: "remove", ID }))],
     Record: {
       ...recordOf(prepared, local?.Folder, consent),
-      Files: IsRelease ? Files : recorded.files,
+      Files: IsRelease ? Files : kept,
       Previous,
     },
     IsRelease,

@@ -2,7 +2,7 @@
 import { NODE_NETWORKS } from "../../../contract/api/host-access.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { HTTPS_LABEL, sitesIn } from "../../../contract/sites/site-option.ts";
-import type { StackRefusal, StackSnapshot } from "../../../contract/stack-changes.ts";
+import type { StackRefusal } from "../../../contract/stack-changes.ts";
 import { containerSpecs } from "../../../contract/views/containers.ts";
 import { serviceName } from "../../../contract/views/swarm.ts";
 import { whyNotAbsorbed } from "./absorbed.ts";
@@ -20,12 +20,12 @@ function claimsOf(spec: ServiceSpec): ReadonlySet<string> {
 
 const modeOf = ({ Mode }: ServiceSpec): string => Object.keys(Mode ?? {})[0] ?? "Replicated";
 
-export function checksOf(prepared: Prepared, { NetworkNames }: StackSnapshot): Checks {
-  const { stack, versions, services, leftOver, absorbed, plan } = prepared;
+export function checksOf(prepared: Prepared): Checks {
+  const { stack, snapshot, versions, services, leftOver, absorbed, plan } = prepared;
   const refusals: StackRefusal[] = [];
   const refuse = (Kind: StackRefusal["Kind"], Name: string, Message: string): void =>
     void refusals.push({ Kind, Name, Code: "invalid", Message, Details: {} });
-  const networks = new Set([...NODE_NETWORKS, ...Object.entries(NetworkNames).flat()]);
+  const networks = new Set([...NODE_NETWORKS, ...[...snapshot.NetworkNames].flat()]);
   for (const kind of ["secret", "config", "network"] as const)
     for (const { name, isExternal } of stack[`${kind}s`]) {
       const exists =

@@ -59,7 +59,7 @@ export function inDeployedMode(
 function asStored(
   spec: ServiceSpec,
   { Spec }: Service,
-  { networkNames }: Prepared["present"],
+  networkNames: ReadonlyMap<string, string>,
 ): ServiceSpec {
   const { [TEAM_LABEL]: team = Spec.Labels?.[TEAM_LABEL], ...labels } = spec.Labels ?? {};
   if (!team) return { ...spec, Labels: labels };
@@ -84,7 +84,7 @@ function containerPartOf({ TaskTemplate }: ServiceSpec): ServiceSpec {
   return { TaskTemplate: rest };
 }
 
-export interface Comparison extends Pick<Prepared, "present" | "versions"> {
+export interface Comparison extends Pick<Prepared, "snapshot" | "versions"> {
   readonly deployment: Deployment;
   readonly pins: Pins;
   /** The deployed specs by name, also of the services that are created again. */
@@ -98,7 +98,7 @@ export function compareService(
   onWarning: Warn,
   wanted: ServiceSpec,
   service: Service | undefined,
-  { deployment: { resolveImage, logins }, pins, live, present, versions, untouched }: Comparison,
+  { deployment: { resolveImage, logins }, pins, live, snapshot, versions, untouched }: Comparison,
 ): PreparedService {
   const name = nameOf(wanted);
   const keepsImage = (container: string): boolean => {
@@ -127,13 +127,13 @@ export function compareService(
     service
       ? serviceChanges(
           part(service.Spec),
-          part(asStored(withVersions(spec, versions), service, present)),
-          present.networkNames,
+          part(asStored(withVersions(spec, versions), service, snapshot.NetworkNames)),
+          snapshot.NetworkNames,
         )
       : [];
   const changes = changesIn((whole) => whole);
   if (!service || changes.length > 0) for (const note of notes) onWarning(note);
   const replacesTasks = changes.length > 0 && changesIn(containerPartOf).length > 0;
-  const access = hostAccessChange(service?.Spec, spec, present.networkNames);
+  const access = hostAccessChange(service?.Spec, spec, snapshot.NetworkNames);
   return { name, spec, service, changes, replacesTasks, access, isUntouched: false };
 }

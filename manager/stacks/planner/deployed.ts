@@ -1,14 +1,8 @@
 /** What the planner reads from the snapshot of a stack. */
-import type { Service, ServiceSpec } from "../../../contract/api/service-types.ts";
+import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { ServicePlan } from "../../../contract/api/skep-types.ts";
-import {
-  type RecordedService,
-  type RecordedVolume,
-  type StackRecord,
-  type StackWriter,
-} from "../../../contract/api/stack-record-types.ts";
+import type { RecordedService } from "../../../contract/api/stack-record-types.ts";
 import { NO_REVISION } from "../../../contract/api/stack-types.ts";
-import type { Network } from "../../../contract/api/types.ts";
 import { STACK_LABEL } from "../../../contract/api/labels.ts";
 import type { StackSnapshot, StoredFile, StoredTask } from "../../../contract/stack-changes.ts";
 import { hasEnded } from "../../../contract/views/snapshot.ts";
@@ -16,59 +10,21 @@ import { nodeName } from "../../../contract/views/swarm.ts";
 import { groupBy } from "../../../lib/group-by.ts";
 import { recordedServices } from "../../../contract/views/recorded-services.ts";
 
-/** Everything in the swarm that belongs to a stack, whoever deployed it. */
-export interface StackObjects {
-  readonly services: readonly Service[];
-  readonly networks: readonly Network[];
-  readonly secrets: readonly StoredFile[];
-  readonly configs: readonly StoredFile[];
-  /** By ID. */
-  readonly networkNames: ReadonlyMap<string, string>;
+/** Identifies the kept files in an edit. A stack without services has none to edit. */
+export function revisionOf({ Record: record, Services }: StackSnapshot): string {
+  const last = record?.Files && Services.length > 0 && record.Releases.at(-1);
+  return last ? `${last.Number}-${Date.parse(last.At)}` : NO_REVISION;
 }
 
-export interface Recorded {
-  /** Undefined if the stack has none. */
-  readonly record: StackRecord | undefined;
-  /** The team that had the project at its last deployment; undefined if the caller acts for a team. */
-  readonly team: string | undefined;
-  /** The JSON with the kept files; empty if there are none. */
-  readonly files: string;
-  /** Identifies those files in an edit. A stack without services has none to edit. */
-  readonly revision: string;
-  /** The JSON with what a rollback returns to; empty if there is none. */
-  readonly previous: string;
-  readonly previousWriter: StackWriter | undefined;
-  readonly services: readonly RecordedService[];
-  readonly volumes: readonly RecordedVolume[];
+/** The secrets or configs that belong to the stack, whoever deployed them. */
+export function ownFiles(snapshot: StackSnapshot, kind: "secrets" | "configs"): readonly StoredFile[] {
+  const all = kind === "secrets" ? snapshot.Secrets : snapshot.Configs;
+  return all.filter(({ Spec }) => Spec.Labels?.[STACK_LABEL] === snapshot.Name);
 }
 
-function revisionOf({ Releases, Files }: StackRecord): string {
-  const last = Releases.at(-1);
-  return last && Files ? `${last.Number}-${Date.parse(last.At)}` : NO_REVISION;
-}
-
-export function presentIn(snapshot: StackSnapshot): StackObjects {
-  const isOwn = ({ Spec }: StoredFile): boolean => Spec.Labels?.[STACK_LABEL] === snapshot.Name;
-  return {
-    services: snapshot.Services,
-    networks: snapshot.Networks,
-    secrets: snapshot.Secrets.filter(isOwn),
-    configs: snapshot.Configs.filter(isOwn),
-    networkNames: new Map(Object.entries(snapshot.NetworkNames)),
-  };
-}
-
-export function recordedIn({ Record: record, Team, Services: services }: StackSnapshot): Recorded {
-  return {
-    record,
-    team: Team,
-    files: record?.Files ?? "",
-    revision: record && services.length > 0 ? revisionOf(record) : NO_REVISION,
-    previous: record?.Previous ?? "",
-    previousWriter: record?.PreviousWriter,
-    services: [...recordedServices(record, services).values()],
-    volumes: record?.Volumes ?? [],
-  };
+/** Where the settings of each service come from. */
+export function originsIn(snapshot: StackSnapshot): readonly RecordedService[] {
+  return [...recordedServices(snapshot.Record, snapshot.Services).values()];
 }
 
 /** The tasks that `isWanted` selects, each with the spec of its service around its own template. */

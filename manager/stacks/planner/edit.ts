@@ -30,7 +30,7 @@ import { hasSiteAndData } from "./update-order.ts";
 import { ORDER_FIELDS } from "../../../contract/api/stack-record-types.ts";
 import { keepingStop, startedSpec } from "../../../contract/views/stopped.ts";
 import type { StackSnapshot } from "../../../contract/stack-changes.ts";
-import { presentIn, type StackObjects } from "./deployed.ts";
+import { ownFiles } from "./deployed.ts";
 import type { Warn } from "./facts.ts";
 import { tagOf } from "./images.ts";
 import type { StackEdit } from "./deployment.ts";
@@ -70,12 +70,12 @@ function referencesOf(spec: ServiceSpec | undefined, kind: Kind): readonly Refer
 }
 
 /** The deployed specs, with the names of their networks, as files have them. */
-function liveSpecs({ services, networkNames }: StackObjects): Specs {
+function liveSpecs({ Services, NetworkNames }: StackSnapshot): Specs {
   return byName(
-    services.map(({ Spec }): ServiceSpec => {
+    Services.map(({ Spec }): ServiceSpec => {
       const Networks = (Spec.TaskTemplate.Networks ?? []).map(({ Target = "", ...rest }) => ({
         ...rest,
-        Target: networkNames.get(Target) ?? Target,
+        Target: NetworkNames.get(Target) ?? Target,
       }));
       return { ...Spec, TaskTemplate: { ...Spec.TaskTemplate, Networks } };
     }),
@@ -86,7 +86,7 @@ interface Around extends Pick<StackEdit, "baseVersions"> {
   readonly onWarning: Warn;
   readonly base: Stack;
   readonly live: Specs;
-  readonly present: StackObjects;
+  readonly snapshot: StackSnapshot;
 }
 
 /**
@@ -96,7 +96,7 @@ interface Around extends Pick<StackEdit, "baseVersions"> {
 function deployedVersion(
   kind: Kind,
   name: string,
-  { base, baseVersions, live, present, onWarning }: Around,
+  { base, baseVersions, live, snapshot, onWarning }: Around,
 ): FileVersion | undefined {
   const used = base.services.flatMap((spec) => {
     const own = referencesOf(spec, kind).filter((one) => one.name === name);
@@ -105,12 +105,13 @@ function deployedVersion(
     );
   });
   const number = (one: FileVersion): number => versionOf(one.name, name) ?? 0;
-  const stored = present[kind].map(({ ID, Spec }) => ({ ID, name: Spec.Name }));
+  const present = ownFiles(snapshot, kind);
+  const stored = present.map(({ ID, Spec }) => ({ ID, name: Spec.Name }));
   const recorded = baseVersions?.[`${kind}/${name}`];
   if (recorded !== undefined) {
     const isRecorded = (one: FileVersion): boolean => one.name === recorded;
     const createdAt = (object: string): number =>
-      Date.parse(present[kind].find(({ Spec }) => Spec.Name === object)?.CreatedAt ?? "");
+      Date.parse(present.find(({ Spec }) => Spec.Name === object)?.CreatedAt ?? "");
     // A rollback may also return to the result of an earlier rotation.
     const isOlder = (one: FileVersion): boolean => createdAt(one.name) < createdAt(recorded);
     const rotated = used.find((one) => number(one) === 0 && !isOlder(one));
@@ -159,7 +160,7 @@ function lackingIn({ data, ...fields }: StackFile): readonly string[] {
   return placeholdersIn([fields, Buffer.from(data).toString()]);
 }
 
-function refusePlaceholders(stack: Stack, present: StackObjects): void {
+function refusePlaceholders(stack: Stack, snapshot: StackSnapshot): void {
   const problems = new Problems();
   const check = (kind: string, name: string, lacking: readonly string[]): void => {
     if (lacking.length > 0)
@@ -172,7 +173,7 @@ function refusePlaceholders(stack: Stack, present: StackObjects): void {
   for (const file of stack.secrets) check("secret", file.name, lackingIn(file));
   for (const file of stack.configs) check("config", file.name, lackingIn(file));
   for (const { name, create } of stack.networks)
-    if (!present.networks.some(({ Name }) => Name === name))
+    if (!snapshot.Networks.some(({ Name }) => Name === name))
       check("network", name, placeholdersIn(create));
   problems.throwErrors();
 }
@@ -227,9 +228,8 @@ export function applyEdit(
   { base, baseVersions, repeated = [], revert }: StackEdit & { readonly base: Stack },
   snapshot: StackSnapshot,
 ): Edited {
-  const present = presentIn(snapshot);
-  const live = liveSpecs(present);
-  const { same, kept } = sameFiles(next, { base, baseVersions, live, present, onWarning });
+  const live = liveSpecs(snapshot);
+  const { same, kept } = sameFiles(next, { base, baseVersions, live, snapshot, onWarning });
   // References to a changed file must differ from the new ones, although the files use the same name.
   const before = new Map(kept);
   for (const key of KINDS.flatMap((kind) => base[kind].map(({ name }) => `${kind}/${name}`)))
@@ -240,7 +240,7 @@ export function applyEdit(
       (spec) => withVersions(pin(spec), versions),
     );
   const earlier = byName(revert ? [] : specsOf(base, before));
-  const { networkNames } = present;
+  const networkNames = snapshot.NetworkNames;
   const around = { isCompose: Boolean(next.compose), claimed: new Set<string>(), networkNames };
   let hasDrift = false;
   const services = specsOf(next, kept).flatMap((wanted) => {
@@ -288,7 +288,7 @@ export function applyEdit(
     secrets: written("secrets"),
     configs: written("configs"),
   };
-  refusePlaceholders(stack, present);
+  refusePlaceholders(stack, snapshot);
   const versions = findVersions(snapshot, stack);
   const untouched = services.filter((spec) =>
     isDeepStrictEqual(withVersions(spec, versions), live.get(spec.Name)),

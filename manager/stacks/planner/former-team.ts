@@ -6,7 +6,8 @@ import { failedPrecondition } from "../../../lib/errors.ts";
 import { shellWord } from "../../../lib/words.ts";
 import type { Stack } from "../../../compose/load.ts";
 import type { StackFile } from "../../../compose/objects.ts";
-import type { Recorded, StackObjects } from "./deployed.ts";
+import type { StackSnapshot } from "../../../contract/stack-changes.ts";
+import { ownFiles } from "./deployed.ts";
 
 function givenTo(team: string, stack: Stack): Stack {
   const owned = (labels?: Labels | null): Labels => ({ [TEAM_LABEL]: team, ...labels });
@@ -32,12 +33,12 @@ function givenTo(team: string, stack: Stack): Stack {
  */
 export function withFormerTeam(
   stack: Stack,
-  present: StackObjects,
-  { team, record }: Recorded,
+  snapshot: StackSnapshot,
   folder: StackFolder | undefined,
 ): Stack {
-  const { services, networks, secrets, configs } = present;
-  if (!team || [services, networks, secrets, configs].some((all) => all.length > 0)) return stack;
+  const { Team: team, Record: record, Services, Networks } = snapshot;
+  const objects = [Services, Networks, ownFiles(snapshot, "secrets"), ownFiles(snapshot, "configs")];
+  if (!team || objects.some((all) => all.length > 0)) return stack;
   if (stack.services.every((spec) => spec.Labels?.[TEAM_LABEL] !== undefined)) return stack;
   if (record?.Folders?.some(({ Identity }) => Identity === folder?.Identity))
     return givenTo(team, stack);

@@ -47,11 +47,11 @@ export function withOfferedGpus(
 export function newKeyWarnings({
   stack,
   services,
-  present,
+  snapshot,
   absorbed,
 }: Prepared): readonly string[] {
   const fieldsOf = (a: ServiceSpec, b: ServiceSpec): ReadonlySet<string> =>
-    new Set(serviceChanges(a, b, present.networkNames).map(({ Field }) => Field));
+    new Set(serviceChanges(a, b, snapshot.NetworkNames).map(({ Field }) => Field));
   const wanted = new Map(stack.services.map((spec) => [spec.Name, spec]));
   const warnings = services.flatMap(({ name, service, changes }) => {
     const without = stack.keys?.get(name)?.without;

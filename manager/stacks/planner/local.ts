@@ -2,7 +2,6 @@
 import { keepsToOneMachine } from "../../../compose/compose-mode.ts";
 import { imageVolumesOf } from "../../../compose/image-volumes.ts";
 import type { Stack } from "../../../compose/load.ts";
-import type { NodeVolume } from "../../../contract/api/data-types.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type {
   CopiedDirectory,
@@ -10,7 +9,7 @@ import type {
   LocalWork,
   VolumeCopy,
 } from "../../../contract/api/stack-types.ts";
-import type { Task } from "../../../contract/api/types.ts";
+import type { StackSnapshot } from "../../../contract/stack-changes.ts";
 import { sourcesOf } from "../../../contract/views/storage.ts";
 import { localVolumes } from "../../../contract/views/volumes.ts";
 import { answerFor } from "./answers.ts";
@@ -23,17 +22,11 @@ import { uploadableIn } from "../../../compose/volume-names.ts";
 const UNKNOWN_FILES =
   "the volumes of the nodes cannot be listed, so a changed service may have files in a volume that ends with its task";
 
-export interface LocalState {
-  readonly local: LocalFacts;
-  /** Without those in `local.Copied`; undefined if they cannot be listed. */
-  readonly volumes: readonly NodeVolume[] | undefined;
-  readonly tasks: readonly Task[];
-}
-
 /** The directories with files whose volumes exist. */
 function copiedIn(
   { compose }: Stack,
-  { local, volumes = [] }: LocalState,
+  local: LocalFacts,
+  { Volumes: volumes = [] }: StackSnapshot,
 ): readonly Omit<CopiedDirectory, "IsUnused">[] {
   const filled = new Set(local.FilledPaths);
   return (compose?.directories ?? []).flatMap(({ path: Path, volume: Volume }) => {
@@ -44,12 +37,12 @@ function copiedIn(
 }
 
 /** The notes on what has become of each path of the project. A stack is told each of them once. */
-export function pathNotes(stack: Stack, state: LocalState): readonly string[] {
+export function pathNotes(stack: Stack, local: LocalFacts, snapshot: StackSnapshot): readonly string[] {
   const { notes = [], directories = [] } = stack.compose ?? {};
   return [
     ...notes,
     ...directories.map(({ shown, volume }) => `${shown} is the volume ${volume}`),
-    ...copiedIn(stack, state).map(
+    ...copiedIn(stack, local, snapshot).map(
       ({ Path, Volume }) => `${Path} is not copied again: its data is in the volume ${Volume}`,
     ),
   ];
@@ -59,7 +52,8 @@ export function pathNotes(stack: Stack, state: LocalState): readonly string[] {
 export function engineWarnings(
   stack: Stack,
   live: readonly ServiceSpec[],
-  { local, volumes = [] }: LocalState,
+  local: LocalFacts,
+  { Volumes: volumes = [] }: StackSnapshot,
 ): readonly string[] {
   const inUse = sourcesOf(live);
   const added = uploadableIn(stack).filter((volume) => !inUse.has(volume));
@@ -109,11 +103,11 @@ function placeOf(
 function copiesOf(
   prepared: Prepared,
   inUse: ReadonlySet<string>,
-  { local, volumes }: LocalState,
+  local: LocalFacts,
 ): readonly VolumeCopy[] {
-  const { stack, services, plan } = prepared;
+  const { stack, snapshot, services, plan } = prepared;
   if (!stack.compose) return [];
-  const known = new Set(volumes?.map(({ Name }) => Name) ?? inUse);
+  const known = new Set(snapshot.Volumes?.map(({ Name }) => Name) ?? inUse);
   const [filled, owned] = [new Set(local.FilledPaths), new Set(local.OwnedPaths)];
   const directories = stack.compose.directories.flatMap(
     ({ path, volume, subpaths, isFile }): readonly VolumeCopy[] => {
@@ -152,18 +146,18 @@ function changedBy({ services, plan, pruned, replaced }: Prepared): ReadonlySet<
 /** @param isOneOff whether only a one-off task is prepared, which changes no service */
 export function localWorkOf(
   prepared: Prepared,
-  state: LocalState,
+  local: LocalFacts,
   wishes: Wishes,
   isOneOff: boolean,
 ): LocalWork {
-  const { stack, present, plan } = prepared;
-  const live = present.services.map(({ Spec }) => Spec);
+  const { stack, snapshot, plan } = prepared;
+  const live = snapshot.Services.map(({ Spec }) => Spec);
   const inUse = new Set(live.flatMap(localVolumes));
-  const tasks = stack.compose && !isOneOff ? state.tasks : [];
-  const { risky, notes } = imageVolumesOf(present.services, tasks, state.volumes ?? []);
+  const tasks = stack.compose && !isOneOff ? snapshot.Tasks : [];
+  const { risky, notes } = imageVolumesOf(snapshot.Services, tasks, snapshot.Volumes ?? []);
   const changed = changedBy(prepared);
   const isUnknown =
-    !state.volumes &&
+    !snapshot.Volumes &&
     tasks.some(
       ({ ServiceID = "", Status }) => Status.State === "running" && changed.has(ServiceID),
     );
@@ -177,8 +171,8 @@ export function localWorkOf(
     ChangesMode: changesMode(stack, live),
     IsRisky: open.some(({ Weight }) => Weight === "risky"),
     LostFiles: isUnknown ? [UNKNOWN_FILES] : lost.map(({ advice }) => advice),
-    Copies: copiesOf(prepared, inUse, state),
-    Directories: copiedIn(stack, state).map((one) => ({
+    Copies: copiesOf(prepared, inUse, local),
+    Directories: copiedIn(stack, local, snapshot).map((one) => ({
       ...one,
       IsUnused: !inUse.has(one.Volume) && answerFor(one.Volume, wishes) !== "keep",
     })),

@@ -4,7 +4,7 @@ import type { StackSnapshot } from "../../../contract/stack-changes.ts";
 import { differs, isSameRelease } from "../../../contract/views/rollback-target.ts";
 import { isHalfUpdated, isPaused } from "../../../contract/views/snapshot.ts";
 import { keepingStop } from "../../../contract/views/stopped.ts";
-import { recordedIn } from "./deployed.ts";
+import { originsIn } from "./deployed.ts";
 import {
   isTouched,
   isTrusted,
@@ -81,12 +81,12 @@ export function nextPrevious(
   snapshot: StackSnapshot,
   actions: ReadonlyMap<string, Action>,
 ): { readonly previous: Previous | undefined; readonly text: string } {
-  const { previous: text, files, services: Origins, record } = recordedIn(snapshot);
+  const { Previous: text = "", Files: files, Releases } = snapshot.Record ?? {};
   const last = parsePrevious(text);
   if (actions.size === 0) return { previous: last, text };
   if (snapshot.Services.length === 0) return { previous: undefined, text: "" };
   const live = liveByName(snapshot.Services);
-  const latest = record?.Releases.at(-1);
+  const latest = Releases?.at(-1);
   const isGood = hasServed(latest, snapshot);
   // If no release has served well, a forced rollback undoes one deployment.
   const kept = isGood || last?.Services.some(({ IsUnproven }) => IsUnproven) ? undefined : last;
@@ -109,6 +109,6 @@ export function nextPrevious(
         Skipped: carried.length > 0 ? kept.Skipped + 1 : 0,
         IsForeign: carried.some(({ Spec }) => Spec) && !isTrusted(snapshot, kept),
       }
-    : { Services, Files, Origins, Release: latest?.Number, Skipped: 0 };
+    : { Services, Files, Origins: originsIn(snapshot), Release: latest?.Number, Skipped: 0 };
   return { previous, text: previousText(previous) };
 }

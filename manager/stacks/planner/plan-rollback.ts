@@ -24,7 +24,7 @@ import { isPaused } from "../../../contract/views/snapshot.ts";
 import { keepingStop } from "../../../contract/views/stopped.ts";
 import { nameOf, sourcesOf } from "../../../contract/views/storage.ts";
 import { failedPrecondition, type ErrorReason, type SwarmError } from "../../../lib/errors.ts";
-import { laggingSpecs, placementsIn, presentIn, recordedIn, taskSpecs } from "./deployed.ts";
+import { laggingSpecs, originsIn, placementsIn, taskSpecs } from "./deployed.ts";
 import { formerNamesOf, noticesAfter } from "./next-record.ts";
 import {
   isTouched,
@@ -237,7 +237,7 @@ function needsVolumes(live: readonly ServiceSpec[], wanted: readonly ServiceSpec
 }
 
 function changesShown(snapshot: StackSnapshot, { returns }: Rollback): readonly ServiceChange[] {
-  const { networkNames } = presentIn(snapshot);
+  const networkNames = snapshot.NetworkNames;
   const places = placementsIn(snapshot);
   const Explanation = "the job does not run again";
   return returns.map(({ name, spec, service }) => {
@@ -289,11 +289,11 @@ export function planStackRollback(
   input: RollbackInput,
 ): PlannedRollback | undefined {
   const { Name: stack, Services: services } = snapshot;
-  const recorded = recordedIn(snapshot);
-  const previous = parsePrevious(recorded.previous);
+  const { Previous: text = "", Files: kept = "", Volumes = [] } = snapshot.Record ?? {};
+  const previous = parsePrevious(text);
   if (!previous)
     throw refusal(stack, [
-      recorded.previous === ""
+      text === ""
         ? obstacle("no-earlier-deployment", "no earlier deployment of it is recorded")
         : obstacle(
             "wrong-format",
@@ -323,7 +323,7 @@ export function planStackRollback(
       }),
     ),
     isMixed: previous.Skipped > 0,
-    recordedVolumes: recorded.volumes,
+    recordedVolumes: Volumes,
     volumes: snapshot.Volumes,
   });
   if (obstacles.length > 0) throw refusal(stack, obstacles);
@@ -334,7 +334,7 @@ export function planStackRollback(
   // Without what autoscaling changes, so that a plan outlasts it.
   const present = [...liveByName(services).values()].map(({ spec }) => spec);
   const Files = Buffer.from(previous.Files?.Data ?? "", "base64").toString();
-  const { Notices = [], Folders, Told, Releases = [] } = recorded.record ?? {};
+  const { Notices = [], Folders, Told, Releases = [] } = snapshot.Record ?? {};
   return {
     questions,
     plan: {
@@ -355,14 +355,14 @@ export function planStackRollback(
       Services: writes,
       Record: {
         Files,
-        Previous: recorded.previous,
-        Services: originsAfter(recorded.services, previous, renames),
-        Volumes: recorded.volumes,
+        Previous: text,
+        Services: originsAfter(originsIn(snapshot), previous, renames),
+        Volumes,
         Notices: noticesAfter(Notices, { effects }, input.Unattended ? "none" : "plan"),
         Folders,
         Told,
       },
-      IsRelease: writes.length > 0 || Files !== recorded.files,
+      IsRelease: writes.length > 0 || Files !== kept,
       ReturnsTo: previous.Release ?? 0,
     },
   };

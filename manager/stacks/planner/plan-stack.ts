@@ -90,14 +90,13 @@ function beforeCopies(snapshot: StackSnapshot, local: LocalFacts | undefined): S
 /** A one-off task needs the objects of its service, which itself is neither deployed nor changed. */
 function oneOffDraft(
   prepared: Prepared,
-  snapshot: StackSnapshot,
   service: string,
 ): Pick<Draft, "changes" | "report"> & Pick<LocalWork, "OneOff"> {
   const own = prepared.services.find(({ name }) => name === service);
   if (!own) throw invalid(`OneOff names ${service}, which is no service of the project`);
   const Spec = withRemovals(withVersions(own.spec, prepared.versions), own.service);
   const changes = {
-    Objects: objectWrites(prepared, snapshot),
+    Objects: objectWrites(prepared),
     Services: [],
     Record: undefined,
     IsRelease: false,
@@ -123,21 +122,21 @@ export function planStack(deployment: Deployment, findings: Findings): Draft | S
     if (!local) throw openQuestions(snapshot.Name, Questions);
     return { Questions, Warnings: [...always] };
   }
-  const plan = outlineOf(prepared, snapshot);
+  const plan = outlineOf(prepared);
   // A caller that names a plan has got these with it. A command may have only the ID of one that another has shown.
   if (!oneOff && (planned === undefined || isPlan)) newKeyWarnings(prepared).forEach(onWarning);
   if (!isPlan && (local ? !local.IsReady : planned === undefined))
     for (const { Weight, Action, Text } of plan.Effects)
       if (Weight !== "routine" && (!oneOff || Action === "copy-in")) onWarning(Text);
-  const run = oneOff ? oneOffDraft(prepared, snapshot, oneOff) : undefined;
-  const changes = run?.changes ?? changesOf(onStored, prepared, deployment, snapshot);
+  const run = oneOff ? oneOffDraft(prepared, oneOff) : undefined;
+  const changes = run?.changes ?? changesOf(onStored, prepared, deployment);
   checkSize(snapshot.Name, changes);
   const report = run?.report ?? reportOf(onStored, prepared, changes);
   const work =
     local &&
     localWorkOf(
       prepared,
-      { local, volumes: snapshot.Volumes, tasks: snapshot.Tasks },
+      local,
       deployment,
       Boolean(run),
     );
@@ -145,7 +144,7 @@ export function planStack(deployment: Deployment, findings: Findings): Draft | S
   return {
     plan: run ? { ...plan, Services: [] } : plan,
     changes,
-    checks: checksOf(prepared, snapshot),
+    checks: checksOf(prepared),
     isFinal,
     report,
     local: work && { ...work, ...(run?.OneOff && { OneOff: run.OneOff }) },

@@ -3,7 +3,6 @@ import type { ObjectChange, ServiceChange, StackPlan } from "../../../contract/a
 import { serviceName } from "../../../contract/views/swarm.ts";
 import { withVersions } from "./file-versions.ts";
 import { isChanged, removedBy, type Prepared } from "./prepared.ts";
-import type { StackSnapshot } from "../../../contract/stack-changes.ts";
 import { placementsIn } from "./deployed.ts";
 
 const PLAN_ID_CHARS = 12;
@@ -14,7 +13,7 @@ const PLAN_ID_CHARS = 12;
  */
 function planIdOf({
   stack,
-  present,
+  snapshot,
   versions,
   services,
   pruned,
@@ -22,10 +21,10 @@ function planIdOf({
   plan,
 }: Prepared): string {
   const parts = [
-    [...present.networkNames].find(([, name]) => name === "ingress")?.[0],
+    [...snapshot.NetworkNames].find(([, name]) => name === "ingress")?.[0],
     // Not their versions, which also change with the progress of a rollout.
-    present.services.map(({ ID, Spec }) => [ID, Spec]),
-    present.networks.map(({ Id }) => Id),
+    snapshot.Services.map(({ ID, Spec }) => [ID, Spec]),
+    snapshot.Networks.map(({ Id }) => Id),
     stack.configs.map(({ data }) => Buffer.from(data).toString("base64")),
     [...pruned, ...replaced].map(({ ID }) => ID),
     plan.uploads,
@@ -38,8 +37,8 @@ function planIdOf({
   return createHash("sha256").update(JSON.stringify(parts)).digest("hex").slice(0, PLAN_ID_CHARS);
 }
 
-function* objectChanges({ stack, present, versions }: Prepared): Iterable<ObjectChange> {
-  const known = new Set(present.networks.map(({ Name }) => Name));
+function* objectChanges({ stack, snapshot, versions }: Prepared): Iterable<ObjectChange> {
+  const known = new Set(snapshot.Networks.map(({ Name }) => Name));
   for (const { name, isExternal } of stack.networks)
     if (!isExternal && !known.has(name))
       yield { Action: "create", Kind: "network", Name: name, Version: name };
@@ -61,8 +60,8 @@ export interface PlanOutline extends Omit<StackPlan, "Services"> {
   readonly Services: readonly Omit<ServiceChange, "Tasks">[];
 }
 
-export function outlineOf(prepared: Prepared, snapshot: StackSnapshot): PlanOutline {
-  const placements = placementsIn(snapshot);
+export function outlineOf(prepared: Prepared): PlanOutline {
+  const placements = placementsIn(prepared.snapshot);
   return {
     ID: planIdOf(prepared),
     Objects: [...objectChanges(prepared)],

@@ -13,7 +13,7 @@ import { planChangedFiles, withDeployedKeys } from "./changed-files.ts";
 import { compareService, inDeployedMode, type Comparison } from "./compare.ts";
 import { withCreatedPaths } from "./created-paths.ts";
 import { withRestartedDependents } from "./dependents.ts";
-import { laggingSpecs, presentIn, recordedIn } from "./deployed.ts";
+import { laggingSpecs, originsIn, revisionOf } from "./deployed.ts";
 import { applyEdit } from "./edit.ts";
 import { needsVolumes, type Facts, type Warn } from "./facts.ts";
 import { keptAccessWarnings, withDeployedAccess } from "./file-access.ts";
@@ -93,8 +93,8 @@ function planData(
 ): Plan | Unanswered {
   const { local, edit } = deployment;
   const { Services, BackupSchedule, Volumes } = snapshot;
-  const { services, volumes: recordedVolumes, record } = recordedIn(snapshot);
-  const [live, removed] = [Services.map(({ Spec }) => Spec), record?.Removed ?? []];
+  const { Volumes: recordedVolumes = [], Removed: removed = [] } = snapshot.Record ?? {};
+  const live = Services.map(({ Spec }) => Spec);
   const [inUse, onEngine] = [sourcesOf(live), new Set(local?.EngineVolumes)];
   const covered = Services.filter(({ BackupCoverage }) => BackupCoverage?.Schedule);
   const files = planChangedFiles(
@@ -113,9 +113,9 @@ function planData(
     // An edit must keep a stop-first that a user has set outside the files.
     running: edit?.base ? [] : runningTasks(snapshot, stack),
     removed,
-    services,
+    services: originsIn(snapshot),
     recordedVolumes,
-    networkNames: presentIn(snapshot).networkNames,
+    networkNames: snapshot.NetworkNames,
     volumes: needsVolumes({ stack, live, removed }) ? Volumes : undefined,
     swarmBackups: BackupSchedule
       ? { schedule: BackupSchedule, services: covered.map(serviceName) }
@@ -136,9 +136,8 @@ function planServices(
   deployment: Deployment,
   { snapshot, pins, mayLackPolicy, refusedAddresses }: Findings,
 ): readonly PreparedService[] {
-  const present = presentIn(snapshot);
-  const specs = present.services.map(({ Spec }) => Spec);
-  const continued = new Map(present.services.map((one) => [serviceName(one), one]));
+  const specs = snapshot.Services.map(({ Spec }) => Spec);
+  const continued = new Map(snapshot.Services.map((one) => [serviceName(one), one]));
   for (const name of plan.replaced) continued.delete(name);
   const edited = byName(stack.services);
   const isAsEdited = (spec: ServiceSpec): boolean =>
@@ -149,7 +148,7 @@ function planServices(
   const filled = new Set(deployment.local?.FilledPaths);
   const isCreated = (path: string): boolean =>
     Boolean(loaded.shortPaths?.has(path)) && !filled.has(path) && !plan.movedPaths.has(path);
-  const comparison = { deployment, pins, live: byName(specs), present, versions, untouched };
+  const comparison = { deployment, pins, live: byName(specs), snapshot, versions, untouched };
   const compared = inOrder(withOfferedGpus(snapshot.Nodes, plan.stack), (spec) => spec).map(
     (spec) => {
       const service = continued.get(nameOf(spec));
@@ -167,7 +166,7 @@ function planServices(
   const all = untouched
     ? compared
     : withRetries(snapshot, withRestartedDependents(compared, loaded, plan.fresh));
-  const facts = { loaded: deployment.stack, live: specs, services: recordedIn(snapshot).services };
+  const facts = { loaded: deployment.stack, live: specs, services: originsIn(snapshot) };
   return all.map((one) => withDeployedOrder(one, plan.stack.services, facts));
 }
 
@@ -195,7 +194,7 @@ function tellNotes(
   const known = isPlan ? [] : Told;
   const live = snapshot.Services.map(({ Spec }) => Spec);
   const notes = [
-    ...pathNotes(stack, { local, volumes: snapshot.Volumes, tasks: snapshot.Tasks }),
+    ...pathNotes(stack, local, snapshot),
     ...(stack.compose
       ? interruptionNotes(services, live, runningTasks(snapshot, stack), known)
       : []),
@@ -213,14 +212,12 @@ export function prepare(
 ): Prepared | Unanswered {
   const { edit, local } = deployment;
   const { snapshot } = findings;
-  const [present, recorded] = [presentIn(snapshot), recordedIn(snapshot)];
-  const live = present.services.map(({ Spec }) => Spec);
-  if (edit && edit.revision !== recorded.revision) throw editConflict(snapshot.Name);
-  const project = withFormerTeam(deployment.stack, present, recorded, local?.Folder);
+  const live = snapshot.Services.map(({ Spec }) => Spec);
+  if (edit && edit.revision !== revisionOf(snapshot)) throw editConflict(snapshot.Name);
+  const project = withFormerTeam(deployment.stack, snapshot, local?.Folder);
   checkRefusedAddresses(onWarning, project, live);
   const adapted = adapt(onWarning, project, deployment, snapshot);
-  const state = local && { local, volumes: snapshot.Volumes, tasks: snapshot.Tasks };
-  for (const warning of state ? engineWarnings(adapted.stack, live, state) : []) onWarning(warning);
+  if (local) engineWarnings(adapted.stack, live, local, snapshot).forEach(onWarning);
   const plan = planData(onWarning, adapted, deployment, snapshot);
   if ("questions" in plan) return plan;
   for (const warning of plan.warnings) onWarning(warning);
@@ -229,19 +226,18 @@ export function prepare(
   // An edit keeps what was changed outside the files, unless it is told to revert that.
   const overwritten = edit?.base && !edit.revert ? [] : overwrittenBy(services, snapshot);
   const wanted = new Set([...stack.services, ...(stack.unselected ?? [])].map(nameOf));
-  const others = present.services.filter((one) => !wanted.has(serviceName(one)));
+  const others = snapshot.Services.filter((one) => !wanted.has(serviceName(one)));
   const sidecars = new Set(findAbsorbed(others, project.services).map(({ service }) => service));
   const unnamed = others.filter((one) => !sidecars.has(one));
   return {
     stack,
-    present,
-    recorded,
+    snapshot,
     plan: { ...plan, effects: [...plan.effects, ...overwritten] },
     versions: adapted.versions,
     services,
     leftOver: unnamed.filter((one) => !plan.pruned.has(serviceName(one))),
     pruned: unnamed.filter((one) => plan.pruned.has(serviceName(one))),
-    replaced: present.services.filter((one) => plan.replaced.has(serviceName(one))),
+    replaced: snapshot.Services.filter((one) => plan.replaced.has(serviceName(one))),
     // An edit that does not touch such a service leaves it as it was deployed.
     absorbed: findAbsorbed([...sidecars], stack.services),
     told: tellNotes(onWarning, plan, services, deployment, snapshot),

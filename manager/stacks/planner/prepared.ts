@@ -4,7 +4,7 @@ import type { Service, ServiceSpec } from "../../../contract/api/service-types.t
 import type { Absorbed } from "./absorbed.ts";
 import { type FileVersions } from "./file-versions.ts";
 import type { Plan } from "./planner.ts";
-import type { Recorded, StackObjects } from "./deployed.ts";
+import type { StackSnapshot } from "../../../contract/stack-changes.ts";
 
 export interface PreparedService {
   readonly name: string;
@@ -28,8 +28,8 @@ export interface Prepared {
   /** For the stack's record. */
   readonly told: readonly string[];
   readonly stack: Stack;
-  readonly present: StackObjects;
-  readonly recorded: Recorded;
+  /** What it was planned on. */
+  readonly snapshot: StackSnapshot;
   readonly plan: Plan;
   readonly versions: FileVersions;
   /** Each comes after those that it depends on. */

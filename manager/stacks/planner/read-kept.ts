@@ -4,7 +4,7 @@ import { failedPrecondition, SwarmError } from "../../../lib/errors.ts";
 import { placeholdersIn } from "../../../compose/placeholder.ts";
 import { parseKept, type Kept } from "../../../compose/kept-files.ts";
 import type { StackSnapshot } from "../../../contract/stack-changes.ts";
-import { recordedIn } from "./deployed.ts";
+import { revisionOf } from "./deployed.ts";
 
 function parse(stack: string, files: string): Kept {
   const kept = parseKept(files);
@@ -27,9 +27,8 @@ export function editConflict(stack: string): SwarmError {
  * @throws SwarmError `exists` unless that is the stack's current revision
  */
 export function keptAt(snapshot: StackSnapshot, revision: string): Kept | undefined {
-  const now = recordedIn(snapshot);
-  if (now.revision !== revision) throw editConflict(snapshot.Name);
-  return revision === NO_REVISION ? undefined : parse(snapshot.Name, now.files);
+  if (revisionOf(snapshot) !== revision) throw editConflict(snapshot.Name);
+  return revision === NO_REVISION ? undefined : parse(snapshot.Name, snapshot.Record?.Files ?? "");
 }
 
 /**
@@ -38,13 +37,14 @@ export function keptAt(snapshot: StackSnapshot, revision: string): Kept | undefi
  */
 export function keptStackIn(snapshot: StackSnapshot): KeptStack {
   const { Name: stack } = snapshot;
-  const { files, revision: Revision } = recordedIn(snapshot);
-  if (files === "")
+  const files = snapshot.Record?.Files;
+  if (!files)
     throw new SwarmError(
       "not-found",
       `no Compose file is kept for stack ${stack}: only Skep's own deployments keep one, and "swarm stack ls" lists the stacks`,
     );
   const { Files, Inputs: inputs } = parse(stack, files);
+  const Revision = revisionOf(snapshot);
   if (!inputs) return { Files, Revision };
   const { Directory, Profiles, AllowPrivileged, Variables, Texts } = inputs;
   const Inputs = {
