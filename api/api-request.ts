@@ -12,7 +12,7 @@ import type { ApiVersion } from "./api-version.ts";
 import type { EventLog } from "./event-log.ts";
 import type { Examinations } from "./health/examination.ts";
 import { readFilters } from "./filters.ts";
-import type { JsonObject } from "./json-object.ts";
+import { JsonObject } from "./json-object.ts";
 import type { ApiModules } from "./modules.ts";
 import { notManager } from "./not-manager.ts";
 import { badRequest } from "./request-error.ts";
@@ -86,6 +86,14 @@ export class ApiRequest {
     this.#signal = signal;
     this.verb = received.verb.slice(0, VERB_CHARS_MAX);
     this.person = received.person;
+  }
+
+  /** The request that would make one of this request's writes by itself, for the checks of its route. It has no query or body unless `fields` do. */
+  part(id: string, fields: Partial<Received> = {}, modules = this.modules): ApiRequest {
+    const { version, headers, verb, person } = this;
+    const own = { params: { id }, query: new URLSearchParams(), body: new JsonObject({}) };
+    const received = { version, headers, verb, person, ...own, ...fields };
+    return new ApiRequest(received, modules, this, this.#signal);
   }
 
   get call(): Call {

@@ -8,7 +8,7 @@ import { SwarmError } from "../../lib/errors.ts";
 import { make } from "../../proto/codec.ts";
 import type { ListServicesRequest, Service } from "../../proto/generated.ts";
 import { checkPart } from "../access/scope.ts";
-import { ApiRequest } from "../api-request.ts";
+import type { ApiRequest } from "../api-request.ts";
 import { JsonObject } from "../json-object.ts";
 import { badRequest } from "../request-error.ts";
 import { json, type Handlers } from "../route.ts";
@@ -27,13 +27,11 @@ async function checkWrite(
   id: string,
   fields: object = {},
 ): Promise<void> {
-  const { version, verb, person, modules, call } = request;
-  if (person.role === "admin") return;
+  if (request.person.role === "admin") return;
   // Other requests are served in between.
-  await modules.clock.turn();
-  const [query, body] = [new URLSearchParams(), new JsonObject(plainJson(fields))];
-  const received = { version, params: { id }, query, headers: {}, body, verb, person };
-  await checkPart(new ApiRequest(received, modules, request, call.signal), OWN_ROUTES[route].right);
+  await request.modules.clock.turn();
+  const body = new JsonObject(plainJson(fields));
+  await checkPart(request.part(id, { headers: {}, body }), OWN_ROUTES[route].right);
 }
 
 /** The request for the objects with these labels that the caller may see. */

@@ -6,7 +6,7 @@ import { make } from "../../proto/codec.ts";
 import type { Service, TaskSpec } from "../../proto/generated.ts";
 import { checkHostPorts } from "../access/host-ports.ts";
 import { checkPart } from "../access/scope.ts";
-import { ApiRequest } from "../api-request.ts";
+import type { ApiRequest } from "../api-request.ts";
 import { JsonObject } from "../json-object.ts";
 import { badRequest } from "../request-error.ts";
 import type { Handlers } from "../route.ts";
@@ -14,19 +14,11 @@ import { execTakeover } from "../task-access/exec.ts";
 import { openAccess } from "../task-access/open.ts";
 import { admit, findService, readSpec } from "./services.ts";
 
-function partOf(request: ApiRequest, id: string, body: JsonObject): ApiRequest {
-  const { version, verb, headers, person, modules, call } = request;
-  const query = new URLSearchParams();
-  const received = { version, params: { id }, query, headers, body, verb, person };
-  return new ApiRequest(received, modules, request, call.signal);
-}
-
 /** The run gets the data of the stored service, so it needs the right to change that one, and to run commands in it. */
 async function checkRights(part: ApiRequest, stored: Service | null): Promise<void> {
   if (!stored) return checkPart(part, OWN_ROUTES["POST /services/create"].right);
   await checkPart(part, OWN_ROUTES["POST /services/:id/update"].right);
-  const command = partOf(part, stored.id, new JsonObject({}));
-  await checkPart(command, OWN_ROUTES["POST /skep/v1/services/:id/run"].right);
+  await checkPart(part.part(stored.id), OWN_ROUTES["POST /skep/v1/services/:id/run"].right);
 }
 
 function wordsOf(task: TaskSpec | null): readonly string[] {
@@ -43,7 +35,7 @@ export const runSpecRoutes = {
     // A name may also be the beginning of an id.
     const isNamed = found?.spec?.annotations?.name.toLowerCase() === name.toLowerCase();
     const stored = isNamed ? found : null;
-    const part = partOf(request, stored?.id ?? "", given);
+    const part = request.part(stored?.id ?? "", { body: given });
     await checkRights(part, stored);
     const { spec } = await admit(part, readSpec(part, stored), stored?.spec ?? null);
     if (body.PublishesPorts) await checkHostPorts(part, spec, null);

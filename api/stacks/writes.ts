@@ -16,7 +16,7 @@ import {
 } from "../../proto/generated.ts";
 import { withOwner, type Owned } from "../access/ownership.ts";
 import { checkPart } from "../access/scope.ts";
-import { ApiRequest, type Received } from "../api-request.ts";
+import type { ApiRequest, Received } from "../api-request.ts";
 import { matchesLabels } from "../filters.ts";
 import { JsonObject } from "../json-object.ts";
 import { checkFilesLabel, findConfig } from "../routes/configs.ts";
@@ -27,23 +27,13 @@ import { readConfigSpec, readSecretSpec } from "../translate/secret.ts";
 
 const ACTIONS = { create: ChangeKind.CREATE, update: ChangeKind.UPDATE, remove: ChangeKind.REMOVE };
 
-function changed(
-  request: ApiRequest,
-  fields: Partial<Received>,
-  modules = request.modules,
-): ApiRequest {
-  const { version, params, query, headers, body, verb, person, call } = request;
-  const received = { version, params, query, headers, body, verb, person, ...fields };
-  return new ApiRequest(received, modules, request, call.signal);
-}
-
 /** The request for one write, after its role check. Throws 403. */
 async function checkedPart(
   request: ApiRequest,
   { Kind, Action, ID: id = "" }: Omit<ObjectWrite, "Kind" | "Spec"> & { readonly Kind: string },
   fields: Partial<Received>,
 ): Promise<ApiRequest> {
-  const part = changed(request, { params: { id }, query: new URLSearchParams(), ...fields });
+  const part = request.part(id, fields);
   const routes = {
     create: `POST /${Kind}s/create`,
     update: `POST /${Kind}s/:id/update`,
@@ -156,5 +146,5 @@ export function withCreated(request: ApiRequest, writes: readonly StackObjectWri
       return { ...all, networks: [...all.networks, ...matching(networks, asked.filter)] };
     },
   };
-  return changed(request, {}, { ...request.modules, control: () => control });
+  return request.part("", { query: request.query }, { ...request.modules, control: () => control });
 }
