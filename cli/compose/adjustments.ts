@@ -54,5 +54,5 @@ export function withRecreated(stack: Stack, services: readonly ProjectService[])
 
 /** The services are not started. */
 export function withStopped(stack: Stack, services: readonly ProjectService[]): Stack {
-  return mapServices(stack, services, (spec) => stoppedSpec(spec));
+  return mapServices(stack, services, stoppedSpec);
 }

@@ -30,8 +30,6 @@ export interface PinOptions {
   readonly before?: ServiceSpec | undefined;
   /** The names of the containers to pin. @default all */
   readonly only?: readonly string[];
-  /** Called with the note that an image comes from a node. @default it is a warning */
-  readonly onNodeImage?: (note: string) => void;
 }
 
 type Headers = Readonly<Record<string, string>>;
@@ -58,7 +56,7 @@ async function headersFor(
 export async function pinImages(
   { api, onWarning }: PinWork,
   spec: ServiceSpec,
-  { logins, before, only, onNodeImage = onWarning }: PinOptions,
+  { logins, before, only }: PinOptions,
 ): Promise<ServiceSpec> {
   // The server may be a Docker Engine, or the user may not list images.
   const sources: ImageSources = {
@@ -73,7 +71,7 @@ export async function pinImages(
     const image = imageOf(container);
     if (!isAsked(name) || pins.get(image)) continue;
     const { pin, note, warning } = await findPin(sources, image, deployedPin(before, name));
-    if (note) onNodeImage(note);
+    if (note) onWarning(note);
     if (warning) onWarning(warning);
     pins.set(image, pin);
   }

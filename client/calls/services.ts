@@ -21,8 +21,6 @@ export async function revisionsIfKept(api: Requests, name: string): Promise<read
 export interface WriteOptions {
   /** `previous` swaps the spec with the previous one; a number restores that revision. */
   readonly rollback?: "previous" | number | undefined;
-  /** The spec stops the service, and the same write starts it again. */
-  readonly startAgain?: true | undefined;
   /** Source of the registry credentials when no header carries them. */
   readonly registryAuthFrom?: "spec";
   readonly headers?: Readonly<Record<string, string>>;
@@ -54,14 +52,13 @@ export async function writeService(
   api: Requests,
   service: Service,
   spec: ServiceSpec,
-  { rollback, startAgain, registryAuthFrom, headers }: WriteOptions = {},
+  { rollback, registryAuthFrom, headers }: WriteOptions = {},
 ): Promise<readonly string[]> {
   const reply = await send(api, "POST /services/:id/update", {
     id: service.ID,
     query: {
       version: service.Version.Index,
       rollback,
-      startAgain,
       registryAuthFrom,
     },
     body: withRemovals(spec, service),

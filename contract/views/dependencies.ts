@@ -9,12 +9,9 @@ export function neededBy({ Labels }: ServiceSpec): readonly string[] {
 }
 
 /** Sorts items so that a service comes after those that it waits for. The order within a cycle is undefined. */
-export function inOrder<T>(
-  items: readonly T[],
-  specOf: (item: T) => ServiceSpec,
-  waitsFor: (item: T) => readonly string[] = (item) => neededBy(specOf(item)),
-): readonly T[] {
+export function inOrder<T>(items: readonly T[], specOf: (item: T) => ServiceSpec): readonly T[] {
   const byName = new Map(items.map((item) => [specOf(item).Name, item]));
-  return depthFirst(items, (item) => waitsFor(item).flatMap((name) => byName.get(name) ?? []))
-    .order;
+  return depthFirst(items, (item) =>
+    neededBy(specOf(item)).flatMap((name) => byName.get(name) ?? []),
+  ).order;
 }

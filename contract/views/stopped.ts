@@ -6,12 +6,9 @@ export function isStopped({ Labels }: ServiceSpec): boolean {
   return Labels?.[STOPPED_LABEL] === "true";
 }
 
-/** `spec` for a service that is stopped, or created without being started. `timeoutSeconds` replaces its stop grace period. */
-export function stoppedSpec(spec: ServiceSpec, timeoutSeconds?: number): ServiceSpec {
-  const timeout = timeoutSeconds !== undefined && {
-    [`${STOPPED_LABEL}.timeout`]: `${timeoutSeconds}s`,
-  };
-  return { ...spec, Labels: { ...startedSpec(spec).Labels, [STOPPED_LABEL]: "true", ...timeout } };
+/** `spec` for a service that is stopped, or created without being started. */
+export function stoppedSpec(spec: ServiceSpec): ServiceSpec {
+  return { ...spec, Labels: { ...startedSpec(spec).Labels, [STOPPED_LABEL]: "true" } };
 }
 
 export function startedSpec(spec: ServiceSpec): ServiceSpec {

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { inOrder } from "../../contract/views/dependencies.ts";
+import { DEPENDS_LABEL } from "../../contract/api/labels.ts";
 import { nameless } from "../../contract/api/image-archive.ts";
 import { END, tarMember } from "../../contract/volume-archive/tar-blocks.ts";
 import { errorWith } from "../assert-error.ts";
@@ -44,11 +45,11 @@ describe("a Compose file within the limits", () => {
       ["app_s3", "app_s2", "app_s1", "app_s0"],
     );
     const names = Array.from({ length: 20_000 }, (_, index) => String(index));
-    const ordered = inOrder(
-      names,
-      (Name) => ({ Name, TaskTemplate: {} }),
-      (name) => [String(Number(name) + 1)],
-    );
+    const ordered = inOrder(names, (Name) => ({
+      Name,
+      Labels: { [DEPENDS_LABEL]: String(Number(Name) + 1) },
+      TaskTemplate: {},
+    }));
     assert.deepEqual(ordered, names.toReversed());
   });
 

@@ -7,11 +7,7 @@ import type {
   FieldChange,
   StackStep,
 } from "../../../contract/api/stack-types.ts";
-import type {
-  ObjectWrite,
-  ServiceWrite,
-  StackChanges,
-} from "../../../contract/stack-changes.ts";
+import type { ObjectWrite, ServiceWrite, StackChanges } from "../../../contract/stack-changes.ts";
 import { inOrder } from "../../../contract/views/dependencies.ts";
 import { hostAccessLines } from "../../../contract/views/host-access.ts";
 import { imagesIn, registryAuth } from "../../../contract/views/images.ts";
@@ -47,8 +43,7 @@ function recordOf(
 }
 
 /** The networks and the versions of secrets and configs that the services need. */
-export function objectWrites(
-{ stack, snapshot, versions }: Prepared): readonly ObjectWrite[] {
+export function objectWrites({ stack, snapshot, versions }: Prepared): readonly ObjectWrite[] {
   const known = new Set(snapshot.Networks.map(({ Name }) => Name));
   const networks = stack.networks
     .filter(({ name, isExternal }) => !isExternal && !known.has(name))

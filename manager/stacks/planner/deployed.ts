@@ -17,7 +17,10 @@ export function revisionOf({ Record: record, Services }: StackSnapshot): string 
 }
 
 /** The secrets or configs that belong to the stack, whoever deployed them. */
-export function ownFiles(snapshot: StackSnapshot, kind: "secrets" | "configs"): readonly StoredFile[] {
+export function ownFiles(
+  snapshot: StackSnapshot,
+  kind: "secrets" | "configs",
+): readonly StoredFile[] {
   const all = kind === "secrets" ? snapshot.Secrets : snapshot.Configs;
   return all.filter(({ Spec }) => Spec.Labels?.[STACK_LABEL] === snapshot.Name);
 }

@@ -37,7 +37,12 @@ export function withFormerTeam(
   folder: StackFolder | undefined,
 ): Stack {
   const { Team: team, Record: record, Services, Networks } = snapshot;
-  const objects = [Services, Networks, ownFiles(snapshot, "secrets"), ownFiles(snapshot, "configs")];
+  const objects = [
+    Services,
+    Networks,
+    ownFiles(snapshot, "secrets"),
+    ownFiles(snapshot, "configs"),
+  ];
   if (!team || objects.some((all) => all.length > 0)) return stack;
   if (stack.services.every((spec) => spec.Labels?.[TEAM_LABEL] !== undefined)) return stack;
   if (record?.Folders?.some(({ Identity }) => Identity === folder?.Identity))

@@ -37,7 +37,11 @@ function copiedIn(
 }
 
 /** The notes on what has become of each path of the project. A stack is told each of them once. */
-export function pathNotes(stack: Stack, local: LocalFacts, snapshot: StackSnapshot): readonly string[] {
+export function pathNotes(
+  stack: Stack,
+  local: LocalFacts,
+  snapshot: StackSnapshot,
+): readonly string[] {
   const { notes = [], directories = [] } = stack.compose ?? {};
   return [
     ...notes,

@@ -132,14 +132,7 @@ export function planStack(deployment: Deployment, findings: Findings): Draft | S
   const changes = run?.changes ?? changesOf(onStored, prepared, deployment);
   checkSize(snapshot.Name, changes);
   const report = run?.report ?? reportOf(onStored, prepared, changes);
-  const work =
-    local &&
-    localWorkOf(
-      prepared,
-      local,
-      deployment,
-      Boolean(run),
-    );
+  const work = local && localWorkOf(prepared, local, deployment, Boolean(run));
   const isFinal = !isPlan && !(work && waitsForClient(work, local));
   return {
     plan: run ? { ...plan, Services: [] } : plan,
