@@ -30,7 +30,7 @@ export async function buildProgram(
     outdir: directory,
     bundle: true,
     platform: "node",
-    target: "node20.15",
+    target: "node26",
     format: "esm",
     packages: "external",
     sourcemap: "linked",

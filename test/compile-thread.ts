@@ -36,7 +36,7 @@ export async function mochaGlobalSetup(): Promise<void> {
     banner: { js: REQUIRE },
     platform: "node",
     format: "esm",
-    target: "node20",
+    target: "node26",
     logLevel: "error",
   });
   for (const name of Object.keys(THREADS))

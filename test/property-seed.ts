@@ -1,5 +1,5 @@
 // Loaded before all tests: properties get the seed of the run, and a test that fails prints it.
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { SEED } from "./seed.ts";
 
 fc.configureGlobal({ seed: SEED });

@@ -32,7 +32,7 @@ const PAGE = ["dashboard/main.tsx", "dashboard/main.css", "dashboard/terminal.cs
 
 const FOR_NODE: BuildOptions = {
   platform: "node",
-  target: "node20.15",
+  target: "node26",
   packages: "external",
   define: { BUILD_METADATA: JSON.stringify(buildMetadata(ROOT)) },
 };

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { createPublicKey, KeyObject, webcrypto, X509Certificate } from "node:crypto";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { verifyChain } from "../../ca/chain.ts";
 import { createCsr, verifyCsr } from "../../ca/csr.ts";
 import { certificateExpiryMs, openIssuer, signLeaf } from "../../ca/leaf.ts";

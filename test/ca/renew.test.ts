@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { certifySelf } from "../../ca/certify-self.ts";
 import { createCsr, type KeyAndCsr } from "../../ca/csr.ts";
 import { parseIdentity } from "../../ca/identity.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { parseFields } from "../../cli/flags/fields.ts";
 import { splitWords } from "../../lib/words.ts";
 import { FrameReader } from "../../cli/logs/frames.ts";

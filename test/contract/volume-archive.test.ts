@@ -6,7 +6,7 @@ import os from "node:os";
 import path from "node:path";
 import { buffer } from "node:stream/consumers";
 import { gunzipSync } from "node:zlib";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { verified, verifyArchive, withManifest } from "../../contract/volume-archive/archive.ts";
 import { commentMember } from "../../contract/volume-archive/tar-blocks.ts";
 import { pack } from "../../worker/data/tar.ts";

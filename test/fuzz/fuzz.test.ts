@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import dnsPacket from "dns-packet";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isSwarmError } from "../../lib/errors.ts";
 import { withManifest } from "../../contract/volume-archive/archive.ts";
 import { tarMember } from "../../contract/volume-archive/tar-blocks.ts";

@@ -1,5 +1,5 @@
 /** Generators of input that is almost valid, which gets further into a parser than random bytes do. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 
 /** Characters that parsers tend to forget. */
 const ODD = ["\0", "\r", "\r\n", "\t", "\u00A0", "\u2028", "\uFEFF", "\uD800", "é", "😀", "\\"];

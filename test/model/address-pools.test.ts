@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { overlap, parseSubnet, subnetAround, type Subnet } from "../../lib/subnet.ts";
 import { usageOfPools } from "../../model/address-pools.ts";
 import { make } from "../../proto/codec.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { checkConstraints, constraintCheck, parseConstraint } from "../../model/constraint.ts";
 import { make } from "../../proto/codec.ts";
 import { NodeRole } from "../../proto/generated.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { AssignmentDigest } from "../../proto/assignment-digest.ts";
 
 type Entry = readonly [id: string, version: number];

@@ -1,6 +1,6 @@
 /** Generates histories with fast-check, and runs them. */
 import { setImmediate } from "node:timers/promises";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Tally } from "./tally.ts";
 import { BACKUP_FAULTS, BACKUP_OPERATIONS } from "./backups.ts";
 import { CONSTRAINTS, DATABASES, MOUNTS, type Database } from "./defaults/application.ts";

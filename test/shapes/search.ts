@@ -1,5 +1,5 @@
 /** Searches random histories for one that breaks a promise. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Violation } from "../sim/violation.ts";
 
 export interface Search {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { JsonObject } from "../../../api/json-object.ts";
 import { readServiceSpec, serviceSpecJson } from "../../../api/translate/service-spec.ts";
 import { codec } from "../../../proto/codec.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { spawnSync } from "node:child_process";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { skipWhere } from "../../skip-where.ts";
 import { compare, COMPOSE, type Project } from "./compare.ts";
 import { keysWithoutForm } from "./forms.ts";

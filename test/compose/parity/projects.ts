@@ -1,5 +1,5 @@
 /** Builds projects from the forms of keys. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { parse } from "yaml";
 import type { Project } from "./compare.ts";
 import { OBJECT_FORMS, SERVICE_FORMS, type Form } from "./forms.ts";

@@ -1,5 +1,5 @@
 /** Generates `.env` files and texts with variables, valid and not. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { stringify } from "yaml";
 import type { Project } from "./compare.ts";
 

@@ -32,7 +32,7 @@ export async function buildPrograms(): Promise<Programs> {
     outdir: directory,
     bundle: true,
     platform: "node",
-    target: "node20.11",
+    target: "node26",
     format: "esm",
     banner: { js: BANNER },
     logLevel: "warning",

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { addressText, overlap, parseSubnet, subnetText } from "../../../lib/subnet.ts";
 import { AddressRange } from "../../../manager/allocator/address-range.ts";
 import { planNetwork } from "../../../manager/allocator/plan-network.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { retentionWarnings } from "../../../api/routes/service-data.ts";
 import { DAY_MS, HOUR_MS } from "../../../lib/keep-by-age.ts";
 import { keptOf, type Dated } from "../../../manager/backups/kept-sets.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { SeededRandom } from "../../../lib/random.ts";
 import { NO_FACTS, type ClusterFacts } from "../../../manager/scheduler/cluster-facts.ts";
 import { NodeSet } from "../../../manager/scheduler/node-set.ts";

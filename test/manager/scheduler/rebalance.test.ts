@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { NodeSet } from "../../../manager/scheduler/node-set.ts";
 import { Pipeline } from "../../../manager/scheduler/pipeline.ts";
 import {

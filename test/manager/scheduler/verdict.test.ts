@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { NodeInfo } from "../../../manager/scheduler/node-info.ts";
 import { Pipeline } from "../../../manager/scheduler/pipeline.ts";
 import { judge, smallestChange } from "../../../manager/scheduler/verdict.ts";

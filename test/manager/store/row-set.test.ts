@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { RowSet, type Row } from "../../../manager/store/row-set.ts";
 
 describe("a set of rows", () => {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { superseded, usedBy } from "../../../model/data/copy-state.ts";
 import { TRANSITIONS, type Cause, type Transition } from "../../../model/data/copy-transitions.ts";
 import { make } from "../../../proto/codec.ts";

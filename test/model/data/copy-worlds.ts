@@ -1,5 +1,5 @@
 /** Random records of one volume on three nodes, and everything that can change them. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { imageVolumeName } from "../../../contract/image-volume.ts";
 import { isSwarmError } from "../../../lib/errors.ts";
 import { noteChoice } from "../../../manager/volumes/records/choice.ts";

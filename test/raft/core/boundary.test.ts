@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { InvariantError } from "../../../lib/assert.ts";
 import { configOf } from "../../../raft/core/config.ts";
 import { APPEND_THREAD } from "../../../raft/core/message.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { InvariantError } from "../../../lib/assert.ts";
 import { decodeConfChange, encodeConfChange } from "../../../raft/core/conf-change-codec.ts";
 import {

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { Inflights } from "../../../raft/core/inflights.ts";
 import { ENTRY_OVERHEAD_BYTES } from "../../../raft/core/entry-size.ts";
 import type { Message } from "../../../raft/core/message.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { InvariantError } from "../../../lib/assert.ts";
 import { ENTRY_OVERHEAD_BYTES, fittingCount } from "../../../raft/core/entry-size.ts";
 import { RaftLog, UNKNOWN_TERM } from "../../../raft/core/log.ts";

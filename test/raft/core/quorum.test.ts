@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { majorityReached, quorumReached, voteResult } from "../../../raft/core/quorum.ts";
 import type { Id } from "../../../raft/core/types.ts";
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Entry } from "../../../raft/core/types.ts";
 import type { LogStore, LogWrite } from "../../../raft/shell/log/log-store.ts";
 

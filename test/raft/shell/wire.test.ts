@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import type { Message } from "../../../raft/core/message.ts";
 import { newMessage } from "../../../raft/core/message.ts";
 import { codec } from "../../../proto/codec.ts";

@@ -1,5 +1,5 @@
 /** Generates histories as fast-check commands, and runs them. */
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { logged, searchFor, type Search } from "../search.ts";
 import type { Tally } from "../tally.ts";
 import { History, type Fault, type Model } from "./history.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isSwarmError } from "../../../lib/errors.ts";
 import { AssignmentDigest } from "../../../proto/assignment-digest.ts";
 import { make } from "../../../proto/codec.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { SwarmError } from "../../../lib/errors.ts";
 import { make } from "../../../proto/codec.ts";
 import { Interruption, RestartPolicyCondition, TaskState } from "../../../proto/generated.ts";

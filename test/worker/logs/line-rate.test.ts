@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { LineRate, TASK_BYTES_PER_SECOND_MAX } from "../../../worker/logs/line-rate.ts";
 import { SimClock } from "../../fakes/sim-clock.ts";
 

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { isSwarmError, type SwarmError } from "../../../../lib/errors.ts";
 import { checkService } from "../../../../manager/control/validate/service.ts";
 import { codec, make, type Fields } from "../../../../proto/codec.ts";

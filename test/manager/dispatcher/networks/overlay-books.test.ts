@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { systemClock } from "../../../../lib/clock.ts";
 import { SeededRandom } from "../../../../lib/random.ts";
 import { MapReader } from "../../../../manager/dispatcher/networks/map-reader.ts";

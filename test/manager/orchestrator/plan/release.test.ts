@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { timelineAt } from "../../../fakes/timeline.ts";
 import {
   GATES_WAIT_MAX_MS,

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { timelineAt } from "../../../fakes/timeline.ts";
 import { isLost } from "../../../../model/task-state.ts";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { dirtyTest } from "../../../../model/up-to-date.ts";
 import { Draft } from "../../../../manager/orchestrator/plan/draft.ts";
 import { planReplicated, bySeniority } from "../../../../manager/orchestrator/plan/replicated.ts";

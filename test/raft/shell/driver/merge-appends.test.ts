@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { APPEND_THREAD, newMessage, type Message } from "../../../../raft/core/message.ts";
 import type { Entry, SnapshotMeta } from "../../../../raft/core/types.ts";
 import { mergeAppends } from "../../../../raft/shell/driver/append-worker.ts";

@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import { mkdtemp, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { SeededRandom } from "../../../../lib/random.ts";
 import { DataCipher } from "../../../../raft/shell/keys/data-cipher.ts";
 import { nextKey, openKeyring, saveKeyring } from "../../../../raft/shell/keys/keyring.ts";

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { encodeFrame, scanJournal } from "../../../../raft/shell/log/journal-frame.ts";
 import { EMPTY_HEAD, encodeHead } from "../../../../raft/shell/log/log-head.ts";
 import { HEAD_KEY, type LogOperation } from "../../../../raft/shell/log/log-pack.ts";

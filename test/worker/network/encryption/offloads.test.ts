@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { finish } from "../../../../worker/network/kernel/encryption/offloads.ts";
 
 /** Where the IP header begins: after VXLAN and Ethernet. */

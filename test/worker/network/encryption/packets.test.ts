@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { PacketStream, wrap } from "../../../../worker/network/kernel/encryption/packets.ts";
 
 const PORT = 4790;

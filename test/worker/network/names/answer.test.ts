@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { answer, type Answer } from "../../../../worker/network/names/core/answer.ts";
 import { Directory } from "../../../../worker/network/names/core/directory.ts";
 import { mapsOf, OverlayFixture } from "./overlay-fixture.ts";

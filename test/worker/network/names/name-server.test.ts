@@ -6,7 +6,7 @@ import { existsSync } from "node:fs";
 import { connect } from "node:net";
 import { promisify } from "node:util";
 import dnsPacket from "dns-packet";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { systemClock } from "../../../../lib/clock.ts";
 import { TCP_BYTES_MAX, TTL_S } from "../../../../worker/network/names/core/message.ts";
 import type { AskResolver } from "../../../../worker/network/names/forwarder.ts";

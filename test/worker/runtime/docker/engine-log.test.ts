@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import fc from "fast-check";
+import * as fc from "fast-check";
 import { encodeFrame } from "../../../../lib/frames.ts";
 import { engineLines } from "../../../../worker/runtime/docker/engine-log.ts";
 import type { LogLine } from "../../../../worker/runtime/runtime.ts";

@@ -68,7 +68,7 @@ for (const sandbox of [true, false])
         bundle: true,
         platform: "node",
         format: "esm",
-        target: "node20.11",
+        target: "node26",
         logLevel: "error",
         external: ["dockerode", "tsx"],
         banner: {
