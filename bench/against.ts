@@ -33,7 +33,7 @@ async function run(
   args: readonly string[],
   signal: AbortSignal,
 ): Promise<readonly CaseResult[]> {
-  const child = spawn(process.execPath, ["--import=tsx", ...args], {
+  const child = spawn(process.execPath, args, {
     cwd,
     signal,
     stdio: ["ignore", "pipe", "inherit"],

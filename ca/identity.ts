@@ -1,5 +1,5 @@
 import { X509Certificate } from "node:crypto";
-// In Node 20, `toLegacyObject` partially loads the TLS module if it is not loaded yet, which breaks later use of TLS.
+// `toLegacyObject` partially loads the TLS module if it is not loaded yet, which breaks later use of TLS.
 import "node:tls";
 import { invalid, SwarmError } from "../lib/errors.ts";
 import type { Caller } from "../proto/call.ts";

@@ -11,8 +11,8 @@ export interface Linked extends Disposable {
 const parents = new WeakMap<AbortSignal, AbortSignal>();
 
 /**
- * Makes a child signal of `parent`. Replaces `AbortSignal.any`, which on Node 20 keeps every child alive as long as
- * the parent lives. Dispose it (`using`) when its work is done.
+ * Makes a child signal of `parent`. Unlike one of `AbortSignal.any`, it knows its parent ({@link ancestorsOf}), and is
+ * detached at once instead of by the garbage collector. Dispose it (`using`) when its work is done.
  */
 export function linked(parent: AbortSignal): Linked {
   const controller = new AbortController();

@@ -37,8 +37,8 @@ class End extends Duplex {
 
 /**
  * The two ends of a connection within this process. A writer waits for its reader. When one end is destroyed, the other
- * reads to the end of the data, and is destroyed by its next write. Node's own `duplexPair` needs 20.17, and does not
- * tell one end that the other is gone.
+ * reads to the end of the data, and is destroyed by its next write. Node's own `duplexPair` leaves a writer waiting
+ * when the other end is gone.
  */
 export function duplexPair(): readonly [Duplex, Duplex] {
   const one = new End();

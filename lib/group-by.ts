@@ -1,4 +1,4 @@
-/** `Map.groupBy`, which Node 20 lacks. Keys and items keep the order in which they came. */
+/** `Map.groupBy`, which some of the dashboard's browsers lack, with groups that are typed as not empty. Keys and items keep the order in which they came. */
 export function groupBy<T, K>(items: Iterable<T>, keyOf: (item: T) => K): Map<K, [T, ...T[]]> {
   const groups = new Map<K, [T, ...T[]]>();
   for (const item of items) {

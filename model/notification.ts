@@ -33,20 +33,18 @@ const STAND_INS: Readonly<Record<string, string>> = {
 
 /** A single line without mentions, links, emoji codes or markup. No escape syntax works in all chat systems. */
 export function inert(text: string): string {
-  return (
-    text
-      .normalize("NFKC")
-      .replaceAll(/[\p{C}\s]+/gu, " ")
-      .replaceAll(" && ", "; ")
-      .replaceAll(/[@<>&`*~[\]|\\#$]/g, (char) => STAND_INS[char] ?? "")
-      // An underscore inside a word is not emphasis, and the names of stack services contain one.
-      .replaceAll(/(?<![a-z\d])_|_(?![a-z\d])/gi, "＿")
-      // Schemes of URLs, and emoji codes.
-      .replaceAll(/:(?=\S)/g, "∶")
-      // Bare domains and addresses become links too.
-      .replaceAll(/(?<=\S)[.\u3002](?=[^\s\d.()"',;])|(?<=www)\.(?=\d)/gi, "[.]")
-      .replaceAll(/(?<=\d\.\d{1,3}\.\d{1,3})\.(?=\d)/g, "[.]")
-  );
+  return text
+    .normalize("NFKC")
+    .replaceAll(/[\p{C}\s]+/gu, " ")
+    .replaceAll(" && ", "; ")
+    .replaceAll(/[@<>&`*~[\]|\\#$]/g, (char) => STAND_INS[char] ?? "")
+    // An underscore inside a word is not emphasis, and the names of stack services contain one.
+    .replaceAll(/(?<![a-z\d])_|_(?![a-z\d])/gi, "＿")
+    // Schemes of URLs, and emoji codes.
+    .replaceAll(/:(?=\S)/g, "∶")
+    // Bare domains and addresses become links too.
+    .replaceAll(/(?<=\S)[.\u3002](?=[^\s\d.()"',;])|(?<=www)\.(?=\d)/gi, "[.]")
+    .replaceAll(/(?<=\d\.\d{1,3}\.\d{1,3})\.(?=\d)/g, "[.]");
 }
 
 /** At most `charsMax` characters of `text`, with an ellipsis if there were more. */

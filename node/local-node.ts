@@ -4,7 +4,6 @@ import { certificateTrouble } from "../ca/key-store.ts";
 import { abortable, linked, type Linked } from "../lib/abort.ts";
 import { sleep } from "../lib/clock.ts";
 import { deadline } from "../lib/deadline.ts";
-import { deferred } from "../lib/deferred.ts";
 import { failedPrecondition, messageOf, SwarmError, unavailable } from "../lib/errors.ts";
 import { hostPortText } from "../lib/host-port.ts";
 import type { BackupSummary } from "../contract/backup-summary.ts";
@@ -83,7 +82,7 @@ export class LocalNode implements SwarmNode {
   /** Settles when the membership of an earlier run has been resumed. */
   #resuming: Promise<unknown> = Promise.resolve();
   /** Like {@link #resuming}, but also pending before {@link resume} is called, when the API already answers. */
-  readonly #resumeEnded = deferred<unknown>();
+  readonly #resumeEnded = Promise.withResolvers<unknown>();
   readonly #createdAtMs: number;
   /** Aborts a join that is still contacting the managers and has stored nothing yet. */
   #asking: Linked | undefined;

@@ -1,4 +1,4 @@
-// Runs once before all tests: compiles the threads of swarmd. Loading them with tsx would take most of the time of a test.
+// Runs once before all tests: compiles the threads of swarmd. Loading their sources would take most of the time of a test.
 import { mkdtemp, rm, symlink } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";

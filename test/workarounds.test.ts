@@ -67,10 +67,7 @@ describe("workarounds", () => {
       new X509Certificate(${JSON.stringify(rootCertificates[0])}).toLegacyObject();
       console.log(typeof (await import("node:tls")).createSecureContext());`;
     const options = { input: contents, cwd: ROOT, encoding: "utf8" } as const;
-    assert.equal(
-      execFileSync(process.execPath, ["--import=tsx", "--input-type=module"], options),
-      "object\n",
-    );
+    assert.equal(execFileSync(process.execPath, ["--input-type=module"], options), "object\n");
   });
 
   it("a state directory below /proc fails instead of hanging", async () => {

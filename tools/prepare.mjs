@@ -1,6 +1,6 @@
 /**
  * Runs before npm's `prepare` script builds the package, and does nothing except during `npm install --global git+…`.
- * It is JavaScript because tsx is not installed then.
+ * It is JavaScript because Node.js strips no types below `node_modules`, where npm may run it.
  *
  * To build a git dependency, npm clones it and runs `npm install` in the clone. That second npm inherits `--global`:
  * it installs no development dependencies, and replaces the package's directory with a link to the clone, which is

@@ -1,4 +1,3 @@
-import { deferred } from "../../lib/deferred.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { make, type Fields } from "../../proto/codec.ts";
 import type { AccessRequest, AccessInput, AccessOutput } from "../../proto/generated.ts";
@@ -15,7 +14,7 @@ async function* nothing(): AsyncIterable<AccessInput> {}
 /** Requests access to tasks. Nothing is sent before the outputs are read. */
 export function openAccess(request: ApiRequest, fields: Fields<AccessRequest>): OpenAccess {
   const ask = make("AccessRequest", { ...fields, client: request.client } as Fields<AccessRequest>);
-  const { promise: rest, resolve: send } = deferred<AsyncIterable<AccessInput>>();
+  const { promise: rest, resolve: send } = Promise.withResolvers<AsyncIterable<AccessInput>>();
   const inputs = async function* (): AsyncIterable<AccessInput> {
     yield { kind: "ask", ask };
     yield* await rest;

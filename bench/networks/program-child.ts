@@ -49,8 +49,7 @@ function makeUnderlay(): void {
 
 /** Starts the fabric's process from its source, which the client cannot do. Its start is not measured. */
 async function startFabric(client: FabricClient, dir: string): Promise<void> {
-  const tsx = `--import=${import.meta.resolve("tsx")}`;
-  const started = new Detached([process.execPath, tsx, FABRIC_ENTRY, "--dir", dir], dir);
+  const started = new Detached([process.execPath, FABRIC_ENTRY, "--dir", dir], dir);
   const answers = (): Promise<boolean> => client.call("hello", null).then(Boolean, () => false);
   const failure = await started.until(answers, systemClock, new AbortController().signal);
   if (failure !== "") throw new Error(`the fabric's process does not start: ${failure}`);

@@ -44,7 +44,7 @@ async function measure(
   signal: AbortSignal,
 ): Promise<ProgramTimes> {
   const numbers = [services, nodes, rounds].map(String);
-  const args = ["--net", "--", process.execPath, "--import=tsx", CHILD, ...numbers];
+  const args = ["--net", "--", process.execPath, CHILD, ...numbers];
   const stdio = ["ignore", "inherit", "inherit", "ipc"] as const;
   const child = spawn("unshare", args, { stdio: [...stdio], signal });
   const ended = once(child, "exit").then(([code]) => {

@@ -43,9 +43,8 @@ export function startPings({
   socketPath,
   process: { pid },
 }: Daemon): AsyncDisposable & { readonly longest: () => Promise<number> } {
-  const entry = JSON.stringify(new URL("./ping-thread.ts", import.meta.url).href);
-  const load = `import("tsx/esm/api").then(({ register }) => (register(), import(${entry})))`;
-  const worker = new Worker(load, { eval: true, execArgv: [], workerData: { socketPath, pid } });
+  const entry = new URL("./ping-thread.ts", import.meta.url);
+  const worker = new Worker(entry, { execArgv: [], workerData: { socketPath, pid } });
   return {
     async longest() {
       worker.postMessage(null);

@@ -3,7 +3,6 @@ import { end, start } from "../child.ts";
 import type { CallAnswer, CallName, Calls, MemberConfig, MemberFacts } from "./protocol.ts";
 
 /** Loader flags for running from the sources. A member's program is built, so it does not get them. */
-const SOURCE_LOADER = /^--import=tsx$/;
 
 /** Handle of a member's process. */
 export class MemberProcess {
@@ -35,8 +34,7 @@ export class MemberProcess {
     namespace: string | null,
   ): Promise<MemberProcess> {
     // Node.js options of this process, such as --cpu-prof, apply to the members too.
-    const options = process.execArgv.filter((option) => !SOURCE_LOADER.test(option));
-    const args = [...options, program];
+    const args = [...process.execArgv, program];
     const member = new MemberProcess(
       start({ command: process.execPath, args, namespace, ipc: true }),
     );

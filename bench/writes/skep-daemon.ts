@@ -23,7 +23,7 @@ export function isBuilt(): boolean {
 
 /** The built swarmd, or the sources if it is not built. */
 function program(): readonly string[] {
-  return isBuilt() ? [BUILT] : ["--import=tsx", SOURCE];
+  return isBuilt() ? [BUILT] : [SOURCE];
 }
 
 /** Starts swarmd on the hosts of `site`, with the engine of its host or else for processes. `env` are variables to add. */

@@ -1,6 +1,6 @@
 /** The rules of `docker cp`: what a copy is called, and in which directory it ends up. */
 import fs from "node:fs/promises";
-import nodePath, { posix, type PlatformPath } from "node:path";
+import nodePath, { posix } from "node:path";
 import type { PathInfo } from "../../contract/api/archive-types.ts";
 import { isErrnoException } from "../../lib/errno.ts";
 import { invalid, SwarmError } from "../../lib/errors.ts";
@@ -20,7 +20,7 @@ interface End {
 }
 
 /** `.` for a path that means the content of a directory. */
-function nameOf(path: string, paths: PlatformPath): string {
+function nameOf(path: string, paths: typeof posix): string {
   const name = paths.basename(path);
   return name === "" || name === ".." ? "." : name;
 }
@@ -28,7 +28,7 @@ function nameOf(path: string, paths: PlatformPath): string {
 function landingOf(
   source: { readonly name: string; readonly isDirectory: boolean },
   { path, Type }: End,
-  paths: PlatformPath,
+  paths: typeof posix,
 ): { readonly directory: string; readonly name: string } {
   if (Type === "directory") return { directory: path, name: source.name };
   if (Type !== "missing" && source.isDirectory)

@@ -145,15 +145,13 @@ export function slotsOf(
   nodeNames: ReadonlyMap<string, string> = new Map(),
 ): readonly Slot[] {
   const label = (place: string): string => nodeNames.get(place) ?? place;
-  return (
-    [...groupBy(tasks, placeOf)]
-      .map(([place, there]) => ({
-        place,
-        tasks: there.toSorted((a, b) => created(a) - created(b)),
-      }))
-      // Most places are numbers; names take longer to compare.
-      .toSorted(
-        (a, b) => Number(a.place) - Number(b.place) || byName(label(a.place), label(b.place)),
-      )
-  );
+  return [...groupBy(tasks, placeOf)]
+    .map(([place, there]) => ({
+      place,
+      tasks: there.toSorted((a, b) => created(a) - created(b)),
+    }))
+    // Most places are numbers; names take longer to compare.
+    .toSorted(
+      (a, b) => Number(a.place) - Number(b.place) || byName(label(a.place), label(b.place)),
+    );
 }

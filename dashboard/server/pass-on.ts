@@ -58,9 +58,9 @@ async function passAnswer(call: Call, response: http.ServerResponse, asker: Aske
   const isStream = /^\/events$|\/logs$/.test(call.path);
   response.writeHead(200, isStream ? {} : { "Content-Encoding": "gzip" });
   response.flushHeaders();
-  const parts = isStream ? [body, response] : [body, createGzip(), response];
+  const passed = isStream ? pipeline(body, response) : pipeline(body, createGzip(), response);
   // One side has hung up: the page notices, and connects again.
-  await pipeline(parts).catch(() => response.destroy());
+  await passed.catch(() => response.destroy());
 }
 
 /** Answers with a line of JSON for each step of an operation, and one for its end. */

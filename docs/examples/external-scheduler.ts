@@ -3,7 +3,7 @@
  * built-in one does not do. The service's label `gang.size` says how many belong together. Run it on a manager, as a
  * user who may read its state directory:
  *
- *     node --import=tsx docs/examples/external-scheduler.ts STATE_DIRECTORY gang
+ *     node docs/examples/external-scheduler.ts STATE_DIRECTORY gang
  *     swarm service create --scheduler gang --label gang.size=3 --replicas 3 …
  *
  * With autolock, UNLOCK_KEY_FILE names a file with the output of `swarm unlock-key -q`.

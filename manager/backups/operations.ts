@@ -4,7 +4,6 @@
  */
 import { abortable, onAbort } from "../../lib/abort.ts";
 import { deadline } from "../../lib/deadline.ts";
-import { deferred } from "../../lib/deferred.ts";
 import {
   failedPrecondition,
   hasReason,
@@ -138,7 +137,7 @@ export class Operations {
    * {@link Attempt.mustFinish}. If the leader changes, it goes on alone.
    */
   async perform(fields: Fields<DataOperation>, client: Client, extras: Extras = {}): Promise<void> {
-    const { promise, resolve } = deferred<Failure | undefined>();
+    const { promise, resolve } = Promise.withResolvers<Failure | undefined>();
     let id = "";
     try {
       await this.begin(fields, client.signal, (given) => {

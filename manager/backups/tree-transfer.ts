@@ -1,6 +1,5 @@
 /** The leader's side of an incremental set: the passes that bring one volume to one backup node (decision 39). */
 import { deadline } from "../../lib/deadline.ts";
-import { deferred } from "../../lib/deferred.ts";
 import { invalid, SwarmError } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { Scope } from "../../lib/scope.ts";
@@ -92,7 +91,7 @@ export class TreeTransfer implements AsyncDisposable {
     // A new mark would need a sync during the stop. The old one only gives fewer stamps.
     const fields = { volume, requireUnmounted, freezeId, mayStage, mark: this.#mark };
     const sender = { nodeId, work: volumeWork({ step: VolumeWorkStep.SEND_TREE, ...fields }) };
-    const released = deferred<void>();
+    const released = Promise.withResolvers<void>();
     this.#scope.run(async (signal) => {
       const progress = this.#progress(source);
       const { changed, vanished, failure } = await this.#pass(sender, true, progress, signal, {

@@ -1,5 +1,4 @@
 import { abortable, linked, type Linked } from "../../lib/abort.ts";
-import { deferred } from "../../lib/deferred.ts";
 import { SwarmError, unavailable } from "../../lib/errors.ts";
 import type {
   AccessRequest,
@@ -24,7 +23,7 @@ export class AccessSession implements Disposable {
   readonly #link: Linked;
   #isAnswered = false;
   #isOver = false;
-  readonly #answered = deferred<Items<ServeAccessRequest>>();
+  readonly #answered = Promise.withResolvers<Items<ServeAccessRequest>>();
 
   /** @param inputs the client's messages after the first; `signal` aborts when the client disconnects */
   constructor(

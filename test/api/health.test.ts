@@ -11,7 +11,6 @@ import { STACK_LABEL } from "../../contract/api/labels.ts";
 import type { Role } from "../../contract/routes/route.ts";
 import { linked } from "../../lib/abort.ts";
 import { systemClock } from "../../lib/clock.ts";
-import { deferred } from "../../lib/deferred.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { leaderlessSurvey, leaderSurvey } from "../../manager/health/notices/survey.ts";
 import { healthFamilies } from "../../node/metrics/findings.ts";
@@ -137,7 +136,7 @@ describe("GET /skep/v1/health", function () {
     assert.deepEqual(keysOf((await printed<Status>("status")).Attention), expected);
 
     using page = linked(signal);
-    const shown = deferred<Health>();
+    const shown = Promise.withResolvers<Health>();
     const modules = { api: swarm.admin, clock: systemClock, signal: page.signal };
     followSwarm(modules, ({ health }) => health && shown.resolve(health));
     assert.deepEqual(keysOf(statusOf(onlyHealth(await shown.promise)).Attention), expected);
@@ -242,7 +241,7 @@ describe("GET /skep/v1/health", function () {
   it("shows a change to its maker, although an examination is under way", async () => {
     const { server, node } = swarm.cluster;
     await send(swarm.admin, "POST /services/create", { body: serviceOf("web") });
-    const [probing, probed] = [deferred<void>(), deferred<void>()];
+    const [probing, probed] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
     node.askManagers = () => (probing.resolve(), probed.promise.then(() => []));
     const early = server.examiner.examine(LOCAL, signal);
     await probing.promise;

@@ -1,10 +1,9 @@
 import assert from "node:assert/strict";
 import { merged, type Source } from "../../api/local/merged.ts";
-import { deferred } from "../../lib/deferred.ts";
 
 describe("merged sources", () => {
   it("end although a source yields another chunk after the reader has left", async () => {
-    const readerLeft = deferred<void>();
+    const readerLeft = Promise.withResolvers<void>();
     let isClosed = false;
     const prompt: Source<string> = async function* () {
       yield await Promise.resolve("first");

@@ -12,7 +12,7 @@ const READS_ONE = `
 describe("a node's identity", () => {
   it("can be read before TLS is loaded, without breaking later use of TLS", async () => {
     const { certificate } = await (await createTestCa()).issue({ nodeId: "n7" });
-    const arguments_ = ["--import=tsx", "--input-type=module", "--eval", READS_ONE];
+    const arguments_ = ["--input-type=module", "--eval", READS_ONE];
     const env = { ...process.env, CERTIFICATE: certificate };
     const { stdout } = await promisify(execFile)(process.execPath, arguments_, { env });
     assert.equal(stdout, "n7 function\n");

@@ -7,12 +7,11 @@ import { daemonStarter } from "../../cli/daemon/start.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { FakeDockerApi } from "../fakes/docker-api.ts";
 import { assertError, assertMentions } from "../assert-error.ts";
-import { RUN_TYPESCRIPT, runSwarm, words, type Run, assertEnding } from "./harness.ts";
+import { runSwarm, words, type Run, assertEnding } from "./harness.ts";
 import { fillSwarm } from "./objects.ts";
 
 const FAKE_SWARMD = [
   process.execPath,
-  RUN_TYPESCRIPT,
   fileURLToPath(new URL("../fakes/swarmd.ts", import.meta.url)),
 ];
 

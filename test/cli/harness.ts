@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { createRequire } from "node:module";
 import path from "node:path";
 import { PassThrough, Readable, type Writable } from "node:stream";
 import type { Clock } from "../../lib/clock.ts";
@@ -36,9 +35,6 @@ export interface Run extends Outcome {
   readonly out: string;
   readonly err: string;
 }
-
-/** The Node.js flag that lets a child process run TypeScript from any directory. */
-export const RUN_TYPESCRIPT = `--import=${createRequire(import.meta.url).resolve("tsx")}`;
 
 /** Not even root can create a directory below a file, so commands cannot write outside the test's files. */
 const NO_PLACE = path.join(import.meta.filename, "none");

@@ -1,9 +1,10 @@
 /**
- * Turns V8's coverage into lines of source. A file may run through tsx and in several bundles, each without its unused
- * code, so a line counts as covered only if a source map leads to it from code that ran.
+ * Turns V8's coverage into lines of source. A file may run as it is and in several bundles, each without its unused
+ * code, so a line counts as covered if it ran itself, or if a source map leads to it from code that ran.
  */
+import { readFileSync } from "node:fs";
 import type { Profiler } from "node:inspector";
-import { decode } from "@jridgewell/sourcemap-codec";
+import { decode, encode } from "@jridgewell/sourcemap-codec";
 import { transform } from "esbuild";
 
 /** The part of a `NODE_V8_COVERAGE` file that is used here. */
@@ -28,13 +29,21 @@ export async function codeLines(file: string, source: string): Promise<readonly 
   return text.split("\n").flatMap((line, at) => (mapped.has(at) && /\w/.test(line) ? at + 1 : []));
 }
 
+/** Node.js replaces types with blanks, so each line of a source that it runs keeps its place. */
+function ownMap(url: string): CachedMap {
+  const lines = readFileSync(new URL(url), "utf8").split("\n");
+  const mappings = encode(lines.map((line, at) => [[Math.max(line.search(/\S/), 0), 0, at, 0]]));
+  return { lineLengths: lines.map(({ length }) => length), data: { sources: [url], mappings } };
+}
+
 /** Adds the lines that one process ran to `covered`, whose keys are the URLs of the sources of interest. */
 export function addCovered(
   report: ProcessCoverage,
   covered: ReadonlyMap<string, Set<number>>,
 ): void {
   for (const { url, functions } of report.result) {
-    const { data, lineLengths = [] } = report["source-map-cache"]?.[url] ?? {};
+    const cached = covered.has(url) ? ownMap(url) : report["source-map-cache"]?.[url];
+    const { data, lineLengths = [] } = cached ?? {};
     if (!data?.sources.some((source) => covered.has(source))) continue;
     // Outer ranges first, so that inner ones overwrite them.
     const ranges = functions

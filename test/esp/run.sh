@@ -10,7 +10,7 @@ for program in qemu-system-x86_64 busybox depmod; do
   command -v "$program" >/dev/null ||
     { echo "there is no $program: apt-get install qemu-system-x86 busybox-static kmod" >&2; exit 1; }
 done
-[ $# -gt 0 ] || set -- node_modules/.bin/mocha --no-config --node-option import=tsx --timeout 600000 \
+[ $# -gt 0 ] || set -- node_modules/.bin/mocha --no-config --timeout 600000 \
   --fail-zero test/esp/esp.test.ts
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT

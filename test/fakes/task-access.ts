@@ -109,7 +109,7 @@ export class FakeTaskAccess implements TaskAccess {
     this.#check();
     if (port === 1) throw new SwarmError("unavailable", "nothing listens on port 1");
     const echo = new PassThrough();
-    return Duplex.from({ readable: Readable.from(echo), writable: echo });
+    return Duplex.from({ readable: Readable.from(echo), writable: echo } as never);
   }
 
   #check(): void {

@@ -115,7 +115,7 @@ const provider = { issuer: "https://id.invalid", clientId: "skep", origin: "http
 await control.setIdentityProvider({ spec: provider, clientSecret: "sesame" }, call);
 connection.close();
 TS
-(cd "$build" && node --import=tsx test/golden/extend.ts "$dir/manager")
+(cd "$build" && node test/golden/extend.ts "$dir/manager")
 
 create() { swarm manager service create -q -d --runtime process "$@"; }
 create --name web --replicas 2 --label tier=front --env GREETING=hello --secret password --config site.conf \
@@ -198,7 +198,7 @@ swarm manager backup state save -q "$out/plain.backup"
 swarm manager backup state save -q --passphrase-file "$out/passphrase" "$out/encrypted.backup"
 chmod 644 "$out"/*.backup
 for name in plain encrypted; do
-  (cd "$build" && node --import=tsx test/golden/read-state.ts "$out/$name.backup") | jq . >"$out/$name.json"
+  (cd "$build" && node test/golden/read-state.ts "$out/$name.backup") | jq . >"$out/$name.json"
 done
 
 # Incremental sets rely on hard links, exact times and extended attributes.
@@ -212,7 +212,7 @@ save() {
   umount "$dir/disk"
   (cd "$dir/copy" && rm -rf swarm.sock swarmd.pid swarmd.log disk-reserve && find . \( -name LOG -o -name LOG.old -o -type s \) -delete)
   pack "$dir/copy" "$out/$1.tar.gz"
-  (cd "$build" && node --import=tsx test/golden/read-state.ts "$dir/copy") | jq . >"$out/$1.json"
+  (cd "$build" && node test/golden/read-state.ts "$dir/copy") | jq . >"$out/$1.json"
 }
 end() { # SIGNAL NODE…
   local name
@@ -325,8 +325,8 @@ pack "$dir/repository" "$dir/files/sealed-repository.tar.gz"
 
 cp "$build/contract/routes/openapi.json" "$out/"
 cp -r "$XDG_CONFIG_HOME/skep" "$dir/files/config"
-(cd "$build" && node --import=tsx test/golden/write-files.ts "$dir/files")
-(cd "$build" && node --import=tsx test/golden/write-records.ts "$dir/files")
+(cd "$build" && node test/golden/write-files.ts "$dir/files")
+(cd "$build" && node test/golden/write-records.ts "$dir/files")
 cp -r "$dir/files" "$out/files"
 chmod -R a+rX "$out/files"
 ls -l "$out"

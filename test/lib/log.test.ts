@@ -15,7 +15,7 @@ describe("the log", () => {
     try {
       const { status, stdout } = spawnSync(
         process.execPath,
-        ["--import=tsx", "--input-type=module", "--eval", LOGS],
+        ["--input-type=module", "--eval", LOGS],
         { stdio: ["ignore", "pipe", full], encoding: "utf8" },
       );
       assert.deepEqual([status, stdout], [0, "goes on\n"]);

@@ -28,7 +28,7 @@ describe("calls between two processes", () => {
   let calls: ProcessCalls<Theirs>;
 
   beforeEach(() => {
-    const args = ["--import=tsx", "--input-type=module", "--eval", PROGRAM];
+    const args = ["--input-type=module", "--eval", PROGRAM];
     const stdio = ["ignore", "inherit", "inherit", "ipc"] as const;
     child = spawn(process.execPath, args, { stdio: [...stdio], serialization: "advanced" });
     calls = new ProcessCalls(child, { titleOf: (name: string) => (name === "Ada" ? "Lady " : "") });

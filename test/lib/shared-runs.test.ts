@@ -1,18 +1,17 @@
 import assert from "node:assert/strict";
 import { abortable } from "../../lib/abort.ts";
 import { systemClock } from "../../lib/clock.ts";
-import { deferred, type Deferred } from "../../lib/deferred.ts";
 import { SharedRuns } from "../../lib/shared-runs.ts";
 
 describe("shared runs", () => {
   let runs: SharedRuns<number>;
-  let begun: { readonly signal: AbortSignal; readonly result: Deferred<number> }[];
+  let begun: { readonly signal: AbortSignal; readonly result: PromiseWithResolvers<number> }[];
   beforeEach(() => ([runs, begun] = [new SharedRuns(systemClock), []]));
 
   function join(key = "") {
     const caller = new AbortController();
     const work = (signal: AbortSignal): Promise<number> => {
-      const result = deferred<number>();
+      const result = Promise.withResolvers<number>();
       begun.push({ signal, result });
       return abortable(result.promise, signal);
     };

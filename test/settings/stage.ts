@@ -167,7 +167,10 @@ class Stage {
       upgrade: (call) =>
         note(call).then(() => {
           const writable = new Writable({ write: (_chunk, _encoding, done) => done() });
-          return Duplex.from({ readable: new PassThrough().end(framesFor(call)), writable });
+          return Duplex.from({
+            readable: new PassThrough().end(framesFor(call)),
+            writable,
+          } as never);
         }),
     };
   }

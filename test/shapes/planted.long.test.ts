@@ -16,7 +16,7 @@ describe("simulated histories", function () {
       try {
         const main = path.join(workshop.directory, "test/shapes/main.ts");
         const flags = [`--count=${HISTORIES_MAX}`, `--kind=${kind}`, `--shape=${shape}`];
-        const args = ["--import=tsx", main, ...flags, "--no-shrink"];
+        const args = [main, ...flags, "--no-shrink"];
         const { out, err } = await run(process.execPath, args);
         const [first = "", invariant = ""] = /^violation of (\S+) .*/.exec(out) ?? [];
         assert.ok(invariants.includes(invariant), out + err);

@@ -36,7 +36,7 @@ describe("an external scheduler", function () {
     const leader = await cluster.leader();
     const manager = cluster.nodes.find((node) => node !== leader && node.name.startsWith("m"));
     assert.ok(manager);
-    example = new RunningCommand(["--import=tsx", EXAMPLE, manager.dir, "gang"]);
+    example = new RunningCommand([EXAMPLE, manager.dir, "gang"]);
     const placed = await cluster.running("web", 3);
     assert.match(example.text(), /: placed/);
 

@@ -48,7 +48,7 @@ function test(changed: readonly string[]): string {
   show("running", run);
   if (needsBuild && !isBuilt) {
     console.log("building, because a test starts swarm or swarmd");
-    isBuilt = succeeds("--import=tsx", "tools/build.ts");
+    isBuilt = succeeds("tools/build.ts");
     if (!isBuilt) return "The build FAILED.";
   }
   const mocha = ["node_modules/mocha/bin/mocha.js", "--posix-exit-codes", "--reporter=dot"];

@@ -23,7 +23,7 @@ async function withoutAndWith(call: string): Promise<readonly string[]> {
     for (const file of taken) closeSync(file);
     console.log(JSON.stringify([first, await call()]));
     tools.close();`;
-  const node = [process.execPath, "--import=tsx", "--input-type=module", "-e", script];
+  const node = [process.execPath, "--input-type=module", "-e", script];
   const { stdout } = await promisify(execFile)(
     "sh",
     ["-c", 'ulimit -n 256 && exec "$@"', "sh", ...node],

@@ -6,7 +6,6 @@ import { createReadStream } from "node:fs";
 import fs from "node:fs/promises";
 import { CHUNK_BYTES } from "../../lib/chunks.ts";
 import { systemClock } from "../../lib/clock.ts";
-import { deferred } from "../../lib/deferred.ts";
 import * as durable from "../../lib/durable-file.ts";
 import { unavailable } from "../../lib/errors.ts";
 import { Limit } from "../../lib/limit.ts";
@@ -39,7 +38,7 @@ export class DiskTurn implements Disposable {
 
   /** Gives up the present turn, if any, and waits for the next. */
   take(): Promise<void> {
-    const { promise, resolve } = deferred<void>();
+    const { promise, resolve } = Promise.withResolvers<void>();
     this.release();
     this.#release = resolve;
     return new Promise((granted, reject) => {

@@ -1,6 +1,5 @@
 import type { Readable } from "node:stream";
 import type { Clock } from "../../lib/clock.ts";
-import { deferred } from "../../lib/deferred.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
 import { make } from "../../proto/codec.ts";
 import type { AccessOutput, FreezeWork } from "../../proto/generated.ts";
@@ -26,8 +25,8 @@ export async function* freezeOutputs(
   const freezes = freezesOf(store);
   const volumes: StoredVolume[] = [];
   for (const name of work.volumes) volumes.push(...((await store?.list(name, signal)) ?? []));
-  const prepared = deferred<void>();
-  const fixed = deferred<string>();
+  const prepared = Promise.withResolvers<void>();
+  const fixed = Promise.withResolvers<string>();
   const inputs = input[Symbol.asyncIterator]();
   const onPrepared = async (): Promise<void> => {
     prepared.resolve();

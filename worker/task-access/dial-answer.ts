@@ -1,6 +1,5 @@
 import type { Duplex } from "node:stream";
 import { finished } from "node:stream/promises";
-import { deferred } from "../../lib/deferred.ts";
 import { invalid, SwarmError } from "../../lib/errors.ts";
 import { write } from "../../lib/stream-write.ts";
 import type { AccessInput, AccessOutput } from "../../proto/generated.ts";
@@ -12,7 +11,7 @@ export class DialAnswer implements Answer {
   readonly #port: number;
   readonly #taskAccess: () => TaskAccess;
   readonly #signal: AbortSignal;
-  readonly #socket = deferred<Duplex | null>();
+  readonly #socket = Promise.withResolvers<Duplex | null>();
   #begun = false;
 
   /** @param taskAccess finds the task; throws if it is not on this node */

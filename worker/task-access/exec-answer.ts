@@ -1,5 +1,4 @@
 import { constants } from "node:os";
-import { deferred } from "../../lib/deferred.ts";
 import { invalid } from "../../lib/errors.ts";
 import { write } from "../../lib/stream-write.ts";
 import type { ExecAsk, AccessInput, AccessOutput } from "../../proto/generated.ts";
@@ -16,7 +15,7 @@ export class ExecAnswer implements Answer {
   readonly #ask: ExecAsk;
   readonly #open: (request: ExecRequest) => Promise<ExecSession>;
   readonly #signal: AbortSignal;
-  readonly #session = deferred<ExecSession | null>();
+  readonly #session = Promise.withResolvers<ExecSession | null>();
   #begun = false;
 
   /** @param open starts the command; throws if the task is not on this node */

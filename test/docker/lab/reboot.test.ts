@@ -4,7 +4,6 @@ import { once } from "node:events";
 import path from "node:path";
 import { createInterface } from "node:readline";
 import { systemClock } from "../../../lib/clock.ts";
-import { RUN_TYPESCRIPT } from "../../cli/harness.ts";
 import { IMAGE } from "../busybox-image.ts";
 import { blockWith } from "../../docs/blocks.ts";
 import { assertHasExcerpt } from "../../docs/example.ts";
@@ -91,13 +90,7 @@ describe("swarm node reboot, on three managers with etcd, PostgreSQL and a web s
   /** Starts a client outside the swarm. The result ends it, after each machine has answered once more. */
   async function knock(kind: string, port: number): Promise<() => Promise<readonly Knock[]>> {
     const targets = NAMES.map((name) => `${machine(name).address}:${port}`);
-    const [program = "", ...args] = lab.outside(
-      process.execPath,
-      RUN_TYPESCRIPT,
-      KNOCK,
-      kind,
-      ...targets,
-    );
+    const [program = "", ...args] = lab.outside(process.execPath, KNOCK, kind, ...targets);
     const child = spawn(program, args, { stdio: ["pipe", "pipe", "inherit"] });
     const knocks: Knock[] = [];
     createInterface(child.stdout).on("line", (line) => knocks.push(JSON.parse(line) as Knock));

@@ -35,14 +35,11 @@ describe("docs/sidecars.md on whole machines", function () {
   const running = async () => (await tasks()).filter(({ Status }) => Status.State === "running");
   const ids = async () => (await running()).map(({ ID }) => ID).toSorted();
   const visit = () =>
-    Visitor.send(
-      lab.outside(process.execPath, "--import=tsx", path.join(ROOT, "test/lab/app/visitor.ts")),
-      {
-        targets: lab.members.map(({ host }) => `${host.address}:8080`),
-        count: 60,
-        everyMs: 20,
-      },
-    );
+    Visitor.send(lab.outside(process.execPath, path.join(ROOT, "test/lab/app/visitor.ts")), {
+      targets: lab.members.map(({ host }) => `${host.address}:8080`),
+      count: 60,
+      everyMs: 20,
+    });
   async function answering() {
     const { hosts, failures } = await visit().tally();
     assert.deepEqual(failures, []);

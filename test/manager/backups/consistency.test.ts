@@ -4,7 +4,6 @@ import fs from "node:fs";
 import { Readable } from "node:stream";
 import { TEAM_LABEL } from "../../../contract/api/labels.ts";
 import { verifyArchive } from "../../../contract/volume-archive/archive.ts";
-import { deferred } from "../../../lib/deferred.ts";
 import { withLabel } from "../../../model/owner.ts";
 import { errorWith } from "../../assert-error.ts";
 import { Backup, backUpVolume } from "../../../manager/backups/back-up.ts";
@@ -107,7 +106,7 @@ describe("the consistency of a set", () => {
 
   it("lets the tasks run while a client reads, and gives up on a client that hangs", async () => {
     fs.writeFileSync(world.path("w1/volumes/data/_data/big"), Buffer.alloc(1 << 20, 1));
-    const { promise: isSending, resolve } = deferred<void>();
+    const { promise: isSending, resolve } = Promise.withResolvers<void>();
     const send = () => (resolve(), new Promise<void>(() => {}));
     const saving = backUpVolume(download, world.modules, { ...world.client(), send });
     await isSending;

@@ -9,7 +9,6 @@ import { serviceJson } from "../../../api/translate/service.ts";
 import { restoreOf } from "../../../api/routes/volume-backups.ts";
 import { STACK_LABEL, TEAM_LABEL } from "../../../contract/api/labels.ts";
 import { IMAGE_PATH_LABEL } from "../../../contract/image-volume.ts";
-import { deferred } from "../../../lib/deferred.ts";
 import { readCatalog, removeBackup } from "../../../manager/backups/catalog.ts";
 import { hasEnded as isOver } from "../../../manager/backups/operation-table.ts";
 import { recoverNode } from "../../../manager/backups/recover.ts";
@@ -334,7 +333,7 @@ describe("the swarm's backup schedule", () => {
 
   it("makes two backups at a time", async () => {
     await run({ a: ["a"], b: ["b"], c: ["c"], d: ["d"] });
-    const gate = deferred<void>();
+    const gate = Promise.withResolvers<void>();
     world.beforeWork = () => gate.promise;
     await night();
     const begun = () => operations().filter(({ phase }) => phase !== Phase.WAITING);

@@ -118,7 +118,7 @@ describe("calls of the leader to real Caddy", function () {
       "/tls": await listen(https.createServer(tls, (_, response) => response.end())),
     };
     const grpc = await listen(
-      http2.createServer().on("stream", (stream, headers) => {
+      http2.createServer().on("stream", (stream: http2.ServerHttp2Stream, headers) => {
         stream.on("error", () => {});
         if (headers["content-type"] !== "application/grpc") stream.destroy(new Error("no gRPC"));
         else stream.respond({ ":status": 200, "grpc-status": 12 }, { endStream: true });

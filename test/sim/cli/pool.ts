@@ -20,7 +20,7 @@ export async function runPool(work: PoolWork): Promise<void> {
 }
 
 function runWorker({ main, next, onResult }: PoolWork): Promise<void> {
-  const child = fork(main, ["--worker"], { execArgv: ["--import=tsx"], stdio: "inherit" });
+  const child = fork(main, ["--worker"], { execArgv: [], stdio: "inherit" });
   return new Promise((resolve, reject) => {
     let task: Task | undefined;
     const proceed = (): void => {

@@ -135,7 +135,7 @@ describe("the proxy of a node without overlays", () => {
   it("forwards a half-close while the other direction continues", async () => {
     await using program = await serveTcp(THERE, (socket) => {
       const heard: Buffer[] = [];
-      socket.on("data", (data) => heard.push(data));
+      socket.on("data", (data: Buffer) => heard.push(data));
       socket.on("end", () => socket.end(`heard ${Buffer.concat(heard).toString()}`));
     });
     ingress.task("a", "web", "there", program.port);

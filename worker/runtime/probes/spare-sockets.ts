@@ -41,7 +41,7 @@ export function closeSpares(spares: readonly SpareSocket[]): void {
 /** Wraps a spare socket, which the result then owns. */
 export function socketOf(handle: SpareSocket): Socket {
   KNOWN_SOCKETS.delete(handle.fd);
-  return new Socket({ handle, manualStart: true } as SocketConstructorOpts);
+  return new Socket({ handle, manualStart: true } as unknown as SocketConstructorOpts);
 }
 
 /**

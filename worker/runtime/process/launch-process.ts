@@ -1,6 +1,5 @@
 import type { ChildProcess } from "node:child_process";
 import { fileURLToPath } from "node:url";
-import { deferred, type Deferred } from "../../../lib/deferred.ts";
 import { SwarmError, type ErrorCode } from "../../../lib/errors.ts";
 import { spawn } from "../../../lib/spawn.ts";
 import type { Launched, Launcher, LaunchRequest } from "./launch.ts";
@@ -25,18 +24,18 @@ export type FromLaunchProcess = { readonly id: number } & (
   | { readonly kind: "ended"; readonly code: number | null }
 );
 
-/** The compiled entry point, or the one that loads the sources. */
+/** The compiled entry point, or its source. */
 function entryPoint(): string {
   const compiled = import.meta.url.endsWith(".js");
-  const name = compiled ? "./launch-entry.js" : "./source-launch-entry.mjs";
+  const name = compiled ? "./launch-entry.js" : "./launch-entry.ts";
   return fileURLToPath(new URL(name, import.meta.url));
 }
 
 interface Waiting {
   readonly resolve: (launched: Launched) => void;
   readonly reject: (error: SwarmError) => void;
-  readonly started: Deferred<void>;
-  readonly ended: Deferred<number | null>;
+  readonly started: PromiseWithResolvers<void>;
+  readonly ended: PromiseWithResolvers<number | null>;
 }
 
 /**
@@ -63,7 +62,12 @@ export class LaunchProcess implements Launcher {
     // Without a channel, the helper's exit or its failure to start rejects this start.
     if (this.#process.connected) this.#process.send({ id, request } satisfies ToLaunchProcess);
     return new Promise((resolve, reject) => {
-      this.#waiting.set(id, { resolve, reject, started: deferred(), ended: deferred() });
+      this.#waiting.set(id, {
+        resolve,
+        reject,
+        started: Promise.withResolvers(),
+        ended: Promise.withResolvers(),
+      });
     });
   }
 
@@ -82,7 +86,7 @@ export class LaunchProcess implements Launcher {
       stdio: ["inherit", "inherit", "inherit", "ipc"],
     });
     child.on("message", (message: FromLaunchProcess) => this.#onMessage(message));
-    const gone = deferred<void>();
+    const gone = Promise.withResolvers<void>();
     this.#gone = gone.promise;
     const onGone = (reason: string): void => {
       if (this.#process === child) this.#onGone(reason);

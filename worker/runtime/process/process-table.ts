@@ -2,7 +2,6 @@ import { mkdirSync, readdirSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import type { BaseModules } from "../../../lib/base-modules.ts";
 import { every, type Cancel, type Clock } from "../../../lib/clock.ts";
-import { deferred } from "../../../lib/deferred.ts";
 import { isSwarmError } from "../../../lib/errors.ts";
 import type { Launched, Launcher } from "./launch.ts";
 import { Leftovers, endLostCommands } from "./leftovers.ts";
@@ -41,7 +40,7 @@ interface Entry {
 }
 
 function entryOf(record: ProcessRecord): Entry {
-  const { promise: ended, resolve } = deferred<ProcessEnd>();
+  const { promise: ended, resolve } = Promise.withResolvers<ProcessEnd>();
   const entry: Entry = {
     record,
     ended,

@@ -20,7 +20,7 @@ describe("a log store whose disk writes fail", () => {
 
   it("fails permanently with a typed error, and keeps everything it acknowledged", async () => {
     const script = join(import.meta.dirname, "write-until-failure.ts");
-    const command = `ulimit -f ${LIMIT_BLOCKS}; exec "$0" --import=tsx "$1" "$2"`;
+    const command = `ulimit -f ${LIMIT_BLOCKS}; exec "$0" "$1" "$2"`;
     const args = ["-c", command, process.execPath, script, directory];
     const { stdout } = await promisify(execFile)("sh", args);
     const { code, again, lastIndex } = JSON.parse(stdout);

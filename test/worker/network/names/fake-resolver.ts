@@ -34,7 +34,7 @@ export class FakeResolver {
     });
     this.#tcp = createServer((socket) => {
       socket.on("error", () => {});
-      socket.on("data", (framed) => {
+      socket.on("data", (framed: Buffer) => {
         for (const response of this.#hear(framed.subarray(2), true)) {
           const length = Buffer.alloc(2);
           length.writeUInt16BE(response.length);

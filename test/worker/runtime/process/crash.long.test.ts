@@ -70,7 +70,7 @@ for (const sandbox of [true, false])
         format: "esm",
         target: "node26",
         logLevel: "error",
-        external: ["dockerode", "tsx"],
+        external: ["dockerode"],
         banner: {
           js: 'import { createRequire as requireFrom } from "node:module"; const require = requireFrom(import.meta.url);',
         },
