@@ -1,9 +1,8 @@
 /** The small files that start the built programs (docs/decisions/0008-bundles.md). */
 import { NO_DEBUGGER_FLAG } from "../lib/node-command.ts";
 
-/** The oldest supported release of each Node.js line; `engines` in package.json says the same. */
-const NODE_OLDEST = ["20.15", "22.2"];
-const NODE_NEEDED = "Node.js 20.15 or a later 20, or 22.2 or later";
+/** The oldest supported major version of Node.js; `engines` in package.json says the same. */
+export const NODE_OLDEST = 26;
 
 /** A program that users start. */
 export interface Command {
@@ -47,14 +46,8 @@ function interpreterLines(flags: readonly string[]): string {
 export function commandStarter(module: string, { name, flags }: Command): string {
   return `${interpreterLines(flags)}
 ${noDebugger("require")}
-const found = process.versions.node.split(".").map(Number);
-const isNewEnough = ${JSON.stringify(NODE_OLDEST)}.some((oldest, at, all) => {
-  const least = oldest.split(".").map(Number);
-  const isLater = at === all.length - 1 && found[0] > least[0];
-  return isLater || (found[0] === least[0] && found[1] >= least[1]);
-});
-if (!isNewEnough) {
-  console.error("${name} needs ${NODE_NEEDED}, and " + process.execPath + " is v" +
+if (parseInt(process.versions.node) < ${NODE_OLDEST}) {
+  console.error("${name} needs Node.js ${NODE_OLDEST} or later, and " + process.execPath + " is v" +
     process.versions.node + ": see https://nodejs.org");
   process.exit(1);
 }

@@ -7,15 +7,15 @@ import path from "node:path";
 /** Where the images are kept. */
 export const IMAGES = process.env["SKEP_IMAGES"] ?? "/var/cache/skep-lab";
 
-/** What every machine has, besides the packages of its suite. */
+/** What every machine has, besides the packages of its suite. Node.js needs libatomic1. */
 const PACKAGES =
   `systemd systemd-sysv systemd-resolved udev dbus openssh-server docker.io nftables iproute2 iptables
-  conntrack curl jq busybox-static iperf3 ufw procps ca-certificates`.split(/\s+/);
+  conntrack curl jq busybox-static iperf3 ufw procps ca-certificates libatomic1`.split(/\s+/);
 
-/** The Debian suite with each engine. The Node.js of bookworm is too old for Skep. */
+/** The Debian suite with each engine. */
 const SUITES = {
-  "28": { name: "forky", packages: ["docker-cli", "nodejs"] },
-  "26": { name: "trixie", packages: ["docker-cli", "nodejs"] },
+  "28": { name: "forky", packages: ["docker-cli"] },
+  "26": { name: "trixie", packages: ["docker-cli"] },
   "20.10": { name: "bookworm", packages: [] },
 } as const;
 
@@ -48,9 +48,10 @@ export function engineOf(version: string): Engine {
   throw new Error(`no image has Docker Engine ${version}: use ${Object.keys(SUITES).join(", ")}`);
 }
 
-/** The image's root directory, which must not be modified. A different package list gives a different directory. */
+/** The image's root directory, which must not be modified. Other packages or another Node.js give another directory. */
 export function imageRoot(engine: Engine = ENGINE): string {
-  const hash = createHash("sha256").update(packagesOf(engine)).digest("hex").slice(0, 8);
+  const content = `${packagesOf(engine)} ${process.version}`;
+  const hash = createHash("sha256").update(content).digest("hex").slice(0, 8);
   return path.join(IMAGES, `${SUITES[engine].name}-${hash}`);
 }
 
@@ -100,6 +101,6 @@ function finish(root: string): void {
     rm -rf /etc/hostname /etc/fstab /var/log/journal /var/cache/apt/archives/*.deb /var/lib/apt/lists/*
     touch /etc/.updated /var/.updated`;
   execFileSync("chroot", [root, "sh", "-ec", script], { stdio: ["ignore", "ignore", 2] });
-  if (!fs.existsSync(path.join(root, "usr/bin/node")))
-    fs.copyFileSync(process.execPath, path.join(root, "usr/bin/node"));
+  // Debian's Node.js is too old for Skep.
+  fs.copyFileSync(process.execPath, path.join(root, "usr/bin/node"));
 }

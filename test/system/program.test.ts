@@ -36,11 +36,10 @@ describe("swarmd as a program", () => {
   it("reports the required and the installed Node version, in both programs", async () => {
     const pretend = path.join(directory, "pretend.cjs");
     for (const [version, isNewEnough] of [
-      ["18.19.0", false],
-      ["20.14.1", false],
-      ["20.15.0", true],
-      ["21.7.3", false],
-      ["22.1.0", false],
+      ["20.15.0", false],
+      ["25.9.0", false],
+      ["26.0.0", true],
+      ["100.0.0", true],
     ] as const) {
       const versions = `{ ...process.versions, node: "${version}" }`;
       await writeFile(
@@ -53,7 +52,7 @@ describe("swarmd as a program", () => {
       ] as const) {
         const { code, err } = await run(process.execPath, ["-r", pretend, program, "--version"]);
         const found = `${process.execPath} is v${version}: see https://nodejs.org\n`;
-        const needed = "Node.js 20.15 or a later 20, or 22.2 or later";
+        const needed = "Node.js 26 or later";
         assert.equal(err, isNewEnough ? "" : `${name} needs ${needed}, and ${found}`);
         assert.equal(code, isNewEnough ? 0 : 1);
       }
