@@ -84,7 +84,7 @@ describe(`a swarm of ${LAST_RELEASE} that is used while it is upgraded`, functio
   const volumes = useVolumes(mixed);
 
   describe("with old nodes", () => {
-    projects.itDeploys();
+    projects.itAsksForUpgrade();
     volumes.itKeepsRows("new", "m1");
   });
 
@@ -94,7 +94,7 @@ describe(`a swarm of ${LAST_RELEASE} that is used while it is upgraded`, functio
       await mixed.lead("m2");
     });
     services.itOperates();
-    projects.itDeploys();
+    projects.itAsksForUpgrade();
     volumes.itKeepsRows("new", "m1");
     services.itChangesLeaders();
   });

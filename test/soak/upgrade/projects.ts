@@ -8,6 +8,8 @@ import type { Client, MixedSwarm } from "./mixed-swarm.ts";
 const SCHEDULE = "0 3 1 1 *";
 
 export interface Projects {
+  /** Adds the tests for a leader of the release, under which only the old command works on projects. */
+  itAsksForUpgrade(): void;
   /** Adds the tests in which the new command deploys. */
   itDeploys(): void;
   /** Adds the tests in which both commands work on the same projects, for when all nodes are new. */
@@ -140,16 +142,40 @@ export function useProjects(mixed: MixedSwarm): Projects {
     for (const stack of ["news", "blog", "wiki"]) await deployTwice("old", stack);
   });
 
+  async function assertRefused(stack: string, line: string): Promise<void> {
+    const before = await stateOf(stack);
+    const { code, err } = await mixed.attempt("new", "m1", line);
+    assert.match(err, /upgrade/, line);
+    assert.deepEqual([code, await stateOf(stack)], [1, before], line);
+  }
+
+  function itAsksForUpgrade(): void {
+    it("the new command changes no project, and asks for the upgrade", async () => {
+      await assertRefused("wiki", `up --no-wait --file ${fileOf("wiki")}`);
+      for (const line of ["stack rollback --detach wiki", "stop wiki_web", "stack rm wiki"])
+        await assertRefused("wiki", line);
+    });
+
+    it("the old command deploys, rolls back and removes a project", async () => {
+      const stack = `app${++stacks}`;
+      await deployTwice("old", stack);
+      await rollBack("old", stack);
+      await assertRuns(stack, 1);
+      await assertRemovedBy("old", stack);
+    });
+  }
+
   function itDeploys(): void {
     it("changes nothing in a project of the release", () => assertUnchangedBy("new", "wiki"));
 
-    it("deploys, rolls back and removes a project, which the old command can deploy too", async () => {
+    it("deploys and rolls back a project, which only the old command can remove yet", async () => {
       const stack = `app${++stacks}`;
       await deployTwice("new", stack);
       await assertUnchangedBy("old", stack);
       await rollBack("new", stack);
       await assertRuns(stack, 1);
-      await assertRemovedBy("new", stack);
+      await assertRefused(stack, `stack rm ${stack}`);
+      await assertRemovedBy("old", stack);
     });
   }
 
@@ -189,6 +215,7 @@ export function useProjects(mixed: MixedSwarm): Projects {
       await assertRemovedBy("old", "both");
       await up("new", "both");
       await assertRuns("both", 3);
+      await assertRemovedBy("new", "both");
     });
 
     it("docker stack lists, updates and removes a stack that has a record", async () => {
@@ -221,5 +248,5 @@ export function useProjects(mixed: MixedSwarm): Projects {
     });
   }
 
-  return { itDeploys, itGoesOn };
+  return { itAsksForUpgrade, itDeploys, itGoesOn };
 }
