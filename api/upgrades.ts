@@ -1,5 +1,6 @@
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
+import { text } from "node:stream/consumers";
 import { cancelled } from "../lib/abort.ts";
 import { assert } from "../lib/assert.ts";
 import type { Clock } from "../lib/clock.ts";
@@ -27,7 +28,7 @@ const CLOSE_WAIT_MS = 2_000;
 export interface Upgrade {
   readonly request: IncomingMessage;
   readonly socket: Duplex;
-  /** The bytes received after the headers. */
+  /** The first bytes after the request and its body. */
   readonly head: Buffer;
 }
 
@@ -39,31 +40,10 @@ async function readBody({ request, socket, head }: Upgrade): Promise<JsonObject>
   if (length > BODY_BYTES_MAX)
     throw new RequestError(413, `request body larger than ${BODY_BYTES_MAX} bytes`);
   if (head.length > 0) socket.unshift(head);
-  let bytes = Buffer.alloc(0);
-  while (bytes.length < length) {
-    const chunk = socket.read() as Buffer | null;
-    if (chunk) bytes = Buffer.concat([bytes, chunk]);
-    else await readable(socket);
-  }
-  if (bytes.length > length) socket.unshift(bytes.subarray(length));
-  return JsonObject.parse(bytes.subarray(0, length).toString("utf8"));
-}
-
-function readable(socket: Duplex): Promise<void> {
-  return new Promise((resolve, reject) => {
-    const done = (error?: Error): void => {
-      for (const [event, listener] of listeners) socket.off(event, listener);
-      if (error) reject(error);
-      else resolve();
-    };
-    const ended = (): void => done(badRequest("the body ended too early"));
-    const listeners: readonly (readonly [string, () => void])[] = [
-      ["readable", () => done()],
-      ["end", ended],
-      ["close", ended],
-    ];
-    for (const [event, listener] of listeners) socket.on(event, listener);
+  const body = await text(request).catch(() => {
+    throw badRequest("the body ended too early");
   });
+  return JsonObject.parse(body);
 }
 
 export interface UpgradesModules extends Pick<ApiModules, "execs" | "resumed"> {

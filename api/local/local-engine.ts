@@ -192,9 +192,11 @@ export class LocalEngine implements Passthrough {
       for (let i = 0; i + 1 < rawHeaders.length; i += 2)
         lines.push(`${rawHeaders[i]}: ${rawHeaders[i + 1]}`);
       upstream.write(`${lines.join("\r\n")}\r\n\r\n`);
-      upstream.write(head);
-      socket.pipe(upstream);
       upstream.pipe(socket);
+      pipeline(framedBody(request), upstream, { end: false }).then(() => {
+        upstream.write(head);
+        socket.pipe(upstream);
+      }, end);
     });
   }
 
@@ -280,4 +282,12 @@ async function readReply(response: IncomingMessage): Promise<LocalReply> {
 export function refusalOf({ status, body }: LocalReply): RequestError {
   const message = (body as { readonly message?: unknown } | undefined)?.message;
   return new RequestError(status, typeof message === "string" ? message : "refused");
+}
+
+/** The body of `request` as its headers announce it. Node has removed the framing of its chunks. */
+async function* framedBody(request: IncomingMessage): AsyncIterable<Buffer | string> {
+  if (request.headers["transfer-encoding"] === undefined) return yield* request;
+  for await (const chunk of request as AsyncIterable<Buffer>)
+    yield* [`${chunk.length.toString(16)}\r\n`, chunk, "\r\n"];
+  yield "0\r\n\r\n";
 }

@@ -15,16 +15,18 @@ import { Rig } from "./rig.ts";
 const GREETING = new AbortController().signal;
 
 /** Requests an upgraded connection and resolves with it. */
-function upgraded(socketPath: string, path: string, body: string): Promise<Duplex> {
+function upgraded(socketPath: string, path: string, body: string, how: string): Promise<Duplex> {
   return new Promise((resolve, reject) => {
-    const headers = { Connection: "Upgrade", Upgrade: "tcp", "Content-Length": body.length };
+    const length = how !== "in chunks" && { "Content-Length": body.length };
+    const headers = { Connection: "Upgrade", Upgrade: "tcp", ...length };
     const request = http.request({ socketPath, method: "POST", path, headers });
     request.on("upgrade", (_, socket, head) => {
       socket.unshift(head);
       resolve(socket);
     });
     request.on("error", reject);
-    request.end(body);
+    if (how === "at once") return void request.end(body);
+    request.write(body[0], () => setTimeout(() => request.end(body.slice(1)), 20));
   });
 }
 
@@ -135,8 +137,9 @@ describe("a container engine behind the HTTP API", () => {
     }
   });
 
-  it("takes over upgraded connections, in both directions and half-closed", async () => {
-    const socket = await upgraded(rig.socketPath, "/v1.47/exec/1/start", "{}");
+  for (const how of ["at once", "in parts", "in chunks"])
+  it(`takes over upgraded connections, in both directions and half-closed, after a body ${how}`, async () => {
+    const socket = await upgraded(rig.socketPath, "/v1.47/exec/1/start", "{}", how);
     let text = "";
     socket.on("data", (chunk) => {
       text += String(chunk);

@@ -1,6 +1,7 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import http, { type IncomingMessage, type ServerResponse } from "node:http";
 import { tmpdir } from "node:os";
+import consumers from "node:stream/consumers";
 import { join } from "node:path";
 
 /** The API version that an engine supports, and its preferred builder. */
@@ -45,12 +46,15 @@ export class FakeContainerEngine {
     this.#versions = versions;
     this.#server.on("upgrade", (request, socket, head) => {
       this.seen.push(`upgrade ${request.url}`);
-      socket.write("HTTP/1.1 101 UPGRADED\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\n");
-      socket.write(`head:${String(head)}\n`);
-      socket.on("data", (data) => socket.write(`echo:${String(data)}`));
       // The client may disconnect before the last bytes are sent.
       socket.on("error", () => {});
-      socket.on("end", () => socket.end("bye"));
+      const answer = (body: string): void => {
+        socket.write("HTTP/1.1 101 UPGRADED\r\nConnection: Upgrade\r\nUpgrade: tcp\r\n\r\n");
+        socket.write(`head:${body}${String(head)}\n`);
+        socket.on("data", (data) => socket.write(`echo:${String(data)}`));
+        socket.on("end", () => socket.end("bye"));
+      };
+      consumers.text(request).then(answer, () => socket.destroy());
     });
   }
 
