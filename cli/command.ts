@@ -136,6 +136,13 @@ export class SwarmCommand extends Command {
     const load = this.#load;
     this.#load = undefined;
     await load?.(this);
+    // Commander gives each `--no-x` without an `--x` its default before the hook that loads them.
+    for (const option of load ? this.options.filter(({ negate }) => negate) : []) {
+      const key = option.attributeName();
+      const isAlone = !this.options.some((one) => !one.negate && one.attributeName() === key);
+      if (isAlone && this.getOptionValue(key) === undefined)
+        this.setOptionValueWithSource(key, true, "default");
+    }
     const takesWords = this.registeredArguments.length > 0;
     const isGroup = this.isGroup || this.commands.length > 0;
     if ((isGroup && !takesWords && !this.sharesFlags) || this.#takesConnection) return;

@@ -2,7 +2,7 @@ import type { ChildProcess } from "node:child_process";
 import { mkdir, open, readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { sleep, type Clock } from "../../lib/clock.ts";
-import { invalid, messageOf, SwarmError, unavailable } from "../../lib/errors.ts";
+import { messageOf, SwarmError, unavailable } from "../../lib/errors.ts";
 import { SWARMD_NODE_FLAGS } from "../../contract/node-flags.ts";
 import { packageRoot } from "../../lib/package-root.ts";
 import { spawn } from "../../lib/spawn.ts";
@@ -17,9 +17,6 @@ const POLL_PERIOD_MS = 50;
 const STOP_DEADLINE_MS = 10_000;
 
 const LOG_TAIL_LINES = 10;
-
-/** Maximum length of a unix socket's path on Linux. */
-const SOCKET_PATH_BYTES_MAX = 107;
 
 export interface DaemonOptions {
   readonly endpoint: Extract<Endpoint, { kind: "unix" }>;
@@ -75,11 +72,6 @@ export function daemonStarter(program: readonly string[], clock: Clock): DaemonS
 }
 
 async function prepare({ endpoint, stateDir }: DaemonOptions): Promise<void> {
-  if (Buffer.byteLength(endpoint.path) > SOCKET_PATH_BYTES_MAX)
-    throw invalid(
-      `the socket path ${endpoint.path} is longer than the ${SOCKET_PATH_BYTES_MAX} bytes that ` +
-        "Linux allows. Choose a shorter one with --state-dir or -H",
-    );
   await makeDirectory(stateDir, 0o700);
   await makeDirectory(dirname(endpoint.path), 0o755);
 }

@@ -139,6 +139,12 @@ export function unreachable(endpoint: Endpoint, cause: unknown): SwarmError {
   const details = { errno, endpoint: endpoint.url };
   if (isSwarmError(cause) && cause.details["missing"] !== undefined)
     return unavailable(`cannot reach ${endpoint.url}: ${reason}`, { cause, details });
+  if (endpoint.kind === "unix" && errno === "EINVAL")
+    return new SwarmError(
+      "invalid",
+      `the socket path ${endpoint.path} is longer than the 107 bytes that Linux allows. Choose a shorter one with --state-dir or -H`,
+      { cause, details },
+    );
   if (endpoint.kind === "ssh")
     return unavailable(
       `cannot reach ${endpoint.url}: ${reason}\nTo try it by hand: ssh ssh://${sshHostText(endpoint.machine)} swarm version\nIf that machine is down, name another manager with -H`,

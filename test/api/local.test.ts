@@ -138,18 +138,18 @@ describe("a container engine behind the HTTP API", () => {
   });
 
   for (const how of ["at once", "in parts", "in chunks"])
-  it(`takes over upgraded connections, in both directions and half-closed, after a body ${how}`, async () => {
-    const socket = await upgraded(rig.socketPath, "/v1.47/exec/1/start", "{}", how);
-    let text = "";
-    socket.on("data", (chunk) => {
-      text += String(chunk);
-      if (text.includes("head:{}") && !text.includes("echo")) socket.write("ls");
-      if (text.includes("echo:ls")) socket.end();
+    it(`takes over upgraded connections, in both directions and half-closed, after a body ${how}`, async () => {
+      const socket = await upgraded(rig.socketPath, "/v1.47/exec/1/start", "{}", how);
+      let text = "";
+      socket.on("data", (chunk) => {
+        text += String(chunk);
+        if (text.includes("head:{}") && !text.includes("echo")) socket.write("ls");
+        if (text.includes("echo:ls")) socket.end();
+      });
+      await new Promise((resolve) => socket.once("end", resolve));
+      assert.match(text, /^head:\{\}\n?echo:lsbye$/);
+      assert.equal(engine.seen.at(-1), "upgrade /v1.41/exec/1/start");
     });
-    await new Promise((resolve) => socket.once("end", resolve));
-    assert.match(text, /^head:\{\}\n?echo:lsbye$/);
-    assert.equal(engine.seen.at(-1), "upgrade /v1.41/exec/1/start");
-  });
 
   it("lists its networks together with the cluster's", async () => {
     await rig.post("/networks/create", { Name: "ov", Driver: "overlay" });
