@@ -425,7 +425,9 @@ export async function openApiServer(options: ApiOptions, modules: ApiModules): P
   try {
     const { openHost = (_, listen) => listen() } = options;
     for (const host of options.hosts)
-      await openHost(host, async () => void (await api.listen(host, tls)));
+      await openHost(host, async () => {
+        await api.listen(host, tls);
+      });
   } catch (error) {
     await api.close();
     throw error;

@@ -459,7 +459,11 @@ export function plainCopies(specs: readonly ServiceSpec[], context: PathContext)
   const containers = specs.filter((spec) => !isProcess(spec));
   let errors = 0;
   const { kindOf, filesIn } = context.project;
-  const problems = { error: (): void => void errors++ };
+  const problems = {
+    error: (): void => {
+      errors++;
+    },
+  };
   const relocation = new Relocation(containers, {
     ...context,
     project: { kindOf, filesIn },

@@ -75,7 +75,9 @@ function countingRuntime(): FakeRuntime {
     runtime.steps.length = runtime.graces.length = 0;
     return step === "start" ? sleep(clock, START_MS, signal) : undefined;
   };
-  runtime.started = () => void counts.started++;
+  runtime.started = () => {
+    counts.started++;
+  };
   runtime.stopStatus = () => {
     counts.stopped++;
     return 0;

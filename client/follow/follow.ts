@@ -138,5 +138,8 @@ export function followSwarm(modules: FollowModules, show: (known: Followed) => v
   signal.addEventListener("abort", () => stop(), { once: true });
   void listen();
   managers.request();
-  return () => (hasEvents ? void (isPartial() && lists.request()) : readAll());
+  return () => {
+    if (!hasEvents) readAll();
+    else if (isPartial()) lists.request();
+  };
 }

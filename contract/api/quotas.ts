@@ -16,7 +16,8 @@ export interface QuotaUse {
 }
 
 /** What a change of a service does to a limited resource of its team. */
-export interface QuotaChange extends Required<QuotaUse> {
+export interface QuotaChange extends Omit<QuotaUse, "Limit"> {
+  readonly Limit: number;
   readonly Team: string;
   /** Negative for a reduction. */
   readonly Added: number;

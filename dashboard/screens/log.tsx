@@ -80,7 +80,9 @@ function LogCard(props: Props): JSX.Element {
   const { name, whole, parts, writerOf, originOf, isWanted } = props;
   const [chosen, choose] = useState<Part>();
   const box = useRef<HTMLDivElement>(null);
-  useEffect(() => void (isWanted && box.current?.focus()), [isWanted]);
+  useEffect(() => {
+    if (isWanted) box.current?.focus();
+  }, [isWanted]);
   const [search, setSearch] = useState("");
   const [count, setCount] = useState(LINES_STEP);
   const [attempt, setAttempt] = useState(0);

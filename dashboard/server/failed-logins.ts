@@ -31,6 +31,8 @@ export class FailedLogins {
     if (count.failures >= FAILURES_MAX) return undefined;
     count.failures++;
     this.#counts.set(address, count);
-    return () => void count.failures--;
+    return () => {
+      count.failures--;
+    };
   }
 }

@@ -200,8 +200,9 @@ export class TreeTransfer implements AsyncDisposable {
       this.#client.report({ ...progress, doneBytes });
       onTraffic?.();
     };
-    const onProgress = ({ step }: WorkProgress): void =>
-      void (step === "released" && onReleased?.());
+    const onProgress = ({ step }: WorkProgress): void => {
+      if (step === "released") onReleased?.();
+    };
     const subject = progress.subject ?? "";
     const send = (): End["work"] => sender.work;
     const transfer = { subject, senderId: sender.nodeId, send, receiver, onSent, onProgress };

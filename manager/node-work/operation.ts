@@ -33,7 +33,9 @@ export async function* operate(
   const client: Client = {
     signal,
     inputs,
-    send: async (output) => void (await queue.put(output, signal)),
+    send: async (output) => {
+      await queue.put(output, signal);
+    },
     report: (fields) => {
       const progress = make("WorkProgress", fields);
       const key = [progress.step, progress.subject, progress.node].join("\0");

@@ -57,7 +57,9 @@ describe("the relay at Docker's socket", () => {
   });
 
   it("holds a client while swarmd restarts", async () => {
-    onRetry = (nowMs) => void (nowMs === SWARMD_WAIT_MS / 2 && serve("swarmd"));
+    onRetry = (nowMs) => {
+      if (nowMs === SWARMD_WAIT_MS / 2) serve("swarmd");
+    };
     assert.equal(await ask("/containers/json"), "swarmd");
   });
 

@@ -143,7 +143,9 @@ describe("copying files between a task and this machine", () => {
   });
 
   it("gives the engine no device from an operator", async () => {
-    const write = async (_: string, archive: Readable) => void (await buffer(archive));
+    const write = async (_: string, archive: Readable) => {
+      await buffer(archive);
+    };
     const access = { files: async () => ({ write }) } as unknown as TaskAccess;
     const ask = make("ArchiveAsk", { action: "write", path: "/", isPlain: true });
     const answer = archiveAnswer(ask, () => access, new AbortController().signal);

@@ -72,8 +72,9 @@ export async function swarm(lab: Lab, ...args: readonly string[]): Promise<strin
 
 /** Makes the machines' firewalls drop the packets of direct transfers, until it is disposed. */
 export async function dropDirectTransfers(lab: Lab): Promise<AsyncDisposable> {
-  const onAll = async (command: string): Promise<void> =>
-    void (await Promise.all(lab.members.map(({ host }) => host.run(command))));
+  const onAll = async (command: string): Promise<void> => {
+    await Promise.all(lab.members.map(({ host }) => host.run(command)));
+  };
   const chain = `chain input { type filter hook input priority 0; tcp dport ${DEFAULTS.transferPort} drop; }`;
   await onAll(`nft 'table inet transfers { ${chain}; }'`);
   return { [Symbol.asyncDispose]: () => onAll("nft delete table inet transfers") };

@@ -72,7 +72,9 @@ function connect({ assignmentBytes = 1 } = {}) {
       return caller;
     },
     onError: (error) => assert.fail(String(error)),
-    disconnect: () => void state.disconnects++,
+    disconnect: () => {
+      state.disconnects++;
+    },
   });
   async function* wire(messages: AsyncIterable<StreamMessage>) {
     for await (const message of messages) {

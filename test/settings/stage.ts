@@ -195,7 +195,9 @@ class Stage {
       engine: api,
       swarmd: api,
       run,
-      follow: async (script) => void (await run(script)),
+      follow: async (script) => {
+        await run(script);
+      },
     };
   }
 }

@@ -25,6 +25,8 @@ export interface Rows {
 /** Adapts the generator's draft 7 to OpenAPI 3.1. A number is an integer unless it is tagged `@format double`. */
 function adapted(key: string, value: unknown): unknown {
   if (key === "$ref") return String(value).replace("#/definitions/", "#/components/schemas/");
+  // The generator closes mapped types, such as `Partial<T>`, whatever its configuration says.
+  if (key === "additionalProperties" && value === false) return undefined;
   if (typeof value !== "object" || value === null) return value;
   const { type, format, deprecated } = value as Record<string, unknown>;
   if (typeof deprecated === "string")

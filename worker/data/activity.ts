@@ -43,7 +43,11 @@ export class Activity {
   flushing(): Disposable {
     this.#flushes++;
     this.#lowestUnwrittenKb = Infinity;
-    return { [Symbol.dispose]: () => void this.#flushes-- };
+    return {
+      [Symbol.dispose]: () => {
+        this.#flushes--;
+      },
+    };
   }
 
   /** Whether anything has happened since the last call. */

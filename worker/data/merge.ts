@@ -96,7 +96,10 @@ class Walk {
         if (wanted.isDirectory() && found.isDirectory()) return await this.merge(path, there);
         // A link in a folder's place may lead to files that the service needs, and that the set does not have.
         if (wanted.isDirectory()) throw notFolder(path);
-        if (await this.#isSame(from, to, wanted, found, there)) return void this.same++;
+        if (await this.#isSame(from, to, wanted, found, there)) {
+          this.same++;
+          return;
+        }
         if (!this.#writes || this.#how.existing !== ExistingFiles.REPLACE)
           return this.#noteDiffering(path);
         const kept = await this.#freeName(directory, name);

@@ -47,7 +47,9 @@ const FROM_CHANGES =
 /** Calls `onFault` for each message that a change of files does not explain. The tool itself keeps only the last ones. */
 function watchMessages({ child }: Tool, onFault: (line: string) => void): void {
   const lines = createInterface(child.stderr as Readable).on("error", () => {});
-  lines.on("line", (line) => void (FROM_CHANGES.test(line) || onFault(line)));
+  lines.on("line", (line) => {
+    if (!FROM_CHANGES.test(line)) onFault(line);
+  });
 }
 
 /**

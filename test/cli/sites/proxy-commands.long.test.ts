@@ -140,7 +140,9 @@ describe("a repeated swarm proxy enable", () => {
         monotonic: () => now,
         after: (_ms, fire) => systemClock.after(0, fire),
       };
-      api.script(({ path }) => void (path === "/nodes" && (now += 30_000)));
+      api.script(({ path }) => {
+        if (path === "/nodes") now += 30_000;
+      });
       const { status, out, err } = await enable("", { clock });
       assert.equal(status, 1);
       assert.match(err, cause);
@@ -151,7 +153,9 @@ describe("a repeated swarm proxy enable", () => {
   it("names no next step after Ctrl-C, because the proxy may not run", async () => {
     proxyHas("own:1", task("t1", PLACE, "preparing"));
     const interrupt = new AbortController();
-    api.script(({ path }) => void (path === "/tasks" && interrupt.abort()));
+    api.script(({ path }) => {
+      if (path === "/tasks") interrupt.abort();
+    });
     const { out, err } = await enable("", { signal: interrupt.signal });
     assert.match(err, /Operation continuing in background/);
     assert.doesNotMatch(out, /Certificates come from|Next:/);

@@ -96,7 +96,9 @@ describe("the consistency of a set", () => {
       world.told.some(({ step }) => step === "pause") &&
       world.start("pay", "w1");
     const sent: Uint8Array[] = [];
-    const send = async (one: AccessOutput) => void (one.kind === "stdout" && sent.push(one.stdout));
+    const send = async (one: AccessOutput) => {
+      if (one.kind === "stdout") sent.push(one.stdout);
+    };
     await assert.rejects(
       backUpVolume(download, world.modules, { ...world.client(), send }),
       errorWith({ reason: "changed-meanwhile" }),
@@ -123,7 +125,9 @@ describe("the consistency of a set", () => {
     const file = world.path("w1/volumes/data/_data/rows");
     fs.utimesSync(file, 1_000, 1_000);
     const sent: Uint8Array[] = [];
-    const send = async (one: AccessOutput) => void (one.kind === "stdout" && sent.push(one.stdout));
+    const send = async (one: AccessOutput) => {
+      if (one.kind === "stdout") sent.push(one.stdout);
+    };
     const report = ({ step }: Fields<WorkProgress>): void => {
       if (step === "pause" || step === "resume") fs.writeFileSync(file, step.slice(0, 5));
       fs.utimesSync(file, 1_000, 1_000);

@@ -164,7 +164,9 @@ describe("single files of a set", function () {
     // The signal is asked before each file: three times in the trial, then for d, and then for the first one in it.
     let asked = 0;
     const signal = Object.assign(new AbortController().signal, {
-      throwIfAborted: () => void (++asked === 5 && world.sh(`mv d moved; ln -s ${outside} d`)),
+      throwIfAborted: () => {
+        if (++asked === 5) world.sh(`mv d moved; ln -s ${outside} d`);
+      },
     });
     await merge({ ...how, signal, existing: ExistingFiles.REPLACE });
     assert.equal(world.sh("ls moved"), "a\nb\n");

@@ -579,9 +579,9 @@ describe("operations on volumes", () => {
         world.clock.set(1_000);
         void world.lead(true);
       };
-      world.store.onCommit(
-        () => void (tasksOf("db").length > 0 && log.length > 0 && log.push(rows().join())),
-      );
+      world.store.onCommit(() => {
+        if (tasksOf("db").length > 0 && log.length > 0) log.push(rows().join());
+      });
       await assert.rejects(restore());
       await ended("db", 2);
       assert.equal(operationOf("db")?.phase, Phase.SUCCEEDED);
@@ -647,7 +647,9 @@ describe("operations on volumes", () => {
       await until(() => tasksOf("db").length === 0 && log.length > 0);
       await restoreHalf();
       await scale(1);
-      world.store.onCommit(() => void (tasksOf("db").length > 0 && log.push(rows().join())));
+      world.store.onCommit(() => {
+        if (tasksOf("db").length > 0) log.push(rows().join());
+      });
       await world.clock.advance(30_000);
       await until(() => log.includes("start"));
       assert.deepEqual([...new Set(log)].toSorted(), ["row 2,row 2", "start", "stop"]);

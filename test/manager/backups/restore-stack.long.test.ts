@@ -68,7 +68,9 @@ describe("the restore of a stack", function () {
   const allEnded = () => until(() => operations().every(hasEnded));
 
   function watchTasks(): void {
-    world.store.onCommit(() => void (running().length > 0 && seen.add(rows())));
+    world.store.onCommit(() => {
+      if (running().length > 0) seen.add(rows());
+    });
   }
 
   /** Calls `act` once, before a node does that step on the volume. */

@@ -920,7 +920,9 @@ describe("the swarm's backup schedule", () => {
       const client = {
         ...world.client(),
         signal: user.signal,
-        report: ({ step = "" }) => void (step === "recovered" && user.abort()),
+        report: ({ step = "" }) => {
+          if (step === "recovered") user.abort();
+        },
       };
       const restoreService = make("RestoreServiceWork", { service: "agent" });
       await assert.rejects(

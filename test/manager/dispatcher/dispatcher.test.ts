@@ -459,7 +459,7 @@ describe("dispatcher", () => {
   });
 
   it("orphans the tasks of a node that has been down for long", async () => {
-    const { store, dispatcher, stop } = await open({
+    const { store, stop } = await open({
       brokenStreamGraceMs: 2,
       newLeaderGraceMs: 5,
       unknownGraceMs: 5,
@@ -468,7 +468,6 @@ describe("dispatcher", () => {
     await until(store, (view) => view.task.get("t2")?.status?.state === TaskState.ORPHANED);
     await stop();
     assert.equal(store.view.node.get("n2")?.status?.state, NodeState.DOWN);
-    void dispatcher;
   });
 
   it("ends every session when leadership ends", async () => {

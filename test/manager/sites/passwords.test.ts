@@ -44,7 +44,15 @@ describe("the passwords of a site", () => {
     const text = `ann:a\nbo:b\ncy:${bcrypt("12")}`;
     const [here, there] = [secretOf(text), secretOf(text)];
     let turns = 0;
-    await hashAhead([here, here], { turn: async () => void turns++ }, new AbortController().signal);
+    await hashAhead(
+      [here, here],
+      {
+        turn: async () => {
+          turns++;
+        },
+      },
+      new AbortController().signal,
+    );
     assert.equal(turns, 3);
     assert.deepEqual(accountsIn(here), accountsIn(there));
     assert.ok(compareSync("a", accountsIn(here)[0]!.hash));

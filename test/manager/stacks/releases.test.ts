@@ -60,7 +60,11 @@ describe("the state of a stack's releases", function () {
       await eventually("a task runs", running, 15_000);
       await store.update((tx) => {
         const task = running()!;
-        const status = { ...task.status!, state: TaskState.FAILED, appliedAtMs: Date.now() + 1 };
+        const status = {
+          ...task.status!,
+          state: TaskState.FAILED,
+          appliedAtMs: systemClock.now() + 1,
+        };
         tx.update("task", { ...task, status });
       });
       assert.equal(await states(), expected);

@@ -74,7 +74,8 @@ async function moveAll(client: SimClient, node: string): Promise<void> {
 async function retried(attempt: () => Promise<unknown>): Promise<void> {
   for (;;)
     try {
-      return void (await attempt());
+      await attempt();
+      return;
     } catch (error) {
       if (!isSwarmError(error, "out-of-sequence")) throw error;
     }

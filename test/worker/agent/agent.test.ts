@@ -62,7 +62,9 @@ describe("an agent", () => {
         listeners.add(listener);
         return () => listeners.delete(listener);
       },
-      onSessionEnd: () => void ended++,
+      onSessionEnd: () => {
+        ended++;
+      },
     });
     await eventually("it waits after the refusal", () => ended === 1);
     assert.deepEqual([leader.dialled.length, leader.sessions], [1, 0]);

@@ -113,7 +113,9 @@ describe("reporter", () => {
     const signal = new AbortController().signal;
     let heard = 0;
     const wait = (): Promise<void> =>
-      reporter.whenAcknowledged("a", signal).then(() => void heard++);
+      reporter.whenAcknowledged("a", signal).then(() => {
+        heard++;
+      });
     await wait();
     reporter.report(task("b"), status(TaskState.STARTING));
     await clock.advance(0);

@@ -164,7 +164,9 @@ export async function* offsiteOutputs(
 ): AsyncIterable<AccessOutput> {
   using link = linked(signal);
   const reports = new BoundedQueue<number>(1, () => 1);
-  const onProgress = (doneBytes: number): void => void (reports.isFull || reports.add(doneBytes));
+  const onProgress = (doneBytes: number): void => {
+    if (!reports.isFull) reports.add(doneBytes);
+  };
   const copy = copyTree(tree, work, { noteDamage, onProgress }, link.signal);
   const ended = Promise.allSettled([copy]).then(() => reports.end());
   try {

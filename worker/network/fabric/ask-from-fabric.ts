@@ -24,7 +24,9 @@ export function askFromFabric(udp: Datagrams, sockets: Sockets): AskResolver {
     let release = (): void => {};
     let take = (_response: Buffer): void => {};
     const answered = new Promise<Buffer>((resolve, reject) => {
-      take = (response) => void (isResponseTo(response, query) && resolve(response));
+      take = (response) => {
+        if (isResponseTo(response, query)) resolve(response);
+      };
       addTo(waiting, address, take);
       release = onAbort(signal, () => reject(signal.reason));
       udp.send(query, port, address, (error) => error && reject(error));

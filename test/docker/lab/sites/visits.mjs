@@ -25,7 +25,10 @@ async function visit() {
       .on("error", () => resolve(0))
       .end("row");
   });
-  if (status !== 200) return void seen.failed++;
+  if (status !== 200) {
+    seen.failed++;
+    return;
+  }
   const nowMs = uptimeMs();
   if (seen.served++ === 0) fs.writeFileSync(`${dir}/served`, "");
   seen.longestSilenceMs = Math.max(seen.longestSilenceMs, nowMs - (lastMs ?? nowMs));
