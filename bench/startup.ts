@@ -47,7 +47,7 @@ export async function startupSuite(
   options: BenchOptions,
   { directory, say, signal }: BenchModules,
 ): Promise<readonly CaseResult[]> {
-  // It slows down every start of Node.js 20, and most machines do not set it.
+  // It slows down the start of a program that uses TLS, and most machines do not set it.
   delete process.env.NODE_EXTRA_CA_CERTS;
   const withDocker = BenchNetwork.isPossible() && hasEngines() && isInstalled("docker");
   if (!withDocker) say("without Docker: that needs root, dockerd and docker");

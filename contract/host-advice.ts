@@ -1,5 +1,8 @@
 /** Advice on missing programs, which differs between distributions. */
 
+/** The one library that the Node.js of Skep's packages needs, and that minimal servers lack. */
+export const LIBATOMIC = "libatomic.so.1";
+
 const UTIL_LINUX = { flock: "util-linux", nsenter: "util-linux", unshare: "util-linux" };
 const COMMON = {
   ...UTIL_LINUX,
@@ -7,6 +10,7 @@ const COMMON = {
   ip: "iproute2",
   bridge: "iproute2",
   pasta: "passt",
+  [LIBATOMIC]: "libatomic1",
 };
 
 /** For each package manager, the packages that are not named like their programs. */
@@ -18,6 +22,7 @@ const PACKAGES: Readonly<Record<string, Readonly<Record<string, string>>>> = {
     conntrack: "conntrack-tools",
     ip: "iproute",
     bridge: "iproute",
+    [LIBATOMIC]: "libatomic",
   },
   zypper: { ...COMMON, ssh: "openssh-clients", conntrack: "conntrack-tools" },
 };

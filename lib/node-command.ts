@@ -1,7 +1,8 @@
 /**
  * Node.js opens its debugger on SIGUSR1, to every local user and without a login. A listener prevents that only once
- * JavaScript runs, and Node.js 20 has no `--disable-sigusr1`. This flag gives the debugger a multicast address, to which
- * no TCP socket can be bound, so it protects a process from its first instruction.
+ * JavaScript runs, and `--disable-sigusr1` blocks the signal also for listeners, such as that of swarmd's report. This flag
+ * gives the debugger a multicast address, to which no TCP socket can be bound, so it protects a process from its first
+ * instruction.
  */
 export const NO_DEBUGGER_FLAG = "--inspect-port=[ff00::]:0";
 

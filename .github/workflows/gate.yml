@@ -12,7 +12,7 @@ jobs:
     timeout-minutes: 40
     # The tests need root on Debian, and their machines a file system that is not an overlay.
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged --init --cgroupns=host
       volumes: [/tmp, /var/cache/skep-lab]
     steps:
@@ -27,6 +27,6 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
-        with: { node-version: 24 }
+        with: { node-version: 26 }
       - run: npm ci
       - run: npm run test:client

@@ -29,7 +29,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     container:
-      image: node:20-bookworm
+      image: node:26-bookworm
       options: --privileged --init --cgroupns=host
       volumes: [/tmp, /var/cache/skep-lab]
     steps:
@@ -50,13 +50,11 @@ jobs:
       fail-fast: false
       matrix:
         runner: [ubuntu-24.04, ubuntu-24.04-arm]
-        node: [22, 24]
     runs-on: ${{ matrix.runner }}
     timeout-minutes: 20
     steps:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
-        with:
-          node-version: ${{ matrix.node }}
+        with: { node-version: 26, check-latest: true }
       - run: npm ci
       - run: npm test

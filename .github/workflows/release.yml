@@ -18,7 +18,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - uses: actions/setup-node@v5
-        with: { node-version: 24, check-latest: true }
+        with: { node-version: 26, check-latest: true }
       - run: test "$GITHUB_REF_NAME" = "v$(node -p 'require("./package.json").version')"
       - run: sudo apt-get update && sudo apt-get install -y rpm
       - run: npm ci
@@ -37,7 +37,7 @@ jobs:
       - uses: actions/checkout@v5
         with: { persist-credentials: false }
       - uses: actions/setup-node@v5
-        with: { node-version: 24 }
+        with: { node-version: 26 }
       - uses: actions/download-artifact@v5
         with: { pattern: packages-*, path: packages, merge-multiple: true }
       - run: npm ci && npm pack --pack-destination packages

@@ -25,6 +25,7 @@ import {
   buildNotes,
   hostNotes,
   hostObstacles,
+  missingPrerequisites,
   mountObstacles,
   portObstacles,
   refuseObstacles,
@@ -172,7 +173,9 @@ async function installMissing(
     const commands = [installCommand(facts), facts.lacksBuildx && buildxCommand(facts)];
     return `  ${host.destination}: ${commands.filter(Boolean).join(", ")}${start}`;
   });
-  const isNeeded = lacking.some(({ facts }) => facts.lacksEngine || facts.missingTools.length > 0);
+  const isNeeded = lacking.some(
+    ({ facts }) => facts.lacksEngine || missingPrerequisites(facts).length > 0,
+  );
   if (!(await mayInstall(plan.join("\n"), isNeeded))) {
     if (!isNeeded) return false;
     throw failedPrecondition("nothing was changed: the hosts cannot join without these packages");

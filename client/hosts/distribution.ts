@@ -1,6 +1,6 @@
 /** Installs Docker Engine and the other prerequisites from the packages of a host's distribution. */
 import { installAdvice } from "../../contract/host-advice.ts";
-import type { RemoteHostFacts } from "./prerequisites.ts";
+import { missingPrerequisites, type RemoteHostFacts } from "./prerequisites.ts";
 
 /** The package of Docker Engine for each package manager. With dnf, `docker` may be Podman. */
 const ENGINES: Readonly<Record<string, string>> = {
@@ -17,7 +17,7 @@ const APT_FLAGS =
 export function installCommand(facts: RemoteHostFacts): string {
   const engine = ENGINES[facts.packageManager];
   if (engine === undefined) return "";
-  const tools = [...facts.missingTools, ...facts.missingDataTools];
+  const tools = [...missingPrerequisites(facts), ...facts.missingDataTools];
   const missing = facts.lacksEngine ? [engine, ...tools] : tools;
   return missing.length === 0 ? "" : installAdvice(facts.packageManager, missing);
 }
@@ -52,5 +52,5 @@ export function installScript(facts: RemoteHostFacts): string {
 export function onceInstalled(facts: RemoteHostFacts): RemoteHostFacts {
   if (installCommand(facts) === "") return facts;
   const dockerSwarm = facts.lacksEngine ? "inactive" : facts.dockerSwarm;
-  return { ...facts, dockerSwarm, missingTools: [] };
+  return { ...facts, dockerSwarm, missingTools: [], lacksLibatomic: false };
 }

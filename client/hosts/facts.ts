@@ -1,7 +1,7 @@
 import { PRIVATE_MOUNTS_SCRIPT } from "../../contract/engine-mounts.ts";
 import { FIRST_WITHOUT_BUILDKIT } from "../../lib/buildkit.ts";
 import { isSwarmError, messageOf } from "../../lib/errors.ts";
-import { PACKAGE_MANAGERS } from "../../contract/host-advice.ts";
+import { LIBATOMIC, PACKAGE_MANAGERS } from "../../contract/host-advice.ts";
 import type { Host } from "./host.ts";
 import type { RemoteHostFacts, Installation, PackageKind } from "./prerequisites.ts";
 
@@ -13,6 +13,7 @@ const SCRIPT = `
   [ ! -d /run/systemd/system ] || echo systemd=yes
   echo "missing=$(for tool in nft ip conntrack tar gzip flock; do has $tool || printf '%s ' $tool; done)"
   echo "data=$(has rsync || printf 'rsync '; tar --version 2>/dev/null | grep -q GNU || printf tar)"
+  if known=$(/sbin/ldconfig -p 2>/dev/null); then case $known in *${LIBATOMIC}*) ;; *) echo libatomic=missing ;; esac; fi
   if [ -e /proc/net/ip_vs ] || modprobe -n ip_vs 2>/dev/null; then echo ipvs=yes; fi
   echo "engine=$(timeout 20 docker info --format '{{.Swarm.LocalNodeState}}' 2>/dev/null)"
   has docker || has dockerd || echo bare=yes
@@ -67,6 +68,7 @@ export async function readFacts(
     hasSystemd: fact("systemd") !== "",
     missingTools: words("missing"),
     missingDataTools: words("data"),
+    lacksLibatomic: fact("libatomic") !== "",
     hasIpvs: fact("ipvs") !== "",
     dockerSwarm: fact("engine"),
     lacksEngine: fact("bare") !== "",

@@ -7,7 +7,7 @@ import {
 } from "../../contract/engine-mounts.ts";
 import { BUILDX_ADVICE } from "../../lib/buildkit.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
-import { installAdvice } from "../../contract/host-advice.ts";
+import { installAdvice, LIBATOMIC } from "../../contract/host-advice.ts";
 
 export type PackageKind = "deb" | "rpm" | "tar";
 
@@ -22,6 +22,8 @@ export interface RemoteHostFacts {
   readonly missingTools: readonly string[];
   /** Which of `rsync` and GNU `tar` are missing. Only volume moves and backups need them. */
   readonly missingDataTools: readonly string[];
+  /** Whether it lacks the library without which no package of Skep runs. */
+  readonly lacksLibatomic: boolean;
   /** Whether its kernel has IPVS, or can load it. */
   readonly hasIpvs: boolean;
   /** The engine's own `LocalNodeState`; empty if no engine answers. */
@@ -67,13 +69,26 @@ export function unreachableHost(Subject: string, reason: string): Obstacle {
   };
 }
 
+/** What a host must get before it can become a node. An installed Skep is used as it is, so it needs no library. */
+export function missingPrerequisites(facts: RemoteHostFacts): readonly string[] {
+  const needsLibatomic = facts.lacksLibatomic && facts.installation === "none";
+  return needsLibatomic ? [...facts.missingTools, LIBATOMIC] : facts.missingTools;
+}
+
+/** What keeps a package from running on a host whose older Skep runs. */
+export function missingLibatomic(Subject: string, { packageManager }: RemoteHostFacts): Obstacle {
+  const Cause = `it lacks the library ${LIBATOMIC}, which the package's Node.js needs`;
+  return { Subject, Cause, Remedy: installAdvice(packageManager, [LIBATOMIC]) };
+}
+
 /** What keeps Skep from running on a host. `hasPackage` is whether it can be installed from here. */
 export function hostObstacles(
   Subject: string,
   facts: RemoteHostFacts,
   hasPackage: boolean,
 ): readonly Obstacle[] {
-  const { missingTools, clockOffMs } = facts;
+  const { clockOffMs } = facts;
+  const missing = missingPrerequisites(facts);
   const checks: readonly (readonly [isMet: boolean, cause: string, remedy: string])[] = [
     [facts.hasSystemd, "systemd does not run there", "start swarmd there yourself: swarm join"],
     [
@@ -82,9 +97,9 @@ export function hostObstacles(
       "install Docker Engine and its CLI, then: systemctl start docker",
     ],
     [
-      missingTools.length === 0,
-      `programs are missing: ${missingTools.join(", ")}`,
-      installAdvice(facts.packageManager, missingTools),
+      missing.length === 0,
+      `prerequisites are missing: ${missing.join(", ")}`,
+      installAdvice(facts.packageManager, missing),
     ],
     [
       clockOffMs <= CLOCK_OFF_MAX_MS,

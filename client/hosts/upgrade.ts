@@ -12,7 +12,12 @@ import { listNodes, readiness } from "./membership.ts";
 import { confirmUnlockKey, examineNode, unlockNode, type NodeAccess } from "./node-hosts.ts";
 import { missingPackage, packageFor, type Package } from "./package-choice.ts";
 import { installPackage } from "./package.ts";
-import { refuseObstacles, type Installation, type Obstacle } from "./prerequisites.ts";
+import {
+  missingLibatomic,
+  refuseObstacles,
+  type Installation,
+  type Obstacle,
+} from "./prerequisites.ts";
 import { refuseUnsupportedNodes } from "./releases.ts";
 import { about, until, type HostWork } from "./until.ts";
 
@@ -42,9 +47,9 @@ async function examine(
   const facts = await examineNode(work, node, host);
   if ("Cause" in facts) return facts;
   const pack = packageFor(packages, facts);
-  return pack
-    ? { node, host, pack, installation: facts.installation }
-    : missingPackage(nodeName(node), facts);
+  if (!pack) return missingPackage(nodeName(node), facts);
+  if (facts.lacksLibatomic) return missingLibatomic(nodeName(node), facts);
+  return { node, host, pack, installation: facts.installation };
 }
 
 async function brokenNow(manager: Api): Promise<readonly Finding[]> {

@@ -239,7 +239,7 @@ describe("swarm install", () => {
     assert.match(swarmd, /^ExecStart="\/opt\/my apps\/100%%\/swarmd" --state-dir /m);
     assert.equal(
       /^ExecStart=(.*)/m.exec(fabric)?.[1],
-      '/opt/node/bin/node --inspect-port=[ff00::]:0 --max-semi-space-size=1 --no-opt "/opt/my $$apps/dist/node/fabric-entry.js" ' +
+      '/opt/node/bin/node --inspect-port=[ff00::]:0 --max-semi-space-size=1 --no-opt --no-maglev "/opt/my $$apps/dist/node/fabric-entry.js" ' +
         "--dir /var/lib/skep-fabric --namespace /run/netns/skep",
     );
   });

@@ -4,18 +4,19 @@ import fs from "node:fs";
 import path from "node:path";
 import { OWN_ADDRESS } from "../fakes/loopback.ts";
 import { debianMirror, IMAGES } from "../lab/image.ts";
+import { nodeBuild, PACKAGED_NODE } from "../lab/node-build.ts";
 import { until, useCluster } from "../system/cluster.ts";
 
-const ROOT = path.join(IMAGES, "arm64-node");
+const ROOT = path.join(IMAGES, "arm64-libraries");
 
-/** A script in `dir` that runs Debian's Node.js for arm64 in QEMU. Its children use the script too, so the kernel needs no handler. */
+/** A script in `dir` that runs Node.js for arm64 in QEMU. Its children use the script too, so the kernel needs no handler. */
 function emulatedNode(dir: string): string {
   if (!fs.existsSync(ROOT)) {
     const partial = fs.mkdtempSync(`${ROOT}-`);
     const options = [
       "--variant=extract",
       "--architectures=arm64",
-      "--include=nodejs",
+      "--include=libstdc++6,libatomic1",
       "--skip=check/qemu",
     ];
     execFileSync("mmdebstrap", [...options, "trixie", partial, debianMirror()], { stdio: "pipe" });
@@ -24,7 +25,7 @@ function emulatedNode(dir: string): string {
   }
   const script = path.join(dir, "node");
   fs.writeFileSync(`${script}.cjs`, `process.execPath = ${JSON.stringify(script)};`);
-  const command = `qemu-aarch64 -cpu cortex-a72 -L ${ROOT} ${ROOT}/usr/bin/node --require ${script}.cjs`;
+  const command = `qemu-aarch64 -cpu cortex-a72 -L ${ROOT} ${nodeBuild(PACKAGED_NODE, "arm64")} --require ${script}.cjs`;
   fs.writeFileSync(script, `#!/bin/sh\nexec ${command} "$@"\n`, { mode: 0o755 });
   return script;
 }

@@ -3,15 +3,15 @@ import { lstat, mkdir, mkdtemp, realpath, rm, symlink } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { packageVersion } from "../../lib/package-root.ts";
+import { PACKAGED_NODE } from "../lab/node-build.ts";
 import { run } from "../system/swarm-process.ts";
 import { Installation, outputOf, pack, ROOT, type Toolchain } from "./npm-install.ts";
 import { checkStackTraces } from "./npm-stack-traces.ts";
 
 /** Versions of Node.js and npm. The first is the oldest Node.js that Skep supports. */
 const VERSIONS = [
-  ["20.15.0", "10.7.0"],
-  ["22.24.0", "10.9.4"],
-  ["24.24.0", "11.6.2"],
+  ["26.0.0", "11.12.1"],
+  [PACKAGED_NODE, "12.2.3"],
 ] as const;
 
 /** Installs these versions of Node.js and npm from the npm registry into `prefix`. */

@@ -5,8 +5,12 @@ import os from "node:os";
 import path from "node:path";
 import { supportWarning } from "../../tools/package/runtime.ts";
 import { eventually } from "../fakes/eventually.ts";
+import { addRsync } from "../lab/data-lab.ts";
+import { removeLibatomic } from "../lab/libatomic.ts";
 import type { Machine } from "../lab/machine.ts";
+import { nodeBuild } from "../lab/node-build.ts";
 import { HOOK_LIMIT_MS, useSite } from "../lab/site.ts";
+import { allowSsh } from "../lab/ssh.ts";
 import { run, type Run } from "../system/swarm-process.ts";
 
 const ROOT = path.join(import.meta.dirname, "..", "..");
@@ -18,6 +22,8 @@ const NEXT = "99.0.0";
 const DEB = `skep_${VERSION}_${process.arch === "x64" ? "amd64" : process.arch}.deb`;
 const UNPACKED = `skep-${VERSION}-linux-${process.arch}`;
 const TARBALL = `${UNPACKED}.tar.gz`;
+/** Room for all three packages, and for the copies that an upgrade makes. */
+const DISK_MEGABYTES = 2_000;
 const STATE = "/var/lib/skep";
 const CONFIG = "/etc/skep/swarmd.yaml";
 
@@ -143,10 +149,10 @@ describe("npm run package", () => {
   });
 
   it("warns of a runtime that gets no security fixes", () => {
-    const warning = (version: string) => supportWarning(version, Date.parse("2026-12-01"));
-    assert.match(warning("v20.20.2"), /no security fixes since 2026-04-30/);
-    assert.match(warning("v25.0.0"), /not a known LTS/);
-    assert.equal(warning("v24.1.0"), "");
+    const warning = (version: string, day: string) => supportWarning(version, Date.parse(day));
+    assert.match(warning("v26.1.0", "2029-05-01"), /no security fixes since 2029-04-30/);
+    assert.match(warning("v99.0.0", "2027-01-01"), /not a known LTS/);
+    assert.equal(warning("v26.1.0", "2027-01-01"), "");
   });
 
   it("refuses a runtime without its licence, and one that does not exist", async () => {
@@ -169,13 +175,14 @@ describe("the packages for servers", function () {
 
   before(async () => {
     out = path.join(site().dir, "packages");
-    const { code, err } = await npmRunPackage("--out", out);
+    const { code, err } = await npmRunPackage("--out", out, "--node", nodeBuild());
     assert.equal(code, 0, err);
     execFileSync("tar", ["-xf", path.join(out, TARBALL), "-C", site().dir]);
   });
 
   async function boot(name: string): Promise<Machine> {
     const machine = await site().boot(name);
+    machine.disk.resize(DISK_MEGABYTES);
     await machine.copy([DEB, RPM, TARBALL].map((file) => path.join(out, file)));
     return machine;
   }
@@ -186,7 +193,9 @@ describe("the packages for servers", function () {
       JSON.parse(fs.readFileSync(path.join(...file), "utf8")) as T;
     type Locked = Readonly<Record<string, { version: string; dev?: boolean }>>;
     const { packages } = read<{ packages: Locked }>(ROOT, "package-lock.json");
-    const wanted = Object.entries(packages).filter(([, { dev }]) => !dev);
+    const wanted = Object.entries(packages).filter(
+      ([name, { dev }]) => !dev && !name.startsWith("node_modules/bare-"),
+    );
     const found = Object.keys(packages).filter((name) => fs.existsSync(path.join(bundle, name)));
     assert.deepEqual(
       found.map((name) => [name, read<Locked[string]>(bundle, name, "package.json").version]),
@@ -252,7 +261,7 @@ describe("the packages for servers", function () {
 
       before(async () => {
         machine = await boot(kind.name);
-        await machine.run("rm -f /usr/bin/node /usr/bin/nodejs");
+        await machine.run("rm /usr/bin/node");
         pristine = await pathsOn(machine);
       });
 
@@ -367,6 +376,48 @@ describe("the packages for servers", function () {
       const states = await machine.try("systemctl is-active swarmd; systemctl is-enabled swarmd");
       assert.equal(states.out, "inactive\ndisabled\n");
       assert.equal(await machine.run(`find ${STATE} -type f`), data);
+    });
+  });
+
+  describe("on machines without libatomic", () => {
+    let first: Machine;
+    let second: Machine;
+
+    before(async () => {
+      [first, second] = [await site().add("minimal1"), await site().add("minimal2")];
+      await allowSsh(site(), [first, second]);
+      for (const machine of [first, second]) {
+        await machine.boot();
+        await removeLibatomic(machine);
+      }
+      await first.copy([DEB, TARBALL].map((file) => path.join(out, file)));
+    });
+
+    it("the .tar.gz and dpkg name the package to install, and change nothing", async () => {
+      const before = await pathsOn(first);
+      const ofTar = await first.try(script("tar.gz", 0));
+      assert.equal(ofTar.code, 1);
+      assert.match(ofTar.err, /needs the library libatomic.so.1. Next: apt install libatomic1,/);
+      const ofDpkg = await first.try(`dpkg --install ${DEB}`);
+      assert.equal(ofDpkg.code, 1);
+      assert.match(ofDpkg.err, /libatomic1 is not installed/);
+      assert.deepEqual(await pathsOn(first), before);
+    });
+
+    it("apt installs it with the .deb", async () => {
+      await first.run(DEB_KIND.install);
+      assert.match(await first.run("swarm version"), /Server/);
+    });
+
+    it("swarm node add installs it, after asking", async () => {
+      await addRsync(second);
+      const add = `swarm node add --init ${second.address}`;
+      const { code, out: plan } = await first.try(add);
+      assert.equal(code, 1);
+      assert.match(plan, /: apt install libatomic1/);
+      await second.run("! command -v swarm");
+      await first.run(`${add} --yes`);
+      assert.equal(await second.run("swarm node ls --format '{{.Status}}'"), "Ready");
     });
   });
 

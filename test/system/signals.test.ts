@@ -55,6 +55,15 @@ describe("SIGUSR1", () => {
     assert.equal((await run(node, args)).out, "undefined\n");
   });
 
+  it("reaches no listener with --disable-sigusr1, which is why Skep does not use that flag", async () => {
+    const listen = 'process.on("SIGUSR1", () => console.log("heard"));';
+    const program = `${listen}process.kill(process.pid, "SIGUSR1"); setTimeout(() => {}, 200);`;
+    const heard = async (flag: string): Promise<string> =>
+      (await run(process.execPath, [flag, "-e", program])).out;
+    assert.equal(await heard(NO_DEBUGGER_FLAG), "heard\n");
+    assert.equal(await heard("--disable-sigusr1"), "");
+  });
+
   it("has its debugger closed at the first line of a program that was started without the flag", async () => {
     const early = path.join(directory, "early.cjs");
     const report = 'process.on("exit", () => console.log(require("node:inspector").url()));';

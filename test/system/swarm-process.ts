@@ -13,7 +13,7 @@ const ROOT = path.join(import.meta.dirname, "..", "..");
 export const SWARMD = path.join(ROOT, "dist", "node", "main.js");
 export const SWARM = path.join(ROOT, "dist", "cli", "main.js");
 
-/** Without extra CAs, which these programs do not need and which slow down every start of Node.js 20. */
+/** Without extra CAs, which these programs do not need and which slow down their start. */
 function programEnv(): NodeJS.ProcessEnv {
   return { ...process.env, NODE_EXTRA_CA_CERTS: undefined };
 }

@@ -2,6 +2,7 @@ import fs from "node:fs";
 import path from "node:path";
 import { BUNDLE_BIN, BUNDLE_NODE } from "../../cli/install/bundle.ts";
 import { SwarmError } from "../../lib/errors.ts";
+import { installAdvice, LIBATOMIC, PACKAGE_MANAGERS } from "../../contract/host-advice.ts";
 import { SWARMD_NODE_FLAGS } from "../../contract/node-flags.ts";
 import { writeManPages } from "./man.ts";
 import type { Runtime } from "./runtime.ts";
@@ -53,17 +54,30 @@ export function makeBundle(root: string, runtime: Runtime, directory: string): B
   // Without scripts nothing is compiled for this machine: LevelDB comes prebuilt.
   const flags = ["--omit=dev", "--ignore-scripts", "--no-bin-links", "--prefer-offline"];
   runTool("npm", ["ci", ...flags, "--no-audit", "--no-fund"], directory);
+  // tar-stream depends on add-ons for the Bare runtime, which Node.js never loads.
+  for (const unused of fs.globSync("node_modules/bare-*", { cwd: directory }))
+    fs.rmSync(path.join(directory, unused), { recursive: true });
   fs.mkdirSync(path.join(directory, BUNDLE_BIN));
   for (const [name, main] of Object.entries(bin)) {
     const launcher = path.join(directory, BUNDLE_BIN, name);
     const text = launcherOf(main, name === "swarmd" ? SWARMD_NODE_FLAGS : []);
     fs.writeFileSync(launcher, text, { mode: 0o755 });
-    // Fails if the runtime is too old or a dependency is missing.
+    // Fails if a dependency is missing.
     runTool(launcher, ["--version"]);
   }
   writeManPages(directory, version);
   runTool("chmod", ["-R", "u=rwX,go=rX", directory]);
   return { directory, version, description, runtime };
+}
+
+/** The dynamic linker would not name the package to install. `ldd` is slow, so it runs only if the usual places lack the library. */
+function libatomicCheck(): string {
+  const commands = PACKAGE_MANAGERS.map((manager) => installAdvice(manager, [LIBATOMIC]));
+  return `for library in /usr/lib*/${LIBATOMIC} /usr/lib/*-linux-*/${LIBATOMIC}; do [ ! -e "$library" ] || break; done
+if [ ! -e "$library" ] && ldd "$bundle/${BUNDLE_NODE}" 2>&1 | grep -qF '${LIBATOMIC} => not found'; then
+  echo "Skep's Node.js needs the library ${LIBATOMIC}. Next: ${commands.join(", or ")}" >&2
+  exit 1
+fi`;
 }
 
 /** A script that runs `main` with the bundle's runtime, wherever the bundle is. It leaves PATH alone: tasks inherit it. */
@@ -73,6 +87,7 @@ function launcherOf(main: string, flags: readonly string[]): string {
     "#!/bin/sh",
     'self=$(readlink -f "$0")',
     `bundle=\${self%/${BUNDLE_BIN}/*}`,
+    libatomicCheck(),
     `exec ${command.join(" ")}`,
     "",
   ].join("\n");

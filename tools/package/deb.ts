@@ -37,7 +37,10 @@ export function writeDeb(bundle: Bundle, out: string): string {
   return file;
 }
 
-/** The tools are only suggested: apt fails without a network if it cannot download what is recommended. */
+/**
+ * The tools are only suggested: apt fails without a network if it cannot download what is recommended. dpkg checks only
+ * `Pre-Depends` before it replaces the files of an installed version, which may run without libatomic.
+ */
 function controlOf(
   { directory, description, runtime }: Bundle,
   version: string,
@@ -49,7 +52,8 @@ Version: ${version}
 Architecture: ${arch}
 Maintainer: The Skep maintainers
 Installed-Size: ${kibibytes}
-Depends: libc6 (>= ${runtime.glibc}), libgcc-s1, libstdc++6${runtime.needsLibatomic ? ", libatomic1" : ""}
+Pre-Depends: libatomic1
+Depends: libc6 (>= ${runtime.glibc}), libgcc-s1, libstdc++6
 Suggests: docker.io | docker-ce, nftables, iproute2, conntrack, restic, rsync
 Section: admin
 Priority: optional

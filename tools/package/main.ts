@@ -37,10 +37,6 @@ function allWriters(): readonly ((bundle: Bundle, out: string) => string)[] {
 function pack({ out, node, format }: Flags): void {
   const runtime = runtimeAt(node);
   warn(supportWarning(runtime.version, systemClock.now()));
-  if (runtime.needsLibatomic)
-    warn(
-      `with Node.js ${runtime.version}, each machine needs libatomic1 (for dnf: libatomic) before Skep is installed. With Node.js 24 it does not`,
-    );
   const work = fs.mkdtempSync(path.join(os.tmpdir(), "skep-package-"));
   try {
     const bundle = makeBundle(ROOT, runtime, path.join(work, "skep"));

@@ -18,9 +18,9 @@ export function writeSbom({ directory, version, runtime }: Bundle, out: string):
     packages: Record<string, { name?: string; version: string }>;
   };
   const shipped = new Set([
-    ...Object.entries(packages).map(
-      ([at, one]) => `${one.name ?? at.split("node_modules/").at(-1)}@${one.version}`,
-    ),
+    ...Object.entries(packages)
+      .filter(([at]) => fs.existsSync(path.join(directory, at)))
+      .map(([at, one]) => `${one.name ?? at.split("node_modules/").at(-1)}@${one.version}`),
     ...packagesInNotices(read("dist/THIRD-PARTY-NOTICES.txt")),
   ]);
   const number = runtime.version.slice(1);

@@ -33,7 +33,7 @@ Release: 1
 Summary: Swarm-mode cluster manager
 License: Apache-2.0
 AutoReqProv: no
-Requires: glibc >= ${bundle.runtime.glibc}, libstdc++.so.6()(64bit)${bundle.runtime.needsLibatomic ? ", libatomic.so.1()(64bit)" : ""}
+Requires: glibc >= ${bundle.runtime.glibc}, libstdc++.so.6()(64bit), libatomic.so.1()(64bit)
 Suggests: nftables, iproute, conntrack-tools, restic, rsync
 
 %description

@@ -1,7 +1,9 @@
 import fs from "node:fs";
 import path from "node:path";
+import { LIBATOMIC } from "../../contract/host-advice.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { readIfThere } from "../../lib/read-if-there.ts";
+import { NODE_OLDEST } from "../starter.ts";
 import { runTool } from "./tool.ts";
 
 /** A Node.js that can be copied to another machine. */
@@ -14,21 +16,17 @@ export interface Runtime {
   readonly arch: string;
   /** The oldest glibc with which it runs. */
   readonly glibc: string;
-  /** Builds of nodejs.org do since version 25. Not every server has it, so packages depend on it. */
-  readonly needsLibatomic: boolean;
 }
 
 /** The libraries of glibc and GCC that every server has. */
 const BASE_LIBRARIES = /^(?:ld-linux.*|lib(?:c|dl|m|pthread|rt|gcc_s|stdc\+\+))\.so/;
-
-const LIBATOMIC = "libatomic.so.1";
 
 /** Where the licence is, relative to the program: in the archives of nodejs.org, and in Debian packages. */
 const LICENCES = ["../LICENSE", "../share/doc/nodejs/LICENSE", "../share/doc/nodejs/copyright"];
 
 const ADVICE = "Unpack a build from https://nodejs.org and name its bin/node with --node PATH";
 
-/** Examines the Node.js at `file`. Throws `failed-precondition` when it is not self-contained or has no licence. */
+/** Examines the Node.js at `file`. Throws `failed-precondition` when it is too old, is not self-contained or has no licence. */
 export function runtimeAt(file: string): Runtime {
   if (!fs.existsSync(file)) throw refusal(file, "does not exist");
   const program = fs.realpathSync(file);
@@ -45,8 +43,9 @@ export function runtimeAt(file: string): Runtime {
   if (licence === undefined) throw refusal(file, `has no licence of Node.js at ${LICENCES[0]}`);
   const facts = runTool(program, ["-p", "process.version + ' ' + process.arch"]);
   const [version = "", arch = ""] = facts.trim().split(" ");
-  const needsLibatomic = names.includes(LIBATOMIC);
-  return { program, licence, version, arch, glibc: glibcOf(program, libraries), needsLibatomic };
+  if (Number.parseInt(version.slice(1)) < NODE_OLDEST)
+    throw refusal(file, `is ${version}, and Skep needs Node.js ${NODE_OLDEST} or later`);
+  return { program, licence, version, arch, glibc: glibcOf(program, libraries) };
 }
 
 /** The newest version of glibc's symbols in the program's own section of `ldd -v`. */
@@ -63,9 +62,6 @@ function refusal(file: string, reason: string): SwarmError {
 
 /** The last day of security fixes for each LTS line, from the release schedule of Node.js. */
 const SUPPORTED_UNTIL: Readonly<Record<string, string>> = {
-  v20: "2026-04-30",
-  v22: "2027-04-30",
-  v24: "2028-04-30",
   v26: "2029-04-30",
 };
 

@@ -23,6 +23,7 @@ const FIT: RemoteHostFacts = {
   hasSystemd: true,
   missingTools: [],
   missingDataTools: [],
+  lacksLibatomic: false,
   hasIpvs: true,
   dockerSwarm: "inactive",
   lacksEngine: false,
@@ -64,6 +65,16 @@ describe("hosts", () => {
         [remedy],
       );
     });
+
+  it("need libatomic unless Skep is installed already", () => {
+    const remedies = (facts: Partial<RemoteHostFacts>): readonly string[] =>
+      hostObstacles("a", { ...FIT, lacksLibatomic: true, ...facts }, true).map(
+        ({ Remedy }) => Remedy,
+      );
+    assert.deepEqual(remedies({}), ["apt install libatomic1"]);
+    assert.deepEqual(remedies({ packageManager: "dnf" }), ["dnf install libatomic"]);
+    assert.deepEqual(remedies({ installation: "npm" }), []);
+  });
 
   it("pass without rsync and GNU tar, but get a note", () => {
     const bare = { ...FIT, missingDataTools: ["rsync", "tar"] };

@@ -4,6 +4,7 @@ import path from "node:path";
 import { TIMEOUT_FACTOR } from "../../fakes/timeouts.ts";
 import type { Machine } from "../../lab/machine.ts";
 import { REGISTRY } from "../../lab/site-services.ts";
+import { buildServerPackage } from "../../lab/server-package.ts";
 import { useSite } from "../../lab/site.ts";
 import { SwarmdService, widenTimeouts } from "../../lab/swarmd-service.ts";
 import { run } from "../../system/swarm-process.ts";
@@ -42,14 +43,12 @@ describe("docs/operations.md, on machines with ufw and without Node.js", functio
   let containers: readonly string[] = [];
 
   before(async () => {
-    const options = ["--format", "deb", "--out", site().dir];
-    const packed = await run("npm", ["--prefix", ROOT, "run", "-s", "package", "--", ...options]);
-    assert.equal(packed.code, 0, packed.err);
+    const deb = buildServerPackage(site().dir, "deb");
     for (let n = 1; n <= MACHINES; n++) {
       const machine = await site().add(`machine${n}`);
       fs.rmSync(machine.file("/usr/bin/node"));
       widenTimeouts(machine, TIMEOUT_FACTOR);
-      await machine.copy([packed.out.trim()]);
+      await machine.copy([deb]);
       machine.write("/root/password.txt", REGISTRY.password);
       swarm.nodes.push(new SwarmdService(machine));
     }

@@ -4,7 +4,7 @@ import { existsSync, readdirSync, readFileSync, rmSync, statSync } from "node:fs
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { buffer, text } from "node:stream/consumers";
-import { gzipSync } from "node:zlib";
+import { gzipSync, zstdCompressSync } from "node:zlib";
 import tar from "tar-stream";
 import { withoutLayers } from "../../../contract/api/image-archive.ts";
 import { wholeImage } from "../../../contract/api/partial-archive.ts";
@@ -239,17 +239,10 @@ describe("images on both stores of Docker Engine", function () {
       return String(output);
     }
 
-    /** A zstd frame with one raw block (RFC 8878), as Node 20 has no compressor. */
-    function zstd(data: Buffer): Buffer {
-      const header = Buffer.from("28b52ffd0058000000", "hex");
-      header.writeUIntLE((data.length << 3) | 1, 6, 3);
-      return Buffer.concat([header, data]);
-    }
-
     for (const [name, compress] of Object.entries({
       plain: (data: Buffer) => data,
       gzip: (data: Buffer) => gzipSync(data),
-      ...(READS_ZSTD && { zstd }),
+      ...(READS_ZSTD && { zstd: (data: Buffer) => zstdCompressSync(data) }),
     }))
       it(`are not sent with a ${name} layer, and the image runs and travels on without the older one`, async () => {
         const { node, layers, digests, remove } = await older(name);

@@ -1,11 +1,17 @@
 import assert from "node:assert/strict";
 import path from "node:path";
+import { removeLibatomic } from "../../../../lab/libatomic.ts";
+import type { Machine } from "../../../../lab/machine.ts";
+import { nodeBuild } from "../../../../lab/node-build.ts";
 import { buildServerPackage } from "../../../../lab/server-package.ts";
 import { DOMAIN } from "../../../../lab/team.ts";
 import { LAST_RELEASE, useRelease } from "../../../../system/releases.ts";
 import type { Story } from "../story.ts";
 import { visited } from "../visited.ts";
 import { formSwarm, openShop } from "./first-day.ts";
+
+/** The Node.js in the packages of the last release, which runs without libatomic. */
+const RELEASED_NODE = "24.24.0";
 
 /** Another first day: the unmodified last release deploys the project, and is then replaced by this version. */
 export function upgrade(story: Story): void {
@@ -18,7 +24,10 @@ export function upgrade(story: Story): void {
 
     it("forms the swarm", () => {
       const packages = path.join(story.team.site.dir, "release");
-      return formSwarm(story, buildServerPackage(packages, "deb", checkout));
+      return formSwarm(
+        story,
+        buildServerPackage(packages, "deb", checkout, nodeBuild(RELEASED_NODE)),
+      );
     });
 
     it("deploys two releases", async () => {
@@ -27,14 +36,37 @@ export function upgrade(story: Story): void {
       assert.equal(await motd(), "Sale\n");
     });
 
+    it("leaves every node as it is while one lacks libatomic", async () => {
+      const { site, laptop, nodes } = story.team;
+      const deb = buildServerPackage(site.dir, "deb");
+      const state = (): Promise<readonly string[]> =>
+        Promise.all(
+          nodes.map((one) => one.run("swarm --version; systemctl show -P MainPID swarmd")),
+        );
+      const before = await state();
+      for (const node of nodes) await removeLibatomic(node);
+      await laptop.copy([deb]);
+      const upgrade = "swarm upgrade --package ~/skep_*.deb";
+      // The old command checks nothing in advance, so the package says it.
+      assert.match(await story.type(upgrade, 1), /Next: apt install libatomic1/);
+      const [first, second, last] = nodes as readonly [Machine, Machine, Machine];
+      for (const node of [first, second]) await node.run("apt-get install libatomic1");
+      assert.match(
+        await story.type(`dpkg -i ~/skep_*.deb && ${upgrade}`, 1),
+        /nothing was changed.*\n +machine3: it lacks the library libatomic.*\n +Next: apt install libatomic1$/m,
+      );
+      await last.copy([deb]);
+      assert.match((await last.try("dpkg -i skep_*.deb")).err, /libatomic1 is not installed/);
+      assert.deepEqual(await state(), before);
+      await last.run("apt-get install libatomic1");
+    });
+
     it("upgrades without a failed request, after which swarm up changes nothing", async () => {
-      const { site, laptop } = story.team;
       // The first deployment drops this label, which the default has made unnecessary.
       const unlabelled = (await specs()).replaceAll(',"skep.volume":"sticky"', "");
       const before = [await story.tasks(), unlabelled];
-      await laptop.copy([buildServerPackage(site.dir, "deb")]);
       const upgrade = async (): Promise<void> => {
-        await story.type("dpkg -i ~/skep_*.deb && swarm upgrade --package ~/skep_*.deb");
+        await story.type("swarm upgrade --package ~/skep_*.deb");
         await story.type(story.up);
       };
       const { failures } = await visited(story, upgrade);
