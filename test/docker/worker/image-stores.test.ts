@@ -262,7 +262,11 @@ describe("images on both stores of Docker Engine", function () {
     if (!READS_ZSTD)
       it("are refused with a zstd layer by an engine that cannot read it", async () => {
         const { layers } = await older("zstd");
-        const { id, files } = imageFiles(layers, [layers[0]!, layers[1]!, zstd(layers[2]!)]);
+        const { id, files } = imageFiles(layers, [
+          layers[0]!,
+          layers[1]!,
+          zstdCompressSync(layers[2]!),
+        ]);
         const node = nodeOn(classic());
         await assert.rejects(receive(node, id, archiveOf(files)), /the engine refused the image/);
         assert.equal(await node.find(id), undefined);
