@@ -1,23 +1,15 @@
 /** Builds an image on a node, for a machine without an engine or with another CPU. */
-import {
-  createReadStream,
-  existsSync,
-  lstatSync,
-  readdirSync,
-  readFileSync,
-  readlinkSync,
-} from "node:fs";
+import { existsSync, lstatSync, readdirSync, readFileSync, readlinkSync } from "node:fs";
 import { isAbsolute, join, relative } from "node:path";
-import { Readable } from "node:stream";
-import { pipeline } from "node:stream/promises";
 import dockerignore from "@balena/dockerignore";
-import tar from "tar-stream";
 import { callTo, send, type Api } from "../../client/api.ts";
 import { operation, type DataWork } from "../../client/calls/operation.ts";
+import { exactly } from "../../client/copy/pack.ts";
 import type { BuildJob } from "../../compose/build-plan.ts";
 import { optionValues, type Build } from "../../compose/build.ts";
 import type { NodeImage } from "../../contract/api/data-types.ts";
 import { withDefaultTag } from "../../contract/api/image.ts";
+import { packed, type TarEntry } from "../../contract/volume-archive/tar-entries.ts";
 import { failedPrecondition, isSwarmError, type SwarmError } from "../../lib/errors.ts";
 import { textOf } from "../../lib/text-file.ts";
 import type { Context, Output } from "../context.ts";
@@ -59,28 +51,17 @@ export function* contextPaths(directory: string, dockerfile: string): Iterable<s
   yield* below("");
 }
 
-async function packInto(pack: tar.Pack, directory: string, paths: Iterable<string>): Promise<void> {
-  for (const name of paths) {
+function* contextEntries(directory: string, dockerfile: string): Iterable<TarEntry> {
+  for (const name of contextPaths(directory, dockerfile)) {
     const path = join(directory, name);
     const stat = lstatSync(path);
     const header = { name, mode: stat.mode & 0o7777, mtime: stat.mtime };
-    if (stat.isDirectory()) pack.entry({ ...header, type: "directory" });
+    if (stat.isDirectory()) yield { header: { ...header, type: "directory" } };
     else if (stat.isSymbolicLink())
-      pack.entry({ ...header, type: "symlink", linkname: readlinkSync(path) });
+      yield { header: { ...header, type: "symlink", linkname: readlinkSync(path) } };
     else if (stat.isFile())
-      await pipeline(createReadStream(path), pack.entry({ ...header, size: stat.size }));
+      yield { header: { ...header, size: stat.size }, content: exactly(path, stat.size) };
   }
-  pack.finalize();
-}
-
-function contextArchive(directory: string, dockerfile: string): Readable {
-  const pack = tar.pack();
-  // The reader starts later, and then finds the error.
-  const archive = new Readable().wrap(pack).on("error", () => {});
-  packInto(pack, directory, contextPaths(directory, dockerfile)).catch((error: Error) =>
-    archive.destroy(error),
-  );
-  return archive;
 }
 
 /** The Dockerfile of a build, relative to its context. */
@@ -135,7 +116,7 @@ export async function buildOnNode(
     else work.onProgress(progress);
   };
   try {
-    const uploads = isUrl ? {} : { bytes: contextArchive(place, dockerfile) };
+    const uploads = isUrl ? {} : { bytes: packed(contextEntries(place, dockerfile)) };
     const decoder = new TextDecoder();
     for await (const chunk of operation({ ...work, onProgress }, call, uploads))
       log.write(decoder.decode(chunk, { stream: true }));

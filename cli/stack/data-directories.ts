@@ -182,10 +182,8 @@ export async function mustNotBeNewer(
 
 /** A tar archive of a volume as the engine creates it. Nodes refuse one without any entry. */
 async function* emptyArchive(): AsyncIterable<Uint8Array> {
-  const archive = (await import("tar-stream")).default.pack();
-  archive.entry({ name: "./", type: "directory", mode: 0o755, uid: 0, gid: 0 });
-  archive.finalize();
-  yield* archive;
+  const { packed } = await import("../../contract/volume-archive/tar-entries.ts");
+  yield* packed([{ header: { name: "./", type: "directory", mode: 0o755, uid: 0, gid: 0 } }]);
 }
 
 function bytesOf(copy: VolumeCopy, context: Context): AsyncIterable<Uint8Array> {

@@ -6,13 +6,14 @@
 import type { Stats } from "node:fs";
 import fs from "node:fs/promises";
 import { dirname, join, sep } from "node:path";
-import { Readable } from "node:stream";
-import { pipeline } from "node:stream/promises";
-import tar, { type Headers } from "tar-stream";
-import { checked } from "../../contract/volume-archive/repack.ts";
-import { abortable } from "../../lib/abort.ts";
+import { damaged } from "../../contract/volume-archive/tar-blocks.ts";
+import {
+  entriesOf,
+  type ReadEntry,
+  type TarHeader,
+} from "../../contract/volume-archive/tar-entries.ts";
 import { isErrnoException } from "../../lib/errno.ts";
-import { failedPrecondition, invalid } from "../../lib/errors.ts";
+import { failedPrecondition, invalid, messageOf } from "../../lib/errors.ts";
 
 /** Without setuid, setgid and the sticky bit. */
 const PERMISSIONS = 0o777;
@@ -45,20 +46,17 @@ export function lstatIfThere(path: string): Promise<Stats | undefined> {
 
 class Unpacker {
   readonly #how: Unpacking;
-  readonly #failure: AbortSignal;
   /** The new directories above the current entry. They get their mode and time when they are left. */
-  readonly #open: { readonly path: string; readonly header: Headers }[] = [];
+  readonly #open: { readonly path: string; readonly header: TarHeader }[] = [];
   #entries = 0;
   #skipped = 0;
   #firstSkipped = "";
 
-  /** @param failure aborts when the archive has failed, of which the stream of an entry may not tell */
-  constructor(how: Unpacking, failure: AbortSignal) {
-    this.#failure = failure;
+  constructor(how: Unpacking) {
     this.#how = how;
   }
 
-  async take(header: Headers, body: Readable): Promise<void> {
+  async take({ header, content }: ReadEntry): Promise<void> {
     const { name, type } = header;
     if (header.size && type !== "file") refuse(name, "has content, but is not a file");
     const path = await this.#pathOf(name);
@@ -68,13 +66,12 @@ class Unpacker {
     if (there && there.isDirectory() !== (type === "directory"))
       refuse(name, `cannot replace ${shown(path)}: only one of them is a directory`);
     if (type === "file" || type === "symlink" || type === "link")
-      await this.#replace(path, header, body);
+      await this.#replace(path, header, content);
     else if (type !== "directory") this.#skip(name);
     else if (!there) {
       await fs.mkdir(path, { mode: 0o700 });
       this.#open.push({ path, header });
     }
-    body.resume();
   }
 
   async finish(): Promise<void> {
@@ -105,7 +102,7 @@ class Unpacker {
     return path;
   }
 
-  async #replace(path: string, header: Headers, body: Readable): Promise<void> {
+  async #replace(path: string, header: TarHeader, content: AsyncIterable<Buffer>): Promise<void> {
     const { name, type } = header;
     const linkname = header.linkname ?? "";
     const { temporary, target, mayBeLink } = this.#how;
@@ -116,7 +113,7 @@ class Unpacker {
       );
     const fresh = join(dirname(path), temporary);
     try {
-      if (type === "file") await this.#fill(fresh, header, body);
+      if (type === "file") await fs.writeFile(fresh, content, { flag: "wx", mode: 0o600 });
       else if (type === "symlink") await fs.symlink(linkname, fresh);
       else {
         const original = await this.#pathOf(linkname);
@@ -131,24 +128,8 @@ class Unpacker {
     }
   }
 
-  async #fill(path: string, { name, size = 0 }: Headers, body: Readable): Promise<void> {
-    const file = await fs.open(path, "wx", 0o600);
-    try {
-      const chunks = body[Symbol.asyncIterator]();
-      for (let left = size; left > 0;) {
-        const next: IteratorResult<Buffer> = await abortable(chunks.next(), this.#failure);
-        if (next.done) refuse(name, "is cut off");
-        await file.appendFile(next.value);
-        left -= next.value.length;
-      }
-    } finally {
-      await file.close();
-    }
-  }
-
-  async #setAttributes(path: string, header: Headers): Promise<void> {
-    const { type, mode = 0, mtime } = header;
-    const { pax } = header as { readonly pax?: Readonly<Record<string, string>> | null };
+  async #setAttributes(path: string, header: TarHeader): Promise<void> {
+    const { type, mode = 0, mtime, pax } = header;
     if (type !== "symlink") await fs.chmod(path, mode & PERMISSIONS);
     if (mtime && Number.isFinite(mtime.getTime())) await fs.lutimes(path, mtime, mtime);
     if (this.#how.keepsOwners)
@@ -167,24 +148,8 @@ class Unpacker {
 
 /** Resolves only if the archive was whole, and all of it was written. A file is replaced whole or not at all. */
 export async function unpack(archive: AsyncIterable<Uint8Array>, how: Unpacking): Promise<void> {
-  const failure = new AbortController();
-  const unpacker = new Unpacker(how, failure.signal);
-  const extract = tar.extract();
-  let current: Promise<void> | undefined;
-  extract.on("entry", (header, body, next) => {
-    current = unpacker.take(header, body).then(
-      () => next(),
-      (error: Error) => void extract.destroy(error),
-    );
-  });
-  const source = checked(Readable.from(archive, { objectMode: false }));
-  try {
-    await pipeline(Readable.from(source, { objectMode: false }), extract);
-  } catch (error) {
-    failure.abort(error);
-    throw error;
-  } finally {
-    await current;
-  }
+  const unpacker = new Unpacker(how);
+  for await (const entry of entriesOf(archive, (cause) => damaged(messageOf(cause))))
+    await unpacker.take(entry);
   await unpacker.finish();
 }

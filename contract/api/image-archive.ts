@@ -2,10 +2,10 @@
 import { posix } from "node:path";
 import type { Readable } from "node:stream";
 import { finished } from "node:stream/promises";
-import type { Headers } from "tar-stream";
 import { invalid, type SwarmError } from "../../lib/errors.ts";
-import { checked, repack, type Fate, type Tap } from "../volume-archive/repack.ts";
+import { repack, type Fate, type Tap } from "../volume-archive/repack.ts";
 import { END } from "../volume-archive/tar-blocks.ts";
+import { checked, type TarHeader } from "../volume-archive/tar-entries.ts";
 import { DOCUMENT_BYTES_MAX, Documents } from "./image-config.ts";
 
 /** The lists of an archive's images are small. */
@@ -19,8 +19,8 @@ function damaged(cause: unknown): SwarmError {
   return invalid("the archive of the image is damaged", { cause });
 }
 
-function repacked(archive: Readable, fateOf: (header: Headers) => Fate, tap?: Tap): Readable {
-  const headerOf = ({ name, type, linkname, mode, size }: Headers): Headers => {
+function repacked(archive: Readable, fateOf: (header: TarHeader) => Fate, tap?: Tap): Readable {
+  const headerOf = ({ name, type, linkname, mode, size }: TarHeader): TarHeader => {
     return { name: posix.normalize(name), type, linkname, mode, size };
   };
   return repack(archive, { headerOf, fateOf, damaged, tap });
@@ -53,7 +53,7 @@ export async function* withoutLayers(
   const files = layers.map((layer) => `blobs/${layer.replace(":", "/")}`);
   const skipped = new Set<string>();
   let listed: readonly string[] = [];
-  const fateOf = ({ name, size = 0 }: Headers): Fate => {
+  const fateOf = ({ name, size = 0 }: TarHeader): Fate => {
     if (name === "manifest.json" && size <= LIST_BYTES_MAX)
       return (content) => {
         listed = layerFilesIn(content);
@@ -82,7 +82,7 @@ function withoutNames(content: Buffer): string {
 }
 
 /** Keeps an entry, and adds it to `documents` if it may be one. */
-function keptIn(documents: Documents, { type, size = 0 }: Headers): Fate {
+function keptIn(documents: Documents, { type, size = 0 }: TarHeader): Fate {
   if (type !== "file" || size > DOCUMENT_BYTES_MAX) return "keep";
   return (content) => {
     documents.add(content);
@@ -95,7 +95,7 @@ function keptIn(documents: Documents, { type, size = 0 }: Headers): Fate {
  * sender must not move the receiver's tags. The manifests that pass by are added to `documents`.
  */
 export function nameless(archive: Readable, documents = new Documents(), tap?: Tap): Readable {
-  const fateOf = (header: Headers): Fate => {
+  const fateOf = (header: TarHeader): Fate => {
     const { name, type, size = 0 } = header;
     if (name === "manifest.json")
       return type === "file" && size <= LIST_BYTES_MAX ? withoutNames : "drop";

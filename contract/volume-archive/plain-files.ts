@@ -5,20 +5,16 @@
 import { constants } from "node:fs";
 import { posix } from "node:path";
 import { Readable } from "node:stream";
-import type { Headers } from "tar-stream";
 import { invalid, messageOf } from "../../lib/errors.ts";
 import { repack } from "./repack.ts";
 import { damaged } from "./tar-blocks.ts";
+import type { TarHeader } from "./tar-entries.ts";
 
 /** Maximum number of directories and symbolic links, whose names are kept in memory, and of their characters. */
 const NAMES_MAX = 200_000;
 const CHARS_MAX = 32 << 20;
 
-/** tar-stream cuts off sizes from this one on. The rest of such a file would be read as headers. */
-const SIZE_END = 8 ** 11;
 const ID_END = 2 ** 32;
-
-type PaxHeaders = Headers & { readonly pax?: Readonly<Record<string, string>> | null };
 
 function fits(value: number | undefined, end: number): boolean {
   return value !== undefined && Number.isInteger(value) && value >= 0 && value < end;
@@ -28,13 +24,12 @@ function refuse(name: string, why: string): never {
   throw invalid(`${JSON.stringify(name.slice(0, 200))} in the archive ${why}`);
 }
 
-/** The owner and the time go into an extended header, where tar-stream does not cut them off. */
-function numbersOf({ name, type, pax, ...given }: PaxHeaders): Omit<PaxHeaders, "name"> {
-  const size = type === "file" ? given.size : 0;
+/** The owner and the time go into an extended header, where tar-stream neither cuts off nor rounds them. */
+function numbersOf({ name, type, pax, ...given }: TarHeader): Omit<TarHeader, "name"> {
+  const size = type === "file" ? (given.size ?? 0) : 0;
   const uid = Number(pax?.["uid"] ?? given.uid);
   const gid = Number(pax?.["gid"] ?? given.gid);
   const seconds = Number(pax?.["mtime"] ?? Number(given.mtime) / 1_000) || 0;
-  if (!fits(size, SIZE_END)) refuse(name, "has 8 GiB or more: ask an admin");
   if (!fits(uid, ID_END) || !fits(gid, ID_END)) refuse(name, "has no valid owner");
   if (Object.keys(pax ?? {}).some((key) => key.startsWith("GNU.sparse.")))
     refuse(name, "is stored as a sparse file: ask an admin");
@@ -63,7 +58,7 @@ export function plainFiles(archive: AsyncIterable<Uint8Array>): AsyncIterable<Ui
       note(up, "directory");
     return path;
   };
-  const plain = (given: PaxHeaders): Headers => {
+  const plain = (given: TarHeader): TarHeader => {
     const { type, linkname } = given;
     const name = inside(given.name);
     const header = { name, type, ...numbersOf(given) };

@@ -1,9 +1,8 @@
 /** Writes a tar archive anew, entry by entry, as it streams by. */
-import { pipeline, Readable, Transform } from "node:stream";
+import { PassThrough, pipeline, type Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
-import tar, { type Headers } from "tar-stream";
-import { isSwarmError, type SwarmError } from "../../lib/errors.ts";
-import { TarReader } from "./tar-blocks.ts";
+import type { SwarmError } from "../../lib/errors.ts";
+import { entriesOf, packed, type TarEntry, type TarHeader } from "./tar-entries.ts";
 
 const BUFFER_BYTES = 1 << 20;
 
@@ -11,82 +10,47 @@ const BUFFER_BYTES = 1 << 20;
 export type Fate = "keep" | "drop" | ((content: Buffer) => string | Buffer);
 
 /** Called with each entry that is written, and returns the function that sees its content. */
-export type Tap = (header: Headers) => (chunk: Buffer) => void;
+export type Tap = (header: TarHeader) => (chunk: Buffer) => void;
 
 export interface Repacking {
   /** The header that is written for an entry. It may refuse the archive with a {@link SwarmError}. */
-  readonly headerOf: (header: Headers) => Headers;
-  readonly fateOf: (header: Headers) => Fate;
+  readonly headerOf: (header: TarHeader) => TarHeader;
+  readonly fateOf: (header: TarHeader) => Fate;
   readonly damaged: (cause: unknown) => SwarmError;
   readonly tap?: Tap | undefined;
 }
 
-function tapped(body: Readable, see: ReturnType<Tap> | undefined): Readable {
-  if (!see) return body;
-  const transform: Transform["_transform"] = (chunk: Buffer, _, next) => {
-    see(chunk);
-    next(null, chunk);
-  };
-  return body.pipe(new Transform({ transform }));
+async function* tapped(
+  content: AsyncIterable<Buffer> | Iterable<Buffer>,
+  see: ReturnType<Tap> | undefined,
+): AsyncIterable<Buffer> {
+  for await (const chunk of content) {
+    see?.(chunk);
+    yield chunk;
+  }
 }
 
-async function pass(given: Headers, body: Readable, how: Repacking, pack: tar.Pack): Promise<void> {
-  if (given.size && given.type !== "file" && given.type !== "directory")
-    throw how.damaged(undefined);
-  const header = how.headerOf(given);
-  const fate = how.fateOf(header);
-  if (fate === "drop") return new Promise((resolve) => body.on("end", resolve).resume());
-  const changed = fate === "keep" ? undefined : Buffer.from(fate(await buffer(body)));
-  const see = how.tap?.(header);
-  if (changed) see?.(changed);
-  await new Promise<void>((resolve, reject) => {
-    const done = (error?: Error | null): void => (error ? reject(error) : resolve());
-    if (changed) pack.entry(header, changed, done);
-    else if (header.type === "file" && header.size)
-      tapped(body, see).pipe(pack.entry(header, done));
-    // Only with a buffer does tar-stream wait for its reader.
-    else pack.entry(header, Buffer.alloc(0), done);
-  });
-  body.resume();
-}
-
-/**
- * The members of an archive, after a check of its structure. tar-stream takes any size for a header, accepts an archive
- * without its end, and overflows the stack on a chunk with many headers.
- */
-export async function* checked(archive: Readable): AsyncIterable<Buffer> {
-  const reader = new TarReader(archive);
-  yield* reader.members();
-  await reader.skipRest();
+async function* passed(archive: Readable, how: Repacking): AsyncIterable<TarEntry> {
+  for await (const { header: given, content } of entriesOf(archive, how.damaged)) {
+    if (given.size && given.type !== "file" && given.type !== "directory")
+      throw how.damaged(undefined);
+    const header = how.headerOf(given);
+    const fate = how.fateOf(header);
+    if (fate === "drop") continue;
+    const changed = fate === "keep" ? undefined : Buffer.from(fate(await buffer(content)));
+    const size = changed?.length ?? (header.type === "file" ? (header.size ?? 0) : 0);
+    yield {
+      header: { ...header, size },
+      content: tapped(changed ? [changed] : content, how.tap?.(header)),
+    };
+  }
 }
 
 export function repack(archive: Readable, how: Repacking): Readable {
-  const extract = tar.extract();
-  const pack = tar.pack();
-  extract.on("entry", (header, body, next) => {
-    pass(header, body, how, pack).then(
-      () => next(),
-      (error: Error) => extract.destroy(error),
-    );
-  });
-  const result = new Readable({ highWaterMark: BUFFER_BYTES });
-  // The reader starts later, and then finds the error.
+  const result = new PassThrough({ readableHighWaterMark: BUFFER_BYTES });
+  // In both cases the reader may start later, and then finds the error.
   archive.on("error", () => {});
-  const source = Readable.from(checked(archive), { objectMode: false });
-  let isComplete = false;
-  extract.on("error", (error) => {
-    // An error of the source destroys it first, and is passed on as it is.
-    const isKnown = isSwarmError(error) || (source.destroyed && !source.readableEnded);
-    result.destroy(isKnown ? error : how.damaged(error));
-  });
-  // It closes without an error if an entry is not as long as its header says.
-  pack.once("close", () => isComplete || result.destroy(how.damaged(undefined)));
-  pipeline(source, extract, (error) => {
-    isComplete = !error;
-    if (!error) return pack.finalize();
-    result.destroy(error);
-    pack.destroy();
-  });
-  result.wrap(pack);
+  result.on("error", () => {});
+  pipeline(packed(passed(archive, how)), result, () => {});
   return result.once("close", () => archive.destroy());
 }

@@ -170,10 +170,12 @@ export class TarReader {
   /**
    * The bytes of all members. Reads the end of the archive too, without yielding it. `rewrite` may return other records
    * for an extended header, given the type of its member; with it, sparse files also get a {@link stableName}.
+   * @param skipsEmpty leaves out extended headers without content
    * @throws SwarmError `invalid`
    */
   async *members(
     rewrite?: (records: PaxRecords, type: string) => PaxRecords,
+    skipsEmpty: boolean = false,
   ): AsyncIterable<Buffer> {
     let paxSize: number | undefined;
     let sparse: PaxRecords | undefined;
@@ -186,6 +188,7 @@ export class TarReader {
         (EXTENSIONS.includes(type) && size > PAX_BYTES_MAX)
       )
         throw damaged(`the size of a file before byte ${this.#position} is wrong`);
+      if (skipsEmpty && size === 0 && EXTENSIONS.includes(type)) continue;
       if (type === "x") {
         const content = await this.take(padded(size));
         const records = decodeRecords(content.subarray(0, size));

@@ -67,8 +67,8 @@ describe("request JSON", () => {
     assert.deepEqual(JsonObject.parse(JSON.stringify({ labels })).map("Labels"), labels);
   });
 
-  it("accepts exactly valid base64", () => {
-    fc.assert(
+  it("accepts exactly valid base64", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 40 }), (bytes) => {
         const text = Buffer.from(bytes).toString("base64");
         assert.deepEqual(new Uint8Array(of({ data: text }).bytes("Data")), bytes);
@@ -76,7 +76,7 @@ describe("request JSON", () => {
     );
     const almost = fc.string({ unit: fc.constantFrom("A", "B", "z", "=", "\n"), maxLength: 8 });
     let accepted = 0;
-    fc.assert(
+    await fc.assert(
       fc.property(fc.oneof(fc.string({ maxLength: 12 }), almost), (text) => {
         const canonical = Buffer.from(text, "base64").toString("base64") === text;
         if (canonical) return;

@@ -25,8 +25,8 @@ describe("the shape of a request's JSON", () => {
       assert.throws(() => check(text), /more than 85000 values/);
   });
 
-  it("ignores the contents of strings", () => {
-    fc.assert(
+  it("ignores the contents of strings", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.string({ unit: fc.constantFrom("[", '"', "\\", "x") })), (texts) => {
         check(JSON.stringify([texts, "[".repeat(101)]));
       }),

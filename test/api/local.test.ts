@@ -26,7 +26,7 @@ function upgraded(socketPath: string, path: string, body: string, how: string): 
     });
     request.on("error", reject);
     if (how === "at once") return void request.end(body);
-    request.write(body[0], () => setTimeout(() => request.end(body.slice(1)), 20));
+    request.write(body[0], () => systemClock.after(20, () => request.end(body.slice(1))));
   });
 }
 

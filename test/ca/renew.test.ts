@@ -75,9 +75,9 @@ describe("certificate renewal", () => {
     await cluster[Symbol.asyncDispose]();
   });
 
-  it("is due between half and four fifths of the time since issuance", () => {
+  it("is due between half and four fifths of the time since issuance", async () => {
     const life = fc.integer({ min: 1000, max: 1e12 });
-    fc.assert(
+    await fc.assert(
       fc.property(life, fc.integer(), (lifeMs, seed) => {
         const identity = { nodeId: "n", role: "worker", clusterId: "c" } as const;
         const issuedMs = 1.7e12;

@@ -18,8 +18,8 @@ describe("join token", () => {
     root = (await createTestCa()).root.certificate;
   });
 
-  it("has swarm mode's format for any secret", () => {
-    fc.assert(
+  it("has swarm mode's format for any secret", async () => {
+    await fc.assert(
       fc.property(fc.integer(), (seed) => {
         const token = newJoinToken(root, new SeededRandom(seed));
         assert.match(token, /^SWMTKN-1-[0-9a-z]{50}-[0-9a-z]{25}$/);

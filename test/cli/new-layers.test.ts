@@ -5,12 +5,11 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
-import { pipeline } from "node:stream/promises";
-import tar from "tar-stream";
 import { newLayers } from "../../cli/data/new-layers.ts";
 import { digestOf } from "../../contract/api/image-config.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { reservePort } from "../fakes/reserve-port.ts";
+import { filesIn } from "../fakes/tar-entries.ts";
 
 /** Pushes the image in image.json as an engine does, and records its commands and the blobs that it has read. */
 const ENGINE = `
@@ -74,15 +73,6 @@ describe("the new layers of a built image", function () {
     const clock = Object.assign(Object.create(systemClock), { after: () => () => {} });
     const saved = () => Readable.from([Buffer.from("saved")]);
     return buffer(newLayers(wish, { ...around, clock }, saved));
-  }
-
-  async function filesIn(bytes: Buffer) {
-    const files: Record<string, string> = {};
-    const extract = tar.extract().on("entry", ({ name }, body, next) => {
-      void buffer(body).then((content) => ((files[name] = content.toString()), next()));
-    });
-    await pipeline(Readable.from([bytes]), extract);
-    return files;
   }
 
   for (const [store, id, steps] of [

@@ -13,17 +13,17 @@ const shellQuote = (word: string): string => `'${word.replaceAll("'", `'\\''`)}'
 const csvQuote = (field: string): string => `"${field.replaceAll('"', '""')}"`;
 
 describe("properties", () => {
-  it("words survive a shell's quoting", () => {
-    fc.assert(
+  it("words survive a shell's quoting", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.string()), (words) => {
         assert.deepEqual(splitWords(words.map(shellQuote).join(" ")), words);
       }),
     );
   });
 
-  it("fields survive CSV quoting", () => {
+  it("fields survive CSV quoting", async () => {
     const value = fc.string();
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(value, { minLength: 1 }), (values) => {
         const flag = values.map((text) => csvQuote(`key=${text}`)).join(",");
         assert.deepEqual(
@@ -34,9 +34,9 @@ describe("properties", () => {
     );
   });
 
-  it("frames are parsed regardless of chunk boundaries", () => {
+  it("frames are parsed regardless of chunk boundaries", async () => {
     const payloads = fc.array(fc.string());
-    fc.assert(
+    await fc.assert(
       fc.property(payloads, fc.array(fc.nat(40)), (texts, cuts) => {
         const bytes = Buffer.concat(
           texts.map((text) => {
@@ -62,10 +62,10 @@ describe("properties", () => {
     );
   });
 
-  it("every column of a table begins at the same place in each row", () => {
+  it("every column of a table begins at the same place in each row", async () => {
     const cell = fc.stringMatching(/^[a-z]{0,20}$/);
     const rows = fc.array(fc.tuple(cell, cell, cell), { minLength: 1 });
-    fc.assert(
+    await fc.assert(
       fc.property(rows, (cells) => {
         const lines = renderTable(cells.map(([a, b, c]) => [a, b, `|${c}`])).split("\n");
         assert.equal(new Set(lines.slice(0, -1).map((line) => line.indexOf("|"))).size, 1);
@@ -73,18 +73,18 @@ describe("properties", () => {
     );
   });
 
-  it("text without actions prints as it is", () => {
+  it("text without actions prints as it is", async () => {
     const plain = fc.string().filter((text) => !text.includes("{{"));
-    fc.assert(
+    await fc.assert(
       fc.property(plain, (text) => {
         assert.equal(compileFormat(text)({}), text);
       }),
     );
   });
 
-  it("no progress line is wider than the terminal", () => {
+  it("no progress line is wider than the terminal", async () => {
     const line = fc.record({ id: fc.string(), text: fc.string(), step: fc.nat(9) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(line), fc.integer({ min: 2, max: 200 }), (lines, columns) => {
         const view = { overall: "overall progress", lines, note: "why", verify: "verify: x" };
         for (const drawn of progressLines(view, columns))
@@ -93,18 +93,18 @@ describe("properties", () => {
     );
   });
 
-  it("truncated text fits its width", () => {
-    fc.assert(
+  it("truncated text fits its width", async () => {
+    await fc.assert(
       fc.property(fc.string(), fc.integer({ min: 1, max: 50 }), (text, columns) => {
         assert.ok(Array.from(ellipsis(text, columns)).length <= columns);
       }),
     );
   });
 
-  it("an added variable appears once and last, and a removed one is absent", () => {
+  it("an added variable appears once and last, and a removed one is absent", async () => {
     const key = fc.constantFrom("A", "B", "C");
     const pair = fc.tuple(key, fc.string()).map(([name, value]) => `${name}=${value}`);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.uniqueArray(pair), pair, key, (before, added, removed) => {
         const after = editPairs(before, [added], [removed]);
         const name = added.slice(0, 1);
@@ -117,9 +117,9 @@ describe("properties", () => {
     );
   });
 
-  it("no capability is both added and dropped", () => {
+  it("no capability is both added and dropped", async () => {
     const names = fc.uniqueArray(fc.constantFrom("CAP_A", "CAP_B", "CAP_C", "CAP_D"));
-    fc.assert(
+    await fc.assert(
       fc.property(names, names, (first, second) => {
         const added = first.filter((name) => !second.includes(name));
         const before = { add: ["CAP_A", "CAP_B"], drop: ["CAP_C"] };

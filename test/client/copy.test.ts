@@ -4,7 +4,6 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
-import tar, { type Headers } from "tar-stream";
 import { copyIn, copyOut } from "../../client/copy/copy.ts";
 import { packPath } from "../../client/copy/pack.ts";
 import type { TaskFiles } from "../../client/copy/task-files.ts";
@@ -12,18 +11,29 @@ import type { PathInfo } from "../../contract/api/archive-types.ts";
 import { make } from "../../proto/codec.ts";
 import type { TaskAccess } from "../../worker/runtime/task-access.ts";
 import { archiveAnswer } from "../../worker/task-access/archive-answer.ts";
+import type { TarHeader } from "../../contract/volume-archive/tar-entries.ts";
+import { streamOf } from "../fakes/tar-entries.ts";
 
 const OPTIONS = { followsLink: false, keepsOwners: false };
-const file = (name: string, mode = 0o644): Headers => ({ name, type: "file", mode });
-const dir = (name: string, mode = 0o755): Headers => ({ name, type: "directory", mode });
-const symlink = (name: string, linkname: string): Headers => ({ name, type: "symlink", linkname });
-const link = (name: string, linkname: string): Headers => ({ name, type: "link", linkname });
+const file = (name: string, mode = 0o644): TarHeader => ({ name, type: "file", mode });
+const dir = (name: string, mode = 0o755): TarHeader => ({ name, type: "directory", mode });
+const symlink = (name: string, linkname: string): TarHeader => ({
+  name,
+  type: "symlink",
+  linkname,
+});
+const link = (name: string, linkname: string): TarHeader => ({ name, type: "link", linkname });
 
-function archiveOf(...entries: readonly Headers[]): Promise<Buffer> {
-  const pack = tar.pack();
-  for (const one of entries) pack.entry(one, one.type === "file" ? "new" : "");
-  pack.finalize();
-  return buffer(new Readable().wrap(pack));
+function archiveOf(...entries: readonly TarHeader[]): Promise<Buffer> {
+  return buffer(
+    streamOf(
+      entries.map((one) =>
+        one.type === "file"
+          ? { header: { ...one, size: 3 }, content: [Buffer.from("new")] }
+          : { header: one },
+      ),
+    ),
+  );
 }
 
 describe("copying files between a task and this machine", () => {

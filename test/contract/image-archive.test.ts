@@ -1,39 +1,22 @@
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
-import { text } from "node:stream/consumers";
-import tar from "tar-stream";
 import { nameless, withoutLayers } from "../../contract/api/image-archive.ts";
 import { DOCUMENT_BYTES_MAX } from "../../contract/api/image-config.ts";
 import { invalid } from "../../lib/errors.ts";
+import { fileEntry, filesIn, streamOf } from "../fakes/tar-entries.ts";
 
 const digest = (digit: string): string => `sha256:${digit.repeat(64)}`;
 const blob = (digit: string): string => `blobs/sha256/${digit.repeat(64)}`;
 
 function archiveOf(files: Record<string, string>): Readable {
-  const pack = tar.pack();
-  for (const [name, content] of Object.entries(files)) pack.entry({ name }, content);
-  pack.finalize();
-  return new Readable().wrap(pack);
-}
-
-async function filesOf(archive: Readable): Promise<Record<string, string>> {
-  const files: Record<string, string> = {};
-  const extract = archive.pipe(tar.extract());
-  extract.on("entry", (header, body, next) => {
-    void text(body).then((content) => next(void (files[header.name] = content)));
-  });
-  await new Promise((resolve, reject) => {
-    extract.on("finish", resolve);
-    archive.on("error", reject);
-  });
-  return files;
+  return streamOf(Object.entries(files).map(([name, content]) => fileEntry(name, content)));
 }
 
 describe("the archive of an image", () => {
   it("omits the layers that the receiver has, unless they recur in a higher layer", async () => {
     const archive = archiveOf({ [blob("a")]: "a", [blob("b")]: "b", [blob("c")]: "c" });
     const parts = withoutLayers(async () => archive, ["a", "b", "c", "a"].map(digest), 2);
-    assert.deepEqual(Object.values(await filesOf(Readable.from(parts))), ["a", "c"]);
+    assert.deepEqual(Object.values(await filesIn(Readable.from(parts))), ["a", "c"]);
   });
 
   describe("with compressed layers", () => {
@@ -54,7 +37,7 @@ describe("the archive of an image", () => {
       it(`has what a receiver with ${known} of them lacks, after ${exports} exports`, async () => {
         let count = 0;
         const save = async () => (count++, archiveOf(files));
-        const sent = await filesOf(nameless(Readable.from(withoutLayers(save, layers, known))));
+        const sent = await filesIn(nameless(Readable.from(withoutLayers(save, layers, known))));
         assert.deepEqual([Object.keys(sent), count], [names, exports]);
         for (const name of names) assert.ok(sent[name] === files[name], name);
       });
@@ -65,7 +48,7 @@ describe("the archive of an image", () => {
       });
       const archives = [archiveOf(files), broken];
       const parts = withoutLayers(async () => archives.shift()!, layers, 1);
-      await assert.rejects(filesOf(Readable.from(parts)), /it was removed/);
+      await assert.rejects(filesIn(Readable.from(parts)), /it was removed/);
     });
   });
 
@@ -78,10 +61,10 @@ describe("the archive of an image", () => {
       repositories: "{}",
       [blob("a")]: "a",
     });
-    assert.deepEqual(await filesOf(nameless(archive)), {
+    assert.deepEqual(await filesIn(nameless(archive)), {
       "manifest.json": '[{"Config":"c","Layers":["l"]}]',
       [blob("a")]: "a",
     });
-    await assert.rejects(filesOf(nameless(archiveOf({ "manifest.json": "{" }))), /damaged/);
+    await assert.rejects(filesIn(nameless(archiveOf({ "manifest.json": "{" }))), /damaged/);
   });
 });

@@ -1,12 +1,12 @@
 import assert from "node:assert/strict";
-import { Readable } from "node:stream";
+import type { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { gzipSync } from "node:zlib";
-import tar from "tar-stream";
 import { digestOf, DOCUMENT_BYTES_MAX, Documents } from "../../contract/api/image-config.ts";
 import { layoutOf } from "../../contract/api/image-layout.ts";
 import { withLayout } from "../../contract/api/partial-archive.ts";
 import { archiveOf, blobName, imageFiles, layerWith } from "../fakes/image-files.ts";
+import { fileEntry, filesIn, streamOf } from "../fakes/tar-entries.ts";
 
 const base = layerWith("base", "1");
 const top = layerWith("top", "2");
@@ -24,11 +24,7 @@ const described = (content: Buffer, compression = "") => ({
 async function completed(archive: Readable) {
   const parts = withLayout(archive, new Documents(), async (image) => layoutOf(image, known));
   const whole = await buffer(parts);
-  const files: Record<string, string> = {};
-  const extract = tar.extract().on("entry", ({ name }, body, next) => {
-    void buffer(body).then((content) => next(void (files[name] = content.toString())));
-  });
-  await new Promise((resolve) => extract.on("finish", resolve).end(whole));
+  const files = await filesIn(whole);
   const [{ digest }] = JSON.parse(files["index.json"]!).manifests;
   return { whole, ...JSON.parse(files[`blobs/${digest.replace(":", "/")}`]!) };
 }
@@ -60,13 +56,13 @@ describe("an image's archive without its known layers", () => {
     const { id, files } = imageFiles([base, top, top]);
     const Config = `blobs/${id.replace(":", "/")}`;
     const Layers = ["a", "b", "c"].map((digit) => `${digit.repeat(64)}/layer.tar`);
-    const pack = tar.pack();
-    pack.entry({ name: "manifest.json" }, JSON.stringify([{ Config, Layers }]));
-    pack.entry({ name: Config }, files[Config]);
-    pack.entry({ name: Layers[1]! }, top);
-    pack.entry({ name: Layers[2]!, type: "symlink", linkname: `../${Layers[1]}` });
-    pack.finalize();
-    const { layers } = await completed(new Readable().wrap(pack));
+    const archive = streamOf([
+      fileEntry("manifest.json", JSON.stringify([{ Config, Layers }])),
+      fileEntry(Config, files[Config]!),
+      fileEntry(Layers[1]!, top),
+      { header: { name: Layers[2]!, type: "symlink", linkname: `../${Layers[1]}` } },
+    ]);
+    const { layers } = await completed(archive);
     assert.deepEqual(layers.slice(1), [described(top), described(top)]);
   });
 

@@ -6,17 +6,14 @@ import { join } from "node:path";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { setImmediate } from "node:timers/promises";
-import tar, { type Headers } from "tar-stream";
 import { plainFiles } from "../../contract/volume-archive/plain-files.ts";
+import type { TarHeader } from "../../contract/volume-archive/tar-entries.ts";
+import { streamOf } from "../fakes/tar-entries.ts";
 
 const plain = (archive: Buffer) => buffer(Readable.from(plainFiles(Readable.from([archive]))));
 
-function archiveOf(entries: readonly (Headers & { pax?: object })[]): Promise<Buffer> {
-  const pack = tar.pack();
-  for (const entry of entries) pack.entry({ ...entry }, "");
-  pack.finalize();
-  return buffer(new Readable().wrap(pack));
-}
+const archiveOf = (headers: readonly TarHeader[]): Promise<Buffer> =>
+  buffer(streamOf(headers.map((header) => ({ header }))));
 
 describe("a member's archive", () => {
   it("keeps files, links, modes and times", async () => {
@@ -45,7 +42,7 @@ describe("a member's archive", () => {
   });
 
   it("keeps large owners", async () => {
-    const given = await archiveOf([{ name: "f", pax: { uid: 3_000_000, gid: 300_000 } }]);
+    const given = await archiveOf([{ name: "f", pax: { uid: "3000000", gid: "300000" } }]);
     const listed = execFileSync("tar", ["-tv", "--numeric-owner"], { input: await plain(given) });
     assert.match(String(listed), / 3000000\/300000 /);
   });
@@ -66,7 +63,7 @@ describe("a member's archive", () => {
     await reader.return!();
   });
 
-  const link: Headers = { name: "l", type: "symlink", linkname: "/etc" };
+  const link: TarHeader = { name: "l", type: "symlink", linkname: "/etc" };
   for (const [what, entries, message] of [
     ["an absolute path", [{ name: "/etc/x" }], /outside/],
     ["a path upwards", [{ name: "a/../../x" }], /outside/],
@@ -78,7 +75,7 @@ describe("a member's archive", () => {
     ["a hard link to a link", [link, { name: "h", type: "link", linkname: "l" }], /not a file/],
     ["a sparse file", [{ name: "f", pax: { "GNU.sparse.name": "db" } }], /sparse/],
     ["a device", [{ name: "d", type: "block-device" }], /device/],
-    ["a size that its header cannot hold", [{ name: "f", pax: { size: 8 ** 11 } }], /8 GiB/],
+    ["a size that it does not have", [{ name: "f", pax: { size: `${8 ** 11}` } }], /incomplete/],
   ] as const)
     it(`is refused with ${what}`, async () => {
       await assert.rejects(plain(await archiveOf(entries)), { code: "invalid", message });

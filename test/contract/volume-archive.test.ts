@@ -41,17 +41,17 @@ describe("the archive of a volume", () => {
     });
   });
 
-  it("is restored without its manifest, with any chunk sizes", () =>
-    fc.assert(
-      fc.asyncProperty(fc.integer({ min: 100, max: 20_000 }), async (size) => {
+  it("is restored without its manifest, with any chunk sizes", async () =>
+    await fc.assert(
+      fc.property(fc.integer({ min: 100, max: 20_000 }), async (size) => {
         assert.deepEqual(await buffer(verified(inPieces(backup, size))), tar);
       }),
       { numRuns: 20 },
     ));
 
-  it("is refused if any byte has changed", () =>
-    fc.assert(
-      fc.asyncProperty(fc.nat(backup.length - 1), fc.integer({ min: 1, max: 255 }), (at, bits) => {
+  it("is refused if any byte has changed", async () =>
+    await fc.assert(
+      fc.property(fc.nat(backup.length - 1), fc.integer({ min: 1, max: 255 }), (at, bits) => {
         const changed = Buffer.from(backup);
         changed.writeUInt8(changed.readUInt8(at) ^ bits, at);
         return assert.rejects(open(changed), /archive/);

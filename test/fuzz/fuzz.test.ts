@@ -30,7 +30,7 @@ const RUNS = Number(process.env["SKEP_FUZZ_RUNS"] ?? 100);
 /** Fails if `parse` throws anything but its own refusal, or if the inputs are all accepted or all refused. */
 async function fuzz<T>(inputs: fc.Arbitrary<T>, parse: (input: T) => unknown): Promise<void> {
   const outcomes = new Set<string>();
-  const property = fc.asyncProperty(inputs, async (input) => {
+  const property = fc.property(inputs, async (input) => {
     try {
       outcomes.add((await parse(input)) === false ? "refused" : "accepted");
     } catch (error) {
@@ -38,7 +38,7 @@ async function fuzz<T>(inputs: fc.Arbitrary<T>, parse: (input: T) => unknown): P
       outcomes.add("refused");
     }
   });
-  await fc.assert(property, { numRuns: RUNS, timeout: 30_000 });
+  await fc.assert(property, { numRuns: RUNS, plugins: [fc.timeout(30_000)] });
   assert.deepEqual([...outcomes].toSorted(), ["accepted", "refused"]);
 }
 

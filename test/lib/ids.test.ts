@@ -4,8 +4,8 @@ import { base36, ID_LENGTH, newId } from "../../lib/ids.ts";
 import { SeededRandom, systemRandom } from "../../lib/random.ts";
 
 describe("ids", () => {
-  it("are base 36 of a big-endian integer, padded", () => {
-    fc.assert(
+  it("are base 36 of a big-endian integer, padded", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array({ maxLength: 20 }), (bytes) => {
         let value = 0n;
         for (const byte of bytes) value = value * 256n + BigInt(byte);

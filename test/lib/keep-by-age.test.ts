@@ -24,8 +24,8 @@ describe("keeping by age", () => {
   const reasons = (dates: readonly string[], by: Partial<Counts>, timeZone = "") =>
     Object.fromEntries(keptByCounts(dates, Date.parse, { ...NONE, ...by }, timeZone));
 
-  it("keeps no more than the counts, loses nothing when repeated, and no less for higher counts", () => {
-    fc.assert(
+  it("keeps no more than the counts, loses nothing when repeated, and no less for higher counts", async () => {
+    await fc.assert(
       fc.property(times, counts, zone, (all, by, timeZone) => {
         const left = kept(all, by, timeZone);
         assert.ok(left.length <= by.last + by.daily + by.weekly + by.monthly);
@@ -59,9 +59,9 @@ describe("keeping by age", () => {
 });
 
 describe("a minimum age", () => {
-  it("protects a bounded number, which nothing later displaces", () => {
+  it("protects a bounded number, which nothing later displaces", async () => {
     const minutes = fc.uniqueArray(fc.nat(24 * 60 - 1), { maxLength: 200, size: "max" });
-    fc.assert(
+    await fc.assert(
       fc.property(minutes, fc.nat(DAY_MS), (given, untilMs) => {
         const all = given.map((minute) => minute * 60_000);
         const later = protectedSince(all, Number, -1);

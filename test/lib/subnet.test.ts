@@ -11,14 +11,14 @@ import {
 } from "../../lib/subnet.ts";
 
 describe("an IPv4 address", () => {
-  it("is parsed exactly when ipaddr.js accepts it as four decimal parts", () => {
+  it("is parsed exactly when ipaddr.js accepts it as four decimal parts", async () => {
     const odd = fc.constantFrom("", "256", "1000", "01", "00", "0x1", "-1", " 1", "1\n", "1e1");
     const part = fc.oneof(
       { arbitrary: fc.nat(255).map(String), weight: 12 },
       { arbitrary: odd, weight: 1 },
     );
     const parts = fc.array(part, { minLength: 3, maxLength: 5 });
-    fc.assert(
+    await fc.assert(
       fc.property(parts, fc.constantFrom("", "/24", "/"), (octets, length) => {
         const text = octets.join(".");
         const read = parseAddress(text + length);
@@ -31,14 +31,14 @@ describe("an IPv4 address", () => {
 });
 
 describe("an address of an IPv6 block", () => {
-  it("converts to its index in the block and back", () => {
+  it("converts to its index in the block and back", async () => {
     const blocks = fc.constantFrom(
       "fd00:5::/64",
       "2001:db8:0:ff00::/56",
       "fd00::ffff:0/96",
       "::/0",
     );
-    fc.assert(
+    await fc.assert(
       fc.property(blocks, fc.nat({ max: 2 ** 32 - 1 }), (block, at) => {
         assert.equal(ipv6Number(block, ipv6At(block, at)), at);
       }),
@@ -53,8 +53,8 @@ describe("an address of an IPv6 block", () => {
 });
 
 describe("a block", () => {
-  it("is written like the smallest of the blocks around it", () => {
-    fc.assert(
+  it("is written like the smallest of the blocks around it", async () => {
+    await fc.assert(
       fc.property(fc.oneof(fc.ipV4(), fc.ipV6()), fc.nat(130), (address, bits) => {
         fc.pre(!/^::ffff:/i.test(address));
         const cidr = `${address}/${bits}`;

@@ -13,8 +13,8 @@ const subnet = fc
   .map(({ offset, bits }) => subnetAround(POOL.first + offset, bits));
 
 describe("the usage of an address pool", () => {
-  it("counts each overlapped subnet once", () => {
-    fc.assert(
+  it("counts each overlapped subnet once", async () => {
+    await fc.assert(
       fc.property(fc.array(subnet, { maxLength: 12 }), (taken) => {
         const blocks: readonly Subnet[] = Array.from({ length: 16 }, (_, at) => {
           return { first: POOL.first + at * 256, bits: 24 };

@@ -68,10 +68,10 @@ describe("constraints", () => {
       assert.throws(() => parseConstraint(text), { name: "SwarmError", code: "invalid" });
     });
 
-  it("hold for exactly one of the two operators on every known key", () => {
+  it("hold for exactly one of the two operators on every known key", async () => {
     const key = fc.constantFrom("node.id", "node.hostname", "node.labels.Zone", "engine.labels.x");
     const value = fc.constantFrom("n1", "alpha", "east", "other", "10.0.0.0/8");
-    fc.assert(fc.property(key, value, (k, v) => meets(`${k}==${v}`) !== meets(`${k}!=${v}`)));
+    await fc.assert(fc.property(key, value, (k, v) => meets(`${k}==${v}`) !== meets(`${k}!=${v}`)));
   });
 
   it("are rejected for attributes that nodes do not have, with the valid ones listed", () => {

@@ -13,16 +13,16 @@ function digest(entries: readonly Entry[]): string {
 describe("assignment digest", () => {
   const entry = fc.tuple(fc.string(), fc.nat());
 
-  it("does not depend on order", () => {
-    fc.assert(
+  it("does not depend on order", async () => {
+    await fc.assert(
       fc.property(fc.array(entry), (entries) => {
         assert.equal(digest(entries), digest(entries.toReversed()));
       }),
     );
   });
 
-  it("is undone by removal", () => {
-    fc.assert(
+  it("is undone by removal", async () => {
+    await fc.assert(
       fc.property(fc.array(entry), entry, (entries, [id, version]) => {
         const sum = new AssignmentDigest();
         sum.add(id, version);

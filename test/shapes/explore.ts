@@ -165,7 +165,7 @@ export async function explore(
   const cases = fc
     .noShrink(seeded)
     .chain((setup) => fc.tuple(fc.constant(setup), listsFor(setup, onlyGoingBack)));
-  const property = fc.asyncProperty(cases, async ([setup, list]) => {
+  const property = fc.property(cases, async ([setup, list]) => {
     await play(setup, list, tally);
   });
   await searchFor(property, search);

@@ -24,20 +24,23 @@ export async function logged(
 
 /** @throws Violation with the number of the history that has failed */
 export async function searchFor<Inputs>(
-  property: fc.IAsyncProperty<Inputs>,
+  property: fc.Property<Inputs>,
   { histories, seed, shrinks = true }: Search,
 ): Promise<void> {
-  const result = await fc.check(property, {
+  const report = (result: fc.RunDetails<Inputs>): void => {
+    if (!result.failed) return;
+    const cause = result.errorInstance;
+    if (!(cause instanceof Violation)) throw cause;
+    throw new Violation(
+      cause.invariant,
+      `history ${result.numRuns} of seed ${seed}: ${cause.message}`,
+    );
+  };
+  await fc.assert(property, {
     seed,
     numRuns: histories,
-    unbiased: true,
     endOnFailure: !shrinks,
+    // The first error of a plugin counts, and the default reporter comes last.
+    plugins: [fc.unbiased(), () => ({ onAllRunsComplete: report })],
   });
-  if (!result.failed) return;
-  const cause = result.errorInstance;
-  if (!(cause instanceof Violation)) throw cause;
-  throw new Violation(
-    cause.invariant,
-    `history ${result.numRuns} of seed ${seed}: ${cause.message}`,
-  );
 }

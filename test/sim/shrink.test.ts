@@ -6,7 +6,7 @@ describe("shrinking", () => {
   it("keeps exactly the items that a failure needs", async () => {
     const lists = fc.array(fc.nat(1000), { minLength: 1, maxLength: 40 });
     await fc.assert(
-      fc.asyncProperty(lists, fc.nat(), fc.nat(), async (values, a, b) => {
+      fc.property(lists, fc.nat(), fc.nat(), async (values, a, b) => {
         const items = values.map((value, at) => ({ value, at }));
         const needed = [a, b].map((n) => items[n % items.length]!);
         const fails = (candidate: readonly object[]): Promise<boolean> =>

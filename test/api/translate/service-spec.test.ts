@@ -216,8 +216,8 @@ const read = (json: object): ServiceSpec =>
   readServiceSpec(JsonObject.parse(JSON.stringify(json)), "");
 
 describe("service specs", () => {
-  it("round-trip through their JSON form", () => {
-    fc.assert(
+  it("round-trip through their JSON form", async () => {
+    await fc.assert(
       fc.property(fc.oneof(containerService, processService), (json) => {
         const spec = read(json);
         assert.deepEqual(read(serviceSpecJson(spec)), spec);
@@ -258,8 +258,8 @@ describe("service specs", () => {
     assert.equal(read({ Name: "web", Labels: defaults, TaskTemplate }).clientPolicy, null);
   });
 
-  it("print the same after encoding and decoding", () => {
-    fc.assert(
+  it("print the same after encoding and decoding", async () => {
+    await fc.assert(
       fc.property(fc.oneof(containerService, processService), (json) => {
         const spec = read(json);
         const wire = codec("ServiceSpec");
@@ -272,7 +272,7 @@ describe("service specs", () => {
     );
   });
 
-  it("are parsed with case-insensitive keys", () => {
+  it("are parsed with case-insensitive keys", async () => {
     const raise = (value: unknown): unknown => {
       if (Array.isArray(value)) return value.map(raise);
       return typeof value === "object" && value !== null
@@ -283,7 +283,7 @@ describe("service specs", () => {
     const plain = fc
       .record({ ...restOfSpec, TaskTemplate: template })
       .filter((json) => !JSON.stringify(json).includes("Opt"));
-    fc.assert(
+    await fc.assert(
       fc.property(plain, (json) => {
         assert.deepEqual(read(raise(json) as object), read(json));
       }),

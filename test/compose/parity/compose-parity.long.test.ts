@@ -49,7 +49,7 @@ async function tallyAll(cases: readonly Case[]): Promise<Tally> {
 /** Skep may accept more than Compose, unless `isStrict`. */
 async function agree(projects: fc.Arbitrary<Project>, isStrict: boolean): Promise<void> {
   let accepted = 0;
-  const property = fc.asyncProperty(projects, async (project) => {
+  const property = fc.property(projects, async (project) => {
     const { refusals, differences } = await compare(project);
     assert.deepEqual(differences, []);
     if (isStrict) assert.equal(Boolean(refusals.skep), Boolean(refusals.compose), refusals.compose);

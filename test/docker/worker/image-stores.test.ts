@@ -5,7 +5,6 @@ import { join } from "node:path";
 import { Readable } from "node:stream";
 import { buffer, text } from "node:stream/consumers";
 import { gzipSync, zstdCompressSync } from "node:zlib";
-import tar from "tar-stream";
 import { withoutLayers } from "../../../contract/api/image-archive.ts";
 import { wholeImage } from "../../../contract/api/partial-archive.ts";
 import { systemClock } from "../../../lib/clock.ts";
@@ -23,6 +22,8 @@ import { eventually } from "../../fakes/eventually.ts";
 import { ENGINE } from "../../lab/image.ts";
 import { useEngine, type TestEngine } from "../engine.ts";
 import { TestRegistry } from "../registry.ts";
+import type { TarEntry } from "../../../contract/volume-archive/tar-entries.ts";
+import { fileEntry, streamOf } from "../../fakes/tar-entries.ts";
 
 const { signal } = new AbortController();
 const OCI = "application/vnd.oci.image";
@@ -45,10 +46,10 @@ type Node = ReturnType<typeof nodeOn>;
 
 /** An archive as BuildKit makes it: an index with the image and an attestation, which differs with `run`. */
 function build(layer: Buffer, release: string, run = 1, diffId = sha(layer)) {
-  const pack = tar.pack();
+  const entries: TarEntry[] = [];
   const blob = (mediaType: string, content: object) => {
     const data = Buffer.isBuffer(content) ? content : Buffer.from(JSON.stringify(content));
-    pack.entry({ name: `blobs/${sha(data).replace(":", "/")}` }, data);
+    entries.push(fileEntry(`blobs/${sha(data).replace(":", "/")}`, data));
     return { mediaType, digest: sha(data), size: data.length };
   };
   const image = (platform: object, id: string, layers: object[]) => {
@@ -78,11 +79,10 @@ function build(layer: Buffer, release: string, run = 1, diffId = sha(layer)) {
   const [Config, ...Layers] = [own.config, zipped].map(
     (one) => `blobs/${one.digest.replace(":", "/")}`,
   );
-  pack.entry({ name: "manifest.json" }, JSON.stringify([{ Config, Layers }]));
-  pack.entry({ name: "index.json" }, JSON.stringify({ schemaVersion: 2, manifests: [index] }));
-  pack.entry({ name: "oci-layout" }, '{"imageLayoutVersion":"1.0.0"}');
-  pack.finalize();
-  return { archive: new Readable().wrap(pack), indexId: index.digest, configId: own.config.digest };
+  entries.push(fileEntry("manifest.json", JSON.stringify([{ Config, Layers }])));
+  entries.push(fileEntry("index.json", JSON.stringify({ schemaVersion: 2, manifests: [index] })));
+  entries.push(fileEntry("oci-layout", '{"imageLayoutVersion":"1.0.0"}'));
+  return { archive: streamOf(entries), indexId: index.digest, configId: own.config.digest };
 }
 
 describe("images on both stores of Docker Engine", function () {

@@ -31,9 +31,9 @@ const configs = fc
   });
 
 describe("an address range", () => {
-  it("allocates exactly the free addresses, in order", () => {
+  it("allocates exactly the free addresses, in order", async () => {
     const steps = fc.array(fc.integer({ min: -1, max: 40 }), { maxLength: 300 });
-    fc.assert(
+    await fc.assert(
       fc.property(configs, steps, (config, moves) => {
         const range = new AddressRange(addressSpace(config)!);
         const held: number[] = [];
@@ -71,11 +71,11 @@ describe("an address range", () => {
 });
 
 describe("the plan of a network", () => {
-  it("picks an unused subnet as long as one exists", () => {
+  it("picks an unused subnet as long as one exists", async () => {
     const subnet = fc
       .record({ at: fc.integer({ min: 0, max: 63 }), bits: fc.integer({ min: 24, max: 32 }) })
       .map(({ at, bits }) => parseSubnet(`10.5.0.${at * 4}/${bits}`)!);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(subnet, { maxLength: 12 }), (taken) => {
         const nodes = taken.map((each) => ({ subnet: each, user: "eth0 on node n1" }));
         const cluster = make("Cluster", { defaultAddressPool: ["10.5.0.0/24"], subnetSize: 28 });

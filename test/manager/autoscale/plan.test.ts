@@ -154,9 +154,9 @@ describe("the plan of an autoscaled service", () => {
     assert.equal(plan(1, COOL_DOWN_MS, [waitingLoad(1)], past(0)).replicas, 1);
   });
 
-  it("converges under any steady load, without oscillating", () => {
+  it("converges under any steady load, without oscillating", async () => {
     const total = fc.integer({ min: 0, max: 3_000 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 2, max: 20 }), total, (replicas, work) => {
         const web = new Observed(replicas);
         const load = (n: number): Usage => all(n, work / n);
@@ -169,9 +169,9 @@ describe("the plan of an autoscaled service", () => {
     );
   });
 
-  it("respects its limits and its scaling rate under any load", () => {
+  it("respects its limits and its scaling rate under any load", async () => {
     const shares = fc.array(fc.double({ min: 0, max: 400, noNaN: true }), { maxLength: 25 });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.integer({ min: 2, max: 20 }), fc.array(shares), (replicas, rounds) => {
         const web = new Observed(replicas);
         let changedAt = 0;

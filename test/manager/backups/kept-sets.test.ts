@@ -73,9 +73,9 @@ describe("the sets that are kept", () => {
     },
   };
 
-  it("include all earlier ones, whatever an operator does", () => {
+  it("include all earlier ones, whatever an operator does", async () => {
     const steps = fc.array(fc.constantFrom(...Object.keys(STEPS)), { maxLength: 30 });
-    fc.assert(
+    await fc.assert(
       fc.property(steps, (names) => {
         const sets = new Sets({ nights: 12 });
         sets.backUp(1_000, "user");

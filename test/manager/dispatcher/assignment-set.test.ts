@@ -145,7 +145,7 @@ describe("assignment set", () => {
       gone: fc.constantFrom(false, false, true),
     });
     await fc.assert(
-      fc.asyncProperty(fc.array(step, { maxLength: 20 }), async (steps) => {
+      fc.property(fc.array(step, { maxLength: 20 }), async (steps) => {
         const store = await openStore();
         await store.update((tx) => ["n1", "n2"].forEach((id) => tx.create("node", aNode(id))));
         const [asking, knowing] = [new AssignmentSet("n1"), new AssignmentSet("n1")];

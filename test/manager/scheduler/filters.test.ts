@@ -433,7 +433,7 @@ describe("every filter", () => {
     prefers: fc.boolean(),
   });
 
-  it("accepts each placed task, given all other placed tasks", () => {
+  it("accepts each placed task, given all other placed tasks", async () => {
     const property = fc.property(fleet, fc.array(wish, { maxLength: 4 }), (f, wishes) => {
       const placer = new Placer();
       f.forEach((each, at) => {
@@ -472,7 +472,7 @@ describe("every filter", () => {
         assert.equal(new Set(names).size, names.length, "a named resource is given once");
       }
     });
-    fc.assert(property, { numRuns: 300 });
+    await fc.assert(property, { numRuns: 300 });
   });
 
   type Each = typeof wish extends fc.Arbitrary<infer T> ? T : never;

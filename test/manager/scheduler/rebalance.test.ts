@@ -170,7 +170,7 @@ describe("planning moves", () => {
     prefers: fc.boolean(),
   });
 
-  it("terminates, violates no filter and leaves at most one correction", () => {
+  it("terminates, violates no filter and leaves at most one correction", async () => {
     const unlimited = service.map((one) => ({ ...one, strategy: SPREAD, cpus: 0, maxReplicas: 0 }));
     const lists = fc.oneof(
       fc.array(service, { maxLength: 4 }),
@@ -207,7 +207,7 @@ describe("planning moves", () => {
         if (!prefers) assert(Math.max(...counts) - Math.min(...counts) <= 1);
       });
     });
-    fc.assert(property, { numRuns: 600 });
+    await fc.assert(property, { numRuns: 600 });
     assert.ok(evened > 100, "some examples are spread without limits");
   });
 });

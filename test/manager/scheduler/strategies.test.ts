@@ -58,7 +58,7 @@ describe("placement strategies", () => {
     near: fc.constantFrom("", "near", "apart"),
   });
 
-  it("never violate a filter, and leave no task pending that would fit", () => {
+  it("never violate a filter, and leave no task pending that would fit", async () => {
     const property = fc.property(fleet, fc.array(wish, { maxLength: 4 }), strategy, (f, w, s) => {
       const nodes = f.map(({ cpus, gib, zone }, i) =>
         sizedNode(`n${i}`, cpus, gib, {
@@ -109,20 +109,20 @@ describe("placement strategies", () => {
         if (got < wanted) assert.equal(fits, false);
       });
     });
-    fc.assert(property, { numRuns: 200 });
+    await fc.assert(property, { numRuns: 200 });
   });
 
-  it("place identically with equal seeds", () => {
+  it("place identically with equal seeds", async () => {
     const property = fc.property(fleet, fc.integer(), strategy, (f, seed, s) => {
       const nodes = f.map(({ cpus }, i) => sizedNode(`n${i}`, cpus, 8));
       const tasks = tasksOf(sizedService("web", { cpus: 1, placement: { strategy: s } }), 20);
       const once = placeAll(nodes, tasks, { seed: `${seed}` });
       assert.deepEqual(placeAll(nodes, tasks, { seed: `${seed}` }), once);
     });
-    fc.assert(property);
+    await fc.assert(property);
   });
 
-  it("spread balances equal nodes to within one task", () => {
+  it("spread balances equal nodes to within one task", async () => {
     const size = fc.integer({ min: 1, max: 20 });
     const services = fc.array(fc.integer({ min: 0, max: 60 }), { maxLength: 4 });
     const property = fc.property(size, services, (n, perService) => {
@@ -138,10 +138,10 @@ describe("placement strategies", () => {
         assert.ok(even(counts(nodes, own)));
       });
     });
-    fc.assert(property);
+    await fc.assert(property);
   });
 
-  it("spread balances each service, regardless of other tasks on the nodes", () => {
+  it("spread balances each service, regardless of other tasks on the nodes", async () => {
     const size = fc.integer({ min: 1, max: 20 });
     const count = fc.integer({ min: 1, max: 60 });
     const property = fc.property(size, count, count, (n, others, own) => {
@@ -155,7 +155,7 @@ describe("placement strategies", () => {
       );
       assert.ok(Math.max(...each) - Math.min(...each) <= 1);
     });
-    fc.assert(property);
+    await fc.assert(property);
   });
 
   it("binpack starts with the node that fits the most tasks", () => {
@@ -164,11 +164,11 @@ describe("placement strategies", () => {
     assert.deepEqual(counts(nodes, placeAll(nodes, tasks)), [0, 4, 0]);
   });
 
-  it("binpack uses the fewest nodes in 95 of 100 small cases, compared with exhaustive search", () => {
+  it("binpack uses the fewest nodes in 95 of 100 small cases, compared with exhaustive search", async () => {
     const SIZE = 8;
     const NODES = 9;
     const items = fc.array(fc.integer({ min: 1, max: SIZE }), { minLength: 1, maxLength: 9 });
-    const samples = fc.sample(items, { numRuns: 400, seed: 7 });
+    const samples = await fc.sample(items, { numRuns: 400, seed: 7 });
     const optimal = samples.filter((sizes) => {
       const nodes = names(NODES).map((id) => sizedNode(id, SIZE, 8));
       const tasks: readonly Task[] = sizes.flatMap((cpus, i) => [

@@ -25,7 +25,7 @@ describe("verdicts", () => {
   });
   const state = fc.constantFrom(NodeState.READY, NodeState.DOWN);
 
-  it("report an unmet requirement exactly when a filter rejects the node", () => {
+  it("report an unmet requirement exactly when a filter rejects the node", async () => {
     const property = fc.property(wish, wish, small, state, (own, other, count, nodeState) => {
       const status = make("NodeStatus", { state: nodeState, addr: "10.1.1.1" });
       const info = new NodeInfo(sizedNode("n1", 3, 3, { status }));
@@ -51,6 +51,6 @@ describe("verdicts", () => {
       assert.equal(verdict.lacks.length === 0, fits);
       assert.equal(smallestChange([verdict]) === undefined, fits);
     });
-    fc.assert(property, { numRuns: 500 });
+    await fc.assert(property, { numRuns: 500 });
   });
 });

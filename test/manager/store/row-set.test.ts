@@ -6,7 +6,7 @@ describe("a set of rows", () => {
   const rows: readonly Row<number>[] = Array.from({ length: 600 }, (_, object) => ({ object }));
   const at = (index: number): Row<number> => rows[index] as Row<number>;
 
-  it("matches a Set in content and order, at any size", () => {
+  it("matches a Set in content and order, at any size", async () => {
     const index = fc.integer({ min: 0, max: rows.length - 1 });
     const step = fc.record({ from: index, count: index, isRemoved: fc.boolean() });
     const property = fc.property(fc.array(step, { maxLength: 8 }), (steps) => {
@@ -23,7 +23,7 @@ describe("a set of rows", () => {
         assert.deepEqual([...set], [...model]);
       }
     });
-    fc.assert(property, { numRuns: 200 });
+    await fc.assert(property, { numRuns: 200 });
   });
 
   it("keeps iterating over the remaining rows when one is deleted", () => {

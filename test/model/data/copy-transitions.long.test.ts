@@ -21,15 +21,15 @@ function rowsIn(world: World): readonly Transition[] {
 }
 
 describe("the transitions of a volume's copy", () => {
-  it("are all that any writer makes, whatever the records are", () => {
-    fc.assert(
+  it("are all that any writer makes, whatever the records are", async () => {
+    await fc.assert(
       fc.property(worlds, (world) => void rowsIn(world)),
-      { numRuns: 1_000, unbiased: true },
+      { numRuns: 1_000, plugins: [fc.unbiased()] },
     );
   });
 
-  it("all occur", () => {
-    const sample = fc.sample(worlds, { seed: 1, numRuns: 1_500, unbiased: true });
+  it("all occur", async () => {
+    const sample = await fc.sample(fc.noBias(worlds), { seed: 1, numRuns: 1_500 });
     const used = new Set(sample.flatMap(rowsIn));
     const all = CAUSES.flatMap((cause): readonly Transition[] => TRANSITIONS[cause]);
     assert.deepEqual(

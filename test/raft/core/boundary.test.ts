@@ -81,7 +81,7 @@ describe("external input", () => {
     assert.equal(Object.isFrozen(configOf(base)), true);
   });
 
-  it("never crashes a member, except on a broken invariant", () => {
+  it("never crashes a member, except on a broken invariant", async () => {
     const types: readonly MessageType[] = [
       ...PEER_MESSAGE_TYPES,
       "MsgStorageAppendResp",
@@ -102,7 +102,7 @@ describe("external input", () => {
       forced: fc.boolean(),
     });
     const roles = fc.constantFrom("follower", "candidate", "leader");
-    fc.assert(
+    await fc.assert(
       fc.property(roles, fc.array(any, { maxLength: 12 }), (role, list) => {
         const member = new Member(1, conf([1, 2, 3]), { preVote: true, checkQuorum: true });
         if (role === "candidate") member.core.campaign();

@@ -63,8 +63,8 @@ function assertSound(config: ConfState): void {
 }
 
 describe("configuration changes", () => {
-  it("give the same result as one joint change or as a series of simple changes", () => {
-    fc.assert(
+  it("give the same result as one joint change or as a series of simple changes", async () => {
+    await fc.assert(
       fc.property(reachable, steps, (tracker, list) => {
         const simple = unlessLastVoter(() =>
           list.reduce((config, one) => simpleChange(config, [one]).config, tracker.config),
@@ -76,8 +76,8 @@ describe("configuration changes", () => {
     );
   });
 
-  it("keep voters and learners apart, in and out of joint configurations", () => {
-    fc.assert(
+  it("keep voters and learners apart, in and out of joint configurations", async () => {
+    await fc.assert(
       fc.property(reachable, steps, fc.boolean(), (tracker, list, autoLeave) => {
         assertSound(tracker.config);
         const config = unlessLastVoter(() => enterJoint(tracker.config, autoLeave, list))?.config;
@@ -90,8 +90,8 @@ describe("configuration changes", () => {
     );
   });
 
-  it("track exactly the members, in ascending order, with their roles", () => {
-    fc.assert(
+  it("track exactly the members, in ascending order, with their roles", async () => {
+    await fc.assert(
       fc.property(reachable, steps, (tracker, list) => {
         const joint = unlessLastVoter(() => enterJoint(tracker.config, true, list));
         fc.pre(joint !== undefined);
@@ -161,7 +161,7 @@ describe("configuration changes", () => {
     assert.throws(() => change("auto"), ConfChangeError);
   });
 
-  it("survive encoding", () => {
+  it("survive encoding", async () => {
     const change = fc.record(
       {
         transition: fc.constantFrom("auto", "implicit", "explicit"),
@@ -179,7 +179,7 @@ describe("configuration changes", () => {
       },
       { noNullPrototype: true },
     ) as fc.Arbitrary<ConfChange>;
-    fc.assert(
+    await fc.assert(
       fc.property(change, (original) => {
         assert.deepEqual(decodeConfChange(encodeConfChange(original)), original);
       }),

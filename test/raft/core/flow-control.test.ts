@@ -207,9 +207,9 @@ describe("appends of one turn", () => {
 });
 
 describe("the window of appends in flight", () => {
-  it("behaves like a plain list, whatever is added and freed", () => {
+  it("behaves like a plain list, whatever is added and freed", async () => {
     const step = fc.record({ add: fc.boolean(), by: fc.integer({ min: 1, max: 5 }) });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.integer({ min: 1, max: 40 }),
         fc.integer({ min: 1, max: 400 }),
@@ -243,14 +243,14 @@ describe("the window of appends in flight", () => {
 describe("progress", () => {
   const limits = { maxInflightMessages: 8, maxInflightBytes: 1000 };
 
-  it("keeps next above match, whatever is acknowledged, rejected or lost", () => {
+  it("keeps next above match, whatever is acknowledged, rejected or lost", async () => {
     const action = fc.oneof(
       fc.record({ kind: fc.constant("ack" as const), at: fc.nat(30) }),
       fc.record({ kind: fc.constant("reject" as const), at: fc.nat(30), hint: fc.nat(30) }),
       fc.record({ kind: fc.constant("send" as const), at: fc.nat(3) }),
       fc.record({ kind: fc.constantFrom("probe", "replicate", "snapshot"), at: fc.nat(40) }),
     );
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(action, { maxLength: 60 }), (actions) => {
         const peer = new Progress(2, 5, false, limits);
         for (const a of actions) {

@@ -135,9 +135,9 @@ describe("the unstable tail", () => {
 });
 
 describe("the log", () => {
-  it("behaves the same wherever the boundary between disk and memory is", () => {
+  it("behaves the same wherever the boundary between disk and memory is", async () => {
     const item = fc.record({ term: fc.integer({ min: 1, max: 4 }), size: fc.nat(60) });
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.integer({ min: 0, max: 5 }),
         fc.array(item, { minLength: 1, maxLength: 12 }),
@@ -162,9 +162,9 @@ describe("the log", () => {
     );
   });
 
-  it("merges as in the paper: a follower keeps matching entries and replaces the rest", () => {
+  it("merges as in the paper: a follower keeps matching entries and replaces the rest", async () => {
     const list = fc.array(fc.integer({ min: 1, max: 3 }), { maxLength: 8 });
-    fc.assert(
+    await fc.assert(
       fc.property(list, list, fc.nat(8), fc.nat(8), (own, other, prev, stable) => {
         const mine = own.toSorted((a, b) => a - b);
         const theirs = other.toSorted((a, b) => a - b);

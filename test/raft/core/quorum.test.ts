@@ -14,8 +14,8 @@ const votes = fc
 const by = (map: ReadonlyMap<Id, number>) => ({ acked: (id: Id) => map.get(id) ?? 0 });
 
 describe("quorum arithmetic", () => {
-  it("finds the largest index that more than half of the voters reached", () => {
-    fc.assert(
+  it("finds the largest index that more than half of the voters reached", async () => {
+    await fc.assert(
       fc.property(ids, acks, (voters, acked) => {
         let expected = voters.length === 0 ? Infinity : 0;
         for (const index of voters.length === 0 ? [] : acked.values()) {
@@ -27,8 +27,8 @@ describe("quorum arithmetic", () => {
     );
   });
 
-  it("considers both halves of a joint configuration, in either order", () => {
-    fc.assert(
+  it("considers both halves of a joint configuration, in either order", async () => {
+    await fc.assert(
       fc.property(ids, ids, acks, (incoming, outgoing, acked) => {
         const joint = quorumReached(incoming, outgoing, by(acked));
         const halves = [incoming, outgoing].map((half) => majorityReached(half, by(acked)));
@@ -38,8 +38,8 @@ describe("quorum arithmetic", () => {
     );
   });
 
-  it("reports a vote as won, lost or pending, given the outstanding answers", () => {
-    fc.assert(
+  it("reports a vote as won, lost or pending, given the outstanding answers", async () => {
+    await fc.assert(
       fc.property(ids, votes, (voters, answers) => {
         const missing = voters.filter((id) => !answers.has(id));
         const outcome = (extra: boolean) => {
@@ -54,8 +54,8 @@ describe("quorum arithmetic", () => {
     );
   });
 
-  it("loses a joint vote if either half does, and wins it only if both do", () => {
-    fc.assert(
+  it("loses a joint vote if either half does, and wins it only if both do", async () => {
+    await fc.assert(
       fc.property(ids, ids, votes, (incoming, outgoing, answers) => {
         const halves = [incoming, outgoing].map((half) => voteResult(half, [], answers));
         const expected = halves.includes("lost")

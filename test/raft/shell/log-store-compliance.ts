@@ -194,7 +194,7 @@ export function complyAsLogStore(name: string, make: () => Promise<StoreUnderTes
       });
       let opened: LogStore | undefined;
       await fc.assert(
-        fc.asyncProperty(fc.array(step, { maxLength: 12 }), async (steps) => {
+        fc.property(fc.array(step, { maxLength: 12 }), async (steps) => {
           await opened?.close();
           await under.remove();
           under = await make();

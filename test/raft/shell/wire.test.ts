@@ -54,8 +54,8 @@ function travel(messages: readonly Message[]): readonly Message[] {
 const requests = codec("RaftExchangeRequest");
 
 describe("frames", () => {
-  it("are compatible with the generated codec", () => {
-    fc.assert(
+  it("are compatible with the generated codec", async () => {
+    await fc.assert(
       fc.property(fc.array(message, { minLength: 1, maxLength: 4 }), (messages) => {
         const wire = messages.filter(isPeerMessage).map(toWire);
         const [ours] = encodeFrames(messages);
@@ -67,9 +67,9 @@ describe("frames", () => {
     );
   });
 
-  it("are decoded or rejected in finite time for arbitrary bytes", () => {
+  it("are decoded or rejected in finite time for arbitrary bytes", async () => {
     const outcomes = new Set<string>();
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(message, { maxLength: 2 }),
         fc.uint8Array(),
@@ -113,8 +113,8 @@ describe("frames", () => {
     assert.throws(() => decodeRequest(frame), /malformed/);
   });
 
-  it("carry every message unchanged and in order", () => {
-    fc.assert(
+  it("carry every message unchanged and in order", async () => {
+    await fc.assert(
       fc.property(fc.array(message, { maxLength: 6 }), (messages) => {
         assert.deepEqual(travel(messages), messages);
       }),

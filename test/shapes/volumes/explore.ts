@@ -134,7 +134,7 @@ export async function explore(
   const commands = fc
     .tuple(opening, fc.array(any, { ...episodes, size: "max" }))
     .map((parts) => parts.flat(2));
-  const property = fc.asyncProperty(setups, commands, async (setup, steps) => {
+  const property = fc.property(setups, commands, async (setup, steps) => {
     let history: History | undefined;
     const play = async (world: World): Promise<void> => {
       const real = (history = new History(setup, world, tally));

@@ -52,8 +52,8 @@ const change = fc.tuple(
 );
 
 describe("assignments", () => {
-  it("follow any gap-free sequence of changes", () => {
-    fc.assert(
+  it("follow any gap-free sequence of changes", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.array(change)), (batches) => {
         const leader = new Leader();
         const assignments = new Assignments();

@@ -59,9 +59,9 @@ describe("task machine", () => {
     }
   });
 
-  it("leaves a terminated task alone", () => {
+  it("leaves a terminated task alone", async () => {
     const ended = [TaskState.COMPLETE, TaskState.SHUTDOWN, TaskState.FAILED, TaskState.REJECTED];
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.constantFrom(...ended),
         fc.constantFrom(...Object.values(TaskState)),
@@ -77,9 +77,9 @@ describe("task machine", () => {
     assert.ok(!isClearable(TaskState.FAILED, TaskState.SHUTDOWN));
   });
 
-  it("always reaches a stable state, and never moves backwards", () => {
+  it("always reaches a stable state, and never moves backwards", async () => {
     const states = Object.values(TaskState);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.constantFrom(...states), fc.constantFrom(...states), (state, desired) => {
         assert.ok(follow(state, desired).state >= state);
       }),

@@ -82,7 +82,7 @@ describe("a task store after a power loss", function () {
     const log = fileOf(/\.log$/);
     const edges = sizes.flatMap((size) => [size - 1, size, size + 1]);
     const isThere = (bytes: number): boolean => bytes >= 0 && bytes <= (sizes.at(-1) ?? 0);
-    const random = fc.sample(fc.nat(sizes.at(-1) ?? 0), 40);
+    const random = await fc.sample(fc.nat(sizes.at(-1) ?? 0), { numRuns: 40 });
     for (const bytes of [...edges, ...random].filter(isThere)) {
       cut(log, bytes);
       const writes = sizes.filter((size) => size <= bytes).length - 1;
@@ -96,7 +96,7 @@ describe("a task store after a power loss", function () {
     const size = fs.statSync(join(path("whole"), log)).size;
     const tail = fc.uint8Array({ minLength: 1, maxLength: 200 });
     await fc.assert(
-      fc.asyncProperty(fc.nat(size), tail, async (bytes, garbage) => {
+      fc.property(fc.nat(size), tail, async (bytes, garbage) => {
         cut(log, bytes);
         const file = join(path("cut"), log);
         fs.writeFileSync(file, Buffer.concat([fs.readFileSync(file), garbage]));

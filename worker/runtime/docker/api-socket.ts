@@ -1,6 +1,7 @@
 import { existsSync, realpathSync } from "node:fs";
 import { basename, dirname, join, posix } from "node:path";
-import { pack } from "tar-stream";
+import { buffer } from "node:stream/consumers";
+import { packed, type TarEntry } from "../../../contract/volume-archive/tar-entries.ts";
 import { make } from "../../../proto/codec.ts";
 import { MountType, type ContainerSpec, type Mount } from "../../../proto/generated.ts";
 import { expand, type TemplateScope } from "../../../model/template.ts";
@@ -70,12 +71,9 @@ export function placeApiSocket(
 }
 
 /** An archive with the links, for an engine to unpack at the root of a container. */
-export async function archiveOf(links: readonly Link[]): Promise<Buffer> {
-  const archive = pack();
-  for (const { at, to } of links)
-    archive.entry({ name: at.replace(/^\/+/, ""), type: "symlink", linkname: to });
-  archive.finalize();
-  const parts: Buffer[] = [];
-  for await (const part of archive) parts.push(part as Buffer);
-  return Buffer.concat(parts);
+export function archiveOf(links: readonly Link[]): Promise<Buffer> {
+  const entries = links.map(({ at, to }): TarEntry => ({
+    header: { name: at.replace(/^\/+/, ""), type: "symlink", linkname: to },
+  }));
+  return buffer(packed(entries));
 }

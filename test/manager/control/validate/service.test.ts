@@ -347,13 +347,13 @@ describe("control: validation of a service", () => {
     assert.equal(errorOf({ task: spec })?.code, "unimplemented");
   });
 
-  it("accepts exactly the names that are valid in a host name", () => {
+  it("accepts exactly the names that are valid in a host name", async () => {
     const letter = fc.constantFrom("a", "z", "A", "Z", "0", "9");
     const name = fc.array(fc.oneof(letter, fc.constantFrom("-", "_", ".", " ", "é")), {
       minLength: 1,
       maxLength: 70,
     });
-    fc.assert(
+    await fc.assert(
       fc.property(name, (characters) => {
         const text = characters.join("");
         const fit =
@@ -366,8 +366,8 @@ describe("control: validation of a service", () => {
     );
   });
 
-  it("rejects numbers that would not survive encoding", () => {
-    fc.assert(
+  it("rejects numbers that would not survive encoding", async () => {
+    await fc.assert(
       fc.property(fc.oneof(fc.double(), fc.integer(), fc.maxSafeInteger()), (value) => {
         const count = value + 0; // turns -0 into 0
         const spec = aServiceSpec("web", {

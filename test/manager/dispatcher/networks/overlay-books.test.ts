@@ -340,7 +340,7 @@ describe("the leader's network maps", () => {
 
   it("produces the same map incrementally as in a full snapshot", async () => {
     await fc.assert(
-      fc.asyncProperty(fc.array(change, { maxLength: 40 }), async (steps) => {
+      fc.property(fc.array(change, { maxLength: 40 }), async (steps) => {
         const stage = await settled();
         const receivers = new Map(NODES.map((id) => [id, new Receiver(id)]));
         for (const step of steps) {

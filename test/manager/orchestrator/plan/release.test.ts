@@ -56,9 +56,11 @@ const releasing = (steps: readonly ReleaseStep[], hasGate: boolean): Service => 
 };
 
 describe("plan of a release", () => {
-  it("reaches a final state or a wait, for any steps and gates", () => {
-    const answers = fc.infiniteStream(fc.constantFrom(...Object.values(GateReportVerdict)));
-    fc.assert(
+  it("reaches a final state or a wait, for any steps and gates", async () => {
+    const answers = fc.iterator(fc.constantFrom(...Object.values(GateReportVerdict)), {
+      minLength: Infinity,
+    });
+    await fc.assert(
       fc.property(someSteps, fc.boolean(), answers, (steps, hasGate, verdicts) => {
         let service = releasing(steps, hasGate);
         let now = NOW;
@@ -91,7 +93,7 @@ describe("plan of a release", () => {
             const updateStatus = make("UpdateStatus", { state: UPDATING, message: "x", release });
             service = { ...service, updateStatus };
           } else if (progress.gatesSinceMs !== 0) {
-            const [verdict] = verdicts.take(1);
+            const verdict = verdicts.next().value;
             const reason = verdict === GateReportVerdict.UNKNOWN ? "no data" : "";
             const { gatesSinceMs } = progress;
             service = {
@@ -109,8 +111,8 @@ describe("plan of a release", () => {
     );
   });
 
-  it("never shrinks a share, and ends with all tasks updated", () => {
-    fc.assert(
+  it("never shrinks a share, and ends with all tasks updated", async () => {
+    await fc.assert(
       fc.property(someSteps, fc.integer({ min: 1, max: 1_000 }), (steps, slots) => {
         let before = 0;
         for (let at = 0; at <= steps.length; at++) {
@@ -124,8 +126,8 @@ describe("plan of a release", () => {
     );
   });
 
-  it("keeps slots on the last good specification only while a share excludes them", () => {
-    fc.assert(
+  it("keeps slots on the last good specification only while a share excludes them", async () => {
+    await fc.assert(
       fc.property(someSteps, fc.nat(8), (steps, at) => {
         const service = releasing(steps, false);
         const step = Math.min(at, steps.length);

@@ -119,8 +119,8 @@ const cases = replicas.chain((count) => {
 });
 
 describe("plan of a replicated service", () => {
-  it("is idempotent: planning again changes nothing", () => {
-    fc.assert(
+  it("is idempotent: planning again changes nothing", async () => {
+    await fc.assert(
       fc.property(cases, ({ service, tasks }) => {
         const first = run(service, tasks);
         const second = run(first.service, first.tasks);
@@ -150,8 +150,8 @@ describe("plan of a replicated service", () => {
     assert.equal(run(first.service, first.tasks).draft.size, 0);
   });
 
-  it("keeps one slot per replica, and no wanted task outside them", () => {
-    fc.assert(
+  it("keeps one slot per replica, and no wanted task outside them", async () => {
+    await fc.assert(
       fc.property(cases, ({ service, tasks, count }) => {
         const slots = slotsOf(run(service, tasks).tasks);
         assert.equal(slots.filter((slot) => slot.wanted.length > 0).length, count);
@@ -159,8 +159,8 @@ describe("plan of a replicated service", () => {
     );
   });
 
-  it("only raises desired states, and never changes observed states", () => {
-    fc.assert(
+  it("only raises desired states, and never changes observed states", async () => {
+    await fc.assert(
       fc.property(cases, ({ service, tasks }) => {
         const before = new Map(tasks.map((task) => [task.id, task]));
         for (const task of run(service, tasks).draft.updates) {
@@ -173,8 +173,8 @@ describe("plan of a replicated service", () => {
     );
   });
 
-  it("starts no task while its predecessor in the slot may still run", () => {
-    fc.assert(
+  it("starts no task while its predecessor in the slot may still run", async () => {
+    await fc.assert(
       fc.property(cases, ({ service, tasks }) => {
         const after = run(service, tasks);
         for (const slot of slotsOf(after.tasks)) {
@@ -192,8 +192,8 @@ describe("plan of a replicated service", () => {
     );
   });
 
-  it("leaves no wanted task on a removed or down node", () => {
-    fc.assert(
+  it("leaves no wanted task on a removed or down node", async () => {
+    await fc.assert(
       fc.property(cases, ({ service, tasks }) => {
         for (const task of run(service, tasks).tasks) {
           if (!isWanted(task) || task.nodeId === "") continue;
@@ -241,10 +241,10 @@ describe("plan of a replicated service", () => {
     assert.equal(task?.desiredState, TaskState.RUNNING);
   });
 
-  it("scales down the fullest nodes first, highest ordinal first", () => {
+  it("scales down the fullest nodes first, highest ordinal first", async () => {
     const service = aService("web", { replicas: 0 });
     const placed = fc.array(fc.constantFrom("up1", "up2", "up3"), { minLength: 1, maxLength: 30 });
-    fc.assert(
+    await fc.assert(
       fc.property(placed, fc.integer({ min: 0, max: 30 }), (places, keep) => {
         const status = make("TaskStatus", { state: TaskState.RUNNING });
         const tasks = places.map((nodeId, at) =>

@@ -127,8 +127,8 @@ function notes(table: SlotTable): ReadonlyMap<SlotKey, Steady | undefined> {
 }
 
 describe("slot table", () => {
-  it("caches for every slot what a fresh computation would find", () => {
-    fc.assert(
+  it("caches for every slot what a fresh computation would find", async () => {
+    await fc.assert(
       fc.property(someSteps, (steps) => {
         const { table, tasks, node } = follow(steps);
         const fresh = new SlotTable(tasks, BY_NUMBER, node);
@@ -148,8 +148,8 @@ describe("slot table", () => {
     assert.equal(table.firstGap, 6);
   });
 
-  it("gives the same plan as uncached slots", () => {
-    fc.assert(
+  it("gives the same plan as uncached slots", async () => {
+    await fc.assert(
       fc.property(someSteps, (steps) => {
         const { table, tasks, node } = follow(steps);
         const plan = (slots: ServiceSlots, replicas: number): unknown => {

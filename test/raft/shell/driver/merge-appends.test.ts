@@ -29,9 +29,9 @@ function written(log: readonly Entry[], writes: readonly (readonly Entry[])[]): 
 }
 
 describe("mergeAppends", () => {
-  it("merges messages into one write with the same result", () => {
+  it("merges messages into one write with the same result", async () => {
     const step = fc.record({ back: fc.nat(5), count: fc.nat(4) });
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(step, { minLength: 1, maxLength: 8 }), (steps) => {
         const log = entries(1, 6, 1);
         let held: readonly Entry[] = log;

@@ -14,8 +14,8 @@ const context = Buffer.from("here");
 describe("DataCipher", () => {
   const keys = [nextKey([], random)];
 
-  it("decrypts its own output, also after a restart, and rejects modified data", () => {
-    fc.assert(
+  it("decrypts its own output, also after a restart, and rejects modified data", async () => {
+    await fc.assert(
       fc.property(fc.uint8Array(), fc.nat(), (plain, at) => {
         const sealed = new DataCipher(keys, random).seal(plain, context);
         const other = new DataCipher(keys, random);

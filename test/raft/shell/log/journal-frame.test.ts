@@ -21,8 +21,8 @@ function framesOf(made: readonly (readonly LogOperation[])[], first: number): Ui
 }
 
 describe("the frames of a journal", () => {
-  it("are read back as written, starting after the database's last write", () => {
-    fc.assert(
+  it("are read back as written, starting after the database's last write", async () => {
+    await fc.assert(
       fc.property(writes, fc.nat(9), fc.nat(9), (made, before, had) => {
         const stored = before + Math.min(had, made.length);
         const file = Buffer.concat([...framesOf(made, before + 1), new Uint8Array(100)]);
@@ -40,8 +40,8 @@ describe("the frames of a journal", () => {
     );
   });
 
-  it("end before a torn frame, even if older frames follow it in the file", () => {
-    fc.assert(
+  it("end before a torn frame, even if older frames follow it in the file", async () => {
+    await fc.assert(
       fc.property(writes, writes, fc.nat(), (earlier, made, cut) => {
         const older = Buffer.concat(framesOf(earlier, 1));
         const newer = framesOf(made, earlier.length + 1);
@@ -60,8 +60,8 @@ describe("the frames of a journal", () => {
     );
   });
 
-  it("reveal any changed byte before the newest frame", () => {
-    fc.assert(
+  it("reveal any changed byte before the newest frame", async () => {
+    await fc.assert(
       fc.property(writes, fc.nat(), fc.integer({ min: 1, max: 255 }), (made, at, flip) => {
         const newest = encodeFrame(made.length + 1, headOf(made.length + 1), []);
         const before = Buffer.concat(framesOf(made, 1));

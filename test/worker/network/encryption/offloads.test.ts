@@ -76,8 +76,8 @@ function payloadOf(datagram: Buffer, kind: Kind): Buffer {
 }
 
 describe("emulation of network card offloads", () => {
-  it("completes checksums exactly once", () => {
-    fc.assert(
+  it("completes checksums exactly once", async () => {
+    await fc.assert(
       fc.property(KINDS, fc.uint8Array({ maxLength: 99 }), (kind, bytes) => {
         const [done, ...more] = finish(unfinished(kind, Buffer.from(bytes)), MTU);
         assert.deepEqual([payloadOf(done!, kind), more], [Buffer.from(bytes), []]);
@@ -111,9 +111,9 @@ describe("emulation of network card offloads", () => {
       assert.deepEqual(finish(Buffer.from(datagram), MTU), [datagram]);
   });
 
-  it("never throws, whatever the headers contain", () => {
+  it("never throws, whatever the headers contain", async () => {
     const changes = fc.array(fc.tuple(fc.nat(100), fc.nat(255)), { maxLength: 6 });
-    fc.assert(
+    await fc.assert(
       fc.property(KINDS, changes, fc.nat(200), fc.nat(400), (kind, all, length, mtu) => {
         const datagram = unfinished(kind, Buffer.alloc(length * 3));
         for (const [at, byte] of all) datagram[at] = byte;

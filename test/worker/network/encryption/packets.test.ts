@@ -32,9 +32,9 @@ describe("packets between relays", () => {
     }
   });
 
-  it("are reassembled from a stream, however it was split", () => {
+  it("are reassembled from a stream, however it was split", async () => {
     const sizes = fc.array(fc.nat(3_000), { minLength: 1, maxLength: 9 });
-    fc.assert(
+    await fc.assert(
       fc.property(sizes, fc.array(fc.nat(9_000)), fc.boolean(), (all, cuts, isIpv6) => {
         const sent = all.map((size) => ({ datagram: Buffer.alloc(size, size), port: size }));
         const bytes = wrap(sent, isIpv6);

@@ -261,10 +261,10 @@ describe("an incrementally updated name index", () => {
     return overlay[change.what](change.id);
   }
 
-  it("matches an index built from scratch", () => {
+  it("matches an index built from scratch", async () => {
     const questions = ["web", "db", "x", "tasks.web", "tasks.db", "tasks.tasks.web", "web.net"];
     const reverse = ["1", "2", "3", "4"].map((last) => `${last}.1.0.10.in-addr.arpa`);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(fc.array(step, { maxLength: 4 }), { maxLength: 8 }), (messages) => {
         const overlay = new OverlayFixture({
           name: "net",

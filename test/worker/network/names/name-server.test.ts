@@ -155,7 +155,7 @@ describe("the name server of a node", () => {
     await once(socket, "listening");
     const send = promisify(socket.send.bind(socket)) as (...args: unknown[]) => Promise<unknown>;
     await fc.assert(
-      fc.asyncProperty(fc.oneof(damaged, noise), async (message) => {
+      fc.property(fc.oneof(damaged, noise), async (message) => {
         await send(message, 0, message.length, fixture.port, fixture.addresses.at(1));
         await systemClock.turn(); // the server is in this process, and must read it
       }),

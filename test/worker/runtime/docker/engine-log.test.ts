@@ -36,7 +36,7 @@ describe("an engine's log", () => {
       frame(STDOUT, `${LATER}  plain\n`),
     ]);
     await fc.assert(
-      fc.asyncProperty(fc.integer({ min: 1, max: whole.length }), async (bytes) => {
+      fc.property(fc.integer({ min: 1, max: whole.length }), async (bytes) => {
         const lines = await linesOf(whole, false, bytes);
         assert.deepEqual(shown(lines), [
           `${THEN} stdout one line`,

@@ -28,8 +28,8 @@ describe("health of a process", () => {
     assert.equal(toHealthCheck(make("HealthConfig", { test: ["NONE"] })), null);
   });
 
-  it("is unhealthy after exactly the configured number of consecutive failures", () => {
-    fc.assert(
+  it("is unhealthy after exactly the configured number of consecutive failures", async () => {
+    await fc.assert(
       fc.property(fc.array(fc.boolean()), (probes) => {
         let health = STARTING;
         for (const ok of probes) health = afterProbe(health, ok, 1e9, CHECK);

@@ -144,7 +144,7 @@ describe("a path in a root file system", () => {
 
   afterEach(() => rmSync(dir, { recursive: true }));
 
-  it("never escapes the root through symlinks", () => {
+  it("never escapes the root through symlinks", async () => {
     const root = join(dir, "root");
     symlinkSync("/etc", join(root, "absolute"));
     symlinkSync("../../../..", join(root, "up"));
@@ -153,7 +153,7 @@ describe("a path in a root file system", () => {
     assert.equal(pathInRoot(root, "/up/etc/x"), join(root, "etc/x"));
     assert.equal(pathInRoot(root, "/chain/x"), join(root, "etc/x"));
     assert.equal(pathInRoot(root, "/../../../etc"), join(root, "etc"));
-    fc.assert(
+    await fc.assert(
       fc.property(
         fc.array(fc.constantFrom("..", "up", "absolute", "chain", "etc", "x")),
         (names) => {

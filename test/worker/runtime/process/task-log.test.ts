@@ -168,9 +168,9 @@ describe("task log", () => {
     await assert.rejects(done, (error) => isSwarmError(error, "cancelled"));
   });
 
-  it("halves the marks but keeps both ends of each stream", () => {
+  it("halves the marks but keeps both ends of each stream", async () => {
     const stream = fc.constantFrom("stdout" as const, "stderr" as const);
-    fc.assert(
+    await fc.assert(
       fc.property(fc.array(stream, { maxLength: 50 }), (streams) => {
         const marks = streams.map((name, i) => ({ stream: name, offset: i, timeMs: i }));
         const thin = thinMarks(marks);
