@@ -3,7 +3,7 @@
  * deployment first. It judges only what a change adds, so a pair that exists can still be updated, stopped and removed.
  */
 import { groupBy } from "../lib/group-by.ts";
-import { COMPOSE_LABEL, SHARES_DATA_LABEL } from "./api/labels.ts";
+import { COMPOSE_LABEL, DEPENDS_LABEL, SCHEDULE_LABEL, SHARES_DATA_LABEL } from "./api/labels.ts";
 import type { ServiceSpec } from "./api/service-types.ts";
 import {
   areKeptApart,
@@ -59,11 +59,19 @@ function commonStorage(spec: ServiceSpec, other: ServiceSpec): string | undefine
   return source && !areKeptApart(spec, other) ? source : undefined;
 }
 
-/** The storage on which both do run a database server, in these specs. Beside a service, a job may be a step such as an upgrade. */
+/** Whether `service` does not run yet, and starts only once `job` has completed, as after an upgrade of its files. */
+function startsAfter({ spec, before }: ServiceState, { spec: job }: ServiceState): boolean {
+  if (keepsRunning(job) || job.Labels?.[SCHEDULE_LABEL] || (before && !wantsNoTasks(before)))
+    return false;
+  const awaited = (spec.Labels?.[DEPENDS_LABEL] ?? "").split(",");
+  return awaited.some((one) => one.trim() === `${job.Name}:completed`);
+}
+
+/** The storage on which both do run a database server, in these specs. */
 function activeStorage(a: ServiceState, b: ServiceState): string | undefined {
   if (wantsNoTasks(a.spec) || wantsNoTasks(b.spec)) return undefined;
   if (!a.isRun && !b.isRun)
-    return keepsRunning(a.spec) && keepsRunning(b.spec) ? commonStorage(a.spec, b.spec) : undefined;
+    return startsAfter(a, b) || startsAfter(b, a) ? undefined : commonStorage(a.spec, b.spec);
   const [run, other] = a.isRun ? [a.spec, b.spec] : [b.spec, a.spec];
   // A run has a replica's source in place of its service's template.
   const isOwn =

@@ -97,6 +97,8 @@ export interface ObjectWrite {
 export interface StackChanges {
   readonly Objects: readonly ObjectWrite[];
   readonly Services: readonly ServiceWrite[];
+  /** The IDs of the services that are selected, but not written. @default none */
+  readonly LeftIDs?: readonly string[];
   /** It is cut to the limits of a record, with a warning. Undefined leaves the record as it is. */
   readonly Record: StackRecordSpec | undefined;
   /** Whether a service or the files change. */

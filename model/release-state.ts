@@ -2,6 +2,7 @@
 import type { ReleaseState } from "../contract/api/stack-record-types.ts";
 import { imagesOf } from "./containers.ts";
 import { nameOf } from "./owner.ts";
+import { isRolledBack } from "./pre-start.ts";
 import { isWaiting } from "./release.ts";
 import { changedAt, rolloutsOf, type RolloutView } from "./rollout.ts";
 import { slotIdOf } from "./stop-rule.ts";
@@ -31,14 +32,13 @@ function servicesOf(view: ReleaseView, { id }: Stack): readonly Service[] {
   return [...view.service.by("stack", id)].filter((one) => !one.stepOf && !one.isOneOff);
 }
 
-/** What the stop of `service` has cut off of the release made at `sinceMs`. Undefined if it is not stopped, or nothing was wrong. */
-function cutOffByStop(
+/** What an end of the tasks of `service` cuts off of the release made at `sinceMs`. Undefined if nothing was wrong. */
+function cutOffIn(
   view: ReleaseView,
   service: Service,
   sinceMs: number,
 ): "failure" | "update" | undefined {
-  const { id, spec, updateStatus: update } = service;
-  if (!spec?.stopped) return undefined;
+  const { id, updateStatus: update } = service;
   const tasks = [...view.task.by("service", id)];
   if (tasks.some((task) => hasFailed(task) && (task.meta?.createdAtMs ?? 0) >= sinceMs))
     return "failure";
@@ -61,7 +61,7 @@ function judged(
   });
   const all = servicesOf(view, stack);
   // A stopped service is judged when it is started. Until then, its stop must not turn a bad release into one that has served well.
-  const cutOff = all.map((one) => cutOffByStop(view, one, sinceMs));
+  const cutOff = all.map((one) => (one.spec?.stopped ? cutOffIn(view, one, sinceMs) : undefined));
   const failing = all[cutOff.indexOf("failure")];
   // Nobody has watched a release of 0.6.0, so the failure may have come long after it.
   if (failing && release.files.length > 0)
@@ -88,7 +88,14 @@ function judged(
     changedAt(one) > sinceMs || one.updateStatus?.state === UpdateStatusState.COMPLETED;
   if (failed && release.files.length === 0 && open.every(({ service }) => isLater(service)))
     return is("unknown");
-  if (undone) return is("rolled-back", `${nameOf(undone.service)}: ${undone.reason}`);
+  if (undone) {
+    // One without revisions has the time of its commit, which is a moment after that of its release.
+    const isOlder = (one: Service): boolean =>
+      one.revisions.length === 0 ? changedAt(one) < sinceMs : asked(one) === "nothing";
+    // The earlier release serves only if no service has kept its part of this one.
+    const isWhole = all.every((one) => isOlder(one) || isRolledBack(one));
+    return is(isWhole ? "rolled-back" : "failed", `${nameOf(undone.service)}: ${undone.reason}`);
+  }
   if (failed) return is("failed", `${nameOf(failed.service)}: ${failed.reason}`);
   return is(cutOff.includes("update") ? "stopped" : "done");
 }
@@ -143,6 +150,24 @@ export function withReleaseStates(view: ReleaseView, stack: Stack, nowMs: number
     return isLatest ? judged(view, stack, release, nowMs) : { ...release, state: "unknown" };
   });
   return { ...stack, releases };
+}
+
+/** The record with the state of its latest release stored, if one of `leaving` fails in it. Their failed tasks are about to be deleted. */
+export function withFailureKept(
+  view: ReleaseView,
+  stack: Stack,
+  leaving: readonly Service[],
+  nowMs: number,
+): Stack {
+  const stored = stack.releases.at(-1);
+  const release = withReleaseStates(view, stack, nowMs).releases.at(-1);
+  if (!release || release === stored || ["done", "unknown"].includes(release.state)) return stack;
+  const kept = (one: StackRelease): Stack => ({ ...stack, releases: stack.releases.with(-1, one) });
+  if (leaving.some((one) => release.reason.startsWith(`${nameOf(one)}: `))) return kept(release);
+  const failing = leaving.find((one) => cutOffIn(view, one, release.timeMs) === "failure");
+  if (!failing || release.state === "rolled-back") return stack;
+  const reason = `${nameOf(failing)}: it was removed or scaled to 0 after a failure`;
+  return kept({ ...release, state: "failed", reason });
 }
 
 interface NextRelease extends Pick<StackRelease, "timeMs" | "person"> {

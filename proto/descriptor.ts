@@ -2264,6 +2264,11 @@ export const descriptor = JSON.parse(`{
         "returnsTo": {
          "type": "uint64",
          "id": 11
+        },
+        "leftIds": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 12
         }
        }
       },

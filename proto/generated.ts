@@ -1409,6 +1409,8 @@ export interface UpdateStackRequest {
   readonly recordDigest: string;
   /** For a rollback: the number of the release that it returns to. */
   readonly returnsTo: number;
+  /** The services that the deployment selects, but does not write. */
+  readonly leftIds: readonly string[];
 }
 
 export interface UpdateStackResponse {

@@ -13,6 +13,7 @@ import type { Facts } from "../../manager/health/facts.ts";
 import { make } from "../../proto/codec.ts";
 import { TaskState, type ListFilter, type ListTasksRequest } from "../../proto/generated.ts";
 import { listExceptions } from "../access/exceptions.ts";
+import { isWholeAdmin } from "../access/person.ts";
 import { allows } from "../access/rights.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { RequestError, toHttpError } from "../request-error.ts";
@@ -301,6 +302,7 @@ export class FactReader {
       volumes,
       failures,
       denied,
+      isLimited: !isWholeAdmin(person),
       isLeaderless: isLed === false,
     };
   }

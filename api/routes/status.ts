@@ -53,14 +53,16 @@ function stateBackupJson(report: StateBackupReport | null): Skep.StateBackup | u
   return { Path: some(path), MadeAt, DueAt, Error: some(error) };
 }
 
-/** The object of a fault may be another team's, and its error may name or quote anything. */
-function withoutDetails(manager: Skep.Manager): Skep.Manager {
+/** The object of a fault may be another team's, and its error may name or quote anything. The swarm's state is no concern of a team. */
+function withoutDetails(manager: Skep.Manager, person: Person): Skep.Manager {
   const { Report: report } = manager;
-  if (!report?.Faults) return manager;
+  if (!report) return manager;
+  const seesAll = isWholeAdmin({ ...person, role: "admin" });
+  const StateBackup = seesAll ? report.StateBackup : undefined;
   const byLoop = new Map(
-    report.Faults.toReversed().map(({ Loop, Since, Times }) => [Loop, { Loop, Since, Times }]),
+    report.Faults?.toReversed().map(({ Loop, Since, Times }) => [Loop, { Loop, Since, Times }]),
   );
-  return { ...manager, Report: { ...report, Faults: [...byLoop.values()] } };
+  return { ...manager, Report: { ...report, StateBackup, Faults: some([...byLoop.values()]) } };
 }
 
 /** What `person` may see of the managers' reports. */
@@ -68,7 +70,7 @@ export function managersFor(
   person: Person,
   managers: readonly Skep.Manager[],
 ): readonly Skep.Manager[] {
-  return isWholeAdmin(person) ? managers : managers.map(withoutDetails);
+  return isWholeAdmin(person) ? managers : managers.map((one) => withoutDetails(one, person));
 }
 
 /** One manager of `GET /skep/v1/managers`. */

@@ -171,6 +171,7 @@ async function admit(
     objects,
     writes,
     spec: changes.Record ? readStackSpec(bounded(changes.Record, warnings)) : null,
+    leftIds: changes.LeftIDs ?? [],
     isRelease: changes.IsRelease,
     returnsTo: changes.ReturnsTo ?? 0,
   });

@@ -22,7 +22,7 @@ export function stackSummaryJson(
   const { isCompose, services, volumes, notices, folders } = spec ?? make("StackSpec");
   const good = releases.findLast(({ state }) => state === "done" || state === "unknown");
   // A later release that is unfinished or has failed may have replaced its tasks.
-  const isServing = good === releases.at(-1) || releases.at(-1)?.state === "rolled-back";
+  const isServing = good === releases.findLast(({ state }) => state !== "rolled-back");
   return {
     Name: id,
     Version: meta?.version?.index ?? 0,

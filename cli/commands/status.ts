@@ -34,11 +34,13 @@ export function addStatus(command: SwarmCommand, context: Context): void {
       printAnswer(status, flags, text, context);
       if (areProjectsKnown && status.Attention.length > 0)
         context.err.write(await roleNote(command, context));
-      // A script must not take a state that is not known for a good one.
-      const rows = [...status.Projects, ...status.Services, ...(isOne ? [] : status.Nodes)];
+      // A script must not take a state that is not known for a good one, nor a service that does not serve yet.
+      const owners = [...status.Projects, ...status.Services];
+      const rows = [...owners, ...(isOne ? [] : status.Nodes)];
       const states = new Set(rows.map(({ Health }) => Health.State));
       const isInDoubt =
         facts.failure !== undefined ||
+        owners.some(({ Services }) => Services.some(({ Ready, Wanted }) => Wanted > 0 && !Ready)) ||
         states.has("unknown") ||
         states.has("warning") ||
         states.has("broken");

@@ -36,13 +36,19 @@ function partOf(
   service: Present | undefined,
 ): ServiceIntent {
   const done = { ID, Action, Phase: "done" } as const;
-  const during = `during the ${Action === "remove" ? "removal" : Action}`;
+  const noun = Action === "remove" ? "removal" : Action;
+  const during = `during the ${noun}`;
   if (!service)
     return Action === "remove" ? done : { ...done, Error: `${name} was removed ${during}` };
   // The manager that answers has not applied the request yet.
   if (service.Version.Index <= ID) return { ID, Action, Phase: "waiting" };
   const { Intent } = service;
-  if (Intent && Intent.ID >= ID && FULFILLED_BY[Action].includes(Intent.Action)) return Intent;
+  if (Intent && Intent.ID >= ID && FULFILLED_BY[Action].includes(Intent.Action)) {
+    const goesOn = `. The managers go on with the ${noun} when that ends`;
+    return Intent.Error
+      ? { ...Intent, Error: Intent.Error.replace(/(?=\. Next: )|$/, goesOn) }
+      : Intent;
+  }
   return {
     ...done,
     Error: `${name} was changed by a later request ${during}. Next: swarm ps ${name}`,

@@ -39,7 +39,7 @@ import { withFormerName } from "./stacks/former-name.ts";
 import { withSafeOrder } from "./stacks/inferred-order.ts";
 import { recordIntent } from "./stacks/intents.ts";
 import { checkKeptVolumes } from "./stacks/kept-volumes.ts";
-import { noteRemoval } from "./stacks/record.ts";
+import { noteRemoval, noteScaleToZero } from "./stacks/record.ts";
 import { checkSeparateCopies } from "./stacks/separate-copies.ts";
 import { readStack } from "./stacks/read-stack.ts";
 import { deployStack, getStackOutcome, listStacks, updateStack } from "./stacks/update-stack.ts";
@@ -114,6 +114,7 @@ async function writeOne(
     ];
     const service = writeDraft(tx, draft, { modules, call, view: tx.view });
     checkServiceWrites(tx, { isRollback: draft.isRollback });
+    noteScaleToZero(tx, service, modules.clock.now());
     return service;
   };
   const written = await retryOnConflict(() => store.update(write, call));
@@ -158,12 +159,12 @@ const steerUpdate: Rpc<"steerUpdate"> = async (modules, { ref, action }, call) =
 };
 
 /** Removes the service. The orchestrator then stops and removes its tasks. */
-const removeService: Rpc<"removeService"> = async ({ store }, request, call) => {
+const removeService: Rpc<"removeService"> = async ({ store, clock }, request, call) => {
   const remove = (tx: Transaction): void => {
     const service = tx.view.service.resolve(request.ref);
     writeRemoval(tx, service);
     checkServiceWrites(tx);
-    noteRemoval(tx, [service]);
+    noteRemoval(tx, [service], clock.now());
   };
   await store.update(remove, call);
   return {};

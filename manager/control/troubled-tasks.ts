@@ -5,10 +5,12 @@ import { inSlices } from "../../lib/in-slices.ts";
 import { addTo } from "../../lib/multimap.ts";
 import { leftDirectoriesOf, leftVolumesOf } from "../../model/data/task-notes.ts";
 import { labelOf } from "../../model/owner.ts";
+import { isStoppedOrAtZero } from "../../model/scale.ts";
 import { type SlotId, slotIdOf } from "../../model/stop-rule.ts";
 import {
   isLive,
   isLost,
+  isOnNode,
   isUnready,
   stateOf,
   hasFailed,
@@ -41,8 +43,10 @@ function hasExited(task: Task, view: StoreView): boolean {
 /** Why the slot with these tasks needs attention; undefined if it does not. */
 function causeOf(tasks: readonly Task[], view: StoreView): Cause | undefined {
   // Nobody watches such a run, and only its tasks tell whether its command goes on, has ended or was cut off.
-  const spec = view.service.get(tasks[0]?.serviceId ?? "")?.spec ?? null;
-  if (labelOf(spec, DETACHED_LABEL) !== "") return "detached";
+  const service = view.service.get(tasks[0]?.serviceId ?? "");
+  if (labelOf(service?.spec ?? null, DETACHED_LABEL) !== "") return "detached";
+  const mayRunOn = (task: Task): boolean => isOnNode(task) && isLost(view.node.get(task.nodeId));
+  if (service && isStoppedOrAtZero(service) && tasks.some(mayRunOn)) return "lost";
   const open = tasks.filter(isLive);
   const runs = open.length > 0 && open.every((task) => stateOf(task) === TaskState.RUNNING);
   if (!runs && tasks.some(hasFailed)) return "failed";

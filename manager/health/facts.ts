@@ -42,6 +42,8 @@ export interface Facts {
   readonly isReadElsewhere?: boolean;
   /** Whether the list of nodes has no leader. The volumes are not read then. @default false */
   readonly isLeaderless?: boolean;
+  /** Whether the caller is not an admin of the whole swarm, and so may not see all that is on a node. @default false */
+  readonly isLimited?: boolean;
   /** The facts that the caller's role may not read. @default none */
   readonly denied?: readonly string[];
   /** Errors, keyed by the fact that could not be read. */

@@ -79,6 +79,11 @@ function nextFor(node: Node, isNameShared: boolean, facts: Facts): string {
   const name = isNameShared ? node.ID : nodeName(node);
   const word = shellWord(name);
   if (node.Status.State !== "down") return `swarm node ps ${word}`;
+  // It may have the only copy of data that is not among the facts.
+  if (facts.isLimited)
+    return "ask an admin to start the machine and its swarmd, or to run swarm doctor";
+  if (facts.isLeaderless || Object.keys(facts.failures).length > 0)
+    return "start the machine and its swarmd. Do not remove it while it is unknown which data it has";
   if (facts.volumes?.some(({ NodeID, RejoinedAs }) => NodeID === node.ID && RejoinedAs))
     return rejoinedAdvice(node.ID, node.Spec.Role === "manager");
   const demote = node.Spec.Role === "manager" ? `swarm node demote ${word} && ` : "";

@@ -37,7 +37,8 @@ import {
 } from "./failures.ts";
 import { neededBy } from "../../contract/views/dependencies.ts";
 import { completedOf, entranceOf } from "../../contract/views/completion.ts";
-import { isStopped } from "../../contract/views/stopped.ts";
+import { hasEnded } from "../../contract/views/snapshot.ts";
+import { isStopped, wantsNoTasks } from "../../contract/views/stopped.ts";
 
 /** A service that exits with 0 after a longer time was probably a server. */
 const ONE_SHOT_MS_MAX = 3_600_000;
@@ -232,6 +233,27 @@ function stranded(examined: Examined): Found | undefined {
   const data = [...localVolumes(service.Spec), ...localDirectories(service.Spec)].join(", ");
   const Evidence = `it is replaced when its grace period is over${data && `, without its data in ${data}`}`;
   return { ...found, Evidence, Next: `to replace it now: swarm node evict ${shellWord(node)}` };
+}
+
+/** A node that is down may only be cut off, and then does not learn of a stop. */
+function unconfirmedStop(
+  service: Service,
+  tasks: readonly Task[],
+  down: Examined["down"],
+): KnownFinding | undefined {
+  if (!wantsNoTasks(service.Spec)) return undefined;
+  const task = tasks.find((one) => !hasEnded(one) && down.has(one.NodeID ?? ""));
+  const node = down.get(task?.NodeID ?? "");
+  if (!task || node === undefined) return undefined;
+  return {
+    Code: "task-on-down-node",
+    Level: "warning",
+    Subject: aboutService(service),
+    Cause: `service ${serviceName(service)} is stopped, but may still run on node ${node}, which is down`,
+    Evidence: "a node that is only cut off keeps its tasks, and stops them when it is back",
+    Next: `start or reconnect node ${node}`,
+    TaskID: task.ID,
+  };
 }
 
 function unready({ name, slots, down }: Examined): Found | undefined {
@@ -437,6 +459,8 @@ export const services: Check = (facts) => {
   const releases = new Map(facts.stacks?.map(({ Name, Releases }) => [Name, Releases.at(-1)]));
   const byStack = groupBy(all, stackOf);
   const findings = all.flatMap((service) => {
+    const unconfirmed = unconfirmedStop(service, byService.get(service.ID) ?? [], down);
+    if (unconfirmed) return unconfirmed;
     if (isStopped(service.Spec)) return [];
     const name = serviceName(service);
     const slots = slotsOf(byService.get(service.ID) ?? []);

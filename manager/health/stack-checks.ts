@@ -3,6 +3,9 @@ import { COMPOSE_LABEL } from "../../contract/api/labels.ts";
 import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import type { StackNotice } from "../../contract/api/stack-record-types.ts";
 import { areKeptApart, databaseFilesOf, keepsRunning } from "../../contract/database.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import { stackOf } from "../../contract/views/stacks.ts";
+import { namesText } from "../../lib/counted.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { shellWord } from "../../lib/words.ts";
 import { aboutNode, aboutService, CLUSTER, type Check } from "./check.ts";
@@ -66,22 +69,45 @@ export const stackNotices: Check = ({ stacks = [], services = [] }) => {
   return { well: "", findings };
 };
 
-/** A stop, start, restart or removal that cannot go on. The command that asked for it may have ended long ago. */
-export const unfinishedRequests: Check = ({ services = [] }) => {
-  const findings = services.flatMap((service): KnownFinding | [] => {
-    const { Action, Error } = service.Intent ?? {};
+const nounOf = (action: string): string => (action === "remove" ? "removal" : action);
+
+/** One finding for the services of one stack in one request, unless some of them are stuck. */
+function unfinishedParts(parts: readonly Service[]): readonly KnownFinding[] {
+  const stuck = parts.flatMap((service): KnownFinding | [] => {
+    const { Action = "", Error } = service.Intent ?? {};
     const name = serviceName(service);
-    if (!Error || Action === "wait") return [];
+    if (!Error) return [];
     return {
       Code: "request-unfinished",
       Level: "broken",
       Subject: aboutService(service),
-      Cause: `the ${Action === "remove" ? "removal" : Action} of service ${name} is not finished`,
+      Cause: `the ${nounOf(Action)} of service ${name} is not finished`,
       Evidence: `${Error.replace(/\. Next: .*/, "")}. It goes on when that ends, unless a later request or deployment replaces it`,
       Next: `swarm service ps ${shellWord(name)}`,
     };
   });
-  return { well: "", findings };
+  const open = parts.filter(({ Intent }) => Intent?.Phase !== "done" || Intent.Action === "remove");
+  const first = open.find(({ Intent }) => Intent?.Phase === "begun") ?? open[0];
+  if (stuck.length > 0 || !first?.Intent) return stuck;
+  return [
+    {
+      Code: "request-unfinished",
+      Level: "warning",
+      Subject: aboutService(first),
+      Cause: `the ${nounOf(first.Intent.Action)} of ${namesText(parts.map(serviceName).toSorted())} is under way`,
+      Evidence: `it has reached ${serviceName(first)}, and the managers finish it by themselves`,
+      Next: `swarm service ps ${shellWord(serviceName(first))}`,
+    },
+  ];
+}
+
+/** A stop, start, restart or removal that is under way, or cannot go on. The command that asked for it may have ended long ago. */
+export const unfinishedRequests: Check = ({ services = [] }) => {
+  const requests = groupBy(
+    services.filter(({ Intent }) => Intent && Intent.Action !== "wait"),
+    (service) => `${service.Intent?.ID} ${stackOf(service) || service.ID}`,
+  );
+  return { well: "", findings: [...requests.values()].flatMap(unfinishedParts) };
 };
 
 /** Two servers of a database on one directory, even if a user has agreed to that. */

@@ -1,6 +1,8 @@
 /** What the checks could not verify. */
 import type { ConditionType } from "../../contract/node-conditions.ts";
-import type { Check } from "./check.ts";
+import { someNames } from "../../contract/views/node-versions.ts";
+import { namesText } from "../../lib/counted.ts";
+import { aboutNode, type Check } from "./check.ts";
 import type { Facts } from "./facts.ts";
 
 /** Whether this manager's state differs from that of the majority. It then refuses every read. */
@@ -27,6 +29,19 @@ export function withoutCondition(type: ConditionType, check: Check): Check {
   return Object.defineProperty(doubted, "name", { value: check.name });
 }
 
+/** The part of {@link unchecked} that concerns only nodes that are silent. */
+export function uncheckedOnSilent(facts: Facts): readonly string[] {
+  const nodes = (facts.nodes ?? []).filter(({ Status }) => Status.State !== "ready");
+  const managers = (facts.managers ?? [])
+    .filter(({ Report }) => !Report)
+    .map(({ NodeID, Addr }) => aboutNode(facts, NodeID).Name || Addr);
+  return [
+    nodes.length > 0 && `conditions and certificate of ${someNames(nodes)} (not ready)`,
+    managers.length > 0 &&
+      `log, state, clock and disk of manager ${namesText(managers)} (no answer)`,
+  ].flatMap((text) => text || []);
+}
+
 /** What was not checked, and why. */
 export function unchecked(facts: Facts): readonly string[] {
   const { swarm, failures, denied = [] } = facts;
@@ -41,5 +56,6 @@ export function unchecked(facts: Facts): readonly string[] {
     swarm.CatchingUp && !isUnled(facts) && "the present state of nodes and services (catching up)",
     unread.length > 0 && `${unread.join(", ")} (could not be read)`,
     denied.length > 0 && `${denied.join(", ")} (not allowed for your role)`,
+    ...(swarm.CatchingUp ? [] : uncheckedOnSilent(facts)),
   ].flatMap((text) => text || []);
 }

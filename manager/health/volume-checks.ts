@@ -8,7 +8,6 @@ import {
   STICKY,
   unpinnedVolumes,
   volumesLeftOn,
-  waitsForVolumes,
 } from "../../contract/views/volumes.ts";
 import { FILES_OF_LABEL, STACK_LABEL } from "../../contract/api/labels.ts";
 import type { Service } from "../../contract/api/service-types.ts";
@@ -124,7 +123,8 @@ export const volumes: Check = (facts) => {
     ? copyFindings(facts.volumes, facts)
     : services.flatMap((service) => leftVolumes(service, byService.get(service.ID) ?? []) ?? []);
   const named = new Set(found.map(({ Subject }) => Subject.ID));
-  const mayLeave = !waitsForVolumes(swarm);
+  // A manager without a leader does not report the policy.
+  const mayLeave = swarm.VolumePolicy === "start-empty";
   // A one-off run never starts elsewhere.
   const notes = (nodes.length > 1 ? services : [])
     .filter(({ ID, Spec }) => !named.has(ID) && Spec.Labels?.[FILES_OF_LABEL] === undefined)

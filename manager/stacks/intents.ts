@@ -187,7 +187,8 @@ class Intents implements Controller {
     const [first] = services;
     const nowMs = this.#modules.clock.now();
     if (services.every(({ intent }) => intent.phase === "done")) {
-      const remove = (into: Transaction): unknown => writeRemovals(into, services, first.intent);
+      const remove = (into: Transaction): unknown =>
+        writeRemovals(into, services, first.intent, nowMs);
       const error = this.isolation.attempt(first.id, () => refusalOf(tx.view, remove));
       if (error === "") remove(tx);
       else if (error) note(tx, first, { error });

@@ -1,6 +1,7 @@
 import { assert } from "../../lib/assert.ts";
 import { invalid } from "../../lib/errors.ts";
 import { restoredAll } from "../../model/data/copy-state.ts";
+import { endsTasks } from "../../model/intent.ts";
 import { isLive, stateOf } from "../../model/task-state.ts";
 import { hasLocalVolume } from "../../model/data/task-storage.ts";
 import { make } from "../../proto/codec.ts";
@@ -158,19 +159,33 @@ function endOperations({ view }: Tables, timeMs: number): readonly Change[] {
   });
 }
 
+/** Whoever restores a state wants its services back, so a stop or a removal that was under way does not go on. */
+function endRequests({ view }: Tables): readonly Change[] {
+  return [...view.service.all()]
+    .filter(({ intent }) => intent && endsTasks(intent))
+    .map((service) => {
+      const object = { ...service, intent: null };
+      return { kind: "service", action: "update", object, expected: 0 };
+    });
+}
+
 /** Adapts the state of a backup to its new machine, and returns its new Raft index. */
 export function restoreTables(backup: Backup, successor: Successor): number {
   const { tables, origin } = backup;
   const { certificate, timeMs, offsite } = successor;
   // A second restore of the backup continues above the first, which has made less than one write in each millisecond.
   const index = origin.index + INDEX_GAP + Math.max(0, Math.floor(timeMs - origin.takenAtMs));
-  const changes = [
+  const apply = (changes: readonly Change[]): void => {
+    const result = tables.apply(changes, { index, timeMs });
+    assert(!("code" in result), "a state that keeps the rules takes these changes");
+  };
+  // By itself, because the other changes may write the same services.
+  apply(endRequests(tables));
+  apply([
     ...(offsite ? addNewNode(backup, certificate) : takeOverNode(backup, certificate)),
     ...noteRestore(tables, successor),
     ...endOperations(tables, timeMs),
-  ];
-  const result = tables.apply(changes, { index, timeMs });
-  assert(!("code" in result), "a state that keeps the rules takes these changes");
+  ]);
   return index;
 }
 

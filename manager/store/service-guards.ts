@@ -6,7 +6,7 @@ import { databaseKeysOf, serverSpecOf } from "../../model/data/database-servers.
 import { nameOf } from "../../model/owner.ts";
 import { lostProtection } from "../../model/site-protection.ts";
 import { sitesOf } from "../../model/sites.ts";
-import { hasEnded } from "../../model/task-state.ts";
+import { hasEnded, indexOf } from "../../model/task-state.ts";
 import type { Service } from "../../proto/generated.ts";
 import type { StoreView } from "./tables.ts";
 import type { Transaction } from "./transaction.ts";
@@ -21,10 +21,13 @@ export interface WriteKind {
   readonly plannedStack?: string | undefined;
 }
 
-/** A detached run that has failed stays for its logs. */
-function isEndedRun(view: StoreView, { id, isOneOff }: Service): boolean {
-  const tasks = isOneOff ? [...view.task.by("service", id)] : [];
-  return tasks.length > 0 && tasks.every(hasEnded);
+/** A detached run that has failed stays for its logs, and a job stays until it is run again. */
+function isEndedRun(view: StoreView, { id, isOneOff, spec, jobStatus }: Service): boolean {
+  if (!isOneOff && (!jobStatus || spec?.schedule)) return false;
+  const tasks = [...view.task.by("service", id)];
+  const run = indexOf(jobStatus?.jobIteration ?? null);
+  const hasBegun = tasks.some((task) => isOneOff || indexOf(task.jobIteration) === run);
+  return hasBegun && tasks.every(hasEnded);
 }
 
 function secondServer(
@@ -45,7 +48,7 @@ function secondServer(
     if (stored === service) return { spec, before: spec, isRun };
     return {
       spec,
-      before: stored?.spec ? serverSpecOf(stored.spec) : undefined,
+      before: stored?.spec && !isEndedRun(view, stored) ? serverSpecOf(stored.spec) : undefined,
       isRun,
       isRollback,
     };
@@ -95,10 +98,15 @@ export function checkServiceWrites(tx: Transaction, kind: WriteKind = {}): void 
   if (refusal) throw refusal;
 }
 
-/** The databases and sites whose services get other specs. Two transactions that have one in common must not be checked on the same state. */
+/**
+ * The databases and sites whose services get other specs. Two transactions that have one in common must not be checked on the same state.
+ * Nor may two requests be recorded on the same state, whose version is their ID.
+ */
 export function guardedKeysOf(tx: Transaction): readonly string[] {
   return [...changesIn(tx)].flatMap(([id, service]) => {
-    const [spec = null, before = null] = [service?.spec, tx.view.service.get(id)?.spec];
+    const stored = tx.view.service.get(id);
+    if (service?.intent && service.intent.id !== stored?.intent?.id) return ["request"];
+    const [spec = null, before = null] = [service?.spec, stored?.spec];
     if (spec === before) return [];
     const sites = [...sitesOf(spec), ...sitesOf(before)].map(({ name }) => `site ${name}`);
     return [...databaseKeysOf({ spec }), ...sites];

@@ -1,9 +1,10 @@
 /** Applies the rules about databases, which are written for the API's types, to stored services. */
 import { SIDECARS, SIDECARS_LABEL } from "../../contract/api/extra-containers.ts";
-import { STOPPED_LABEL } from "../../contract/api/labels.ts";
+import { DEPENDS_LABEL, SCHEDULE_LABEL, STOPPED_LABEL } from "../../contract/api/labels.ts";
 import type * as Docker from "../../contract/api/service-types.ts";
 import { databaseFilesOf } from "../../contract/database.ts";
 import { AUTOSCALE } from "../../contract/options/autoscale.ts";
+import { DEPENDENCIES } from "../../contract/options/values.ts";
 import { serverKeysOf } from "../../contract/second-server.ts";
 import type { ContainerSpec, Service, ServiceSpec } from "../../proto/generated.ts";
 import { containersOf } from "../containers.ts";
@@ -30,6 +31,8 @@ export function serverSpecOf(spec: ServiceSpec): Docker.ServiceSpec {
     Labels: {
       ...spec.annotations?.labels,
       [STOPPED_LABEL]: String(spec.stopped),
+      [DEPENDS_LABEL]: DEPENDENCIES.format([...spec.dependsOn]),
+      [SCHEDULE_LABEL]: spec.schedule?.cron ?? "",
       [SIDECARS_LABEL]: SIDECARS.format(extras.map((TaskTemplate) => ({ TaskTemplate }))),
       "skep.autoscale": spec.autoscale ? AUTOSCALE.format(spec.autoscale) : "",
     },

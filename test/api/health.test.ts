@@ -1,11 +1,12 @@
 import assert from "node:assert/strict";
 import { actingPerson } from "../../api/access/acting.ts";
 import { LOCAL, type Person } from "../../api/access/person.ts";
+import { managersFor } from "../../api/routes/status.ts";
 import { send, type Api } from "../../client/api.ts";
 import { onlyHealth } from "../../client/calls/status.ts";
 import { followSwarm } from "../../client/follow/follow.ts";
 import { statusOf, type Status } from "../../client/views/status.ts";
-import type { Finding, Health } from "../../contract/api/skep-types.ts";
+import type { Finding, Health, Manager } from "../../contract/api/skep-types.ts";
 import { TROUBLED_FILTER } from "../../contract/api/extensions.ts";
 import { STACK_LABEL } from "../../contract/api/labels.ts";
 import type { Role } from "../../contract/routes/route.ts";
@@ -15,7 +16,7 @@ import { isSwarmError } from "../../lib/errors.ts";
 import { leaderlessSurvey, leaderSurvey } from "../../manager/health/notices/survey.ts";
 import { healthFamilies } from "../../node/metrics/findings.ts";
 import { make } from "../../proto/codec.ts";
-import { TaskState, UpdateStatusState } from "../../proto/generated.ts";
+import { NodeState, TaskState, UpdateStatusState } from "../../proto/generated.ts";
 import { runSwarm } from "../cli/harness.ts";
 import { attempts } from "../fakes/attempts.ts";
 import { serviceOf } from "./rights/trials.ts";
@@ -40,6 +41,24 @@ describe("GET /skep/v1/health", function () {
       const updateStatus = make("UpdateStatus", { state: UpdateStatusState.PAUSED });
       for (const one of tx.view.service.all()) tx.update("service", { ...one, updateStatus });
     });
+
+  it("tells a team neither to remove a node, nor where the state is backed up", async () => {
+    swarm.cluster.volumes = [];
+    await swarm.cluster.store.update((tx) => {
+      const node = tx.view.node.resolve("w".repeat(25));
+      tx.update("node", { ...node, status: make("NodeStatus", { state: NodeState.DOWN }) });
+    });
+    const read = async (api: Api) => JSON.stringify(await send(api, "GET /skep/v1/health"));
+    assert.match(await read(swarm.admin), /swarm node rm/);
+    assert.doesNotMatch(await read(await swarm.as("operator", "red")), /swarm node rm/);
+    const managers = [{ Report: { StateBackup: { Path: "/backups/1" } } } as Manager];
+    assert.deepEqual(
+      [LOCAL, personOf("operator", "red")].map(
+        (person) => managersFor(person, managers)[0]?.Report?.StateBackup?.Path,
+      ),
+      ["/backups/1", undefined],
+    );
+  });
 
   /** Each owner gets a network, a receiver that fails, and a service with findings. */
   async function plant(): Promise<Record<string, Api>> {

@@ -4,7 +4,7 @@ import type { IntentRequest } from "../../contract/api/intent-types.ts";
 import { containersOf } from "../../model/containers.ts";
 import { hasEnded, keepsRunning } from "../../model/task-state.ts";
 import { make } from "../../proto/codec.ts";
-import { TaskState, type Service, type Task } from "../../proto/generated.ts";
+import { NodeState, TaskState, type Service, type Task } from "../../proto/generated.ts";
 import { openComposeRig, type ComposeRig } from "./compose-rig.ts";
 import { QUICK } from "./release-rig.ts";
 import { send } from "../../client/api.ts";
@@ -129,7 +129,10 @@ describe("swarm compose stop, start, restart and kill", function () {
     await rig.compose("stop");
     rig.cluster.fate = (task) =>
       keyOf(task) === "migrate" ? { ends: { state: TaskState.FAILED, afterMs: 0 } } : undefined;
-    assert.match(await rig.compose("start", 1), /shop_migrate did not complete/);
+    assert.match(
+      await rig.compose("start", 1),
+      /shop_migrate did not complete.*The managers go on with the start when that ends\. Next/,
+    );
     assert.equal(running(), "db");
     rig.cluster.fate = () => undefined;
   }
@@ -148,6 +151,78 @@ describe("swarm compose stop, start, restart and kill", function () {
     await untilDone();
     assert.equal(running(), "db web");
     assert.deepEqual(await unfinished(), []);
+  });
+
+  /** With a manager that is well, so that only the project can be the cause. */
+  function failingStatus(): Promise<string> {
+    const { node } = rig.cluster;
+    const { nodeId } = node.state;
+    const report = make("ReportResponse", { leaderId: nodeId });
+    const told = { report, clockAheadMs: 0, clockErrorMs: 0 };
+    const peer = { addr: "m:2377", raftAddr: "", isRaftOpen: true, isLearner: false };
+    node.answers = [{ ...peer, nodeId, failure: "", told }];
+    return rig.swarm("status shop", 1);
+  }
+
+  for (const [command, noun] of Object.entries({
+    stop: "stop",
+    restart: "restart",
+    down: "removal",
+  }))
+    it(`names a ${command} that is under way in the status, which then fails`, async () => {
+      rig.cluster.fate = () => ({ stopMs: 3_000 });
+      await deploy("  db: { image: db }\n  web: { image: web, depends_on: [db] }");
+      const request = rig.compose(command);
+      await eventually("a service stops", () => running() !== "db web");
+      const text = await failingStatus();
+      assert.match(text, new RegExp(`the ${noun} of shop_db, shop_web is under way`));
+      await request;
+      assert.deepEqual(await unfinished(), []);
+    });
+
+  it("fails the status while a service has no ready task yet", async () => {
+    rig.cluster.fate = () => ({ prepareMs: 60_000 });
+    await rig.swarm("service create -d --no-resolve-image --name shop web");
+    await eventually("it has a task", () => tasks("web").length > 0);
+    assert.match(await failingStatus(), /starting/);
+  });
+
+  it("says that a stopped service may still run on a node that is down", async () => {
+    rig.cluster.fate = () => ({ stopMs: 60_000 });
+    await deploy("  web: { image: web }");
+    await rig.cluster.store.update((tx) => {
+      const node = tx.view.node.resolve(tasks("web")[0]!.nodeId);
+      tx.update("node", { ...node, status: make("NodeStatus", { state: NodeState.DOWN }) });
+      const service = tx.view.service.resolve("shop_web");
+      tx.update("service", { ...service, spec: { ...service.spec!, stopped: true } });
+    });
+    await eventually("it is told to stop", () => running() === "");
+    assert.match(await failingStatus(), /shop_web is stopped, but may still run on/);
+  });
+
+  for (const [Action, expected] of [
+    ["stop", "other"],
+    ["restart", "db other web"],
+  ] as const)
+    it(`finishes a ${Action} for the services that a deployment does not select`, async () => {
+      rig.cluster.fate = () => ({ stopMs: 3_000 });
+      await deploy(
+        "  db: { image: db }\n  web: { image: web, depends_on: [db] }\n  other: { image: other }",
+      );
+      const all = () => ["db", "other", "web"].flatMap(tasks).filter(keepsRunning);
+      const first = all().map(({ id }) => id);
+      await send(rig.admin, "POST /skep/v1/intents", { body: { Action, Stack: "shop" } });
+      await rig.compose("up -d --no-wait --resolve-image never other");
+      const state = () => all().map((task) => (first.includes(task.id) ? "old" : keyOf(task)));
+      await eventually("it is finished", () => state().join(" ") === expected, 15_000);
+    });
+
+  it("lets a deployment end the stop of a job that it selects and leaves as it is", async () => {
+    rig.cluster.fate = (task) => (keyOf(task) === "web" ? { stopMs: 3_000 } : undefined);
+    await deploy(PROJECT);
+    await send(rig.admin, "POST /skep/v1/intents", { body: { Action: "stop", Stack: "shop" } });
+    await rig.deploy();
+    assert.equal((await readService(rig.admin, "shop_migrate")).Intent, undefined);
   });
 
   it("lets a later stop replace a start that is not finished", async () => {

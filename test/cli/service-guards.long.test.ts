@@ -7,6 +7,7 @@ import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { startedSpec } from "../../contract/views/stopped.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { withLabel } from "../../model/owner.ts";
+import { hasEnded } from "../../model/task-state.ts";
 import { errorWith } from "../assert-error.ts";
 import { eventually } from "../fakes/eventually.ts";
 import { openComposeRig, type ComposeRig } from "./compose-rig.ts";
@@ -70,11 +71,30 @@ describe("the leader's guards", function () {
     await update("db2", scaled(0));
     await update("db", scaled(1));
   }
+  const job = (mode: string, command = "") =>
+    `service create -d --no-resolve-image --name job --mode ${mode} --mount src=shop_rows,dst=${DATA} postgres:17 ${command}`;
+  const untilEnded = (name: string) =>
+    eventually("the job has ended", () => {
+      const { task, service } = rig.cluster.store.view;
+      return [...task.by("service", service.resolve(name).id)].some(hasEnded);
+    });
   const SERVERS: Record<string, Way> = {
     "a new service": [one, () => copy("db")],
     "a new service outside the stack": [
       one,
       `service create -d --no-resolve-image --mount src=shop_rows,dst=${DATA} postgres:17`,
+    ],
+    "a job": [one, job("replicated-job")],
+    "a global job": [one, job("global-job")],
+    "a scheduled job": [one, job("replicated-job --schedule @daily")],
+    "another run of a job that has ended": [
+      async () => {
+        await up(pg("db", "scale: 0"));
+        await rig.swarm(job("replicated-job"));
+        await untilEnded("job");
+        await update("db", scaled(1));
+      },
+      "service update -d --force job",
     ],
     "an update of the command": [
       () => up(pg("db") + pg("db2", "command: sleep 1d")),
@@ -164,6 +184,25 @@ describe("the leader's guards", function () {
         else await assert.rejects(attempt(), errorWith({ reason }));
         assert.deepEqual(await rig.specs(), before);
       });
+
+  it("lets a job run a client beside the server", async () => {
+    await one();
+    await rig.swarm(job("replicated-job", "pg_dump app"));
+    await untilEnded("job");
+  });
+
+  it("lets a job run a server before the database that waits for it, but not beside it", async () => {
+    const db = pg("db", "depends_on: { upgrade: { condition: service_completed_successfully } }");
+    await up(db + pg("upgrade"));
+    await untilEnded("shop_upgrade");
+    await up(db + pg("upgrade"));
+    await rig.swarm("stop -p shop");
+    await rig.swarm("start -p shop");
+    const changed = db + pg("upgrade", "environment: [A=1]");
+    await rig.up(changed + VOLUMES, "", { reason: "second-writer" });
+    await rig.swarm("stop shop_db");
+    await up(changed);
+  });
 
   it("lets only one of several concurrent requests start a server", async () => {
     const names = ["a", "b", "c", "d"];

@@ -185,6 +185,24 @@ describe("a stop, start, restart or removal of a stack", function () {
     });
   });
 
+  it("still restarts every service if a start joins a restart that is stuck", async () => {
+    let unhealthy = false;
+    const cluster = openCluster({ fate: () => ({ unhealthy }) });
+    await cluster.drive(async () => {
+      const first = await deploy(cluster);
+      unhealthy = true;
+      const request = (Action: Action) =>
+        send(cluster.client().api, "POST /skep/v1/intents", { body: { Action, Stack: "app" } });
+      await request("restart");
+      await cluster.sleep(2 * SETTLE_MS);
+      assert.deepEqual(errorsIn(cluster), CHAIN);
+      unhealthy = false;
+      await request("start");
+      await cluster.sleep(3 * SETTLE_MS);
+      await untilState(cluster, first, "new new new 3");
+    });
+  });
+
   it("does not wait for a dependency whose part in an earlier request has failed", async () => {
     let unhealthy = false;
     const cluster = openCluster({ fate: () => ({ unhealthy }) });

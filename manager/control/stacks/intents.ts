@@ -95,6 +95,7 @@ export function writeRemovals(
   tx: Transaction,
   services: readonly Service[],
   intent: ServiceIntent,
+  nowMs: number,
 ): Removed {
   for (const service of services) {
     // Its holds would end with it, and a later deployment could start on volumes that are half moved or half restored.
@@ -110,7 +111,7 @@ export function writeRemovals(
   const end = viewsAtEnd(tx.view, new Map(removals.map((id) => [id, null])))();
   const gone = services.map((one) => ({ ...one, spec: one.spec && withoutStop(one.spec) }));
   for (const ofStack of groupBy(gone, ({ spec }) => labelOf(spec, STACK_LABEL)).values())
-    noteRemoval(tx, ofStack);
+    noteRemoval(tx, ofStack, nowMs);
   const isEmpty = intent.stack !== "" && servicesOf(end, intent.stack).length === 0;
   return isEmpty ? removeObjects(tx, end, intent) : { targets: [], leftovers: [] };
 }
@@ -139,9 +140,17 @@ function needsStart(view: StoreView, service: Service): boolean {
 function joined(stored: Service, later: ServiceIntent): ServiceIntent {
   if (!isPending(stored) || later.action === "restart") return later;
   const { intent } = stored;
-  if (endsTasks(intent) || intent.error !== "") return later;
+  const isStuck = intent.error !== "";
+  if (endsTasks(intent) || (isStuck && intent.action !== "restart")) return later;
   const goal = GOALS.indexOf(later.goal) > GOALS.indexOf(intent.goal) ? later.goal : intent.goal;
-  return { ...(intent.action === "wait" ? later : intent), id: later.id, goal };
+  // A restart whose tasks have all ended gets another attempt.
+  const isRetry = isStuck && later.action === "start";
+  return {
+    ...(intent.action === "wait" || isRetry ? later : intent),
+    id: later.id,
+    goal,
+    error: "",
+  };
 }
 
 /** The services of a start or restart, each with what its dependents need of it. */
@@ -188,7 +197,8 @@ export const recordIntent: Rpc<"recordIntent"> = ({ store, clock }, request, cal
     // The end state is written to a transaction that is dropped, so that each refusal comes before anything changes.
     const isImmediate = action === "remove" && (request.isImmediate || services.length === 0);
     const end = isImmediate ? tx : new Transaction(view);
-    const removed = action === "remove" ? checkedRemovals(end, services, intent) : undefined;
+    const removed =
+      action === "remove" ? checkedRemovals(end, services, intent, clock.now()) : undefined;
     if (!removed) {
       for (const service of services) end.update("service", afterIntent(service, clock.now()));
       checkServiceWrites(end);

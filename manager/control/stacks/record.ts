@@ -20,7 +20,7 @@ import type {
   StackSpec,
 } from "../../../proto/generated.ts";
 import { rememberedSpec } from "../../../model/site-protection.ts";
-import { withRelease } from "../../../model/release-state.ts";
+import { withFailureKept, withRelease } from "../../../model/release-state.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
 import { redactServiceSpec } from "../redact.ts";
@@ -231,7 +231,7 @@ function narrowedTo(stack: Stack, service: Service): Stack {
  * Notes in their stack's record that services are removed, by whichever client. With the last service goes what a rollback
  * would return to, and the whole record if the stack leaves neither data nor sites, and is not a team's project.
  */
-export function noteRemoval(tx: Transaction, gone: readonly Service[]): void {
+export function noteRemoval(tx: Transaction, gone: readonly Service[], nowMs: number): void {
   const name = labelOf(gone[0]?.spec ?? null, STACK_LABEL);
   if (name === "") return;
   const stored = tx.view.stack.get(name);
@@ -257,6 +257,18 @@ export function noteRemoval(tx: Transaction, gone: readonly Service[]): void {
   }
   const spec = isLast && before.spec ? { ...before.spec, previous: "" } : before.spec;
   const fields = withRemoved(before, removed, remembered);
-  if (stored) tx.update("stack", { ...stored, spec, ...fields });
+  if (stored)
+    tx.update("stack", { ...withFailureKept(tx.view, stored, gone, nowMs), spec, ...fields });
   else tx.create("stack", { ...before, ...fields });
+}
+
+/** Notes in its stack's record what a write of `service` would hide, if it scales that to 0. */
+export function noteScaleToZero(tx: Transaction, service: Service, nowMs: number): void {
+  const stored = tx.view.service.get(service.id);
+  const stack = tx.view.stack.get(labelOf(service.spec, STACK_LABEL));
+  const isAtZero = ({ spec }: Service): boolean =>
+    spec?.mode === "replicated" && spec.replicated.replicas === 0;
+  if (!stored || !stack || isAtZero(stored) || !isAtZero(service)) return;
+  const noted = withFailureKept(tx.view, stack, [stored], nowMs);
+  if (noted !== stack) tx.update("stack", noted);
 }

@@ -247,7 +247,7 @@ function writeServices(
   // Removals come first, because they free names and claims. Each other service is checked against the end state.
   for (const service of gone) writeRemoval(tx, service);
   // A request that only removes has no record, and counts like the removal of single services.
-  if (spec === null && drafts.length === 0) noteRemoval(tx, gone);
+  if (spec === null && drafts.length === 0) noteRemoval(tx, gone, modules.clock.now());
   checkTotalQuota(viewAfter(tx), drafts);
   const atEnd = viewsAtEnd(view, end);
   // A search for each service would take quadratic time for a chain.
@@ -266,9 +266,10 @@ function writeServices(
   if (refusals.all.length > 0) throw refusals;
   checkSeparateCopies(view, { created, gone, planned: spec });
   checkServiceWrites(tx, { plannedStack: name, isRollback: drafts.some((one) => one.isRollback) });
-  // The deployment wins over a stop, start or removal that is not finished, also for the services that it leaves as they are.
-  for (const service of servicesOf(view, name))
-    if (isPending(service) && !end.has(service.id))
+  // The deployment wins over an unfinished request for the services that it selects. A removal takes all its services or none.
+  const left = new Set(request.leftIds);
+  for (const service of servicesOf(view, name).filter(isPending))
+    if (!end.has(service.id) && (left.has(service.id) || service.intent.action === "remove"))
       tx.update("service", { ...service, intent: null });
   beginHandovers(tx, atEnd(), name, modules.clock.now());
   const origin = { end, person: call.caller.person ?? "", timeMs: modules.clock.now() };

@@ -5,6 +5,7 @@ import { aboutNode, CLUSTER, SHOW_LOG } from "../check.ts";
 import { diagnoseInFull } from "../diagnose.ts";
 import type { Facts } from "../facts.ts";
 import { isRecentRollback, STARTING_MS } from "../failures.ts";
+import { uncheckedOnSilent } from "../unchecked.ts";
 
 /** How long a finding must last before it is reported, unless a rule below gives it longer. */
 const PATIENCE_MS = 30_000;
@@ -108,6 +109,8 @@ function patienceIn(facts: Facts): Survey["patienceMs"] {
     if (waiting.has(TaskID)) return 0;
     // A stop for a backup is planned. One that lasts too long is more than a note.
     if (Code === "tasks-missing" && Level === "note" && copied.has(ID)) return Infinity;
+    // Somebody has asked for it. One that cannot go on is broken.
+    if (Code === "request-unfinished" && Level === "warning") return Infinity;
     if (Code === "version-differs") return UPGRADING_MS;
     if (announced.has(ID) || (Code === "quorum-at-risk" && isManagerExpected)) return ANNOUNCED_MS;
     if (OF_UPDATES.has(Code) && updating.has(ID))
@@ -139,9 +142,12 @@ function checkedIn(
   // A condition that has become worse, or unknown, has another code.
   const hiding = new Set(findings.filter(({ Level }) => Level !== "warning").map(conditionOf));
   hiding.delete("");
+  // A silent node hides only its own findings.
+  const ofSilent = uncheckedOnSilent(facts);
+  const isInDoubt = Unknown.some((what) => !ofSilent.includes(what));
   return ({ Code, Subject }) => {
     const { Kind, ID } = Subject;
-    if (Unknown.length > 0 || hiding.has(conditionOf({ Code, Subject }))) return false;
+    if (isInDoubt || hiding.has(conditionOf({ Code, Subject }))) return false;
     if (Kind === "node") return !silent.has(ID) && !(OF_OWN_NODE.has(Code) && others.has(ID));
     return !(OF_TASKS.has(Code) && troubled.has(ID));
   };

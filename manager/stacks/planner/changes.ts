@@ -26,6 +26,7 @@ const FOLDERS_MAX = 10;
 
 /** Writing a job runs it again, so one that has not changed is left. Another service may have a new login. */
 const isLeftJob = (one: PreparedService): boolean => !isChanged(one) && isJobSpec(one.spec);
+const isLeft = (one: PreparedService): boolean => one.isUntouched || isLeftJob(one);
 
 function recordOf(
   { plan, told, snapshot: { Record: record } }: Prepared,
@@ -77,7 +78,7 @@ export function changesOf(
   const { previous, text: Previous } = nextPrevious(snapshot, actions);
   const restorable = previous?.Services.flatMap(({ Spec }) => Spec ?? []) ?? [];
   const writes = services
-    .filter((one) => !one.isUntouched && !isLeftJob(one))
+    .filter((one) => !isLeft(one))
     .map(({ spec, service, retry }): ServiceWrite => ({
       Action: service ? "update" : "create",
       ID: service?.ID,
@@ -91,6 +92,7 @@ export function changesOf(
       ...versionRemovals(snapshot, prepared.stack, versions, restorable),
     ],
     Services: [...writes, ...removed.map(({ ID }): ServiceWrite => ({ Action: "remove", ID }))],
+    LeftIDs: services.filter(isLeft).flatMap(({ service }) => service?.ID ?? []),
     Record: {
       ...recordOf(prepared, local?.Folder, consent),
       Files: IsRelease ? Files : kept,

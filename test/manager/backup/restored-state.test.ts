@@ -61,6 +61,20 @@ describe("the state of a restored cluster", () => {
     assert.deepEqual(states(), Array(3).fill(NodeState.UNKNOWN));
   });
 
+  it("goes on with a start or a restart, but with no stop or removal", () => {
+    const tables = tablesWith({});
+    const actions = ["stop", "remove", "start", "restart"];
+    for (const action of actions) {
+      const intent = make("ServiceIntent", { action, phase: "waiting" });
+      tables.load("service", { ...aService(action), intent });
+    }
+    restoreTables({ origin: ORIGIN, tables }, { certificate, timeMs: 7 });
+    assert.deepEqual(
+      actions.filter((id) => tables.view.service.resolve(id).intent),
+      ["start", "restart"],
+    );
+  });
+
   it("does not repeat an operation on volumes that was under way", () => {
     const tables = tablesWith({});
     for (const phase of [Phase.WAITING, Phase.RUNNING, Phase.SUCCEEDED]) {

@@ -7,6 +7,7 @@ import { dataTools } from "../../../manager/health/host-checks.ts";
 import { CUT_OFF_MESSAGE } from "../../../contract/node-conditions.ts";
 import { leaderSurvey } from "../../../manager/health/notices/survey.ts";
 import { assertMentions } from "../../assert-error.ts";
+import { service } from "../../fakes/lists.ts";
 
 const NOW = Date.parse("2026-12-24T18:00:00Z");
 const DAY_MS = 24 * 3600 * 1000;
@@ -450,6 +451,50 @@ describe("the checks of nodes and managers", () => {
       managers: [manager("m1"), manager("m2"), silent("m3")],
     });
     assert.match(Passed.join(), /logs \(2 of 3 managers\),clocks \(2 of 3 managers\)/);
+  });
+
+  it("name what they could not check of a node that is away, and still resolve the rest", () => {
+    const facts = {
+      ...WELL,
+      nodes: [node("m1"), node("m2"), node("m3", "down")],
+      managers: [manager("m1"), manager("m2"), silent("m3")],
+    };
+    assert.deepEqual(diagnose(facts).Unknown, [
+      "conditions and certificate of host-m3 (not ready)",
+      "log, state, clock and disk of manager host-m3 (no answer)",
+    ]);
+    const survey = leaderSurvey(facts);
+    const about = (ID: string) => ({
+      ...survey.findings[0]!,
+      Subject: { Kind: "node", ID, Name: "" } as const,
+    });
+    assert.deepEqual(
+      ["m2", "m3"].map((id) => survey.isChecked(about(id))),
+      [true, false],
+    );
+  });
+
+  it("advise nobody to remove a node who does not see all its data", () => {
+    const nodes = [node("m1"), node("m2"), node("m3", "down")];
+    const advice = (facts: Partial<Facts>) => found({ nodes, ...facts }).steps.join();
+    assert.match(advice({}), /swarm node rm/);
+    for (const facts of [
+      { isLimited: true },
+      { isLeaderless: true },
+      { failures: { services: "late" } },
+    ])
+      assert.doesNotMatch(advice(facts), /swarm node (rm|demote)/);
+  });
+
+  it("do not say that a service leaves its data while the volume policy is unknown", () => {
+    const Mounts = [{ Type: "volume", Source: "rows", Target: "/data" }] as const;
+    const Spec = { Name: "db", TaskTemplate: { ContainerSpec: { Mounts } } };
+    const services = [service("db", { Spec })];
+    const isTold = (VolumePolicy: "start-empty" | undefined) =>
+      found({ services, swarm: { ...WELL.swarm, VolumePolicy } }).codes.includes(
+        "volumes-unpinned db",
+      );
+    assert.deepEqual([isTold("start-empty"), isTold(undefined)], [true, false]);
   });
 
   it("report a manager's failing disk once", () => {

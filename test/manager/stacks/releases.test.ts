@@ -113,6 +113,28 @@ describe("the state of a stack's releases", function () {
       assert.match(await rig.swarm("stack rollback app"), /returns to release 2,/);
     });
 
+  for (const line of ["service rm app_web", "service scale -d app_web=0"])
+    it(`stays failed after ${line}, so that no rollback returns to it`, async () => {
+      const db = (tag: number) => `  db: { image: "db:${tag}", deploy: { ${QUICK} } }\n`;
+      await rig.deploy(db(1) + web(2));
+      await rig.deploy(db(2) + web(9, "pause"), 1);
+      await rig.swarm(line);
+      assert.equal(await states(), "done,done,failed");
+      await rig.deploy(db(3) + web(3));
+      assert.match(await rig.swarm("stack rollback --force --yes app"), /returns to release 2,/);
+    });
+
+  it("says of none that it serves while only a part of the latest has rolled itself back", async () => {
+    const db = (tag: number) => `  db: { image: "db:${tag}", deploy: { ${QUICK} } }\n`;
+    await rig.deploy(db(1) + web(1));
+    await rig.deploy(db(1) + web(9), 1);
+    assert.equal(await states(), "done,done*,rolled-back");
+    await rig.deploy(db(2) + web(9), 1);
+    assert.equal(await states(), "done,done,rolled-back,failed");
+    await rig.deploy(db(2) + web(9), 1);
+    assert.doesNotMatch(await rig.swarm("stack ls"), /serves/);
+  });
+
   it("has no result while a service is stopped in the middle of its update", async () => {
     const db = `  db: { image: "db:1", deploy: { ${QUICK} } }\n`;
     await rig.deploy(db + web(2));
