@@ -139,12 +139,13 @@ export class Machines {
     return new Map(disks.map(([owner, disk]) => [owner, new Set(disk.get(source))]));
   }
 
-  /** The rows in the volumes that restores have put aside. */
-  replaced(source: string): readonly ReadonlySet<number>[] {
-    return this.#nodes()
-      .flatMap(({ disk }) => [...disk.volumes])
-      .filter(([name]) => name.startsWith(`${source}.skep-replaced-`))
-      .map(([, rows]) => new Set(rows));
+  /** The rows in the volumes that restores have put aside, each with its node. */
+  replaced(source: string): readonly (readonly [string, ReadonlySet<number>])[] {
+    return this.#nodes().flatMap(({ id, disk }) =>
+      [...disk.volumes]
+        .filter(([name]) => name.startsWith(`${source}.skep-replaced-`))
+        .map(([, rows]) => [id, new Set(rows)] as const),
+    );
   }
 
   #program(node: SimNode, body: Body): Program {

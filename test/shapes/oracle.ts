@@ -189,7 +189,8 @@ export class Oracle {
   }
 
   #copiesOf(source: string): readonly ReadonlySet<number>[] {
-    return [...this.#machines.copies(source).values(), ...this.#machines.replaced(source)];
+    const all = [...this.#machines.copies(source), ...this.#machines.replaced(source)];
+    return all.map(([, rows]) => rows);
   }
 
   /** How many replicas of a service these releases may take down. */
@@ -316,8 +317,9 @@ export class Oracle {
   #demandRows(program: Program): void {
     for (const storage of program.storages) {
       const copies = [...this.#machines.copies(storage.source)];
+      // A node can fail after a restore has put its rows aside, and before the replica starts on the set.
       const isLeft = ({ id, atMs }: Row): boolean =>
-        copies.some(
+        [...copies, ...this.#machines.replaced(storage.source)].some(
           ([nodeId, rows]) =>
             rows.has(id) &&
             this.since(atMs - NOTICE_MS, nodeId, "silent", "off", "vacated", "claimed", "crowded"),
