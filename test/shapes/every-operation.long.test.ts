@@ -109,7 +109,7 @@ describe("shapes and operations", () => {
   it("bring no database back under its first name, beside itself, in a rollback over several renames", async () => {
     const steps = (
       [
-        ["rename the folder", 59, 25000, 20],
+        ["rename the folder", 59, 25000, 30000],
         ["restart of swarmd", 27, 10000, 20],
         ["rename a service and the directory", 15, 2000, 12000],
         ["exchange two names", 9, 40000, 500],
