@@ -311,6 +311,13 @@ describe("the rollout of a service", () => {
     assert.deepEqual([trouble?.kind, slots[0]?.delay], ["fails", "failed 2 times: exit 3"]);
   });
 
+  it("reports no slot that has recovered, even if it has crashed more often", () => {
+    const recovered = crashing(20, { slot: 2 })(600);
+    assert.equal(at(600, web, crashing(20)(600)).trouble, null);
+    const { trouble } = at(600, serviceOf(replicas(2)), [...recovered, ...crashing()(8)]);
+    assert.match(trouble?.text ?? "", /\.1 failed 2 times/);
+  });
+
   it("gives up on a crash loop, and on services that depend on it", () => {
     const dependsOn = [{ serviceName: "db", condition: ServiceDependencyCondition.HEALTHY }];
     const held = taskOf(READY, 0, {

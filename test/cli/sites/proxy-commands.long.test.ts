@@ -1,6 +1,5 @@
 import assert from "node:assert/strict";
 import { CADDY_IMAGE } from "../../../contract/sites/caddy-image.ts";
-import { systemClock, type Clock } from "../../../lib/clock.ts";
 import { TaskState } from "../../../proto/generated.ts";
 import { FakeDockerApi, type Json } from "../../fakes/docker-api.ts";
 import { runSwarm, words, type World } from "../harness.ts";
@@ -32,6 +31,7 @@ describe("swarm proxy enable, with a broken image", function () {
 
 describe("a repeated swarm proxy enable", () => {
   const OLD = "caddy:2@sha256:old";
+  const ID = "p1".padEnd(25, "0");
   const PLACE = { service: "p1", slot: 1, node: "aa" };
   let api: FakeDockerApi;
   const enable = (flags = "", world?: World) =>
@@ -48,8 +48,8 @@ describe("a repeated swarm proxy enable", () => {
     api.objects.tasks = [...tasks];
   }
 
-  const crashAt = (hour: string, place = PLACE): Json =>
-    task(`t${hour}`, place, "failed", {
+  const crashAt = (hour: string): Json =>
+    task(`t${hour}`, PLACE, "failed", {
       CreatedAt: `2026-11-20T${hour}:00:00Z`,
       DesiredState: "shutdown",
     });
@@ -59,7 +59,7 @@ describe("a repeated swarm proxy enable", () => {
     api = await FakeDockerApi.open();
     fillSwarm(api);
     api.script(({ path }) => {
-      if (path === "/skep/v1/proxy") return { json: { ServiceID: "p1".padEnd(25, "0") } };
+      if (path === "/skep/v1/proxy") return { json: { ServiceID: ID } };
       if (!path.startsWith("/distribution/")) return undefined;
       return { json: { Descriptor: { digest: "sha256:new" } } };
     });
@@ -102,59 +102,32 @@ describe("a repeated swarm proxy enable", () => {
 
   it("does not wait for the next crash, which the back-off delays", async () => {
     proxyHas(OLD, ...crashes, task("t1", PLACE, "ready", { DesiredState: "ready" }));
+    const Trouble = { Kind: "fails", TaskID: "t08", Text: "skep-proxy.1 failed 2 times: exit 1" };
+    api.rollouts[ID] = { State: "converging", Done: 0, Trouble };
     const { status, err } = await enable();
     assert.equal(status, 1);
     assert.match(err, /failed 2 times: .*\n.*--image IMAGE\n.*swarm service restart skep-proxy\n$/);
   });
 
-  it("finds a crash loop beside a proxy that has recovered from more crashes", async () => {
-    const other = { ...PLACE, slot: 2, node: "bb" };
-    const earlier = ["04", "05", "06"].map((hour) => crashAt(hour, other));
-    const restart = task("t1", PLACE, "ready", { DesiredState: "ready" });
-    proxyHas(OLD, ...earlier, task("t2", other, "running"), ...crashes, restart);
-    const { status, err } = await enable();
-    assert.equal(status, 1);
-    assert.match(err, /skep-proxy\.1 failed 2 times/);
-  });
-
-  it("succeeds if the proxy has recovered from its crashes", async () => {
-    proxyHas(OLD, ...crashes, task("t1", PLACE, "running"));
-    const { status, out, err } = await enable();
-    assert.deepEqual([status, err], [0, ""]);
-    assert.doesNotMatch(out, /failed/);
-  });
-
-  const unready = task("t1", PLACE, "running", { NotReady: "port 443 is closed" });
-  const pending = task("t1", PLACE, "pending", {
-    Status: { State: "pending", Err: "port in use" },
-  });
-  for (const [what, stuck, cause, minutes] of [
-    ["is never ready", unready, /no progress: skep-proxy\.1 is not ready: port 443 is closed/, 10],
-    ["fits on no node", pending, /swarm: skep-proxy\.1 waits: port in use.*\n.*by itself/, 0.5],
+  for (const [what, State, cause] of [
+    ["is never ready", "failed", /swarm: it is stuck\n.*--image IMAGE/],
+    ["fits on no node", "unplaceable", /swarm: it is stuck\n.*by itself/],
   ] as const)
     it(`gives up when a deployment would, if the proxy ${what}`, async () => {
-      proxyHas(OLD, stuck);
-      let now = 0;
-      const clock: Clock = {
-        ...systemClock,
-        monotonic: () => now,
-        after: (_ms, fire) => systemClock.after(0, fire),
-      };
-      api.script(({ path }) => {
-        if (path === "/nodes") now += 30_000;
-      });
-      const { status, out, err } = await enable("", { clock });
+      proxyHas(OLD, task("t1", PLACE, "pending"));
+      api.rollouts[ID] = { State, Done: 0, Reason: "it is stuck", IsRetried: true };
+      const { status, out, err } = await enable();
       assert.equal(status, 1);
       assert.match(err, cause);
       assert.doesNotMatch(out, /Next:/);
-      assert.ok(now > minutes * 60_000 && now <= (minutes + 2) * 60_000, `${now} ms`);
     });
 
   it("names no next step after Ctrl-C, because the proxy may not run", async () => {
     proxyHas("own:1", task("t1", PLACE, "preparing"));
     const interrupt = new AbortController();
-    api.script(({ path }) => {
-      if (path === "/tasks") interrupt.abort();
+    api.rollouts[ID] = { State: "converging", Done: 0 };
+    api.script(({ query }) => {
+      if (query["waited"]) interrupt.abort();
     });
     const { out, err } = await enable("", { signal: interrupt.signal });
     assert.match(err, /Operation continuing in background/);
