@@ -97,7 +97,10 @@ export class TreeWorld extends BackupWorld {
       "--xattrs-include=*",
       "--delay-directory-restore",
     ];
-    execFileSync("tar", ["-xp", ...exact, "-C", dir], { input });
+    // tar stops at the end of the archive, which would break a pipe that still has the manifest.
+    fs.writeFileSync(`${dir}.tar`, input);
+    execFileSync("tar", ["-xpf", `${dir}.tar`, ...exact, "-C", dir]);
+    fs.rmSync(`${dir}.tar`);
     return dir;
   }
 
