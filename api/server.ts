@@ -230,7 +230,11 @@ export class ApiServer {
     this.#upgraded.add(socket);
     // Node no longer handles the errors of an upgraded socket. A close event follows each of them.
     socket.on("error", () => {});
-    socket.once("close", () => this.#upgraded.delete(socket));
+    socket.once("close", () => {
+      this.#upgraded.delete(socket);
+      // Nor does Node end the request, so a reader of its body would wait forever.
+      request.destroy();
+    });
     const dashboard = this.#dashboardOf(request);
     if (dashboard) dashboard.upgrade(request, socket, head);
     else void this.#upgrades.take(upgrade);

@@ -210,6 +210,50 @@ describe("users over TCP", () => {
     await rm(directory, { recursive: true });
   });
 
+  describe("that upgrade a connection, and have sent only a part of the body", () => {
+    /** Node.js hands over a wrapper of the TLS socket then. */
+    async function stalled(who: string) {
+      const { port } = new URL(engine.addresses[0] ?? "");
+      const { certificate: cert, key } = await ca.issue({ nodeId: who });
+      const request = https.request({
+        host: "127.0.0.1",
+        port,
+        method: "POST",
+        path: "/skep/v1/tasks/t/exec",
+        headers: { Connection: "Upgrade", Upgrade: "tcp", "Content-Length": 20 },
+        agent: false,
+        ca: ca.root.certificate,
+        checkServerIdentity: () => undefined,
+        cert,
+        key,
+      });
+      request.write("{");
+      const answer = once(request, "response").then(
+        ([response]: IncomingMessage[]) => response?.resume().statusCode,
+        (error: NodeJS.ErrnoException) => error.code,
+      );
+      await new Promise<void>((resolve) => systemClock.after(300, resolve));
+      return { answer };
+    }
+
+    it("need the role", async () => {
+      assert.equal(await (await stalled("vera")).answer, 403);
+    });
+
+    it("are disconnected when they lose it", async () => {
+      const { answer } = await stalled("ada");
+      await writeFile(file, "admin cn=otto\n");
+      nowMs += 60_000;
+      assert.equal(await answer, "ECONNRESET");
+    }).timeout(20_000);
+
+    it("do not keep swarmd from stopping", async () => {
+      const { answer } = await stalled("ada");
+      await engine.close();
+      assert.equal(await answer, "ECONNRESET");
+    }).timeout(20_000);
+  });
+
   it("may do what their role allows, and are told whom to ask for more", async () => {
     const rows = {
       "GET /services": [200, 200, 200],

@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import http from "node:http";
 import type { Duplex } from "node:stream";
+import consumers from "node:stream/consumers";
 import { LocalEngine } from "../../api/local/local-engine.ts";
 import type { LocalReply } from "../../api/local/passthrough.ts";
 import { BRIDGE_WAIT_MS } from "../../api/routes/networks.ts";
@@ -150,6 +151,18 @@ describe("a container engine behind the HTTP API", () => {
       assert.match(text, /^head:\{\}\n?echo:lsbye$/);
       assert.equal(engine.seen.at(-1), "upgrade /v1.41/exec/1/start");
     });
+
+  it("passes on the input of dockerode's exec and attach", async () => {
+    const options = { hijack: true, stdin: true, stream: true };
+    const docker = rig.docker();
+    for (const stream of [
+      await docker.getExec("1").start(options),
+      await docker.getContainer("1").attach(options),
+    ]) {
+      stream.end("ls");
+      assert.match(await consumers.text(stream), /^head:\{.*\}\necho:lsbye$/);
+    }
+  });
 
   it("lists its networks together with the cluster's", async () => {
     await rig.post("/networks/create", { Name: "ov", Driver: "overlay" });

@@ -8,6 +8,7 @@ import {
   EXEC_PAYLOAD_BYTES_MAX,
   FrameSplitter,
 } from "../../../lib/frames.ts";
+import { silentLog, type Logger } from "../../../lib/log.ts";
 import { make } from "../../../proto/codec.ts";
 import type {
   ReachApi,
@@ -162,6 +163,21 @@ describe("task access over HTTP", () => {
     const plain = await rig.post(`${path}/exec`, { Command: ["ls"] });
     assert.equal(plain.status, 400);
     assert.match(plain.message(), /Connection: Upgrade/);
+  });
+
+  it("ends a request whose client hangs up in the body", async () => {
+    const refused = Promise.withResolvers<{ readonly err: Error }>();
+    const log = Object.assign(Object.create(silentLog) as Logger, { debug: refused.resolve });
+    const other = await Rig.open({ log });
+    const headers = { Connection: "Upgrade", Upgrade: "tcp", "Content-Length": 20 };
+    const target = { socketPath: other.socketPath, method: "POST", path: `${path}/exec` };
+    const request = http.request({ ...target, headers }).on("error", () => {});
+    request.write("{", () => request.destroy());
+    try {
+      assert.match((await refused.promise).err.message, /the body ended too early/);
+    } finally {
+      await other.close();
+    }
   });
 
   it("lists processes as docker does", async () => {
