@@ -203,17 +203,18 @@ export class Snapshotting {
   }
 
   async receive(message: Message, snapshot: Snapshot): Promise<SnapshotIntake> {
-    const before = this.#arriving;
+    const before = this.#exchange(null);
     const resumes =
       before !== null &&
       sameKey(before.snapshot.meta, snapshot.meta) &&
       sameBytes(before.snapshot.content.sha256, snapshot.content.sha256);
-    this.#arriving = null;
     if (before && !resumes) await before.writer.discard();
     const writer =
       before && resumes ? before.writer : await this.#modules.snapshots.create(snapshot.meta);
     const arriving = { snapshot, writer };
-    this.#arriving = arriving;
+    // Another transfer may have begun meanwhile.
+    const overtaken = this.#exchange(arriving);
+    if (overtaken) await overtaken.writer.discard();
     return {
       offset: writer.size,
       receive: async (chunks) => {
@@ -270,6 +271,13 @@ export class Snapshotting {
     this.#arriving = null;
   }
 
+  /** The caller must finish or discard the writer of the result: Node.js ends the process when it collects an open file. */
+  #exchange(next: Arriving | null): Arriving | null {
+    const before = this.#arriving;
+    this.#arriving = next;
+    return before;
+  }
+
   #installing(meta: SnapshotMeta): Snapshot {
     const snapshot = this.#received.find((received) => sameKey(received.meta, meta));
     if (!snapshot) throw new SwarmError("internal", `snapshot ${meta.index} was never received`);
@@ -279,7 +287,14 @@ export class Snapshotting {
   async #complete(arriving: Arriving): Promise<void> {
     const { snapshot, writer } = arriving;
     if (this.#arriving === arriving) this.#arriving = null;
-    const { size, sha256 } = await writer.finish();
+    let content: SnapshotContent;
+    try {
+      content = await writer.finish();
+    } catch (error) {
+      await writer.discard();
+      throw error;
+    }
+    const { size, sha256 } = content;
     if (size !== snapshot.content.size || !sameBytes(sha256, snapshot.content.sha256)) {
       await this.#prune();
       throw new SwarmError("aborted", `snapshot ${snapshot.meta.index} arrived damaged`);
