@@ -5,6 +5,7 @@ import {
   type Status,
   type StatusFacts,
 } from "../../client/views/status.ts";
+import { serviceName } from "../../contract/views/swarm.ts";
 import { abortable } from "../../lib/abort.ts";
 import { namesText } from "../../lib/counted.ts";
 import { deadline } from "../../lib/deadline.ts";
@@ -38,9 +39,14 @@ export function addStatus(command: SwarmCommand, context: Context): void {
       const owners = [...status.Projects, ...status.Services];
       const rows = [...owners, ...(isOne ? [] : status.Nodes)];
       const states = new Set(rows.map(({ Health }) => Health.State));
+      const idle = owners
+        .flatMap(({ Services }) => Services)
+        .filter(({ Ready, Wanted }) => Wanted > 0 && !Ready);
+      // A stop for a backup is planned. One that lasts too long is a finding.
+      const copied = new Set(facts.services?.filter((one) => one.HeldSlots).map(serviceName));
       const isInDoubt =
         facts.failure !== undefined ||
-        owners.some(({ Services }) => Services.some(({ Ready, Wanted }) => Wanted > 0 && !Ready)) ||
+        idle.some(({ Name }) => !copied.has(Name)) ||
         states.has("unknown") ||
         states.has("warning") ||
         states.has("broken");

@@ -1,18 +1,22 @@
 import assert from "node:assert/strict";
 import { send, type Api } from "../../client/api.ts";
 import type { Status, StatusFacts } from "../../client/views/status.ts";
+import type { Service } from "../../contract/api/service-types.ts";
 import { systemClock } from "../../lib/clock.ts";
 import { splitWords } from "../../lib/words.ts";
+import type { Facts } from "../../manager/health/facts.ts";
 import { containersOf } from "../../model/containers.ts";
 import { TaskState } from "../../proto/generated.ts";
 import { blocksOf } from "../docs/blocks.ts";
 import { assertShows } from "../docs/example.ts";
 import { attempts } from "../fakes/attempts.ts";
 import { FakeDockerApi, type Reply } from "../fakes/docker-api.ts";
-import { node, NOW } from "../fakes/lists.ts";
+import { MINUTE, node, NOW, SECOND, task } from "../fakes/lists.ts";
 import { answersOf, BAD_MORNING, crashes, member, MORNING } from "../fakes/morning.ts";
 import { runSwarm, words, type Run } from "./harness.ts";
 import { openProjectRig, type ProjectRig } from "./project-rig.ts";
+
+type Operation = NonNullable<Facts["operations"]>[number];
 
 const SHOWN_WITHIN_MS = 30_000;
 
@@ -56,6 +60,24 @@ describe("swarm status", () => {
     const { status, err } = await run("status shpo", facts);
     assert.equal(status, 1);
     assert.match(err, /there is no project shpo\. You can see blog, shop\./);
+  });
+
+  it("exits with 0 while a backup has stopped a database, unless that takes long", async () => {
+    const during = (agoMs: number): Promise<Run> => {
+      const [blog, db, web] = MORNING.services as [Service, Service, Service];
+      const ServiceStatus = { RunningTasks: 0, DesiredTasks: 1 };
+      const stopped = { ServiceID: "shop_db", NodeID: "m1", DesiredState: "shutdown" } as const;
+      const facts = answersOf({
+        services: [blog, { ...db, ServiceStatus, HeldSlots: [1] }, web],
+        tasks: [task("shutdown", agoMs, stopped)],
+        operations: [{ Phase: "running", Stopped: ["shop_db.1"] } as unknown as Operation],
+      });
+      return run("status shop", facts);
+    };
+    const { status, out } = await during(SECOND);
+    assert.match(out, /^shop_db +copying data +0\/1$/m);
+    assert.equal(status, 0, out);
+    assert.equal((await during(5 * MINUTE)).status, 2);
   });
 
   it("stays short for a large swarm, with the worst first, and has everything as JSON", async () => {
