@@ -19,7 +19,7 @@ export interface TarEntry {
 }
 
 export interface ReadEntry extends TarEntry {
-  /** Can be read only until the next entry is asked for. */
+  /** Can be read only until the next entry is asked for. A reader that stops in its middle must ask for no further entry. */
   readonly content: AsyncIterable<Buffer>;
 }
 
