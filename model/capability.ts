@@ -59,6 +59,11 @@ export function keepsSealedSets(description: Capabilities): boolean {
   return capabilityVersionOf(description) >= 2;
 }
 
+/** Whether the node can keep an archive as a draft until the leader finishes it. */
+export function keepsArchiveDrafts(description: Capabilities): boolean {
+  return capabilityVersionOf(description) >= 2;
+}
+
 /** Whether the node keeps the image volumes of every service, and not only in Compose mode. */
 export function keepsImageVolumes(description: Capabilities): boolean {
   return capabilityVersionOf(description) >= 2;

@@ -1,15 +1,23 @@
 /** Writes one set to one backup node: as trees, or where that cannot be done, as archives. */
 import { failedPrecondition, isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { volumeOf } from "../../model/backup-sets.ts";
-import { keepsSealedSets } from "../../model/capability.ts";
+import { keepsArchiveDrafts, keepsSealedSets } from "../../model/capability.ts";
 import { make } from "../../proto/codec.ts";
 import { BackupFileWorkStep as Step, type StoredBackup } from "../../proto/generated.ts";
 import type { Client } from "../node-work/client.ts";
+import type { End } from "../node-work/node-calls.ts";
 import type { DataModules } from "../volumes/modules.ts";
 import { onFiles, readFile } from "./catalog.ts";
 import type { FoundVolume } from "./find-copy.ts";
 import { storedKey } from "./swarm-key.ts";
-import { copyFile, copySealed, storeArchive, type Source } from "./transfer.ts";
+import {
+  copyFile,
+  copySealed,
+  discardDraft,
+  onChangedFiles,
+  sendArchive,
+  type Source,
+} from "./transfer.ts";
 import { TreeTransfer } from "./tree-transfer.ts";
 
 const REASON_CHARS_MAX = 300;
@@ -34,12 +42,18 @@ export class SetWriter implements AsyncDisposable {
   /** By the name of the volume; empty for archives. */
   readonly #trees = new Map<string, TreeTransfer>();
   readonly #read: StoredBackup[] = [];
+  /** The archives that were begun and not finished. */
+  readonly #drafts = new Set<StoredBackup>();
+  /** A node of 0.6.0 has no drafts of archives, and stores each one at once. */
+  readonly #keepsDrafts: boolean;
   #fullReason = "";
 
   constructor(nodeId: string, modules: DataModules, client: Client) {
     this.#nodeId = nodeId;
     this.#modules = modules;
     this.#client = client;
+    const description = modules.store.view.node.get(nodeId)?.description;
+    this.#keepsDrafts = !description || keepsArchiveDrafts(description);
   }
 
   /** Whether {@link read} sends whole volumes. Known after {@link prepare}. */
@@ -53,6 +67,9 @@ export class SetWriter implements AsyncDisposable {
     volumes: readonly FoundVolume[],
     { passphrase, isBrief }: ReadOptions,
   ): Promise<void> {
+    // What an interrupted attempt has left may take the room for this one.
+    for (const file of this.#keepsDrafts ? set : [])
+      await this.#modules.nodes.call(this.#step(Step.DISCARD_DRAFTS, file), this.#client.signal);
     const reason = passphrase === undefined ? "" : "it is encrypted";
     await this.#tryTrees(set, reason, async (tree, file) => {
       for (const found of volumes.filter(({ volume }) => volume.name === volumeOf(file)))
@@ -74,18 +91,26 @@ export class SetWriter implements AsyncDisposable {
     const tree = this.#trees.get(volumeOf(file));
     if (tree) await tree.readRest(source, isBrief);
     else {
-      await storeArchive(source, own, passphrase, this.#modules, this.#client);
-      this.written.push(own);
+      if (this.#keepsDrafts) this.#drafts.add(own);
+      const end = this.#step(this.#keepsDrafts ? Step.WRITE_DRAFT : Step.WRITE, own);
+      const sent = await sendArchive(source, end, passphrase, this.#modules, this.#client);
+      if (!this.#keepsDrafts) this.written.push(own);
+      if (sent.hasChanged) onChangedFiles(source);
     }
     this.#read.push(own);
   }
 
-  /** Stores what has been read. */
+  /** Stores what has been read. Until then it is neither listed nor restored. */
   async finish(): Promise<void> {
     // A pass that ended during the check of another volume would seem to have stalled.
     for (const tree of this.#trees.values()) await tree.sent();
     for (const file of this.#read.filter(({ isIncremental }) => isIncremental)) {
       await this.#trees.get(volumeOf(file))?.finish(file);
+      this.written.push(file);
+    }
+    for (const file of this.#drafts) {
+      await this.#modules.nodes.call(this.#step(Step.FINISH_DRAFT, file), this.#client.signal);
+      this.#drafts.delete(file);
       this.written.push(file);
     }
   }
@@ -137,6 +162,13 @@ export class SetWriter implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     for (const tree of this.#trees.values()) await tree[Symbol.asyncDispose]();
     this.#trees.clear();
+    for (const file of this.#drafts)
+      await discardDraft(this.#step(Step.DISCARD_DRAFTS, file), this.#modules, this.#client);
+    this.#drafts.clear();
+  }
+
+  #step(step: Step, backup: StoredBackup): End {
+    return onFiles(this.#nodeId, { step, backup });
   }
 
   #own(file: StoredBackup): StoredBackup {
@@ -171,6 +203,6 @@ export class SetWriter implements AsyncDisposable {
     const { nodes } = this.#modules;
     const sizeBytes = set.reduce((sum, file) => sum + file.sizeBytes, 0);
     const backup = make("StoredBackup", { sizeBytes });
-    await nodes.call(onFiles(this.#nodeId, { step: Step.CHECK_ROOM, backup }), this.#client.signal);
+    await nodes.call(this.#step(Step.CHECK_ROOM, backup), this.#client.signal);
   }
 }

@@ -229,6 +229,7 @@ export class ScheduledSet {
       // The replicas must not wait for the cleanup.
       backup[Symbol.dispose]();
       // A part of a set is of no use, and further attempts would fill the disk with such parts.
+      // There is one only if `finish` has failed halfway, or on a node of 0.6.0.
       for (const file of client.signal.aborted ? [] : writer.written)
         await discard(file, "a part of a failed backup", modules, client);
       throw error;

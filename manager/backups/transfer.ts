@@ -1,5 +1,6 @@
 /** How archives travel between volumes and the nodes that keep them: directly if the two can connect, or else through the leader. */
 import { parseBackupId } from "../../contract/backup-id.ts";
+import { deadline } from "../../lib/deadline.ts";
 import { failedPrecondition, invalid, isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { newStreamKey, sealed, unsealed } from "../../contract/sealed-stream.ts";
 import { withManifest } from "../../contract/volume-archive/archive.ts";
@@ -18,13 +19,16 @@ import { type Client, type Reporter, withProgress } from "../node-work/client.ts
 import type { DataModules } from "../volumes/modules.ts";
 import { volumeWork, type End } from "../node-work/node-calls.ts";
 import type { PlacedVolume } from "../volumes/records/copy-draft.ts";
-import { onFiles, readFile, removeFile } from "./catalog.ts";
+import { onFiles, readFile } from "./catalog.ts";
 import type { FoundVolume } from "./find-copy.ts";
 import { fillIncoming } from "./restore.ts";
 import { volumeOf } from "../../model/backup-sets.ts";
 import { upload } from "./upload.ts";
 import { OFFSITE } from "./offsite/copies.ts";
 import { convertedArchive, needsConversion } from "./old-backups.ts";
+
+/** The wait for the removal of a draft, which goes on without it. After an abort, this manager may want to stop. */
+const DISCARD_MS_MAX = { usual: 60_000, aborted: 2_000 };
 
 /** A volume that is ready to be read. */
 export interface Source extends FoundVolume {
@@ -117,13 +121,17 @@ function reading(file: StoredBackup): Pick<Transfer, "senderId" | "send"> {
   return { senderId: nodeId, send: () => work };
 }
 
-async function storeDirectly(
+/**
+ * Sends the archive of `source` to `receiver`. It is encrypted if there is a `passphrase`.
+ * `hasChanged` says that files have changed while they were read, which a node reports only after the archive.
+ */
+export async function sendArchive(
   source: Source,
-  file: StoredBackup,
+  receiver: End,
   passphrase: string | undefined,
   modules: DataModules,
   client: Client,
-): Promise<boolean> {
+): Promise<{ readonly hasChanged: boolean }> {
   let hasChanged = false;
   // The passphrase also opens the swarm's state and other nodes' backups, so the node gets only this file's key.
   const key = passphrase === undefined ? {} : await newStreamKey(passphrase, modules.random);
@@ -135,35 +143,34 @@ async function storeDirectly(
   const transfer = {
     senderId: source.nodeId,
     send: (): NodeWork => ({ kind: "packArchive", packArchive }),
-    receiver: writing(file),
+    receiver,
     onProgress: (): void => void (hasChanged = true),
   };
   try {
-    if (!(await sendDirectly(transfer, backupProgress(source, modules), modules, client)))
-      return false;
+    if (await sendDirectly(transfer, backupProgress(source, modules), modules, client))
+      return { hasChanged };
   } catch (cause) {
     throw packingError(cause, source, modules);
   }
-  if (!hasChanged || source.hasDump) return true;
-  // The node reports changes after the archive, when the backup node may have stored it.
-  await removeFile(modules, file, client.signal);
-  throw changedMeanwhile(source);
-}
-
-/** Stores the archive of `source` as `file`, on that file's node. It is encrypted if there is a `passphrase`. */
-export async function storeArchive(
-  source: Source,
-  file: StoredBackup,
-  passphrase: string | undefined,
-  modules: DataModules,
-  client: Client,
-): Promise<void> {
-  if (await storeDirectly(source, file, passphrase, modules, client)) return;
   const content = (signal: AbortSignal): AsyncIterable<Uint8Array> => {
     const archive = archiveOf(source, modules, { signal, report: client.report });
     return passphrase === undefined ? archive : sealed(archive, passphrase, modules.random);
   };
-  await upload(modules, writing(file), content, client.signal);
+  await upload(modules, receiver, content, client.signal);
+  return { hasChanged };
+}
+
+/** Runs the step that removes a draft, also after the backup was cancelled. If it fails, the next backup removes the draft. */
+export async function discardDraft(
+  step: End,
+  { clock, log, nodes }: DataModules,
+  { signal }: Client,
+): Promise<void> {
+  const waitMs = DISCARD_MS_MAX[signal.aborted ? "aborted" : "usual"];
+  using limit = deadline(clock, waitMs, new AbortController().signal);
+  await nodes
+    .call(step, limit.signal)
+    .catch((err: unknown) => log.debug({ err }, "an unfinished backup was not removed"));
 }
 
 export async function copyFile(

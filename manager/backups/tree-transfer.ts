@@ -1,5 +1,4 @@
 /** The leader's side of an incremental set: the passes that bring one volume to one backup node (decision 39). */
-import { deadline } from "../../lib/deadline.ts";
 import { invalid, SwarmError } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { Scope } from "../../lib/scope.ts";
@@ -20,15 +19,13 @@ import { volumeWork, type End } from "../node-work/node-calls.ts";
 import type { DataModules } from "../volumes/modules.ts";
 import { onFiles } from "./catalog.ts";
 import type { FoundVolume } from "./find-copy.ts";
-import { onChangedFiles, type Source } from "./transfer.ts";
+import { discardDraft, onChangedFiles, type Source } from "./transfer.ts";
 
 /** Passes while the replica runs. Another follows one that was large, and had at most half of the one before. */
 const EARLY_PASSES_MAX = 3;
 const LARGE_BYTES = 64 << 20;
 /** A pass without traffic for this long is comparing files, which may take hours. */
 const QUIET_MS = 60_000;
-/** The wait for the removal of a draft, which goes on without it. After an abort, this manager may want to stop. */
-const DISCARD_MS_MAX = { usual: 60_000, aborted: 2_000 };
 
 /** Each method throws `unimplemented` if a node cannot take part, so that an archive has to be made instead. */
 export class TreeTransfer implements AsyncDisposable {
@@ -139,12 +136,8 @@ export class TreeTransfer implements AsyncDisposable {
     await this.#scope.close().catch(() => {});
     if (!this.#hasDraft) return;
     this.#hasDraft = false;
-    const { clock, log, nodes } = this.#modules;
-    const waitMs = DISCARD_MS_MAX[this.#client.signal.aborted ? "aborted" : "usual"];
-    using limit = deadline(clock, waitMs, new AbortController().signal);
-    await nodes
-      .call(this.#onBackupNode({ step: Step.DISCARD_TREE }), limit.signal)
-      .catch((err: unknown) => log.debug({ err }, "an unfinished backup was not removed"));
+    const end = this.#onBackupNode({ step: Step.DISCARD_TREE });
+    await discardDraft(end, this.#modules, this.#client);
   }
 
   #onBackupNode(fields: Fields<BackupFileWork>): End {

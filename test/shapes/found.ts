@@ -174,4 +174,13 @@ export const FOUND: Record<string, Found> = {
       ["update", 0, 40000, 30000],
     ],
   },
+  "the leader fails between reading a set as archives and verifying it": {
+    setup: { shape: "services with backups", policy: "start-empty", seed: 208147161 },
+    steps: [
+      ["a task crashes", 17, 40000, 12000],
+      ["backup recover", 1, 40000, 12000],
+      ["the leader's disk is full", 0, 25000, 30000],
+      ["backup commands hang", 0, 40000, 30000],
+    ],
+  },
 };

@@ -3,7 +3,7 @@
  * `volume-index/ID.json` holds its origin and checksum. Incremental sets are in `trees/tree-store.ts`.
  */
 import { createHash } from "node:crypto";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { crc32 } from "node:zlib";
 import { CHUNK_BYTES } from "../../lib/chunks.ts";
 import { invalid, SwarmError } from "../../lib/errors.ts";
@@ -28,14 +28,18 @@ import {
   existing,
   exists,
   mkdir,
+  rename,
   replaceFile,
   rm,
   stat,
   statfs,
   syncPath,
 } from "./backup-disk.ts";
+import { draftPrefixOf, removeLeftovers, UNFINISHED } from "./backup-drafts.ts";
 import { TreeStore } from "./trees/tree-store.ts";
 
+const ARCHIVES = "volumes";
+const INDEX = "volume-index";
 const INDEX_FORMAT = 1;
 /** Free space is checked again after this many bytes. */
 const LOOK_EVERY_BYTES = 16 << 20;
@@ -46,8 +50,11 @@ export interface BackupFilesOptions {
   readonly chosenDir?: string | undefined;
 }
 
-const archiveIn = (dir: string, id: string): string => join(dir, "volumes", id);
-const indexIn = (dir: string, id: string): string => join(dir, "volume-index", `${id}.json`);
+const archiveIn = (dir: string, id: string): string => join(dir, ARCHIVES, id);
+const indexIn = (dir: string, id: string): string => join(dir, INDEX, `${id}.json`);
+/** Takes the place of the ID in the paths of a draft. */
+const draftOf = (id: string): string =>
+  join(UNFINISHED, draftPrefixOf(id), `${basename(id)}.draft`);
 
 async function sha256Of(chunks: AsyncIterable<Uint8Array>): Promise<string> {
   const hash = createHash("sha256");
@@ -126,9 +133,50 @@ export class BackupFiles implements BackupStore {
     signal: AbortSignal,
   ): Promise<void> {
     const id = checked(backup.id);
-    const path = archiveIn(this.dir, id);
-    const index = indexIn(this.dir, id);
-    if (await exists(path)) return this.#mustBeSame(id, content);
+    if (await exists(archiveIn(this.dir, id))) return this.#mustBeSame(id, await sha256Of(content));
+    await this.#writeAs(id, backup, content, signal);
+    await this.#syncParents(id);
+  }
+
+  async writeDraft(
+    backup: StoredBackup,
+    content: AsyncIterable<Uint8Array>,
+    signal: AbortSignal,
+  ): Promise<void> {
+    await this.#writeAs(draftOf(backup.id), backup, content, signal);
+  }
+
+  async finishDraft(id: string, signal: AbortSignal): Promise<void> {
+    const { dir } = this;
+    const draft = draftOf(id);
+    if (!(await exists(archiveIn(dir, draft))))
+      throw new SwarmError("aborted", `the draft of backup ${id} is gone: try again`);
+    if (await exists(archiveIn(dir, id)))
+      await this.#mustBeSame(id, (await describe(dir, draft)).sha256);
+    else
+      // The archive's name is the commit, so its index entry is on disk before it.
+      for (const pathIn of [indexIn, archiveIn]) {
+        await mkdir(dirname(pathIn(dir, id)), { recursive: true, mode: 0o700 });
+        await rename(pathIn(dir, draft), pathIn(dir, id));
+        await syncPath(dirname(pathIn(dir, id)));
+      }
+    await this.#syncParents(id);
+    await this.discardDrafts(id, signal);
+  }
+
+  async discardDrafts(id: string, signal: AbortSignal): Promise<void> {
+    for (const root of [ARCHIVES, INDEX])
+      await removeLeftovers(join(this.dir, root), id, this.#modules.clock.now(), signal);
+  }
+
+  async #writeAs(
+    name: string,
+    backup: StoredBackup,
+    content: AsyncIterable<Uint8Array>,
+    signal: AbortSignal,
+  ): Promise<void> {
+    const path = archiveIn(this.dir, name);
+    const index = indexIn(this.dir, name);
     for (const file of [path, index]) await mkdir(dirname(file), { recursive: true, mode: 0o700 });
     const hash = createHash("sha256");
     // Reading back looks only for a faulty disk. A CRC finds that in a tenth of the time of a second SHA-256.
@@ -174,8 +222,10 @@ export class BackupFiles implements BackupStore {
       prove,
       this.#modules,
     ).finally(() => flush?.[Symbol.dispose]());
-    turn.release();
-    for (const file of [path, index])
+  }
+
+  async #syncParents(id: string): Promise<void> {
+    for (const file of [archiveIn(this.dir, id), indexIn(this.dir, id)])
       for (const up of ["../..", "../../..", "../../../.."]) await syncPath(join(file, up));
   }
 
@@ -209,8 +259,8 @@ export class BackupFiles implements BackupStore {
   }
 
   /** Nodes may share a directory, so another node may have just written the same backup. */
-  async #mustBeSame(id: string, content: AsyncIterable<Uint8Array>): Promise<void> {
-    if ((await sha256Of(content)) !== (await describe(this.dir, id)).sha256)
+  async #mustBeSame(id: string, sha256: string): Promise<void> {
+    if (sha256 !== (await describe(this.dir, id)).sha256)
       throw new SwarmError("exists", `there is another backup ${id} already`);
   }
 

@@ -33,6 +33,12 @@ export async function* backupOutputs(
       return await store.mustHaveRoom(backup.sizeBytes);
     case Step.WRITE:
       return await store.write(backup, input, signal);
+    case Step.WRITE_DRAFT:
+      return await store.writeDraft(backup, input, signal);
+    case Step.FINISH_DRAFT:
+      return await store.finishDraft(backup.id, signal);
+    case Step.DISCARD_DRAFTS:
+      return await store.discardDrafts(backup.id, signal);
     case Step.READ:
       for await (const stdout of store.read(backup.id, signal)) yield { kind: "stdout", stdout };
       return;

@@ -95,6 +95,15 @@ export interface BackupStore {
     content: AsyncIterable<Uint8Array>,
     signal: AbortSignal,
   ): Promise<void>;
+  /** Like {@link write}, but the backup is neither listed nor read until {@link finishDraft}. */
+  writeDraft(
+    backup: StoredBackup,
+    content: AsyncIterable<Uint8Array>,
+    signal: AbortSignal,
+  ): Promise<void>;
+  finishDraft(id: string, signal: AbortSignal): Promise<void>;
+  /** Removes the drafts of the same replica and volume as `id`. */
+  discardDrafts(id: string, signal: AbortSignal): Promise<void>;
   /** The content of a backup. Throws at the end if it differs from what was stored. */
   read(id: string, signal: AbortSignal): AsyncIterable<Uint8Array>;
   /** Removes a backup if it exists. */

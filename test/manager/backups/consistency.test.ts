@@ -4,13 +4,16 @@ import fs from "node:fs";
 import { Readable } from "node:stream";
 import { TEAM_LABEL } from "../../../contract/api/labels.ts";
 import { verifyArchive } from "../../../contract/volume-archive/archive.ts";
+import { unavailable } from "../../../lib/errors.ts";
 import { withLabel } from "../../../model/owner.ts";
 import { errorWith } from "../../assert-error.ts";
 import { Backup, backUpVolume } from "../../../manager/backups/back-up.ts";
+import { readCatalog } from "../../../manager/backups/catalog.ts";
 import { existingCopy } from "../../../manager/backups/find-copy.ts";
 import { NodeCalls } from "../../../manager/node-work/node-calls.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import {
+  BackupFileWorkStep as FileStep,
   VolumeWorkStep as Step,
   type AccessOutput,
   type FreezeWork,
@@ -86,6 +89,55 @@ describe("the consistency of a set", () => {
     writeBetweenVolumes();
     await assert.rejects(backUp(), errorWith({ reason: "changed-meanwhile", name: "data" }));
     assert.deepEqual(world.backupsOn("m1"), []);
+  });
+
+  describe("as archives", () => {
+    const drafts = () => fs.globSync(world.path("m1/backups/volumes/.unfinished/*/*"));
+    /** Calls `interrupt` when both volumes are on the backup node, and are to be verified. */
+    async function beforeVerifying(interrupt: () => void) {
+      await world.store.update((tx) => tx.remove("task", tx.view.task.resolve("db-1")));
+      let fingerprints = 0;
+      world.beforeWork = (_, work) =>
+        work.kind === "volume" &&
+        work.volume.step === Step.FINGERPRINT &&
+        ++fingerprints === 3 &&
+        interrupt();
+    }
+
+    it("shows nothing of a set whose leader is lost before it is verified, and the next backup removes it", async () => {
+      const cutOff = (): never => {
+        throw unavailable("the leader is gone");
+      };
+      await beforeVerifying(() => ((world.beforeWork = cutOff), cutOff()));
+      await assert.rejects(backUp(), /the leader is gone/);
+      world.beforeWork = () => {};
+      const { backups } = await readCatalog(world.modules, "db", world.client().signal);
+      assert.deepEqual([backups, drafts().length], [[], 2]);
+      await backUp();
+      assert.deepEqual([world.backupsOn("m1").length, drafts()], [2, []]);
+    });
+
+    it("leaves nothing of a set that is cancelled before it is verified", async () => {
+      const request = new AbortController();
+      const client = { ...world.client(), signal: request.signal };
+      world.client = () => client;
+      await beforeVerifying(() => request.abort(new Error(`cancelled with ${drafts().length}`)));
+      await assert.rejects(backUp(), /cancelled with 2/);
+      assert.deepEqual([world.backupsOn("m1"), drafts()], [[], []]);
+    });
+
+    it("asks a backup node of 0.6.0 for no drafts, and deletes a set there that has changed", async () => {
+      await world.downgrade("m1");
+      await beforeVerifying(() => append("data"));
+      await assert.rejects(backUp(), errorWith({ reason: "changed-meanwhile" }));
+      assert.deepEqual(world.backupsOn("m1"), []);
+      const steps = new Set<FileStep>();
+      world.beforeWork = (nodeId, work) =>
+        nodeId === "m1" && work.kind === "backupFile" && steps.add(work.backupFile.step);
+      await backUp();
+      assert.deepEqual(steps, new Set([FileStep.LIST, FileStep.CHECK_ROOM, FileStep.WRITE]));
+      assert.equal(world.backupsOn("m1").length, 2);
+    });
   });
 
   it("withholds the end of a download during which another writer has started", async () => {

@@ -11,12 +11,19 @@ import { verifyArchive } from "../../../contract/volume-archive/archive.ts";
 import {
   copyFile,
   fillFromFile,
-  storeArchive,
+  sendArchive,
   type Source,
 } from "../../../manager/backups/transfer.ts";
+import { onFiles } from "../../../manager/backups/catalog.ts";
 import { existingCopy } from "../../../manager/backups/find-copy.ts";
+import { SetWriter } from "../../../manager/backups/set-writer.ts";
 import { make } from "../../../proto/codec.ts";
-import { VolumeWorkStep, type NodeWork, type StoredBackup } from "../../../proto/generated.ts";
+import {
+  BackupFileWorkStep,
+  VolumeWorkStep,
+  type NodeWork,
+  type StoredBackup,
+} from "../../../proto/generated.ts";
 import { inPieces, tarOf } from "../../fakes/tar.ts";
 import { errorWith } from "../../assert-error.ts";
 import { BackupWorld } from "./backup-world.ts";
@@ -37,8 +44,10 @@ describe("the transfer of an archive", () => {
   const pathOn = (nodeId: string, id = ID): string => world.path(nodeId, "backups/volumes", id);
   const indexOn = (nodeId: string): string =>
     world.path(nodeId, "backups/volume-index", `${ID}.json`);
-  const store = (file: StoredBackup, passphrase?: string): Promise<void> =>
-    storeArchive(source, file, passphrase, world.modules, world.client());
+  const store = (backup: StoredBackup, passphrase?: string) => {
+    const receiver = onFiles(backup.nodeId, { step: BackupFileWorkStep.WRITE, backup });
+    return sendArchive(source, receiver, passphrase, world.modules, world.client());
+  };
   const copy = (from: string, to: string): Promise<void> =>
     copyFile(fileOn(from), fileOn(to), world.modules, world.client());
   const fill = (nodeId: string, file: StoredBackup): Promise<void> =>
@@ -134,12 +143,19 @@ describe("the transfer of an archive", () => {
 
   it("keeps no archive of files that have changed while they were read, unless there is a dump", async () => {
     replaceTar('real "$@"; echo "rows: file changed as we read it" >&2; exit 1');
+    const write = async (nodeId: string): Promise<void> => {
+      const how = { passphrase: undefined, isBrief: false };
+      await using writer = new SetWriter(nodeId, world.modules, world.client());
+      await writer.prepare([fileOn(nodeId)], [source], how);
+      await writer.read(source, fileOn(nodeId), how);
+      await writer.finish();
+    };
     for (const nodeId of ["m1", "walled"]) {
-      await assert.rejects(store(fileOn(nodeId)), errorWith({ reason: "changed-meanwhile" }));
+      await assert.rejects(write(nodeId), errorWith({ reason: "changed-meanwhile" }));
       assert.deepEqual(world.backupsOn(nodeId), []);
     }
     source = { ...source, hasDump: true };
-    await store(fileOn("m1"));
+    await write("m1");
     assert.equal(world.backupsOn("m1").length, 1);
   });
 

@@ -1,4 +1,5 @@
 /** A node's volumes and backups in memory, and its answers to the leader. It follows worker/data, without tar and rsync. */
+import { dirname } from "node:path";
 import { SwarmError } from "../../../lib/errors.ts";
 import { newId } from "../../../lib/ids.ts";
 import type { SeededRandom } from "../../../lib/random.ts";
@@ -37,6 +38,11 @@ export interface Work {
   readonly verifyFreeze: (id: string) => void;
 }
 
+interface BackupFile {
+  readonly backup: StoredBackup;
+  readonly content: Buffer;
+}
+
 async function collected(input: AsyncIterable<Uint8Array>): Promise<Buffer> {
   const chunks: Uint8Array[] = [];
   for await (const chunk of input) chunks.push(chunk);
@@ -57,7 +63,8 @@ export class SimDisk implements Disk {
   readonly paths = new Map<string, readonly number[]>();
   /** What each volume had whenever it was read for a backup. */
   readonly exported: (readonly number[])[] = [];
-  readonly #files = new Map<string, { readonly backup: StoredBackup; readonly content: Buffer }>();
+  readonly #files = new Map<string, BackupFile>();
+  readonly #drafts = new Map<string, BackupFile>();
   /** The generations beside each volume. */
   readonly notes = new Map<string, NodeVolume["generations"]>();
   /** How many faults leave no room for backups. */
@@ -204,6 +211,16 @@ export class SimDisk implements Disk {
     const mustHaveRoom = async (): Promise<void> => {
       if (this.fillers > 0) throw new SwarmError("exhausted", "the disk is full");
     };
+    const drafts = this.#drafts;
+    const received = async (backup: StoredBackup, input: AsyncIterable<Uint8Array>) => {
+      const content = await collected(input);
+      await mustHaveRoom();
+      return { backup: { ...backup, sizeBytes: content.length }, content };
+    };
+    const keep = (file: BackupFile): void => {
+      files.set(file.backup.id, file);
+      this.backups.set(file.backup.id, rowsIn(file.content));
+    };
     return {
       isChosen: false,
       treeStep: () => {
@@ -214,11 +231,17 @@ export class SimDisk implements Disk {
           .map(({ backup }) => backup)
           .filter(({ id }) => service === "" || id.startsWith(`${service}.`)),
       mustHaveRoom,
-      write: async (backup, input) => {
-        const content = await collected(input);
-        await mustHaveRoom();
-        files.set(backup.id, { backup: { ...backup, sizeBytes: content.length }, content });
-        this.backups.set(backup.id, rowsIn(content));
+      write: async (backup, input) => keep(await received(backup, input)),
+      writeDraft: async (backup, input) =>
+        void drafts.set(backup.id, await received(backup, input)),
+      finishDraft: async (id) => {
+        const draft = drafts.get(id);
+        if (!draft) throw new SwarmError("aborted", `the draft of backup ${id} is gone`);
+        drafts.delete(id);
+        keep(draft);
+      },
+      discardDrafts: async (id) => {
+        for (const one of drafts.keys()) if (dirname(one) === dirname(id)) drafts.delete(one);
       },
       async *read(id) {
         const file = files.get(id);

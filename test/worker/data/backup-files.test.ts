@@ -4,6 +4,7 @@ import os from "node:os";
 import path from "node:path";
 import { text } from "node:stream/consumers";
 import { SeededRandom } from "../../../lib/random.ts";
+import { sha256Hex } from "../../../lib/sha256.ts";
 import { make } from "../../../proto/codec.ts";
 import { BackupFiles } from "../../../worker/data/backup-files.ts";
 import { SimClock } from "../../fakes/sim-clock.ts";
@@ -22,6 +23,9 @@ describe("the backups that a node keeps", () => {
     );
   const write = (content: string, id = ID): Promise<void> =>
     open().write({ ...backup, id }, inPieces(Buffer.from(content)), signal);
+  const draft = (content: string): Promise<void> =>
+    open().writeDraft(backup, inPieces(Buffer.from(content)), signal);
+  const drafts = (): readonly string[] => fs.globSync(`${stateDir}/backups/*/.unfinished/*`);
   const file = (id: string): string => path.join(stateDir, "backups/volumes", id);
 
   beforeEach(() => (stateDir = fs.mkdtempSync(path.join(os.tmpdir(), "backups-"))));
@@ -60,6 +64,46 @@ describe("the backups that a node keeps", () => {
     await write("new");
     await assert.rejects(write("other"), { code: "exists" });
     assert.equal(await text(open().read(ID, signal)), "new");
+  });
+
+  it("are neither listed nor read while they are drafts, also after a restart", async () => {
+    await draft("new");
+    assert.deepEqual(await open().list(""), []);
+    await assert.rejects(text(open().read(ID, signal)), { code: "not-found" });
+    await open().finishDraft(ID, signal);
+    assert.equal(await text(open().read(ID, signal)), "new");
+    const [listed] = await open().list("");
+    assert.deepEqual([listed?.dataId, listed?.sha256], ["lineage", sha256Hex("new")]);
+    assert.deepEqual(drafts(), []);
+  });
+
+  it("are not replaced by a draft, nor removed with it", async () => {
+    await write("new");
+    await draft("new");
+    await open().finishDraft(ID, signal);
+    await draft("other");
+    await assert.rejects(open().finishDraft(ID, signal), { code: "exists" });
+    await open().discardDrafts(ID, signal);
+    await assert.rejects(open().finishDraft(ID, signal), { code: "aborted" });
+    assert.equal(await text(open().read(ID, signal)), "new");
+    assert.deepEqual(drafts(), []);
+  });
+
+  it("lose the drafts of other volumes only after a week", async () => {
+    const modules = { clock: new SimClock(), random: new SeededRandom("b") };
+    const discardAfter = (days: number): Promise<void> => {
+      const madeAtMs = modules.clock.now() - days * 86_400_000;
+      for (const one of drafts()) fs.utimesSync(one, new Date(madeAtMs), new Date(madeAtMs));
+      return new BackupFiles({ stateDir }, modules).discardDrafts(
+        ID.replace("data", "wal"),
+        signal,
+      );
+    };
+    await draft("new");
+    await discardAfter(6);
+    assert.equal(drafts().length, 2);
+    await discardAfter(8);
+    assert.deepEqual(drafts(), []);
   });
 
   it("leave no files when their input fails", async () => {

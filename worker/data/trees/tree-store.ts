@@ -1,11 +1,10 @@
 /** The incremental sets that this node keeps, as `volume-trees/ID/` in a backup directory (decision 39). */
-import { basename, dirname, join, resolve } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { parseBackupId } from "../../../contract/backup-id.ts";
 import { joined } from "../../../contract/volume-archive/archive.ts";
 import { invalid, isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { newId } from "../../../lib/ids.ts";
 import type { Random } from "../../../lib/random.ts";
-import { sha256Hex } from "../../../lib/sha256.ts";
 import { make } from "../../../proto/codec.ts";
 import {
   BackupFileWorkStep as Step,
@@ -25,6 +24,7 @@ import {
   replaceFile,
   syncPath,
 } from "../backup-disk.ts";
+import { draftPrefixOf, removeLeftovers, UNFINISHED } from "../backup-drafts.ts";
 import { dataOf } from "../data-outputs.ts";
 import { removeAll } from "../tool.ts";
 import { assemble } from "./assemble.ts";
@@ -37,10 +37,6 @@ import { mustHaveTools, mustHoldTrees } from "./probe.ts";
 import { sendStored } from "./send.ts";
 import { shareOf, StoredTree, TREE_FORMAT, UNREADABLE_INODE, type Damage } from "./stored-tree.ts";
 
-/** Has the drafts, and the sets that are being removed. */
-const UNFINISHED = ".unfinished";
-/** The draft of a volume that is backed up no more is removed after this time without a pass. */
-const DRAFT_MS_MAX = 7 * 86_400_000;
 /** An archive has about this much for each file besides its content. */
 const HEADER_BYTES = 1_536;
 
@@ -159,10 +155,9 @@ export class TreeStore {
     return new StoredTree(id, join(root, id), this.#marks);
   }
 
-  /** Its name begins with a digest of the replica and the volume. */
   #draftOf({ backup, treeId }: BackupFileWork): Draft {
     if (!/^\w+$/.test(treeId)) throw invalid("a tree needs an id");
-    const name = `${sha256Hex(dirname(checked(backup?.id ?? ""))).slice(0, 16)}-${treeId}`;
+    const name = `${draftPrefixOf(backup?.id ?? "")}-${treeId}`;
     return new Draft(join(this.#root, UNFINISHED, name), this.#modules);
   }
 
@@ -171,7 +166,7 @@ export class TreeStore {
     await mkdir(dirname(draft.dir), { recursive: true, mode: 0o700 });
     if (!(await isPrivate(this.#root)))
       throw new SwarmError("unimplemented", `${this.#root} cannot be closed to other users`);
-    await this.#removeLeftovers(draft, signal);
+    await removeLeftovers(this.#root, backup.id, this.#modules.clock.now(), signal);
     await this.#modules.mustHaveRoom(0, 0);
     await mkdir(draft.dir, { mode: 0o700 });
     await mustHoldTrees(join(draft.dir, "probe"), signal);
@@ -183,18 +178,6 @@ export class TreeStore {
       { ...state, previous: previous.data, rereadFrom: basis.rereadFrom },
       basis.held,
     );
-  }
-
-  /** The leader makes one backup of a volume at a time, so another draft of it was left by a failure. */
-  async #removeLeftovers({ dir }: Draft, signal: AbortSignal): Promise<void> {
-    const [own = ""] = basename(dir).split("-");
-    for (const name of await readdir(dirname(dir))) {
-      const path = join(dirname(dir), name);
-      const changedAtMs = (await lstat(path).catch(orElse(undefined)))?.mtimeMs ?? 0;
-      const isOld = this.#modules.clock.now() - changedAtMs > DRAFT_MS_MAX;
-      if (isOld || name.startsWith(`${own}-`) || name.startsWith("removed-"))
-        await removeAll(path, signal);
-    }
   }
 
   /** The trees of the same replica and volume, the newest first. */
