@@ -29,7 +29,6 @@ const PATH_CHARS_MAX = 200;
 const RANGES_MAX = 200;
 
 export function isSiteName(name: string): boolean {
-  // Caddy refuses its whole configuration for one name that is not valid Punycode.
   return name.length <= NAME_CHARS_MAX && NAME.test(name) && URL.canParse(`https://${name}`);
 }
 

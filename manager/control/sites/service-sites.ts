@@ -1,4 +1,5 @@
 /** Admits the sites of a service. The store checks the claims again when it applies the change. */
+import { domainToUnicode } from "node:url";
 import { isDeepStrictEqual } from "node:util";
 import { failedPrecondition, invalid, isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import {
@@ -145,6 +146,10 @@ export function checkSites(view: StoreView, spec: ServiceSpec, selfId: string): 
   // Callers of gRPC have not gone through the label's parser.
   for (const text of https.sites.map(siteText))
     if (siteText(parseSite(text)) !== text) throw invalid(`write the site ${text} in lower case`);
+  // Caddy refuses its whole configuration for one name that is not valid Punycode. Such a label is not decoded.
+  for (const { name } of https.sites)
+    if (/(^|\.)xn--/.test(domainToUnicode(name)))
+      throw invalid(`"${name}" is not a DNS name: what follows xn-- is not valid Punycode`);
   const sites = sitesOf(spec);
   const [twice] = duplicate(sites, ({ name, path }) => name + path) ?? [];
   if (twice) throw invalid(`skep.https has ${twice.name}${twice.path} twice`);
