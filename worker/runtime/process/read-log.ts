@@ -198,9 +198,14 @@ async function openCursors(
     const file = await openStream(log, stream);
     if (!file) return;
     const start = log.start(stream);
-    const position =
-      read.tail === null ? start : await tailOffset(file, start, limits[stream], read.tail);
-    cursors.push(new LineCursor(file, log, stream, position));
+    try {
+      const position =
+        read.tail === null ? start : await tailOffset(file, start, limits[stream], read.tail);
+      cursors.push(new LineCursor(file, log, stream, position));
+    } catch (error) {
+      await file.close();
+      throw error;
+    }
   }
 }
 
