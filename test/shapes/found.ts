@@ -174,6 +174,23 @@ export const FOUND: Record<string, Found> = {
       ["update", 0, 40000, 30000],
     ],
   },
+  "a replica saves when a scale-down stops it, after its slot has got a task on another node": {
+    setup: {
+      shape: "database that saves when it stops",
+      policy: "wait",
+      way: "swarm service create",
+      mount: "anonymous volume",
+      constraint: "node.role==worker",
+      seed: 211768925,
+    },
+    steps: [
+      ["restart of swarmd", 0, 40000, 3000],
+      ["node drain", 0, 40000, 1500],
+      ["scale", 0, 40000, 30000],
+      ["scale", 0, 40000, 30000],
+      ["a task crashes", 0, 40000, 30000],
+    ],
+  },
   "the leader fails between reading a set as archives and verifying it": {
     setup: { shape: "services with backups", policy: "start-empty", seed: 208147161 },
     steps: [

@@ -270,8 +270,12 @@ export class TaskRunner {
     this.#current = { kind, link };
     try {
       const to = await this.#outcome(kind, link.signal);
-      // The runtime's facts are not needed for a task that was only prepared, or that is to be removed.
-      const needsFacts = kind !== "prepare" && !isClearable(to.state, this.#task.desiredState);
+      // The runtime's facts are not needed for a task that was only prepared. Of one that is to be removed, they tell only
+      // whether it has saved files as it stopped, which its slot needs after a scale-up.
+      const maySave =
+        (this.#status.container?.imageVolumes.length ?? 0) + fileVolumeNames(this.#task).length > 0;
+      const needsFacts =
+        kind !== "prepare" && (maySave || !isClearable(to.state, this.#task.desiredState));
       const facts = needsFacts ? await this.controller().facts(link.signal) : null;
       await this.#record(this.#skipStates({ ...to, err: to.err || (facts?.warning ?? "") }), facts);
     } catch (error) {
