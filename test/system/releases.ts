@@ -3,6 +3,7 @@ import { execFileSync } from "node:child_process";
 import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
+import { nodeBuild } from "../lab/node-build.ts";
 
 const ROOT = path.join(import.meta.dirname, "..", "..");
 
@@ -14,6 +15,11 @@ export const LAST_RELEASE = "0.6.0";
 export const REFUSED_RELEASE = "0.5.0";
 
 const COMMITS = { [LAST_RELEASE]: "ec561d13", [REFUSED_RELEASE]: "77811e8f" } as const;
+
+/** The Node.js for earlier releases, which runs without libatomic. With version 26, their `swarmd` never answers a request that upgrades its connection. */
+export function releaseNode(): string {
+  return nodeBuild("24.24.0");
+}
 
 /**
  * Gives a suite the directory of an unmodified, built release. It is built once in a process, unless

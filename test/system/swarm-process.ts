@@ -80,6 +80,8 @@ export const HERE: Place = { address: OWN_ADDRESS, prefix: [] };
 
 /** A build of swarmd, and the flags that all tests use. */
 export interface Build {
+  /** @default the one that runs the tests */
+  readonly node?: string;
   readonly swarmd: string;
   readonly flags: readonly string[];
 }
@@ -166,7 +168,7 @@ export class SwarmProcess extends TestNode {
     const log = fs.openSync(path.join(this.dir, "swarmd.log"), "a", 0o600);
     const flags = ["--state-dir", this.#stateDir, "--host", `unix://${this.socket}`];
     flags.push("--hostname", this.name, ...this.build.flags, ...this.#flags);
-    const node = [process.execPath, ...SWARMD_NODE_FLAGS];
+    const node = [this.build.node ?? process.execPath, ...SWARMD_NODE_FLAGS];
     const command = [...this.#prefix, ...node, this.build.swarmd, ...flags];
     this.#process = spawn(command[0] as string, command.slice(1), {
       stdio: ["ignore", log, log],

@@ -3,7 +3,7 @@ import fs from "node:fs";
 import path from "node:path";
 import { OWN_ADDRESS } from "../../fakes/loopback.ts";
 import { until, useCluster, type SystemCluster } from "../../system/cluster.ts";
-import { useRelease } from "../../system/releases.ts";
+import { releaseNode, useRelease } from "../../system/releases.ts";
 import {
   run,
   SWARM,
@@ -19,7 +19,7 @@ const HANDOVERS_MAX = 10;
 export type Client = "old" | "new";
 
 export function buildIn(checkout: string): Build {
-  return { ...THIS_BUILD, swarmd: path.join(checkout, "dist/node/main.js") };
+  return { ...THIS_BUILD, node: releaseNode(), swarmd: path.join(checkout, "dist/node/main.js") };
 }
 
 /** A swarm that begins with an unmodified release. Nodes called m… are managers, and each of the others has one `seat`. */
@@ -75,7 +75,13 @@ export class MixedSwarm {
   attempt(client: Client, node: string, line: string, ...more: readonly string[]): Promise<Run> {
     const program = client === "old" ? path.join(this.#release, "dist/cli/main.js") : SWARM;
     const host = `unix://${this.cluster.node(node).socket}`;
-    return run(process.execPath, [program, "--host", host, ...line.split(" "), ...more]);
+    return run(client === "old" ? releaseNode() : process.execPath, [
+      program,
+      "--host",
+      host,
+      ...line.split(" "),
+      ...more,
+    ]);
   }
 
   /** The output of a command that has to succeed. */

@@ -2,16 +2,12 @@ import assert from "node:assert/strict";
 import path from "node:path";
 import { removeLibatomic } from "../../../../lab/libatomic.ts";
 import type { Machine } from "../../../../lab/machine.ts";
-import { nodeBuild } from "../../../../lab/node-build.ts";
 import { buildServerPackage } from "../../../../lab/server-package.ts";
 import { DOMAIN } from "../../../../lab/team.ts";
-import { LAST_RELEASE, useRelease } from "../../../../system/releases.ts";
+import { LAST_RELEASE, releaseNode, useRelease } from "../../../../system/releases.ts";
 import type { Story } from "../story.ts";
 import { visited } from "../visited.ts";
 import { formSwarm, openShop } from "./first-day.ts";
-
-/** The Node.js in the packages of the last release, which runs without libatomic. */
-const RELEASED_NODE = "24.24.0";
 
 /** Another first day: the unmodified last release deploys the project, and is then replaced by this version. */
 export function upgrade(story: Story): void {
@@ -24,10 +20,7 @@ export function upgrade(story: Story): void {
 
     it("forms the swarm", () => {
       const packages = path.join(story.team.site.dir, "release");
-      return formSwarm(
-        story,
-        buildServerPackage(packages, "deb", checkout, nodeBuild(RELEASED_NODE)),
-      );
+      return formSwarm(story, buildServerPackage(packages, "deb", checkout, releaseNode()));
     });
 
     it("deploys two releases", async () => {
