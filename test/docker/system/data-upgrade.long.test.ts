@@ -3,7 +3,7 @@ import fs from "node:fs";
 import { join } from "node:path";
 import { splitWords } from "../../../lib/words.ts";
 import { SystemCluster, until } from "../../system/cluster.ts";
-import { LAST_RELEASE, useRelease } from "../../system/releases.ts";
+import { LAST_RELEASE, releaseNode, useRelease } from "../../system/releases.ts";
 import { run, SWARM, THIS_BUILD } from "../../system/swarm-process.ts";
 import { makeBusyboxTar } from "../busybox-image.ts";
 import { IMAGE, useEngine } from "../engine.ts";
@@ -19,7 +19,11 @@ describe(`the files that tasks have written under release ${LAST_RELEASE}`, func
   const release = useRelease();
   const engine = useEngine();
   const cluster = new SystemCluster();
-  const earlier = { ...THIS_BUILD, swarmd: join(release, "dist/node/main.js") };
+  const earlier = {
+    ...THIS_BUILD,
+    node: releaseNode(),
+    swarmd: join(release, "dist/node/main.js"),
+  };
   let program = join(release, "dist/cli/main.js");
 
   async function swarm(line: string): Promise<string> {
