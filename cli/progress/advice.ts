@@ -1,10 +1,11 @@
-import { send, callTo, ifFound, type Api } from "../../client/api.ts";
+import { send, callTo, type Api } from "../../client/api.ts";
 import { listTasks, tasksOf } from "../../client/calls/tasks.ts";
+import { patiently } from "../../client/progress/poll.ts";
 import { failedContainer, sidecarFailure } from "../../contract/views/task-containers.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { TaskVerdicts } from "../../contract/api/skep-types.ts";
 import type { Task } from "../../contract/api/types.ts";
-import { messageOf } from "../../lib/errors.ts";
+import { messageOf, onCode } from "../../lib/errors.ts";
 import { FrameReader } from "../logs/frames.ts";
 import { portLines } from "../render/forecast-text.ts";
 import type { RolloutTrouble } from "../../contract/api/rollout-types.ts";
@@ -13,6 +14,7 @@ import { outdatedVolumes, outdatedWarning } from "../../contract/views/outdated-
 import { nodeName, serviceName, tasksByService } from "../../contract/views/swarm.ts";
 import type { Context } from "../context.ts";
 import { printable } from "../render/printable.ts";
+import { workOf } from "../work.ts";
 
 const OUTPUT_LINES = 5;
 
@@ -83,22 +85,23 @@ export async function verdictsOn(
 export async function warnOfTasks(
   api: Api,
   services: readonly Service[],
-  { err }: Context,
+  context: Context,
 ): Promise<readonly Task[]> {
   if (services.length === 0) return [];
   const service = services.map(({ ID }) => ID);
-  const [tasks, nodes] = await Promise.all([
-    listTasks(api, { service, "desired-state": ["running"], [UP_TO_DATE_FILTER]: ["true"] }),
-    send(api, "GET /nodes"),
-  ]);
+  const filters = { service, "desired-state": ["running"], [UP_TO_DATE_FILTER]: ["true"] };
+  const [tasks, nodes] = await patiently(
+    () => Promise.all([listTasks(api, filters), send(api, "GET /nodes")]),
+    workOf(api, context),
+  );
   const names = new Map(nodes.map((node) => [node.ID, nodeName(node)]));
   const byService = tasksByService(tasks);
   for (const one of services) {
     const own = byService.get(one.ID) ?? [];
     for (const volume of outdatedVolumes(one, own, names))
-      err.write(`${printable(outdatedWarning(volume))}\n`);
+      context.err.write(`${printable(outdatedWarning(volume))}\n`);
     const sidecar = sidecarFailure(serviceName(one), own);
-    if (sidecar) err.write(`Warning: ${printable(sidecar)}\n`);
+    if (sidecar) context.err.write(`Warning: ${printable(sidecar)}\n`);
   }
   return tasks;
 }
@@ -122,7 +125,8 @@ export async function adviceOn(
   api: Api,
 ): Promise<readonly string[]> {
   const name = Spec.Name ?? ID;
-  const task = await ifFound(send(api, "GET /tasks/:id", { id }));
+  // Advice that cannot be read must not end the wait.
+  const task = await send(api, "GET /tasks/:id", { id }).catch(onCode(undefined));
   if (!task) return [text];
   if (kind === "waits" && !task.NotReady) {
     const change = (await verdictsOn(api, task))?.SmallestChange ?? "";

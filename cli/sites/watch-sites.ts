@@ -1,5 +1,6 @@
 import { send, type Api } from "../../client/api.ts";
 import { listServices } from "../../client/calls/services.ts";
+import { patiently } from "../../client/progress/poll.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
 import { sleep } from "../../lib/clock.ts";
 import type { Site } from "../../contract/sites/site-types.ts";
@@ -7,6 +8,7 @@ import { HTTPS_LABEL } from "../../contract/sites/site-option.ts";
 import type { Context } from "../context.ts";
 import { QuietExit } from "../exit.ts";
 import { printable } from "../render/printable.ts";
+import { workOf } from "../work.ts";
 import { wantsNoTasks } from "../../contract/views/stopped.ts";
 
 const POLL_MS = 250;
@@ -16,19 +18,19 @@ const QUIET_MS = 2_000;
 const WAIT_MS = 120_000;
 
 /** Waits until a stack's sites have their certificates and have answered a test request, and prints their URLs. Throws {@link QuietExit} if one is not served. */
-export async function watchSites(
-  api: Api,
-  stack: string,
-  { out, err, clock, signal }: Context,
-): Promise<void> {
+export async function watchSites(api: Api, stack: string, context: Context): Promise<void> {
+  const { out, err, clock, signal } = context;
   if (signal.aborted) return;
-  const services = await listServices(api, stackFilters(stack), false);
+  const work = workOf(api, context);
+  const services = await patiently(() => listServices(api, stackFilters(stack), false), work);
   const ids = services
     .filter(({ Spec }) => Spec.Labels?.[HTTPS_LABEL] && !wantsNoTasks(Spec))
     .map(({ ID }) => ID);
   if (ids.length === 0) return;
   const read = async (): Promise<readonly Site[]> =>
-    (await send(api, "GET /skep/v1/sites")).filter(({ ServiceID }) => ids.includes(ServiceID));
+    (await patiently(() => send(api, "GET /skep/v1/sites"), work)).filter(({ ServiceID }) =>
+      ids.includes(ServiceID),
+    );
   const isPending = ({ WaitsFor }: Site): boolean => WaitsFor !== undefined;
   const startMs = clock.monotonic();
   const isSlow = ({ WaitsFor }: Site): boolean =>

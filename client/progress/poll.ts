@@ -14,25 +14,27 @@ export type Polling = Omit<Work, "api" | "clock"> & {
   readonly clock: Pick<Clock, "after" | "monotonic">;
 };
 
-/** Yields the result of each poll, and retries through a change of leader. Ends only by throwing. */
-export async function* polls<T>(
+/** The result of `read`, which is repeated through a change of leader. */
+export async function patiently<T>(
   read: () => Promise<T>,
   { clock, signal, onWarning }: Polling,
-): AsyncGenerator<T> {
-  let heardAt = clock.monotonic();
-  let isSilent = false;
-  for (;;) {
+): Promise<T> {
+  const beganMs = clock.monotonic();
+  for (let attempt = 1; ; attempt++) {
     try {
-      const seen = await read();
-      heardAt = clock.monotonic();
-      isSilent = false;
-      yield seen;
+      return await read();
     } catch (error) {
-      const silentMs = clock.monotonic() - heardAt;
-      if (!isRetryable(error) || silentMs > SILENCE_LIMIT_MS) throw error;
-      if (!isSilent) onWarning(`Waiting for the swarm: ${messageOf(error)}`);
-      isSilent = true;
+      if (!isRetryable(error) || clock.monotonic() - beganMs > SILENCE_LIMIT_MS) throw error;
+      if (attempt === 1) onWarning(`Waiting for the swarm: ${messageOf(error)}`);
     }
     await sleep(clock, POLL_PERIOD_MS, signal);
+  }
+}
+
+/** Yields the result of each poll. Ends only by throwing. */
+export async function* polls<T>(read: () => Promise<T>, work: Polling): AsyncGenerator<T> {
+  for (;;) {
+    yield await patiently(read, work);
+    await sleep(work.clock, POLL_PERIOD_MS, work.signal);
   }
 }

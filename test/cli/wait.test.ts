@@ -48,6 +48,18 @@ describe("commands that wait", () => {
     assert.deepEqual([missing.status, missing.out], [1, ""]);
   });
 
+  for (const route of ["/tasks/t1", "/tasks", "/nodes"])
+    it(`outlast a change of leader while they read ${route} for their advice`, async () => {
+      const id = "s1".padEnd(25, "0");
+      const Trouble = { Kind: "waits", TaskID: "t1", Text: "web.1 waits: for a node" };
+      api.rollouts[id] = { Trouble };
+      const refusals = [{ status: 503, json: { message: "the swarm has no leader" } }];
+      api.script(({ path }) => (path === route ? refusals.pop() : undefined));
+      const { status, out } = await swarm("service wait web");
+      assert.deepEqual([status, refusals], [0, []]);
+      assert.match(out, /^web\.1 waits: for a node$/m);
+    });
+
   it("refuse a manager that reports no rollouts before they change anything, unless they detach", async () => {
     api.script(({ path }) =>
       path.endsWith("/rollouts") ? { status: 404, json: { message: "page not found" } } : undefined,
