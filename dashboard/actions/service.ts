@@ -294,10 +294,16 @@ export function rollBackStack(name: string): Action {
       const { Warnings, Missing } = await send(api, needs, { name, body: { Planned } });
       [...Warnings, ...Missing.map((why) => `Still missing is ${why}.`)].forEach(onWarning);
       work.onStep(ROLLING_BACK);
+      let own: number | undefined;
       for await (const stacks of polls(() => send(api, "GET /skep/v1/stacks"), work)) {
-        const { State, Reason } = stacks.find(({ Name }) => Name === name)?.Releases.at(-1) ?? {};
-        if (Reason) throw failedPrecondition(Reason);
-        if (State !== "rolling-out") return;
+        const { Releases = [] } = stacks.find(({ Name }) => Name === name) ?? {};
+        own ??= Releases.at(-1)?.Number;
+        const { State, Reason } = Releases.find((one) => one.Number === own) ?? {};
+        if (State === "done" || State === "stopped") return;
+        if (State !== "rolling-out")
+          throw failedPrecondition(
+            Reason ?? `Stack ${name} was changed or removed before the rollback had ended.`,
+          );
       }
     },
   };

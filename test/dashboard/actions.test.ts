@@ -15,6 +15,7 @@ import { rollBackStack } from "../../dashboard/actions/service.ts";
 import { adviceParts } from "../../dashboard/core/advice.ts";
 import { base64Of, plainText } from "../../dashboard/core/text.ts";
 import { lastMinutes } from "../../dashboard/core/time-range.ts";
+import { systemClock } from "../../lib/clock.ts";
 import { openTeamCluster, type TeamCluster } from "../api/team-cluster.ts";
 import { at, findingsIn, MINUTE, node, service, swarm } from "../fakes/lists.ts";
 
@@ -86,6 +87,28 @@ describe("the rollback of a stack in the dashboard", () => {
       /Nothing was changed/,
     );
     assert.deepEqual(bodies, [{}, {}]);
+  });
+
+  /** Rolls back to make release 3. After one poll, the stack has releases in these states, from 3 on. */
+  async function rollBack(...states: readonly string[]): Promise<void> {
+    const plan = { ID: "p1", Services: [], Removed: ["blog_cache"], Missing: [], Warnings: [] };
+    const listed = (all: readonly string[]): object => [
+      { Name: "blog", Releases: all.map((State, at) => ({ Number: 3 + at, State })) },
+    ];
+    const replies = [plan, plan, listed(["rolling-out"]), states.length > 0 ? listed(states) : []];
+    const api: Requests = { request: <T>() => Promise.resolve(replies.shift() as T) };
+    const action = rollBackStack("blog");
+    await action.forecast?.(api, () => "");
+    const { signal } = new AbortController();
+    const work: Partial<ActionWork> = { api, clock: systemClock, signal, onStep: () => {} };
+    await action.run(() => "", { ...work, onWarning: assert.fail } as ActionWork);
+  }
+
+  it("is done only if its own release is", async () => {
+    await rollBack("done", "rolling-out");
+    await rollBack("stopped");
+    for (const states of [["superseded", "done"], ["unknown"], []])
+      await assert.rejects(rollBack(...states), /changed or removed before the rollback had ended/);
   });
 });
 
