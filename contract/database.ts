@@ -156,12 +156,19 @@ function findDatabases(spec: ServiceSpec): readonly Database[] {
   });
 }
 
-/** What another server must not use. A template gives each service or replica a source of its own. */
+/** The templates with which two services, or two replicas of one, get different sources. */
+export const OWN_SOURCE = {
+  service: /\{\{.*\.(Service\.|Task\.(ID|Name))/,
+  replica: /\{\{.*\.Task\./,
+};
+
+/** What another server must not use. It leaves out the sources that match `own`, by default all templates. */
 export function databaseFilesOf(
   spec: ServiceSpec,
+  own: RegExp = /\{\{/,
 ): readonly Pick<DataDirectory, "key" | "source">[] {
   return databasesIn(spec).flatMap(({ name, data }) =>
-    data && !data.source.includes("{{") ? { key: `${name} ${data.key}`, source: data.source } : [],
+    data && !own.test(data.source) ? { key: `${name} ${data.key}`, source: data.source } : [],
   );
 }
 

@@ -11,6 +11,7 @@ import {
   databasesIn,
   keepsRunning,
   mostReplicas,
+  OWN_SOURCE,
 } from "./database.ts";
 import { wantsNoTasks } from "./views/stopped.ts";
 
@@ -47,15 +48,15 @@ const originOf = ({ Name = "" }: ServiceSpec): string | undefined =>
 export function serverKeysOf(spec: ServiceSpec): readonly string[] {
   const keys = databasesIn(spec).flatMap(({ name, data }) => {
     if (!data) return [];
-    return isTemplate(data.source) ? spec.Name : [`${name} ${data.key}`, originOf(spec)];
+    return [`${name} ${data.key}`, isTemplate(data.source) ? spec.Name : originOf(spec)];
   });
   return [...new Set(keys)].filter((key) => key !== undefined);
 }
 
 /** The storage on which both would run a database server; undefined if there is none. */
 function commonStorage(spec: ServiceSpec, other: ServiceSpec): string | undefined {
-  const keys = new Set(databaseFilesOf(other).map(({ key }) => key));
-  const source = databaseFilesOf(spec).find(({ key }) => keys.has(key))?.source;
+  const keys = new Set(databaseFilesOf(other, OWN_SOURCE.service).map(({ key }) => key));
+  const source = databaseFilesOf(spec, OWN_SOURCE.service).find(({ key }) => keys.has(key))?.source;
   return source && !areKeptApart(spec, other) ? source : undefined;
 }
 
@@ -82,7 +83,7 @@ function activeStorage(a: ServiceState, b: ServiceState): string | undefined {
 
 function replicatedFiles(spec: ServiceSpec): ReturnType<typeof databaseFilesOf> {
   const isSeveral = mostReplicas(spec) > 1 && spec.TaskTemplate.Placement?.MaxReplicas !== 1;
-  return isSeveral ? databaseFilesOf(spec) : [];
+  return isSeveral ? databaseFilesOf(spec, OWN_SOURCE.replica) : [];
 }
 
 /** The storage on which several replicas would each run a server, and more than before. A stopped service counts, so its start adds none. */

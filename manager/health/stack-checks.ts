@@ -1,9 +1,14 @@
 import { serviceName } from "../../contract/views/swarm.ts";
-import { COMPOSE_LABEL } from "../../contract/api/labels.ts";
 import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import type { StackNotice } from "../../contract/api/stack-record-types.ts";
-import { areKeptApart, databaseFilesOf, keepsRunning } from "../../contract/database.ts";
+import {
+  areKeptApart,
+  databaseFilesOf,
+  keepsRunning,
+  OWN_SOURCE,
+} from "../../contract/database.ts";
 import type { Service } from "../../contract/api/service-types.ts";
+import { isInComposeMode } from "../../contract/views/mode.ts";
 import { stackOf } from "../../contract/views/stacks.ts";
 import { namesText } from "../../lib/counted.ts";
 import { groupBy } from "../../lib/group-by.ts";
@@ -114,15 +119,21 @@ export const unfinishedRequests: Check = ({ services = [] }) => {
 export const databaseTwins: Check = (facts) => {
   const { services = [] } = facts;
   // Outside Compose mode, services with one volume name may have a copy each, on different nodes.
+  const isCompose = ({ Spec }: Service): boolean => isInComposeMode(Spec);
   const entries = services
-    .filter(({ Spec }) => Spec.Labels?.[COMPOSE_LABEL] && keepsRunning(Spec) && !isStopped(Spec))
-    .flatMap((service) => databaseFilesOf(service.Spec).map((files) => ({ ...files, service })));
+    .filter(({ Spec }) => keepsRunning(Spec) && !isStopped(Spec))
+    .toSorted((a, b) => Number(isCompose(b)) - Number(isCompose(a)))
+    .flatMap((service) =>
+      databaseFilesOf(service.Spec, OWN_SOURCE.service).map((files) => ({ ...files, service })),
+    );
   const findings = [...groupBy(entries, ({ key }) => key).values()].flatMap(
     ([first, ...rest]): readonly KnownFinding[] =>
       rest
         .filter(
           ({ service }) =>
-            service !== first.service && !areKeptApart(service.Spec, first.service.Spec),
+            isCompose(first.service) &&
+            service !== first.service &&
+            !areKeptApart(service.Spec, first.service.Spec),
         )
         .map(({ service, source }) => ({
           Code: "databases-share-data",
@@ -136,7 +147,7 @@ export const databaseTwins: Check = (facts) => {
   );
   const replicas = entries.flatMap(({ service, source }): readonly KnownFinding[] => {
     const [name, nodeId] = [serviceName(service), service.ServiceStatus?.SharedNodeID];
-    if (!nodeId) return [];
+    if (!nodeId || !isCompose(service)) return [];
     return [
       {
         Code: "databases-share-data",

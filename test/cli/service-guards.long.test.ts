@@ -61,6 +61,8 @@ describe("the leader's guards", function () {
   type Way = readonly [prepare: () => Promise<unknown>, attempt: string | (() => Promise<unknown>)];
 
   const one = () => up(pg("db"));
+  const upWithVolume = (name: string, services: string) =>
+    rig.up(`${services}volumes: { rows: { name: "${name}" } }`);
   const idle = () => up(pg("db") + pg("db2", "scale: 0"));
   async function stopped(): Promise<void> {
     await idle();
@@ -103,6 +105,14 @@ describe("the leader's guards", function () {
     "scaling from 0": [idle, () => update("db2", scaled(1))],
     "swarm service scale": [idle, "service scale -d shop_db2=1"],
     "scaling to 2": [one, () => update("db", scaled(2))],
+    "scaling to 2 on a volume that is named after the service": [
+      () => upWithVolume("{{.Service.Name}}-rows", pg("db")),
+      () => update("db", scaled(2)),
+    ],
+    "scaling from 0 on volumes that are named after the slots": [
+      () => upWithVolume("rows-{{.Task.Slot}}", pg("db") + pg("db2", "scale: 0")),
+      () => update("db2", scaled(1)),
+    ],
     "autoscaling bounds": [
       one,
       () => update("db", labelled({ "skep.autoscale": "min=1,max=3,cpu=70%" })),
@@ -184,6 +194,23 @@ describe("the leader's guards", function () {
         else await assert.rejects(attempt(), errorWith({ reason }));
         assert.deepEqual(await rig.specs(), before);
       });
+
+  it("lets servers run on volumes that a template keeps apart", async () => {
+    const services = pg("db", "scale: 2") + pg("db2");
+    await upWithVolume("{{.Service.Name}}-{{.Task.Slot}}", services);
+    await update("db2", scaled(2));
+    assert.equal((await read("db2")).Spec.Mode?.Replicated?.Replicas, 2);
+  });
+
+  for (const volume of ["shop_rows", "rows-{{.Task.Slot}}"])
+    it(`lets a service outside Compose mode share ${volume} if told to, and the doctor says so`, async () => {
+      await upWithVolume(volume, pg("db"));
+      await rig.swarm(
+        `service create -d --no-resolve-image --label ${SHARES_DATA_LABEL}=shop_db --mount src=${volume},dst=${DATA} postgres:17`,
+      );
+      const { Findings } = await send(rig.admin, "GET /skep/v1/health");
+      assert.equal(Findings.filter(({ Code }) => Code === "databases-share-data").length, 1);
+    });
 
   it("lets a job run a client beside the server", async () => {
     await one();

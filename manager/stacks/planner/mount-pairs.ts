@@ -68,7 +68,9 @@ type IsTakenOver = (before: ServiceSpec, from: Use) => boolean;
 
 /** A database's files go on only with a database: a service that merely makes backups of them does not count. */
 function takenOverBy(wanted: readonly ServiceSpec[], sources: ReadonlySet<string>): IsTakenOver {
-  const served = new Set(wanted.flatMap(databaseFilesOf).map(({ source }) => source));
+  const served = new Set(
+    wanted.flatMap((spec) => databaseFilesOf(spec)).map(({ source }) => source),
+  );
   const places = new Set(wanted.flatMap(writesOf).map((use) => `${use.target} ${use.source}`));
   return (before, { source, target }) =>
     databaseKeysOf(before, source).length > 0
