@@ -3,7 +3,7 @@
  * deployment first. It judges only what a change adds, so a pair that exists can still be updated, stopped and removed.
  */
 import { groupBy } from "../lib/group-by.ts";
-import { COMPOSE_LABEL, DEPENDS_LABEL, SCHEDULE_LABEL, SHARES_DATA_LABEL } from "./api/labels.ts";
+import { DEPENDS_LABEL, SCHEDULE_LABEL, SHARES_DATA_LABEL } from "./api/labels.ts";
 import type { ServiceSpec } from "./api/service-types.ts";
 import {
   areKeptApart,
@@ -13,6 +13,7 @@ import {
   mostReplicas,
   OWN_SOURCE,
 } from "./database.ts";
+import { isInComposeMode } from "./views/mode.ts";
 import { wantsNoTasks } from "./views/stopped.ts";
 
 /** A service after a change. */
@@ -108,13 +109,10 @@ function allows({ spec, before, isRollback }: ServiceState, other: ServiceState)
 
 function verdictOn(one: ServiceState, other: ServiceState, source: string): SecondServer {
   const isAgreed = allows(one, other) || allows(other, one);
-  const isGuarded = [one, other].some(({ spec, isRun }) => isRun || isCompose(spec));
+  const isGuarded = [one, other].some(({ spec, isRun }) => isRun || isInComposeMode(spec));
   const names = { service: one.spec.Name ?? "", other: other.spec.Name ?? "" };
   return { ...names, source, isAgreed, isRefused: isGuarded && !isAgreed };
 }
-
-const isCompose = (spec: ServiceSpec | undefined): boolean =>
-  spec?.Labels?.[COMPOSE_LABEL] === "true";
 
 const earlier = (one: ServiceState): ServiceState | undefined =>
   one.before && { ...one, spec: one.before };
@@ -143,7 +141,7 @@ export function secondServers(services: readonly ServiceState[]): readonly Secon
     );
   });
   const replicas = services.flatMap((one) => {
-    const source = isChanged(one) && isCompose(one.spec) && replicatedStorage(one);
+    const source = isChanged(one) && isInComposeMode(one.spec) && replicatedStorage(one);
     return source ? verdictOn(one, one, source) : [];
   });
   return [...pairs, ...replicas];

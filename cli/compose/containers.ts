@@ -133,7 +133,7 @@ function replicasOf(deployed: Service, all: readonly Task[]): ReadonlyMap<number
   // If a rollback has skipped a job's run, an earlier one stands for it.
   const counts = (task: Task): boolean =>
     deployed.JobStatus?.Completions === undefined
-      ? isOfThisRun(task, { service: deployed })
+      ? isOfThisRun(task, deployed)
       : task.Status.State === "complete";
   const tasks = own
     .filter((task) => counts(task) && !wasCalledOff(task))

@@ -44,7 +44,7 @@ async function isReady(project: Project, service: ProjectService): Promise<boole
   if (!isJobSpec(deployed.Spec)) return (await wantedTasks(project, service)).some(isRunning);
   // A start would run a job again that had completed before it was stopped.
   const completed = (await tasksOf(project.api, deployed.ID)).filter(
-    (task) => isOfThisRun(task, { service: deployed }) && task.Status.State === "complete",
+    (task) => isOfThisRun(task, deployed) && task.Status.State === "complete",
   );
   const count = deployed.JobStatus?.Completions ?? completed.length;
   return count >= (deployed.Spec.Mode?.ReplicatedJob?.TotalCompletions ?? 1);

@@ -4,7 +4,7 @@ import { isSameRelease } from "../../contract/views/rollback-target.ts";
 import { readService, revisionsIfKept } from "../../client/calls/services.ts";
 import { isJobSpec } from "../../contract/views/mode.ts";
 import { listTasks, tasksOf } from "../../client/calls/tasks.ts";
-import { isOfThisRun } from "../../contract/views/snapshot.ts";
+import { isOfThisRun, isRolledBack } from "../../contract/views/snapshot.ts";
 import { isServing } from "../../client/views/choose-task.ts";
 import { UP_TO_DATE_FILTER } from "../../contract/api/extensions.ts";
 import { neededBy } from "../../contract/views/dependencies.ts";
@@ -29,9 +29,6 @@ async function withTasks(api: Api, service: Service): Promise<Snapshot> {
   };
 }
 
-const isRolledBack = ({ UpdateStatus }: Service): boolean =>
-  UpdateStatus?.State === "rollback_started" || UpdateStatus?.State === "rollback_completed";
-
 /** What is wrong with a task, as the rest of a sentence; undefined if nothing is known to be. */
 function faultOf({ Status, NotReady, JobIteration }: Task): string | undefined {
   const { State, Err, ContainerStatus } = Status;
@@ -45,7 +42,7 @@ function faultOf({ Status, NotReady, JobIteration }: Task): string | undefined {
 
 /** The tasks of the spec that has failed. After a rollback, that is the newest revision. */
 async function suspects(api: Api, now: Snapshot, all: readonly Task[]): Promise<readonly Task[]> {
-  if (!isRolledBack(now.service)) return now.tasks.filter((task) => isOfThisRun(task, now));
+  if (!isRolledBack(now.service)) return now.tasks.filter((task) => isOfThisRun(task, now.service));
   const since = Date.parse((await revisionsIfKept(api, now.service.ID)).at(-1)?.Time ?? "") || 0;
   const current = new Set(now.tasks.map(({ ID }) => ID));
   return all.filter((task) => !current.has(task.ID) && createdAt(task) >= since);
@@ -121,7 +118,7 @@ async function monitorLines(api: Api, now: Snapshot): Promise<readonly string[]>
 function jobLine(now: Snapshot): string {
   const name = serviceName(now.service);
   const again = `swarm service restart ${name}`;
-  if (!now.tasks.some((task) => isOfThisRun(task, now) && task.Status.State === "rejected"))
+  if (!now.tasks.some((task) => isOfThisRun(task, now.service) && task.Status.State === "rejected"))
     return `Run it again: ${again}`;
   const how = now.service.Spec.Labels?.[STACK_LABEL]
     ? "in the Compose file, and deploy again"
@@ -141,18 +138,16 @@ function nextLines(service: Service): readonly string[] {
 }
 
 /**
- * Lines about service `id`, which has failed for `reason`. With `isAlone`, they also cover its dependencies, which
+ * Lines about `service`, which has failed for `reason`. With `isAlone`, they also cover its dependencies, which
  * nobody else reports on. A failed request becomes a line, so that it does not hide the failure.
  */
 export async function failureAdvice(
   api: Api,
-  id: string,
+  service: Service,
   reason: string,
   isAlone: boolean,
 ): Promise<readonly string[]> {
   try {
-    const service = await ifFound(readService(api, id));
-    if (!service) return [];
     const now = await withTasks(api, service);
     const own = await causeLines(api, now, reason);
     const cause = own.length === 0 && isAlone ? await dependencyLines(api, service) : own;

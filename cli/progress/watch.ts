@@ -2,9 +2,10 @@ import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
 import type { Api } from "../../client/api.ts";
 import { watchRollouts } from "../../client/progress/rollouts.ts";
 import type { ServiceRollout } from "../../contract/api/rollout-types.ts";
+import type { Service } from "../../contract/api/service-types.ts";
 import { isJobSpec } from "../../contract/views/mode.ts";
 import { releaseText } from "../../contract/views/rollout.ts";
-import { stateRank } from "../../contract/views/snapshot.ts";
+import { isRolledBack, stateRank } from "../../contract/views/snapshot.ts";
 import { isStopped } from "../../contract/views/stopped.ts";
 import { serviceName } from "../../contract/views/swarm.ts";
 import type { Context } from "../context.ts";
@@ -62,8 +63,8 @@ export async function awaitService(
 ): Promise<void> {
   const display = isQuiet ? undefined : openDisplay(context, label);
   const explained = new Set<string>();
-  const fail = async (reason: string): Promise<never> => {
-    for (const line of await failureAdvice(api, id, reason, true))
+  const fail = async (service: Service, reason: string): Promise<never> => {
+    for (const line of await failureAdvice(api, service, reason, true))
       context.err.write(`${printable(line)}\n`);
     throw failedPrecondition(reason);
   };
@@ -74,7 +75,7 @@ export async function awaitService(
     const { Service: service, State, Reason = "", Trouble, IsRetried } = rollout;
     display?.show(viewOf(rollout, before));
     before = rollout;
-    if (givesUp === "at-crash" && Trouble?.Kind === "fails") await fail(Trouble.Text);
+    if (givesUp === "at-crash" && Trouble?.Kind === "fails") await fail(service, Trouble.Text);
     if (display && Trouble && !explained.has(Trouble.Kind)) {
       explained.add(Trouble.Kind);
       display.print(await adviceOn(Trouble, service, api));
@@ -87,7 +88,7 @@ export async function awaitService(
     }
     // Docker's commands end with their update, too.
     if (IsRetried && !givesUp && !service.UpdateStatus?.CompletedAt) continue;
-    if (State === "failed") await fail(Reason);
+    if (State === "failed") await fail(service, Reason);
     if (State === "unplaceable") throw new Unplaceable(Reason);
   }
 }
@@ -95,8 +96,7 @@ export async function awaitService(
 /** Docker's progress display. `before` is the result of the previous poll. */
 export function viewOf(rollout: ServiceRollout, before?: ServiceRollout): ProgressView {
   const { Service: service, Done, Total, Slots } = rollout;
-  const { State: update, Message } = service.UpdateStatus ?? {};
-  const isBack = update === "rollback_started" || update === "rollback_completed";
+  const isBack = isRolledBack(service);
   return {
     overall: isJobSpec(service.Spec)
       ? `job progress: ${Done} out of ${Total} complete`
@@ -106,7 +106,7 @@ export function viewOf(rollout: ServiceRollout, before?: ServiceRollout): Progre
       text: Delay?.replaceAll("\n", " ") ?? State,
       step: Delay ? 0 : Math.min(stateRank(State) + 1, STEPS_TOTAL),
     })),
-    note: isBack ? Message : undefined,
+    note: isBack ? service.UpdateStatus?.Message : undefined,
     release: isStopped(service.Spec)
       ? `the service is stopped. Next: swarm start ${serviceName(service)}`
       : releaseText(service),

@@ -76,7 +76,7 @@ export async function watchStack(
     const services = await waitForStack(work, deployed, show, isRollback);
     for (const { state, rollout, reason } of services)
       if (state === "failed" && rollout)
-        advise(await failureAdvice(api, rollout.Service.ID, reason, false));
+        advise(await failureAdvice(api, rollout.Service, reason, false));
     const hasFailed = services.some(({ state }) => state !== "running");
     const served = hasFailed && stack ? await stillServed(api, stack) : [];
     if (served.length > 0) display.print(served);

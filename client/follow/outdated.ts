@@ -1,5 +1,6 @@
 import { send, type Requests } from "../api.ts";
 import type { Task } from "../../contract/api/types.ts";
+import { isHalfUpdated } from "../../contract/views/snapshot.ts";
 import type { Swarm } from "../../contract/views/swarm.ts";
 import { UP_TO_DATE_FILTER } from "../../contract/api/extensions.ts";
 
@@ -11,9 +12,7 @@ export class OutdatedTasks {
   #answers: ReadonlyMap<string, boolean | undefined> = new Map();
 
   async read(api: Requests, { nodes, services, tasks }: Swarm): Promise<ReadonlySet<string>> {
-    const updating = services.filter(
-      (one) => one.UpdateStatus?.State?.endsWith("completed") === false,
-    );
+    const updating = services.filter(isHalfUpdated);
     const versions = new Map([...updating, ...nodes].map(({ ID, Version }) => [ID, Version.Index]));
     const keyOf = ({ ID, Version, ServiceID = "", NodeID = "" }: Task): string =>
       [ID, Version.Index, versions.get(ServiceID), versions.get(NodeID)].join();

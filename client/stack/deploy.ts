@@ -5,8 +5,6 @@ import { recipeOf } from "../../compose/build-plan.ts";
 import type { Stack } from "../../compose/load.ts";
 import { serviceNameOf } from "../../compose/objects.ts";
 import { projectJson } from "../../compose/project-json.ts";
-import { containersIn } from "../../contract/api/extra-containers.ts";
-import { PROCESS_IMAGE, registryOf } from "../../contract/api/image.ts";
 import type {
   Deployed,
   DeployedStack,
@@ -19,10 +17,12 @@ import type {
   StackReport,
   StackRequest,
 } from "../../contract/api/stack-types.ts";
+import { imagesIn, registriesOf } from "../../contract/views/images.ts";
 import { assert } from "../../lib/assert.ts";
 import { failedPrecondition, hasReason, isSwarmError } from "../../lib/errors.ts";
 import { send, type Api } from "../api.ts";
 import type { RegistryLogins } from "../calls/pin-image.ts";
+import { keepsNoRecords } from "./record.ts";
 import type { StackWork } from "./steps.ts";
 
 /** Each is the field of that name in a {@link StackRequest}. */
@@ -66,10 +66,7 @@ async function loginsFor(
   { services }: Stack,
   logins: RegistryLogins,
 ): Promise<StackRequest["RegistryAuths"]> {
-  const registries = services
-    .flatMap((spec) => [...containersIn(spec).values()])
-    .map(({ TaskTemplate }) => TaskTemplate.ContainerSpec?.Image ?? "")
-    .flatMap((image) => (image === "" || image === PROCESS_IMAGE ? [] : registryOf(image)));
+  const registries = services.flatMap((spec) => registriesOf(imagesIn(spec)));
   const found = [...new Set(registries)].map(async (serveraddress) => {
     const login = await logins(serveraddress);
     return login ? [{ ...login, serveraddress }] : [];
@@ -92,9 +89,7 @@ export async function mustPlanStacks(api: Api): Promise<void> {
 async function explainRefusal(api: Api, error: unknown): Promise<never> {
   if (isSwarmError(error, "invalid")) await mustPlanStacks(api);
   if (isSwarmError(error, "not-found") && hasReason(error, "unknown-request"))
-    throw failedPrecondition(
-      "this server keeps no records of stacks: only Skep's managers do. For Docker's swarm mode, use \"docker stack\", or move to Skep: swarm migrate plan",
-    );
+    throw keepsNoRecords();
   throw error;
 }
 

@@ -1,9 +1,15 @@
 /** What the swarm knows of a stack beyond its objects. */
 import { type StackRecord } from "../../contract/api/stack-record-types.ts";
 import { stackConfigOf, unconvertedStack } from "../../contract/stack-configs.ts";
-import { failedPrecondition } from "../../lib/errors.ts";
+import { failedPrecondition, type SwarmError } from "../../lib/errors.ts";
 import { ifFound, send, type Api } from "../api.ts";
 import { readStackObjects, type StackObjects } from "./stack-objects.ts";
+
+export function keepsNoRecords(): SwarmError {
+  return failedPrecondition(
+    "this server keeps no records of stacks: only Skep's managers do. For Docker's swarm mode, use \"docker stack\", or move to Skep: swarm migrate plan",
+  );
+}
 
 /**
  * Reads a stack's objects, and its record if it has one.
@@ -14,10 +20,7 @@ export async function readDeployed(
   name: string,
 ): Promise<{ readonly present: StackObjects; readonly record: StackRecord | undefined }> {
   const found = await ifFound(send(api, "GET /skep/v1/stacks/:name", { name }));
-  if (!found)
-    throw failedPrecondition(
-      "this server keeps no records of stacks: only Skep's managers do. For Docker's swarm mode, use \"docker stack\", or move to Skep: swarm migrate plan",
-    );
+  if (!found) throw keepsNoRecords();
   const present = await readStackObjects(api, name);
   const old = present.configs.find(({ Spec }) => stackConfigOf(Spec.Name, Spec.Labels));
   if (old) throw unconvertedStack(name, old.Spec.Name);

@@ -34,8 +34,8 @@ export function newestTasks(tasks: readonly Task[]): ReadonlyMap<string, Task> {
   return newest;
 }
 
-export function isOfThisRun(task: Task, { service }: { readonly service: Service }): boolean {
-  return (task.JobIteration?.Index ?? 0) === (service.JobStatus?.JobIteration.Index ?? 0);
+export function isOfThisRun(task: Task, { JobStatus }: Service): boolean {
+  return (task.JobIteration?.Index ?? 0) === (JobStatus?.JobIteration.Index ?? 0);
 }
 
 export function hasEnded({ Status: { State: state } }: Task): boolean {
@@ -49,6 +49,11 @@ export function isPaused({ UpdateStatus: update }: Service): boolean {
 /** Whether an update has begun and not ended, so that some tasks may be outdated. */
 export function isHalfUpdated(service: Service): boolean {
   return isUpdating(service) || isPaused(service);
+}
+
+/** Whether a rollback is under way, or has completed. */
+export function isRolledBack({ UpdateStatus: update }: Service): boolean {
+  return update?.State === "rollback_started" || update?.State === "rollback_completed";
 }
 
 export function isUpdating({ UpdateStatus: update }: Service): boolean {

@@ -1,5 +1,5 @@
 import { groupBy } from "../../lib/group-by.ts";
-import { isOfThisRun } from "./snapshot.ts";
+import { isOfThisRun, isPaused } from "./snapshot.ts";
 import { byName } from "../../lib/by-name.ts";
 import { currentRun, type Run } from "./job-runs.ts";
 import { releaseText } from "./rollout.ts";
@@ -66,8 +66,8 @@ export function dependencyText(
 function waitsFor(service: Service, all: readonly Task[], swarm: Swarm): string {
   if (isStopped(service.Spec)) return "";
   const { State = "", Message = "" } = service.UpdateStatus ?? {};
-  if (State.endsWith("paused")) return Message || "its update is paused";
-  const tasks = all.filter((task) => isOfThisRun(task, { service }));
+  if (isPaused(service)) return Message || "its update is paused";
+  const tasks = all.filter((task) => isOfThisRun(task, service));
   const { running, goal } = countOf(service, tasks, swarm);
   if (isJob(service) && currentRun(service, tasks)?.state !== "running") return "";
   const idle = tasks.filter((task) => isWanted(task) && task.Status.State !== "running");
@@ -138,7 +138,7 @@ export function stacksOf(swarm: Swarm): readonly Stack[] {
   const { services, tasks } = swarm;
   const byService = tasksByService(tasks);
   const tasksOf: TasksOf = ({ ID }) => byService.get(ID) ?? [];
-  const groups = groupBy(services, ({ Spec }) => Spec.Labels?.[STACK_LABEL] ?? "");
+  const groups = groupBy(services, stackOf);
   groups.delete("");
   return [...groups]
     .map(([name, own]) => {

@@ -1,6 +1,6 @@
 import { isJobSpec } from "./mode.ts";
 import { groupBy } from "../../lib/group-by.ts";
-import { placeOf } from "./task-place.ts";
+import { createdAt, placeOf } from "./task-place.ts";
 import { hasEnded } from "./snapshot.ts";
 import { byName } from "../../lib/by-name.ts";
 import type { Service } from "../api/service-types.ts";
@@ -94,8 +94,6 @@ export function reasonOf({ Status, NotReady }: Task): string {
   return (Status.Err || NotReady || "").trim();
 }
 
-const created = ({ CreatedAt, OrderedAt }: Task): number => Date.parse(OrderedAt ?? CreatedAt);
-
 /** The tasks of each service, by its id. */
 export function tasksByService(tasks: readonly Task[]): ReadonlyMap<string, readonly Task[]> {
   return groupBy(tasks, ({ ServiceID }) => ServiceID ?? "");
@@ -148,7 +146,7 @@ export function slotsOf(
   return [...groupBy(tasks, placeOf)]
     .map(([place, there]) => ({
       place,
-      tasks: there.toSorted((a, b) => created(a) - created(b)),
+      tasks: there.toSorted((a, b) => createdAt(a) - createdAt(b)),
     }))
     // Most places are numbers; names take longer to compare.
     .toSorted(

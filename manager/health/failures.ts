@@ -82,7 +82,7 @@ export function failingSlots(
   const replicas = service.Spec.Mode?.Replicated?.Replicas ?? Number.POSITIVE_INFINITY;
   return slots
     .filter(({ place }) => !(Number(place) > replicas))
-    .map(({ tasks }) => tasks.filter((task) => isOfThisRun(task, { service })))
+    .map(({ tasks }) => tasks.filter((task) => isOfThisRun(task, service)))
     .flatMap((tasks) => failuresIn(service, tasks, now) ?? [])
     .toSorted((a, b) => b.times - a.times);
 }
@@ -91,5 +91,5 @@ export function failingSlots(
 export function failedInRun(service: Service, slots: readonly Slot[]): Task | undefined {
   return slots
     .flatMap(({ tasks }) => tasks.at(-1) ?? [])
-    .find((task) => hasFailed(task) && isOfThisRun(task, { service }));
+    .find((task) => hasFailed(task) && isOfThisRun(task, service));
 }

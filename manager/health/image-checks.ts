@@ -1,17 +1,15 @@
 import { serviceName } from "../../contract/views/swarm.ts";
 import type { KeptImage } from "../../contract/api/data-types.ts";
 import { nameIn } from "../../contract/api/image.ts";
-import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
+import type { Service } from "../../contract/api/service-types.ts";
 import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import { shellWord } from "../../lib/words.ts";
 import { aboutNode, aboutService, type Check } from "./check.ts";
 import type { Facts } from "./facts.ts";
 import { containersIn, MAIN_CONTAINER } from "../../contract/api/extra-containers.ts";
 import { deployCommand } from "../../contract/deploy-command.ts";
-import { COMPOSE_LABEL } from "../../contract/api/labels.ts";
-
-const imageOf = (spec: ServiceSpec | undefined): string =>
-  spec?.TaskTemplate.ContainerSpec?.Image ?? "";
+import { imageOf } from "../../contract/views/images.ts";
+import { isInComposeMode } from "../../contract/views/mode.ts";
 
 /** What is wrong with an image; undefined if nothing is. `user` is what needs it. */
 function troubleOf(
@@ -57,7 +55,7 @@ function findingsOf(
   const now = current && troubleOf(current, user, facts);
   if (now?.Code === "image-missing") {
     const image = shellWord(nameIn(imageOf(service.Spec)) || "IMAGE");
-    const deploy = deployCommand(service.Spec.Labels?.[COMPOSE_LABEL] === "true");
+    const deploy = deployCommand(isInComposeMode(service.Spec));
     const Next = !isMain
       ? `build it again, and deploy the service with it: ${deploy} --build`
       : `build it again, then: swarm image push ${image} && swarm service update --image ${image} ${name}`;

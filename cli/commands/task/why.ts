@@ -1,7 +1,7 @@
 import { failedPrecondition, isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { ifFound, send, type Api } from "../../../client/api.ts";
 import { readNode } from "../../../client/calls/nodes.ts";
-import { currentTask, slotsOf } from "../../../contract/views/swarm.ts";
+import { currentTask, hasFailed, slotsOf } from "../../../contract/views/swarm.ts";
 import { createdAt, placeOf } from "../../../contract/views/task-place.ts";
 import { readTask, tasksOf } from "../../../client/calls/tasks.ts";
 import type { Task } from "../../../contract/api/types.ts";
@@ -57,9 +57,7 @@ async function failuresText(api: Api, task: Task): Promise<string> {
   if (task.Status.State === "running" || !task.ServiceID) return "";
   const place = placeOf(task);
   const there = (await tasksOf(api, task.ServiceID)).filter((one) => placeOf(one) === place);
-  const failed = there.filter(
-    ({ Status }) => Status.State === "failed" || Status.State === "rejected",
-  );
+  const failed = there.filter(hasFailed);
   const last = failed.toSorted((a, b) => createdAt(a) - createdAt(b)).at(-1);
   if (!last) return "";
   const times = failed.length === 1 ? "once" : `${failed.length} times`;

@@ -1,6 +1,7 @@
 /** Turns the answers of Docker's API into the parts of a snapshot. */
 import { groupBy } from "../../../lib/group-by.ts";
 import { byTime } from "../../../contract/views/by-time.ts";
+import { isUpdating } from "../../../contract/views/snapshot.ts";
 import { currentTask, isWanted } from "../../../contract/views/swarm.ts";
 import type { Service, ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { Network, Port, Task } from "../../../contract/api/types.ts";
@@ -145,7 +146,7 @@ export function describeService(
       .filter((task) => isWanted(task) && task.Status.State === "running")
       .map(({ NodeID = "" }) => around.hostnames.get(NodeID) ?? ""),
     completions: completionsOf(service, tasks),
-    isUpdating: ["updating", "rollback_started"].includes(service.UpdateStatus?.State ?? ""),
+    isUpdating: isUpdating(service),
     anonymousVolumes: around.anonymousVolumes.get(service.ID) ?? [],
   };
 }

@@ -1,6 +1,7 @@
 /** Converts the result of one health examination into input for notifications. */
 import type { Finding, Health } from "../../../contract/api/skep-types.ts";
 import { ruleOf } from "../../../contract/node-conditions.ts";
+import { isUpdating } from "../../../contract/views/snapshot.ts";
 import { aboutNode, CLUSTER, SHOW_LOG } from "../check.ts";
 import { diagnoseInFull } from "../diagnose.ts";
 import type { Facts } from "../facts.ts";
@@ -93,13 +94,7 @@ function patienceIn(facts: Facts): Survey["patienceMs"] {
   const affected = new Set(
     tasks.filter(({ NodeID = "" }) => announced.has(NodeID)).map(({ ServiceID }) => ServiceID),
   );
-  const updating = new Set(
-    services
-      .filter(({ UpdateStatus }) =>
-        ["updating", "rollback_started"].includes(UpdateStatus?.State ?? ""),
-      )
-      .map(({ ID }) => ID),
-  );
+  const updating = new Set(services.filter(isUpdating).map(({ ID }) => ID));
   const copied = new Set(services.filter(({ HeldSlots }) => HeldSlots?.length).map(({ ID }) => ID));
   const waiting = new Set(
     services.flatMap(({ ServiceStatus }) => ServiceStatus?.Waits ?? []).map(({ TaskID }) => TaskID),

@@ -1,6 +1,6 @@
 /** Compares a stack before and after a deployment or a rollback, and says what becomes of its data, backups and sites. */
 import type { NodeVolume } from "../../../contract/api/data-types.ts";
-import { COMPOSE_LABEL } from "../../../contract/api/labels.ts";
+import { isInComposeMode } from "../../../contract/views/mode.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { PlanEffect } from "../../../contract/api/stack-types.ts";
 import { HTTPS_LABEL, sitesIn } from "../../../contract/sites/site-option.ts";
@@ -162,7 +162,7 @@ function* spreadEffects({ live, wanted, renames }: Change): Iterable<PlanEffect>
   const written = new Set(wanted.flatMap(writtenBy));
   const dividedBy = (spec: ServiceSpec | undefined): readonly string[] =>
     spec && hasSeveralCopies(spec) ? localVolumes(spec) : [];
-  for (const spec of wanted.filter(({ Labels }) => Labels?.[COMPOSE_LABEL] === "true")) {
+  for (const spec of wanted.filter(isInComposeMode)) {
     const name = nameOf(spec);
     const known = dividedBy(renames.get(name) ?? live.find((one) => nameOf(one) === name));
     for (const volume of dividedBy(spec)) {
@@ -176,7 +176,7 @@ function* spreadEffects({ live, wanted, renames }: Change): Iterable<PlanEffect>
 /** Several replicas suggest that the service outlasts a node. So the deployment from which on they share one says so. */
 function* togetherEffects({ live, wanted, renames }: Change): Iterable<PlanEffect> {
   const tieOf = (spec: ServiceSpec | undefined): string | undefined =>
-    spec?.Labels?.[COMPOSE_LABEL] === "true" && mostReplicas(spec) > 1 && !isSpread(spec)
+    spec && isInComposeMode(spec) && mostReplicas(spec) > 1 && !isSpread(spec)
       ? [...localVolumes(spec), ...localDirectories(spec)].find((one) => !one.includes("{{"))
       : undefined;
   for (const spec of wanted) {

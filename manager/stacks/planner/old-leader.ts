@@ -1,11 +1,11 @@
 /** What keeps a project as safe as it was in release 0.6.0, while a manager of that release can lead. */
-import { COMPOSE_LABEL } from "../../../contract/api/labels.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
+import { isInComposeMode } from "../../../contract/views/mode.ts";
 import { localDirectories, localVolumes, STICKY } from "../../../contract/views/volumes.ts";
 
 function reliesOnDefaultPolicy(spec: ServiceSpec): boolean {
   const { Labels, Mode } = spec;
-  if (!Mode?.Replicated || Labels?.[COMPOSE_LABEL] !== "true" || Labels[STICKY.key]) return false;
+  if (!Mode?.Replicated || !isInComposeMode(spec) || Labels?.[STICKY.key]) return false;
   return localVolumes(spec).length + localDirectories(spec).length > 0;
 }
 

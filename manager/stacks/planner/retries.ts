@@ -18,7 +18,7 @@ import { groupBy } from "../../../lib/group-by.ts";
 
 /** A task on a node that is down may still be running, and a failed task that is restarted has a successor. */
 function hasFailedForGood(service: Service, tasks: readonly StoredTask[]): boolean {
-  const run = tasks.filter((task) => task.IsUpToDate && isOfThisRun(task, { service }));
+  const run = tasks.filter((task) => task.IsUpToDate && isOfThisRun(task, service));
   const hasFailed = ({ DesiredState, Status }: Task): boolean =>
     Status.State !== "complete" &&
     DesiredState !== "remove" &&
