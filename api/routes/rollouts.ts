@@ -10,7 +10,6 @@ function rolloutJson({ trouble, ...rollout }: Rollout): Omit<ServiceRollout, "Se
     State: rollout.state as ServiceRollout["State"],
     Reason: some(rollout.reason),
     IsRetried: some(rollout.isRetried),
-    IsUndone: some(rollout.isUndone),
     IsComplete: some(rollout.isComplete),
     Done: rollout.done,
     Total: rollout.total,

@@ -13,6 +13,12 @@ import { make } from "../../proto/codec.ts";
 import type { Cluster, Service, ServiceSpec } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 
+/** Whether a manager of release 0.6.0 can lead. */
+async function hasOldManager({ control, consistency, call }: ApiRequest): Promise<boolean> {
+  const { nodes } = await control().listNodes({ filter: null, page: null, consistency }, call);
+  return !managersWaitByDefault(nodes);
+}
+
 /**
  * Makes a service in Compose mode sticky if an update gives it its first data while a manager of release 0.6.0 can lead.
  * Such a leader lets only sticky services wait.
@@ -27,9 +33,7 @@ export async function withWaitForOldLeader(
   if (labelOf(spec, COMPOSE_LABEL) !== "true") return spec;
   if (storageOf(stored.task).holdsReplica || !storageOf(task).holdsReplica) return spec;
   if (request.body.object("Labels")?.has("skep.volume")) return spec;
-  const all = { filter: null, page: null, consistency: request.consistency };
-  const { nodes } = await request.control().listNodes(all, request.call);
-  if (managersWaitByDefault(nodes)) return spec;
+  if (!(await hasOldManager(request))) return spec;
   const placement = make("Placement", { ...task.placement, stickyVolumes: true });
   return { ...spec, task: { ...task, placement } };
 }
@@ -43,9 +47,7 @@ export async function checkLeaderGuards(
   const countOf = (one: ServiceSpec | null): number =>
     one && !one.stopped && servesDatabase({ spec: one }) ? mostReplicas(serverSpecOf(one)) : 0;
   if (labelOf(spec, COMPOSE_LABEL) !== "true" || countOf(spec) <= countOf(stored)) return;
-  const all = { filter: null, page: null, consistency: request.consistency };
-  const { nodes } = await request.control().listNodes(all, request.call);
-  if (!managersWaitByDefault(nodes))
+  if (await hasOldManager(request))
     throw failedPrecondition(
       `a server of ${nameOf({ spec })} cannot be started while a manager runs Skep 0.6.0, which as leader would not notice a second one. Next: swarm upgrade`,
     );

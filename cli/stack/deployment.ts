@@ -9,6 +9,7 @@ import type {
   PlanEffect,
   PlannedStack,
 } from "../../contract/api/stack-types.ts";
+import { notCopiedNote } from "../../contract/directory-volume.ts";
 import { openQuestions } from "../../contract/open-questions.ts";
 import { assert } from "../../lib/assert.ts";
 import type { Context } from "../context.ts";
@@ -127,7 +128,7 @@ export class Deployment {
     for (const directory of Directories) {
       const newer = await changedSinceCopy(directory, this.#context);
       if (newer === "") continue;
-      const note = `${directory.Path} is not copied again: its data is in the volume ${directory.Volume}`;
+      const note = notCopiedNote(directory);
       this.#replaced.add(note);
       this.#work.onWarning(
         `${note}. ${newer} has changed since, which does not reach the swarm. Only if it has code or settings and no data, mount it with :ro to send it along`,

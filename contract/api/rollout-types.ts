@@ -23,8 +23,6 @@ export interface ServiceRollout {
   readonly Reason?: string;
   /** It has only missed a time limit, and the swarm goes on trying. */
   readonly IsRetried?: boolean;
-  /** Its update is being rolled back, or has been. */
-  readonly IsUndone?: boolean;
   /** Nothing of it is left to run: a job after its run, or a service in Compose mode whose replicas have exited with 0. */
   readonly IsComplete?: boolean;
   /** Tasks of the current spec that run or are complete, and how many should. */

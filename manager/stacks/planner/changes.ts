@@ -19,7 +19,13 @@ import type { Warn } from "./facts.ts";
 import { versionNames, versionRemovals, versionWrites, withVersions } from "./file-versions.ts";
 import { nextPrevious, type Action } from "./next-previous.ts";
 import { noticesAfter, type Consent } from "./next-record.ts";
-import { isChanged, removedBy, type Prepared, type PreparedService } from "./prepared.ts";
+import {
+  isChanged,
+  newNetworks,
+  removedBy,
+  type Prepared,
+  type PreparedService,
+} from "./prepared.ts";
 import type { Deployment } from "./deployment.ts";
 
 const FOLDERS_MAX = 10;
@@ -44,11 +50,13 @@ function recordOf(
 }
 
 /** The networks and the versions of secrets and configs that the services need. */
-export function objectWrites({ stack, snapshot, versions }: Prepared): readonly ObjectWrite[] {
-  const known = new Set(snapshot.Networks.map(({ Name }) => Name));
-  const networks = stack.networks
-    .filter(({ name, isExternal }) => !isExternal && !known.has(name))
-    .map(({ create }): ObjectWrite => ({ Kind: "network", Action: "create", Spec: { ...create } }));
+export function objectWrites(prepared: Prepared): readonly ObjectWrite[] {
+  const { stack, snapshot, versions } = prepared;
+  const networks = newNetworks(prepared).map(({ create }): ObjectWrite => ({
+    Kind: "network",
+    Action: "create",
+    Spec: { ...create },
+  }));
   return [...networks, ...versionWrites(snapshot, stack, versions)];
 }
 

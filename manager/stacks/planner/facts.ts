@@ -66,7 +66,7 @@ export interface Facts {
   readonly live: readonly ServiceSpec[];
   /** The specs that tasks have or may return to. */
   readonly lagging: readonly ServiceSpec[];
-  /** Empty in an edit and if no record can be stored, and may be unless a service has a site and data. */
+  /** Empty in an edit, and unless a service of a Compose project is global or has a site and data. */
   readonly running: readonly RunningTask[];
   /** From the stack's record. */
   readonly removed: readonly ServiceSpec[];
@@ -75,10 +75,9 @@ export interface Facts {
   readonly networkNames: ReadonlyMap<string, string>;
   /** The swarm's volumes; undefined unless {@link needsVolumes}, or if they cannot be listed. */
   readonly volumes: readonly NodeVolume[] | undefined;
-  /** @default no task has changed a file */
-  readonly files?: FilePlan | undefined;
-  /** @default the swarm has no schedule */
-  readonly swarmBackups?: SwarmBackups | undefined;
+  readonly files: FilePlan;
+  /** Undefined if the swarm has no schedule. */
+  readonly swarmBackups: SwarmBackups | undefined;
   /** Of the client's machine: the project's directories that have files, and the volumes that Compose has left. */
   readonly filled: ReadonlySet<string>;
   readonly engineVolumes: ReadonlySet<string>;

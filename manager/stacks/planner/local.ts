@@ -9,6 +9,7 @@ import type {
   LocalWork,
   VolumeCopy,
 } from "../../../contract/api/stack-types.ts";
+import { notCopiedNote } from "../../../contract/directory-volume.ts";
 import type { StackSnapshot } from "../../../contract/stack-changes.ts";
 import { sourcesOf } from "../../../contract/views/storage.ts";
 import { localVolumes } from "../../../contract/views/volumes.ts";
@@ -46,9 +47,7 @@ export function pathNotes(
   return [
     ...notes,
     ...directories.map(({ shown, volume }) => `${shown} is the volume ${volume}`),
-    ...copiedIn(stack, local, snapshot).map(
-      ({ Path, Volume }) => `${Path} is not copied again: its data is in the volume ${Volume}`,
-    ),
+    ...copiedIn(stack, local, snapshot).map(notCopiedNote),
   ];
 }
 

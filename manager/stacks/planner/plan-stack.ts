@@ -11,7 +11,6 @@ import type {
   StackQuestions,
 } from "../../../contract/api/stack-types.ts";
 import { openQuestions } from "../../../contract/open-questions.ts";
-import { withRemovals } from "../../../contract/options/removals.ts";
 import type { StackChanges, StackSnapshot } from "../../../contract/stack-changes.ts";
 import { writableIn } from "../../../contract/views/changed-files.ts";
 import { isInComposeMode } from "../../../contract/views/mode.ts";
@@ -94,7 +93,7 @@ function oneOffDraft(
 ): Pick<Draft, "changes" | "report"> & Pick<LocalWork, "OneOff"> {
   const own = prepared.services.find(({ name }) => name === service);
   if (!own) throw invalid(`OneOff names ${service}, which is no service of the project`);
-  const Spec = withRemovals(withVersions(own.spec, prepared.versions), own.service);
+  const Spec = withVersions(own.spec, prepared.versions);
   const changes = {
     Objects: objectWrites(prepared),
     Services: [],

@@ -2,7 +2,7 @@ import { createHash } from "node:crypto";
 import type { ObjectChange, ServiceChange, StackPlan } from "../../../contract/api/stack-types.ts";
 import { serviceName } from "../../../contract/views/swarm.ts";
 import { withVersions } from "./file-versions.ts";
-import { isChanged, removedBy, type Prepared } from "./prepared.ts";
+import { isChanged, newNetworks, removedBy, type Prepared } from "./prepared.ts";
 import { placementsIn } from "./deployed.ts";
 
 const PLAN_ID_CHARS = 12;
@@ -37,11 +37,10 @@ function planIdOf({
   return createHash("sha256").update(JSON.stringify(parts)).digest("hex").slice(0, PLAN_ID_CHARS);
 }
 
-function* objectChanges({ stack, snapshot, versions }: Prepared): Iterable<ObjectChange> {
-  const known = new Set(snapshot.Networks.map(({ Name }) => Name));
-  for (const { name, isExternal } of stack.networks)
-    if (!isExternal && !known.has(name))
-      yield { Action: "create", Kind: "network", Name: name, Version: name };
+function* objectChanges(prepared: Prepared): Iterable<ObjectChange> {
+  const { stack, versions } = prepared;
+  for (const { name } of newNetworks(prepared))
+    yield { Action: "create", Kind: "network", Name: name, Version: name };
   for (const Kind of ["secret", "config"] as const)
     for (const { name } of stack[`${Kind}s`]) {
       const version = versions.get(`${Kind}s/${name}`);

@@ -14,7 +14,7 @@ import { isStopped } from "../../../contract/views/stopped.ts";
 import { answerData, answerFor, checkAnswers } from "./answers.ts";
 import { castOf, settledRenames, unfinishedRenames } from "./matching.ts";
 import { copyIn, effectsOf, keptUnder, movedTo, sharedBy } from "./effects.ts";
-import type { Facts, FilePlan, Wishes } from "./facts.ts";
+import type { Facts, Wishes } from "./facts.ts";
 import { inherit } from "./inherit.ts";
 import { checkMode } from "./mode.ts";
 import { formerNamesOf, recordedVolumes } from "./next-record.ts";
@@ -55,8 +55,6 @@ export interface Plan {
 export interface Unanswered {
   readonly questions: readonly Question[];
 }
-
-const NO_FILES: FilePlan = { open: [], effects: [], volumes: [], left: [] };
 
 function userOf({ services }: Stack, volume: string): string {
   return services.find((spec) => sourcesOf([spec]).has(volume))?.Name ?? "";
@@ -100,7 +98,7 @@ function forgottenServices({ stack, live, removed, volumes = [] }: Facts): reado
  * @throws SwarmError `failed-precondition` for a change of mode
  */
 export function planDeployment(facts: Facts, wishes: Wishes): Plan | Unanswered {
-  const { loaded, live, volumes, files = NO_FILES } = facts;
+  const { loaded, live, volumes, files } = facts;
   const {
     prune = false,
     handOver = [],

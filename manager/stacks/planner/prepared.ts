@@ -46,6 +46,12 @@ export function removedBy({ absorbed, pruned, replaced }: Prepared): readonly Se
   return [...absorbed.map(({ service }) => service), ...pruned, ...replaced];
 }
 
+/** The project's own networks that do not exist yet. */
+export function newNetworks({ stack, snapshot }: Prepared): Stack["networks"] {
+  const known = new Set(snapshot.Networks.map(({ Name }) => Name));
+  return stack.networks.filter(({ name, isExternal }) => !isExternal && !known.has(name));
+}
+
 /** Whether there is anything to change or to retry. */
 export const isChanged = ({ service, changes, retry }: PreparedService): boolean =>
   !service || changes.length > 0 || retry !== undefined;
