@@ -1,5 +1,6 @@
 import { send, type Api } from "../../client/api.ts";
 import { listServices } from "../../client/calls/services.ts";
+import { patiently } from "../../client/progress/poll.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
 import {
   mayLackDefaultPolicy,
@@ -14,6 +15,7 @@ import { confirm as askToConfirm } from "../confirm.ts";
 import type { Context } from "../context.ts";
 import { noteImageVolumeWaits } from "../progress/image-volume-waits.ts";
 import { readLogins } from "../service/registry-logins.ts";
+import { workOf } from "../work.ts";
 import { answersIn, confirmEffects } from "./answers.ts";
 import { isEmpty, planText } from "./plan-text.ts";
 import { watchSites } from "../sites/watch-sites.ts";
@@ -167,16 +169,16 @@ async function unchanged(api: Api, { name, services }: Stack): Promise<readonly 
 async function noteUnpinned(
   api: Api,
   { services, compose }: Stack,
-  { err }: Context,
+  context: Context,
 ): Promise<void> {
   const unpinned = services.filter((spec) => unpinnedVolumes(spec).length > 0);
   if (unpinned.length === 0) return;
-  const { Swarm } = await send(api, "GET /info");
+  const { Swarm } = await patiently(() => send(api, "GET /info"), workOf(api, context));
   if ((Swarm.Nodes ?? 1) < 2 || waitsForVolumes(Swarm)) return;
   // The deployment has made these sticky.
   if (compose && mayLackDefaultPolicy(Swarm)) return;
   for (const spec of unpinned)
-    err.write(
+    context.err.write(
       `Note: if its node is lost, ${spec.Name} starts elsewhere without the data in ${unpinnedVolumes(spec).join(", ")}. ` +
         `To pin it, add this line to its deploy.labels: ${STICKY.key}: ${STICKY.value}\n`,
     );

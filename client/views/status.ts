@@ -2,6 +2,7 @@
  * The rows of `swarm status` and the dashboard, with the fields of `swarm status --format json`. Only the managers' findings
  * say that something is wrong; the lists say what there is, and what is starting or stopped.
  */
+import { NODES_AND_SERVICES } from "../../contract/api/finding-codes.ts";
 import { FILES_OF_LABEL } from "../../contract/api/labels.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Finding, Health } from "../../contract/api/skep-types.ts";
@@ -228,7 +229,7 @@ const BLINDING: ReadonlySet<string> = new Set(["check-failed", "quorum-lost", "n
 function isCurrentIn({ services, sites, health, isOutdated }: StatusFacts): boolean {
   if (!services || !sites || !health || isOutdated) return false;
   // What was not checked has no code. The doctor also lists there what a role may not read, such as receivers.
-  const isUnchecked = health.Unknown?.some((what) => what.includes("nodes and services"));
+  const isUnchecked = health.Unknown?.some((what) => what.includes(NODES_AND_SERVICES));
   return !isUnchecked && !health.Findings.some(({ Code }) => BLINDING.has(Code));
 }
 

@@ -127,3 +127,6 @@ export type FindingCode =
   | "update-paused"
   | "update-waits"
   | "update-rolled-back";
+
+/** An entry of `Health.Unknown` contains these words if nothing is known about any service. Clients rely on them. */
+export const NODES_AND_SERVICES = "nodes and services";

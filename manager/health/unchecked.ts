@@ -1,4 +1,5 @@
 /** What the checks could not verify. */
+import { NODES_AND_SERVICES } from "../../contract/api/finding-codes.ts";
 import type { ConditionType } from "../../contract/node-conditions.ts";
 import { someNames } from "../../contract/views/node-versions.ts";
 import { namesText } from "../../lib/counted.ts";
@@ -45,15 +46,17 @@ export function uncheckedOnSilent(facts: Facts): readonly string[] {
 /** What was not checked, and why. */
 export function unchecked(facts: Facts): readonly string[] {
   const { swarm, failures, denied = [] } = facts;
-  if (isOutvoted(facts)) return ["nodes and services (run swarm doctor on another manager)"];
+  if (isOutvoted(facts)) return [`${NODES_AND_SERVICES} (run swarm doctor on another manager)`];
   const isManager = swarm.ControlAvailable;
   const unread = Object.keys(failures);
   return [
     !isManager &&
       swarm.LocalNodeState !== "inactive" &&
-      "quorum, other nodes and services (run swarm doctor on a manager)",
-    isManager && isUnled(facts) && "the present state of nodes and services (no leader)",
-    swarm.CatchingUp && !isUnled(facts) && "the present state of nodes and services (catching up)",
+      `quorum, other ${NODES_AND_SERVICES} (run swarm doctor on a manager)`,
+    isManager && isUnled(facts) && `the present state of ${NODES_AND_SERVICES} (no leader)`,
+    swarm.CatchingUp &&
+      !isUnled(facts) &&
+      `the present state of ${NODES_AND_SERVICES} (catching up)`,
     unread.length > 0 && `${unread.join(", ")} (could not be read)`,
     denied.length > 0 && `${denied.join(", ")} (not allowed for your role)`,
     ...(swarm.CatchingUp ? [] : uncheckedOnSilent(facts)),
