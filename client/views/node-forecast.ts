@@ -36,6 +36,15 @@ export function outageLines({ Services }: NodeLoss): readonly string[] {
   return more > 0 ? [...lines.slice(0, LINES_MAX), `and ${more} more`] : lines;
 }
 
+/** {@link outageLines}, after the writers whose successors only an eviction starts. None of those is left out. */
+export function evictionLines(loss: NodeLoss): readonly string[] {
+  const writers = loss.Services.filter(({ NeedsEviction }) => NeedsEviction).map(
+    ({ Name }) =>
+      `the replica of ${Name} there may still write to shared storage: unless that machine is off, it can run twice and damage its data`,
+  );
+  return [...writers, ...outageLines(loss)];
+}
+
 /** Whether a running task stays down, or a replica loses its data. A replica that could only not start again does not count. */
 export function isDisruptive({ Services }: NodeLoss): boolean {
   return Services.some(

@@ -169,7 +169,7 @@ export const SKEP_ROUTES = {
     view("task"),
     "dashboard",
   ),
-  /** removeTask: Deletes a task. Its service replaces it if needed. */
+  /** removeTask: Deletes a task, unless it may still write its data. Its service replaces it if needed. */
   "DELETE /skep/v1/tasks/:id": route(operate("task"), 204),
   /** listProcesses: The processes of a running task. */
   "GET /skep/v1/tasks/:id/top": route<Get<Skep.Processes, { container?: string }>>(operate("task")),

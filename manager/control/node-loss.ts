@@ -3,13 +3,7 @@ import { failedPrecondition, invalid } from "../../lib/errors.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { nodeFits } from "../../model/constraint.ts";
 import { asStaying } from "../../model/replacement-phase.ts";
-import {
-  belowMinimumText,
-  decide,
-  slotIdOf,
-  startsFirst,
-  waitsForEviction,
-} from "../../model/stop-rule.ts";
+import { belowMinimumText, decide, slotIdOf, startsFirst } from "../../model/stop-rule.ts";
 import { isDrained, isLost, isRunning, isVacated, serves } from "../../model/task-state.ts";
 import { make } from "../../proto/codec.ts";
 import {
@@ -33,6 +27,7 @@ import { slotKey } from "../store/schema.ts";
 import type { StoreView } from "../store/tables.ts";
 import { tasksInSlot } from "../store/volume-lookup.ts";
 import type { ControlModules, Rpc } from "./context.ts";
+import { servicesAwaitingEviction } from "./possible-writers.ts";
 import {
   dataAt,
   hasRejoined,
@@ -168,15 +163,6 @@ export async function mustSurviveDrain(
   );
 }
 
-/** Whether the successors of `lost` would start only after `swarm node evict`. */
-function needsEviction(
-  view: StoreView,
-  service: Service | undefined,
-  lost: readonly Task[],
-): boolean {
-  return lost.some((task) => service && waitsForEviction(ruleContextOf(service, view), task));
-}
-
 /** What becomes of the replicas that have data on the nodes, by the id of their service. */
 function replicaFates(
   view: StoreView,
@@ -240,6 +226,7 @@ async function forecastOf(
     [...endingTasks(view, disruption), ...victims],
     ({ serviceId }) => serviceId,
   );
+  const awaiting = disruption.kind === "down" ? servicesAwaitingEviction(view, down) : [];
   const fateOf = (serviceId: string): ServiceFate => {
     const service = view.service.get(serviceId);
     const forecast = forecasts.get(serviceId);
@@ -252,7 +239,7 @@ async function forecastOf(
     const minimum = service?.spec?.minAvailable ?? 0;
     const moved = movedBy(forecast);
     const replicas = (withData.get(serviceId) ?? []).map(({ fate }) => fate);
-    const isEvictionNeeded = disruption.kind === "down" && needsEviction(view, service, gone);
+    const isEvictionNeeded = awaiting.includes(serviceId);
     const waitsForBoot =
       disruption.kind === "down" && replicas.some(({ stops, mayWait }) => stops && !mayWait);
     return make("ServiceFate", {
@@ -271,7 +258,7 @@ async function forecastOf(
       belowMinimum: belowMinimum(view, service, down, waitsForBoot ? 0 : moved),
     });
   };
-  return [...new Set([...lostOf.keys(), ...withData.keys()])].map(fateOf);
+  return [...new Set([...lostOf.keys(), ...withData.keys(), ...awaiting])].map(fateOf);
 }
 
 /** Forecasts what a new spec of a node, or its removal, would stop. The quorum has its own checks. */

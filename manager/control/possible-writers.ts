@@ -1,7 +1,9 @@
-/** The tasks of a node that is to be removed which may still write to shared storage. */
+/** The tasks that may still write, and that the managers must therefore not forget. */
 import { failedPrecondition } from "../../lib/errors.ts";
 import { shellWord } from "../../lib/words.ts";
 import { overlappingKeys } from "../../model/data/bind-sources.ts";
+import { hasReportedVolumes } from "../../model/data/image-volumes.ts";
+import { storageOf } from "../../model/data/task-storage.ts";
 import { replicaKey, replicaOfTask } from "../../model/data/volume-copies.ts";
 import { mayHaveStarted } from "../../model/replacement-phase.ts";
 import {
@@ -10,13 +12,16 @@ import {
   waitsForEviction,
   type RuleContext,
 } from "../../model/stop-rule.ts";
-import { hasEnded, isLost } from "../../model/task-state.ts";
+import { hasEnded, hostnameOf, isLost } from "../../model/task-state.ts";
 import { NodeState, type Node, type Service, type Task } from "../../proto/generated.ts";
 import { ruleContextOf } from "../store/rule-context.ts";
 import type { StoreView } from "../store/tables.ts";
 
+const mayRun = (task: Task): boolean => !hasEnded(task) && mayHaveStarted(task);
+
 /** The context of a service whose next task must not start beside `task`, if there is one. */
 function waitingContext(view: StoreView, node: Node, task: Task): RuleContext | undefined {
+  if (!mayRun(task)) return undefined;
   const own = view.service.get(task.serviceId);
   // A service that was renamed, or removed and created again, succeeds the tasks of the old one.
   const successors = (): readonly Service[] =>
@@ -29,14 +34,46 @@ function waitingContext(view: StoreView, node: Node, task: Task): RuleContext | 
 }
 
 /**
+ * The ids of the services whose next task would start only after `swarm node evict`, if these nodes were silent. A task that has
+ * been told to stop counts too, because a silent node has not heard that.
+ */
+export function servicesAwaitingEviction(
+  view: StoreView,
+  nodeIds: Iterable<string>,
+): readonly string[] {
+  return [...nodeIds]
+    .flatMap((id) => view.node.get(id) ?? [])
+    .flatMap((node) =>
+      [...view.task.by("node", node.id)].flatMap(
+        (task) => waitingContext(view, node, task)?.service.id ?? [],
+      ),
+    );
+}
+
+/** Refuses to delete a task that may still write. Only its record makes its successor wait, and shows what it saves as it stops. */
+export function mustNotWrite(view: StoreView, task: Task): void {
+  const node = view.node.get(task.nodeId);
+  if (!node || !mayRun(task)) return;
+  const mayWrite = isLost(node)
+    ? waitingContext(view, node, task) !== undefined
+    : storageOf(task.spec).isWritable || hasReportedVolumes(task);
+  if (!mayWrite) return;
+  const next = isLost(node)
+    ? `If that machine is off, first run: swarm node evict ${shellWord(hostnameOf(node.id, () => node))}`
+    : `To replace it in order, run: swarm service restart ${shellWord(replicaOfTask(task).service)}`;
+  throw failedPrecondition(
+    `task ${task.id} was not deleted: ${replicaKey(replicaOfTask(task))} may still write its data, and its successor would not wait for that. ${next}`,
+  );
+}
+
+/**
  * Refuses to remove a node whose task may be the one writer of shared storage. The removal would start its successor, but
  * stops nothing on a machine that is cut off. `--force` does not say that the machine is off, so it changes nothing.
  * @param ref the name or id that the caller used
  */
 export function mustHaveNoWriter(view: StoreView, node: Node, ref: string): void {
   for (const task of view.task.by("node", node.id)) {
-    const ctx =
-      hasEnded(task) || !mayHaveStarted(task) ? undefined : waitingContext(view, node, task);
+    const ctx = waitingContext(view, node, task);
     if (!ctx) continue;
     const risk = `${replicaKey(replicaOfTask(task))} may still write to ${exclusiveShares(ctx, task).join(", ")} there, and would then run twice`;
     const next =

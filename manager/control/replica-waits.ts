@@ -199,7 +199,7 @@ function bootAdvice(host: Node | undefined): string {
   // Without an absence, the node was evicted or has left.
   if (!host?.status?.absence || !isLost(host) || !isBootAwaited(host)) return "";
   const name = host.description?.hostname || host.id;
-  return `if node ${name} is not back within the swarm's --reboot-grace, it starts elsewhere without its data. To do that now: swarm node evict ${shellWord(name)}`;
+  return `if node ${name} is not back within the swarm's --reboot-grace, it starts elsewhere without its data. If that machine is off, do that now: swarm node evict ${shellWord(name)}`;
 }
 
 /** What a task waits for whose service has opted out, but whose node may be rebooting; empty for any other task. */

@@ -3,6 +3,7 @@ import { hasEnded } from "../../model/task-state.ts";
 import { TaskState, type Task } from "../../proto/generated.ts";
 import { readView, type Rpc } from "./context.ts";
 import { listObjects } from "./list.ts";
+import { mustNotWrite } from "./possible-writers.ts";
 import { redactTask } from "./redact.ts";
 
 const getTask: Rpc<"getTask"> = async (modules, request, call) => {
@@ -27,9 +28,13 @@ const listTasks: Rpc<"listTasks"> = async (modules, request, call) => {
   return { tasks: items, next };
 };
 
-/** Removes a task immediately, in any state. Its service replaces it if it should still run. */
+/** Removes a task immediately, unless it may still write. Its service replaces it if it should still run. */
 const removeTask: Rpc<"removeTask"> = async ({ store }, request, call) => {
-  await store.update((tx) => tx.remove("task", tx.view.task.resolve(request.ref)), call);
+  await store.update((tx) => {
+    const task = tx.view.task.resolve(request.ref);
+    mustNotWrite(tx.view, task);
+    tx.remove("task", task);
+  }, call);
   return {};
 };
 

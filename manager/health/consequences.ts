@@ -125,7 +125,7 @@ export function foldConsequences(findings: readonly Finding[], facts: Facts): re
       root.Evidence.replace(/\.$/, ""),
       results.length > 0 && `As a result, ${[...results.slice(0, NAMED_MAX), ...more].join("; ")}`,
       optOut &&
-        `A service with disposable data stops waiting once it has the label ${OPT_OUT}, and its grace period (after a shutdown, --reboot-grace) is over or "swarm node evict" ends it`,
+        `A service with disposable data stops waiting once it has the label ${OPT_OUT}, and its grace period (after a shutdown, --reboot-grace) is over. If the machine is off, "swarm node evict" ends that period`,
       atRisk.length > 0 && `Requests to ${urlsText(atRisk)} may fail, for lack of a dependency`,
     ];
     const needing = atRisk.map(({ URL: url, ServiceID: ID, ServiceName: Name }) => ({

@@ -154,7 +154,7 @@ export const nodesUp: Check = (facts) => {
       Subject: CLUSTER,
       Cause: `${held.length} of ${nodes.length} nodes went silent together, so their tasks are replaced only slowly`,
       Evidence: `the network or the leader may be at fault (${someNames(held)})`,
-      Next: "if the nodes are really gone: swarm node evict --held",
+      Next: "if those machines are off: swarm node evict --held",
     });
   return { well: `nodes (${nodes.length})`, findings };
 };

@@ -232,7 +232,11 @@ function stranded(examined: Examined): Found | undefined {
     };
   const data = [...localVolumes(service.Spec), ...localDirectories(service.Spec)].join(", ");
   const Evidence = `it is replaced when its grace period is over${data && `, without its data in ${data}`}`;
-  return { ...found, Evidence, Next: `to replace it now: swarm node evict ${shellWord(node)}` };
+  return {
+    ...found,
+    Evidence,
+    Next: `if that machine is off, replace it now: swarm node evict ${shellWord(node)}`,
+  };
 }
 
 /** A node that is down may only be cut off, and then does not learn of a stop. */

@@ -27,6 +27,7 @@ describe("a command that takes a replica from its data", () => {
       const { method, path } = request;
       if (method !== "GET") return (changes++, { json: { Nodes: [] } });
       if (/\/(?:plan|what-if)$/.test(path)) return forecast(request);
+      if (path.endsWith("/nodes/times")) return { json: [{ ID: "n1", Held: true }] };
       if (path === "/info") return { json: { Swarm: { NodeID: "n1", LocalNodeState: "active" } } };
       if (path === "/nodes" || path === "/services") return { json: [] };
       return { json: path === "/nodes/n1" ? node : { Volumes: [], Backups: [], SkippedNodes: [] } };
@@ -62,6 +63,31 @@ describe("a command that takes a replica from its data", () => {
         assert.doesNotMatch(out, /db\.1/);
       }
       assert.deepEqual([...runs.map(({ status }) => status), changes], [0, 0, 2]);
+    });
+
+  for (const line of ["node evict n1", "node evict --held"])
+    it(`names a replica that may still write, and asks: ${line}`, async () => {
+      const web = { Name: "web", Moved: 1, Lost: 0 };
+      let Services = [web, { ...web, Name: "db", NeedsEviction: true }];
+      serve("worker", () => ({ json: { Services } }));
+      const { status, err } = await runSwarm(words(line), api, TERMINAL);
+      assertMentions(err, "db there may still write", "unless that machine is off");
+      assert.doesNotMatch(err, /web/);
+      assert.deepEqual([status, changes], [1, 0]);
+      Services = [web];
+      assert.deepEqual([(await runSwarm(words(line), api, TERMINAL)).status, changes], [0, 1]);
+    });
+
+  for (const line of ["node rm n1", "node evict n1"])
+    it(`asks without a forecast, because it cannot be undone: ${line}`, async () => {
+      serve("worker", () => ({ status: 500, json: { message: "broken" } }));
+      const { status, err } = await runSwarm(words(line), api, TERMINAL);
+      assertMentions(err, "not known", "n1 was not");
+      assert.deepEqual([status, changes], [1, 0]);
+      await runSwarm(words(line), api, { ...TERMINAL, answer: "y" });
+      await runSwarm(words(`${line} --yes`), api, TERMINAL);
+      await runSwarm(words(line), api);
+      assert.equal(changes, 3);
     });
 
   it("goes on without a forecast, and says that it has none", async () => {

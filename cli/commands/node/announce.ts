@@ -31,8 +31,12 @@ export interface Announcement {
   /** What happens to the node, as in "if node w1 is drained". */
   readonly participle: string;
   readonly forecast: () => Promise<NodeLoss>;
+  /** The forecast in words. @default {@link outageLines} */
+  readonly linesOf?: (loss: NodeLoss) => readonly string[];
   /** Whether a user on a terminal has to agree. @default if running tasks stay down, or lose their data */
   readonly needsConsent?: (loss: NodeLoss) => boolean;
+  /** Whether that user also has to agree if the forecast fails. @default false */
+  readonly isIrreversible?: boolean;
   /** The command that moves all data. @default `swarm service move` for each replica */
   readonly moveCommand?: string;
   /** Whether the command can only name `moveCommand`, as on a worker. @default false */
@@ -72,11 +76,11 @@ async function tryForecast(
 
 /** Prints the forecast, and returns whether there was anything to say. */
 function show(
-  { node, participle, notes = [] }: Announcement,
+  { node, participle, linesOf = outageLines, notes = [] }: Announcement,
   loss: NodeLoss,
   context: Context,
 ): boolean {
-  const lines = [...outageLines(loss), ...notes];
+  const lines = [...linesOf(loss), ...notes];
   if (lines.length === 0) return false;
   const [directory] = directoriesIn(loss);
   const copy = `Skep copies no directories. To move one, stop its service, copy the files, and run: swarm volume choose ${shellWord(directory ?? "")} --node NODE`;
@@ -109,6 +113,16 @@ async function moveData(
   return loss;
 }
 
+const mayAsk = ({ yes }: AnnounceFlags, { terminal }: Context): boolean =>
+  !yes && terminal.isInputTTY;
+
+const refusalOf = ({ node, participle }: Announcement): Error =>
+  failedPrecondition(`node ${node} was not ${participle}`);
+
+async function mustAgree(announcement: Announcement, context: Context): Promise<void> {
+  if (!(await confirm("Go on?", "--yes", context))) throw refusalOf(announcement);
+}
+
 /** Prints the forecast, and goes on with {@link offerMove}. */
 export async function announce(
   api: Api,
@@ -117,8 +131,12 @@ export async function announce(
   context: Context,
 ): Promise<void> {
   const loss = await tryForecast(announcement, context);
-  if (!loss) return printLines(announcement.notes ?? [], context);
-  if (show(announcement, loss, context)) await offerMove(api, announcement, loss, flags, context);
+  if (!loss) {
+    printLines(announcement.notes ?? [], context);
+    if (announcement.isIrreversible && mayAsk(flags, context))
+      await mustAgree(announcement, context);
+  } else if (show(announcement, loss, context))
+    await offerMove(api, announcement, loss, flags, context);
 }
 
 /**
@@ -132,9 +150,9 @@ export async function offerMove(
   flags: AnnounceFlags,
   context: Context,
 ): Promise<void> {
-  const { node, participle, moveCommand, needsConsent = isDisruptive } = announcement;
+  const { moveCommand, needsConsent = isDisruptive } = announcement;
   const movable = movableNames(loss);
-  const asks = !flags.yes && context.terminal.isInputTTY && needsConsent(loss);
+  const asks = mayAsk(flags, context) && needsConsent(loss);
   const offers = asks && movable.length > 0 && !announcement.cannotMove;
   if (!offers && movable.length > 0) {
     const commands = moveCommand
@@ -146,16 +164,15 @@ export async function offerMove(
     );
   }
   if (!asks) return;
-  const refusal = failedPrecondition(`node ${node} was not ${participle}`);
   if (offers) {
     const question = `Move the data of ${namesText(movable)} to other nodes first? [y]es, [n]o but go on, [C]ancel: `;
     const answer = (await context.ask(printable(question), context.signal)).trim();
     if (/^no?$/i.test(answer)) return;
-    if (!/^y(?:es)?$/i.test(answer)) throw refusal;
+    if (!/^y(?:es)?$/i.test(answer)) throw refusalOf(announcement);
     const rest = await moveData(api, announcement, loss, flags, context);
     if (!show(announcement, rest, context) || !needsConsent(rest)) return;
   }
-  if (!(await confirm("Go on?", "--yes", context))) throw refusal;
+  await mustAgree(announcement, context);
 }
 
 function participleOf({ availability, role }: NodeChange): string {

@@ -5,14 +5,16 @@ import { forEachName } from "../../verbs/each.ts";
 import { send, type Api } from "../../../client/api.ts";
 import { forecastLoss } from "../../../client/calls/node-forecast.ts";
 import { readNode } from "../../../client/calls/nodes.ts";
+import { evictionLines } from "../../../client/views/node-forecast.ts";
 import { nodeName } from "../../../contract/views/swarm.ts";
 import type { NodeLoss } from "../../../contract/api/skep-types.ts";
 import { announce, yesFlag, type AnnounceFlags } from "./announce.ts";
 
-/** The node's tasks are down already, so an eviction can only do harm by starting a replica without its data. */
-function startsEmpty({ Services }: NodeLoss): boolean {
-  return Services.some(({ Replicas = [] }) =>
-    Replicas.some(({ Waits, MayWait }) => !Waits && !MayWait),
+/** Whether the eviction starts a replica without its data, or beside a writer on a machine that may only be cut off. */
+function risksData({ Services }: NodeLoss): boolean {
+  return Services.some(
+    ({ NeedsEviction, Replicas = [] }) =>
+      NeedsEviction || Replicas.some(({ Waits, MayWait }) => !Waits && !MayWait),
   );
 }
 
@@ -30,7 +32,9 @@ async function announceEviction(
     node: nodeName(node),
     participle: "evicted",
     forecast,
-    needsConsent: startsEmpty,
+    linesOf: evictionLines,
+    needsConsent: risksData,
+    isIrreversible: true,
   };
   await announce(api, announcement, flags, context);
 }

@@ -51,6 +51,7 @@ async function announceRemoval(
     forecast: () => forecastChange(api, id, { remove: true }),
     notes: [...(await removalNotes(api, name, isUp)), ...(await lostSetNotes(api, id, isUp))],
     needsConsent: () => true,
+    isIrreversible: true,
     // After the removal, no data can be moved, so the command that is shown does both.
     moveCommand: `use swarm node retire ${shellWord(name)} instead`,
   };

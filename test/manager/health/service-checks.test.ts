@@ -298,7 +298,7 @@ describe("the checks of services", () => {
     assert.deepEqual(told({ nodes, tasks: [task("running", MINUTE)] })[1], [
       "web.1 is on node n1, which is down",
       "it is replaced when its grace period is over",
-      "to replace it now: swarm node evict n1",
+      "if that machine is off, replace it now: swarm node evict n1",
     ]);
   });
 

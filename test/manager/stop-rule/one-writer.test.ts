@@ -90,6 +90,10 @@ describe("the stop rule: one writer", () => {
       [node = ""] = cluster.nodes("db");
     }
     const elsewhere = () => cluster.nodes("db").filter((one) => one !== node);
+    const needsEviction = async () =>
+      (await cluster.api.whatIf({ down: [node] }, cluster.call)).services.some(
+        (one) => one.name === "db" && one.needsEviction,
+      );
     const unguarded = () => countTasks(cluster.harness.store.view, ["db"])[0]?.unguardedShares;
 
     for (const [what, act] of Object.entries({
@@ -105,10 +109,26 @@ describe("the stop rule: one writer", () => {
         assert.deepEqual(elsewhere(), []);
         const why = await cluster.why(cluster.waiting("db")!);
         assert.match(why, new RegExp(`may still write to share.*swarm node evict ${node}$`));
+        assert.equal(await needsEviction(), true);
         await cluster.down(node, "evicted");
+        assert.equal(await needsEviction(), false);
         await cluster.pass(3);
         assert.equal(elsewhere().length, 1);
       });
+
+    it("cannot be deleted until its node is evicted", async () => {
+      await open("wait");
+      const ref = cluster.running("db")[0]!.id;
+      const remove = () => cluster.api.removeTask({ ref }, cluster.call);
+      await assert.rejects(remove(), /db\.1 may still write.*swarm service restart db$/);
+      await cluster.down(node);
+      await assert.rejects(remove(), new RegExp(`is off, first run: swarm node evict ${node}$`));
+      await cluster.pass(10);
+      assert.deepEqual(elsewhere(), []);
+      await cluster.down(node, "evicted");
+      await remove();
+      assert.equal(cluster.harness.store.view.task.get(ref), undefined);
+    });
 
     it("keeps running when the node returns", async () => {
       await open("wait");
