@@ -2,10 +2,12 @@ import { existsSync } from "node:fs";
 import fs from "node:fs/promises";
 import path from "node:path";
 import type { NamedInterfaces } from "../api/swarm-node.ts";
+import { WRITABLE_FILES_DIR } from "../contract/views/changed-files.ts";
 import { isErrnoException, onErrno } from "../lib/errno.ts";
 import { failedPrecondition, messageOf, onCode, SwarmError } from "../lib/errors.ts";
 import { refuseNewer } from "../lib/file-format.ts";
 import { removeStates, settleState } from "../raft/shell/offline/replaced-state.ts";
+import { removeUnchanged } from "../worker/runtime/docker/writable-files.ts";
 import { convertMembership, convertStateDir } from "./conversions.ts";
 import { STATE_FORMATS } from "./formats.ts";
 import { replaceFile } from "../lib/durable-file.ts";
@@ -49,10 +51,15 @@ const LEAVING_FILE = "leaving";
 /** The directories of a membership, without the manager's state. Sockets, logs and other files are not part of it. */
 const MEMBERSHIP_DIRS = ["certificates", "changes", "changes.replaced", "runtime", "worker"];
 /**
- * Data written by tasks, inside the directories above: local volumes, and cluster volumes that may still be
- * mounted. None of it is deleted, as Docker deletes no volumes of a node that leaves.
+ * Data written by tasks, inside the directories above: local volumes, changed files, and cluster volumes that may
+ * still be mounted. None of it is deleted, as Docker deletes no volumes of a node that leaves.
  */
-const DATA_DIRS = ["runtime/processes/volumes", "runtime/file-volumes", "worker/volumes"];
+const DATA_DIRS = [
+  "runtime/processes/volumes",
+  "runtime/file-volumes",
+  WRITABLE_FILES_DIR,
+  "worker/volumes",
+];
 
 /** Start time of a process in clock ticks, to detect a reused pid. */
 async function startTime(pid: number): Promise<string | undefined> {
@@ -152,10 +159,11 @@ export class StateDir {
   /**
    * Deletes the membership file first and everything else of the membership after it, so that a crash in between
    * leaves a node without a swarm, not half of one. Other files stay, since the user may keep things in the
-   * directory. So do the volumes of tasks.
+   * directory. So do the volumes of tasks, and the mounted files that they have changed.
    */
   async wipe(): Promise<void> {
     await fs.rm(this.join(MEMBERSHIP_FILE), { force: true });
+    removeUnchanged(this.join(WRITABLE_FILES_DIR));
     for (const name of MEMBERSHIP_DIRS) await this.#remove(name);
     await this.#remove(NOTIFICATIONS_FILE);
     await this.removeRaft();

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { hash } from "node:crypto";
 import { mkdir, mkdtemp, readdir, rm, symlink, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -68,6 +69,19 @@ describe("a state directory", () => {
     assert.equal(await state.load(), undefined);
     const left = ["audit.log", "photos", "swarmd.pid", "thesis.txt"];
     assert.deepEqual((await readdir(dir)).sort(), left);
+  });
+
+  it("keeps the mounted files that tasks have changed, and no unchanged copy", async () => {
+    const digest = hash("sha256", "first").slice(0, 24);
+    const changed = [`a.o.${digest}`, `a.o.${digest}.json`, `a.o.${digest}.left-1-2.${digest}`];
+    const copies = state.join("runtime/writable-files");
+    await mkdir(copies, { recursive: true });
+    for (const name of [...changed, `b.o.${digest}.json`, `c.o.${digest}.new`])
+      await writeFile(join(copies, name), "other");
+    await writeFile(join(copies, `b.o.${digest}`), "first");
+    await symlink(join(copies, changed[0]!), join(copies, `d.o.${digest}`));
+    await state.wipe();
+    assert.deepEqual((await readdir(copies)).sort(), changed);
   });
 
   it("keeps the data of local and still mounted volumes", async () => {

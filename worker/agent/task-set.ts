@@ -160,10 +160,10 @@ export class TaskSet {
     return isReported && this.runners().every(isOver);
   }
 
-  /** Whether a task with writable storage is running. */
+  /** Whether a task with writable storage has not ended. One that is starting writes already, and any other may start at once. */
   get hasWriters(): boolean {
     return this.runners().some(
-      ({ status, isWriter }) => status.state === TaskState.RUNNING && isWriter,
+      ({ status, isWriter }) => status.state <= TaskState.RUNNING && isWriter,
     );
   }
 

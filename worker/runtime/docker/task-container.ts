@@ -2,6 +2,7 @@ import type { ContainerInspectInfo } from "dockerode";
 import { sleep, type Cancel } from "../../../lib/clock.ts";
 import { failedPrecondition, isSwarmError } from "../../../lib/errors.ts";
 import { hasRestrictedPort } from "../../../model/restricted-ports.ts";
+import { hasEnded } from "../../../model/task-state.ts";
 import type { Task } from "../../../proto/generated.ts";
 import { ADDRESSES_PERIOD_MS } from "../../network/port-addresses.ts";
 import { PAUSE_WAIT_MS } from "../freezes.ts";
@@ -41,9 +42,12 @@ export class TaskContainer {
   #isRemoved = false;
   /** Those of a container with writable files, when it was last looked at. */
   #mounts: FileUser["Mounts"] | undefined;
+  /** Whether its files were settled after its end. Any later change to them is another task's. */
+  #isSettled: boolean;
 
   constructor(task: Task, context: ContainerContext, modules: DockerModules) {
     const known = task.status?.container ?? null;
+    this.#isSettled = hasEnded(task);
     const membership = task.networks.length > 0 ? modules.membership : undefined;
     this.view = new ContainerView(task.id, containerName(task), { ...modules, membership });
     this.setup = new ContainerSetup(task, this.view, context, modules);
@@ -174,7 +178,12 @@ export class TaskContainer {
       if (!this.#ended) await this.stop(signal, 0);
       await imageVolumes.handOn(signal);
     }
+    const isUnsettled = this.hasWritableFiles && !this.#isSettled;
+    const found = isUnsettled && (await this.view.look(signal));
+    if (found && found.State.Status !== "created") this.#mounts = found.Mounts;
     await this.setup.delete(signal, await imageVolumes.haveUnadoptedFiles());
+    // A task that ends by its removal, as on a node that leaves, may have changed a file as it stopped.
+    if (isUnsettled) await this.#settleFiles(false, signal);
     await imageVolumes.removeUnused(signal);
     this.view.unwatch();
     this.#modules.fileDir.remove(keyOf(this.#task));
@@ -250,11 +259,10 @@ export class TaskContainer {
   async #settleFiles(Running: boolean, signal: AbortSignal): Promise<WrittenFiles> {
     const Mounts = this.#mounts;
     if (!Mounts) return { imageVolumes: [], changedFiles: [], setAsideFiles: [] };
-    return await this.#modules.writableFiles.settle(
-      this.#task,
-      { Mounts, State: { Running } },
-      signal,
-    );
+    const container = { Mounts, State: { Running } };
+    const written = await this.#modules.writableFiles.settle(this.#task, container, signal);
+    this.#isSettled = !Running;
+    return written;
   }
 
   /** A restart gives the container a new network namespace, and leaves its sidecars in the old one. */

@@ -54,6 +54,15 @@ function isChanged(copy: string): boolean {
   return stat.size > COMPARED_BYTES_MAX || `.${digestOf(fs.readFileSync(copy))}` !== extname(copy);
 }
 
+/** Deletes all in `dir` but the changed copies and their notes, for a node that runs no tasks any more. */
+export function removeUnchanged(dir: string): void {
+  for (const name of fs.existsSync(dir) ? fs.readdirSync(dir) : []) {
+    const copy = join(dir, basename(name, NOTE_SUFFIX));
+    if (name.endsWith(UNFINISHED_SUFFIX) || !isChanged(copy))
+      fs.rmSync(join(dir, name), { recursive: true, force: true });
+  }
+}
+
 /** The owner and mode that were last asked for. Tasks may have changed the file's own. */
 const accessIn = (note: string): string | undefined =>
   tryOr(() => (JSON.parse(fs.readFileSync(note, "utf8")) as { access?: string }).access, undefined);

@@ -10,6 +10,7 @@ import { DockerController } from "../../../../worker/runtime/docker/docker-contr
 import type { DockerModules } from "../../../../worker/runtime/docker/docker-modules.ts";
 import type { OverlayNetworks } from "../../../../worker/runtime/docker/overlay-networks.ts";
 import type { Stops } from "../../../../worker/runtime/docker/stops.ts";
+import type { FileUser } from "../../../../worker/runtime/docker/writable-files.ts";
 import { Limit } from "../../../../lib/limit.ts";
 import { traceparentOf, type Span } from "../../../../lib/tracer.ts";
 import { stepSpan } from "../../../../model/service-trace.ts";
@@ -73,6 +74,42 @@ describe("a container's controller", () => {
     await again;
     assert.equal(deletions, 1);
   });
+
+  for (const [state, expected] of [
+    [TaskState.RUNNING, ["stop", "remove", "settle /copy false", "release"]],
+    [TaskState.SHUTDOWN, ["remove", "release"]],
+  ] as const)
+    it(`settles a task's files at its removal only if that ends it: ${state}`, async () => {
+      const steps: string[] = [];
+      const step = (name: string) => () => Promise.resolve(void steps.push(name));
+      const found = { State: { Status: "exited" }, Mounts: [{ Source: "/copy" }] };
+      const container = {
+        stop: step("stop"),
+        remove: step("remove"),
+        inspect: () => Promise.resolve(found),
+      };
+      const settle = (_: unknown, { Mounts, State }: FileUser) =>
+        step(`settle ${Mounts[0]?.Source} ${State.Running}`)();
+      const modules = {
+        ...WORKING,
+        clock: new SimClock(),
+        docker: { getContainer: () => container },
+        fileDir: new TaskFileDir(join(directory, "payloads")),
+        removals: new Limit(1),
+        stops: { run: (_id: string, stop: () => Promise<void>) => stop() },
+        writableFiles: { settle, release: step("release") },
+      } as unknown as DockerModules;
+      const spec = make("ContainerSpec", { writableSecrets: ["/a"] });
+      const writer = {
+        ...task,
+        spec: make("TaskSpec", { runtime: "container", container: spec }),
+        status: make("TaskStatus", { state }),
+      };
+      const given = { files: { secret: none, config: none, volume: none }, network: undefined };
+      const own = new DockerController(writer, taskScope(writer, node), given, modules);
+      await own.remove(new AbortController().signal, state === TaskState.RUNNING ? undefined : 0);
+      assert.deepEqual(steps, expected);
+    });
 
   it("traces the image step as a child span of the task's preparation", async () => {
     const spans: Span[] = [];
