@@ -28,6 +28,11 @@ export function isDeclaredData(target: string, declared: readonly string[]): boo
   return declared.some((one) => cleanPath(one) === cleanPath(target));
 }
 
+/** Whether a replica needs the files of a volume at `target`, given the `declared` targets of {@link DATA_LABEL}. */
+export function isDataTarget(target: string, declared: readonly string[] = []): boolean {
+  return !holdsNothing(target) || isDeclaredData(target, declared);
+}
+
 /** Whether a service with these labels writes data to the mount: to a named volume, or to a bind mount that holds data. */
 export function writesData(mount: Mount, labels: Readonly<Labels> | null | undefined): boolean {
   const { Type = "bind", Source = "", Target = "", ReadOnly } = mount;

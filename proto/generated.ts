@@ -3138,7 +3138,7 @@ export interface Task {
   readonly lacksRoom: boolean;
   /** A job's task that has ended, and whose directories a user has since said to be on the node in `origin.written_nodes`. Written only by `swarm volume choose`. */
   readonly hasOutdatedDirectories: boolean;
-  /** Those of `ContainerStatus.image_volumes` that the volume records include. Written only by manager/volumes, with those records. */
+  /** What the volume records include of the volumes that the spec does not name. Written only by manager/volumes, with those records. An entry is one of these: - The name of an image volume from `ContainerStatus.image_volumes`. - `NAME/filled`, while the task reports files in that image volume. - The name of a changed file's volume, from the same list. - The name of an anonymous volume in which a node of release 0.6.0 has listed files. It has no record of its own. */
   readonly recordedImageVolumes: readonly string[];
   /** `Service.starts` when the task was created. */
   readonly starts: number;

@@ -2,7 +2,7 @@
  * Image volumes: those that only an image declares, and mounts without a source (docs/decisions/0026-volume-records.md). No spec
  * names them: a task's node reports them, and their names say whose they are.
  */
-import { holdsNothing, isDeclaredData } from "../../contract/bind-mount.ts";
+import { isDataTarget } from "../../contract/bind-mount.ts";
 import { imageVolumeOwner, replicaInName } from "../../contract/image-volume.ts";
 import { isAnonymousName } from "../../contract/local-volume.ts";
 import type {
@@ -115,6 +115,5 @@ export function isAtDisposablePath(
   { imagePath }: VolumeCopy,
   service: Service | undefined,
 ): boolean {
-  if (imagePath === "" || !holdsNothing(imagePath)) return false;
-  return !isDeclaredData(imagePath, service?.spec?.task?.dataTargets ?? []);
+  return imagePath !== "" && !isDataTarget(imagePath, service?.spec?.task?.dataTargets);
 }

@@ -1,5 +1,5 @@
 /** The one description of what a task stores, and where (docs/volumes.md). */
-import { cleanPath, holdsNothing, isDeclaredData, mayHoldData } from "../../contract/bind-mount.ts";
+import { cleanPath, isDataTarget, isDeclaredData, mayHoldData } from "../../contract/bind-mount.ts";
 import { boundDirectory, isLocalVolume, isOnDisk } from "../../contract/local-volume.ts";
 import {
   BindSourceState,
@@ -116,9 +116,7 @@ function describe(spec: TaskSpec, site: Site): Storage {
   const directories = sourcesIn("directory");
   const needed = sourcesIn(
     "volume",
-    mounts.filter(
-      ({ target }) => !holdsNothing(target) || isDeclaredData(target, spec.dataTargets),
-    ),
+    mounts.filter(({ target }) => isDataTarget(target, spec.dataTargets)),
   );
   const written = [
     ...new Set([

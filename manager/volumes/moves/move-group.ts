@@ -25,7 +25,7 @@ import { tasksInSlot, volumeLookupOf } from "../../store/volume-lookup.ts";
 import { placeOf } from "../records/copy-draft.ts";
 import { hasOneTask, machineGroupOf } from "../../../model/data/linked-services.ts";
 import { sharesData } from "../../../model/data/shared-data.ts";
-import { cleanPath, holdsNothing, isDeclaredData } from "../../../contract/bind-mount.ts";
+import { cleanPath, isDataTarget } from "../../../contract/bind-mount.ts";
 import { imageVolumeAt } from "../../../contract/image-volume-at.ts";
 import { hasStarted } from "../../../model/data/volume-use.ts";
 import { allVolumesOf, imageReplicaOf, imageVolumesOf } from "../../../model/data/image-volumes.ts";
@@ -144,8 +144,7 @@ function anonymousTargets(task: Task, { listed }: NodeContents): readonly string
   const declared = hasStarted(task)
     ? taskMounts(task.spec).filter((mount) => isPerTask(mount) && !isKept(task, mount))
     : [];
-  const isData = (target: string): boolean =>
-    !holdsNothing(target) || isDeclaredData(target, task.spec?.dataTargets ?? []);
+  const isData = (target: string): boolean => isDataTarget(target, task.spec?.dataTargets);
   const targets = new Set([...declared, ...own].map(({ target }) => target).filter(isData));
   for (const { target, isEmpty, isRemote } of own) if (isEmpty || isRemote) targets.delete(target);
   return [...targets];

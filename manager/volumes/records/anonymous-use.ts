@@ -2,7 +2,7 @@
  * Outside Compose mode, a node of release 0.6.0 keeps no image volumes, but it lists the anonymous ones of its tasks. A replica with
  * files there waits for that node, where its task may still run, and where the files are handed on after the upgrade.
  */
-import { holdsNothing } from "../../../contract/bind-mount.ts";
+import { isDataTarget } from "../../../contract/bind-mount.ts";
 import { isAnonymousName } from "../../../contract/local-volume.ts";
 import { groupBy } from "../../../lib/group-by.ts";
 import { keepsImageVolumes } from "../../../model/capability.ts";
@@ -42,7 +42,10 @@ export function noteAnonymousFiles(
     const task = tx.view.task.get(taskId);
     if (task?.nodeId !== nodeId || !isUnreported(tx.view, task)) continue;
     const filled = own
-      .filter(({ isEmpty, isLocal, target }) => isLocal && !isEmpty && !holdsNothing(target))
+      .filter(
+        ({ isEmpty, isLocal, target }) =>
+          isLocal && !isEmpty && isDataTarget(target, task.spec?.dataTargets),
+      )
       .map(({ volume }) => volume?.name ?? "")
       .filter(isAnonymousName);
     const { recordedImageVolumes: before } = task;

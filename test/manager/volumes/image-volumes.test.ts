@@ -516,10 +516,13 @@ describe("a volume that only the image declares", () => {
   for (const [target, home] of [
     ["/data", undefined],
     ["/tmp", "node1"],
+    ["/var/log/audit", undefined],
   ] as const)
     it(`${home ? "lets its replica leave" : "makes its replica wait for"} a lost node of 0.6.0 that has listed anonymous files at ${target}`, async () => {
       cluster.harness.agents.imageVolumes = () => [];
-      await start();
+      const { spec, ...service } = serviceOf("shop_db");
+      const task = make("TaskSpec", { ...spec?.task, dataTargets: ["/var/log/audit"] });
+      await start({ ...service, spec: make("ServiceSpec", { ...spec, task }) });
       await cluster.harness.changeNode("node2", (node) => ({
         ...node,
         description: make("NodeDescription", { ...node.description, capabilityVersion: 1 }),

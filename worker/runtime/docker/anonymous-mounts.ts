@@ -2,7 +2,7 @@
 import { existsSync } from "node:fs";
 import { posix } from "node:path";
 import type { ContainerInspectInfo, HostConfig, MountSettings } from "dockerode";
-import { holdsNothing } from "../../../contract/bind-mount.ts";
+import { isDataTarget } from "../../../contract/bind-mount.ts";
 import { isAnonymousName } from "../../../contract/local-volume.ts";
 import { isKnownEmpty } from "../volume-swap.ts";
 
@@ -52,7 +52,9 @@ export async function hasFilesAt(path: string): Promise<boolean> {
 /** Whether removing the container with its anonymous volumes would delete data. */
 export async function hasAnonymousFiles(found: ContainerInspectInfo): Promise<boolean> {
   if (found.State.Status === "created") return false;
+  // The container's task is unknown, and `skep.data` may have named any of its mounts.
+  const declared = (found.HostConfig.Mounts ?? []).map(({ Target }) => Target);
   for (const { target, path } of anonymousVolumesOf(found))
-    if (!holdsNothing(target) && (await hasFilesAt(path))) return true;
+    if (isDataTarget(target, declared) && (await hasFilesAt(path))) return true;
   return false;
 }

@@ -12,7 +12,7 @@ import {
   STACK_LABEL,
   TASK_ID_LABEL,
 } from "../../../contract/api/labels.ts";
-import { holdsNothing, isDeclaredData } from "../../../contract/bind-mount.ts";
+import { isDataTarget } from "../../../contract/bind-mount.ts";
 import { imageVolumeAt } from "../../../contract/image-volume-at.ts";
 import { IMAGE_PATH_LABEL } from "../../../contract/image-volume.ts";
 import { isErrnoException } from "../../../lib/errno.ts";
@@ -240,7 +240,7 @@ export class ImageVolumes {
   }
 
   #holdsData(target: string): boolean {
-    return !holdsNothing(target) || isDeclaredData(target, this.#task.spec?.dataTargets ?? []);
+    return isDataTarget(target, this.#task.spec?.dataTargets);
   }
 
   #anonymousOf(found: ContainerInspectInfo): readonly AnonymousVolume[] {
