@@ -49,6 +49,9 @@ function detailsInText(message: string): ErrorDetails {
   return { ...pattern?.exec(message)?.groups, ...details };
 }
 
+const TOO_OLD =
+  "this swarmd does not know the request, and has not carried it out. It is probably older than this client. Next: swarm upgrade";
+
 /** Explains why a socket does not answer, by errno. */
 const REASON_BY_ERRNO: Readonly<Record<string, string>> = {
   ENOENT: "the socket does not exist",
@@ -71,7 +74,9 @@ export function refused(status: number, body: string, header = ""): SwarmError {
   const sent: ErrorDetails = Object.fromEntries(new URLSearchParams(header));
   const { code, ...details } = sent.reason ? sent : { ...detailsInText(text), ...sent };
   const known = CODES_OF_500.find((one) => one === code) ?? CODE_BY_STATUS[status] ?? "internal";
-  return new SwarmError(known, withNextStep(text, details), { details });
+  // Only swarmd sends the reason. Docker's text may mean that no release of it has the route.
+  const isTooOld = status === 404 && sent.reason === "unknown-request";
+  return new SwarmError(known, isTooOld ? TOO_OLD : withNextStep(text, details), { details });
 }
 
 /** Engines answer `{"message": …}`; a proxy in between may answer in plain text. */

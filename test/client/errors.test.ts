@@ -15,6 +15,14 @@ describe("the error for a refused request", () => {
     );
   });
 
+  it("asks for the upgrade of a swarmd that lacks a route, but not for that of Docker", () => {
+    const missing = body("page not found");
+    const error = refused(404, missing, "reason=unknown-request");
+    assert.deepEqual([error.code, error.details.reason], ["not-found", "unknown-request"]);
+    assert.match(error.message, /Next: swarm upgrade$/);
+    assert.equal(refused(404, missing).message, "page not found");
+  });
+
   it("reads the message of Docker, which sends no header", () => {
     const stale = body("rpc error: code = Unknown desc = update out of sequence");
     assert.equal(refused(500, stale).code, "out-of-sequence");
