@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
+import type { StackRecord } from "../../../contract/api/stack-record-types.ts";
 import { runDocker } from "../../docker/docker-cli.ts";
 import { until } from "../../system/cluster.ts";
 import type { Client, MixedSwarm } from "./mixed-swarm.ts";
@@ -28,13 +29,14 @@ export function useProjects(mixed: MixedSwarm): Projects {
     ["db", "web", "front"].map((one) => `${stack}_${one}`);
 
   /** Writes a project with a volume and a secret. Both the Compose file and the secret have the release. */
-  function write(stack: string, release: number): void {
-    const service = (more: object, labels: object = {}): object => ({
+  function write(stack: string, release: number, fronts = 0): void {
+    const service = (more: object, labels: object = {}, replicas = 1): object => ({
       image: "process",
       command: "sleep 100000",
       networks: ["host"],
       ...more,
       deploy: {
+        replicas,
         labels: { "skep.runtime": "process", ...labels },
         placement: { constraints: ["node.role==manager"] },
         update_config: { monitor: "1s" },
@@ -44,7 +46,7 @@ export function useProjects(mixed: MixedSwarm): Projects {
     const services = {
       db: service({ volumes: [`data:${mixed.nodeDirectory}`] }, backups),
       web: service({ secrets: ["conf"], environment: [`RELEASE=${release}`] }),
-      front: service({ networks: ["default"] }),
+      front: service({ networks: ["default"] }, {}, fronts),
     };
     fs.mkdirSync(mixed.file(stack), { recursive: true });
     fs.writeFileSync(mixed.file(stack, "web.conf"), `conf ${release}\n`);
@@ -59,7 +61,7 @@ export function useProjects(mixed: MixedSwarm): Projects {
     );
   }
 
-  /** These nodes have no engine and no overlays, so the tasks of the proxy and of `front`, which has the site, stay pending. */
+  /** These nodes have no engine and no overlays, so tasks of the proxy and of `front`, which has the site, would stay pending. */
   async function up(client: Client, stack: string, ...flags: readonly string[]): Promise<void> {
     const detach = client === "old" ? "--detach" : "--no-wait";
     await swarm(client, `up ${detach} --file ${fileOf(stack)}`, ...flags);
@@ -75,6 +77,10 @@ export function useProjects(mixed: MixedSwarm): Projects {
       );
       await cluster.running(name, 1);
     }
+    await until(`the release of ${stack} has rolled out`, async () => {
+      const record = await cluster.node("m1").get<Partial<StackRecord>>(`/skep/v1/stacks/${stack}`);
+      return record.Releases?.at(-1)?.State !== "rolling-out" || undefined;
+    });
   }
 
   async function rollBack(client: Client, stack: string): Promise<void> {
@@ -149,11 +155,21 @@ export function useProjects(mixed: MixedSwarm): Projects {
     assert.deepEqual([code, await stateOf(stack)], [1, before], line);
   }
 
+  /** The commands whose requests the managers store. */
+  async function assertIntentsRefused(stack: string): Promise<void> {
+    for (const verb of ["stop", "start", "restart"]) {
+      await assertRefused(stack, `${verb} ${stack}_web`);
+      await assertRefused(stack, `compose --file ${fileOf(stack)} ${verb}`);
+    }
+    await assertRefused(stack, `compose --file ${fileOf(stack)} down`);
+    await assertRefused(stack, `stack rm ${stack}`);
+  }
+
   function itAsksForUpgrade(): void {
     it("the new command changes no project, and asks for the upgrade", async () => {
       await assertRefused("wiki", `up --no-wait --file ${fileOf("wiki")}`);
-      for (const line of ["stack rollback --detach wiki", "stop wiki_web", "stack rm wiki"])
-        await assertRefused("wiki", line);
+      await assertRefused("wiki", "stack rollback --detach wiki");
+      await assertIntentsRefused("wiki");
     });
 
     it("the old command deploys, rolls back and removes a project", async () => {
@@ -196,6 +212,19 @@ export function useProjects(mixed: MixedSwarm): Projects {
       await assertUnchangedBy("new", "wiki");
       await rollBack("old", "wiki");
       await assertRuns("wiki", 1);
+    });
+
+    it("a rollback to a release that has never served needs --force", async () => {
+      for (const release of [1, 2]) {
+        write("idle", release, 1);
+        await swarm("new", `up --no-wait --file ${fileOf("idle")}`);
+      }
+      const { code, err } = await mixed.attempt("new", "m1", "stack rollback --detach idle");
+      assert.match(err, /had failed or had not run.*add --force/);
+      assert.equal(code, 1);
+      await swarm("new", "stack rollback --detach --force idle");
+      assert.match(await swarm("new", "stack cat idle"), /RELEASE=1/);
+      await assertRemovedBy("new", "idle");
     });
 
     it("the commands take turns on one project", async () => {

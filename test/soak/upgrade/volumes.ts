@@ -25,11 +25,11 @@ export function useVolumes(mixed: MixedSwarm): Volumes {
     await swarm(
       "service create -q --name ledger --runtime process --mount source=ledger,target=/mnt -- sleep 100000",
     );
-    // No set may expire, and none is due.
+    // No set may expire, and none is due. A worker of the release cannot pause a process, so backups stop it.
     await mixed.swarm(
       "old",
       "m1",
-      "service update -q ledger --label-add skep.backup.keep=50 --label-add",
+      "service update -q ledger --label-add skep.backup.keep=50 --label-add skep.backup.stop=true --label-add",
       "skep.backup.schedule=0 3 1 1 *",
     );
     rows = await append("old", "m1", "first");
