@@ -52,7 +52,12 @@ export function hasRightsOf(person: Person, other: Person): boolean {
   return hasRole(person, other.role) && (person.label === "" || person.label === other.label);
 }
 
+/** Whether no team or label limits `person`, whatever the role. */
+export function seesWholeSwarm({ label, team, mustChooseTeam }: Person): boolean {
+  return label === "" && !team && !mustChooseTeam;
+}
+
 /** Whether `person` is an admin whom no team or label limits. */
-export function isWholeAdmin({ role, label, team, mustChooseTeam }: Person): boolean {
-  return role === "admin" && label === "" && !team && !mustChooseTeam;
+export function isWholeAdmin(person: Person): boolean {
+  return person.role === "admin" && seesWholeSwarm(person);
 }

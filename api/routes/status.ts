@@ -20,7 +20,7 @@ import { empty, json, list, type Handlers } from "../route.ts";
 import type { ManagerAnswer } from "../swarm-node.ts";
 import { some, timeText } from "../translate/common.ts";
 import { lostAddressJson, conditionJson } from "../translate/node.ts";
-import { isWholeAdmin, type Person } from "../access/person.ts";
+import { isWholeAdmin, seesWholeSwarm, type Person } from "../access/person.ts";
 
 function diskJson(disk: DiskReport | null): Skep.Disk {
   const { freeBytes, neededBytes, syncNs, err } = disk ?? make("DiskReport");
@@ -57,8 +57,7 @@ function stateBackupJson(report: StateBackupReport | null): Skep.StateBackup | u
 function withoutDetails(manager: Skep.Manager, person: Person): Skep.Manager {
   const { Report: report } = manager;
   if (!report) return manager;
-  const seesAll = isWholeAdmin({ ...person, role: "admin" });
-  const StateBackup = seesAll ? report.StateBackup : undefined;
+  const StateBackup = seesWholeSwarm(person) ? report.StateBackup : undefined;
   const byLoop = new Map(
     report.Faults?.toReversed().map(({ Loop, Since, Times }) => [Loop, { Loop, Since, Times }]),
   );
