@@ -45,12 +45,16 @@ export async function findPin(
   }
   const [tag = "", pinned] = before.image.split("@");
   const isKept = pinned !== undefined && withDefaultTag(tag) === withDefaultTag(image);
-  const built = await findBuilt(sources, image, isKept ? before.image : undefined);
+  const copies = await sources.copies(image);
+  const built = await findBuilt(sources, copies, isKept ? before.image : undefined);
   if (built) {
     const { ID, OS, Architecture, NodeID } = built;
+    const choice = copies.some((one) => contentOf(one) !== contentOf(built))
+      ? " The nodes have different images of that name, and none was tagged later than this one."
+      : "";
     return {
       pin: { image: `${withDefaultTag(image)}@${ID}`, platforms: [{ OS, Architecture }] },
-      note: `No registry has answered for ${image}: using the image of node ${await sources.nodeName(NodeID)}.`,
+      note: `No registry has answered for ${image}: using the image of node ${await sources.nodeName(NodeID)}.${choice}`,
     };
   }
   const warning =
@@ -62,27 +66,33 @@ export async function findPin(
   return { pin: isKept ? before : undefined, warning };
 }
 
+const contentOf = ({ ID, ConfigID }: NodeImage): string => ConfigID ?? ID;
+
 /**
- * The image most recently tagged with this name. A local image must not replace one whose registry is merely down, so
- * there is no result if a copy or the service's current image comes from a registry, nor if the service already has
- * that image under its manifest digest.
+ * The copy that was tagged last. Of those tagged at the same time it is the service's own, or else that with the lowest ID, so
+ * the order of the nodes' answers does not matter. A local image must not replace one whose registry is merely down, so there is
+ * no result if a copy or the service's current image comes from a registry, nor if the service already has that image under
+ * its manifest digest.
  */
 async function findBuilt(
   sources: ImageSources,
-  image: string,
+  copies: readonly NodeImage[],
   before?: string,
 ): Promise<NodeImage | undefined> {
-  const copies = await sources.copies(image);
+  const pinned = before && pinnedId(before);
   const taggedAt = ({ TaggedAt = "" }: NodeImage): string => TaggedAt;
-  const [last] = copies.toSorted((a, b) => taggedAt(b).localeCompare(taggedAt(a)));
+  const [last] = copies.toSorted(
+    (a, b) =>
+      taggedAt(b).localeCompare(taggedAt(a)) ||
+      Number(b.ID === pinned) - Number(a.ID === pinned) ||
+      a.ID.localeCompare(b.ID),
+  );
   // Nodes of different architectures each need their own build.
   const isAlike = ({ Architecture, Digests }: NodeImage): boolean =>
     Architecture === last?.Architecture && Digests.length === 0;
   if (!last || !copies.every(isAlike)) return undefined;
   if (before === undefined) return last;
   const earlier = await sources.copies(before);
-  const pinned = pinnedId(before);
-  const contentOf = ({ ID, ConfigID }: NodeImage): string => ConfigID ?? ID;
   const kept = (await sources.kept()).find(({ Image }) => Image === before);
   // The service's image is newer, and lost or out of reach.
   if (earlier.length === 0 && taggedAt(last) < (kept?.TaggedAt ?? "")) return undefined;

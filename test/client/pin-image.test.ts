@@ -157,6 +157,21 @@ describe("an image that is in no registry", () => {
     assert.equal(image, `${IMAGE}@${digest("3")}`);
   });
 
+  it("does not depend on the order of copies that were tagged at the same time", async () => {
+    const [a, b] = ["1", "2"].map((digit) => copy(digit, { TaggedAt: copy("5").TaggedAt }));
+    for (const Images of [
+      [a!, b!],
+      [b!, a!],
+    ]) {
+      assert.equal(await updated({ Images }), `${IMAGE}@${digest("1")}`);
+      await api.close();
+    }
+    const own = `${IMAGE}@${digest("2")}`;
+    assert.equal(await updated({ Images: [a!, b!] }, own, [b!]), own);
+    const { err } = await runSwarm(["service", "create", "-d", IMAGE], api);
+    assert.match(err, /node node1\. The nodes have different images of that name/);
+  });
+
   it("is announced with the name of its node, or with the ID if that cannot be read", async () => {
     await updated({ Images: [copy("1")] });
     const create = async () => (await runSwarm(["service", "create", "-d", IMAGE], api)).err;
