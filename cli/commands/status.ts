@@ -5,7 +5,6 @@ import {
   type Status,
   type StatusFacts,
 } from "../../client/views/status.ts";
-import { serviceName } from "../../contract/views/swarm.ts";
 import { abortable } from "../../lib/abort.ts";
 import { namesText } from "../../lib/counted.ts";
 import { deadline } from "../../lib/deadline.ts";
@@ -35,18 +34,11 @@ export function addStatus(command: SwarmCommand, context: Context): void {
       printAnswer(status, flags, text, context);
       if (areProjectsKnown && status.Attention.length > 0)
         context.err.write(await roleNote(command, context));
-      // A script must not take a state that is not known for a good one, nor a service that does not serve yet.
-      const owners = [...status.Projects, ...status.Services];
-      const rows = [...owners, ...(isOne ? [] : status.Nodes)];
+      // A script must not take a state that is not known for a good one.
+      const rows = [...status.Projects, ...status.Services, ...(isOne ? [] : status.Nodes)];
       const states = new Set(rows.map(({ Health }) => Health.State));
-      const idle = owners
-        .flatMap(({ Services }) => Services)
-        .filter(({ Ready, Wanted }) => Wanted > 0 && !Ready);
-      // A stop for a backup is planned. One that lasts too long is a finding.
-      const copied = new Set(facts.services?.filter((one) => one.HeldSlots).map(serviceName));
       const isInDoubt =
         facts.failure !== undefined ||
-        idle.some(({ Name }) => !copied.has(Name)) ||
         states.has("unknown") ||
         states.has("warning") ||
         states.has("broken");

@@ -324,19 +324,21 @@ function short({ service, name, word, stopped }: Examined, isStarting: boolean):
   };
 }
 
-/** A site that is down although no other finding says why, as while a backup has stopped its only replica. */
-function unserved({ service, name, word, downSites: [site] }: Examined): Found | undefined {
+/** A service or site that is down although no other finding says why. A brief stop for a backup is told only for a site. */
+function unserved(examined: Examined, isDown: boolean): Found | undefined {
+  const { service, name, word, stopped, downSites } = examined;
+  const [site] = downSites;
+  const wanted = (service.ServiceStatus?.DesiredTasks ?? 0) - completedOf(service);
+  if (!site && !(isDown && wanted > 0 && stopped === 0)) return undefined;
   const isHeld = Boolean(service.HeldSlots?.length);
   const isUpdating = ["updating", "rollback_started"].includes(service.UpdateStatus?.State ?? "");
-  return (
-    site && {
-      Code: "tasks-missing",
-      Level: isHeld || isUpdating ? "note" : "broken",
-      Cause: `service ${name} ${isHeld ? "is stopped while its volumes are copied" : "has no ready task"}`,
-      Evidence: `${site.URL} is down`,
-      Next: `swarm service ps ${word}`,
-    }
-  );
+  return {
+    Code: "tasks-missing",
+    Level: isHeld || isUpdating ? "note" : "broken",
+    Cause: `service ${name} ${isHeld ? "is stopped while its volumes are copied" : "has no ready task"}`,
+    Evidence: site ? `${site.URL} is down` : `0 of ${wanted} are ready`,
+    Next: `swarm service ps ${word}`,
+  };
 }
 
 /** If the swarm has undone only this service's part of a release, the finding names the others, and the command that rolls them back. */
@@ -437,7 +439,7 @@ function findingsOf(examined: Examined): readonly KnownFinding[] {
   const isOutageTold = findings.some(
     ({ Code, Level }) => Level === "broken" || OF_STARTS.has(Code),
   );
-  const outage = isOutageTold ? undefined : unserved(examined);
+  const outage = isOutageTold ? undefined : unserved(examined, isDown);
   return outage ? [...findings, { Level: "broken", Subject, ...outage }] : findings;
 }
 

@@ -62,6 +62,22 @@ describe("swarm status", () => {
     assert.match(err, /there is no project shpo\. You can see blog, shop\./);
   });
 
+  it("exits with 0 during the first start of a service, unless that takes long", async () => {
+    const after = (agoMs: number): Promise<Run> => {
+      const [blog, db, web] = MORNING.services as [Service, Service, Service];
+      const ServiceStatus = { RunningTasks: 0, DesiredTasks: 1 };
+      const facts = answersOf({
+        services: [blog, { ...db, ServiceStatus }, web],
+        tasks: [task("starting", agoMs, { ServiceID: "shop_db", NodeID: "m1" })],
+      });
+      return run("status shop", facts);
+    };
+    const { status, out } = await after(SECOND);
+    assert.match(out, /^shop_db +starting +0\/1$/m);
+    assert.equal(status, 0, out);
+    assert.equal((await after(5 * MINUTE)).status, 2);
+  });
+
   it("exits with 0 while a backup has stopped a database, unless that takes long", async () => {
     const during = (agoMs: number): Promise<Run> => {
       const [blog, db, web] = MORNING.services as [Service, Service, Service];

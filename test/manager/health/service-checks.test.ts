@@ -100,6 +100,22 @@ describe("the checks of services", () => {
     assert.deepEqual(levels(90 * MINUTE, [web, needing]), ["service-exited warning"]);
   });
 
+  it("report a service without a ready task, even if no task shows why", () => {
+    const found = (
+      ServiceStatus: NonNullable<Service["ServiceStatus"]>,
+      tasks: Swarm["tasks"] = [],
+    ) =>
+      findingsIn(swarm({ services: [service("web", { ServiceStatus })], tasks })).map(
+        ({ Level, Cause }) => `${Level}: ${Cause}`,
+      );
+    assert.deepEqual(found({ RunningTasks: 1, NotReadyTasks: 1, DesiredTasks: 1 }), [
+      "broken: service web has no ready task",
+    ]);
+    assert.deepEqual(found({ RunningTasks: 0, DesiredTasks: 1 }, [task("starting", SECOND)]), [
+      "note: service web is starting",
+    ]);
+  });
+
   it("say how many tasks are not ready", () => {
     const tasks = [1, 2].map((Slot) => task("running", 9 * MINUTE, { Slot, NotReady: "503" }));
     assert.deepEqual(
