@@ -50,6 +50,7 @@ export function readDeployment(
     planned: body.Planned || undefined,
     consent: body.Consent || (body.Planned ? "plan" : "none"),
     oneOff: body.OneOff || undefined,
+    noRecreate: body.NoRecreate,
     prune: body.Prune,
     sparesInactive: body.SparesInactive,
     changesMode: body.ChangesMode,

@@ -1,7 +1,7 @@
 /** What the flags of `up` and `create` change in the services of the files. */
 import { serviceNameOf } from "../../compose/objects.ts";
 import type { Stack } from "../../compose/load.ts";
-import { scaled } from "../../client/calls/edit-service.ts";
+import { scaled } from "../../contract/views/mode.ts";
 import { stoppedSpec } from "../../contract/views/stopped.ts";
 import { withTask } from "../../contract/api/extra-containers.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";

@@ -12,6 +12,8 @@ import type { Project, ProjectService } from "./project.ts";
 export interface Selection {
   readonly project: Project;
   readonly services: readonly ProjectService[];
+  /** Whether the deployed ones among them take nothing from the files. @default false */
+  readonly keepsDeployed?: boolean;
 }
 
 export interface ProjectDeployment extends ApplyFlags {
@@ -22,9 +24,10 @@ export interface ProjectDeployment extends ApplyFlags {
   readonly adjust?: (stack: Stack) => Stack;
 }
 
-function narrowed(stack: Stack, { project, services }: Selection): Stack {
+function narrowed(stack: Stack, { project, services, keepsDeployed }: Selection): Stack {
   const deployed = project.services.flatMap((one) => (one.deployed ? one.name : []));
-  return selectServices(stack, new Set(services.map(({ name }) => name)), new Set(deployed));
+  const selected = services.filter((one) => !(keepsDeployed && one.deployed));
+  return selectServices(stack, new Set(selected.map(({ name }) => name)), new Set(deployed));
 }
 
 /** Reads the project's files in full, with the images of its services. Nothing is deployed. */

@@ -8,7 +8,12 @@ import {
   waitsForVolumes,
 } from "../../contract/views/volumes.ts";
 import type { Stack } from "../../compose/load.ts";
-import type { Deployed, StackPlan, ResolveImage } from "../../contract/api/stack-types.ts";
+import type {
+  Deployed,
+  NoRecreate,
+  StackPlan,
+  ResolveImage,
+} from "../../contract/api/stack-types.ts";
 import { onCode } from "../../lib/errors.ts";
 import { confirm as askToConfirm } from "../confirm.ts";
 import type { Context } from "../context.ts";
@@ -31,6 +36,7 @@ export interface ApplyFlags {
   readonly detach?: boolean;
   readonly https?: readonly string[];
   readonly httpsOption?: readonly string[];
+  readonly noRecreate?: NoRecreate;
   readonly plan?: boolean;
   /** The id of the only plan that may be applied. */
   readonly planned?: string;
@@ -86,6 +92,7 @@ export async function applyStack(
     changesMode: flags.compose !== undefined,
     https: flags.https,
     httpsOptions: flags.httpsOption,
+    noRecreate: flags.noRecreate,
     planned,
     consent: yes ? ("all" as const) : undefined,
   };

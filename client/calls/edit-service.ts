@@ -1,7 +1,6 @@
 /** Changes of a single part of a service. */
 import { mapContainers, withContainer } from "../../contract/api/extra-containers.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
-import { invalid } from "../../lib/errors.ts";
 import type { Requests } from "../api.ts";
 import { readModifyWrite, type Retrying } from "./read-modify-write.ts";
 import { readService, writeService, type WriteOptions } from "./services.ts";
@@ -19,15 +18,6 @@ export function editService(
     const warnings = await writeService(api, service, await edit(service.Spec), options);
     return { id: service.ID, warnings };
   }, retrying);
-}
-
-export function scaled(spec: ServiceSpec, replicas: number): ServiceSpec {
-  const { Replicated, ReplicatedJob } = spec.Mode ?? {};
-  if (Replicated) return { ...spec, Mode: { Replicated: { Replicas: replicas } } };
-  if (ReplicatedJob)
-    return { ...spec, Mode: { ReplicatedJob: { ...ReplicatedJob, TotalCompletions: replicas } } };
-  const text = `${spec.Name}: scale can only be used with replicated or replicated-job mode`;
-  throw invalid(text);
 }
 
 /** The spec with the secret or config of id `old` replaced, at the same path, in every container. */

@@ -36,15 +36,14 @@ export async function createService(
   return { ID, Warnings: Warnings ?? [] };
 }
 
-/** The effects of writing `spec` to `service`, or of creating it. With `check`, it is only validated. */
+/** The effects of writing `spec` to `service`, or of creating it. */
 export function planService(
   api: Requests,
   service: Service | undefined,
   spec: ServiceSpec,
-  check?: true,
 ): Promise<ServicePlan> {
   const body = withRemovals(spec, service);
-  return send(api, "POST /skep/v1/services/plan", { query: { id: service?.ID, check }, body });
+  return send(api, "POST /skep/v1/services/plan", { query: { id: service?.ID }, body });
 }
 
 /** Writes a service's changed spec. Fails when the service has changed since it was read. */

@@ -47,6 +47,7 @@ export interface LocalOptions extends DeployOptions {
   readonly local?: LocalFacts;
   readonly consent?: StackRequest["Consent"];
   readonly oneOff?: string;
+  readonly noRecreate?: StackRequest["NoRecreate"];
 }
 
 export type StackReply = DeployedStack | PlannedStack | StackQuestions;
@@ -122,6 +123,7 @@ export async function sendStack(
     Planned: options.planned,
     Consent: options.consent,
     OneOff: options.oneOff,
+    NoRecreate: options.noRecreate,
   };
   const route = `POST /skep/v1/stacks/:name${action === "plan" ? "/plan" : ""}` as const;
   const reply = await send(api, route, { name: stack.name, body }).catch((error: unknown) =>

@@ -13,6 +13,16 @@ export type ResolveImage = "always" | "changed" | "never";
 /** The key of the answer that applies to every volume without one of its own. */
 export const ALL_VOLUMES = "*";
 
+/** The deployed services of `up --no-recreate`. */
+export interface NoRecreate {
+  /** Their full names. */
+  readonly Services: readonly string[];
+  /** New numbers of replicas for some of them. */
+  readonly Scales: readonly { readonly Name: string; readonly Replicas: number }[];
+  /** Starts those that are stopped, or whose tasks have all ended. */
+  readonly Starts: boolean;
+}
+
 /** A stack with everything that it needs, as `Files` or as `Project`: the server reads neither its own files nor its environment. */
 export interface StackRequest {
   /** Every file that is needed; 1 MiB in total. */
@@ -35,6 +45,8 @@ export interface StackRequest {
   readonly Prune?: boolean;
   /** With `Prune`: the services of profiles that are off stay. */
   readonly SparesInactive?: boolean;
+  /** With `Project`: deployed services that take nothing from the files, and are only scaled or started. */
+  readonly NoRecreate?: NoRecreate;
   /** The stack may enter or leave Compose mode. */
   readonly ChangesMode?: boolean;
   /** Sites beside those in the files, like `web=shop.example.com:8000`; by default those of the last deployment. */

@@ -1,7 +1,8 @@
 import { counted, namesText } from "../../lib/counted.ts";
 import { MAIN_CONTAINER, withContainer } from "../../contract/api/extra-containers.ts";
 import { callTo, send, type Requests } from "../../client/api.ts";
-import { editService, scaled } from "../../client/calls/edit-service.ts";
+import { editService } from "../../client/calls/edit-service.ts";
+import { scaled } from "../../contract/views/mode.ts";
 import { pinImages } from "../../client/calls/pin-image.ts";
 import { readModifyWrite } from "../../client/calls/read-modify-write.ts";
 import { differs, returnText, revisionBefore } from "../../contract/views/rollback-target.ts";

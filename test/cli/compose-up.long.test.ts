@@ -140,6 +140,33 @@ describe("the flags of swarm compose up", function () {
     assert.equal(running(), "db web web web");
   });
 
+  it("runs with --no-recreate what has ended, and starts nothing whose dependency is missing", async () => {
+    const waits = "depends_on: { migrate: { condition: service_completed_successfully } }";
+    rig.project(service("migrate") + service("once", 'restart: "no"') + service("web", waits));
+    rig.cluster.fate = (task) =>
+      nameOf(task) === "web" ? {} : { ends: { state: TaskState.COMPLETE, afterMs: 0 } };
+    await up("-d");
+    await eventually("the others have ended", () =>
+      tasks().every((one) => nameOf(one) === "web" || one.status?.state === TaskState.COMPLETE),
+    );
+    const known = new Set(tasks().map(({ id }) => id));
+    const added = () => tasks().flatMap((one) => (known.has(one.id) ? [] : nameOf(one)));
+    assert.match(
+      await up("--no-recreate --dry-run"),
+      /shop_migrate[^]*shop_once|shop_once[^]*shop_migrate/,
+    );
+    assert.deepEqual(added(), []);
+    await up("-d --no-recreate");
+    assert.deepEqual(added().toSorted(), ["migrate", "once"]);
+    await rig.compose("stop web");
+    await rig.compose("rm -f migrate");
+    for (const flags of ["--dry-run", "-d"])
+      assert.match(
+        await up(`${flags} --no-recreate --no-deps web`, 1),
+        /missing dependency shop_migrate/,
+      );
+  });
+
   it("takes no service of a profile for an orphan", async () => {
     rig.project(SHOP + service("tool", "profiles: [tools]"));
     await up("-d tool");
@@ -174,7 +201,7 @@ describe("the flags of swarm compose up", function () {
     assert.match(await up("--no-recreate --scale web=1 --dry-run"), /Nothing would change/);
     await rig.compose("stop db");
     const plan = await up("--no-recreate --scale web=5 --dry-run");
-    assert.match(plan, /shop_web would be scaled to 5.*\n.*shop_db would be started/);
+    assert.match(plan, /shop_db\n +is stopped, and starts[^]*shop_web[^]*Replicas.* 1 .* 5/);
     assert.doesNotMatch(plan, /Nothing would change/);
     assert.equal(running(), "web");
   });

@@ -57,10 +57,31 @@ describe("the requests of a deployment", function () {
     await rig.deploy();
     const replicas = async () => (await rig.specs())[0]?.Mode?.Replicated?.Replicas;
     const line = "up -d --pull never --no-recreate --scale web=5";
-    assert.match(await rig.compose(`${line} --dry-run`), /shop_web would be scaled to 5/);
+    assert.match(await rig.compose(`${line} --dry-run`, 0, watched()), /Replicas.* 1 .* 5/);
     assert.equal(await replicas(), 1);
-    await rig.compose(line);
+    await rig.compose(line, 0, watched());
     assert.equal(await replicas(), 5);
+    assert.deepEqual(
+      posts.map(({ path }) => path),
+      ["/skep/v1/stacks/shop/plan", "/skep/v1/stacks/shop"],
+    );
+    assert.deepEqual(posts[0]?.body, posts[1]?.body);
+  });
+
+  it("take nothing from changed files for a service that --no-recreate scales", async () => {
+    const env = (KEY: string): World => ({ env: { KEY } });
+    for (const image of ["web:0", "web:1"]) {
+      rig.project(SHOP.replace("web:1", image));
+      await rig.deploy("", 0, env("first"));
+    }
+    const lines = ["secret ls -q", "stack cat shop", "stack ls --format {{.Release}}"];
+    const withoutState = async (line: string) => (await rig.swarm(line)).replace(/ \(.*\)$/m, "");
+    const stored = () => Promise.all(lines.map(withoutState));
+    const [[spec], before] = [await rig.specs(), await stored()];
+    rig.project(SHOP.replace("web:1", "web:2"));
+    await rig.compose("up -d --pull never --no-recreate --scale web=0", 0, env("second"));
+    assert.deepEqual(await rig.specs(), [{ ...spec, Mode: { Replicated: { Replicas: 0 } } }]);
+    assert.deepEqual(await stored(), before);
   });
 
   it("put no value of a secret or of .env into the output or the log", async () => {
@@ -97,8 +118,12 @@ secrets: { a: { environment: KEY }, b: { file: key, ${secret} } }`;
       '  db: { image: "postgres:17", volumes: ["rows:/var/lib/postgresql/data"] }\nvolumes: { rows: }',
     );
     await rig.deploy();
+    rig.project(
+      '  new: { image: "new:1" }\n  db: { image: "postgres:17", volumes: ["rows:/var/lib/postgresql/data"] }\nvolumes: { rows: }',
+    );
     const line = "up -d --pull never --no-recreate --scale db=5";
     assert.equal(await rig.compose(`${line} --dry-run`, 1), await rig.compose(line, 1));
+    assert.equal(await rig.names(), "db");
   });
 
   it("need the list of volumes if the folder has data", async () => {

@@ -1,7 +1,8 @@
 /** What users do, and what goes wrong. To add an operation or a fault, add an entry to {@link OPERATIONS} or {@link FAULTS}. */
 import { ifFound, send } from "../../client/api.ts";
 import { setAvailability } from "../../client/calls/availability.ts";
-import { editService, scaled } from "../../client/calls/edit-service.ts";
+import { editService } from "../../client/calls/edit-service.ts";
+import { scaled } from "../../contract/views/mode.ts";
 import type { Retrying } from "../../client/calls/read-modify-write.ts";
 import { revisionBefore } from "../../contract/views/rollback-target.ts";
 import { readService, revisionsIfKept, writeService } from "../../client/calls/services.ts";

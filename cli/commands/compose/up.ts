@@ -1,11 +1,11 @@
 /** `swarm compose up`, `swarm up` and `swarm compose create`: `stack deploy --compose` with the flags of Compose. */
 import type { Option } from "commander";
-import { editService, scaled } from "../../../client/calls/edit-service.ts";
 import { hasEnded } from "../../../contract/views/snapshot.ts";
 import { isStopped, wantsNoTasks } from "../../../contract/views/stopped.ts";
 import { SCHEDULE_LABEL } from "../../../contract/api/labels.ts";
 import type { Service } from "../../../contract/api/service-types.ts";
 import type { Stack } from "../../../compose/load.ts";
+import { serviceName } from "../../../contract/views/swarm.ts";
 import { invalid } from "../../../lib/errors.ts";
 import type { SwarmCommand } from "../../command.ts";
 import {
@@ -17,7 +17,7 @@ import {
 } from "../../compose/adjustments.ts";
 import { attachFlags, Attachment, isAborting, type AttachFlags } from "../../compose/attach.ts";
 import { tasksOfAll } from "../../compose/containers.ts";
-import { deployProject } from "../../compose/deploy.ts";
+import { deployProject, type Selection } from "../../compose/deploy.ts";
 import {
   openProject,
   servicesNamed,
@@ -26,7 +26,7 @@ import {
   type ProjectService,
 } from "../../compose/project.ts";
 import { quietly } from "../../compose/quietly.ts";
-import { changeState, deployedOf } from "../../compose/stopping.ts";
+import { deployedOf } from "../../compose/stopping.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag, choiceFlag, listFlag, repeatedFlag, uintFlag } from "../../flags/option.ts";
 import { refusedFlags } from "../../flags/refused.ts";
@@ -34,7 +34,6 @@ import type { ApplyFlags } from "../../stack/apply.ts";
 import { detailedExitFlag, withDetailedExit } from "../../stack/detailed-exit.ts";
 import { addApplyFlags, buildingFor, dataFlag } from "../stack/deploy.ts";
 import type { ResolveImage } from "../../../contract/api/stack-types.ts";
-import { planService } from "../../../client/calls/services.ts";
 
 interface Flags extends ApplyFlags, AttachFlags {
   readonly alwaysRecreateDeps?: boolean;
@@ -103,7 +102,7 @@ function adjusted(stack: Stack, flags: Flags, scope: Scope | undefined): Stack {
 async function deploy(
   command: SwarmCommand,
   flags: Flags,
-  { scope, only }: { readonly scope: Scope | undefined; readonly only: Scope | undefined },
+  { scope, only }: { readonly scope: Scope | undefined; readonly only: Selection | undefined },
   context: Context,
 ): Promise<void> {
   const building = flags.build === false ? "existing" : buildingFor(flags);
@@ -111,66 +110,27 @@ async function deploy(
   await deployProject(command, { ...flags, building, only, adjust }, context);
 }
 
-/** For `--no-recreate`: creates the missing services, scales the others, and then starts all in their order. */
+/** For `--no-recreate`: one deployment creates the missing services, and scales and starts the others. */
 async function complete(
   command: SwarmCommand,
   flags: Flags,
   scope: Scope,
   context: Context,
 ): Promise<void> {
-  const { project, named, services } = scope;
-  const missing = services.filter(({ deployed }) => !deployed);
-  const isDeployed = ([key]: Scale): boolean =>
-    services.some((one) => one.key === key && one.deployed);
-  const scale = flags.scale?.filter((one) => !isDeployed(one)) ?? [];
-  const deploys = missing.length + scale.length > 0 || flags.prune;
-  if (deploys) {
-    const only = { ...scope, services: missing, idle: missing };
-    await deploy(
-      command,
-      { ...flags, scale, start: false, detach: true },
-      { scope: only, only },
-      context,
-    );
-  }
-  const rescaled = (flags.scale?.filter(isDeployed) ?? []).flatMap(([key, count]) =>
-    deployedOf(servicesNamed(project, [key]))
-      .filter(({ Spec }) => count !== Spec.Mode?.Replicated?.Replicas)
-      .map((service) => ({ service, count })),
-  );
-  for (const { service, count } of rescaled)
-    if (flags.plan) await planService(project.api, service, scaled(service.Spec, count), true);
-    else await editService(project.api, service.ID, (spec) => scaled(spec, count), context);
-  if (flags.plan) {
-    const changes = [
-      ...rescaled.map(
-        ({ service, count }) => `Service ${service.Spec.Name} would be scaled to ${count}.\n`,
-      ),
-      ...deployedOf(flags.start === false ? [] : services)
-        .filter(({ Spec }) => isStopped(Spec))
-        .map(({ Spec }) => `Service ${Spec.Name} would be started.\n`),
-    ];
-    return context.out.write(changes.join("") || (deploys ? "" : "Nothing would change.\n"));
-  }
-  if (flags.build && missing.length < services.length)
+  const deployedAs = (key: string): readonly Service[] =>
+    deployedOf(scope.services.filter((one) => one.key === key));
+  const noRecreate = {
+    Services: deployedOf(scope.services).map(serviceName),
+    Scales: (flags.scale ?? []).flatMap(([key, Replicas]) =>
+      deployedAs(key).map((one) => ({ Name: serviceName(one), Replicas })),
+    ),
+    Starts: flags.start !== false,
+  };
+  const scale = flags.scale?.filter(([key]) => deployedAs(key).length === 0) ?? [];
+  if (flags.build && noRecreate.Services.length > 0)
     context.err.write("Note: with --no-recreate, no image is built for the deployed services.\n");
-  if (flags.start === false) return;
-  const now = await openProject(
-    command,
-    context,
-    named.map(({ key }) => key),
-    "required",
-  );
-  const all = servicesNamed(
-    now,
-    services.map(({ key }) => key),
-  );
-  await changeState(
-    now.api,
-    deployedOf(all),
-    { Action: "start", MustRun: true, waitTimeout: flags.waitTimeout },
-    context,
-  );
+  const only = { ...scope, keepsDeployed: true };
+  await deploy(command, { ...flags, scale, noRecreate }, { scope, only }, context);
 }
 
 async function bringUp(
@@ -227,7 +187,6 @@ function commonFlags(): readonly Option[] {
       "skipsWait",
       "https",
       "httpsOption",
-      "planned",
       "exitCodeFrom",
       "abortOnContainerExit",
       "abortOnContainerFailure",

@@ -1,6 +1,7 @@
 import { invalid } from "../../../lib/errors.ts";
 import { splitPair } from "../../../lib/split-pair.ts";
-import { editService, scaled } from "../../../client/calls/edit-service.ts";
+import { editService } from "../../../client/calls/edit-service.ts";
+import { scaled } from "../../../contract/views/mode.ts";
 import { apiOf, UsageError, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { boolFlag, parseUint } from "../../flags/option.ts";

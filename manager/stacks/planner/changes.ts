@@ -16,10 +16,16 @@ import { dropsSticky } from "../../../contract/views/rollback-target.ts";
 import { isStopChange } from "../../../contract/views/stopped.ts";
 import { serviceName } from "../../../contract/views/swarm.ts";
 import type { Warn } from "./facts.ts";
-import { versionNames, versionRemovals, versionWrites, withVersions } from "./file-versions.ts";
+import { versionNames, versionRemovals, versionWrites } from "./file-versions.ts";
 import { nextPrevious, type Action } from "./next-previous.ts";
 import { noticesAfter, type Consent } from "./next-record.ts";
-import { isChanged, removedBy, type Prepared, type PreparedService } from "./prepared.ts";
+import {
+  isChanged,
+  removedBy,
+  versionedSpec,
+  type Prepared,
+  type PreparedService,
+} from "./prepared.ts";
 import type { Deployment } from "./deployment.ts";
 
 const FOLDERS_MAX = 10;
@@ -55,13 +61,16 @@ export function objectWrites({ stack, snapshot, versions }: Prepared): readonly 
 export function changesOf(
   onWarning: Warn,
   prepared: Prepared,
-  { stack, edit, local, logins, consent }: Deployment,
+  { stack, edit, local, logins, consent, noRecreate }: Deployment,
 ): StackChanges {
   const { snapshot, services, versions } = prepared;
   const kept = snapshot.Record?.Files ?? "";
   const removed = removedBy(prepared);
-  const Files = keptText(stack, versionNames(stack, versions, edit?.baseVersions));
-  if (Files === "")
+  const usesFiles = !noRecreate || stack.services.length > 0;
+  const Files = usesFiles
+    ? keptText(stack, versionNames(stack, versions, edit?.baseVersions))
+    : kept;
+  if (usesFiles && Files === "")
     onWarning(
       "The Compose files are not kept with the stack, because they contain the content of a secret.",
     );
@@ -71,20 +80,21 @@ export function changesOf(
   const isIncidental = (change: FieldChange): boolean =>
     isStopChange(change) || (Files === before && dropsSticky(change));
   const actions = new Map<string, Action>();
-  for (const { name, service, changes } of services)
-    if (!service || !changes.every(isIncidental)) actions.set(name, "write");
+  // Scaling alone is no release, so it leaves the target of a rollback as it is.
+  for (const { name, service, changes, isAsDeployed } of services)
+    if (!isAsDeployed && (!service || !changes.every(isIncidental))) actions.set(name, "write");
   for (const service of removed) actions.set(serviceName(service), "remove");
   const IsRelease = actions.size > 0 || Files !== before;
   const { previous, text: Previous } = nextPrevious(snapshot, actions);
   const restorable = previous?.Services.flatMap(({ Spec }) => Spec ?? []) ?? [];
   const writes = services
     .filter((one) => !isLeft(one))
-    .map(({ spec, service, retry }): ServiceWrite => ({
-      Action: service ? "update" : "create",
-      ID: service?.ID,
-      Spec: withVersions(spec, versions),
-      RegistryAuth: registryAuth(imagesIn(spec), logins),
-      Retry: retry !== undefined,
+    .map((one): ServiceWrite => ({
+      Action: one.service ? "update" : "create",
+      ID: one.service?.ID,
+      Spec: versionedSpec(one, versions),
+      RegistryAuth: registryAuth(imagesIn(one.spec), logins),
+      Retry: one.retry !== undefined,
     }));
   return {
     Objects: [

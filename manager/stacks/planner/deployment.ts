@@ -1,6 +1,11 @@
 import type { Wishes } from "./facts.ts";
 import type { Stack } from "../../../compose/load.ts";
-import type { LocalFacts, RegistryLogin, ResolveImage } from "../../../contract/api/stack-types.ts";
+import type {
+  LocalFacts,
+  NoRecreate,
+  RegistryLogin,
+  ResolveImage,
+} from "../../../contract/api/stack-types.ts";
 import type { Consent } from "./next-record.ts";
 import type { VersionNames } from "../../../compose/kept-files.ts";
 
@@ -35,4 +40,5 @@ export interface Deployment extends Wishes {
   readonly consent: Consent;
   /** The service for which only a one-off task is prepared. */
   readonly oneOff: string | undefined;
+  readonly noRecreate: NoRecreate | undefined;
 }

@@ -10,6 +10,7 @@ import { mountsIn } from "../../../contract/views/containers.ts";
 
 /** Whether deploying `stack` over its `live` services changes its mode. */
 export function changesMode(stack: Stack, live: readonly ServiceSpec[]): boolean {
+  if (stack.unselected && stack.services.length === 0) return false;
   return live.length > 0 && live.some(isInComposeMode) !== (stack.compose !== undefined);
 }
 

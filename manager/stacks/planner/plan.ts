@@ -1,8 +1,7 @@
 import { createHash } from "node:crypto";
 import type { ObjectChange, ServiceChange, StackPlan } from "../../../contract/api/stack-types.ts";
 import { serviceName } from "../../../contract/views/swarm.ts";
-import { withVersions } from "./file-versions.ts";
-import { isChanged, removedBy, type Prepared } from "./prepared.ts";
+import { isChanged, removedBy, versionedSpec, type Prepared } from "./prepared.ts";
 import { placementsIn } from "./deployed.ts";
 
 const PLAN_ID_CHARS = 12;
@@ -29,7 +28,7 @@ function planIdOf({
     [...pruned, ...replaced].map(({ ID }) => ID),
     plan.uploads,
     plan.volumes.map(({ Name, Volume }) => [Name, Volume]),
-    services.map(({ spec }) => withVersions(spec, versions)),
+    services.map((one) => versionedSpec(one, versions)),
     stack.networks,
     [...versions],
     ...services.flatMap(({ name, retry }) => (retry ? name : [])),
@@ -65,17 +64,15 @@ export function outlineOf(prepared: Prepared): PlanOutline {
   return {
     ID: planIdOf(prepared),
     Objects: [...objectChanges(prepared)],
-    Services: prepared.services
-      .filter(isChanged)
-      .map(({ name, spec, service, changes, access, retry }) => ({
-        Action: service ? "update" : "create",
-        Name: name,
-        Spec: withVersions(spec, prepared.versions),
-        Fields: changes,
-        ...(access && { HostAccess: access }),
-        ...(retry && { Retry: retry }),
-        Running: placements.get(service?.ID ?? "") ?? [],
-      })),
+    Services: prepared.services.filter(isChanged).map((one) => ({
+      Action: one.service ? "update" : "create",
+      Name: one.name,
+      Spec: versionedSpec(one, prepared.versions),
+      Fields: one.changes,
+      ...(one.access && { HostAccess: one.access }),
+      ...(one.retry && { Retry: one.retry }),
+      Running: placements.get(one.service?.ID ?? "") ?? [],
+    })),
     Removed: removedBy(prepared).map(serviceName),
     LeftOver: prepared.leftOver.map(serviceName),
     Effects: prepared.plan.effects,

@@ -24,6 +24,7 @@ import type { Pins } from "./images.ts";
 import { interruptionNotes, runningTasks, withDeployedOrder } from "./interruptions.ts";
 import { withOfferedGpus } from "./keys.ts";
 import { engineWarnings, pathNotes } from "./local.ts";
+import { notRecreated } from "./no-recreate.ts";
 import { tellNew, withEarlier } from "./notes.ts";
 import { withWaitForOldLeader } from "./old-leader.ts";
 import { overwrittenChanges } from "./overwritten.ts";
@@ -229,12 +230,15 @@ export function prepare(
   const others = snapshot.Services.filter((one) => !wanted.has(serviceName(one)));
   const sidecars = new Set(findAbsorbed(others, project.services).map(({ service }) => service));
   const unnamed = others.filter((one) => !sidecars.has(one));
+  const all = [...notRecreated(deployment, snapshot), ...services];
+  // Services that stay as they are have all the objects that they need.
+  const needsObjects = !deployment.noRecreate || services.length > 0;
   return {
-    stack,
+    stack: needsObjects ? stack : { ...stack, networks: [], secrets: [], configs: [] },
     snapshot,
     plan: { ...plan, effects: [...plan.effects, ...overwritten] },
     versions: adapted.versions,
-    services,
+    services: deployment.noRecreate ? inOrder(all, ({ spec }) => spec) : services,
     leftOver: unnamed.filter((one) => !plan.pruned.has(serviceName(one))),
     pruned: unnamed.filter((one) => plan.pruned.has(serviceName(one))),
     replaced: snapshot.Services.filter((one) => plan.replaced.has(serviceName(one))),

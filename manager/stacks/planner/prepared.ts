@@ -2,7 +2,7 @@ import type { FieldChange, HostAccessChange } from "../../../contract/api/stack-
 import type { Stack } from "../../../compose/load.ts";
 import type { Service, ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { Absorbed } from "./absorbed.ts";
-import { type FileVersions } from "./file-versions.ts";
+import { withVersions, type FileVersions } from "./file-versions.ts";
 import type { Plan } from "./planner.ts";
 import type { StackSnapshot } from "../../../contract/stack-changes.ts";
 
@@ -17,7 +17,9 @@ export interface PreparedService {
   readonly replacesTasks?: boolean;
   /** Undefined if its access to nodes stays as it is. */
   readonly access: HostAccessChange | undefined;
-  /** An edit does not concern it, so it is neither validated nor written. */
+  /** Its spec is the deployed one, with the versions that it has now. @default false */
+  readonly isAsDeployed?: boolean;
+  /** The deployment does not concern it, so it is neither validated nor written. */
   readonly isUntouched: boolean;
   /** What has failed and is tried again; it follows the word "retries". */
   readonly retry?: string | undefined;
@@ -40,6 +42,11 @@ export interface Prepared {
   /** They are removed, and a new service gets their name. */
   readonly replaced: readonly Service[];
   readonly absorbed: readonly Absorbed[];
+}
+
+/** The spec as it is stored. */
+export function versionedSpec(one: PreparedService, versions: FileVersions): ServiceSpec {
+  return one.isAsDeployed ? one.spec : withVersions(one.spec, versions);
 }
 
 export function removedBy({ absorbed, pruned, replaced }: Prepared): readonly Service[] {

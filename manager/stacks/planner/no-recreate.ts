@@ -1,0 +1,68 @@
+/** What `up --no-recreate` does to deployed services: it scales and starts them, and takes nothing from the files. */
+import { withTask } from "../../../contract/api/extra-containers.ts";
+import { SCHEDULE_LABEL } from "../../../contract/api/labels.ts";
+import type { Service } from "../../../contract/api/service-types.ts";
+import type { StackSnapshot } from "../../../contract/stack-changes.ts";
+import { neededBy } from "../../../contract/views/dependencies.ts";
+import { isJobSpec, scaled } from "../../../contract/views/mode.ts";
+import { serviceChanges } from "../../../contract/views/service-changes.ts";
+import { hasEnded, isOfThisRun, isUpdating } from "../../../contract/views/snapshot.ts";
+import { isStopped, startedSpec, wantsNoTasks } from "../../../contract/views/stopped.ts";
+import { nameOf } from "../../../contract/views/storage.ts";
+import { serviceName } from "../../../contract/views/swarm.ts";
+import type { Task } from "../../../contract/api/types.ts";
+import { failedPrecondition, invalid } from "../../../lib/errors.ts";
+import type { Deployment } from "./deployment.ts";
+import type { PreparedService } from "./prepared.ts";
+
+/** Whether all its tasks have ended by themselves. An update, a backup and a schedule start the next ones anyway. */
+function hasExited(service: Service, tasks: readonly Task[]): boolean {
+  const { Spec, HeldSlots } = service;
+  if (Spec.Labels?.[SCHEDULE_LABEL] || isUpdating(service) || HeldSlots?.length) return false;
+  const run = tasks.filter((task) => isOfThisRun(task, { service }));
+  return !wantsNoTasks(Spec) && run.length > 0 && run.every(hasEnded);
+}
+
+/** @throws SwarmError `failed-precondition` if one is gone, or would wait for a service that does not exist */
+export function notRecreated(
+  { stack, noRecreate }: Deployment,
+  { Services, Tasks, NetworkNames }: StackSnapshot,
+): readonly PreparedService[] {
+  if (!noRecreate) return [];
+  const unselected = new Set(stack.unselected?.map(nameOf));
+  const live = new Map(Services.map((one) => [serviceName(one), one]));
+  const tasks = Map.groupBy(Tasks, ({ ServiceID }) => ServiceID);
+  const names = new Set(noRecreate.Services);
+  const counts = new Map(noRecreate.Scales.map(({ Name, Replicas }) => [Name, Replicas]));
+  for (const name of [...names, ...counts.keys()])
+    if (!names.has(name) || !unselected.has(name))
+      throw invalid(`NoRecreate names ${name}, which is no unselected service of the project`);
+  return [...names].map((name) => {
+    const service = live.get(name);
+    if (!service)
+      throw failedPrecondition(`service ${name} was removed meanwhile: run the command again`);
+    const count = counts.get(name);
+    const resized = count === undefined ? service.Spec : scaled(service.Spec, count);
+    const spec = noRecreate.Starts ? startedSpec(resized) : resized;
+    const changes = serviceChanges(service.Spec, spec, NetworkNames);
+    const runsAgain =
+      noRecreate.Starts && count !== 0 && hasExited(service, tasks.get(service.ID) ?? []);
+    const missing = neededBy(spec).find((one) => unselected.has(one) && !live.has(one));
+    if (missing && (runsAgain || isStopped(service.Spec) !== isStopped(spec)))
+      throw failedPrecondition(
+        `${name} is missing dependency ${missing}, which is not deployed. Next: swarm up`,
+      );
+    // Each write runs a job again. Another service gets new tasks only if its spec differs.
+    const ForceUpdate = (spec.TaskTemplate.ForceUpdate ?? 0) + 1;
+    return {
+      name,
+      spec: runsAgain && !isJobSpec(spec) ? withTask(spec, { ForceUpdate }) : spec,
+      service,
+      changes,
+      access: undefined,
+      isUntouched: changes.length === 0 && !runsAgain,
+      isAsDeployed: true,
+      retry: runsAgain ? "its tasks, which have ended" : undefined,
+    };
+  });
+}
