@@ -180,11 +180,11 @@ describe("swarm compose stop, start, restart and kill", function () {
       assert.deepEqual(await unfinished(), []);
     });
 
-  it("fails the status while a service has no ready task yet", async () => {
+  it("passes the status, as the doctor would, while a service starts for the first time", async () => {
     rig.cluster.fate = () => ({ prepareMs: 60_000 });
     await rig.swarm("service create -d --no-resolve-image --name shop web");
     await eventually("it has a task", () => tasks("web").length > 0);
-    assert.match(await failingStatus(), /starting/);
+    assert.match(await rig.swarm("status shop"), /^note +service shop is starting/m);
   });
 
   it("says that a stopped service may still run on a node that is down", async () => {

@@ -78,8 +78,11 @@ export function useProjects(mixed: MixedSwarm): Projects {
       await cluster.running(name, 1);
     }
     await until(`the release of ${stack} has rolled out`, async () => {
-      const record = await cluster.node("m1").get<Partial<StackRecord>>(`/skep/v1/stacks/${stack}`);
-      return record.Releases?.at(-1)?.State !== "rolling-out" || undefined;
+      const { Record } = await cluster
+        .node("m1")
+        .get<{ Record: Partial<StackRecord> }>(`/skep/v1/stacks/${stack}`);
+      // A manager of the release knows no states.
+      return Record.Releases?.at(-1)?.State !== "rolling-out" || undefined;
     });
   }
 
@@ -151,7 +154,7 @@ export function useProjects(mixed: MixedSwarm): Projects {
   async function assertRefused(stack: string, line: string): Promise<void> {
     const before = await stateOf(stack);
     const { code, err } = await mixed.attempt("new", "m1", line);
-    assert.match(err, /upgrade/, line);
+    assert.match(err, /upgrade/i, `${line}: ${err}`);
     assert.deepEqual([code, await stateOf(stack)], [1, before], line);
   }
 
