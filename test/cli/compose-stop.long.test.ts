@@ -154,14 +154,14 @@ describe("swarm compose stop, start, restart and kill", function () {
   });
 
   /** With a manager that is well, so that only the project can be the cause. */
-  function failingStatus(): Promise<string> {
+  function statusText(exit: number): Promise<string> {
     const { node } = rig.cluster;
     const { nodeId } = node.state;
     const report = make("ReportResponse", { leaderId: nodeId });
     const told = { report, clockAheadMs: 0, clockErrorMs: 0 };
     const peer = { addr: "m:2377", raftAddr: "", isRaftOpen: true, isLearner: false };
     node.answers = [{ ...peer, nodeId, failure: "", told }];
-    return rig.swarm("status shop", 1);
+    return rig.swarm("status shop", exit);
   }
 
   for (const [command, noun] of Object.entries({
@@ -174,7 +174,7 @@ describe("swarm compose stop, start, restart and kill", function () {
       await deploy("  db: { image: db }\n  web: { image: web, depends_on: [db] }");
       const request = rig.compose(command);
       await eventually("a service stops", () => running() !== "db web");
-      const text = await failingStatus();
+      const text = await statusText(1);
       assert.match(text, new RegExp(`the ${noun} of shop_db, shop_web is under way`));
       await request;
       assert.deepEqual(await unfinished(), []);
@@ -184,7 +184,7 @@ describe("swarm compose stop, start, restart and kill", function () {
     rig.cluster.fate = () => ({ prepareMs: 60_000 });
     await rig.swarm("service create -d --no-resolve-image --name shop web");
     await eventually("it has a task", () => tasks("web").length > 0);
-    assert.match(await rig.swarm("status shop"), /^note +service shop is starting/m);
+    assert.match(await statusText(0), /^note +service shop is starting/m);
   });
 
   it("says that a stopped service may still run on a node that is down", async () => {
@@ -197,7 +197,7 @@ describe("swarm compose stop, start, restart and kill", function () {
       tx.update("service", { ...service, spec: { ...service.spec!, stopped: true } });
     });
     await eventually("it is told to stop", () => running() === "");
-    assert.match(await failingStatus(), /shop_web is stopped, but may still run on/);
+    assert.match(await statusText(1), /shop_web is stopped, but may still run on/);
   });
 
   for (const [Action, expected] of [
