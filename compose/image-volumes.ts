@@ -8,8 +8,7 @@ import type { Task } from "../contract/api/types.ts";
 import { holdsNothing } from "../contract/bind-mount.ts";
 import { IMAGE_PATH_LABEL, imageVolumeOwner, ownerInName } from "../contract/image-volume.ts";
 import { isBackedUp } from "../contract/views/backups.ts";
-import { startsFirst } from "../contract/views/mode.ts";
-import { interruptionNote } from "./interruption.ts";
+import { interruptionNote, seemsToStartFirst } from "./interruption.ts";
 
 interface ImageVolume {
   readonly serviceId: string;
@@ -40,8 +39,8 @@ function notesOn(
     !isBackedUp(service) &&
     `${Spec.Name} keeps ${paths.join(", ")} in a volume of its image, which has no scheduled backups. ` +
       'If those files matter, set a backup schedule. If not, add skep.backup.none: "true" to its deploy.labels.';
-  // Such a task stops first whatever its spec says. If the spec says so too, the deployment has the note.
-  const interrupted = startsFirst(Spec) && interruptionNote(Spec, runningCount, paths);
+  // Such a task stops first whatever its spec says. If the spec shows that too, the deployment has the note.
+  const interrupted = seemsToStartFirst(Spec) && interruptionNote(Spec, runningCount, paths);
   return [unsaved, interrupted].flatMap((note) => note || []);
 }
 

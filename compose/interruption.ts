@@ -2,12 +2,28 @@
 import type { ServiceSpec } from "../contract/api/service-types.ts";
 import { databasesIn } from "../contract/database.ts";
 import { sitesIn } from "../contract/sites/site-option.ts";
+import { writableIn } from "../contract/views/changed-files.ts";
+import { startsFirst } from "../contract/views/mode.ts";
 import { writesOf } from "../contract/views/storage.ts";
 import { claimsNode } from "./compose-mode.ts";
+
+/** The targets of the writable files for which the managers stop the service first, whatever its order. */
+function filesThatStopFirst(spec: ServiceSpec): readonly string[] {
+  if (spec.Labels?.["skep.volume"] === "start-empty") return [];
+  return writableIn(spec).flatMap(({ volume, target }) => (volume === "" ? [] : target));
+}
+
+/** Whether the service starts first, as far as its spec shows. Only a node knows the volumes of its image. */
+export function seemsToStartFirst(spec: ServiceSpec): boolean {
+  return startsFirst(spec) && filesThatStopFirst(spec).length === 0;
+}
 
 function remedyFor(spec: ServiceSpec, imagePaths: readonly string[]): string {
   if (databasesIn(spec).length > 0) return "A database needs that.";
   if (claimsNode(spec)) return "Two containers cannot share its host ports, devices or network.";
+  const files = filesThatStopFirst(spec);
+  if (files.length > 0 && startsFirst(spec))
+    return `It may write to ${files.join(", ")} when it stops. Add :ro to the files that it only reads.`;
   const setting = "set order: start-first under its deploy.update_config";
   const may = "at once, as with uploads but never with a database's files";
   if (imagePaths.length > 0)

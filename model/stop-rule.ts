@@ -33,7 +33,8 @@ import { storageOf } from "./data/task-storage.ts";
 import { updateOptions } from "./update-options.ts";
 import type { VolumeLookup } from "./data/volume-copies.ts";
 import { isPerSlot } from "./data/volume-mounts.ts";
-import { hasReportedVolumes } from "./data/image-volumes.ts";
+import { fileVolumesOf } from "./data/file-volumes.ts";
+import { hasImageVolumes, hasImplicitVolumes } from "./data/image-volumes.ts";
 
 export type StopCause =
   /** An update or a rollback replaces it. */
@@ -127,10 +128,21 @@ export function permits(permit: Permit | undefined, task: Task): boolean {
   return permit?.[GRANTED] === task;
 }
 
+type Subject = Pick<DataContext, "service" | "cluster">;
+
+/**
+ * Whether no successor may run beside the task, whatever order the spec names: it would share the task's implicit volumes, or
+ * lack what the task still writes there. Only a service that may start empty takes that risk, for files that are unchanged.
+ */
+function mustRunAlone({ service, cluster }: Subject, task: Task): boolean {
+  if (hasWaitPolicy(service.spec, cluster)) return hasImplicitVolumes(task);
+  return hasImageVolumes(task) || fileVolumesOf(task).length > 0;
+}
+
 /** Whether the successor of `task` starts while `task` still runs. It does not once the other order has begun. */
-export function startsFirst(service: Service, cause: StopCause, task: Task): boolean {
-  // The spec cannot ask for stop-first on behalf of an image or of a changed file, and its successor gets the same volumes.
-  if (isStoppingFirst(task) || hasReportedVolumes(task)) return false;
+export function startsFirst(subject: Subject, cause: StopCause, task: Task): boolean {
+  if (isStoppingFirst(task) || mustRunAlone(subject, task)) return false;
+  const { service } = subject;
   if (cause === "update") return updateOptions(service).startFirst;
   const { update } = service.spec ?? {};
   if (update?.order === UpdateConfigOrder.START_FIRST) return true;
@@ -234,7 +246,7 @@ function stopObstacle(ctx: RuleContext, stop: Stop): Wait | undefined {
     const hasProgram = stateOf(task) >= TaskState.STARTING && isOnNode(task);
     const isGuarded =
       storageOf(task.spec).isWritable ||
-      hasReportedVolumes(task) ||
+      hasImplicitVolumes(task) ||
       Boolean(ctx.service.spec?.minAvailable);
     return hasProgram && isGuarded
       ? wait("one-writer", "the task has to be replaced in order")
@@ -250,7 +262,7 @@ function stopObstacle(ctx: RuleContext, stop: Stop): Wait | undefined {
   if (isSucceeded) return undefined;
   // Rebalancing is never worth a gap, so it moves only tasks that may overlap.
   if (cause === "rebalance")
-    return startsFirst(ctx.service, cause, task)
+    return startsFirst(ctx, cause, task)
       ? wait("prepare-first", "the successor is not ready")
       : wait("one-writer", "it has writable storage, and its service does not say start-first");
   // Two rules remain: prepare first, then stay available. Running out of time waives only the first.
@@ -260,8 +272,8 @@ function stopObstacle(ctx: RuleContext, stop: Stop): Wait | undefined {
 
 /** Whether a successor may run beside `task`, by the order of the update, the running rollback or the drain. */
 function mayRunBeside(ctx: RuleContext, task: Task): boolean {
-  if (startsFirst(ctx.service, "update", task)) return true;
-  return mustLeaveNode(ctx, task) && startsFirst(ctx.service, "drain", task);
+  if (startsFirst(ctx, "update", task)) return true;
+  return mustLeaveNode(ctx, task) && startsFirst(ctx, "drain", task);
 }
 
 /** Prepare first: the task stays while its successor could not start at once. */
@@ -371,7 +383,7 @@ function predecessorObstacle(
 function mayOverlap(ctx: RuleContext, start: Start, other: Task): boolean {
   if (isWanted(other)) return mayRunBeside(ctx, other);
   const goesOn = start.isOutOfTime === true && updateOptions(ctx.service).startFirst;
-  if (!goesOn || hasReportedVolumes(other)) return false;
+  if (!goesOn || mustRunAlone(ctx, other)) return false;
   return !isStoppingFirst(other);
 }
 

@@ -130,7 +130,7 @@ function belowMinimum(
   const leaving = serving.filter(({ nodeId }) => nodeIds.has(nodeId));
   for (const [at, task] of leaving.entries()) {
     const isReplaced = at < moved;
-    if (isReplaced && startsFirst(service, "drain", task)) continue;
+    if (isReplaced && startsFirst(ctx, "drain", task)) continue;
     if (!decide(ctx, { kind: "stop", cause: "drain", task }).isAllowed) {
       const lasting = leaving.length - Math.max(at, moved);
       return belowMinimumText(service, ctx.available().size - Math.max(1, lasting));

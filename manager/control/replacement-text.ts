@@ -49,7 +49,7 @@ export function replacementNotes(
   const { firstWatchMs } = updateOptions(service);
   const watch = `The first new task is watched for ${briefDuration(firstWatchMs * NS_PER_MS)} before others follow.`;
   const watches = firstWatchMs > 0 && outdated.length > 1 ? [watch] : [];
-  if (startsFirst(service, "update", task)) {
+  if (startsFirst(ctx, "update", task)) {
     const both = storageOf(task.spec).isWritable
       ? " Until then, both write to the same storage."
       : "";

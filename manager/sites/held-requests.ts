@@ -2,7 +2,7 @@
  * For which services the proxies hold requests longer. That changes with the state of tasks, and must not reload Caddy, so each
  * proxy has a file for such a service, and looks for it with every request.
  */
-import { hasReportedVolumes } from "../../model/data/image-volumes.ts";
+import { hasImplicitVolumes } from "../../model/data/image-volumes.ts";
 import { serves } from "../../model/task-state.ts";
 import { isUpdating } from "../../model/update-options.ts";
 import { UpdateConfigOrder, type Service } from "../../proto/generated.ts";
@@ -23,7 +23,7 @@ function mayBeInGap(view: StoreView, service: Service): boolean {
   const startsFirst = [spec?.update, spec?.rollback, (previousSpec ?? spec)?.rollback].every(
     (config) => config?.order === UpdateConfigOrder.START_FIRST,
   );
-  if (startsFirst && !tasks.some(hasReportedVolumes)) return false;
+  if (startsFirst && !tasks.some(hasImplicitVolumes)) return false;
   return isUpdating(service) || tasks.some((task) => serves(task, (id) => view.node.get(id)));
 }
 

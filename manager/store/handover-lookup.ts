@@ -3,7 +3,7 @@ import { overlappingKeys, writtenKeys } from "../../model/data/bind-sources.ts";
 import { portKey } from "../../model/endpoint.ts";
 import { carries, entranceText, isOpen } from "../../model/handover.ts";
 import {
-  hasReportedVolumes,
+  hasImplicitVolumes,
   imageOwnerOf,
   imageReplicaOf,
 } from "../../model/data/image-volumes.ts";
@@ -70,7 +70,7 @@ function competes(task: Task, other: Service): boolean {
   return (
     (written.size > 0 &&
       overlappingKeys(other.spec?.task ?? null).some((key) => written.has(key))) ||
-    (hasReportedVolumes(task) && imageReplicaOf(task) === `${imageOwnerOf(other)}.${task.slot}`) ||
+    (hasImplicitVolumes(task) && imageReplicaOf(task) === `${imageOwnerOf(other)}.${task.slot}`) ||
     (ports.size > 0 && hostPortsOf(other.spec?.endpoint?.ports).some((port) => ports.has(port)))
   );
 }

@@ -44,7 +44,7 @@ import { siteSecretIds, sitesOf, wildcardOf } from "../../model/sites.ts";
 import { ownerInName, replicaInName } from "../../contract/image-volume.ts";
 import { hasImageFiles } from "../../model/data/image-data.ts";
 import {
-  hasReportedVolumes,
+  hasImplicitVolumes,
   imageOwnerOf,
   imageReplicaOf,
 } from "../../model/data/image-volumes.ts";
@@ -176,7 +176,7 @@ const subnetLeases = (cidr: string): readonly string[] =>
 const isSameService = (a: Task, b: Task): boolean => a.serviceId === b.serviceId;
 const isRunning = ({ status }: Task): boolean => status?.state === TaskState.RUNNING;
 
-const usesImageVolumes = (task: Task): boolean => hasReportedVolumes(task) && isOnNode(task);
+const usesImageVolumes = (task: Task): boolean => hasImplicitVolumes(task) && isOnNode(task);
 
 const hasSameClaims = (a: VolumeCopy, b: VolumeCopy): boolean => a.claims === b.claims;
 

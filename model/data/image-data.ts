@@ -56,14 +56,15 @@ export function lastStarted(tasks: readonly Task[]): Task | undefined {
   return newestOf(tasks, (task) => hasStarted(task) && !isStandIn(task));
 }
 
-/**
- * The task's image volumes that have files by its own status, which is ahead of the records. All of them count if its machine
- * has shut down before it reported the task's end: the program may have saved its data when it stopped.
- */
-export function writtenImageVolumesOf(task: Task, node: NodeLookup): readonly string[] {
+/** Whether the task's machine has shut down before it reported the task's end. The program may have saved its data when it stopped. */
+export function hasUnreportedStop(task: Task, node: NodeLookup): boolean {
   const host = node(task.nodeId);
-  const isUnreported = !hasEnded(task) && isLost(host) && isShuttingDown(host);
-  return isUnreported ? imageVolumesOf(task) : filledImageVolumesOf(task);
+  return !hasEnded(task) && isLost(host) && isShuttingDown(host);
+}
+
+/** The task's image volumes that have files by its own status, which is ahead of the records, or may have got some at its stop. */
+export function writtenImageVolumesOf(task: Task, node: NodeLookup): readonly string[] {
+  return hasUnreportedStop(task, node) ? imageVolumesOf(task) : filledImageVolumesOf(task);
 }
 
 /**

@@ -16,7 +16,7 @@ import type {
 import { isStandIn, isWanted } from "../task-state.ts";
 import { volumesOf } from "./volume-mounts.ts";
 import { isFileVolume } from "../../contract/file-volume.ts";
-import { fileVolumesOf } from "./file-volumes.ts";
+import { fileVolumeNames, fileVolumesOf } from "./file-volumes.ts";
 
 const NONE: readonly string[] = [];
 
@@ -51,9 +51,12 @@ export function filledImageVolumesOf(task: Task): readonly string[] {
   return filled.length === 0 ? NONE : imageVolumesOf(task).filter((name) => filled.includes(name));
 }
 
-/** Whether the task has volumes that its spec does not show, and that its successor gets: those of its image, or changed files. */
-export function hasReportedVolumes(task: Task): boolean {
-  return hasImageVolumes(task) || fileVolumesOf(task).length > 0;
+/**
+ * Whether the task can write to volumes that its spec does not mount, and that its successor gets: those of its image, or of
+ * mounted files. A file that is still unchanged counts, because the task may write it when it stops.
+ */
+export function hasImplicitVolumes(task: Task): boolean {
+  return hasImageVolumes(task) || fileVolumeNames(task).length > 0;
 }
 
 export function hasImageVolumes(task: Task): boolean {

@@ -18,6 +18,7 @@ import {
 } from "./copy-state.ts";
 import {
   hasImageFiles,
+  hasUnreportedStop,
   lastStarted,
   mountsImageVolume,
   writtenImageVolumesOf,
@@ -58,7 +59,7 @@ import {
 } from "./volume-mounts.ts";
 import { isRecorded } from "./volume-use.ts";
 import { isFileVolume } from "../../contract/file-volume.ts";
-import { fileVolumeNamesOf, unrecordedFileVolumes } from "./file-volumes.ts";
+import { fileVolumeNames, fileVolumeNamesOf, unrecordedFileVolumes } from "./file-volumes.ts";
 
 /** What shows that a copy is the replica's. */
 export type Evidence =
@@ -213,6 +214,12 @@ export class Locator {
     return (last ? unrecordedFileVolumes(last) : []).some((one) => this.#fileVolumes.includes(one));
   }
 
+  /** Whether `last` may have changed a file that the next task mounts too, without its node having been able to say so. */
+  #mayHaveSavedFiles(last: Task): boolean {
+    const isInherited = (name: string): boolean => this.#fileVolumes.includes(name);
+    return hasUnreportedStop(last, this.#lookup.node) && fileVolumeNames(last).some(isInherited);
+  }
+
   #directories(slot: number, tasks: readonly Task[]): Location {
     const last = lastWithDirectories(this.#service, tasks);
     if (last) return latestOf(writtenNodesOf(this.#service, this.#lookup, last, tasks), "task");
@@ -283,7 +290,7 @@ export class Locator {
     );
     if (filled) return { ...filled, hasFiles: true };
     const last = lastStarted(tasks);
-    if (last && this.#hasUnrecordedFiles(tasks))
+    if (last && (this.#hasUnrecordedFiles(tasks) || this.#mayHaveSavedFiles(last)))
       return { ...latestOf([{ nodeId: last.nodeId, hostname: "" }], "task"), hasFiles: true };
     // Without a record, nothing could end a wait for a node that was removed.
     const isAnonymous = last && hasAnonymousFiles(last) && this.#lookup.node(last.nodeId);

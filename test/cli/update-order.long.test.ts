@@ -175,6 +175,15 @@ describe("the order of a release in Compose mode", function () {
     assert.deepEqual(named?.toSorted(), ["shop_hosted", "shop_one"]);
   });
 
+  it("is named for a service that may write to a file of the project", async () => {
+    rig.write("shop/web.conf", "settings");
+    const file = (n: number, mode = ""): string =>
+      service("web", `ports: ["81:80"], volumes: ["./web.conf:/etc/web.conf${mode}"]`, `app:${n}`);
+    await rig.up(file(1));
+    assert.match(await rig.up(file(2)), /shop_web stops first.* \/etc\/web.conf .* Add :ro/);
+    assert.doesNotMatch(await rig.up(file(3, ":ro")), /stops first/);
+  });
+
   it("is named for a service whose image declares a volume", async () => {
     const file = service("web", 'ports: ["81:80"]');
     await rig.up(file);

@@ -12,6 +12,17 @@ interface Found {
 }
 
 export const FOUND: Record<string, Found> = {
+  "a database first writes a file of the project when an update stops it": {
+    setup: {
+      shape: "database that saves when it stops",
+      policy: "wait",
+      way: "swarm up",
+      mount: "file of the project",
+      constraint: "",
+      seed: 986160429,
+    },
+    steps: [["restart with --force", 1, 2000, 30000]],
+  },
   "a machine leaves before it has listed a new volume, and joins again": {
     setup: {
       shape: "database",

@@ -7,7 +7,7 @@ import { sleep } from "../../lib/clock.ts";
 import { deadline } from "../../lib/deadline.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import type { Tracer } from "../../lib/tracer.ts";
-import { hasReportedVolumes } from "../../model/data/image-volumes.ts";
+import { hasImplicitVolumes } from "../../model/data/image-volumes.ts";
 import { storageOf } from "../../model/data/task-storage.ts";
 import { stepSpan } from "../../model/service-trace.ts";
 import { isOnlySidecarNews } from "../../model/sidecar-news.ts";
@@ -121,7 +121,7 @@ export class TaskRunner {
   /** Whether the task can write data that outlasts it. */
   get isWriter(): boolean {
     const task = { ...this.#task, status: this.#status };
-    return storageOf(task.spec).isWritable || hasReportedVolumes(task);
+    return storageOf(task.spec).isWritable || hasImplicitVolumes(task);
   }
 
   /** The task's stop grace period; undefined = the one in its spec. A writer always gets its own, to save its data. */
@@ -272,8 +272,7 @@ export class TaskRunner {
       const to = await this.#outcome(kind, link.signal);
       // The runtime's facts are not needed for a task that was only prepared. Of one that is to be removed, they tell only
       // whether it has saved files as it stopped, which its slot needs after a scale-up.
-      const maySave =
-        (this.#status.container?.imageVolumes.length ?? 0) + fileVolumeNames(this.#task).length > 0;
+      const maySave = hasImplicitVolumes({ ...this.#task, status: this.#status });
       const needsFacts =
         kind !== "prepare" && (maySave || !isClearable(to.state, this.#task.desiredState));
       const facts = needsFacts ? await this.controller().facts(link.signal) : null;

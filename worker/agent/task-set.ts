@@ -5,7 +5,7 @@ import { isSwarmError, SwarmError, unavailable } from "../../lib/errors.ts";
 import type { Random } from "../../lib/random.ts";
 import { retry, type RetryOptions } from "../../lib/retry.ts";
 import { Scope } from "../../lib/scope.ts";
-import { hasReportedVolumes } from "../../model/data/image-volumes.ts";
+import { hasImplicitVolumes } from "../../model/data/image-volumes.ts";
 import { isSameReplica, replicaOfTask } from "../../model/data/volume-copies.ts";
 import { isWanted } from "../../model/task-state.ts";
 import { configIds, secretIds } from "../../model/workload.ts";
@@ -231,7 +231,7 @@ export class TaskSet {
       !isWanted(other) &&
       status.state <= TaskState.RUNNING &&
       isPrevious(other) &&
-      hasReportedVolumes({ ...other, status });
+      hasImplicitVolumes({ ...other, status });
     while ([...this.#leaving].some(isPrevious) || this.runners().some(isStopping))
       await this.#hasEnded.wait(signal);
   }

@@ -70,7 +70,7 @@ function beginMove(ctx: ServiceContext, slot: Slot, draft: Draft): void {
   const tried = newestOf(slot.past, (other) => endedByItself(other) && isLater(other));
   if (!mayRestart(tried ?? task, ctx.service)) return;
   for (const one of slot.wanted)
-    if (!startsFirst(ctx.service, "drain", one)) markStopsFirst(slot, one, draft);
+    if (!startsFirst(ctx, "drain", one)) markStopsFirst(slot, one, draft);
   placeTask(ctx, slot, draft, originAfterMove(task, ctx.service, reasonOf(ctx, task)));
 }
 

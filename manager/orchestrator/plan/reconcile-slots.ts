@@ -47,7 +47,7 @@ export function reconcileSlots(ctx: ServiceContext, slots: SortedSlots, draft: D
 function withdrawUnneeded(heldBack: ServiceContext, slot: Slot, draft: Draft): void {
   const task = predecessorIn(slot);
   if (!task || draft.full || !heldBack.isDirty(task) || isLeaving(heldBack, task)) return;
-  if (!startsFirst(heldBack.service, "update", task)) withdraw(slot, task, draft);
+  if (!startsFirst(heldBack, "update", task)) withdraw(slot, task, draft);
 }
 
 /** A paused update stops no more tasks. A task that has to leave its node gets a successor of its own spec instead. */
@@ -56,7 +56,7 @@ function withdrawUpdate(ctx: ServiceContext, slot: Slot, draft: Draft): void {
   const task = predecessorIn(slot);
   if (!task) return restoreRelease(ctx, slot, draft);
   // Once paused, a rollback follows `--update-order`, so a successor that was made to start first may wait for a stop.
-  if (!ctx.isDirty(task) || startsFirst(ctx.service, "update", task)) return;
+  if (!ctx.isDirty(task) || startsFirst(ctx, "update", task)) return;
   if (ctx.heldBack || !isLeaving(ctx, task)) withdraw(slot, task, draft);
 }
 

@@ -132,7 +132,7 @@ function outdatedPredecessorIn(ctx: ServiceContext, slot: Slot): Task | undefine
 export function isPreparedIn(ctx: ServiceContext, slot: Slot): boolean {
   const isPrepared = slot.wanted.some((task) => stateOf(task) === TaskState.READY);
   const task = isPrepared ? outdatedPredecessorIn(ctx, slot) : undefined;
-  return task !== undefined && !startsFirst(ctx.service, "update", task);
+  return task !== undefined && !startsFirst(ctx, "update", task);
 }
 
 /** Whether the slot's task is starting after its predecessor has stopped for it, even if the update has given up on it. */

@@ -302,7 +302,7 @@ function stopPredecessors(ctx: ServiceContext, progress: UpdateProgress, draft: 
   for (const slot of [...progress.preparing.keys()].sort((a, b) => a.slot - b.slot)) {
     const old = draft.full ? undefined : predecessorIn(slot);
     // The order may have changed since the slot began. Unmarked, the task would stop for a successor without a node.
-    if (old && !startsFirst(ctx.service, "update", old)) markStopsFirst(slot, old, draft);
+    if (old && !startsFirst(ctx, "update", old)) markStopsFirst(slot, old, draft);
     const task = predecessorIn(slot);
     if (!task || draft.full) continue;
     const successor = slot.wanted.find((other) => other !== task);
@@ -350,7 +350,7 @@ function beginSlot(ctx: ServiceContext, slot: Slot, draft: Draft): void {
   for (const task of slot.wanted)
     if (task !== kept) stop(ctx, slot, { cause: "update", task, minimum: 0 }, draft);
   // On a node that was given up, the task stays as the original of a stand-in.
-  if (kept && !startsFirst(ctx.service, "update", kept) && kept !== originalIn(ctx, slot))
+  if (kept && !startsFirst(ctx, "update", kept) && kept !== originalIn(ctx, slot))
     markStopsFirst(slot, kept, draft);
   placeTask(ctx, slot, draft, updateOrigin(runningUpdate(ctx.service)));
   // If the task never changes, no event triggers another plan.

@@ -20,13 +20,14 @@ export function isAtRest({ spec, updateStatus, pendingDelete }: Service): boolea
 }
 
 /** Whether a task may be moved now: it runs, leaves no data behind, may overlap with its successor, its service is stable, and nothing is about to end it. */
-export function isMovable(task: Task, service: Service): boolean {
+export function isMovable(view: StoreView, task: Task, service: Service): boolean {
+  const [cluster] = view.cluster.all();
   return (
     task.status?.state === TaskState.RUNNING &&
     task.desiredState === TaskState.RUNNING &&
     task.slot !== 0 &&
     !isBoundToData(task.spec) &&
-    startsFirst(service, "rebalance", task) &&
+    startsFirst({ service, cluster }, "rebalance", task) &&
     !isMoving(task) &&
     isAtRest(service)
   );
@@ -46,7 +47,7 @@ export function movableTasks(
   for (const task of view.task.by("service", service.id)) {
     if (task.desiredState > TaskState.RUNNING) continue;
     if (isMoving(task)) return [];
-    if (isMovable(task, service) && isCurrent(task)) movable.push(asMadeNow(task, service));
+    if (isMovable(view, task, service) && isCurrent(task)) movable.push(asMadeNow(task, service));
   }
   return movable;
 }

@@ -67,7 +67,7 @@ function requestMoves(tx: Transaction, moves: readonly RebalanceMove[], nowMs: n
     const current = tx.view.task.get(task.id);
     const service = tx.view.service.get(task.serviceId);
     if (!current || !service || current.nodeId !== task.nodeId) continue;
-    if (!isMovable(current, service)) continue;
+    if (!isMovable(tx.view, current, service)) continue;
     // Requests are identified by their time, so no two requests for one task may share it.
     const requestedAtMs = timeAsId(current.move?.requestedAtMs ?? 0, nowMs);
     const move = make("TaskMove", { nodeId: toNodeId, requestedAtMs });

@@ -9,7 +9,7 @@ import type { Facts, RunningTask } from "./facts.ts";
 import { hasSecondWriter, hasSiteAndData, withOrder } from "./update-order.ts";
 import type { PreparedService } from "./prepared.ts";
 import { startsFirst } from "../../../contract/views/mode.ts";
-import { interruptionNote, hasClients } from "../../../compose/interruption.ts";
+import { interruptionNote, hasClients, seemsToStartFirst } from "../../../compose/interruption.ts";
 import type { StackSnapshot } from "../../../contract/stack-changes.ts";
 import { taskSpecs } from "./deployed.ts";
 
@@ -60,7 +60,7 @@ export function interruptionNotes(
       needed.add(other);
   return services.flatMap(({ name, spec, service, replacesTasks }) => {
     const count = running.filter((task) => task.spec.Name === name).length;
-    const note = startsFirst(spec)
+    const note = seemsToStartFirst(spec)
       ? undefined
       : interruptionNote(spec, count, [], needed.has(name));
     const isInterrupted = replacesTasks && service && !wantsNoTasks(service.Spec);

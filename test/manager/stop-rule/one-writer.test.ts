@@ -63,7 +63,7 @@ describe("the stop rule: one writer", () => {
       cluster = await RuleCluster.open(2);
       await cluster.add("app", 1, spec);
       const [task] = cluster.running("app");
-      assert.ok(isMovable(task!, cluster.harness.service("app")));
+      assert.ok(isMovable(cluster.harness.store.view, task!, cluster.harness.service("app")));
       const seen = cluster.watch("app");
       await cluster.drain(task!.nodeId);
       await cluster.pass(4);
@@ -74,7 +74,7 @@ describe("the stop rule: one writer", () => {
     cluster = await RuleCluster.open(2);
     await cluster.add("db", 1, { task: taskWith([NFS]) });
     const [task] = cluster.running("db");
-    assert.ok(!isMovable(task!, cluster.harness.service("db")));
+    assert.ok(!isMovable(cluster.harness.store.view, task!, cluster.harness.service("db")));
     const move = { nodeId: task!.nodeId === "node1" ? "node2" : "node1", requestedAtMs: 1 };
     await cluster.harness.store.update((tx) => tx.update("task", { ...task!, move }));
     await cluster.pass(3);

@@ -6,6 +6,8 @@ import { COMPOSE_LABEL, STACK_LABEL } from "../../../contract/api/labels.ts";
 import { fileVolumeName } from "../../../contract/file-volume.ts";
 import { drillSpec } from "../../../manager/backups/drill-spec.ts";
 import { planRecovery } from "../../../manager/backups/recover-plan.ts";
+import { removeNode } from "../../../manager/control/node-removal.ts";
+import { replicaWaitsOf } from "../../../manager/control/replica-waits.ts";
 import { chooseVolume } from "../../../manager/volumes/choose.ts";
 import { listVolumes, recordedVolumes } from "../../../manager/volumes/inventory.ts";
 import { planMoves } from "../../../manager/volumes/moves/move-survey.ts";
@@ -15,10 +17,12 @@ import { ownCapabilities } from "../../../model/capability.ts";
 import { stepJob } from "../../../model/pre-start.ts";
 import { make } from "../../../proto/codec.ts";
 import {
+  Departure,
   NodeAvailability,
   NodeState,
   TaskState,
   UpdateConfigOrder,
+  VolumePolicy,
   type Service,
   type Task,
 } from "../../../proto/generated.ts";
@@ -32,22 +36,23 @@ const ALL = { name: "", node: "" };
 
 interface Shape {
   readonly replicas?: number;
-  readonly order?: UpdateConfigOrder;
   readonly isReadOnly?: boolean;
+  readonly startsEmpty?: boolean;
 }
 
 function serviceOf(name: string, shape: Shape = {}): Service {
-  const { replicas = 1, order = UpdateConfigOrder.START_FIRST, isReadOnly = false } = shape;
+  const { replicas = 1, isReadOnly = false } = shape;
   const file = make("FileTarget", { name: "/users" });
   const container = make("ContainerSpec", {
     image: "web:1",
     secrets: [make("SecretReference", { secretId: "users", secretName: "shop_users.2", file })],
     writableSecrets: isReadOnly ? [] : ["/users"],
   });
+  const placement = make("Placement", { startsEmpty: shape.startsEmpty ?? false });
   const spec = {
     annotations: { name, labels: { [COMPOSE_LABEL]: "true", [STACK_LABEL]: "shop" } },
-    task: make("TaskSpec", { runtime: "container", container }),
-    update: make("UpdateConfig", { parallelism: 1, order }),
+    task: make("TaskSpec", { runtime: "container", container, placement }),
+    update: make("UpdateConfig", { parallelism: 1, order: UpdateConfigOrder.START_FIRST }),
   };
   return aService(name, { replicas, spec });
 }
@@ -127,10 +132,51 @@ describe("a file that is mounted without :ro", () => {
     await start();
     await cluster.harness.newImage("shop_web", "web:2");
     await pass();
-    assert.deepEqual([homeOf(), mostRunning], ["node1", 2]);
+    assert.deepEqual([homeOf(), mostRunning], ["node1", 1]);
     await cluster.harness.setNodeState("node1", NodeState.DOWN);
     await pass(30_000);
     assert.deepEqual([homeOf(), findings(), cluster.rows()], ["node2", [], {}]);
+  });
+
+  for (const [shape, policy, most] of [
+    [{ isReadOnly: true }, "WAIT", 2],
+    [{ startsEmpty: true }, "UNSET", 2],
+    [{ startsEmpty: true }, "WAIT", 1],
+  ] as const)
+    it(`lets ${most} run at once in an update, with ${JSON.stringify(shape)} and policy ${policy}`, async () => {
+      const spec = make("ClusterSpec", {
+        annotations: { name: "default", labels: {} },
+        volumePolicy: VolumePolicy[policy],
+      });
+      await cluster.harness.store.update((tx) =>
+        tx.create("cluster", make("Cluster", { id: "cluster", spec })),
+      );
+      await start(serviceOf("shop_web", shape));
+      await cluster.harness.newImage("shop_web", "web:2");
+      await pass();
+      assert.equal(mostRunning, most);
+    });
+
+  it("holds its replica while it is unknown what the task saved as its machine shut down", async () => {
+    await start();
+    await cluster.harness.changeNode("node2", (node) => ({
+      ...node,
+      status: make("NodeStatus", { ...node.status, state: NodeState.DOWN }),
+      description: make("NodeDescription", { ...node.description, departure: Departure.SHUTDOWN }),
+    }));
+    await pass(600_000);
+    const { view } = cluster.harness.store;
+    const waits = replicaWaitsOf(view, cluster.harness.service("shop_web"), []);
+    assert.deepEqual(
+      waits.map(({ nodeId, cause }) => [nodeId, cause]),
+      [["node2", "down"]],
+    );
+    assert.notEqual(homeOf(), "node1");
+    const { store, clock } = cluster.harness;
+    const modules = { store, clock, raft: { status: () => ({ members: [] }) } };
+    await removeNode(modules as never, { ref: "node2", force: false }, { signal } as never);
+    await pass(60_000);
+    assert.equal(homeOf(), "node1");
   });
 
   it("holds its replica through an update, a drain and an outage once it was changed", async () => {
@@ -214,8 +260,8 @@ describe("a file that is mounted without :ro", () => {
     assert.match(cluster.rows()[`node1/${VOLUME}`]!, /^written/);
   });
 
-  it("brings back a successor that waits elsewhere, if it is first changed at the stop", async () => {
-    await start(serviceOf("shop_web", { order: UpdateConfigOrder.STOP_FIRST }));
+  it("brings back a successor that waits elsewhere, if it is first changed at the stop, despite start-first", async () => {
+    await start();
     const old = cluster.harness.running("shop_web");
     cluster.stopMs = 10_000;
     await cluster.harness.newImage("shop_web", "web:2");
@@ -226,7 +272,7 @@ describe("a file that is mounted without :ro", () => {
   });
 
   it("is kept and reported if it is first changed when the successor runs elsewhere, and can be chosen", async () => {
-    await start();
+    await start(serviceOf("shop_web", { startsEmpty: true }));
     const old = cluster.harness.running("shop_web");
     cluster.stopMs = 60_000;
     await cluster.harness.newImage("shop_web", "web:2");

@@ -90,9 +90,7 @@ export class RowOracle {
       life.hasServed ||= running && phase === "serves";
       // Rows that are only in memory are not acknowledged: a crash loses them with any cluster manager.
       const saves = !running && exit?.code === 143;
-      // Until a file of the project has changed, it counts as settings, and a successor may start before its first save.
-      const isFirst = life.storage.kind === "file" && life.copy.filledAtMs === Infinity;
-      const writes = savesAtStop && !isFirst ? saves : running && !isPaused(program);
+      const writes = savesAtStop ? saves : running && !isPaused(program);
       if (life.hasServed && writes) this.#write(program, life);
       if (running) continue;
       this.#running.delete(program);

@@ -162,7 +162,7 @@ export const MANAGER_MUTANTS: readonly Mutant[] = [
   ),
   managerMutant(
     ["drain-stops-first", "a task on a drained node is ended before its successor runs"],
-    ["orchestrator/plan/drain.ts", 'if (!startsFirst(ctx.service, "drain", one)) ', ""],
+    ["orchestrator/plan/drain.ts", 'if (!startsFirst(ctx, "drain", one)) ', ""],
   ),
   managerMutant(
     ["orphans-at-once", "the tasks of a lost node are given up before it had its day"],

@@ -42,6 +42,8 @@ export function releases(story: Story): void {
       const [name = "", key = ""] = /^shop_(web|app)$/m.exec(names) ?? assert.fail(names);
       web = name;
       await story.type(`sed -i '/^  ${key}:$/a\\    scale: 2' $(find . -name compose.yaml)`);
+      // A service stops first as long as it may write to a file of the project.
+      await story.type("sed -i 's,:/www/motd.txt$,&:ro,' $(find . -name compose.yaml)");
       await story.type("echo 'COPY version.txt /www/' >>Dockerfile");
       await release("first");
       const order = `swarm service inspect --format '{{.Spec.UpdateConfig.Order}}'`;
