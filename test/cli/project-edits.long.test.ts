@@ -5,6 +5,7 @@ import { CREATE_PATHS_LABEL, FORMER_NAME_LABEL } from "../../contract/api/labels
 import { eventually } from "../fakes/eventually.ts";
 import { until } from "../system/until.ts";
 import { assertMentions } from "../assert-error.ts";
+import type { Ending } from "./harness.ts";
 import { asking } from "./questions.ts";
 import { answering, openProjectRig, type ProjectRig } from "./project-rig.ts";
 
@@ -854,6 +855,20 @@ describe("an edit of a project", function () {
       await rig.up(named, "--yes", asking({ kind: "data", source: IMAGE_VOLUME }));
       await rig.announces(named, "--data leave", `data leave-behind shop_db ${IMAGE_VOLUME}`);
     });
+
+    for (const mount of ["rows:/rows", "rows:/rows:ro", "/srv/rows:/rows"])
+      it(`asks before ${mount} hides the volume of its image outside Compose mode`, async () => {
+        const deploy = (more: string, ending: Ending = 0): Promise<string> => {
+          rig.write(rig.file, `services:\n${pg("db", more)}volumes: { rows: }`);
+          const file = `${rig.root}/${rig.file}`;
+          return rig.swarm(`stack deploy -d --resolve-image never -c ${file} shop`, ending);
+        };
+        await deploy("");
+        await rig.fill(IMAGE_VOLUME, "shop_db", { "skep.image-volume": "/rows" });
+        await deploy(`volumes: ["${mount}"]`, asking({ kind: "data", source: IMAGE_VOLUME }));
+        const optOut = labelled("skep.volume: start-empty");
+        assertMentions(await deploy(`volumes: ["${mount}"], ${optOut}`), IMAGE_VOLUME);
+      });
 
     it("asks when it is renamed and changed at once, and names the volume of its image", async () => {
       await withImageVolume();

@@ -3,7 +3,7 @@ import { invalid } from "../../../lib/errors.ts";
 import type { Cast } from "./matching.ts";
 import type { Facts, Wishes } from "./facts.ts";
 import { dataQuestions, isRetargeted, type DataAnswer, type DataQuestion } from "./questions.ts";
-import { writesOf } from "../../../contract/views/storage.ts";
+import { byName, writesOf } from "../../../contract/views/storage.ts";
 import { displacedNames, type Location, type VolumeNames } from "../../../compose/volume-names.ts";
 import { isInComposeMode } from "../../../contract/views/mode.ts";
 import { ALL_VOLUMES } from "../../../contract/api/stack-types.ts";
@@ -40,7 +40,14 @@ export function answerData(facts: Facts, cast: Cast, wishes: Wishes): Answered {
     { predecessors, unpaired, live, volumes, usedBefore },
   );
   // Other stacks switch volumes as they do with Docker. So does a removed one that was told to return outside Compose mode.
-  const mustAnswer = Boolean(stack.compose) || facts.live.some(isInComposeMode);
+  const isCompose = Boolean(stack.compose) || facts.live.some(isInComposeMode);
+  // But a new mount names no volume that it replaces, so hiding an image's volume takes an answer or the opt-out in every mode.
+  const wanted = byName(stack.services);
+  const mustAnswer = ({ service, from, doubtful }: DataQuestion): boolean =>
+    isCompose ||
+    (from.kind === "image" &&
+      !doubtful &&
+      wanted.get(service)?.Labels?.["skep.volume"] !== "start-empty");
   const open: DataQuestion[] = [];
   const kept = new Map<string, Location>();
   const moved: DataQuestion[] = [];
@@ -50,7 +57,7 @@ export function answerData(facts: Facts, cast: Cast, wishes: Wishes): Answered {
     if (answer === "keep" && (isRetargeted(question) || question.isWithin)) continue;
     if (answer === "keep" && question.kept && question.to.isBind) moved.push(question);
     else if (answer === "keep" && question.kept) kept.set(question.to.source, question.kept);
-    else if (answer === "leave" || (!answer && !mustAnswer)) fresh.add(question.service);
+    else if (answer === "leave" || (!answer && !mustAnswer(question))) fresh.add(question.service);
     else open.push(question);
   }
   const displaced = displacedNames(stack, kept, predecessors, facts.recordedVolumes);

@@ -172,7 +172,7 @@ function continuedMounts(
     ...imageUsesOf(before, volumes).flatMap((from) =>
       pair(
         from,
-        writesOf(spec).find(({ target }) => target === from.target),
+        usesOf(spec).find(({ target }) => target === from.target),
       ),
     ),
   ];
