@@ -104,6 +104,12 @@ function hasKnownBackup(awaiting: Awaiting): boolean {
   );
 }
 
+function lostState(host: Node | undefined): string {
+  if (!host) return "was removed";
+  if (hasLeftSwarm(host)) return "has left the swarm";
+  return isShuttingDown(host) ? "is shut down" : "is down";
+}
+
 function lostCause(awaiting: Awaiting, host: Node | undefined): Cause {
   if (host && hasRejoined(awaiting.view, awaiting, host.id)) {
     const next = rejoinedAdvice(host.id, host.spec?.desiredRole === NodeRole.MANAGER);
@@ -115,30 +121,30 @@ function lostCause(awaiting: Awaiting, host: Node | undefined): Cause {
     pinnedRecovery(awaiting) ??
     (recoveryAdvice(data) || `remove it: swarm node rm ${shellWord(data.node)}`);
   const alternatives = hasData ? [emptyStartAdvice(data)] : [];
-  const [directory] = host || data.volumes.length > 0 ? [] : data.directories;
+  const [directory] = data.volumes.length > 0 ? [] : data.directories;
+  const state = lostState(host);
   const isNamesake = (node: Node): boolean => node.description?.hostname === data.node;
   const namesakes = directory ? [...awaiting.view.node.all()].filter(isNamesake) : [];
-  const again = namesakes.find((node) => !isLost(node));
+  const again = namesakes.find((node) => node.id !== host?.id && !isLost(node));
   if (directory && again) {
     const next = sameNameAdvice(directory, namesakes.length > 1 ? again.id : data.node);
     const ways = [`If that is another machine, ${recovery}`, ...alternatives];
-    return { cause: "removed", state: "was removed", next, alternatives: ways };
+    return { cause: host ? "down" : "removed", state, next, alternatives: ways };
   }
   if (!host && data.volumes.length > 0 && !hasKnownBackup(awaiting)) {
     const next = `no backup of its volumes is known, so ${joinAgainAdvice(data)}`;
     const ways = [`If "swarm backup ls" lists an earlier backup, ${recovery}`, ...alternatives];
-    return { cause: "removed", state: "was removed", next, alternatives: ways };
+    return { cause: "removed", state, next, alternatives: ways };
   }
   if (!host) {
     const back = hasData ? [`If the data is still on its disk, ${joinAgainAdvice(data)}`] : [];
     const ways = [...back, ...alternatives];
-    return { cause: "removed", state: "was removed", next: recovery, alternatives: ways };
+    return { cause: "removed", state, next: recovery, alternatives: ways };
   }
   if (hasLeftSwarm(host)) {
     const next = `${joinAgainAdvice(data)}. If it is lost, ${recovery}`;
-    return { cause: "down", state: "has left the swarm", next, alternatives };
+    return { cause: "down", state, next, alternatives };
   }
-  const state = isShuttingDown(host) ? "is shut down" : "is down";
   const next = `start node ${data.node}. If it is lost, ${recovery}`;
   return { cause: "down", state, next, alternatives };
 }
@@ -276,11 +282,17 @@ function writerWait(view: StoreView, service: Service, task: Task): ReplicaWait 
   });
 }
 
+/** The waits that only a step on a node ends, which no member of a team may take. */
+const ADMINS_CAUSES: ReadonlySet<string> = new Set(["down", "drained", "paused", "shared-storage"]);
+
 /** The wait of the task's replica; undefined if it does not wait because of its data. */
 export function replicaWaitOf(view: StoreView, task: Task): ReplicaWait | undefined {
   const service = view.service.get(task.serviceId);
   if (!service || service.isOneOff || task.slot === 0 || !isLive(task)) return undefined;
-  return dataWait(view, service, task) ?? writerWait(view, service, task);
+  const wait = dataWait(view, service, task) ?? writerWait(view, service, task);
+  const team = service.volumeAccess?.team;
+  if (!wait || !team || !ADMINS_CAUSES.has(wait.cause)) return wait;
+  return { ...wait, next: `team ${team} needs an admin for this: ${wait.next}` };
 }
 
 /**

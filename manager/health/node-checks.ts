@@ -10,6 +10,7 @@ import {
   joinAgainAdvice,
   recoveryAdvice,
   rejoinedAdvice,
+  sameNameAdvice,
   type LostData,
 } from "../../contract/lost-data.ts";
 import { CUT_OFF_MESSAGE, LEFT_MESSAGE } from "../../contract/node-conditions.ts";
@@ -88,6 +89,11 @@ function nextFor(node: Node, isNameShared: boolean, facts: Facts): string {
     return rejoinedAdvice(node.ID, node.Spec.Role === "manager");
   const demote = node.Spec.Role === "manager" ? `swarm node demote ${word} && ` : "";
   const data = { node: name, ...neededOn(node, facts) };
+  const [directory] = data.volumes.length > 0 ? [] : data.directories;
+  const again = facts.nodes?.find(
+    (other) => other.Status.State === "ready" && nodeName(other) === nodeName(node),
+  );
+  if (directory && again) return sameNameAdvice(directory, again.ID);
   const hasLeft = node.Status.Message === LEFT_MESSAGE;
   const gone = isNameShared && !hasLeft ? "gone for good, or has joined again" : "gone for good";
   const start = `${hasLeft ? joinAgainAdvice(data) : "start the machine and its swarmd"}. If it is ${gone}`;

@@ -188,6 +188,22 @@ describe("a replica that waits for its data", function () {
     assert.match((await project.starts()).join(), /^db@w1-again/);
   });
 
+  for (const hasLeft of [true, false])
+    test(`on a directory is told of the machine that has joined again after a ${hasLeft ? "leave" : "loss"}`, async (project) => {
+      const machine = project.cluster.node("w1-0");
+      await project.begin(plain("db", DIRECTORY));
+      if (hasLeft) machine.worker.stop(Departure.LEAVE, () => machine.worker.crash(true));
+      else await project.lose();
+      await project.starts();
+      await project.cluster.joinAgain(machine);
+      await project.starts();
+      const Next = (await waitsOf(project))[0]?.Next ?? "";
+      assertMentions(Next, "has joined again as node w1-again");
+      assert.equal((await project.advice())["node-away"], Next);
+      await follow(project, Next);
+      assert.match((await project.starts()).join(), /^db@w1-again/);
+    });
+
   test("on a node that has left runs again once its machine has joined again", async (project) => {
     const { cluster } = project;
     const machine = cluster.node("w1-0");

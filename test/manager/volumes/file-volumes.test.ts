@@ -204,6 +204,17 @@ describe("a file that is mounted without :ro", () => {
     assert.deepEqual(Object.keys(cluster.rows()), [`node2/${VOLUME}`]);
   });
 
+  it("tells a team that it takes an admin to end the wait for a node", async () => {
+    const volumeAccess = make("VolumeAccess", { team: "red", teamId: "red" });
+    await start({ ...serviceOf("shop_web"), volumeAccess });
+    await write(cluster.harness.running("shop_web"));
+    await setNode2(NodeAvailability.DRAIN);
+    await pass();
+    const { view } = cluster.harness.store;
+    const [wait] = replicaWaitsOf(view, cluster.harness.service("shop_web"), []);
+    assert.match(wait?.next ?? "", /^team red needs an admin for this: swarm node activate /);
+  });
+
   it("is among the volumes that are backed up and recovered", async () => {
     await startAndWrite();
     const { view } = cluster.harness.store;
