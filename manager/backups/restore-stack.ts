@@ -11,6 +11,7 @@ import { fileVolumeNamesOf } from "../../model/data/file-volumes.ts";
 import { imageOwnerOf } from "../../model/data/image-volumes.ts";
 import { activeClaims, copyId } from "../../model/data/volume-copies.ts";
 import {
+  volumeRuntime,
   isPerNode,
   nodeScopeOf,
   replicaOf,
@@ -72,7 +73,7 @@ function replicaByBackups(
   const nodeId = known?.nodeId ?? (slot === 0 ? place : latest.sourceNodeId);
   const ofImages = files
     .filter((file) => setOf(file) === setOf(latest))
-    .map((file) => ({ runtime: "docker", name: volumeOf(file) }))
+    .map((file) => ({ runtime: volumeRuntime(service.spec?.task), name: volumeOf(file) }))
     .filter(
       ({ name }) =>
         (isImageVolume(name) && ownerInName(name) === imageOwnerOf(service)) ||

@@ -15,6 +15,7 @@ import {
 } from "../../model/data/image-volumes.ts";
 import { hasWaitPolicy } from "../../model/data/volume-policy.ts";
 import { nameOf } from "../../model/owner.ts";
+import { workloadOf } from "../../model/workload.ts";
 import { MountType, VolumePolicy, type Mount, type Service } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import { volumeLookupOf } from "../store/volume-lookup.ts";
@@ -33,7 +34,7 @@ interface Hidden {
 function mountOver({ spec }: Service, name: string): Mount | undefined {
   const isOther = ({ type, source, volume }: Mount): boolean =>
     type !== MountType.VOLUME || (source === "" ? Boolean(volume?.driver) : source !== name);
-  const main = spec?.task?.runtime === "container" ? spec.task.container.mounts : [];
+  const main = workloadOf(spec?.task)?.mounts ?? [];
   const containers = [
     { container: "", mounts: main },
     ...(spec?.task?.sidecars ?? []).map((one) => ({

@@ -13,7 +13,7 @@ import {
   laterSelf,
   liveClaims,
 } from "../../model/data/volume-copies.ts";
-import { replicaOf } from "../../model/data/volume-mounts.ts";
+import { volumeRuntime, replicaOf } from "../../model/data/volume-mounts.ts";
 import { hasWaitPolicy, mustWait } from "../../model/data/volume-policy.ts";
 import { slotCount } from "../../model/scale.ts";
 import { isSchedulable, isSilent } from "../../model/task-state.ts";
@@ -105,7 +105,9 @@ export function dataAt(view: StoreView, replica: StoredReplica, nodeId: string):
 export function keepsImageFiles(view: StoreView, service: Service, task: Task): boolean {
   const [cluster] = view.cluster.all();
   const mayHold = (name: string): boolean => {
-    const copy = view.volumeCopy.get(copyId(task.nodeId, { runtime: "docker", name }));
+    const copy = view.volumeCopy.get(
+      copyId(task.nodeId, { runtime: volumeRuntime(task.spec), name }),
+    );
     return !copy || !isAtDisposablePath(copy, service);
   };
   return (

@@ -15,7 +15,7 @@ import { VolumeAssignments } from "./volume-assignments.ts";
 import { nativeNetworksOf } from "../../model/native-network.ts";
 import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { labelOf } from "../../model/owner.ts";
-import { configIds, secretIds } from "../../model/workload.ts";
+import { configIds, secretIds, workloadOf } from "../../model/workload.ts";
 import { stateOf } from "../../model/task-state.ts";
 import { hasKnownOwner } from "../../model/data/volume-access.ts";
 import { copyId } from "../../model/data/volume-copies.ts";
@@ -74,7 +74,7 @@ function withGenerations(task: Task, view: StoreView): Task {
 
 function withImageVolumeUse(task: Task, view: StoreView): Task {
   const service = view.service.get(task.serviceId);
-  if (!service || task.spec?.runtime !== "container") return task;
+  if (!service || !workloadOf(task.spec)) return task;
   const [cluster] = view.cluster.all();
   const stack = view.stack.get(labelOf(service.spec, STACK_LABEL));
   return { ...task, imageVolumeUse: imageVolumeUseOf(service, cluster, stack) };

@@ -8,6 +8,7 @@ import {
 import { storageOf } from "../../model/data/task-storage.ts";
 import { activeClaims, namesCopy } from "../../model/data/volume-copies.ts";
 import {
+  volumeRuntime,
   nodeScopeOf,
   possibleSources,
   replicaOf,
@@ -49,7 +50,7 @@ export function mountsOf(task: Task, node: Node): readonly VolumeMount[] {
     isWritten: written.includes(source),
   }));
   const ofImages = [...imageVolumesOf(task), ...fileVolumesOf(task)].map((name) => ({
-    volume: { runtime: "docker", name },
+    volume: { runtime: volumeRuntime(task.spec), name },
     isWritten: true,
   }));
   return [...named.filter(({ volume }) => volume.name !== ""), ...ofImages];

@@ -92,14 +92,15 @@ export function mountsImageVolume(tasks: readonly Task[], name: string): boolean
   return last && mayMountImageVolume(last, name);
 }
 
-/** Why the task cannot get these copies on the node; empty if it can. Release 0.6.0 mounts image volumes only in Compose mode. */
+/** Why the task cannot get these copies on the node; empty if it can. Release 0.6.0 mounts image volumes only for containers in Compose mode. */
 export function imageVolumeObstacle(
   { description }: Node,
-  { serviceAnnotations }: Task,
+  { serviceAnnotations, spec }: Task,
   copies: readonly VolumeCopy[],
 ): string {
   const copy = copies.find(({ name, isEmpty }) => isImageVolume(name) && !isEmpty);
-  const isCompose = serviceAnnotations?.labels[COMPOSE_LABEL] === "true";
-  if (!copy || isCompose || !description || keepsImageVolumes(description)) return "";
+  const isKept =
+    serviceAnnotations?.labels[COMPOSE_LABEL] === "true" && spec?.runtime === "container";
+  if (!copy || isKept || !description || keepsImageVolumes(description)) return "";
   return `upgrade node ${description.hostname}, whose release would not mount volume ${copy.name}`;
 }

@@ -14,7 +14,8 @@ import type {
   VolumeName,
 } from "../../proto/generated.ts";
 import { isStandIn, isWanted } from "../task-state.ts";
-import { volumesOf } from "./volume-mounts.ts";
+import { workloadOf } from "../workload.ts";
+import { volumeRuntime, volumesOf } from "./volume-mounts.ts";
 import { isFileVolume } from "../../contract/file-volume.ts";
 import { fileVolumeNames, fileVolumesOf } from "./file-volumes.ts";
 
@@ -27,8 +28,8 @@ function ownerBy(annotations: Annotations | null | undefined): string {
 /** The name that the service's image volumes begin with; empty if it keeps none. */
 export function imageOwnerOf({ spec, isOneOff, stepOf }: Service): string {
   // A drill and the job of an init step have a new name for each run.
-  if (isOneOff || stepOf !== "" || spec?.task?.runtime !== "container") return "";
-  return ownerBy(spec.annotations);
+  if (isOneOff || stepOf !== "" || !workloadOf(spec?.task)) return "";
+  return ownerBy(spec?.annotations);
 }
 
 /** `OWNER.SLOT`, which the task's image volumes begin with; empty if it keeps none. */
@@ -94,7 +95,7 @@ export function hasAnonymousFiles(task: Task): boolean {
 /** The local volumes that the task is known to mount on `node`: those of its spec, of its images, and its changed files. */
 export function allVolumesOf(task: Task, node: Node): readonly VolumeName[] {
   const ofImages = [...imageVolumesOf(task), ...fileVolumesOf(task)].map((name) => ({
-    runtime: "docker",
+    runtime: volumeRuntime(task.spec),
     name,
   }));
   return [...volumesOf(task, node), ...ofImages];

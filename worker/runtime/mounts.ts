@@ -37,3 +37,8 @@ export function placeClusterMounts(
     return { ...mount, type: MountType.BIND, source: files.volume(given.id), volume: null };
   });
 }
+
+/** How often an empty image volume is looked at. If the node is lost, its last report decides whether the replica waits. */
+export const EMPTY_VOLUME_PERIOD_MS = 500;
+/** The same once all have files. It also limits the reports of a volume whose files come and go. */
+export const FILLED_VOLUME_PERIOD_MS = 30_000;

@@ -4,6 +4,7 @@ import { invalid, SwarmError } from "../../../lib/errors.ts";
 import { INT64_MAX } from "../../../lib/int64.ts";
 import { portKey } from "../../../model/endpoint.ts";
 import {
+  MountType,
   type GenericRuntimeSpec,
   type ServiceSpec,
   type TaskSpec,
@@ -41,7 +42,7 @@ import { checkEffects } from "./without-effect.ts";
 import { checkConstraints } from "../../../model/constraint.ts";
 import { hasLocalVolume } from "../../../model/data/task-storage.ts";
 import { make } from "../../../proto/codec.ts";
-import { isJob } from "../../../model/workload.ts";
+import { isJob, taskMounts } from "../../../model/workload.ts";
 import { checkMinAvailable } from "./min-available.ts";
 import { checkPriority } from "./priority.ts";
 import { checkProbes } from "./probes.ts";
@@ -218,8 +219,11 @@ export function checkSwarmBackup(backup: VolumeBackup | null): void {
 function checkVolumeBackup({ volumeBackup: backup, task, mode, annotations }: ServiceSpec): void {
   if (!backup) return;
   checkSchedule(make("Schedule", { cron: backup.cron, timeZone: backup.timeZone }));
+  const mayHaveUnnamed =
+    task?.runtime === "container" ||
+    taskMounts(task).some(({ type, source }) => type === MountType.VOLUME && source === "");
   const keepsImageVolumes =
-    task?.runtime === "container" && imageVolumeOwner(annotations?.name ?? "", annotations?.labels);
+    mayHaveUnnamed && imageVolumeOwner(annotations?.name ?? "", annotations?.labels);
   if (!hasLocalVolume(task) && !keepsImageVolumes)
     throw invalid("a backup schedule needs a named local volume");
   if (backup.check !== "" && task?.runtime !== "container")

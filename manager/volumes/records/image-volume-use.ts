@@ -13,6 +13,7 @@ import { newestOf } from "../../../model/newest-task.ts";
 import { isStandIn, isWanted, stateOf } from "../../../model/task-state.ts";
 import { claimOf, replicaOfTask } from "../../../model/data/volume-copies.ts";
 import { hasStarted } from "../../../model/data/volume-use.ts";
+import { volumeRuntime } from "../../../model/data/volume-mounts.ts";
 import {
   TaskState,
   type Task,
@@ -33,7 +34,7 @@ function isOvertaken(task: Task, view: StoreView): boolean {
 
 /** Invariant: a copy has at most one claim, since its name admits one replica. So a renamed service takes over the claims. */
 function noteStart(task: Task, name: string, draft: CopyDraft, { nowMs, newId }: Moment): void {
-  const volume = { runtime: "docker", name };
+  const volume = { runtime: volumeRuntime(task.spec), name };
   const replica = replicaOfTask(task);
   const claimed = (copy: VolumeCopy, hasLeft: boolean): VolumeCopy =>
     withClaims(copy, [{ ...replica, hasLeft }]);
@@ -58,7 +59,10 @@ function noteStart(task: Task, name: string, draft: CopyDraft, { nowMs, newId }:
 
 /** The node may be off before it lists its volumes again, as when the task has saved its data at the machine's shutdown. */
 function noteContent(task: Task, name: string, isEmpty: boolean, draft: CopyDraft): void {
-  const copy = draft.get({ nodeId: task.nodeId, volume: { runtime: "docker", name } });
+  const copy = draft.get({
+    nodeId: task.nodeId,
+    volume: { runtime: volumeRuntime(task.spec), name },
+  });
   // A later task may have filled it again.
   const isLast = lastStarted([task, ...tasksInSlot(draft.view, task)])?.id === task.id;
   if (!copy || (isEmpty && (!isLast || hasLostData(copy)))) return;

@@ -3,6 +3,7 @@ import { sleep } from "../../../lib/clock.ts";
 import { Scope } from "../../../lib/scope.ts";
 import { hasNetworks } from "../../../model/overlay.ts";
 import { type Task, TaskState, type ExtraContainer } from "../../../proto/generated.ts";
+import { EMPTY_VOLUME_PERIOD_MS, FILLED_VOLUME_PERIOD_MS } from "../mounts.ts";
 import { interrupted, interruptionOf, saysNeverRan } from "../interruption.ts";
 import type {
   BeforeStop,
@@ -27,11 +28,6 @@ import type { WrittenFiles } from "./writable-files.ts";
 
 /** How often the writable files of a running task are compared with their secrets. */
 const FILES_PERIOD_MS = 5_000;
-
-/** How often an empty image volume is looked at. If the node is lost, its last report decides whether the replica waits. */
-const EMPTY_VOLUME_PERIOD_MS = 500;
-/** The same once all have files. It also limits the reports of a volume whose files come and go. */
-const FILLED_VOLUME_PERIOD_MS = 30_000;
 
 /** Runs one task on the local engine: its init steps, then its main container, then its sidecars. */
 export class DockerController implements TaskController {

@@ -1,9 +1,10 @@
 import { NS_PER_MS } from "../../../lib/units.ts";
 import { abortable, linked } from "../../../lib/abort.ts";
 import { sleep, type Clock } from "../../../lib/clock.ts";
-import { failedPrecondition, SwarmError } from "../../../lib/errors.ts";
+import { failedPrecondition, SwarmError, unavailable } from "../../../lib/errors.ts";
 import type { Limit } from "../../../lib/limit.ts";
 import { Interruption, PublishMode, type Task } from "../../../proto/generated.ts";
+import { EMPTY_VOLUME_PERIOD_MS, FILLED_VOLUME_PERIOD_MS } from "../mounts.ts";
 import type { NetworkDialer } from "../network-dialer.ts";
 import { COMMAND_MARK, hasStartedCommand, programOf, TASK_MARK, WORKER_MARK } from "../proc.ts";
 import { PAUSE_WAIT_MS } from "../freezes.ts";
@@ -25,6 +26,7 @@ import type { TemplateScope } from "../../../model/template.ts";
 import type { CoverWatch } from "./cover-watch.ts";
 import { toHealthCheck, watchHealth, type Health, type HealthOutcome } from "./health.ts";
 import type { Isolation, IsolationRequest } from "./isolation.ts";
+import { KeptMounts, type KeptMountsModules } from "./kept-mounts.ts";
 import { taskFor } from "./process-exec.ts";
 import type { ProcessPauses } from "./process-pauses.ts";
 import { planStop, processSpec } from "./process-plan.ts";
@@ -36,7 +38,6 @@ import type { CommandLine } from "./sandbox.ts";
 import type { TaskLogs } from "./task-logs.ts";
 import { ownPorts, refuseRestrictedPorts, withPorts, type TaskPorts } from "./task-ports.ts";
 import { wantedVolumes, type WantedVolume } from "../volume-options.ts";
-import type { Volumes } from "./volumes.ts";
 import { restartsUnlessComplete } from "../../../model/completion.ts";
 import { interrupted } from "../interruption.ts";
 
@@ -50,7 +51,7 @@ const OUT_OF_MEMORY = "out of memory";
 const COMMAND_START_MAX_MS = 500;
 const COMMAND_POLL_MS = 5;
 
-export interface ProcessModules {
+export interface ProcessModules extends KeptMountsModules {
   readonly clock: Clock;
   readonly table: ProcessTable;
   readonly logs: TaskLogs;
@@ -61,7 +62,6 @@ export interface ProcessModules {
   readonly dialer: NetworkDialer;
   readonly ports: TaskPorts;
   readonly covers: CoverWatch;
-  readonly volumes: Volumes;
   readonly pauses: ProcessPauses;
 }
 
@@ -76,6 +76,7 @@ export interface ControlledTask {
 /** Runs one task as a process, under a small shell that records its exit status. */
 export class ProcessController implements TaskController {
   readonly #task: Task;
+  readonly #kept: KeptMounts;
   readonly #scope: TemplateScope;
   readonly #files: TaskFiles;
   readonly #networking: TaskNetworking | null;
@@ -86,7 +87,8 @@ export class ProcessController implements TaskController {
   #isReportedPaused: boolean;
 
   constructor({ task, scope, files, networking }: ControlledTask, modules: ProcessModules) {
-    this.#task = task;
+    this.#kept = new KeptMounts(task, scope, modules);
+    this.#task = this.#kept.task;
     this.#scope = scope;
     this.#files = files;
     this.#networking = networking;
@@ -114,9 +116,12 @@ export class ProcessController implements TaskController {
     const { table, starts, ports, covers } = this.#modules;
     const { id } = this.#task;
     const network = table.has(id) ? NO_NETWORK : await this.#join(signal);
+    using link = linked(signal);
+    let reports: Promise<void> | undefined;
     try {
       if (!table.has(id)) await starts.run(() => this.#launch(network), signal);
       covers.add(id);
+      reports = this.#reportVolumes(onFacts, link.signal).catch((error) => link.abort(error));
       await this.#healthyStart(signal, onFacts);
       await this.#networking?.untilListening?.(
         (targets) => Promise.resolve(ports.listensOn(id, table.pid(id), targets)),
@@ -124,19 +129,28 @@ export class ProcessController implements TaskController {
       );
       await ports.settle(id, () => table.pid(id), signal);
     } finally {
+      link.abort();
+      await reports;
       if (table.pid(id) === null) await this.#leave();
     }
   }
 
   async wait(signal: AbortSignal, beforeStop?: BeforeStop, onFacts?: OnFacts): Promise<TaskExit> {
     using link = linked(signal);
-    const reports = this.#reportPauses(onFacts, link.signal).catch((error) => link.abort(error));
+    const reports = [
+      this.#reportPauses(onFacts, link.signal),
+      this.#reportVolumes(onFacts, link.signal),
+    ].map((one) => one.catch((error) => link.abort(error)));
     try {
       return await this.#untilEnded(link.signal, beforeStop);
     } finally {
       link.abort();
-      await reports;
+      await Promise.all(reports);
     }
+  }
+
+  filledImageVolumes(): Promise<readonly string[]> {
+    return this.#modules.table.has(this.#task.id) ? this.#kept.filled() : Promise.resolve([]);
   }
 
   wasFrozenSince(sinceMs: number): boolean {
@@ -153,6 +167,23 @@ export class ProcessController implements TaskController {
       this.#isReportedPaused = pauses.isWithdrawn(id);
       const facts = await this.facts();
       if (facts?.pid) await onFacts?.(facts);
+    }
+  }
+
+  /** Reports which kept volumes have files, until `signal` aborts. The first report corrects the status of an adopted task. */
+  async #reportVolumes(onFacts: OnFacts | undefined, signal: AbortSignal): Promise<void> {
+    const { names } = this.#kept;
+    if (names.length === 0) return;
+    let reported: string | undefined;
+    for (;;) {
+      const filled = await this.#kept.filled();
+      const facts = filled.join() === reported ? null : await this.facts();
+      signal.throwIfAborted();
+      if (facts?.pid) await onFacts?.(facts);
+      reported = filled.join();
+      const isFull = filled.length === names.length;
+      const periodMs = isFull ? FILLED_VOLUME_PERIOD_MS : EMPTY_VOLUME_PERIOD_MS;
+      await sleep(this.#modules.clock, periodMs, signal);
     }
   }
 
@@ -192,6 +223,7 @@ export class ProcessController implements TaskController {
     const { table, ports } = this.#modules;
     const { id } = this.#task;
     if (!table.has(id)) return null;
+    const { names } = this.#kept;
     const leader = table.pid(id) ?? 0;
     return {
       containerId: "",
@@ -200,6 +232,10 @@ export class ProcessController implements TaskController {
       ports: leader === 0 ? [] : ports.of(id),
       ...(this.#isReportedPaused && leader !== 0 && { isPaused: true }),
       outdatedVolumes: this.#modules.volumes.outdated(this.#volumes()),
+      ...(names.length > 0 && {
+        imageVolumes: names,
+        filledImageVolumes: await this.#kept.filled(),
+      }),
     };
   }
 
@@ -344,6 +380,12 @@ export class ProcessController implements TaskController {
   async #launch(network: TaskNetwork): Promise<void> {
     const { table, logs, isolation } = this.#modules;
     const { id } = this.#task;
+    // The managers never let two tasks share such a volume, but a leader of release 0.6.0 does not know it.
+    for (const name of this.#kept.names) {
+      const user = this.#modules.pauses.userOf(name);
+      if (user)
+        throw unavailable(`waits until task ${user} has stopped, which uses volume ${name}`);
+    }
     await this.#openPorts(network);
     this.#modules.volumes.applyOptions(this.#task, this.#volumes());
     const line = await isolation.start(this.#request(network), this.#marks());

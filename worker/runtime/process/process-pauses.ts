@@ -94,6 +94,14 @@ export class ProcessPauses {
     this.#resumedAtMs.delete(taskId);
   }
 
+  /** The ID of a running task that mounts the volume. */
+  userOf(volume: string): string | undefined {
+    const { table } = this.#modules;
+    const uses = ([id, { volumes }]: readonly [string, VolumeUser]): boolean =>
+      table.pid(id) !== null && volumes().includes(volume);
+    return [...this.#users].find(uses)?.[0];
+  }
+
   /** Pauses the tasks of `work` until `signal` aborts. Throws if one of them is stopping, or is paused already. */
   async pause(work: FreezeWork, signal: AbortSignal): Promise<Pause> {
     signal.throwIfAborted();

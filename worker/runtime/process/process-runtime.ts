@@ -165,9 +165,12 @@ export async function openProcessRuntime(
   // The scope only removes clones that an earlier swarmd has left. If this one exits first, the next goes on with that.
   const cleanup = new Scope(new AbortController().signal);
   const freezes = new Freezes(join(dir, "clones"), freezeParts, cleanup);
+  const roots = new TaskRoots(join(dir, "roots"));
   const modules: ProcessModules = {
     pauses,
     clock,
+    log,
+    anonymousDir: (taskId) => roots.anonymousDir(taskId),
     table,
     logs,
     isolation,

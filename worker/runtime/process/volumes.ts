@@ -1,6 +1,6 @@
-import { chownSync, existsSync, mkdirSync, readdirSync, readFileSync } from "node:fs";
+import { chownSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync } from "node:fs";
 import { readdir, rename, rm } from "node:fs/promises";
-import { dirname, join } from "node:path";
+import { basename, dirname, join } from "node:path";
 import { isErrnoException, onErrno } from "../../../lib/errno.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import { boundDirectory, isOnDisk } from "../../../contract/local-volume.ts";
@@ -17,7 +17,7 @@ import {
   type WantedVolume,
 } from "../volume-options.ts";
 import type { TemplateScope } from "../../../model/template.ts";
-import { replaceFileSync } from "../../../lib/durable-file.ts";
+import { replaceFileSync, syncPathSync } from "../../../lib/durable-file.ts";
 import { LENGTHY, runProgram } from "../../../lib/run-program.ts";
 
 const NAME = /^[a-zA-Z0-9][a-zA-Z0-9_.-]*$/;
@@ -53,8 +53,8 @@ export interface Volume extends VolumeRecord {
 }
 
 /**
- * Local volumes of the process runtime, one directory each. The first task that names a volume creates it. A named
- * volume stays until a user removes it; an anonymous one ends with its task.
+ * Local volumes of the process runtime, one directory each. The first task that names a volume creates it. It
+ * stays until a user removes it.
  */
 export class Volumes implements VolumeStore {
   readonly runtime = "process";
@@ -88,6 +88,25 @@ export class Volumes implements VolumeStore {
 
   async create(name: string, labels: StoredVolume["labels"]): Promise<void> {
     if (!existsSync(this.#recordOf(name))) await this.#write(name, { labels, options: {} }, null);
+  }
+
+  /** The data directory of a volume without options. */
+  pathOf(name: string): string {
+    return join(this.#dir, name, "_data");
+  }
+
+  /** Makes the directory of another store's volume the volume `name`, with further labels. False if that volume exists. */
+  adopt(name: string, from: string, added: StoredVolume["labels"]): boolean {
+    const path = dirname(this.#recordOf(name));
+    if (existsSync(path)) return false;
+    const other = new Volumes(dirname(from));
+    const { labels, options } = other.#read(basename(from));
+    const record: VolumeRecord = { labels: { ...added, ...labels }, options };
+    replaceFileSync(other.#recordOf(basename(from)), JSON.stringify(record));
+    mkdirSync(this.#dir, { recursive: true, mode: 0o755 });
+    renameSync(from, path);
+    for (const dir of [this.#dir, dirname(from)]) syncPathSync(dir);
+    return true;
   }
 
   async remove(name: string): Promise<void> {
@@ -142,7 +161,7 @@ export class Volumes implements VolumeStore {
     const { labels = {}, options }: VolumeRecord = JSON.parse(
       readFileSync(this.#recordOf(name), "utf8"),
     );
-    const path = Object.keys(options).length > 0 ? "" : join(this.#dir, name, "_data");
+    const path = Object.keys(options).length > 0 ? "" : this.pathOf(name);
     return { name, path, options, labels };
   }
 
@@ -168,7 +187,7 @@ export class Volumes implements VolumeStore {
       this.#making.set(name, making);
       await making.finally(() => this.#making.delete(name));
     }
-    undoInterruptedSwap(join(this.#dir, name, "_data"));
+    undoInterruptedSwap(this.pathOf(name));
     return this.#read(name);
   }
 
@@ -191,7 +210,7 @@ export class Volumes implements VolumeStore {
     content: string | null,
     owner?: Identity,
   ): Promise<void> {
-    const data = join(this.#dir, name, "_data");
+    const data = this.pathOf(name);
     // Tasks of any user pass through this directory; the files in it are protected by their own modes.
     mkdirSync(data, { recursive: true, mode: 0o755 });
     if (owner) chownSync(data, owner.uid, owner.gid);

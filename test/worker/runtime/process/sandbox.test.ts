@@ -12,20 +12,35 @@ import {
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
+import { imageVolumeAt } from "../../../../contract/image-volume-at.ts";
 import { systemClock } from "../../../../lib/clock.ts";
 import { silentLog } from "../../../../lib/log.ts";
 import { make, type Fields } from "../../../../proto/codec.ts";
-import { MountType, type Mount, type ProcessSpec, type Task } from "../../../../proto/generated.ts";
+import {
+  ImageVolumeUse,
+  MountType,
+  TaskState,
+  type Mount,
+  type ProcessSpec,
+  type Task,
+} from "../../../../proto/generated.ts";
 import { openCgroups } from "../../../../worker/runtime/process/cgroups.ts";
 import { openProcessRuntime } from "../../../../worker/runtime/process/process-runtime.ts";
 import { sandboxRefusal } from "../../../../worker/runtime/process/sandbox.ts";
-import type { Runtime, TaskController, TaskFiles } from "../../../../worker/runtime/runtime.ts";
+import type {
+  Runtime,
+  TaskController,
+  TaskFacts,
+  TaskFiles,
+} from "../../../../worker/runtime/runtime.ts";
 import { noFiles, processTask } from "../tasks.ts";
 import { eventually, linesOf } from "../wait.ts";
 import { skipWhere } from "../../../skip-where.ts";
 
 const NODE = { nodeId: "node1", hostname: "host-a", architecture: "x86_64", os: "linux" };
 const signal = new AbortController().signal;
+const NO_SOURCE = make("Mount", { type: MountType.VOLUME, target: "/data" });
+const ANONYMOUS = { imageVolumeUse: ImageVolumeUse.ANONYMOUS };
 
 /** Creates a root file system with a shell and its libraries, copied from this host. */
 function makeImage(dir: string): void {
@@ -250,9 +265,52 @@ describe("a process in a sandbox", () => {
     assert.equal(existsSync(join(dir, "state/volumes/data-3/_data/more")), true);
   });
 
-  it("removes an anonymous volume with the task", async () => {
-    const mounts = [make("Mount", { type: MountType.VOLUME, target: "/data" })];
-    const controller = await start("echo x > /data/x", { rootFs: image, mounts });
+  it("keeps a mount without a source for the replica's next task, and reports its first file", async () => {
+    const volume = make("MountVolumeOptions", { noCopy: true });
+    const spec = { mounts: [{ ...NO_SOURCE, target: join(image, "data"), volume }] };
+    const name = imageVolumeAt("web.3", "", join(image, "data"));
+    const script = `until [ -e ${dir}/go ]; do sleep 0.05; done; echo row >${image}/data/x; sleep 60`;
+    const first = await start(script, spec);
+    let facts: TaskFacts | undefined;
+    const ended = first.wait(signal, undefined, (now) => Promise.resolve(void (facts = now)));
+    await eventually(() => facts !== undefined);
+    assert.deepEqual([facts?.imageVolumes, facts?.filledImageVolumes], [[name], []]);
+    writeFileSync(join(dir, "go"), "");
+    await eventually(() => facts?.filledImageVolumes?.[0] === name);
+    await assert.rejects(start("true", spec), { code: "unavailable" });
+    await first.shutdown(signal, 0);
+    await ended;
+    await first.remove(signal);
+    assert.deepEqual(await run(`cat ${image}/data/x`, spec), ["stdout row"]);
+    assert.deepEqual(await run(`ls ${image}/data`, spec, { slot: 4 }), []);
+  });
+
+  it("gives a name to the anonymous volume of a task that is running already", async () => {
+    const spec = { mounts: [{ ...NO_SOURCE, target: join(image, "data") }] };
+    const file = join(image, "data/x");
+    const script = `echo a >${file}; until [ -e ${dir}/go ]; do sleep 0.05; done; echo b >>${file}`;
+    await start(script, spec, ANONYMOUS);
+    const status = make("TaskStatus", { state: TaskState.RUNNING });
+    await eventually(() => existsSync(join(dir, `state/roots/t${number}/volumes/0/_data/x`)));
+    const adopted = runtime.controller(processTask(`t${number}`, spec, { status }), noFiles);
+    assert.equal((await adopted.facts(signal))?.filledImageVolumes?.length, 1);
+    writeFileSync(join(dir, "go"), "");
+    await adopted.wait(signal);
+    await adopted.remove(signal);
+    assert.deepEqual(await run(`cat ${file}`, spec), ["stdout a", "stdout b"]);
+  });
+
+  it("does not give a team the files that another has kept under the replica's name", async () => {
+    const spec = { rootFs: image, mounts: [NO_SOURCE] };
+    const of = (team: string) => ({ volumeAccess: make("VolumeAccess", { team, teamId: team }) });
+    await run("echo x >/data/x", spec, of("red"));
+    await assert.rejects(run("cat /data/x", spec, of("blue")), { code: "denied" });
+    assert.deepEqual(await run("cat /data/x", spec, of("red")), ["stdout x"]);
+  });
+
+  it("removes an anonymous volume with the task, if the leader says so", async () => {
+    const spec = { rootFs: image, mounts: [NO_SOURCE] };
+    const controller = await start("echo x > /data/x", spec, ANONYMOUS);
     await controller.wait(signal);
     assert.equal(existsSync(join(dir, `state/roots/t${number}/volumes/0/_data/x`)), true);
     await controller.remove(signal);
@@ -270,7 +328,7 @@ describe("a process in a sandbox", () => {
     const found: (readonly string[])[] = [];
     for (const fields of volumes) {
       const mounts = [make("Mount", { type: MountType.VOLUME, ...fields })];
-      found.push(await run("ls /data", { rootFs: image, mounts }));
+      found.push(await run("ls /data", { rootFs: image, mounts }, ANONYMOUS));
     }
     assert.deepEqual(found, [["stdout seed"], ["stdout seed"], [], []]);
   });
