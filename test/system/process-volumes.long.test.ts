@@ -44,7 +44,7 @@ describe("a mount without a source of a process", function () {
   it("makes its replica wait for a drained node", async () => {
     await swarm("node update --availability drain m1");
     await until("the replica waits", async () =>
-      (await swarm("service ps db")).includes("its data on node m1, which is drained"),
+      (await swarm("task why db")).includes("its data on node m1, which is drained"),
     );
     await swarm("node activate m1");
     assert.deepEqual(await rows(), ["saved", "saved"]);
