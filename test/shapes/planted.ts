@@ -220,7 +220,7 @@ const IN_EDITS: readonly Bug[] = [
     invariants: ["rows-hidden"],
     mutant: managerMutant(
       ["directory-switched", "a service starts empty after its directory or volume was renamed"],
-      ["../manager/stacks/planner/answers.ts", "(!answer && !mustAnswer)", "!answer"],
+      ["../manager/stacks/planner/answers.ts", "(!answer && !mustAnswer(question))", "!answer"],
     ),
   },
   {
