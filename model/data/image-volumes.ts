@@ -14,9 +14,10 @@ import type {
   VolumeName,
 } from "../../proto/generated.ts";
 import { isStandIn, isWanted } from "../task-state.ts";
-import { volumesOf } from "./volume-mounts.ts";
+import { workloadOf } from "../workload.ts";
+import { volumeRuntime, volumesOf } from "./volume-mounts.ts";
 import { isFileVolume } from "../../contract/file-volume.ts";
-import { fileVolumesOf } from "./file-volumes.ts";
+import { fileVolumeNames, fileVolumesOf } from "./file-volumes.ts";
 
 const NONE: readonly string[] = [];
 
@@ -27,8 +28,8 @@ function ownerBy(annotations: Annotations | null | undefined): string {
 /** The name that the service's image volumes begin with; empty if it keeps none. */
 export function imageOwnerOf({ spec, isOneOff, stepOf }: Service): string {
   // A drill and the job of an init step have a new name for each run.
-  if (isOneOff || stepOf !== "" || spec?.task?.runtime !== "container") return "";
-  return ownerBy(spec.annotations);
+  if (isOneOff || stepOf !== "" || !workloadOf(spec?.task)) return "";
+  return ownerBy(spec?.annotations);
 }
 
 /** `OWNER.SLOT`, which the task's image volumes begin with; empty if it keeps none. */
@@ -51,9 +52,12 @@ export function filledImageVolumesOf(task: Task): readonly string[] {
   return filled.length === 0 ? NONE : imageVolumesOf(task).filter((name) => filled.includes(name));
 }
 
-/** Whether the task has volumes that its spec does not show, and that its successor gets: those of its image, or changed files. */
-export function hasReportedVolumes(task: Task): boolean {
-  return hasImageVolumes(task) || fileVolumesOf(task).length > 0;
+/**
+ * Whether the task can write to volumes that its spec does not mount, and that its successor gets: those of its image, or of
+ * mounted files. A file that is still unchanged counts, because the task may write it when it stops.
+ */
+export function hasImplicitVolumes(task: Task): boolean {
+  return hasImageVolumes(task) || fileVolumeNames(task).length > 0;
 }
 
 export function hasImageVolumes(task: Task): boolean {
@@ -91,7 +95,7 @@ export function hasAnonymousFiles(task: Task): boolean {
 /** The local volumes that the task is known to mount on `node`: those of its spec, of its images, and its changed files. */
 export function allVolumesOf(task: Task, node: Node): readonly VolumeName[] {
   const ofImages = [...imageVolumesOf(task), ...fileVolumesOf(task)].map((name) => ({
-    runtime: "docker",
+    runtime: volumeRuntime(task.spec),
     name,
   }));
   return [...volumesOf(task, node), ...ofImages];
