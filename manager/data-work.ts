@@ -26,6 +26,7 @@ import type { LeaderParts } from "./backups/back-up-service.ts";
 import { RECOVERY_MINUTES_MAX, type Operations } from "./backups/operations.ts";
 import { type OperationWork, performWork } from "./backups/requests.ts";
 import { releaseBackups } from "./backups/release.ts";
+import { runWithdrawals } from "./backups/withdrawals.ts";
 import { ImageCopies } from "./images/images.ts";
 import { recordedVolumes, shownVolumes } from "./volumes/inventory.ts";
 import { ImageKeeper } from "./images/keep-images.ts";
@@ -154,6 +155,10 @@ export class DataWork {
   /** See {@link releaseBackups}. */
   releaseBackups(nodeId: string, signal: AbortSignal): Promise<void> {
     return this.#releases.run(() => releaseBackups(nodeId, this.#modules, signal), signal);
+  }
+
+  withdrawBackups(signal: AbortSignal): Promise<void> {
+    return runWithdrawals({ ...this.#modules, releases: this.#releases }, signal);
   }
 
   unneededImages({ images }: UnneededImagesRequest): UnneededImagesResponse {

@@ -262,6 +262,7 @@ export class Leader implements StandbyApi {
       dataOperations: (inner) => operations.run(inner),
       volumeBackups: (inner) => runSchedule(dueBackups, operations, data, inner),
       backupKeepers: (inner) => runKeeperSearch(data, inner),
+      backupWithdrawals: (inner) => work.withdrawBackups(inner),
       offsiteCopies: (inner) => runSchedule(dueCopies, operations, data, inner),
       drills: (inner) => runDrillSchedules(operations, data, inner),
       stackRecords: (inner) => runStackExpiry(data, inner),

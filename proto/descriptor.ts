@@ -1727,11 +1727,6 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "string",
          "id": 1452
-        },
-        "exposedOn": {
-         "rule": "repeated",
-         "type": "string",
-         "id": 1453
         }
        }
       },
@@ -5868,11 +5863,6 @@ export const descriptor = JSON.parse(`{
         "backupId": {
          "type": "string",
          "id": 2
-        },
-        "readerIds": {
-         "rule": "repeated",
-         "type": "string",
-         "id": 1450
         }
        }
       },
@@ -10883,6 +10873,15 @@ export const descriptor = JSON.parse(`{
         "wasAtRest": {
          "type": "bool",
          "id": 1291
+        },
+        "constraints": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1451
+        },
+        "knowsConstraints": {
+         "type": "bool",
+         "id": 1452
         }
        }
       },

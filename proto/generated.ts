@@ -1212,8 +1212,6 @@ export interface BackupCoverage {
   readonly firstDueAtMs: number;
   /** The volumes that no schedule saves, and that the service can start without. */
   readonly disposableVolumes: readonly string[];
-  /** The host names of the nodes that can read a latest set, although they may no longer run the service. */
-  readonly exposedOn: readonly string[];
 }
 
 export interface LoweredCounts {
@@ -2846,8 +2844,6 @@ export interface BackupKeepers {
   readonly nodeIds: readonly string[];
   /** The ID of one backup of that set. */
   readonly backupId: string;
-  /** Those of `node_ids` whose copy is not encrypted with the swarm's key. */
-  readonly readerIds: readonly string[];
 }
 
 /** A backup on a node that a reader has found damaged. */
@@ -4780,6 +4776,10 @@ export interface StoredBackup {
   readonly isSealed: boolean;
   /** Whether no task could write to the volume while it was read. Release 0.6.0 did not record that. */
   readonly wasAtRest: boolean;
+  /** The constraints of the services that used its volumes then. They say who may read it once those services are gone. */
+  readonly constraints: readonly string[];
+  /** False for a set of release 0.6.0, or of a service with an external scheduler. */
+  readonly knowsConstraints: boolean;
 }
 
 /** One request about the backups that a node keeps. */

@@ -85,7 +85,6 @@ function coverageJson(coverage: BackupCoverage | null): Docker.Service["BackupCo
     ImageVolumes: some(coverage.imageVolumes),
     RemoteVolumes: some(coverage.remoteVolumes),
     DisposableVolumes: some(coverage.disposableVolumes),
-    ExposedOn: some(coverage.exposedOn),
     Lowered:
       before && after
         ? {

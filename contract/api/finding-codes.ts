@@ -127,3 +127,6 @@ export type FindingCode =
   | "update-paused"
   | "update-waits"
   | "update-rolled-back";
+
+/** The leader's loop whose faults are shown as `volume-backup-exposed`. */
+export const WITHDRAWAL_LOOP = "backupWithdrawals";

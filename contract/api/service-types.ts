@@ -77,8 +77,6 @@ export interface Service extends Stored {
     readonly RemoteVolumes?: readonly string[];
     /** The volumes that no schedule saves, and that the service can start without, such as caches and logs. */
     readonly DisposableVolumes?: readonly string[];
-    /** The host names of the nodes that can read its last backup, although they may no longer run it. */
-    readonly ExposedOn?: readonly string[];
     /** Set while sets wait for their deletion because fewer are kept. `Before` and `After` are texts, such as `the last 7, 4 weekly`. */
     readonly Lowered?: {
       readonly Before: string;

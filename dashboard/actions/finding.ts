@@ -66,7 +66,6 @@ export function findingActions({ Code, Subject }: Finding, swarm: Swarm): readon
     case "volume-backup-overdue":
     case "volume-backup-damaged":
     case "volume-backup-lost":
-    case "volume-backup-exposed":
       return service ? [backUpNow(service)] : [];
     case "tasks-failing":
       return service ? [...back, editEnvironment(service)] : [];

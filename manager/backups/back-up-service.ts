@@ -197,13 +197,8 @@ export async function backUpService(
   };
   // Old sets expire only now. If this write is refused, the attempt is repeated, and each repetition would displace one.
   await attempt.record(noteStatus, { backup: { doneSlots, requestedBy } });
-  for (const set of isBeingRestored(store.view, service) ? [] : made) {
-    // Without a schedule, nothing says how many sets to keep.
-    if (ruleOf(store.view, service)) await set.expireOlder();
-    // A replica that is gone gets no further set, so the first one takes care of its sets too.
-    await set.withdrawOlder(
-      (place) => place === set.place || (set === made[0] && !places.includes(place)),
-    );
-  }
+  // Without a schedule, nothing says how many sets to keep.
+  if (ruleOf(store.view, service) && !isBeingRestored(store.view, service))
+    for (const set of made) await set.expireOlder();
   if (failure !== undefined) throw failure;
 }

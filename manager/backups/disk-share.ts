@@ -73,6 +73,7 @@ export function evictableSets(
 /**
  * Makes room for `set` within the share on `node`, by deleting old sets of the default schedule. It deletes none if that would
  * not be enough.
+ * @param mayEvict false for a set that is only moved, and so replaces none
  * @throws SwarmError `exhausted` if the set does not fit
  */
 export async function makeRoomInShare(
@@ -80,6 +81,7 @@ export async function makeRoomInShare(
   set: readonly StoredBackup[],
   modules: DataModules,
   signal: AbortSignal,
+  { mayEvict = true }: { readonly mayEvict?: boolean } = {},
 ): Promise<void> {
   const { store, nodes, clock, log } = modules;
   const { backups: stored, unasked = [] } = await listNode(modules, node, "", signal);
@@ -97,7 +99,7 @@ export async function makeRoomInShare(
     );
   };
   if (await fitsWithout([])) return;
-  const evictable = evictableSets(store.view, stored, clock.now());
+  const evictable = mayEvict ? evictableSets(store.view, stored, clock.now()) : [];
   if (!(await fitsWithout(evictable.flat()))) {
     const text = `volume ${set.map(volumeOf).join(", ")} does not fit on node ${nodes.nameOf(node.id)}: it needs ${formatBytes(growth)} beside ${formatBytes(spaceOf(own))} of other default backups, which may take only half of the free disk. Free some space there, or set a schedule, whose backups may take more`;
     throw new SwarmError("exhausted", text);

@@ -25,7 +25,7 @@ import { underAllNames } from "./former-names.ts";
 import { runCheck } from "./drill-check.ts";
 import { isOffsiteTurn } from "./drill-source.ts";
 import { drillStatusOf, noteDrill } from "./drill-status.ts";
-import { mayRead } from "../store/backup-readers.ts";
+import { mayRead } from "./readers.ts";
 import { replicaVolumesOf, type ReplicaVolumes } from "../store/backup-coverage.ts";
 import { isImageVolume, replicaInName } from "../../contract/image-volume.ts";
 import { imageVolumeAt } from "../../contract/image-volume-at.ts";

@@ -17,8 +17,7 @@ function note(tx: Transaction, serviceId: string, file: StoredBackup): void {
   if (!service?.backupStatus) return;
   const entries = Object.entries(service.backupStatus.keepers).map(([place, kept]) => {
     const nodeIds = [file.nodeId];
-    const readerIds = file.isSealed ? [] : nodeIds;
-    return [place, kept.backupId === file.id ? { ...kept, nodeIds, readerIds } : kept] as const;
+    return [place, kept.backupId === file.id ? { ...kept, nodeIds } : kept] as const;
   });
   const backupStatus = { ...service.backupStatus, keepers: Object.fromEntries(entries) };
   tx.update("service", { ...service, backupStatus });

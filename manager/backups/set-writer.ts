@@ -141,7 +141,7 @@ export class SetWriter implements AsyncDisposable {
     }
   }
 
-  /** Like {@link copy}, for a backup node that must not read the set. It gets archives that the swarm's key encrypts. */
+  /** Like {@link copy}, for a backup node that must not read the set. It gets archives that the swarm's key encrypts, as drafts until {@link finish}. */
   async copyEncrypted(files: readonly StoredBackup[]): Promise<void> {
     const modules = this.#modules;
     const description = modules.store.view.node.get(this.#nodeId)?.description;
@@ -154,8 +154,9 @@ export class SetWriter implements AsyncDisposable {
     await this.#mustHaveRoom(files);
     for (const file of files) {
       const copy = { ...this.#own(file), isSealed: true };
-      await copySealed(file, copy, key, modules, this.#client);
-      this.written.push(copy);
+      await modules.nodes.call(this.#step(Step.DISCARD_DRAFTS, copy), this.#client.signal);
+      this.#drafts.add(copy);
+      await copySealed(file, this.#step(Step.WRITE_DRAFT, copy), key, modules, this.#client);
     }
   }
 

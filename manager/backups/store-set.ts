@@ -12,9 +12,8 @@ import { Backup, holdsWritersFor, type Scheduled } from "./back-up.ts";
 import { removeFile, type Catalog, type BackupNode } from "./catalog.ts";
 import { makeRoomInShare, returnToShare } from "./disk-share.ts";
 import { existingCopy, type FoundVolume } from "./find-copy.ts";
-import { mayRead } from "../store/backup-readers.ts";
 import { isTrusted, rankBackupNodes } from "./backup-nodes.ts";
-import { withdrawSets } from "./release.ts";
+import { constraintsFor, mayRead } from "./readers.ts";
 import type { ReplicaVolumes } from "../store/backup-coverage.ts";
 import { expired, retentionOf } from "./retention.ts";
 import { withStallWatch } from "./stall-watch.ts";
@@ -66,8 +65,6 @@ export class ScheduledSet {
   readonly #stored: (readonly StoredBackup[])[] = [];
   /** Earlier backups that their backup nodes know to be damaged. */
   readonly #damaged: StoredBackup[] = [];
-  /** Each as its node and its ID. */
-  readonly #expired = new Set<string>();
   readonly #refusals: string[] = [];
   #backup: Backup | undefined;
 
@@ -75,11 +72,6 @@ export class ScheduledSet {
     this.#due = due;
     this.#modules = withStallWatch(modules, client);
     this.#client = client;
-  }
-
-  /** As in `ReplicaVolumes`. */
-  get place(): string {
-    return this.#due.own.place;
   }
 
   /** Whether a task was paused for the set, also in vain. */
@@ -95,8 +87,7 @@ export class ScheduledSet {
   /** The nodes that have the whole set. */
   get keepers(): BackupKeepers {
     const nodeIds = this.#stored.flatMap(([file]) => file?.nodeId ?? []);
-    const readerIds = this.#stored.flatMap(([file]) => (file && !file.isSealed ? file.nodeId : []));
-    return { nodeIds, readerIds, backupId: this.files[0]?.id ?? "" };
+    return { nodeIds, backupId: this.files[0]?.id ?? "" };
   }
 
   /** Returns why the set exists only on the volumes' own machine; empty if another machine has it. */
@@ -140,38 +131,15 @@ export class ScheduledSet {
     // The sets of a removed service stay.
     if (!service) return;
     const retention = retentionOf(store.view, service, rule, this.files, clock.now());
-    for (const file of expired([...this.#older(), ...this.#stored.flat()], retention)) {
+    for (const file of expired([...this.#older(), ...this.#stored.flat()], retention))
       await discard(file, "an old backup", this.#modules, this.#client);
-      this.#expired.add(`${file.nodeId} ${file.id}`);
-    }
     for (const [file] of scheduled.isUnasked ? this.#stored : []) {
       const node = file?.isIncremental && store.view.node.get(file.nodeId);
       if (node) await returnToShare(node, this.#modules, this.#client.signal);
     }
   }
 
-  /**
-   * Moves older sets off the nodes that must not read them, unless only those would outlive the replica's machine.
-   * @param isMeant chooses the sets by the place of their replica
-   */
-  async withdrawOlder(isMeant: (place: string) => boolean): Promise<void> {
-    const { own, catalog } = this.#due;
-    const older = this.#older();
-    const barred = catalog.keepers.flatMap(({ node }) => (this.#mayRead(node) ? [] : node.id));
-    const exposed = older.filter(({ id, nodeId, isSealed }) => {
-      const name = parseBackupId(id);
-      return (
-        name && isMeant(name.slot) && !name.isEncrypted && !isSealed && barred.includes(nodeId)
-      );
-    });
-    if (exposed.length === 0 || !this.#isOnOtherNode) return;
-    // A set with a passphrase may itself be on such a node.
-    const toNodeId = this.keepers.nodeIds.find((id) => !barred.includes(id)) ?? own.nodeId;
-    const withdrawal = { exposed, catalog: { ...catalog, backups: older }, toNodeId };
-    await withdrawSets(withdrawal, this.#modules, this.#client);
-  }
-
-  /** The service's earlier backups that have not expired; none if it was removed. */
+  /** The service's earlier backups; none if it was removed. */
   #older(): readonly StoredBackup[] {
     const { catalog, scheduled } = this.#due;
     const { view } = this.#modules.store;
@@ -181,7 +149,6 @@ export class ScheduledSet {
       this.#damaged.find(({ id, nodeId }) => id === file.id && nodeId === file.nodeId) ?? file;
     return catalog.backups
       .filter(({ id }) => names.includes(parseBackupId(id)?.service ?? ""))
-      .filter(({ id, nodeId }) => !this.#expired.has(`${nodeId} ${id}`))
       .map(latestOf);
   }
 
@@ -278,7 +245,9 @@ export class ScheduledSet {
           await makeRoomInShare(node, files, modules, client.signal);
         await using writer = new SetWriter(node.id, modules, client);
         const isAsIs = hasPassphrase || this.#mayRead(node);
-        await (isAsIs ? writer.copy(files) : writer.copyEncrypted(files));
+        await (isAsIs
+          ? writer.copy(files)
+          : writer.copyEncrypted(files).then(() => writer.finish()));
         return this.#noteStored(writer);
       } catch (error) {
         // Copying has shown that the first copy is damaged. It must not count as a backup.
@@ -327,6 +296,7 @@ export class ScheduledSet {
     const { store, clock, nodes } = this.#modules;
     const madeAtMs = clock.now();
     const wasStopped = store.view.service.get(scheduled.replica.serviceId)?.spec?.stopped ?? false;
+    const constraints = constraintsFor(store.view, scheduled.replica.serviceId, own);
     return volumes.map(({ nodeId, volume, sizeBytes }) => {
       const id = backupId({ service, slot: own.place, volume: volume.name, madeAtMs, isEncrypted });
       if (!parseBackupId(id)) throw invalid(`"${volume.name}" is not a valid name for a volume`);
@@ -343,6 +313,8 @@ export class ScheduledSet {
         sourceHostname: nodes.nameOf(nodeId),
         setVolumes: own.volumes.map(({ name }) => name),
         wasStopped,
+        constraints: constraints ?? [],
+        knowsConstraints: constraints !== undefined,
         requestedBy: this.#due.requestedBy,
         isUnasked: scheduled.isUnasked ?? false,
       });

@@ -191,16 +191,16 @@ export async function copyFile(
 /** Like {@link copyFile}, for a node that must not read the file. The leader encrypts it, so no node gets a key. */
 export async function copySealed(
   file: StoredBackup,
-  copy: StoredBackup,
+  receiver: End,
   key: string,
   modules: DataModules,
   client: Client,
 ): Promise<void> {
-  const node = modules.nodes.nameOf(copy.nodeId);
+  const node = modules.nodes.nameOf(receiver.nodeId);
   const progress = { step: "copy", subject: volumeOf(file), node };
   const content = (signal: AbortSignal): AsyncIterable<Uint8Array> =>
     sealed(withProgress(readFile(modules, file, signal), progress, client), key, modules.random);
-  await upload(modules, writing(copy), content, client.signal);
+  await upload(modules, receiver, content, client.signal);
 }
 
 /** The archive in a stored backup, decrypted. */

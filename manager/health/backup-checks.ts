@@ -124,7 +124,6 @@ function findingsOf(
   // Nothing has gone wrong if the swarm has no other machine.
   const isAlone = facts.nodes?.length === 1;
   const lowered = service.BackupCoverage?.Lowered;
-  const exposed = service.BackupCoverage?.ExposedOn;
   const late = schedule && lateness(service, schedule, open, nowMs);
   const found = (
     Code: FindingCode,
@@ -162,12 +161,6 @@ function findingsOf(
       isGone
         ? `it was deleted, or the nodes that had it were removed, and no off-site copy of it is known. "${LIST}" shows what is left`
         : undefined,
-      `swarm backup create ${shellWord(name)}`,
-    ),
-    ...found(
-      "volume-backup-exposed",
-      `a node that may not run service ${name} can still read its backups`,
-      exposed && `they are in plain text on ${exposed.join(", ")}. The next backup moves them away`,
       `swarm backup create ${shellWord(name)}`,
     ),
     ...found(

@@ -1,3 +1,4 @@
+import { WITHDRAWAL_LOOP } from "../../contract/api/finding-codes.ts";
 import type { KnownFinding, LoopFault } from "../../contract/api/skep-types.ts";
 import { humanDuration } from "../../lib/ago.ts";
 import { aboutNode, aboutService, on, SHOW_LOG, type Check } from "./check.ts";
@@ -5,6 +6,19 @@ import type { Facts } from "./facts.ts";
 
 function findingOf(facts: Facts, nodeId: string, fault: LoopFault): KnownFinding {
   const { Loop, Kind, ID, Since, Times, Error: error = "an admin can see the error" } = fault;
+  if (Loop === WITHDRAWAL_LOOP && ID) {
+    const Subject = aboutNode(facts, ID);
+    const Cause = `node ${Subject.Name} can still read backups of a service that it may not run`;
+    const Next = "swarm backup ls";
+    return {
+      Code: "volume-backup-exposed",
+      Level: "warning",
+      Subject,
+      Cause,
+      Evidence: error,
+      Next,
+    };
+  }
   const node = aboutNode(facts, nodeId);
   const service = Kind === "service" ? facts.services?.find((one) => one.ID === ID) : undefined;
   const Subject = service ? aboutService(service) : node;

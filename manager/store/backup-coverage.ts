@@ -25,7 +25,6 @@ import type {
   VolumeCopy,
   VolumeName,
 } from "../../proto/generated.ts";
-import { exposedOn } from "./backup-readers.ts";
 import type { StoreView } from "./tables.ts";
 import { volumeLookupOf } from "./volume-lookup.ts";
 import { usesClaimed, usesOf, type CopyUse } from "./volume-uses.ts";
@@ -217,10 +216,7 @@ export class Coverage {
       (copy) => isUnsaved && isDisposableCopy(copy, volumeLookupOf(view)),
     );
     const count = sets.length + imageVolumes.length + remote.length + disposable.length;
-    const exposed = service.backupStatus
-      ? exposedOn(view, service, replicaVolumesOf(view, service))
-      : [];
-    if (count + exposed.length === 0 && !lowered) return null;
+    if (count === 0 && !lowered) return null;
     const shown = sets.filter((set) => !isForMember || ownerOf(set.service.spec) === ownerOf(spec));
     const isFirst = sets.length > 0 && !service.backupStatus;
     const firstMs = isFirst ? this.dueAtMs(service, undefined, nowMs) : Infinity;
@@ -233,7 +229,6 @@ export class Coverage {
       imageVolumes: [...new Set(imageVolumes.map(({ name }) => name))],
       remoteVolumes: [...new Set(remote.map(({ name }) => name))],
       disposableVolumes: [...new Set(disposable.map(({ name }) => name))],
-      exposedOn: exposed,
       lowered,
     };
   }

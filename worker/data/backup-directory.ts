@@ -26,6 +26,8 @@ const FACTS = [
   "sha256",
   "fullReason",
   "isSealed",
+  "constraints",
+  "knowsConstraints",
 ] as const satisfies readonly (keyof StoredBackup)[];
 
 export type Facts = Readonly<Record<string, unknown>>;
@@ -81,11 +83,12 @@ export async function readFacts(path: string): Promise<Facts> {
 export function backupFrom(id: string, facts: Facts): StoredBackup {
   const empty = make("StoredBackup", { id });
   const known = FACTS.filter((key) => typeof facts[key] === typeof empty[key]);
-  const { setVolumes } = facts;
+  const { setVolumes, constraints } = facts;
   return {
     ...empty,
     ...Object.fromEntries(known.map((key) => [key, facts[key]])),
     setVolumes: Array.isArray(setVolumes) ? setVolumes.map(String) : [],
+    constraints: Array.isArray(constraints) ? constraints.map(String) : [],
   };
 }
 

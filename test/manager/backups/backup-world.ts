@@ -313,7 +313,6 @@ export class BackupWorld {
     const set = new ScheduledSet(due, this.modules, this.client());
     const notCopied = await set.make();
     await set.expireOlder();
-    await set.withdrawOlder((place) => place === set.place);
     return notCopied;
   }
 

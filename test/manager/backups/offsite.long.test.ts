@@ -401,7 +401,7 @@ describe("off-site copies", () => {
     const lackingWith = async (backupId = "") => {
       await world.store.update((tx) => {
         const backupStatus = make("BackupStatus", {
-          keepers: { 1: { nodeIds: [], readerIds: [], backupId } },
+          keepers: { 1: { nodeIds: [], backupId } },
         });
         tx.update("service", { ...tx.view.service.resolve("db"), backupStatus });
       });

@@ -5,10 +5,20 @@ import { redactCluster } from "../../../manager/control/redact.ts";
 import { readCatalog, readFile } from "../../../manager/backups/catalog.ts";
 import { substitutesIn } from "../../../manager/backups/backup-nodes.ts";
 import { releaseBackups } from "../../../manager/backups/release.ts";
-import { Coverage } from "../../../manager/store/backup-coverage.ts";
+import { runWithdrawals, withdrawFrom } from "../../../manager/backups/withdrawals.ts";
+import { CLOCK_LOOK_MS } from "../../../lib/clock.ts";
+import { SwarmError } from "../../../lib/errors.ts";
+import { Faults } from "../../../lib/faults.ts";
+import { Limit } from "../../../lib/limit.ts";
+import { eventually } from "../../fakes/eventually.ts";
 import { ownCapabilities } from "../../../model/capability.ts";
 import { make } from "../../../proto/codec.ts";
-import { NodeRole, type Cluster, type Node } from "../../../proto/generated.ts";
+import {
+  BackupFileWorkStep as Step,
+  NodeRole,
+  type Cluster,
+  type Node,
+} from "../../../proto/generated.ts";
 import { BackupWorld } from "./backup-world.ts";
 
 const ROW = "card-4111-of-ada";
@@ -121,63 +131,146 @@ describe("who can read the sets of a service", () => {
     assert.deepEqual(shown("w1"), []);
   });
 
-  it("moves earlier sets off a worker that a new constraint excludes", async () => {
-    await database("m1", []);
-    await world.backUp("db", "m1", "data", { keep: 5 });
-    fs.rmSync(world.backupsOn("m1")[0]!);
-    await world.backUp("db", "m1", "data", { keep: 5 });
-    await constrain(ON_MANAGERS);
-    await world.backUp("db", "m1", "data", { keep: 5 });
-    assert.deepEqual([shown("m1"), shown("w1")], [[true, true, true], [false]]);
-  });
-
-  it("moves them also if the swarm's backups are switched off, and those of a replica that is gone", async () => {
-    const backUp = async (): Promise<void> => {
-      await world.clock.advance(5_000);
-      await world.ask({ kind: "backUpService", backUpService: { service: "db", force: false } });
+  describe("a node that may no longer read its sets", () => {
+    const modules = () => ({ ...world.modules, nodeId: "m1", releases: new Limit(1) });
+    const withdraw = (id: string) =>
+      withdrawFrom(world.store.view.node.resolve(id), modules(), signal);
+    const demote = (id: string) => setNode(id, () => ({ role: NodeRole.WORKER }));
+    const removeService = () =>
+      world.store.update((tx) => tx.remove("service", tx.view.service.resolve("db")));
+    const backUpNow = () =>
+      world.ask({ kind: "backUpService", backUpService: { service: "db", force: false } });
+    const onStep = (step: Step, act: (nodeId: string) => unknown): void => {
+      world.beforeWork = (nodeId, work) =>
+        work.kind === "backupFile" && work.backupFile.step === step && act(nodeId);
     };
-    await setCluster({ spec: { ...cluster().spec!, makesNoBackups: true } });
-    await database("m1", []);
-    await backUp();
-    for (const dir of ["volumes", "volume-index"])
-      fs.cpSync(world.path("w1/backups", dir, "db.1"), world.path("w1/backups", dir, "db.2"), {
-        recursive: true,
-      });
-    await constrain(ON_MANAGERS);
-    await backUp();
-    assert.deepEqual([shown("m1"), shown("w1")], [[true, true, true], [false]]);
-  });
+    const noRoom = () => Promise.reject(new SwarmError("exhausted", "no room"));
+    /** The volume is on m1, and w1 has the only copy of its set. */
+    async function onlyCopyOnExcludedWorker(): Promise<void> {
+      await database("m1", []);
+      await world.backUp("db", "m1", "data");
+      fs.rmSync(world.backupsOn("m1")[0]!);
+      await constrain(ON_MANAGERS);
+    }
 
-  it("moves earlier sets off a manager that was demoted", async () => {
-    await addNodes("m2");
-    await database("m1", ON_MANAGERS);
-    await world.backUp("db", "m1", "data");
-    await setNode("m2", () => ({ role: NodeRole.WORKER }));
-    await world.backUp("db", "m1", "data");
-    assert.deepEqual([shown("m1"), shown("m2")], [[true, true], [false]]);
-  });
+    it("gets them back encrypted if no other machine can have them, once a manager has them too", async () => {
+      await onlyCopyOnExcludedWorker();
+      const before = await readOn("w1");
+      assert.equal(await withdraw("w1"), true);
+      assert.deepEqual([shown("m1"), shown("w1")], [[true], [false]]);
+      assert.deepEqual([await readOn("m1"), await readOn("w1")], [before, before]);
+    });
 
-  it("names a demoted manager that can read the latest set, until the next backup", async () => {
-    const backUp = async (): Promise<void> => {
-      await world.clock.advance(5_000);
-      await world.ask({ kind: "backUpService", backUpService: { service: "db", force: false } });
-    };
-    const exposed = (): readonly string[] => {
-      const { view } = world.store;
-      return new Coverage(view).of(view.service.resolve("db"), 0)?.exposedOn ?? [];
-    };
-    await setCluster({ spec: { ...cluster().spec!, makesNoBackups: true } });
-    await addNodes("m2");
-    await database("m1", ON_MANAGERS);
-    await backUp();
-    assert.deepEqual(exposed(), []);
-    await setNode("m2", (node) => ({
-      role: NodeRole.WORKER,
-      spec: { ...node.spec!, desiredRole: NodeRole.WORKER },
-    }));
-    assert.deepEqual(exposed(), ["m2"]);
-    await backUp();
-    assert.deepEqual([exposed(), shown("m2").includes(true)], [[], false]);
+    it("loses them to another manager, which the service's status then names", async () => {
+      await addNodes("m2", "m3");
+      await database("m1", ON_MANAGERS);
+      await backUpNow();
+      await demote("m2");
+      await withdraw("m2");
+      assert.deepEqual(["m1", "m2", "m3"].map(shown), [[true], [], [true]]);
+      const kept = world.store.view.service.resolve("db").backupStatus?.keepers["1"];
+      assert.deepEqual(kept?.nodeIds.toSorted(), ["m1", "m3"]);
+    });
+
+    it("loses incremental sets too", async () => {
+      for (const id of ["m1", "w1"]) world.withRsync.add(id);
+      await database("m1", []);
+      for (const _ of [1, 2]) await world.backUp("db", "m1", "data");
+      await constrain(ON_MANAGERS);
+      const trees = () => fs.readdirSync(world.path("w1/backups/volume-trees/db.1/data"));
+      assert.equal(trees().length, 2);
+      await withdraw("w1");
+      assert.deepEqual([trees(), shown("w1")], [[], [false, false]]);
+    }).timeout(30_000);
+
+    it("loses those of a removed service when it is demoted", async () => {
+      await addNodes("m2");
+      await database("m1", ON_MANAGERS);
+      await world.backUp("db", "m1", "data");
+      await removeService();
+      await demote("m2");
+      await withdraw("m2");
+      assert.deepEqual(["m1", "m2", "w1"].map(shown), [[true], [false], []]);
+    });
+
+    it("keeps those of a removed service that it was allowed to run, unless they do not record that", async () => {
+      await database("m1", []);
+      await world.backUp("db", "m1", "data");
+      await removeService();
+      await withdraw("w1");
+      assert.deepEqual(shown("w1"), [true]);
+      const index = `${world.backupsOn("w1")[0]!.replace("/volumes/", "/volume-index/")}.json`;
+      const facts = JSON.parse(fs.readFileSync(index, "utf8"));
+      fs.writeFileSync(index, JSON.stringify({ ...facts, knowsConstraints: undefined }));
+      await withdraw("w1");
+      assert.deepEqual(shown("w1"), [false]);
+    });
+
+    it("keeps those of its own volume", async () => {
+      await database("w1", []);
+      await world.backUp("db", "w1", "data");
+      fs.cpSync(world.path("m1/backups"), world.path("w1/backups"), { recursive: true });
+      await constrain(ON_MANAGERS);
+      await withdraw("w1");
+      assert.deepEqual(shown("w1"), [true]);
+    });
+
+    it("keeps the only copy while no node can take it", async () => {
+      await onlyCopyOnExcludedWorker();
+      onStep(Step.CHECK_ROOM, (nodeId) => nodeId === "m1" && noRoom());
+      await assert.rejects(withdraw("w1"), { code: "failed-precondition" });
+      assert.deepEqual([shown("m1"), shown("w1")], [[], [true]]);
+    });
+
+    it("keeps them if the other copy is deleted meanwhile", async () => {
+      await onlyCopyOnExcludedWorker();
+      const lose = async (): Promise<void> => fs.rmSync(world.backupsOn("m1")[0]!);
+      onStep(Step.WRITE_DRAFT, () => onStep(Step.LIST, (nodeId) => nodeId === "m1" && lose()));
+      await assert.rejects(withdraw("w1"), { code: "failed-precondition" });
+      assert.deepEqual(shown("w1"), [true]);
+    });
+
+    it("keeps them while a restore may need them", async () => {
+      await onlyCopyOnExcludedWorker();
+      const restore = make("RestoreOperation");
+      const operation = make("DataOperation", { id: "r", kind: "restore", restore });
+      onStep(Step.WRITE_DRAFT, () =>
+        world.store.update((tx) => tx.create("dataOperation", operation)),
+      );
+      assert.deepEqual([await withdraw("w1"), await withdraw("w1")], [false, false]);
+      assert.deepEqual(shown("w1"), [true]);
+    });
+
+    it("is found by the leader without a backup, and reported until that has succeeded", async () => {
+      await database("m1", []);
+      await world.backUp("db", "m1", "data");
+      const faults = new Faults(world.clock);
+      const life = new AbortController();
+      const loop = runWithdrawals({ ...modules(), faults }, life.signal).catch(() => {});
+      const runUntil = (what: string, isSo: () => boolean) =>
+        eventually(what, async () => {
+          if (world.openSessions === 0) await world.clock.advance(CLOCK_LOOK_MS);
+          return isSo();
+        });
+      let listings = 0;
+      onStep(Step.LIST, () => listings++);
+      try {
+        const endMs = world.clock.now() + 10 * CLOCK_LOOK_MS;
+        await runUntil("ten rounds are over", () => world.clock.now() >= endMs);
+        assert.equal(listings, 1);
+        onStep(Step.CHECK_ROOM, noRoom);
+        await constrain(ON_MANAGERS);
+        await runUntil("it is reported", () => faults.list[0]?.id === "w1");
+        assert.deepEqual(shown("w1"), [true]);
+        let isFinished = false;
+        onStep(Step.FINISH_DRAFT, () => (isFinished = true));
+        await runUntil("it is moved", () => isFinished && faults.list.length === 0);
+        assert.deepEqual(shown("w1"), [false]);
+      } finally {
+        life.abort();
+        await loop;
+      }
+    }).timeout(30_000);
   });
 
   describe("a node that leaves", () => {

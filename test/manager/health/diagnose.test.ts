@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { WITHDRAWAL_LOOP } from "../../../contract/api/finding-codes.ts";
 import type { Manager } from "../../../contract/api/skep-types.ts";
 import type { Node } from "../../../contract/api/types.ts";
 import { diagnose } from "../../../manager/health/diagnose.ts";
@@ -625,6 +626,16 @@ describe("the doctor's view of Skep's own faults", () => {
     assert.deepEqual(
       findings.map(({ Code }) => Code),
       ["loop-failing"],
+    );
+  });
+
+  it("warns of a node whose sets the leader cannot withdraw", () => {
+    const failing = { ...fault, Loop: WITHDRAWAL_LOOP, Kind: "node", ID: "m3", Error: "no room" };
+    const all = [manager("m1", { Faults: [failing] }), manager("m2"), manager("m3")];
+    const { codes, steps } = found({ managers: all });
+    assert.deepEqual(
+      [codes, steps],
+      [["volume-backup-exposed host-m3"], ["warning: swarm backup ls"]],
     );
   });
 

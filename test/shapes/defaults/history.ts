@@ -177,7 +177,7 @@ export class DefaultsHistory extends History {
     this.rows.audit();
     if (this.#mount.isVolume) await this.#demandBackups();
     this.#demandOneMoment();
-    // A manager that was demoted has had a night to give its sets away.
+    // A manager that was demoted has had time to give its sets away.
     this.#files.clear();
     this.look();
   }

@@ -1,0 +1,193 @@
+/** Takes sets from the nodes that may no longer read them, whether or not their services still exist or are backed up. */
+import { parseBackupId } from "../../contract/backup-id.ts";
+import { WITHDRAWAL_LOOP } from "../../contract/api/finding-codes.ts";
+import { linked } from "../../lib/abort.ts";
+import { CLOCK_LOOK_MS, sleep } from "../../lib/clock.ts";
+import { failedPrecondition, isSwarmError, SwarmError } from "../../lib/errors.ts";
+import type { Work } from "../../lib/faults.ts";
+import { groupBy } from "../../lib/group-by.ts";
+import { setOf } from "../../model/backup-sets.ts";
+import { activeClaims } from "../../model/data/volume-copies.ts";
+import { nameOf } from "../../model/owner.ts";
+import {
+  DataOperationPhase as Phase,
+  NodeRole,
+  NodeState,
+  type Node,
+} from "../../proto/generated.ts";
+import type { Client } from "../node-work/client.ts";
+import type { StoreView } from "../store/tables.ts";
+import { listNode } from "./catalog.ts";
+import { hasEnded } from "./operation-table.ts";
+import { isPlain, readersOf } from "./readers.ts";
+import { madeAtMs } from "./retention.ts";
+import { withStallWatch } from "./stall-watch.ts";
+import { ownNamesOf } from "./standing.ts";
+import { withdrawSet, type ExposedSet, type WithdrawalModules } from "./withdraw-set.ts";
+
+/** The delay before a node with unfinished work is examined again doubles up to this. A failed attempt may read whole sets. */
+const RETRY_MS_MAX = 600_000;
+
+/** What `readersOf` takes from the services, as text. */
+function servicesKey(view: StoreView): string {
+  const users = new Set(
+    [...view.volumeCopy.all()].flatMap(activeClaims).map(({ service }) => service),
+  );
+  const services = [...view.service.all()].filter(
+    (service) => service.backupStatus || users.has(nameOf(service)),
+  );
+  const rules = services.map(({ id, spec }) => {
+    const { constraints, scheduler } = spec?.task?.placement ?? {};
+    return [id, constraints, scheduler];
+  });
+  return JSON.stringify(rules);
+}
+
+/** What `readersOf` takes from the node, as text. Every change that constraints can see gives the node a new version. */
+function nodeKey(view: StoreView, { id, meta }: Node): string {
+  return `${meta?.version?.index} ${view.volumeCopy.by("node", id).size}`;
+}
+
+/** Whether an operation may read or write the sets of the service. A further attempt at a restore needs the set that it began with. */
+function areInUse(view: StoreView, serviceId: string): boolean {
+  return [...view.dataOperation.all()].some((one) =>
+    one.restore || one.recovery
+      ? !hasEnded(one)
+      : one.phase === Phase.RUNNING && [serviceId, ""].includes(one.serviceId),
+  );
+}
+
+/** Makes a withdrawal give way to other operations. Returns false if it has. */
+async function withdrawUnlessInUse(
+  set: ExposedSet,
+  modules: WithdrawalModules,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const { store } = modules;
+  if (areInUse(store.view, set.serviceId)) return false;
+  using link = linked(signal);
+  const unsubscribe = store.onCommit(({ events }) => {
+    if (events.some(({ kind }) => kind === "dataOperation") && areInUse(store.view, set.serviceId))
+      link.abort(new SwarmError("aborted", "an operation needs the set"));
+  });
+  const client: Client = {
+    signal: link.signal,
+    inputs: (async function* () {})(),
+    send: () => Promise.resolve(),
+    report: () => {},
+  };
+  try {
+    await withdrawSet(set, { ...modules, ...withStallWatch(modules, client) }, client, () => {
+      link.signal.throwIfAborted();
+      unsubscribe();
+    });
+    return true;
+  } catch (error) {
+    if (signal.aborted || !link.signal.aborted) throw error;
+    return false;
+  } finally {
+    unsubscribe();
+  }
+}
+
+/**
+ * Withdraws the sets that the node may not read. Returns false if it has to be examined again.
+ * @throws SwarmError `failed-precondition` if a set could not be withdrawn, after it has tried the others
+ */
+export async function withdrawFrom(
+  node: Node,
+  modules: WithdrawalModules,
+  signal: AbortSignal,
+): Promise<boolean> {
+  const { store, log } = modules;
+  // A backup that began before the change may still store a set there.
+  let isDone = ![...store.view.dataOperation.all()].some(
+    ({ backup, phase }) => backup && phase === Phase.RUNNING,
+  );
+  const { backups, unasked = [] } = await listNode(modules, node, "", signal);
+  if (!backups) {
+    log.debug({ reason: unasked[0]?.reason }, "the sets on a node were not examined");
+    return false;
+  }
+  // The oldest first, so that each incremental copy shares files with the one before it.
+  const plain = backups.filter(isPlain).toSorted((a, b) => madeAtMs(a) - madeAtMs(b));
+  const serviceIds = new Map<string, string>();
+  for (const service of plain.length > 0 ? store.view.service.all() : [])
+    for (const name of ownNamesOf(store.view, service)) serviceIds.set(name, service.id);
+  const failures: string[] = [];
+  for (const files of groupBy(plain, setOf).values()) {
+    const [file] = files;
+    const serviceId = serviceIds.get(parseBackupId(file.id)?.service ?? "") ?? "";
+    const service = store.view.service.get(serviceId);
+    const readers = readersOf(store.view, file, service);
+    if (readers.includes(store.view.node.get(node.id) ?? node)) continue;
+    try {
+      if (await withdrawUnlessInUse({ node, files, readers, serviceId }, modules, signal))
+        log.info(
+          { set: setOf(file), nodeId: node.id },
+          "took a set from a node that may not read it",
+        );
+      else isDone = false;
+    } catch (error) {
+      if (signal.aborted || !isSwarmError(error) || error.code === "not-leader") throw error;
+      failures.push(`${setOf(file)} could not be moved or encrypted: ${error.message}`);
+    }
+  }
+  if (failures.length === 0) return isDone;
+  const more = failures.length > 1 ? `. Nor could ${failures.length - 1} more` : "";
+  throw failedPrecondition(`${failures[0]}${more}`);
+}
+
+interface Examination {
+  readonly services: string;
+  readonly node: string;
+  /** Monotonic. */
+  readonly againAtMs: number;
+  readonly delayMs: number;
+}
+
+/** Examines each worker when it is first ready under this leader, and after each change that may exclude it. Only the files tell which sets it has. */
+export async function runWithdrawals(
+  modules: WithdrawalModules,
+  signal: AbortSignal,
+): Promise<void> {
+  const { store, clock, log, faults } = modules;
+  const examined = new Map<string, Examination>();
+  const workFor = (id: string): Work => ({
+    loop: WITHDRAWAL_LOOP,
+    kind: "node",
+    id,
+    everyMs: RETRY_MS_MAX,
+  });
+  for (;;) {
+    await sleep(clock, CLOCK_LOOK_MS, signal);
+    for (const id of examined.keys())
+      if (store.view.node.get(id)?.role !== NodeRole.WORKER) {
+        examined.delete(id);
+        faults?.passed(workFor(id));
+      }
+    const services = servicesKey(store.view);
+    for (const node of [...store.view.node.all()]) {
+      if (node.role !== NodeRole.WORKER || node.status?.state !== NodeState.READY) continue;
+      const keys = { services, node: nodeKey(store.view, node) };
+      const last = examined.get(node.id);
+      const isSame = last?.services === keys.services && last.node === keys.node;
+      if (isSame && clock.monotonic() < last.againAtMs) continue;
+      let delayMs = Infinity;
+      const retryMs = isSame ? Math.min(RETRY_MS_MAX, 2 * last.delayMs) : CLOCK_LOOK_MS;
+      try {
+        if (await withdrawFrom(node, modules, signal)) faults?.passed(workFor(node.id));
+        else delayMs = retryMs;
+      } catch (error) {
+        if (signal.aborted || !isSwarmError(error, "failed-precondition")) throw error;
+        log.warn(
+          { nodeId: node.id, reason: error.message },
+          "a node has sets that it may not read",
+        );
+        faults?.failed(workFor(node.id), error);
+        delayMs = retryMs;
+      }
+      examined.set(node.id, { ...keys, delayMs, againAtMs: clock.monotonic() + delayMs });
+    }
+  }
+}
