@@ -106,6 +106,8 @@ export interface ScheduleOptions {
 export interface BackupPlaces {
   /** Where the default backups are. Nothing else is in that directory. */
   readonly defaultDir: string;
+  /** Where those of earlier memberships are. */
+  readonly formerDir: string;
   /** Replaces the default backups. @default none */
   readonly chosen?: ScheduleOptions | undefined;
 }
@@ -259,10 +261,18 @@ export class BackupSchedule {
    * a swarm restored from one would be locked with the earlier key, or with none.
    */
   async #removeReadable(clusterId: string, unlockKey: Uint8Array): Promise<void> {
-    const { defaultDir } = this.#places;
-    for (const name of await namesIn(defaultDir))
-      if (parseName(clusterId, name)?.keyTag !== keyTag(unlockKey))
-        await rm(join(defaultDir, name), { force: true, recursive: true });
+    const { defaultDir, formerDir } = this.#places;
+    const isOther = (name: string): boolean =>
+      parseName(clusterId, name)?.keyTag !== keyTag(unlockKey);
+    const outdated = (await namesIn(defaultDir)).filter(isOther);
+    const isKeyNew = outdated.some((name) => parseName(clusterId, name));
+    for (const name of await namesIn(formerDir)) {
+      const file = parseName(clusterId, name);
+      // After the restore of an old backup, another key is the later one, and no reason to delete the later state.
+      if (file && isOther(name) && (isKeyNew || file.keyTag === ""))
+        await rm(join(formerDir, name), { force: true });
+    }
+    for (const name of outdated) await rm(join(defaultDir, name), { force: true, recursive: true });
   }
 
   /** The Raft log is on the same disk, and needs the room more. */

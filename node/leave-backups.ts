@@ -1,7 +1,9 @@
+import { dirname } from "node:path";
 import { namesText } from "../lib/counted.ts";
 import { deadline } from "../lib/deadline.ts";
 import { isSwarmError } from "../lib/errors.ts";
 import type { ProvedFileModules } from "../lib/proved-file.ts";
+import { shellWord } from "../lib/words.ts";
 import { setOf } from "../model/backup-sets.ts";
 import { ReachBrokerService } from "../proto/generated.ts";
 import { BackupFiles, type BackupFilesOptions } from "../worker/data/backup-files.ts";
@@ -40,5 +42,14 @@ export async function leaveBackups(
   if (left.length === 0) return [];
   return [
     `Backups of other nodes' volumes stay in ${files.dir}, because ${why}: ${namesText(left)}. Delete them there once you no longer need them.`,
+  ];
+}
+
+/** Says where the backups of the state are that a leaving manager has kept. */
+export function keptStateNotice(paths: readonly string[]): readonly string[] {
+  const newest = paths.toSorted().at(-1);
+  if (newest === undefined) return [];
+  return [
+    `The backups of the swarm's state stay in ${dirname(newest)}, because they may be its only ones. They contain its secrets, so delete them once you no longer need them. To bring the swarm back: swarm backup state restore ${shellWord(newest)}`,
   ];
 }

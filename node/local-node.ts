@@ -47,7 +47,7 @@ import { isLocked, Membership } from "./membership.ts";
 import { lostAddresses } from "./own-addresses.ts";
 import { mayStepDown, planRecovery } from "./recovery-plan.ts";
 import type { SavedMembership } from "./state-dir.ts";
-import { leaveBackups } from "./leave-backups.ts";
+import { keptStateNotice, leaveBackups } from "./leave-backups.ts";
 import { DOCKER_TEXTS } from "../model/docker-texts.ts";
 
 /**
@@ -147,7 +147,8 @@ export class LocalNode implements SwarmNode {
         { nodeId: saved?.nodeId },
         "the node was leaving its swarm when it stopped: leaving continues",
       );
-      return this.#membership.begin(signal, (life) => this.#membership.forget(saved, life));
+      await this.#membership.begin(signal, (life) => this.#membership.forget(saved, life));
+      return;
     }
     if (!saved) return;
     await this.#membership.begin(signal, async (life) => {
@@ -336,8 +337,8 @@ export class LocalNode implements SwarmNode {
       await member?.leave({ force }, signal);
       this.#membership.dropMember();
       // A membership that was never resumed, for example a locked one, may have left tasks as well.
-      await this.#membership.forget(member ? undefined : await state.load(), signal);
-      return warnings;
+      const kept = await this.#membership.forget(member ? undefined : await state.load(), signal);
+      return [...warnings, ...keptStateNotice(kept)];
     });
   }
 

@@ -124,7 +124,7 @@ export class ManagerRole {
   }
 
   /** Takes this manager out of the Raft group, as {@link leaveRaft} does. */
-  leaveGroup(signal: AbortSignal): Promise<void> {
+  leaveGroup(signal: AbortSignal): Promise<boolean> {
     return leaveRaft(this.manager, this.#modules, signal);
   }
 

@@ -272,14 +272,15 @@ export class Member {
 
   /**
    * Leaves the swarm: leaves the Raft group on a manager, and removes all tasks. The caller wipes the state. With
-   * `force`, tasks without data get no time to stop.
+   * `force`, tasks without data get no time to stop. Backups of the state are deleted only if other managers go on with it.
    */
   async leave({ force }: { readonly force: boolean }, signal: AbortSignal): Promise<void> {
     // A clone would remove the original from the group.
-    if (!this.worker?.isClone) await this.#role?.leaveGroup(signal);
+    const goesOn = !this.worker?.isClone && (await this.#role?.leaveGroup(signal));
     await this.worker?.announceLeave(force, signal);
     const graceNs = force ? 0 : undefined;
     await this.#end(() => this.worker?.clear(signal, graceNs) ?? Promise.resolve());
+    if (goesOn) await this.#modules.state.removeStateBackups(this.#saved.clusterId);
   }
 
   /**
@@ -474,6 +475,7 @@ export class Member {
     const isWorker = node?.role === NodeRole.WORKER && certified === "worker" && !running;
     if (isWorker) this.#renewal.keepRole("worker");
     if (isWorker && this.#mayHaveStates) {
+      await this.#modules.state.removeStateBackups(this.#saved.clusterId);
       await this.#modules.state.removeRaft();
       this.#mayHaveStates = false;
     }

@@ -86,8 +86,11 @@ export class Membership {
     this.#error = reason;
   }
 
-  /** Clears what the membership `saved` has left on this machine, if given, and wipes the node's state. */
-  async forget(saved: SavedMembership | undefined, signal: AbortSignal): Promise<void> {
+  /** Clears what the membership `saved` has left on this machine, if given, and wipes the node's state. Returns what `wipe` does. */
+  async forget(
+    saved: SavedMembership | undefined,
+    signal: AbortSignal,
+  ): Promise<readonly string[]> {
     const { state, log } = this.#modules;
     try {
       if (saved) await clearMembership(saved, this.#modules, signal);
@@ -95,11 +98,12 @@ export class Membership {
       signal.throwIfAborted();
       log.warn({ err: error }, "could not clean up after the node's tasks");
     }
-    await state.wipe();
+    const kept = await state.wipe();
     this.unlockKey = null;
     this.#awaited = undefined;
     this.#state = "inactive";
     this.#error = "";
+    return kept;
   }
 
   /** Stops the node without leaving the swarm. */

@@ -135,12 +135,13 @@ export async function openRaftMember(
 /**
  * Asks the leader to remove this manager from the Raft group, so that the others keep their quorum. Best effort: a
  * swarm without a leader cannot agree to it, and the node leaves all the same.
+ * Returns whether the other managers have removed it, and so go on with the state.
  */
 export async function leaveRaft(
   manager: Manager,
   modules: Omit<RaftMemberModules, "random">,
   signal: AbortSignal,
-): Promise<void> {
+): Promise<boolean> {
   const { clock, log } = modules;
   using limit = deadline(clock, LEAVE_LIMIT_MS, signal);
   // Around a change of leader any step may fail for a moment: the successor does not take over, a follower does not
@@ -153,7 +154,7 @@ export async function leaveRaft(
       await sleep(clock, LEAVE_RETRY_MS, limit.signal).catch(() => {});
       if (!limit.signal.aborted) continue;
       log.warn({ reason: messageOf(error) }, "left the Raft group without its consent");
-      return;
+      return false;
     }
   }
 }
@@ -163,12 +164,13 @@ async function askToLeave(
   manager: Manager,
   modules: ConnectModules,
   signal: AbortSignal,
-): Promise<void> {
+): Promise<boolean> {
   const { id, members, removed } = manager.raft.status();
   const other = members.find((member) => member.id !== id && member.reachable);
-  if (removed || !other) return;
+  if (removed || !other) return removed;
   if (manager.isLeading) await manager.raft.transferLeadership(signal);
   await askForRemoval(other.controlAddr, modules, signal);
+  return true;
 }
 
 /** Has this member removed, through any other manager. Their Raft ports may refuse it, so all are tried. */

@@ -115,6 +115,11 @@ export class StateDir {
     return this.join("state-backups");
   }
 
+  /** The directory with the default backups of earlier memberships. No schedule counts or expires them. */
+  get formerStateBackupsDir(): string {
+    return this.join("former-state-backups");
+  }
+
   join(...names: string[]): string {
     return path.join(this.path, ...names);
   }
@@ -152,14 +157,42 @@ export class StateDir {
   /**
    * Deletes the membership file first and everything else of the membership after it, so that a crash in between
    * leaves a node without a swarm, not half of one. Other files stay, since the user may keep things in the
-   * directory. So do the volumes of tasks.
+   * directory. So do the volumes of tasks, and the backups of the state, which may be all that is left of the swarm.
+   * @returns the new paths of those backups
    */
-  async wipe(): Promise<void> {
+  async wipe(): Promise<readonly string[]> {
     await fs.rm(this.join(MEMBERSHIP_FILE), { force: true });
     for (const name of MEMBERSHIP_DIRS) await this.#remove(name);
     await this.#remove(NOTIFICATIONS_FILE);
     await this.removeRaft();
+    // On a full disk, only now is there room for a directory.
+    const kept = await this.#setStateBackupsAside();
     await this.unmarkLeaving();
+    return kept;
+  }
+
+  async #setStateBackupsAside(): Promise<readonly string[]> {
+    const [from, to] = [this.stateBackupsDir, this.formerStateBackupsDir];
+    const names = (await namesIn(from)).filter((name) => name.endsWith(".backup"));
+    if (names.length > 0) await makeDirectories(to);
+    for (const name of names) await fs.rename(path.join(from, name), path.join(to, name));
+    await this.#removeStateBackupsDir();
+    return names.map((name) => path.join(to, name));
+  }
+
+  /** For a node that is no manager of the swarm `clusterId` while others are: it must not be able to read that swarm's state. */
+  async removeStateBackups(clusterId: string): Promise<void> {
+    await this.#removeStateBackupsDir();
+    const dir = this.formerStateBackupsDir;
+    for (const name of await namesIn(dir))
+      if (name.startsWith(`swarm-${clusterId}-`))
+        await fs.rm(path.join(dir, name), { force: true });
+    await removeEmpty(dir);
+  }
+
+  async #removeStateBackupsDir(): Promise<void> {
+    // A backup that is being written may add its file meanwhile.
+    await fs.rm(this.stateBackupsDir, { recursive: true, force: true, maxRetries: 3 });
   }
 
   async #remove(name: string): Promise<void> {
@@ -171,10 +204,8 @@ export class StateDir {
     await removeEmpty(this.join(name));
   }
 
-  /** Removes the Raft state of a former manager, including the replaced ones and its default backups. */
+  /** Removes the Raft state of a former manager, including the replaced ones. */
   async removeRaft(): Promise<void> {
-    // A backup that is being written may add its file meanwhile.
-    await fs.rm(this.stateBackupsDir, { recursive: true, force: true, maxRetries: 3 });
     await removeStates(this.join("raft"));
     await fs.rm(this.reserveFile, { force: true });
   }
@@ -266,6 +297,9 @@ function parseSaved(text: string, file: string): SavedMembership {
     throw failedPrecondition(advice, { cause });
   }
 }
+
+const namesIn = (dir: string): Promise<readonly string[]> =>
+  fs.readdir(dir).catch(onErrno([], "ENOENT"));
 
 async function removeEmpty(dir: string): Promise<void> {
   await fs.rmdir(dir).catch(onErrno(undefined, "ENOENT", "ENOTEMPTY", "EBUSY"));

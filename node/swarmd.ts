@@ -204,7 +204,11 @@ export class Swarmd {
       );
       made = node;
       schedule = startSchedule(
-        { defaultDir: state.stateBackupsDir, chosen: options.backups },
+        {
+          defaultDir: state.stateBackupsDir,
+          formerDir: state.formerStateBackupsDir,
+          chosen: options.backups,
+        },
         { ...modules, node, settings: () => backupSettings(node), prove: proveBackup },
       );
       const backups = schedule.schedule;

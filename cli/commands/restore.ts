@@ -43,11 +43,7 @@ export function addRestore(command: SwarmCommand, context: Context): void {
 function nameServiceRestore(cause: unknown): never {
   if (!isSwarmError(cause)) throw cause;
   if (cause.code !== "not-found" && !hasReason(cause, "already-member")) throw cause;
-  const loss =
-    cause.code === "not-found"
-      ? ""
-      : "\nLeaving deletes this node's directory state-backups, so first copy your backup out of it.";
-  const text = `${cause.message}${loss}\nThis command restores a whole swarm, without the data of volumes. To restore a service's data: swarm backup restore SERVICE`;
+  const text = `${cause.message}\nThis command restores a whole swarm, without the data of volumes. To restore a service's data: swarm backup restore SERVICE`;
   throw new SwarmError(cause.code, text, { cause, details: cause.details });
 }
 

@@ -46,7 +46,7 @@ describe("swarm backup state restore", () => {
     rig.node.activate();
     const second = await restore("--advertise-addr", "10.0.0.7", "b");
     assert.equal(second.status, 1);
-    assert.match(second.err, /This node is already part of a swarm[^]*state-backups/);
+    assert.match(second.err, /This node is already part of a swarm/);
     assert.deepEqual(rig.node.restores, []);
   });
 

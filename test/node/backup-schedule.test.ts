@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { mkdtemp, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
+import { mkdir, mkdtemp, readdir, readFile, rm, stat, writeFile } from "node:fs/promises";
 import { createReadStream } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -77,7 +77,7 @@ describe("scheduled backups", () => {
 
   function startWith(chosen?: ScheduleOptions): BackupSchedule {
     const schedule = new BackupSchedule(
-      { defaultDir: join(dir, "default"), chosen },
+      { defaultDir: join(dir, "default"), formerDir: join(dir, "former"), chosen },
       {
         clock,
         random: new SeededRandom("schedule"),
@@ -223,6 +223,24 @@ describe("scheduled backups", () => {
       settings = { ...settings, unlockKey: new Uint8Array(32), isOff: true };
       schedule.wake();
       await eventually("none is left", async () => (await defaults()).length === 0);
+    });
+
+    it("take along those of an earlier membership in this swarm, when the key changes", async () => {
+      const keyOf = (byte: number) => new Uint8Array(32).fill(byte);
+      const [plain, locked] = [backupName("c1", START), backupName("c1", START, keyOf(1))];
+      const foreign = backupName("c2", START);
+      const former = async () => (await readdir(join(dir, "former"))).toSorted();
+      await mkdir(join(dir, "former"));
+      for (const name of [plain, locked, foreign]) await writeFile(join(dir, "former", name), "");
+      node.activate();
+      settings = { ...settings, unlockKey: keyOf(2) };
+      const schedule = startWith();
+      await madeBy(schedule, 1);
+      assert.deepEqual(await former(), [locked, foreign]);
+      settings = { ...settings, unlockKey: keyOf(3) };
+      schedule.wake();
+      await madeBy(schedule, 2);
+      assert.deepEqual(await former(), [foreign]);
     });
 
     it("report a failure until one is made", async () => {

@@ -70,6 +70,23 @@ describe("a state directory", () => {
     assert.deepEqual((await readdir(dir)).sort(), left);
   });
 
+  it("sets the backups of the state aside, until their own swarm goes on without the node", async () => {
+    const names = [
+      "swarm-c1-20261224T180000Z.key-1a2b3c4d.backup",
+      "swarm-c2-20261225T180000Z.backup",
+    ];
+    for (const name of names) {
+      await mkdir(state.stateBackupsDir);
+      for (const file of [name, `${name}.unproved-1`])
+        await writeFile(join(state.stateBackupsDir, file), "");
+      assert.deepEqual(await state.wipe(), [join(state.formerStateBackupsDir, name)]);
+    }
+    assert.deepEqual(await state.wipe(), []);
+    assert.deepEqual((await readdir(state.formerStateBackupsDir)).sort(), names);
+    await state.removeStateBackups("c2");
+    assert.deepEqual(await readdir(state.formerStateBackupsDir), [names[0]]);
+  });
+
   it("keeps the data of local and still mounted volumes", async () => {
     const data = ["runtime/processes/volumes/db/_data", "worker/volumes/v1/target"];
     for (const path of [...data, "runtime/processes/logs", "worker/tasks"]) {

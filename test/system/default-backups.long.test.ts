@@ -12,8 +12,8 @@ describe("the default backups of a new swarm", function () {
     assert.equal(code, 0, err);
     return out;
   }
-  function backupsOn(node: string): readonly string[] {
-    const dir = path.join(cluster.node(node).dir, "state-backups");
+  function backupsOn(node: string, name = "state-backups"): readonly string[] {
+    const dir = path.join(cluster.node(node).dir, name);
     return fs.existsSync(dir) ? fs.readdirSync(dir).map((name) => path.join(dir, name)) : [];
   }
   async function onlyBackupOn(node: string, name: RegExp): Promise<string> {
@@ -59,5 +59,52 @@ describe("the default backups of a new swarm", function () {
   it("are gone from a manager that is demoted", async () => {
     await swarm("node demote m2");
     await until("m2 has none", async () => backupsOn("m2").length === 0);
+  });
+
+  let w1Addr = "";
+  const formerOn = (node: string): readonly string[] => backupsOn(node, "former-state-backups");
+
+  it("are gone from a manager that leaves while another goes on", async () => {
+    await swarm("node promote w1");
+    await onlyBackupOn("w1", /\.key-\w+\.backup$/);
+    const votes = async () => /w1 .*Reachable/.test(await swarm("node ls"));
+    await until("w1 is a manager", votes);
+    w1Addr = (await swarm("node inspect w1 --format {{.ManagerStatus.Addr}}")).trim();
+    const { code, err } = await cluster.node("w1").swarm("leave", "--force");
+    assert.deepEqual([code, err, backupsOn("w1"), formerOn("w1")], [0, "", [], []]);
+  });
+
+  it("stay encrypted on the last manager when it leaves, also through a new swarm", async () => {
+    const before = fs.readFileSync(await onlyBackupOn("m1", /\.key-\w+\.backup$/));
+    const { code, err } = await cluster.node("m1").swarm("leave", "--force");
+    const [kept = "", ...others] = formerOn("m1");
+    assert.deepEqual([code, err.includes(kept), others, backupsOn("m1")], [0, true, [], []]);
+    assert.equal(fs.statSync(path.dirname(kept)).mode & 0o777, 0o700);
+    await cluster.init(cluster.node("m1"));
+    await onlyBackupOn("m1", /Z\.backup$/);
+    assert.deepEqual(fs.readFileSync(kept), before);
+    await swarm("leave --force");
+    assert.equal(formerOn("m1").length, 2);
+  });
+
+  it("restore the swarm, and are gone once their machine is its worker", async () => {
+    const kept = formerOn("m1").find((file) => file.includes(".key-")) ?? "";
+    const other = formerOn("m1").filter((file) => file !== kept);
+    const flags = [
+      "--passphrase-file",
+      path.join(cluster.root, "key"),
+      "--listen-addr",
+      w1Addr,
+      "--advertise-addr",
+      w1Addr,
+    ];
+    const { code, err } = await cluster
+      .node("w1")
+      .swarm("backup", "state", "restore", ...flags, kept);
+    assert.equal(code, 0, err);
+    await cluster.meet(cluster.node("w1"));
+    await cluster.join(cluster.node("m1"), "Worker");
+    await until("m1 has lost it", async () => !fs.existsSync(kept));
+    assert.deepEqual(formerOn("m1"), other);
   });
 });

@@ -29,8 +29,7 @@ export function damaged(directory: string, finding: string, cause?: unknown): Sw
     `the Raft state in ${directory} is damaged: ${finding}. This manager does not use it. If ` +
       "others are up, run 'swarm leave --force' on this node, join it again with a token ('swarm join-token " +
       "manager' on one of them tells how), and demote and remove its old node. If it is the only one, " +
-      "restore a backup, or keep what is readable: 'swarm init --force-new-cluster'. Leaving deletes " +
-      "this node's directory state-backups, so first copy your backup out of it",
+      "restore a backup, or keep what is readable: 'swarm init --force-new-cluster'",
     { details: { directory, finding }, cause },
   );
 }
