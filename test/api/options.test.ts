@@ -162,6 +162,15 @@ describe("the table of skep. options", () => {
     });
   });
 
+  it("says in a user's words why the backups cannot be switched off while a manager has the baseline's fields", () => {
+    const missing = new Map(unstorable([...BASELINE_FIELDS].join(" ")).map((key) => [key, ["m2"]]));
+    const spec = { ...withPolicy(""), makesNoBackups: true };
+    assert.throws(() => mustBeStorable("ClusterSpec", spec, missing), {
+      message:
+        /^switching the swarm's backups off .* m2 .*Upgrade all managers.*--backup-schedule default$/,
+    });
+  });
+
   it("shows in a plan the same protections of Docker's API that an operator may not lift", () => {
     const tmpfs = (option: string) => ({
       Mounts: [{ Type: "tmpfs", Target: "/t", TmpfsOptions: { Options: [[option]] } }],

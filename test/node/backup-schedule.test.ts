@@ -243,6 +243,19 @@ describe("scheduled backups", () => {
       assert.deepEqual(await former(), [foreign]);
     });
 
+    it("wait for the upgrade of the other managers, without saying that they are switched off", async () => {
+      node.activate();
+      const schedule = startWith();
+      await madeBy(schedule, 1);
+      settings = { ...settings, isWaiting: true };
+      await clock.advance(48 * HOUR);
+      await eventually("they wait", () => schedule.report() === null);
+      assert.equal((await defaults()).length, 1);
+      settings = { ...settings, isWaiting: false };
+      schedule.wake();
+      await madeBy(schedule, 2);
+    });
+
     it("report a failure until one is made", async () => {
       node.activate();
       node.failure = new SwarmError("unavailable", "the manager is busy");

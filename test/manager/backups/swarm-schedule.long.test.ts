@@ -14,6 +14,7 @@ import { hasEnded as isOver } from "../../../manager/backups/operation-table.ts"
 import { recoverNode } from "../../../manager/backups/recover.ts";
 import { filesFor } from "../../../manager/backups/restore-service.ts";
 import { dueBackups } from "../../../manager/backups/schedule.ts";
+import { ownCapabilities } from "../../../model/capability.ts";
 import { defaultBackups } from "../../../manager/conversions/default-backups.ts";
 import { Coverage } from "../../../manager/store/backup-coverage.ts";
 import { expiredCopies } from "../../../manager/backups/offsite/plan.ts";
@@ -532,6 +533,24 @@ describe("the swarm's backup schedule", () => {
       assert.deepEqual([due(), defaultBackups.pending(view())], [[], []]);
       world.clock.set(DAY_MS + HOUR_MS);
       assert.deepEqual(due(), ["db"]);
+    });
+
+    it("waits while a manager of 0.6.0 keeps users from switching it off", async () => {
+      await setSchedule("default");
+      await run({ db: ["data"] });
+      await world.downgrade("m1");
+      world.clock.set(30 * DAY_MS);
+      const coverage = new Coverage(view()).of(view().service.resolve("db"), world.clock.now());
+      assert.deepEqual([due(), coverage?.setAtMs], [[], world.clock.now()]);
+      await world.store.update((tx) =>
+        tx.update("cluster", { ...tx.view.cluster.resolve("cluster"), backupScheduleSetAtMs: 0 }),
+      );
+      assert.deepEqual(defaultBackups.pending(view()), []);
+      await world.store.update((tx) => {
+        const node = tx.view.node.resolve("m1");
+        tx.update("node", { ...node, description: { ...node.description!, ...ownCapabilities() } });
+      });
+      assert.deepEqual([due(), defaultBackups.pending(view())], [[], ["cluster"]]);
     });
 
     it("returns to its share of the disk if a set has added more than its estimate", async () => {
