@@ -202,9 +202,14 @@ export class Backup implements Disposable {
     const task = tasks.find((one) => !this.#canBePaused(one));
     if (!task) return;
     const node = this.#modules.nodes.nameOf(task.nodeId);
-    const remedy = this.#options.scheduled ? "skep.backup.stop=true" : "--stop";
+    const { scheduled } = this.#options;
+    // A default backup never stops a service, and the label needs a schedule of the service's own.
+    const labels = scheduled?.isUnasked ? "labels skep.backup.schedule and" : "label";
+    const remedy = scheduled
+      ? `give the service the ${labels} skep.backup.stop=true`
+      : "add --stop";
     throw failedPrecondition(
-      `${replicaName(task)} is a process, which the swarmd of node ${node} is too old to pause. Upgrade that node, or use ${remedy}`,
+      `${replicaName(task)} is a process, which the swarmd of node ${node} is too old to pause. Upgrade that node, or ${remedy} to stop it for the backup`,
       { details: { reason: "not-supported", kind: "node", name: node } },
     );
   }

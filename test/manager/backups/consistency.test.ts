@@ -209,7 +209,13 @@ describe("the consistency of a set", () => {
       [9.5e9],
     );
     await world.downgrade("w1");
-    await assert.rejects(run(), errorWith({ reason: "not-supported" }));
+    await assert.rejects(
+      run(),
+      errorWith({
+        reason: "not-supported",
+        mentions: ["skep.backup.schedule", "skep.backup.stop=true"],
+      }),
+    );
   });
 
   it("is left to the command, if one has run", async () => {
