@@ -167,8 +167,10 @@ export async function runWithdrawals(
         faults?.passed(workFor(id));
       }
     const services = servicesKey(store.view);
-    for (const node of [...store.view.node.all()]) {
-      if (node.role !== NodeRole.WORKER || node.status?.state !== NodeState.READY) continue;
+    const workers = [...store.view.node.all()].filter(
+      ({ role, status }) => role === NodeRole.WORKER && status?.state === NodeState.READY,
+    );
+    for (const node of workers) {
       const keys = { services, node: nodeKey(store.view, node) };
       const last = examined.get(node.id);
       const isSame = last?.services === keys.services && last.node === keys.node;
