@@ -352,7 +352,7 @@ const WITH_DEFAULTS: readonly Bug[] = [
     invariants: ["set-readable"],
     mutant: managerMutant(
       ["worker-reads-set", "a worker can read the backup of a database that may not run there"],
-      ["store/backup-readers.ts", "  if (node.id === own.nodeId || ", "  if (true || "],
+      ["backups/readers.ts", "  if (node.role === NodeRole.MANAGER) ", "  if (true) "],
     ),
   },
 ];
