@@ -106,6 +106,8 @@ export interface ScheduleOptions {
 export interface BackupPlaces {
   /** Where the default backups are. Nothing else is in that directory. */
   readonly defaultDir: string;
+  /** Where those of earlier memberships are. */
+  readonly formerDir: string;
   /** Replaces the default backups. @default none */
   readonly chosen?: ScheduleOptions | undefined;
 }
@@ -116,6 +118,8 @@ export interface ManagerSettings {
   readonly unlockKey: Uint8Array | null;
   /** Whether the swarm's default backups are switched off. */
   readonly isOff: boolean;
+  /** Whether they wait for the upgrade of another manager. @default false */
+  readonly isWaiting?: boolean;
 }
 
 export interface ScheduleModules extends BaseModules {
@@ -133,7 +137,9 @@ const namesIn = (dir: string): Promise<readonly string[]> =>
   readdir(dir).catch(onErrno([], "ENOENT"));
 
 function settingsKey(settings: ManagerSettings | undefined): string {
-  return settings ? `${settings.clusterId} ${keyTag(settings.unlockKey)} ${settings.isOff}` : "";
+  if (!settings) return "";
+  const { clusterId, unlockKey, isOff, isWaiting = false } = settings;
+  return `${clusterId} ${keyTag(unlockKey)} ${isOff} ${isWaiting}`;
 }
 
 /** Backs up the swarm's state on each manager, by the files in a directory: unlike the schedules of volumes, it needs no leader. */
@@ -146,7 +152,7 @@ export class BackupSchedule {
   #made = 0;
   #failed = 0;
   #error = "";
-  /** Undefined while this node is not a manager. None is ever due while they are switched off. */
+  /** Undefined while this node is not a manager, or they wait. None is ever due while they are switched off. */
   #plan: Omit<BackupPlan, "expired"> | undefined;
 
   constructor(places: BackupPlaces, modules: ScheduleModules) {
@@ -231,7 +237,7 @@ export class BackupSchedule {
     const { clock } = this.#modules;
     const { chosen } = this.#places;
     if (settings?.unlockKey) await this.#removeReadable(settings.clusterId, settings.unlockKey);
-    if (!settings) {
+    if (!settings || (settings.isWaiting && !chosen)) {
       this.#plan = undefined;
       return Infinity;
     }
@@ -259,10 +265,18 @@ export class BackupSchedule {
    * a swarm restored from one would be locked with the earlier key, or with none.
    */
   async #removeReadable(clusterId: string, unlockKey: Uint8Array): Promise<void> {
-    const { defaultDir } = this.#places;
-    for (const name of await namesIn(defaultDir))
-      if (parseName(clusterId, name)?.keyTag !== keyTag(unlockKey))
-        await rm(join(defaultDir, name), { force: true, recursive: true });
+    const { defaultDir, formerDir } = this.#places;
+    const isOther = (name: string): boolean =>
+      parseName(clusterId, name)?.keyTag !== keyTag(unlockKey);
+    const outdated = (await namesIn(defaultDir)).filter(isOther);
+    const isKeyNew = outdated.some((name) => parseName(clusterId, name));
+    for (const name of await namesIn(formerDir)) {
+      const file = parseName(clusterId, name);
+      // After the restore of an old backup, another key is the later one, and no reason to delete the later state.
+      if (file && isOther(name) && (isKeyNew || file.keyTag === ""))
+        await rm(join(formerDir, name), { force: true });
+    }
+    for (const name of outdated) await rm(join(defaultDir, name), { force: true, recursive: true });
   }
 
   /** The Raft log is on the same disk, and needs the room more. */

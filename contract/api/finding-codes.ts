@@ -130,3 +130,6 @@ export type FindingCode =
 
 /** An entry of `Health.Unknown` contains these words if nothing is known about any service. Clients rely on them. */
 export const NODES_AND_SERVICES = "nodes and services";
+
+/** The leader's loop whose faults are shown as `volume-backup-exposed`. */
+export const WITHDRAWAL_LOOP = "backupWithdrawals";
