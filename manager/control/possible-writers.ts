@@ -2,7 +2,7 @@
 import { failedPrecondition } from "../../lib/errors.ts";
 import { shellWord } from "../../lib/words.ts";
 import { overlappingKeys } from "../../model/data/bind-sources.ts";
-import { hasReportedVolumes } from "../../model/data/image-volumes.ts";
+import { hasImplicitVolumes } from "../../model/data/image-volumes.ts";
 import { storageOf } from "../../model/data/task-storage.ts";
 import { replicaKey, replicaOfTask } from "../../model/data/volume-copies.ts";
 import { mayHaveStarted } from "../../model/replacement-phase.ts";
@@ -56,7 +56,7 @@ export function mustNotWrite(view: StoreView, task: Task): void {
   if (!node || !mayRun(task)) return;
   const mayWrite = isLost(node)
     ? waitingContext(view, node, task) !== undefined
-    : storageOf(task.spec).isWritable || hasReportedVolumes(task);
+    : storageOf(task.spec).isWritable || hasImplicitVolumes(task);
   if (!mayWrite) return;
   const next = isLost(node)
     ? `If that machine is off, first run: swarm node evict ${shellWord(hostnameOf(node.id, () => node))}`

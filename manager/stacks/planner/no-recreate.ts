@@ -19,7 +19,7 @@ import type { PreparedService } from "./prepared.ts";
 function hasExited(service: Service, tasks: readonly Task[]): boolean {
   const { Spec, HeldSlots } = service;
   if (Spec.Labels?.[SCHEDULE_LABEL] || isUpdating(service) || HeldSlots?.length) return false;
-  const run = tasks.filter((task) => isOfThisRun(task, { service }));
+  const run = tasks.filter((task) => isOfThisRun(task, service));
   return !wantsNoTasks(Spec) && run.length > 0 && run.every(hasEnded);
 }
 
