@@ -46,6 +46,14 @@ function readBytes(request: IncomingMessage, clock: Clock, bytesMax: number): Pr
   });
 }
 
+/** The most bytes that are kept of a body with a project, as far as its headers tell. */
+export function projectBodyBytes({ headers }: IncomingMessage): number {
+  return Math.min(
+    Number(headers["content-length"] ?? Infinity),
+    BODY_BYTES_MAX + PROJECT_BYTES_MAX,
+  );
+}
+
 /**
  * Reads and parses a request's JSON body; an empty body is an empty object. Throws 400 on another content type and
  * on invalid JSON, 413 when it is too large, 408 on a timeout.

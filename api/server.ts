@@ -35,7 +35,7 @@ import { SilentEngineError } from "./local/engine-watch.ts";
 import { isLocalPath, NO_ENGINE, noEngine } from "./local/local-paths.ts";
 import type { Dashboard, ApiModules } from "./modules.ts";
 import { splitTarget } from "./query.ts";
-import { readJsonBody } from "./request-body.ts";
+import { projectBodyBytes, readJsonBody } from "./request-body.ts";
 import { RequestError, toHttpError, badRequest, lateError } from "./request-error.ts";
 import { Responder } from "./respond.ts";
 import { readTurn } from "./route.ts";
@@ -290,8 +290,10 @@ export class ApiServer {
     const { params, traits } = found;
     if (path !== "/_ping") await this.#modules.resumed?.(running.abort.signal);
     const readsBody = (method === "POST" || method === "PUT") && !traits.includes("ignores-body");
+    const hasProject = traits.includes("project");
+    using _body = hasProject ? this.#planner.hold(projectBodyBytes(request)) : undefined;
     const body = readsBody
-      ? await readJsonBody(request, this.#modules.clock, traits.includes("project"))
+      ? await readJsonBody(request, this.#modules.clock, hasProject)
       : new JsonObject({});
     // A list is limited by a filter instead of being refused. Members also see shared objects, which a label cannot
     // express, so the handlers of those lists filter for them.

@@ -14,7 +14,7 @@ import type {
   UnansweredPlan,
   UnansweredStack,
 } from "../../contract/api/stack-types.ts";
-import type { StackOutcome } from "../../contract/stack-changes.ts";
+import type { ProjectNames, StackOutcome } from "../../contract/stack-changes.ts";
 import { mayLackDefaultPolicy } from "../../contract/views/volumes.ts";
 import { assert } from "../../lib/assert.ts";
 import { failedPrecondition, isSwarmError } from "../../lib/errors.ts";
@@ -31,17 +31,17 @@ const ATTEMPTS_MAX = 3;
 
 type Reply = DeployedStack | PlannedStack | StackQuestions;
 
-/** Parses the project, and gathers what its plan depends on. */
+/** Gathers what the plan of a parsed project depends on. */
 async function gather(
   request: ApiRequest,
   asked: StackCall,
-): Promise<{ readonly packed: Uint8Array; readonly findings: Findings }> {
+  packed: Uint8Array,
+  names: ProjectNames,
+): Promise<Findings> {
   const {
     planner,
     call: { signal },
   } = request;
-  const edited = asked.body.Base ? await readSnapshot(request, asked.name) : undefined;
-  const { packed, names } = await planner.call("readDeployment", [asked, edited], signal);
   const snapshot = await readSnapshot(request, asked.name, names);
   const live = snapshot.Services.map(({ Spec }) => Spec);
   const lookups = await planner.call("lookupsFor", [packed, live, snapshot.Record], signal);
@@ -50,13 +50,12 @@ async function gather(
     lookups.volumes === "none" ? undefined : readVolumes(request, lookups.volumes === "required"),
   ]);
   const mayLackPolicy = lookups.policy && mayLackDefaultPolicy(await swarmInfo(request));
-  const findings = {
+  return {
     snapshot: { ...snapshot, Volumes },
     pins,
     mayLackPolicy,
     refusedAddresses: new Map(),
   };
-  return { packed, findings };
 }
 
 function replyOf(draft: Draft, outcome: StackOutcome): DeployedStack | PlannedStack {
@@ -114,8 +113,13 @@ async function planAndCommit(
 async function answer(request: ApiRequest, asked: StackCall): Promise<Reply> {
   // A node that is no manager refuses before it parses anything.
   request.control();
+  const { planner, call } = request;
   for (let attempt = 1; ; attempt++) {
-    const { packed, findings } = await gather(request, asked);
+    const edited = asked.body.Base ? await readSnapshot(request, asked.name) : undefined;
+    const { packed, names } = await planner.call("readDeployment", [asked, edited], call.signal);
+    // A small body can expand to a large project.
+    using _project = planner.hold(packed.byteLength);
+    const findings = await gather(request, asked, packed, names);
     try {
       return await planAndCommit(request, asked, packed, findings);
     } catch (error) {

@@ -12,6 +12,8 @@ import type { PLANNER } from "./planner-calls.ts";
 /** Calls that a manager runs at once, and those that wait for their turn. */
 const THREADS_MAX = 4;
 const WAITING_MAX = 252;
+/** The bodies and parsed projects of all the requests that run or wait. */
+const HELD_MIB_MAX = 256;
 /** The heap of one thread. */
 const HEAP_MIB_MAX = 512;
 /** The time of one call. The limits of `compose/` and of a transaction keep it to seconds. */
@@ -28,6 +30,11 @@ export interface Planner {
     args: Parameters<Calls[K]>,
     signal: AbortSignal,
   ): Promise<ReturnType<Calls[K]>>;
+  /**
+   * Counts memory that a request keeps between calls, until the result is disposed.
+   * @throws SwarmError `unavailable` if the requests together would keep too much
+   */
+  hold(bytes: number): Disposable;
 }
 
 export interface PlannerCall {
@@ -58,6 +65,7 @@ export class PlannerThreads implements Planner {
   /** The threads without a call, each with the timer that ends it. */
   readonly #idle = new Map<Worker, Cancel>();
   #calls = 0;
+  #heldBytes = 0;
   #isClosed = false;
 
   constructor(clock: Clock) {
@@ -82,6 +90,16 @@ export class PlannerThreads implements Planner {
     if (problems) throw new ProblemsError(problems);
     if (refusal) throw new SwarmError(refusal.code, refusal.message, refusal);
     return result as ReturnType<Calls[K]>;
+  }
+
+  hold(bytes: number): Disposable {
+    if (this.#heldBytes + bytes > HELD_MIB_MAX << 20)
+      throw new SwarmError(
+        "unavailable",
+        `this manager is busy with other requests to plan or deploy stacks, and keeps at most ${HELD_MIB_MAX} MiB of projects at once: try again later`,
+      );
+    this.#heldBytes += bytes;
+    return { [Symbol.dispose]: () => void (this.#heldBytes -= bytes) };
   }
 
   close(): void {

@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { stat } from "node:fs/promises";
+import { request } from "node:http";
 import { assertRefusal } from "../assert-error.ts";
+import { eventually } from "../fakes/eventually.ts";
 import { Rig } from "./rig.ts";
 
 describe("HTTP transport", () => {
@@ -108,6 +111,30 @@ describe("HTTP transport", () => {
   it("rejects an oversized body", async () => {
     const reply = await rig.post("/swarm/init", { ListenAddr: "x".repeat(5 * 1024 * 1024) });
     assert.equal(reply.status, 413);
+  });
+
+  it("refuses a project while others of 256 MiB are held, and takes it after they have ended", async () => {
+    const path = "/skep/v1/stacks/app/plan";
+    const isBusy = async () => /at most 256 MiB of projects/.test((await rig.post(path, {})).text);
+    const senders = Array.from({ length: 4 }, () => {
+      const headers = { "Content-Length": 64 << 20, Expect: "100-continue" };
+      const sender = request({
+        socketPath: rig.socketPath,
+        method: "POST",
+        path,
+        headers,
+        agent: false,
+      });
+      sender.on("error", () => {}).flushHeaders();
+      return sender;
+    });
+    // A request that came between them would have the last one refused.
+    await Promise.all(senders.map((sender) => once(sender, "continue")));
+    assert.ok(await isBusy());
+    assert.equal((await rig.post(path, {})).status, 503);
+    assert.equal((await rig.post("/swarm/init", { ListenAddr: "127.0.0.1:4500" })).status, 200);
+    for (const sender of senders) sender.destroy();
+    await eventually("the bytes are free", async () => !(await isBusy()));
   });
 
   it("restricts its socket to owner and group", async () => {

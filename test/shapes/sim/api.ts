@@ -25,6 +25,7 @@ import { MANAGER } from "./node.ts";
 /** A thread would leave virtual time too. */
 const planner: Planner = {
   call: async (name, args) => Reflect.apply(PLANNER[name], undefined, args) as never,
+  hold: () => new DisposableStack(),
 };
 
 async function bodyOf(reply: Reply): Promise<unknown> {
