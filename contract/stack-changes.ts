@@ -15,6 +15,8 @@ import type { Network, Node, SecretOrConfig, Task } from "./api/types.ts";
 export interface StoredFile extends SecretOrConfig {
   /** The SHA-256 of the content, in hex. Absent unless the caller may update the object, and so could compare its content anyway. */
   readonly Digest?: string | undefined;
+  /** Whether an unfinished deployment has stored it. The leader removes it, unless a deployment updates it. */
+  readonly IsStaged?: boolean | undefined;
 }
 
 export interface StoredService extends Service {

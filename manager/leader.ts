@@ -26,6 +26,7 @@ import { runSchedule } from "./backups/schedule-loop.ts";
 import { dueBackups } from "./backups/schedule.ts";
 import { runIntents } from "./stacks/intents.ts";
 import { ReleaseRecorder } from "./stacks/releases.ts";
+import { stagedFileCollector } from "./control/stacks/staged-files.ts";
 import { runStackExpiry } from "./stacks/forget-stacks.ts";
 import { DetachedRuns } from "./one-off/detached-runs.ts";
 import { Leases } from "./node-work/leases.ts";
@@ -265,6 +266,7 @@ export class Leader implements StandbyApi {
       offsiteCopies: (inner) => runSchedule(dueCopies, operations, data, inner),
       drills: (inner) => runDrillSchedules(operations, data, inner),
       stackRecords: (inner) => runStackExpiry(data, inner),
+      stagedFiles: (inner) => runController(stagedFileCollector(modules), modules, inner),
       intents: (inner) => runIntents(modules, inner),
       releases: (inner) => runController(new ReleaseRecorder(modules), modules, inner),
       keptImages: (inner) => work.keepImages(inner),

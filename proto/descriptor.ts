@@ -7201,6 +7201,10 @@ export const descriptor = JSON.parse(`{
         "internal": {
          "type": "bool",
          "id": 4
+        },
+        "isStaged": {
+         "type": "bool",
+         "id": 5
         }
        }
       },
@@ -7217,6 +7221,10 @@ export const descriptor = JSON.parse(`{
         "spec": {
          "type": "ConfigSpec",
          "id": 3
+        },
+        "isStaged": {
+         "type": "bool",
+         "id": 4
         }
        }
       },

@@ -3418,12 +3418,16 @@ export interface Secret {
   readonly meta: Meta | null;
   readonly spec: SecretSpec | null;
   readonly internal: boolean;
+  /** It was stored ahead of a deployment's transaction, which clears this. If none does, the leader removes it. */
+  readonly isStaged: boolean;
 }
 
 export interface Config {
   readonly id: string;
   readonly meta: Meta | null;
   readonly spec: ConfigSpec | null;
+  /** See Secret.is_staged. */
+  readonly isStaged: boolean;
 }
 
 export interface VolumePublishStatus {

@@ -22,6 +22,8 @@ import { isNewFile, objectOf } from "../../model/stack-writes.ts";
 import { codec, make } from "../../proto/codec.ts";
 import {
   ChangeKind,
+  type Config,
+  type Secret,
   type StackObjectWrite,
   type UpdateStackRequest,
   type UpdateStackResponse,
@@ -31,7 +33,7 @@ import { JsonObject } from "../json-object.ts";
 import { RequestError } from "../request-error.ts";
 import { planJson } from "../translate/forecast.ts";
 import { readStackSpec } from "../translate/stack-record.ts";
-import { readObjectWrite, readServiceWrite, withCreated } from "./writes.ts";
+import { readObjectWrite, readServiceWrite, withCreated, withListsKept } from "./writes.ts";
 
 /** The services, and the volumes, that a record describes. */
 const ENTRIES_MAX = 1_000;
@@ -196,6 +198,19 @@ function inBatches(files: readonly StackObjectWrite[]): readonly (readonly Stack
 const only = (name: string, objects: readonly StackObjectWrite[]): UpdateStackRequest =>
   make("UpdateStackRequest", { name, objects });
 
+/** The write of a new secret or config with another action, and with these fields in its object. */
+function rewritten(
+  write: StackObjectWrite,
+  action: ChangeKind,
+  fields: Partial<Secret & Config>,
+): StackObjectWrite {
+  const { kind, object } = objectOf(write);
+  return { ...write, action, [kind]: { ...object, ...fields } };
+}
+
+const staged = (write: StackObjectWrite): StackObjectWrite =>
+  rewritten(write, ChangeKind.CREATE, { isStaged: true });
+
 /** The write with one byte as the content of its secret or config. */
 function withoutContent(write: StackObjectWrite): StackObjectWrite {
   const { kind, object } = objectOf(write);
@@ -208,19 +223,23 @@ async function dryRun(
   wanted: UpdateStackRequest,
 ): Promise<UpdateStackResponse> {
   const control = request.control();
-  const surplus = inBatches(wanted.objects.filter(isNewFile)).slice(REQUEST_BATCHES_MAX);
+  const batches = inBatches(wanted.objects.filter(isNewFile));
+  const surplus = batches.slice(REQUEST_BATCHES_MAX);
   for (const batch of surplus) {
     const done = await control.getStackOutcome(only(wanted.name, batch), request.call);
     if (done.refusals.length > 0) return done;
   }
   const checked = new Set(surplus.flat());
-  const objects = wanted.objects.map((one) => (checked.has(one) ? withoutContent(one) : one));
+  const objects = wanted.objects
+    .map((one) => (checked.has(one) ? withoutContent(one) : one))
+    .map((one) => (batches.length > 1 && isNewFile(one) ? staged(one) : one));
   return control.getStackOutcome({ ...wanted, objects }, request.call);
 }
 
 /**
  * Stores a deployment. If its new secrets and configs make it too large for a transaction, a dry run comes first, then those
- * are stored, and then the rest. Nothing uses them until then, and they are removed if the rest is refused after all.
+ * are staged, and then the rest is stored, which keeps them. Otherwise they are removed: at once if the leader can be asked, or else
+ * by its `stagedFileCollector`.
  */
 async function store(
   request: ApiRequest,
@@ -237,26 +256,30 @@ async function store(
     }
   let done = await dryRun(request, wanted);
   if (done.refusals.length > 0) return done;
-  const rest = { ...wanted, objects: wanted.objects.filter((one) => !isNewFile(one)) };
+  const objects = wanted.objects.map((one) =>
+    isNewFile(one) ? rewritten(one, ChangeKind.UPDATE, { spec: null }) : one,
+  );
+  const rest = { ...wanted, objects };
   let isStored = false;
   try {
-    for (const part of [...batches.map((batch) => only(wanted.name, batch)), rest]) {
+    for (const part of [...batches.map((batch) => only(wanted.name, batch.map(staged))), rest]) {
       done = await control.deployStack(part, call);
       if (done.refusals.length > 0) return done;
     }
     isStored = true;
     return done;
   } finally {
-    // The caller may have gone. If the outcome is unknown, the leader keeps what services use.
+    // The caller may have gone.
     using limit = deadline(modules.clock, CLEAN_UP_MS, new AbortController().signal);
-    for (const batch of isStored ? [] : batches) {
-      const removals = batch.map((one) => ({ ...one, action: ChangeKind.REMOVE }));
+    const removals = batches
+      .flat()
+      .map((one) => rewritten(one, ChangeKind.REMOVE, { spec: null, isStaged: true }));
+    if (!isStored)
       await control
         .deployStack(only(wanted.name, removals), { ...call, signal: limit.signal })
         .catch((err) => {
-          modules.log.warn({ err, stack: wanted.name }, "unused secrets of a deployment remain");
+          modules.log.info({ err, stack: wanted.name }, "the leader removes staged files later");
         });
-    }
   }
 }
 
@@ -272,7 +295,7 @@ export async function commitStack(
 ): Promise<StackOutcome> {
   const { Name: name } = snapshot;
   checkServiceCount(name, changes.Services.length);
-  const { wanted, refusals, warnings } = await admit(request, snapshot, changes);
+  const { wanted, refusals, warnings } = await admit(withListsKept(request), snapshot, changes);
   const withForecasts = mode === "forecast" && refusals.length === 0;
   const check = (): Promise<UpdateStackResponse> => dryRun(request, { ...wanted, withForecasts });
   let done: UpdateStackResponse;

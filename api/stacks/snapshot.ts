@@ -15,7 +15,7 @@ import { stackConfigOf, unconvertedStack } from "../../contract/stack-configs.ts
 import { isSwarmError, onCode } from "../../lib/errors.ts";
 import { labelOf, nameOf, ownerOf } from "../../model/owner.ts";
 import { make } from "../../proto/codec.ts";
-import { ReadConsistency, type Stack } from "../../proto/generated.ts";
+import { ReadConsistency, type Config, type Secret, type Stack } from "../../proto/generated.ts";
 import type { Owned } from "../access/ownership.ts";
 import { isMember, visible } from "../access/reach.ts";
 import { exceedsLabel, rightFor } from "../access/rights.ts";
@@ -104,13 +104,17 @@ export async function readSnapshot(
   const shown = new Set<Owned>(
     await visible<Owned>(request, [...state.networks, ...state.secrets, ...state.configs]),
   );
-  const files = <T extends Owned>(
+  const files = <T extends Secret | Config>(
     all: readonly T[],
     json: (one: T) => SecretOrConfig,
   ): readonly StoredFile[] =>
     all
       .filter((one) => (isMember(request) ? shown.has(one) : isOwn(one)))
-      .map((one) => ({ ...asJson(json(one)), Digest: isOwn(one) ? digests[one.id] : undefined }));
+      .map((one) => ({
+        ...asJson(json(one)),
+        Digest: isOwn(one) ? digests[one.id] : undefined,
+        IsStaged: one.isStaged,
+      }));
   const Configs = files(state.configs, configJson);
   const old = Configs.find(({ Spec }) => stackConfigOf(Spec.Name, Spec.Labels)?.stack === name);
   if (old) throw unconvertedStack(name, old.Spec.Name);

@@ -6,6 +6,7 @@ import { onCode } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { nameOf } from "../../model/owner.ts";
 import { isJob } from "../../model/workload.ts";
+import type { Call } from "../../proto/call.ts";
 import { make } from "../../proto/codec.ts";
 import {
   ChangeKind,
@@ -114,6 +115,24 @@ function matching<T extends Owned>(created: readonly T[], filter: ListFilter | n
   return created.filter(({ spec }) =>
     matchesLabels(spec?.annotations?.labels ?? {}, filter?.labels ?? []),
   );
+}
+
+/** `request` with each list read only once. The check of each new object's owner lists all objects of its stack. */
+export function withListsKept(request: ApiRequest): ApiRequest {
+  const once = <Q, R>(list: (asked: Q, call: Call) => Promise<R>): typeof list => {
+    const lists = new Map<string, Promise<R>>();
+    return (asked, call) =>
+      lists.getOrInsertComputed(JSON.stringify(asked), () => list(asked, call));
+  };
+  const stored = request.control();
+  const control: ControlApi = {
+    ...stored,
+    listServices: once(stored.listServices.bind(stored)),
+    listNetworks: once(stored.listNetworks.bind(stored)),
+    listSecrets: once(stored.listSecrets.bind(stored)),
+    listConfigs: once(stored.listConfigs.bind(stored)),
+  };
+  return request.part("", { query: request.query }, { ...request.modules, control: () => control });
 }
 
 /** `request` as if the objects that `writes` create were stored, for the checks of the writes that follow them. */

@@ -20,7 +20,10 @@ import { versionOf, type Identified } from "../store/table.ts";
 import type { StoreView } from "../store/tables.ts";
 import { DOCKER_TEXTS } from "../../model/docker-texts.ts";
 
-export type ControlStore = Pick<Store, "view" | "scan" | "version" | "watch" | "update" | "check">;
+export type ControlStore = Pick<
+  Store,
+  "view" | "scan" | "version" | "watch" | "update" | "updateInSteps" | "check"
+>;
 
 /** `store` for users' requests: it refuses an update that some manager could not store completely. */
 export function storeForUsers(store: Store): ControlStore {
@@ -34,7 +37,8 @@ export function storeForUsers(store: Store): ControlStore {
     },
     watch: (signal, after) => store.watch(signal, after),
     update: (build, occasion) => store.update(build, occasion, true),
-    check: (tx, occasion) => store.check(tx, occasion),
+    updateInSteps: (build, occasion) => store.updateInSteps(build, occasion),
+    check: (build, occasion) => store.check(build, occasion),
   };
 }
 

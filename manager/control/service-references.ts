@@ -19,7 +19,7 @@ import { checkFixedAddresses } from "./fixed-addresses.ts";
 import { checkOwnPorts } from "./own-ports.ts";
 import { checkRestrictedPorts } from "./restricted-ports.ts";
 import { behindProxy, checkSites } from "./sites/service-sites.ts";
-import { checkSize } from "./size-limits.ts";
+import { checkSize, totalTasks } from "./size-limits.ts";
 import { allOf } from "../../model/workload.ts";
 import { effectiveContainers } from "../../model/containers.ts";
 import { secretValue, targetOf } from "../../model/secret-env.ts";
@@ -77,11 +77,21 @@ function portsOf(service: Service): readonly PortConfig[] {
  * Refuses a published port that another service uses. An ingress port is taken on every node, so it conflicts with
  * any other use; host ports conflict only with ingress ports.
  */
-export function checkPorts(view: StoreView, spec: ServiceSpec, selfId: string): void {
+export function checkPorts(
+  view: StoreView,
+  spec: ServiceSpec,
+  selfId: string,
+  survey?: Survey,
+): void {
   const wanted = new Map<number, PortConfig>();
   for (const port of publishedPorts(spec.endpoint?.ports)) wanted.set(portKey(port), port);
   if (wanted.size === 0) return;
-  for (const service of view.service.all()) {
+  const others = survey
+    ? new Set(wanted.keys().flatMap((key) => survey.portUsers.get(key) ?? []))
+        .values()
+        .flatMap((id) => [view.service.get(id) ?? []].flat())
+    : view.service.all();
+  for (const service of others) {
     if (service.id === selfId) continue;
     for (const port of portsOf(service)) {
       const mine = wanted.get(portKey(port));
@@ -152,10 +162,25 @@ function dependenciesOf(view: StoreView, name: string): readonly string[] {
   return service?.spec?.dependsOn.map(({ serviceName }) => serviceName) ?? [];
 }
 
-/** Whether no cycle can be reached from these services. One search serves them all. */
-export function isAcyclic(view: StoreView, names: readonly string[]): boolean {
+/** What the checks of many services ask about all services. A search for each of them would take quadratic time. */
+export interface Survey {
+  readonly hasNoCycle: boolean;
+  readonly tasks: number;
+  /** The ids of services, by {@link portKey}. */
+  readonly portUsers: ReadonlyMap<number, readonly string[]>;
+}
+
+/** @param view has the services called `names` with the specs that are to be checked */
+export function surveyOf(view: StoreView, names: readonly string[]): Survey {
   const lower = (all: readonly string[]): readonly string[] => all.map((one) => one.toLowerCase());
-  return !depthFirst(lower(names), (name) => lower(dependenciesOf(view, name))).cycle;
+  const portUsers = new Map<number, string[]>();
+  for (const service of view.service.all())
+    for (const port of portsOf(service)) portUsers.getOrInsert(portKey(port), []).push(service.id);
+  return {
+    hasNoCycle: !depthFirst(lower(names), (name) => lower(dependenciesOf(view, name))).cycle,
+    tasks: totalTasks(view),
+    portUsers,
+  };
 }
 
 /** Refuses circular dependencies: the services would wait for each other forever. */
@@ -184,7 +209,7 @@ function checkNoCycle(view: StoreView, spec: ServiceSpec): void {
 /**
  * Checks a service's references against the state. Returns its spec with network names replaced by ids.
  * @param selfId the id of the service itself; empty for a new one
- * @param hasNoCycle whether {@link isAcyclic} holds with this spec
+ * @param survey that of the state with this spec
  * @throws SwarmError `not-found`, `invalid`, `failed-precondition`
  */
 export function checkReferences(
@@ -192,21 +217,21 @@ export function checkReferences(
   { members }: RaftStatus,
   spec: ServiceSpec,
   selfId: string,
-  hasNoCycle = false,
+  survey?: Survey,
 ): ServiceSpec {
   const resolved = resolveNetworks(view, behindProxy(view, spec));
   const before = view.service.get(selfId)?.spec ?? null;
-  checkSize(view, resolved, before);
+  checkSize(view, resolved, before, survey?.tasks);
   checkOwnPorts(view, members, resolved, before);
   checkNativeNetworks(view, resolved);
   checkFixedAddresses(view, resolved, selfId);
-  checkPorts(view, resolved, selfId);
+  checkPorts(view, resolved, selfId, survey);
   checkRestrictedPorts(resolved);
   if (usesIngress(resolved.endpoint) && !ingressOf(view.network.all()))
     throw failedPrecondition("service needs ingress network, but no ingress network is present");
   checkSecretsAndConfigs(view, resolved);
   checkSecretValues(view, resolved);
-  if (!hasNoCycle) checkNoCycle(view, resolved);
+  if (!survey?.hasNoCycle) checkNoCycle(view, resolved);
   checkSites(view, resolved, selfId);
   return resolved;
 }

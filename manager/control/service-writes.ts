@@ -24,7 +24,7 @@ import { checkVersion, type ControlModules } from "./context.ts";
 import { withDataAccess } from "./data-access.ts";
 import { withStepRetried } from "./retry-step.ts";
 import { specOfRevision, withRevision } from "./revisions.ts";
-import { checkReferences, resolveNetworks } from "./service-references.ts";
+import { checkReferences, resolveNetworks, type Survey } from "./service-references.ts";
 import { behindProxy } from "./sites/service-sites.ts";
 import {
   firstJobStatus,
@@ -54,8 +54,8 @@ interface Writer {
   readonly call: Call;
   /** The state to check against. It has the service as it is stored. */
   readonly view: StoreView;
-  /** Whether the caller has searched for cycles of dependencies, and found none. @default false */
-  readonly hasNoCycle?: boolean;
+  /** @default the checks search all services of `view` */
+  readonly survey?: Survey;
 }
 
 /** A service without a mode has one replica, as everywhere in Docker's API. */
@@ -146,14 +146,14 @@ export function updateDraft(
 
 /** Checks a draft, and adds it to the transaction. */
 export function writeDraft(tx: Transaction, draft: Draft, writer: Writer): Service {
-  const { modules, call, view, hasNoCycle } = writer;
+  const { modules, call, view, survey } = writer;
   const { stored, isRollback } = draft;
   const timeMs = modules.clock.now();
   const wanted = withScheduleNoted(draft.service, stored, timeMs);
   const traceparent = traceparentOf(call);
   const spec =
     wanted.spec &&
-    checkReferences(view, modules.raft.status(), wanted.spec, stored?.id ?? "", hasNoCycle);
+    checkReferences(view, modules.raft.status(), wanted.spec, stored?.id ?? "", survey);
   if (!stored) {
     assert(spec, "a new service has a spec");
     const service: Service = {

@@ -16,11 +16,23 @@ function tasksOf(spec: ServiceSpec | null, nodes: number): number {
   return spec.mode === "replicatedJob" ? spec.replicatedJob.totalCompletions : nodes;
 }
 
+export function totalTasks(view: StoreView): number {
+  let total = 0;
+  for (const service of view.service.all()) total += tasksOf(service.spec, view.node.size);
+  return total;
+}
+
 /**
  * Refuses a new service or a scale-up beyond the limits. `before` is its stored spec; null for a new service.
+ * @param totalAfter the {@link totalTasks} with `spec`, if the caller has counted them
  * @throws SwarmError `invalid`, `failed-precondition`
  */
-export function checkSize(view: StoreView, spec: ServiceSpec, before: ServiceSpec | null): void {
+export function checkSize(
+  view: StoreView,
+  spec: ServiceSpec,
+  before: ServiceSpec | null,
+  totalAfter?: number,
+): void {
   if (!before && view.service.size >= SERVICES_MAX)
     throw failedPrecondition(
       `a swarm can have at most ${SERVICES_MAX} services: remove some with "swarm service rm"`,
@@ -31,8 +43,7 @@ export function checkSize(view: StoreView, spec: ServiceSpec, before: ServiceSpe
   if (added <= 0) return;
   if (wanted > REPLICAS_MAX)
     throw invalid(`a service can have at most ${REPLICAS_MAX} tasks, not ${wanted}`);
-  let total = added;
-  for (const service of view.service.all()) total += tasksOf(service.spec, nodes);
+  const total = totalAfter ?? totalTasks(view) + added;
   if (total > TASKS_MAX)
     throw failedPrecondition(
       `the services would have ${total} tasks, and a swarm can have at most ${TASKS_MAX}: scale down or remove ` +

@@ -12,7 +12,7 @@ import type { StoreView } from "./tables.ts";
 import type { Transaction } from "./transaction.ts";
 import { ownerOf } from "../../model/owner.ts";
 
-type Amounts = Record<QuotaResource, number>;
+export type Amounts = Record<QuotaResource, number>;
 
 const NOTHING: Readonly<Amounts> = { cpus: 0, memory: 0, tasks: 0, ports: 0, priority: 0 };
 
@@ -67,16 +67,20 @@ export function limitedTeam(view: StoreView, spec: ServiceSpec | null): Team | u
   return team?.spec?.quota.length ? team : undefined;
 }
 
-/** What replacing `stored` by `spec` does to the quota of its team. */
+/**
+ * What replacing `stored` by `spec` does to the quota of its team.
+ * @param usages by team, shared by calls on the same state
+ */
 export function quotaChanges(
   view: StoreView,
   spec: ServiceSpec | null,
   stored: ServiceSpec | null,
+  usages: Map<string, Readonly<Amounts>> = new Map(),
 ): readonly QuotaChange[] {
   const quota = limitedTeam(view, spec)?.spec?.quota;
   if (!quota) return [];
   const Team = ownerOf(spec);
-  const used = usageOf(view, Team);
+  const used = usages.getOrInsertComputed(Team, () => usageOf(view, Team));
   const before = chargeOf(ownerOf(stored) === Team ? stored : null, view.node.size);
   const after = chargeOf(spec, view.node.size);
   return quota.map(({ resource, amount: Limit }) => {

@@ -15,6 +15,7 @@ import { guardedKeysOf } from "./service-guards.ts";
 import { decodeSnapshot, diffEvents, encodeSnapshot } from "./snapshot.ts";
 import { checkStackClaim } from "./stack-claim.ts";
 import { digestsOf } from "./state-digest.ts";
+import { runSlice, type Steps } from "./steps.ts";
 import { Tables, type StoreEvent, type StoreView } from "./tables.ts";
 import {
   decodeProposal,
@@ -87,6 +88,8 @@ export class Store implements StateMachine {
   #version = 0;
   #sequence = 0;
   #proposer: Proposer | undefined;
+  /** The end of the transaction that is being built in slices. */
+  #building: Promise<void> | undefined;
   /** The members of the Raft group for which `#heldBack` was computed. */
   #members: RaftStatus["members"] | undefined;
   #heldBack: Unstorable = new Map();
@@ -145,31 +148,36 @@ export class Store implements StateMachine {
    * @throws SwarmError `not-leader`, `aborted` (leadership lost, outcome unknown), `exhausted`, or
    *   the refusal of the state machine (`exists`, `out-of-sequence`, `failed-precondition` …)
    */
-  async update<T>(build: (tx: Transaction) => T, occasion?: Occasion, isAsked = false): Promise<T> {
-    for (let attempt = 1; ;) {
-      const tx = new Transaction(this.view);
-      const value = build(tx);
-      if (tx.size === 0) return value;
-      const keys = guardedKeysOf(tx);
-      const earlier = keys.map((key) => this.#guarded.get(key)).find(Boolean);
-      const signal = signalOf(occasion);
-      if (earlier) {
-        await (signal ? abortable(earlier, signal) : earlier);
-        continue;
-      }
-      const refusal = await (keys.length === 0
-        ? this.#commit(tx, isAsked, occasion, signal)
-        : this.#commitGuarded(tx, keys, isAsked, occasion));
-      if (!refusal) return value;
-      const raced = refusal.code === "out-of-sequence" || refusal.code === "not-found";
-      if (!raced || attempt++ >= UPDATE_ATTEMPTS_MAX)
-        throw new SwarmError(refusal.code, refusal.message, refusal);
-    }
+  update<T>(build: (tx: Transaction) => T, occasion?: Occasion, isAsked = false): Promise<T> {
+    // oxlint-disable-next-line require-yield
+    const inOneStep = function* (tx: Transaction): Steps<T> {
+      return build(tx);
+    };
+    return this.#update(inOneStep, () => this.view, occasion, isAsked);
   }
 
-  /** For a dry run: throws what {@link update} would throw for a user's transaction before proposing it. */
-  check(tx: Transaction, occasion?: Occasion): void {
+  /**
+   * Like {@link update}, with `isAsked`, for a transaction that may take long to build. The event loop turns between slices of its
+   * steps. Other writes wait until it is proposed, so all steps see one state, and `tx.view` stays valid throughout.
+   */
+  updateInSteps<T>(build: (tx: Transaction) => Steps<T>, occasion?: Occasion): Promise<T> {
+    return this.#update(build, () => this.#tables.view, occasion, true);
+  }
+
+  /**
+   * A dry run of {@link updateInSteps}: throws what that would throw before proposing the transaction. No write waits for it, so
+   * each step sees the state of its own moment.
+   */
+  async check<T>(build: (tx: Transaction) => Steps<T>, occasion?: Occasion): Promise<T> {
+    const tx = new Transaction(this.#tables.view);
+    const steps = build(tx);
+    let step: IteratorResult<void, T>;
+    while (!(step = runSlice(steps, this.#clock)).done) {
+      await this.#clock.turn();
+      signalOf(occasion)?.throwIfAborted();
+    }
     this.#encode(tx, true, occasion);
+    return step.value;
   }
 
   /**
@@ -226,6 +234,62 @@ export class Store implements StateMachine {
   close(): void {
     this.#fanout.end(cancelled("the store was closed"));
     this.#listeners.clear();
+  }
+
+  async #update<T>(
+    build: (tx: Transaction) => Steps<T>,
+    viewOf: () => StoreView,
+    occasion: Occasion | undefined,
+    isAsked: boolean,
+  ): Promise<T> {
+    const signal = signalOf(occasion);
+    const wait = (end: Promise<void>): Promise<void> => (signal ? abortable(end, signal) : end);
+    /** Set while other writes wait for this one. */
+    let pause: PromiseWithResolvers<void> | undefined;
+    const resume = (): void => {
+      if (!pause) return;
+      pause.resolve();
+      pause = this.#building = undefined;
+    };
+    try {
+      for (let attempt = 1; ;) {
+        if (!pause) while (this.#building) await wait(this.#building);
+        const version = this.#version;
+        const tx = new Transaction(viewOf());
+        const steps = build(tx);
+        let step = runSlice(steps, this.#clock);
+        while (!step.done) {
+          this.#building = (pause ??= Promise.withResolvers()).promise;
+          // With `turn`, the writes would also wait for all other work in slices.
+          await wait(new Promise((resolve) => this.#clock.after(0, resolve)));
+          if (this.#version !== version) break;
+          step = runSlice(steps, this.#clock);
+        }
+        // A proposal in flight was applied. Those run out, unless another manager makes them.
+        if (!step.done) {
+          if (this.#proposer?.status().leading) continue;
+          throw new SwarmError("not-leader", "this manager is not the leader");
+        }
+        if (tx.size === 0) return step.value;
+        const keys = guardedKeysOf(tx);
+        const earlier = keys.map((key) => this.#guarded.get(key)).find(Boolean);
+        // The waiting writes continue in later microtasks, so they are proposed after this one.
+        resume();
+        if (earlier) {
+          await wait(earlier);
+          continue;
+        }
+        const refusal = await (keys.length === 0
+          ? this.#commit(tx, isAsked, occasion, signal)
+          : this.#commitGuarded(tx, keys, isAsked, occasion));
+        if (!refusal) return step.value;
+        const raced = refusal.code === "out-of-sequence" || refusal.code === "not-found";
+        if (!raced || attempt++ >= UPDATE_ATTEMPTS_MAX)
+          throw new SwarmError(refusal.code, refusal.message, refusal);
+      }
+    } finally {
+      resume();
+    }
   }
 
   /** A proposal may be applied after its caller has given up, so its keys are held until its own end. */

@@ -11,7 +11,8 @@ import { TEAM_LABEL } from "../../contract/api/labels.ts";
 import { WRITES_MAX, type StackWrite } from "../../contract/api/stack-record-types.ts";
 import { linked } from "../../lib/abort.ts";
 import { systemClock } from "../../lib/clock.ts";
-import { hasReason } from "../../lib/errors.ts";
+import { hasReason, unavailable } from "../../lib/errors.ts";
+import { STAGED_MS_MAX, stagedFileCollector } from "../../manager/control/stacks/staged-files.ts";
 import { make } from "../../proto/codec.ts";
 import { eventually } from "../fakes/eventually.ts";
 import { errorWith } from "../assert-error.ts";
@@ -232,6 +233,60 @@ ${services}`),
       await assert.rejects(deploy(file), /already in use/);
       assert.deepEqual(await objectNames(), []);
     });
+
+    /** Deploys `file` while the leader is lost at the last transaction, before or after it is stored. */
+    async function deployCut(isStored: boolean, text = file) {
+      const { control } = swarm.cluster;
+      const store = control.deployStack.bind(control);
+      let isLost = false;
+      const deployStack: typeof store = async (request, call) => {
+        if (isLost && !isStored) throw unavailable("no leader");
+        if (!request.spec) return store(request, call);
+        isLost = true;
+        if (isStored) await store(request, call);
+        throw unavailable("no leader");
+      };
+      Object.assign(control, { deployStack });
+      await assert.rejects(deploy(text), /no leader/);
+      Object.assign(control, { deployStack: store });
+    }
+    /** The stack's secrets after a new leader has looked at them, `afterMs` from now. */
+    async function secretsAfter(afterMs: number) {
+      const clock = { ...systemClock, now: () => systemClock.now() + afterMs };
+      const { store } = swarm.cluster;
+      await stagedFileCollector({ store, clock }).act(new AbortController().signal);
+      return (await objectNames()).filter((name) => name.startsWith("app_s"));
+    }
+    const unused = file.replace(`secrets: [${keys.join()}], `, "");
+
+    it("leaves none if the leader is lost before the last transaction", async () => {
+      await deployCut(false);
+      assert.equal((await secretsAfter(0)).length, 12);
+      assert.deepEqual(await secretsAfter(STAGED_MS_MAX), []);
+    });
+
+    it("keeps even those that no service uses if only the reply is lost", async () => {
+      await deployCut(true, unused);
+      assert.equal((await secretsAfter(STAGED_MS_MAX)).length, 12);
+    });
+
+    it("keeps those that the next deployment has too", async () => {
+      await deployCut(false, unused);
+      await deploy(unused.replace("s0: { file: s0.big },", ""));
+      const kept = keys.slice(1).map((key) => `app_${key}`);
+      assert.deepEqual((await secretsAfter(STAGED_MS_MAX)).toSorted(), kept.toSorted());
+    });
+
+    it("keeps one that another service has begun to use", async () => {
+      await deployCut(false);
+      const [secret] = swarm.cluster.store.view.secret.named("app_s0");
+      const File = { Name: "s", UID: "0", GID: "0", Mode: 0o444 };
+      const Secrets = [{ SecretID: secret!.id, SecretName: "app_s0", File }];
+      const body = specOf("other", "other", { Secrets });
+      await send(swarm.admin, "POST /services/create", { body });
+      assert.deepEqual(await secretsAfter(STAGED_MS_MAX), ["app_s0"]);
+      assert.equal(swarm.cluster.store.view.secret.get(secret!.id)?.isStaged, false);
+    });
   });
 
   it("answers a chain of dependencies, and refuses one of 5,000", async () => {
@@ -333,6 +388,20 @@ ${services}`),
       `  ${name}: { image: x, deploy: { labels: { skep.depends-on: app_${other} } } }\n`;
     await deploy(waiting("a", "b") + service("b", 1));
     await assert.rejects(deploy(waiting("b", "a")), /wait for each other: app_b → app_a → app_b/);
+  });
+
+  it("counts the tasks of the swarm, and finds a port that two new services want, by its end state", async () => {
+    const large = (name: string) => `  ${name}: { image: x, deploy: { replicas: 200000 } }\n`;
+    await assert.rejects(plan(["a", "b", "c"].map(large).join("")), /would have 600000 tasks/);
+    const EndpointSpec = { Ports: [{ TargetPort: 1, PublishedPort: 8080 }] };
+    const writes = ["app_a", "app_b"].map((name): StackWrite => ({
+      Action: "create",
+      Spec: { ...specOf(name), EndpointSpec },
+    }));
+    await assert.rejects(
+      commit(swarm.admin, writes),
+      /app_a: port '8080' is already in use by service 'app_b'/,
+    );
   });
 
   it("counts a quota by its end state", async () => {

@@ -18,6 +18,9 @@ function overlay<T extends Identified>(
 ): (selfId?: string) => TableView<T> {
   const written = new Table(nounOf(kind), SCHEMAS[kind] as unknown as Schema<T>);
   for (const object of changed.values()) if (object) written.add(object);
+  const growthBy = (id: string): number =>
+    changed.has(id) ? (changed.get(id) ? 1 : 0) - (stored.get(id) ? 1 : 0) : 0;
+  const size = changed.keys().reduce((sum, id) => sum + growthBy(id), stored.size);
   return (selfId) => {
     const isChanged = (id: string): boolean => id !== selfId && changed.has(id);
     const merged = (list: (table: TableView<T>) => Iterable<T>): T[] => [
@@ -26,9 +29,7 @@ function overlay<T extends Identified>(
     ];
     let all: readonly T[] | undefined;
     const table: TableView<T> = {
-      get size() {
-        return [...table.all()].length;
-      },
+      size: size - growthBy(selfId ?? ""),
       get: (id) => (isChanged(id) ? written : stored).get(id),
       all: () => (all ??= merged((one) => one.all())),
       by: (index, key) => new Set(merged((one) => one.by(index, key))),

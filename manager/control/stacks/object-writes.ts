@@ -1,6 +1,7 @@
 /** The networks, secrets and configs in the transaction of a deployment. */
-import { invalid, onCode } from "../../../lib/errors.ts";
+import { invalid, onCode, SwarmError } from "../../../lib/errors.ts";
 import { isSameData } from "../../../lib/same-data.ts";
+import { DOCKER_TEXTS } from "../../../model/docker-texts.ts";
 import { nameOf } from "../../../model/owner.ts";
 import { siteSecretNames } from "../../../model/sites.ts";
 import { objectOf } from "../../../model/stack-writes.ts";
@@ -12,6 +13,7 @@ import {
   type Secret,
   type StackObjectWrite,
 } from "../../../proto/generated.ts";
+import { flatMapSteps, type Steps } from "../../store/steps.ts";
 import type { Transaction } from "../../store/transaction.ts";
 import { checkVersion } from "../context.ts";
 import { checkNewNetwork } from "../networks.ts";
@@ -26,11 +28,16 @@ export function writeObject(tx: Transaction, write: StackObjectWrite): void {
   const { id } = object;
   if (write.action === ChangeKind.UPDATE) {
     if (kind === "network") throw invalid("a deployment cannot update a network");
-    const stored = tx.view[kind].resolve(id) as Secret;
+    const stored = tx.view[kind].get(id) as Secret | undefined;
+    // It was removed since the deployment was planned.
+    if (!stored) throw new SwarmError("out-of-sequence", DOCKER_TEXTS.outOfSequence);
+    // Any update keeps a staged object. One without a spec does nothing else.
+    if (stored.isStaged) tx.update(kind, { ...stored, isStaged: false });
+    if (!object.spec) return;
     checkVersion(stored, object.meta?.version ?? null);
     const spec = stored.spec && relabel(stored.spec, (object as Secret).spec);
     if (!isSameData(spec?.annotations, stored.spec?.annotations))
-      tx.update(kind, { ...stored, spec });
+      tx.update(kind, { ...stored, spec, isStaged: false });
     return;
   }
   // The subnets of a new network must not overlap with those of the other new ones.
@@ -43,26 +50,29 @@ export function writeObject(tx: Transaction, write: StackObjectWrite): void {
 }
 
 /** Adds the removal of those secrets and configs that nothing needs after the other changes of `tx`. */
-export function removeOldVersions(
+export function* removeIfUnneeded(
   tx: Transaction,
   stack: string,
-  writes: readonly StackObjectWrite[],
-): void {
-  const old = writes.filter(({ action }) => action === ChangeKind.REMOVE).map(objectOf);
+  old: readonly ReturnType<typeof objectOf>[],
+): Steps<void> {
   if (old.length === 0) return;
   const view = viewAfter(tx);
-  const revisions = servicesOf(view, stack)
-    .flatMap((service) => service.revisions)
-    .map(({ spec }) => codec("ServiceSpec").decode(spec));
+  const revisions = yield* flatMapSteps(servicesOf(view, stack), (service) =>
+    service.revisions.map(({ spec }) => codec("ServiceSpec").decode(spec)),
+  );
   const neededIds = new Set([
     ...revisions.flatMap(({ task }) => [...secretIds(task), ...configIds(task)]),
     ...[...view.volume.all()].flatMap(({ spec }) => spec?.secrets.map((one) => one.secret) ?? []),
   ]);
   const neededNames = new Set(revisions.flatMap(siteSecretNames));
   for (const { kind, object } of old) {
+    yield;
     if (kind === "network") throw invalid("a deployment cannot remove a network");
     const stored = view[kind].get(object.id);
     if (!stored || neededIds.has(stored.id) || neededNames.has(nameOf(stored))) continue;
+    // A deployment whose outcome is unknown asks to remove what it has staged, and may have kept that after all.
+    if ("isStaged" in object && object.isStaged && !tx.view[kind].get(object.id)?.isStaged)
+      continue;
     try {
       removeUnused(kind, tx, stored.id, view);
     } catch (error) {

@@ -33,17 +33,18 @@ import { handoverTexts } from "./handover-texts.ts";
 import { beginHandovers } from "./handovers.ts";
 import { checkServiceWrites } from "../../store/service-guards.ts";
 import { withReleaseStates } from "../../../model/release-state.ts";
-import { quotaChanges } from "../../store/quota.ts";
+import { quotaChanges, type Amounts } from "../../store/quota.ts";
 import { leavesData } from "../../store/stack-data.ts";
 import { versionOf } from "../../store/table.ts";
-import type { StoreView } from "../../store/tables.ts";
-import { Transaction } from "../../store/transaction.ts";
+import { flatMapSteps, type Steps } from "../../store/steps.ts";
+import type { Change, StoreView } from "../../store/tables.ts";
+import type { Transaction } from "../../store/transaction.ts";
 import { checkVersion, readView, type ControlModules, type Rpc } from "../context.ts";
 import { formerTeamWarnings, splitOwnerWarnings } from "../data-access.ts";
 import { dataNotices } from "../data-notices.ts";
 import { forecastTasks, quotaMessage } from "../explain.ts";
 import { addressWarnings } from "../fixed-addresses.ts";
-import { checkNewName, isAcyclic } from "../service-references.ts";
+import { checkNewName, surveyOf } from "../service-references.ts";
 import {
   newDraft,
   retryOnConflict,
@@ -53,7 +54,7 @@ import {
   type Draft,
 } from "../service-writes.ts";
 import { passingPorts, viewAfter, viewsAtEnd, type EndState } from "./end-state.ts";
-import { removeOldVersions, writeObject } from "./object-writes.ts";
+import { removeIfUnneeded, writeObject } from "./object-writes.ts";
 import { withoutOutdated } from "./outdated.ts";
 import { isWithin, recordDigest, recordOf, specDigest } from "./read-stack.ts";
 import { deployedRecord, noteRemoval, servicesOf } from "./record.ts";
@@ -159,8 +160,9 @@ function checkSteps(name: string, steps: readonly Step[]): void {
 /** Refuses with the amount that the whole deployment needs. Each write is checked too, but would name only its own. */
 function checkTotalQuota(view: StoreView, drafts: readonly Draft[]): void {
   if (drafts.some(({ isRollback }) => isRollback)) return;
+  const usages = new Map<string, Readonly<Amounts>>();
   const changes = drafts.flatMap(({ service, stored }) =>
-    quotaChanges(view, service.spec, stored?.spec ?? null),
+    quotaChanges(view, service.spec, stored?.spec ?? null, usages),
   );
   checkQuota(totalChanges(changes).filter(({ Resource }) => Resource !== "priority"));
 }
@@ -197,12 +199,12 @@ function writeRecord(
 }
 
 /** @throws Refusals */
-function deploy(
+function* deploy(
   tx: Transaction,
   modules: ControlModules,
   request: UpdateStackRequest,
   call: Call,
-): UpdateStackResponse {
+): Steps<UpdateStackResponse> {
   const { name, spec, objects } = request;
   const hasServices = spec !== null || request.writes.length > 0;
   if (hasServices) checkPlanned(tx.view, request);
@@ -210,24 +212,28 @@ function deploy(
   for (const write of objects.filter(({ action }) => action !== ChangeKind.REMOVE)) {
     const { kind, object } = objectOf(write);
     refusals.attempt(kind, nameOf(object), () => writeObject(tx, write));
+    yield;
   }
-  const done = hasServices ? writeServices(tx, { modules, call }, request, refusals) : {};
+  const done = hasServices ? yield* writeServices(tx, { modules, call }, request, refusals) : {};
   if (refusals.all.length > 0) throw refusals;
-  removeOldVersions(tx, name, objects);
+  const old = objects.filter(({ action }) => action === ChangeKind.REMOVE).map(objectOf);
+  yield* removeIfUnneeded(tx, name, old);
   return make("UpdateStackResponse", done);
 }
 
 /** Adds the services and the record to `tx`, which has the new networks, secrets and configs. */
-function writeServices(
+function* writeServices(
   tx: Transaction,
   { modules, call }: { readonly modules: ControlModules; readonly call: Call },
   request: UpdateStackRequest,
   refusals: Refusals,
-): Partial<UpdateStackResponse> {
+): Steps<Partial<UpdateStackResponse>> {
   const view = viewAfter(tx);
   const { name, spec } = request;
   const stored = view.stack.get(name);
-  const steps = request.writes.flatMap((write) => stepOf(modules, view, write, request, refusals));
+  const steps = yield* flatMapSteps(request.writes, (write) =>
+    stepOf(modules, view, write, request, refusals),
+  );
   checkSteps(name, steps);
   const asked = steps.flatMap((step) => ("gone" in step ? [] : step));
   const pass = passingPorts(asked.map(({ service }) => service));
@@ -249,15 +255,16 @@ function writeServices(
   // A request that only removes has no record, and counts like the removal of single services.
   if (spec === null && drafts.length === 0) noteRemoval(tx, gone, modules.clock.now());
   checkTotalQuota(viewAfter(tx), drafts);
+  yield;
   const atEnd = viewsAtEnd(view, end);
-  // A search for each service would take quadratic time for a chain.
-  const hasNoCycle = isAcyclic(
+  yield;
+  const survey = surveyOf(
     atEnd(),
     drafts.map(({ service }) => nameOf(service)),
   );
-  const written = drafts.flatMap((draft) =>
+  const written = yield* flatMapSteps(drafts, (draft) =>
     refusals.attempt("service", nameOf(draft.service), () => {
-      const writer = { modules, call, view: atEnd(draft.service.id), hasNoCycle };
+      const writer = { modules, call, view: atEnd(draft.service.id), survey };
       if (!draft.stored) checkNewName(writer.view, draft.service.spec);
       return writeDraft(tx, draft, writer);
     }),
@@ -266,24 +273,27 @@ function writeServices(
   if (refusals.all.length > 0) throw refusals;
   checkSeparateCopies(view, { created, gone, planned: spec });
   checkServiceWrites(tx, { plannedStack: name, isRollback: drafts.some((one) => one.isRollback) });
+  yield;
   // The deployment wins over an unfinished request for the services that it selects. A removal takes all its services or none.
   const left = new Set(request.leftIds);
   for (const service of servicesOf(view, name).filter(isPending))
     if (!end.has(service.id) && (left.has(service.id) || service.intent.action === "remove"))
       tx.update("service", { ...service, intent: null });
   beginHandovers(tx, atEnd(), name, modules.clock.now());
+  yield;
+  const notices = dataNotices(view, drafts);
+  yield;
+  const warnings = yield* flatMapSteps(written, (service) => [
+    ...splitOwnerWarnings(view, service),
+    ...addressWarnings(view, service),
+  ]);
   const origin = { end, person: call.caller.person ?? "", timeMs: modules.clock.now() };
+  const isRecorded = spec !== null && writeRecord(tx, request, spec, origin);
+  yield;
   return {
     serviceIds: steps.map((step) => subjectOf(step).id),
-    warnings: [
-      ...returned,
-      ...dataNotices(view, drafts),
-      ...written.flatMap((service) => [
-        ...splitOwnerWarnings(view, service),
-        ...addressWarnings(view, service),
-      ]),
-    ],
-    isRecorded: spec !== null && writeRecord(tx, request, spec, origin),
+    warnings: [...returned, ...notices, ...warnings],
+    isRecorded,
   };
 }
 
@@ -305,7 +315,7 @@ async function transact(
   modules: ControlModules,
   request: UpdateStackRequest,
   call: Call,
-  end: (build: (tx: Transaction) => UpdateStackResponse) => Promise<UpdateStackResponse>,
+  end: (build: (tx: Transaction) => Steps<UpdateStackResponse>) => Promise<UpdateStackResponse>,
   mayShrink = true,
 ): Promise<UpdateStackResponse> {
   const { name, spec, writes } = request;
@@ -317,10 +327,10 @@ async function transact(
   )
     throw invalid(`the files of a stack may have ${RECORD_TEXT_BYTES_MAX >> 10} KiB at most`);
   if (name === "") throw invalid("a stack needs a name");
-  const build = (tx: Transaction): UpdateStackResponse => deploy(tx, modules, request, call);
+  const build = (tx: Transaction): Steps<UpdateStackResponse> => deploy(tx, modules, request, call);
   // Otherwise a stack that fits at first would outgrow the transaction by being deployed again and again.
-  const buildSmaller = (tx: Transaction): UpdateStackResponse => {
-    const done = build(tx);
+  const buildSmaller = function* (tx: Transaction): Steps<UpdateStackResponse> {
+    const done = yield* build(tx);
     dropOldRevisions(tx);
     const warning = `stack ${name} is so large that its changed services keep only their last ${REVISIONS_MIN} revisions`;
     return { ...done, warnings: [...done.warnings, warning] };
@@ -342,29 +352,31 @@ export const deployStack: Rpc<"deployStack"> = (modules, request, call) =>
     modules,
     request,
     call,
-    (build) => retryOnConflict(() => modules.store.update(build, call)),
+    (build) => retryOnConflict(() => modules.store.updateInSteps(build, call)),
     !request.objects.some(isNewFile),
   );
 
 export const getStackOutcome: Rpc<"getStackOutcome"> = async (modules, request, call) => {
   const { store, clock } = modules;
-  let tx = new Transaction(store.view);
-  const done = await transact(modules, request, call, async (build) => {
-    tx = new Transaction(store.view);
-    const built = build(tx);
-    // New secrets and configs do not count for the size: see `deployStack`.
-    for (const { kind, object } of request.objects.filter(isNewFile).map(objectOf))
-      tx.create(kind, { ...object, spec: null });
-    store.check(tx, call);
-    return built;
-  });
+  let changes: readonly Change[] = [];
+  const done = await transact(modules, request, call, (build) =>
+    store.check(function* (tx) {
+      const built = yield* build(tx);
+      // New secrets and configs do not count for the size: see `deployStack`.
+      for (const { kind, object } of request.objects.filter(isNewFile).map(objectOf))
+        tx.create(kind, { ...object, spec: null });
+      ({ changes } = tx);
+      return built;
+    }, call),
+  );
+  const usages = new Map<string, Readonly<Amounts>>();
   const forecasts: [string, PlanServiceResponse][] = [];
-  for (const change of request.withForecasts && done.refusals.length === 0 ? tx.changes : []) {
+  for (const change of request.withForecasts && done.refusals.length === 0 ? changes : []) {
     if (change.kind !== "service" || change.action === "remove") continue;
     await clock.turn();
     const { object } = change;
     const stored = store.view.service.get(object.id)?.spec ?? null;
-    const quota = quotaChanges(store.view, object.spec, stored).map(quotaMessage);
+    const quota = quotaChanges(store.view, object.spec, stored, usages).map(quotaMessage);
     const tasks = await forecastTasks(modules, object, call.signal);
     forecasts.push([nameOf(object), { ...tasks, quota }]);
   }

@@ -94,15 +94,13 @@ export function findVersions(snapshot: StackSnapshot, stack: Pick<Stack, Kind>):
   return found;
 }
 
-/** Creates the versions that do not exist yet, and updates the labels of the others. */
+/** Creates the versions that do not exist yet, and updates those that have other labels or are only staged. */
 export function* versionWrites(
   snapshot: StackSnapshot,
   stack: Stack,
   versions: FileVersions,
 ): Iterable<ObjectWrite> {
-  const stored = new Map(
-    [...snapshot.Secrets, ...snapshot.Configs].map((one) => [one.ID, one.Spec]),
-  );
+  const stored = new Map([...snapshot.Secrets, ...snapshot.Configs].map((one) => [one.ID, one]));
   for (const Kind of ["secret", "config"] as const)
     for (const { name, isExternal, labels: Labels, data, driver, templating } of stack[
       `${Kind}s`
@@ -115,7 +113,7 @@ export function* versionWrites(
         ...(driver && { Driver: driver }),
         ...(templating && { Templating: templating }),
       };
-      const had = stored.get(ID)?.Labels;
+      const had = stored.get(ID)?.Spec.Labels;
       // The API adds the label of the team.
       const team = { [TEAM_LABEL]: had?.[TEAM_LABEL] };
       if (ID === "")
@@ -124,7 +122,10 @@ export function* versionWrites(
           Action: "create",
           Spec: { ...Spec, Data: Buffer.from(data).toString("base64") },
         };
-      else if (!isDeepStrictEqual({ ...team, ...had }, { ...team, ...Labels }))
+      else if (
+        stored.get(ID)?.IsStaged ||
+        !isDeepStrictEqual({ ...team, ...had }, { ...team, ...Labels })
+      )
         yield { Kind, Action: "update", ID, Spec };
     }
 }

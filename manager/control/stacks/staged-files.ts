@@ -1,0 +1,39 @@
+/** Removes the secrets and configs that were stored ahead of a deployment's transaction, if that has not followed. */
+import { STACK_LABEL } from "../../../contract/api/labels.ts";
+import { labelOf } from "../../../model/owner.ts";
+import { removeIfUnneeded } from "./object-writes.ts";
+import type { Controller, WithStore } from "../../store/controller.ts";
+
+/** A deployment takes seconds to store its files. One that takes longer than this is planned again. */
+export const STAGED_MS_MAX = 5 * 60_000;
+
+const KINDS = ["secret", "config"] as const;
+
+export function stagedFileCollector({ store, clock }: WithStore<"clock">): Controller {
+  const staged = () =>
+    KINDS.flatMap((kind) =>
+      [...store.view[kind].all()]
+        .filter(({ isStaged }) => isStaged)
+        .map((object) => {
+          const leftMs = (object.meta?.createdAtMs ?? 0) + STAGED_MS_MAX - clock.now();
+          return { kind, object, leftMs };
+        }),
+    );
+  return {
+    kinds: KINDS,
+    async act(signal) {
+      const leftMs = staged().reduce((least, one) => Math.min(least, one.leftMs), Infinity);
+      if (leftMs > 0) return leftMs === Infinity ? undefined : Math.min(leftMs, STAGED_MS_MAX);
+      await store.updateInSteps(function* (tx) {
+        const due = staged().filter((one) => one.leftMs <= 0);
+        // Those that somebody has put to use meanwhile stay. For the others, the removal replaces this update.
+        for (const { kind, object } of due) tx.update(kind, { ...object, isStaged: false });
+        for (const [stack, files] of Map.groupBy(due, (one) =>
+          labelOf(one.object.spec, STACK_LABEL),
+        ))
+          yield* removeIfUnneeded(tx, stack, files);
+      }, signal);
+      return 0;
+    },
+  };
+}
