@@ -28,6 +28,7 @@ import { movingSuite } from "./moving.ts";
 import { releaseSuite } from "./release.ts";
 import { setsSuite } from "./sets.ts";
 import { stacksSuite } from "./stacks.ts";
+import { deploymentsSuite } from "./deployments.ts";
 import { startupSuite } from "./startup.ts";
 import { storeSuite } from "./store/suite.ts";
 import { toTable, type Report, failedCases } from "./report.ts";
@@ -57,6 +58,7 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["networks", networksSuite],
   ["https", httpsSuite],
   ["stacks", stacksSuite],
+  ["deployments", deploymentsSuite],
   ["parsers", parsersSuite],
   ["startup", startupSuite],
   ["footprint", footprintSuite],

@@ -18,7 +18,13 @@ const NODES_MAX = 10_000;
 const TASKS_MAX = 1_000_000;
 const MEGABYTES_MAX = 10_000;
 /** Some releases lack these suites, which need only their swarmd. */
-export const TAKES_CHECKOUT: readonly string[] = ["failover", "sets", "footprint", "health"];
+export const TAKES_CHECKOUT: readonly string[] = [
+  "deployments",
+  "failover",
+  "sets",
+  "footprint",
+  "health",
+];
 /** The files of the suites whose work is all in their own process, so that its CPU time can stand for their time. */
 export const TAKES_CPU: Readonly<Record<string, string>> = {
   orchestrator: "bench/orchestrator/suite.ts",
