@@ -7191,6 +7191,10 @@ export const descriptor = JSON.parse(`{
         "internal": {
          "type": "bool",
          "id": 4
+        },
+        "isStaged": {
+         "type": "bool",
+         "id": 5
         }
        }
       },
@@ -7207,6 +7211,10 @@ export const descriptor = JSON.parse(`{
         "spec": {
          "type": "ConfigSpec",
          "id": 3
+        },
+        "isStaged": {
+         "type": "bool",
+         "id": 4
         }
        }
       },
