@@ -10,6 +10,7 @@ const COMMON = {
   ip: "iproute2",
   bridge: "iproute2",
   pasta: "passt",
+  wg: "wireguard-tools",
   [LIBATOMIC]: "libatomic1",
 };
 

@@ -42,7 +42,6 @@ import { LogBroker } from "./logs/log-broker.ts";
 import type { AuditLog } from "./task-access/audit-log.ts";
 import { AccessBroker } from "./task-access/access-broker.ts";
 import { ORCHESTRATORS } from "./orchestrator/orchestrators.ts";
-import { runNetworkKeys } from "./network-keys.ts";
 import { runRoles } from "./roles.ts";
 import { runRootRotation } from "./root-rotation.ts";
 import { ExternalSchedulers } from "./scheduler/external/external-schedulers.ts";
@@ -281,7 +280,6 @@ export class Leader implements StandbyApi {
       roles: (inner) => runRoles(modules, inner),
       volumes: (inner) => runVolumes({ ...modules, drivers: modules.csi }, inner),
       rootRotation: (inner) => runRootRotation(modules, inner),
-      networkKeys: (inner) => runNetworkKeys(modules, inner),
       signer: (inner) => runSigner({ ...modules, store: new ReplicatedCaStore(store) }, inner),
     };
     for (const [name, run] of Object.entries(ORCHESTRATORS))

@@ -1,5 +1,8 @@
 import {
+  OverlayEncryption,
   PublishMode,
+  type Cluster,
+  type OverlayNetwork,
   type Node,
   type EndpointSpec,
   type Network,
@@ -34,6 +37,24 @@ export function hasNetworks(task: TaskSpec | null | undefined): boolean {
 export function isEncrypted(options: Readonly<Record<string, string>> | undefined): boolean {
   const asked = options?.["encrypted"];
   return asked !== undefined && asked !== "false";
+}
+
+/** The encryption of the overlays that do not have the option `encrypted`. */
+export function swarmEncryption(cluster: Cluster | undefined): OverlayEncryption {
+  if (!cluster || cluster.spec?.plainOverlays) return OverlayEncryption.OFF;
+  return cluster.overlayEncryption;
+}
+
+export function encryptionOf({
+  options,
+  encryption,
+}: Pick<OverlayNetwork, "options" | "encryption">): OverlayEncryption {
+  return isEncrypted(options) ? OverlayEncryption.REQUIRED : encryption;
+}
+
+/** Empty unless `reported` is a WireGuard key. Nodes write the keys of others into their configuration, so nothing else may pass. */
+export function wireguardKey(reported: string | undefined): string {
+  return /^[A-Za-z\d+/]{42}[AEIMQUYcgkosw048]=$/.exec(reported ?? "")?.[0] ?? "";
 }
 
 /**

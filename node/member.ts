@@ -361,7 +361,6 @@ export class Member {
       { address, managers },
       {
         connect: (addr) => this.#connect(addr, dial),
-        tls: this.tls,
         transfers: new TransferPort(transferAddressOf(this.#saved), {
           clock: this.#modules.clock,
           tls: this.tls,

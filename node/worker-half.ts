@@ -4,7 +4,6 @@ import { failedPrecondition } from "../lib/errors.ts";
 import { splitHostPort } from "../lib/host-port.ts";
 import type { Tracer } from "../lib/tracer.ts";
 import type { Caller } from "../proto/call.ts";
-import type { NodeTls } from "../proto/node-tls.ts";
 import { CsiPlugin } from "../proto/csi-plugin.ts";
 import {
   csiNodes,
@@ -38,10 +37,7 @@ export interface WorkerHalfModules extends BaseModules {
 export type ManagerLink = Pick<
   WorkerModules,
   "connect" | "lostAddresses" | "tlsInfo" | "storable" | "onTlsUpdate" | "onSession" | "transfers"
-> & {
-  /** The node's certificate. @default none: it is leaving and talks to no other node */
-  readonly tls?: NodeTls;
-};
+>;
 
 /** The half of a node that runs its tasks: the worker, with the runtime, data plane and CSI plugins that it uses. */
 export class WorkerHalf {
@@ -80,14 +76,15 @@ export class WorkerHalf {
     return this.#runtime.data?.images;
   }
 
-  /** Opens the data plane and the worker; the caller runs the worker. */
+  /** Opens the data plane and the worker; the caller runs the worker, unless the node is leaving. */
   async openWorker(
     reach: Pick<WorkerOptions, "address" | "managers">,
     link: ManagerLink,
+    isLeaving = false,
   ): Promise<Worker> {
     const { options, state, version } = this.#modules;
     const { hostname, labels, genericResources, devices, cdiDirs } = options;
-    const plane = await this.#openPlane(reach, link.tls);
+    const plane = await this.#openPlane(reach, isLeaving);
     this.#plane = plane;
     this.#worker = await openWorker(
       {
@@ -114,10 +111,6 @@ export class WorkerHalf {
         ),
         csi: csiNodes(this.csiPlugins),
         dataPlane: plane,
-        onSession: (message) => {
-          plane.useKeys(message.networkKeys);
-          link.onSession(message);
-        },
       },
     );
     return this.#worker;
@@ -133,7 +126,7 @@ export class WorkerHalf {
 
   async #openPlane(
     { address = "", managers }: Pick<WorkerOptions, "address" | "managers">,
-    tls: NodeTls | undefined,
+    isLeaving: boolean,
   ): Promise<DataPlane> {
     const { options, state } = this.#modules;
     const { dataPlane: choice, dockerHost, runtime } = options;
@@ -145,10 +138,12 @@ export class WorkerHalf {
         dockerHost: runtime === "process" ? "" : dockerHost,
         dir: state.join("worker/rootless"),
         fabricDir: state.join("worker/fabric"),
+        tunnelDir: state.join("worker/wireguard"),
+        isLeaving,
         place: { address, managers },
         obstacle: overlayObstacle(this.#runtime, state.join("runtime")),
       },
-      { ...this.#modules, tls },
+      this.#modules,
     );
   }
 }
@@ -185,7 +180,7 @@ export async function clearMembership(
   };
   try {
     const link = { connect, tlsInfo: () => null, onSession: () => {} };
-    const worker = await half.openWorker({ managers: [] }, link);
+    const worker = await half.openWorker({ managers: [] }, link, true);
     await worker.clear(signal, 0);
   } finally {
     await half.close();

@@ -693,6 +693,13 @@ export const descriptor = JSON.parse(`{
         }
        }
       },
+      "OverlayEncryption": {
+       "values": {
+        "OVERLAY_ENCRYPTION_OFF": 0,
+        "OVERLAY_ENCRYPTION_SWITCHING": 1,
+        "OVERLAY_ENCRYPTION_REQUIRED": 2
+       }
+      },
       "NodeNetworking": {
        "fields": {
         "overlays": {
@@ -738,13 +745,18 @@ export const descriptor = JSON.parse(`{
          "type": "string",
          "id": 61
         },
-        "esp": {
+        "wireguardKey": {
          "type": "string",
          "id": 62
         },
         "relayed": {
          "type": "bool",
          "id": 150
+        },
+        "plainPeers": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1500
         },
         "lostAddresses": {
          "rule": "repeated",
@@ -7171,6 +7183,10 @@ export const descriptor = JSON.parse(`{
         "backupKey": {
          "type": "string",
          "id": 1290
+        },
+        "overlayEncryption": {
+         "type": "OverlayEncryption",
+         "id": 1500
         }
        }
       },
@@ -9169,6 +9185,10 @@ export const descriptor = JSON.parse(`{
         "startsEmpty": {
          "type": "bool",
          "id": 1200
+        },
+        "plainOverlays": {
+         "type": "bool",
+         "id": 1500
         }
        }
       },
@@ -11919,11 +11939,6 @@ export const descriptor = JSON.parse(`{
          "type": "ManagerPeer",
          "id": 3
         },
-        "networkKeys": {
-         "rule": "repeated",
-         "type": "EncryptionKey",
-         "id": 4
-        },
         "rootCa": {
          "type": "string",
          "id": 5
@@ -11937,7 +11952,13 @@ export const descriptor = JSON.parse(`{
          "type": "string",
          "id": 650
         }
-       }
+       },
+       "reserved": [
+        [
+         4,
+         4
+        ]
+       ]
       },
       "LoadSample": {
        "fields": {
@@ -12841,6 +12862,10 @@ export const descriptor = JSON.parse(`{
          "type": "uint32",
          "id": 9
         },
+        "encryption": {
+         "type": "OverlayEncryption",
+         "id": 1500
+        },
         "ipv4Subnets": {
          "rule": "repeated",
          "type": "OverlaySubnet",
@@ -12875,7 +12900,7 @@ export const descriptor = JSON.parse(`{
          "type": "uint32",
          "id": 120
         },
-        "esp": {
+        "wireguardKey": {
          "type": "string",
          "id": 60
         },
@@ -12883,15 +12908,17 @@ export const descriptor = JSON.parse(`{
          "type": "string",
          "id": 80
         },
-        "relayed": {
-         "type": "bool",
-         "id": 150
-        },
         "addressLost": {
          "type": "bool",
          "id": 300
         }
-       }
+       },
+       "reserved": [
+        [
+         150,
+         150
+        ]
+       ]
       },
       "OverlayTask": {
        "fields": {

@@ -97,6 +97,14 @@ export const Interruption = {
 } as const;
 export type Interruption = (typeof Interruption)[keyof typeof Interruption];
 
+/** Whether the traffic of tasks between nodes goes through WireGuard. */
+export const OverlayEncryption = {
+  OFF: 0,
+  SWITCHING: 1,
+  REQUIRED: 2,
+} as const;
+export type OverlayEncryption = (typeof OverlayEncryption)[keyof typeof OverlayEncryption];
+
 /** The flag that gave a node an address. */
 export const AddressUse = {
   ADVERTISE: 0,
@@ -800,14 +808,16 @@ export interface NodeNetworking {
   readonly silentPeers: readonly SilentPeer[];
   /** MTU of the interface with this address, in bytes; 0 = unknown. */
   readonly mtu: number;
-  /** Whether its tasks can join encrypted overlays. The node's relay carries their traffic to any other such node. */
+  /** Whether it has a `wireguard_key`. A leader of 0.6.0 places tasks by this field. */
   readonly encryption: boolean;
-  /** Human-readable reason why they cannot. */
+  /** Human-readable reason why it has none. */
   readonly lacksEncryption: string;
-  /** Not empty if its kernel has ESP, which replaces the relay between two such nodes: a value that changes whenever the kernel has lost its keys. */
-  readonly esp: string;
-  /** Unencrypted overlay traffic should also reach it through the relays, because its swarmd does not run as root. */
+  /** Its public key, in base64. Nodes of 0.6.0 report a UUID here, which their leader passes on to the nodes of an encrypted overlay. So upgraded nodes get each other's keys from such a leader too. */
+  readonly wireguardKey: string;
+  /** Only nodes of 0.6.0 set this. */
   readonly relayed: boolean;
+  /** The first twenty nodes that are not down, and to which it sends overlay traffic unencrypted. */
+  readonly plainPeers: readonly string[];
   /** Addresses that the node needs, and that its machine no longer has. */
   readonly lostAddresses: readonly LostAddress[];
 }
@@ -3388,7 +3398,7 @@ export interface Cluster {
   readonly meta: Meta | null;
   readonly spec: ClusterSpec | null;
   readonly rootCa: RootCa | null;
-  /** Keys for encrypted overlays, the oldest first; empty while there are none. */
+  /** The keys for ESP that a leader of 0.6.0 writes. Later leaders only delete them. */
   readonly networkBootstrapKeys: readonly EncryptionKey[];
   /** The lamport_time of the newest key. */
   readonly encryptionKeyLamportClock: number;
@@ -3407,6 +3417,8 @@ export interface Cluster {
   readonly backupRuleChangedAtMs: number;
   /** The passphrase of sets on nodes that must not read them. Empty until the first such set. */
   readonly backupKey: string;
+  /** How far the swarm has moved to WireGuard; it only increases. A new swarm begins with REQUIRED, and an upgraded one with OFF. `spec.plain_overlays` overrules it. */
+  readonly overlayEncryption: OverlayEncryption;
 }
 
 export interface Secret {
@@ -4108,6 +4120,8 @@ export interface ClusterSpec {
   readonly makesNoBackups: boolean;
   /** The volume policy `start-empty`: a replica starts on another node, without its data, unless its volumes are sticky. It is no value of `volume_policy`, because only new fields are held back until all managers can store them. */
   readonly startsEmpty: boolean;
+  /** Switches WireGuard off, except for overlays with the option `encrypted`. */
+  readonly plainOverlays: boolean;
 }
 
 export interface SecretSpec {
@@ -5185,8 +5199,6 @@ export interface SessionMessage {
   /** The node's object as the managers see it. */
   readonly node: Node | null;
   readonly managers: readonly ManagerPeer[];
-  /** Keys for encrypted overlays; empty for a node that uses none. */
-  readonly networkKeys: readonly EncryptionKey[];
   /** PEM of the roots to trust. */
   readonly rootCa: string;
   /** The leader's Raft term. */
@@ -5543,8 +5555,10 @@ export interface OverlayNetwork {
   /** The network for published ports. */
   readonly ingress: boolean;
   readonly options: { readonly [key: string]: string };
-  /** UDP port of VXLAN traffic between nodes. */
+  /** UDP port of unencrypted VXLAN traffic between nodes. WireGuard has the next one. */
   readonly vxlanPort: number;
+  /** The swarm's state. The option `encrypted` overrules it. */
+  readonly encryption: OverlayEncryption;
   /** The IPv4 subnets among `subnets`; empty if there is only one. */
   readonly ipv4Subnets: readonly OverlaySubnet[];
   readonly labels: { readonly [key: string]: string };
@@ -5562,11 +5576,9 @@ export interface OverlayNode {
   /** MTU of the node's underlay interface, in bytes; 0 = unknown. */
   readonly mtu: number;
   /** As in `NodeNetworking`. */
-  readonly esp: string;
+  readonly wireguardKey: string;
   /** Its IPv6 address, as CIDR; empty if it has none. */
   readonly ipv6: string;
-  /** As in `NodeNetworking`. */
-  readonly relayed: boolean;
   /** Its machine no longer has the address `underlay`. */
   readonly addressLost: boolean;
 }

@@ -19,7 +19,6 @@ const HELPERS = [
   "api/stacks/planner-entry.ts",
   "node/socket-entry.ts",
   "raft/shell/thread/worker.ts",
-  "worker/network/kernel/encryption/relay-entry.ts",
   "worker/network/fabric/fabric-entry.ts",
   "worker/runtime/process/launch-entry.ts",
 ];

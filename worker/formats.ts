@@ -16,6 +16,7 @@ const json = (path: string): FileFormat => ({
 export const WORKER_FORMATS: readonly FileFormat[] = [
   { ...TASK_STORE_FORMAT, path: `tasks/${TASK_STORE_FORMAT.path}` },
   json("managers.json"),
+  json("wireguard/key.json"),
   {
     path: "networks",
     newest: FIRST_FORMAT,

@@ -8,6 +8,7 @@ import {
   NodeMembership,
   NodeRole,
   NodeState,
+  OverlayEncryption,
   type Certificate,
   type ClusterSpec,
   type Network,
@@ -81,6 +82,7 @@ export function bootstrapObjects(
     subnetSize: options.subnetSize || DEFAULTS.subnetBits,
     vxlanUdpPort,
     backupScheduleSetAtMs: options.createdAtMs,
+    overlayEncryption: OverlayEncryption.REQUIRED,
   });
   const { id, certificate, availability, addr } = options.node;
   const node = make("Node", {

@@ -107,6 +107,7 @@ export function withClusterDefaults(spec: ClusterSpec | null): ClusterSpec {
     graces: spec.graces,
     volumePolicy: spec.volumePolicy,
     startsEmpty: spec.startsEmpty,
+    plainOverlays: spec.plainOverlays,
     volumeBackup: spec.volumeBackup,
     makesNoBackups: spec.makesNoBackups,
     processAccounts: spec.processAccounts,

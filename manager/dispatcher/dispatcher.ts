@@ -7,7 +7,6 @@ import { invalid, isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { isSupported } from "../../model/capability.ts";
 import { cloneError } from "../../model/clones.ts";
 import { gracesOf } from "../../model/graces.ts";
-import { isEncrypted } from "../../model/overlay.ts";
 import type { Call } from "../../proto/call.ts";
 import { make } from "../../proto/codec.ts";
 import type {
@@ -18,7 +17,6 @@ import type {
   EngineStoppedResponse,
   HeartbeatRequest,
   HeartbeatResponse,
-  Node,
   NodeDescription,
   SessionMessage,
   SessionRequest,
@@ -29,7 +27,7 @@ import type {
   UpdateVolumeStatusResponse,
 } from "../../proto/generated.ts";
 import { ChangeKind } from "../../proto/generated.ts";
-import type { StoreEvent, StoreView } from "../store/tables.ts";
+import type { StoreEvent } from "../store/tables.ts";
 import { NetworkMaps } from "./networks/network-maps.ts";
 import { Admission, connectAllMs } from "./admission.ts";
 import { AssignmentSet, concernsNode } from "./assignment-set.ts";
@@ -337,7 +335,6 @@ export class Dispatcher implements DispatcherApi {
       node,
       managers,
       term: raft.status().leading,
-      networkKeys: needsKeys(node, store.view) ? (cluster?.networkBootstrapKeys ?? []) : [],
       rootCa: cluster?.rootCa ? trustedRoots(cluster.rootCa) : "",
       bindSources: (this.#bindSources ??= askedPaths(store.view.service.all())),
     };
@@ -434,12 +431,4 @@ function changesBindSources({
 }: StoreEvent & { readonly kind: "service" }): boolean {
   if (change !== ChangeKind.UPDATE || !old) return bindSourcesOf(object).length > 0;
   return old.spec !== object.spec && !isDeepStrictEqual(bindSourcesOf(old), bindSourcesOf(object));
-}
-
-/** Whether the node's kernel encrypts an overlay. Relays do not use the managers' keys. */
-function needsKeys(node: Node | null, view: StoreView): boolean {
-  if (!node?.description?.networking?.esp) return false;
-  return node.attachments.some(({ networkId }) =>
-    isEncrypted(view.network.get(networkId)?.spec?.driver?.options),
-  );
 }

@@ -73,8 +73,6 @@ export class FakeDataPlane implements DataPlane {
     return Promise.resolve(this.connected);
   }
 
-  useKeys(): void {}
-
   review(): void {
     this.reviewed++;
   }

@@ -10,7 +10,9 @@ export const IMAGES = process.env["SKEP_IMAGES"] ?? "/var/cache/skep-lab";
 /** What every machine has, besides the packages of its suite. Node.js needs libatomic1. */
 const PACKAGES =
   `systemd systemd-sysv systemd-resolved udev dbus openssh-server docker.io nftables iproute2 iptables
-  conntrack curl jq busybox-static iperf3 ufw procps ca-certificates libatomic1`.split(/\s+/);
+  conntrack curl jq busybox-static iperf3 ufw procps ca-certificates libatomic1 wireguard-tools wireguard-go`.split(
+    /\s+/,
+  );
 
 /** The Debian suite with each engine. */
 const SUITES = {

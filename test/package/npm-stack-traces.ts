@@ -27,7 +27,6 @@ const PROCESSES = [
   ["node/main.js", "node/main.ts", '"uncaughtException"'],
   ["node/launch-entry.js", "worker/runtime/process/launch-entry.ts", '"disconnect"'],
   ["node/fabric-entry.js", "worker/network/fabric/fabric-entry.ts", "parseArgs({"],
-  ["node/relay-entry.js", "worker/network/kernel/encryption/relay-entry.ts", '"disconnect"'],
 ] as const;
 const THREADS = [
   ["node/worker.js", "raft/shell/thread/worker.ts", "function main("],

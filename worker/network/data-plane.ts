@@ -1,4 +1,4 @@
-import type { EncryptionKey, NodeNetworking, Task } from "../../proto/generated.ts";
+import type { NodeNetworking, Task } from "../../proto/generated.ts";
 import type { TaskNetwork } from "../runtime/runtime.ts";
 import type { HostNetworkFacts } from "./doctor/host-facts.ts";
 import type { SendProbes } from "./doctor/probe.ts";
@@ -33,7 +33,7 @@ export interface OverlayPaths {
   readonly overhead: number;
   /** The interface through which the other nodes are reached. */
   readonly device: string;
-  /** What firewalls must allow between the nodes: `4789/udp`, `esp`. */
+  /** What firewalls must allow between the nodes: `4790/udp`. */
   readonly needs: readonly string[];
   /** The other nodes that the managers do not consider down, by node id. */
   readonly peers: ReadonlyMap<string, { readonly address: string; readonly underlay: string }>;
@@ -102,7 +102,6 @@ export interface DataPlane {
    * block the others forever.
    */
   follow(maps: OverlayMaps, deltas: readonly OverlayDelta[]): Promise<void>;
-  useKeys(keys: readonly EncryptionKey[]): void;
   /**
    * How many connections this node has routed to each service that is counted, through published ports and virtual
    * addresses. A count may begin again at 0. It is undefined if the node cannot count them.

@@ -3,7 +3,6 @@ import type { BaseModules } from "../../lib/base-modules.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
 import { splitHostPort } from "../../lib/host-port.ts";
 import type { DataPlane } from "./data-plane.ts";
-import type { RelayTls } from "./kernel/encryption/relay-process.ts";
 import { mayAdminister } from "./kernel/requirements.ts";
 import { openKernelPlane, type OpenKernelPlaneOptions } from "./open-kernel-plane.ts";
 import { ProxyPlane } from "./proxy/proxy-plane.ts";
@@ -20,11 +19,8 @@ export interface OpenDataPlaneOptions extends Omit<OpenKernelPlaneOptions, "open
   readonly place: Place;
   /** Why the tasks of a rootless node cannot be on overlays, whatever its kernel allows; empty if they can. */
   readonly obstacle: string;
-}
-
-export interface DataPlaneModules extends BaseModules {
-  /** The node's certificate, for encrypted overlays. @default none, for a node that is leaving: it has no overlays */
-  readonly tls?: RelayTls | undefined;
+  /** The plane is opened only to remove what it has set up. @default false */
+  readonly isLeaving?: boolean;
 }
 
 /**
@@ -34,7 +30,7 @@ export interface DataPlaneModules extends BaseModules {
  */
 export async function openDataPlane(
   options: OpenDataPlaneOptions,
-  modules: DataPlaneModules,
+  modules: BaseModules,
 ): Promise<DataPlane> {
   const { choice, nodeId } = options;
   const found =
@@ -56,12 +52,11 @@ export async function openDataPlane(
 
 /** The overlays of a rootless node are in a user namespace. */
 async function openRootless(
-  { dir, place, obstacle, ...options }: OpenDataPlaneOptions,
-  modules: DataPlaneModules,
+  { dir, place, obstacle, isLeaving, ...options }: OpenDataPlaneOptions,
+  modules: BaseModules,
 ): Promise<DataPlane | string> {
-  const { tls } = modules;
   const lacks = (reason: string): string => `swarmd does not run as root, and ${reason}`;
-  if (!tls) {
+  if (isLeaving) {
     await closeUserNamespace(dir, modules.clock);
     return lacks("the node is leaving");
   }
@@ -71,7 +66,7 @@ async function openRootless(
   return typeof found === "string" ? lacks(found) : found;
 }
 
-export interface PlaceModules extends Omit<DataPlaneModules, "tls"> {
+export interface PlaceModules extends BaseModules {
   readonly plane: DataPlane;
 }
 

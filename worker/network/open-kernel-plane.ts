@@ -6,11 +6,11 @@ import type { DataPlane } from "./data-plane.ts";
 import { FabricClient } from "./fabric/fabric-client.ts";
 import { claimNetworks, type Claim } from "./kernel/claim.ts";
 import { readUnderlay } from "./kernel/devices/underlay.ts";
-import { encryptionCapabilities } from "./kernel/encryption/capabilities.ts";
 import { IPV6 } from "./kernel/family.ts";
 import { KernelPlane, type KernelPlaneModules } from "./kernel/kernel-plane.ts";
 import { missingRequirement, supportedFamilies } from "./kernel/requirements.ts";
 import { Tools } from "./kernel/tools.ts";
+import { WireGuard } from "./kernel/tunnel/wireguard.ts";
 import { readUsedSubnets } from "./kernel/used-subnets.ts";
 import type { RootlessHost } from "./rootless/rootless-host.ts";
 
@@ -20,11 +20,13 @@ export interface OpenKernelPlaneOptions {
   readonly dockerHost: string;
   /** A private directory for the fabric's process; created if missing. */
   readonly fabricDir: string;
+  /** A private directory for the node's WireGuard key; created if missing. */
+  readonly tunnelDir: string;
   /** Opens the namespaces that act as the host on a rootless node. @default the node has root */
   readonly openRootless?: () => Promise<RootlessHost>;
 }
 
-type OpenKernelPlaneModules = Pick<KernelPlaneModules, "clock" | "random" | "log" | "tls">;
+type OpenKernelPlaneModules = Pick<KernelPlaneModules, "clock" | "random" | "log">;
 
 /** The data plane in the kernel; or why there can be none. */
 export async function openKernelPlane(
@@ -62,21 +64,14 @@ export async function openKernelPlane(
 }
 
 async function openPlane(
-  { nodeId, dockerHost, fabricDir: dir }: OpenKernelPlaneOptions,
+  { nodeId, dockerHost, fabricDir: dir, tunnelDir }: OpenKernelPlaneOptions,
   rootless: RootlessHost | undefined,
   modules: OpenKernelPlaneModules & Pick<KernelPlaneModules, "tools" | "claim">,
 ): Promise<KernelPlane> {
   const { tools, clock } = modules;
   const families = await supportedFamilies(tools);
-  const able = await encryptionCapabilities(tools, families);
-  // Only TCP and UDP reach other nodes from a rootless namespace.
-  const encryption = rootless ? { ...able, esp: "" } : able;
-  const abilities = {
-    overlays: true,
-    ipv6: families.includes(IPV6),
-    relayed: rootless !== undefined,
-    ...encryption,
-  };
+  const wireguard = await WireGuard.open(tunnelDir, modules);
+  const abilities = { overlays: true, ipv6: families.includes(IPV6) };
   const describe: DataPlane["describe"] = async (signal, address = "") => {
     const usedSubnets = await readUsedSubnets(tools, dockerHost, signal);
     const { mtu } = await readUnderlay(tools, address);
@@ -87,12 +82,13 @@ async function openPlane(
     (await tools.run("sh", ["-c", PRIVATE_MOUNTS_SCRIPT])) !== "";
   const client = new FabricClient({ dir, hasEngine, userNamespace: rootless?.pid ?? 0 }, clock);
   return new KernelPlane(
-    { nodeId, encryption },
+    { nodeId },
     {
       ...modules,
       families,
       dockerHost,
       client,
+      wireguard,
       describe,
       ...(hasEngine && { isEnginePrivate }),
       outside: rootless,

@@ -11,7 +11,7 @@ import {
   type Task,
 } from "../../../proto/generated.ts";
 import type { StoreEvent, StoreView } from "../../store/tables.ts";
-import { hasLostUnderlay, underlayOf } from "../../../model/overlay.ts";
+import { hasLostUnderlay, swarmEncryption, underlayOf } from "../../../model/overlay.ts";
 import { OverlayBook } from "./overlay-book.ts";
 import {
   isBesideMesh,
@@ -99,7 +99,10 @@ export class OverlayBooks {
         this.#networks.add(event.object.id);
         return;
       case "cluster":
-        if (event.object.vxlanUdpPort !== event.old?.vxlanUdpPort)
+        if (
+          event.object.vxlanUdpPort !== event.old?.vxlanUdpPort ||
+          swarmEncryption(event.object) !== swarmEncryption(event.old)
+        )
           for (const id of this.#books.keys()) this.#networks.add(id);
         return;
       default:
@@ -193,7 +196,7 @@ export class OverlayBooks {
       old.attachments === attachments &&
       underlayOf(old) === underlayOf(object) &&
       hasLostUnderlay(old) === hasLostUnderlay(object) &&
-      (["esp", "mtu", "relayed"] as const).every(
+      (["wireguardKey", "mtu"] as const).every(
         (field) => old.description?.networking?.[field] === object.description?.networking?.[field],
       );
     if (!isSame || isLost(old) !== isLost(object)) {

@@ -30,7 +30,12 @@ import { countsConnections, holdsClients } from "../../../model/scale.ts";
 import { taskName } from "../../../model/task-name.ts";
 import { VXLAN_IDS } from "../../store/schema.ts";
 import type { StoreView } from "../../store/tables.ts";
-import { hasLostUnderlay, isEncrypted, underlayOf } from "../../../model/overlay.ts";
+import {
+  hasLostUnderlay,
+  swarmEncryption,
+  underlayOf,
+  wireguardKey,
+} from "../../../model/overlay.ts";
 import { isLost, isUnready, stateOf } from "../../../model/task-state.ts";
 import { namesOf, shortIdOf } from "./task-names.ts";
 
@@ -72,6 +77,7 @@ export function networkItem(networkId: string, view: StoreView): OverlayNetwork 
     ingress: spec?.ingress ?? false,
     options,
     vxlanPort: cluster?.vxlanUdpPort || DEFAULTS.dataPathPort,
+    encryption: swarmEncryption(cluster),
     ipv4Subnets: severalSubnets(network),
     labels: spec?.annotations?.labels ?? {},
   });
@@ -126,8 +132,7 @@ function nodeOn(network: OverlayNetwork, node: Node): OverlayNode | null {
     underlay: underlayOf(node),
     mtu: node.description?.networking?.mtu ?? 0,
     down: isLost(node),
-    esp: isEncrypted(network.options) ? (node.description?.networking?.esp ?? "") : "",
-    relayed: node.description?.networking?.relayed ?? false,
+    wireguardKey: wireguardKey(node.description?.networking?.wireguardKey),
     addressLost: hasLostUnderlay(node),
   };
 }

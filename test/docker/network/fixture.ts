@@ -11,7 +11,6 @@ import type { OverlayDelta, OverlayMaps } from "../../../worker/network/overlays
 import { findMarked, signalProcess } from "../../../worker/runtime/proc.ts";
 import { joinScript } from "../../../worker/runtime/process/overlay-links.ts";
 import type { WrittenOverlay } from "../../fakes/written-overlay.ts";
-import { createTestCa } from "../../fakes/certificates.ts";
 import { Lan, type LanFamilies } from "../../lab/lan.ts";
 import { skipWhere } from "../../skip-where.ts";
 import { CallProcess } from "./call-process.ts";
@@ -75,12 +74,11 @@ export class NetworkFixture {
     const programs = await buildPrograms();
     const lan = await Lan.open("kp", families);
     const hosts: Host[] = [];
-    const ca = await createTestCa();
     for (let number = 0; number < count; number++) {
       const namespace = await lan.plug();
       const nodeId = `n${number}`;
       const dir = await mkdtemp(join(tmpdir(), "skep-fabric-"));
-      const settings = { nodeId, material: await ca.issue({ nodeId }), dir, reconcileMs };
+      const settings = { nodeId, dir, reconcileMs };
       const plane = await openPlane(programs, namespace, settings);
       const peer = new CallProcess<PeerCalls>(programs.peer, namespace);
       hosts.push({
@@ -167,7 +165,7 @@ export class NetworkFixture {
     await host.plane.kill();
     await endFabric(host);
     for (const { ifname } of JSON.parse(await this.run(namespace, "ip", "-json", "link")))
-      if (/^ovsink0|^skep0/.test(ifname))
+      if (ifname === "skep0")
         await this.run(namespace, "ip", "link", "del", ifname).catch(() => {});
     const forget = "nft flush ruleset; conntrack -F; echo 0 > /proc/sys/net/ipv4/ip_forward";
     await this.run(namespace, "sh", "-c", `(${forget}) 2>&1`);
@@ -194,6 +192,16 @@ export class NetworkFixture {
   async run(namespace: string, ...command: readonly string[]): Promise<string> {
     const { stdout } = await run("nsenter", [`--net=/run/netns/${namespace}`, ...command]);
     return stdout;
+  }
+
+  /** The public key of a host. */
+  async keyOf(number: number): Promise<string> {
+    const { wireguardKey, lacksEncryption } = await this.host(number).plane.call(
+      "describe",
+      undefined,
+    );
+    if (wireguardKey === "") throw new Error(`host ${number} cannot encrypt: ${lacksEncryption}`);
+    return wireguardKey;
   }
 
   /** A file that refers to the fabric of a host. */
@@ -253,9 +261,10 @@ export class NetworkFixture {
   }
 }
 
-/** Kills the fabric's process and the one that keeps its namespace. */
+/** Kills the fabric's process, the one that keeps its namespace, and `wireguard-go`. */
 async function endFabric({ settings }: Host): Promise<void> {
-  for (const { pid } of await findMarked(settings.dir)) signalProcess(pid, "SIGKILL");
+  for (const dir of [settings.dir, join(settings.dir, "wireguard")])
+    for (const { pid } of await findMarked(dir)) signalProcess(pid, "SIGKILL");
 }
 
 async function openPlane(

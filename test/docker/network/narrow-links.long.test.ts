@@ -34,12 +34,14 @@ for (const underlay of ["address", "ipv6"] as const)
       await needOverlays(this);
       fixture = await NetworkFixture.open(HOSTS.length, undefined, { ipv4: true, ipv6: true });
       await fixture.run(fixture.host(1).namespace, "ip", "link", "set", "eth0", "mtu", `${NARROW}`);
-      for (const { plane } of fixture.hosts) await plane.call("useKeys", [1]);
       const ports = [make("PortConfig", { publishedPort: PUBLISHED, targetPort: ECHO_PORT })];
       ingress.service("echo", { ports });
       for (const overlay of overlays) {
         for (const node of HOSTS)
-          overlay.node(node, fixture.host(node)[underlay], { mtu: node === 1 ? NARROW : 1_500 });
+          overlay.node(node, fixture.host(node)[underlay], {
+            mtu: node === 1 ? NARROW : 1_500,
+            wireguardKey: await fixture.keyOf(node),
+          });
         overlay.task("server", { node: 1, address: 21, serviceId: "echo" });
         if (overlay !== ingress) overlay.task("client", { node: 0, address: 20 });
       }
@@ -83,24 +85,16 @@ for (const underlay of ["address", "ipv6"] as const)
             5_000,
           );
       };
-      for (const address of [plain.address(20), secret.address(20), secret.ipv6(20)])
-        await carries(address);
+      for (const address of [plain.address(20), secret.address(20)]) await carries(address);
     });
 
-    if (underlay === "address")
-      it("carry large IPv6 packets in fragments", async () => {
-        // No router fragments packets on this link, so the sender has to.
-        await fixture.run(
-          fixture.host(0).namespace,
-          "ip",
-          "link",
-          "set",
-          "eth0",
-          "mtu",
-          `${NARROW}`,
-        );
-        assert.ok(await fixture.pings("server", plain.ipv6(20), 9_000));
-      });
+    it("carry large IPv6 packets in fragments", async () => {
+      // No router fragments packets on this link, so the sender has to.
+      await fixture.run(fixture.host(0).namespace, "ip", "link", "set", "eth0", "mtu", `${NARROW}`);
+      // VXLAN does not fragment its own IPv6 packets, but WireGuard does.
+      for (const overlay of underlay === "address" ? [plain, secret] : [secret])
+        assert.ok(await fixture.pings("server", overlay.ipv6(20), 9_000), overlay.network.id);
+    });
 
     it("carry bulk data between tasks and through published ports, although fragments are dropped", async () => {
       for (const { namespace } of fixture.hosts)

@@ -1,15 +1,17 @@
 /** Runs in a host's network namespace: the host's data plane, controlled by the test. */
+import { mkdtempDisposable } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { systemClock, type Clock } from "../../../lib/clock.ts";
 import { messageOf } from "../../../lib/errors.ts";
 import { openLog, silentLog } from "../../../lib/log.ts";
 import { systemRandom } from "../../../lib/random.ts";
 import { make } from "../../../proto/codec.ts";
 import type { NetworkReport, NodeNetworking, SilentPeer, Task } from "../../../proto/generated.ts";
-import { NodeTls, type TlsMaterial } from "../../../proto/node-tls.ts";
-import { encryptionCapabilities } from "../../../worker/network/kernel/encryption/capabilities.ts";
 import { IPV4, IPV6 } from "../../../worker/network/kernel/family.ts";
 import { KernelPlane } from "../../../worker/network/kernel/kernel-plane.ts";
 import { Tools } from "../../../worker/network/kernel/tools.ts";
+import { WireGuard } from "../../../worker/network/kernel/tunnel/wireguard.ts";
 import { FabricClient } from "../../../worker/network/fabric/fabric-client.ts";
 import { openDataPlane, type DataPlaneChoice } from "../../../worker/network/open-data-plane.ts";
 import type { OverlayDelta, OverlayMaps } from "../../../worker/network/overlays.ts";
@@ -39,8 +41,6 @@ function opened(): KernelPlane {
 /** Settings of a data plane in a test. */
 export interface PlaneSettings {
   readonly nodeId: string;
-  /** The node's certificate. */
-  readonly material: TlsMaterial;
   /** The directory of the fabric's process. */
   readonly dir: string;
   /** @default 500 */
@@ -59,7 +59,9 @@ const IMPATIENT: Clock = {
 /** Opens the data plane like swarmd does; returns the node's description, or the error. */
 async function openFor(choice: DataPlaneChoice, clock: Clock): Promise<NodeNetworking | string> {
   const place = { address: "", managers: [] };
-  const node = { nodeId: "n0", dockerHost: "", dir: "", fabricDir: "", place, obstacle: "" };
+  await using dir = await mkdtempDisposable(join(tmpdir(), "skep-plane-"));
+  const dirs = { dir: "", fabricDir: "", tunnelDir: dir.path };
+  const node = { nodeId: "n0", dockerHost: "", ...dirs, place, obstacle: "" };
   const modules = { clock, random: systemRandom, log: silentLog };
   try {
     const opened = await openDataPlane({ choice, ...node }, modules);
@@ -73,7 +75,7 @@ const calls = {
   openFor: (choice: DataPlaneChoice) => openFor(choice, systemClock),
   openImpatiently: (choice: DataPlaneChoice) => openFor(choice, IMPATIENT),
 
-  async open({ nodeId, material, dir, reconcileMs = 500 }: PlaneSettings): Promise<void> {
+  async open({ nodeId, dir, reconcileMs = 500 }: PlaneSettings): Promise<void> {
     const log = openLog({
       level: process.env["SKEP_TEST_LOG"] ? "trace" : "error",
       format: "text",
@@ -81,17 +83,17 @@ const calls = {
     const modules = { clock: systemClock, random: systemRandom, log };
     client = new FabricClient({ dir, hasEngine: false, userNamespace: 0 }, systemClock);
     const tools = new Tools(systemClock);
-    const encryption = await encryptionCapabilities(tools, [IPV4, IPV6]);
-    const options = { nodeId, reconcileMs, comparingShareMax: Infinity, encryption };
+    const wireguard = await WireGuard.open(`${dir}/wireguard`, { ...modules, tools });
+    const options = { nodeId, reconcileMs, comparingShareMax: Infinity };
     plane = new KernelPlane(options, {
       ...modules,
       tools,
       families: [IPV4, IPV6],
-      tls: new NodeTls(material),
+      wireguard,
       client,
       dockerHost: "",
       claim: { release: () => Promise.resolve() },
-      describe: () => Promise.reject(new Error("not asked for here")),
+      describe: () => Promise.resolve(make("NodeNetworking")),
     });
     doctor = new NetworkDoctor({ nodeId, roundMs: DOCTOR_ROUND_MS }, { ...modules, plane });
   },
@@ -120,13 +122,8 @@ const calls = {
     return systemClock.monotonic() - began;
   },
 
-  /** Keys for ESP, made from their numbers. */
-  useKeys(ring: readonly number[]): void {
-    opened().useKeys(
-      ring.map((lamportTime) =>
-        make("EncryptionKey", { key: Buffer.alloc(32, lamportTime), lamportTime }),
-      ),
-    );
+  describe(): Promise<NodeNetworking> {
+    return opened().describe(new AbortController().signal);
   },
 
   /** The status reported by the fabric's process. */

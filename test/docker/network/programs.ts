@@ -25,7 +25,6 @@ export async function buildPrograms(): Promise<Programs> {
     absWorkingDir: ROOT,
     entryPoints: {
       plane: "test/docker/network/plane-program.ts",
-      "relay-entry": "worker/network/kernel/encryption/relay-entry.ts",
       "fabric-entry": "worker/network/fabric/fabric-entry.ts",
       peer: "test/docker/network/peer-program.ts",
     },

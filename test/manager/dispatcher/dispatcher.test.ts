@@ -255,33 +255,6 @@ describe("dispatcher", () => {
     await stop();
   });
 
-  it("gives the keys of encrypted overlays only to nodes whose kernel encrypts one", async () => {
-    const { store, dispatcher, stop } = await open();
-    const driver = make("Driver", { name: "overlay", options: { encrypted: "" } });
-    const keys = [make("EncryptionKey", { key: Buffer.from("secret"), lamportTime: 1 })];
-    const attachments = [make("NetworkAttachment", { networkId: "net1" })];
-    await store.update((tx) => {
-      tx.create("cluster", make("Cluster", { id: "c", networkBootstrapKeys: keys }));
-      tx.create("network", make("Network", { id: "net1", spec: make("NetworkSpec", { driver }) }));
-    });
-    const networking = make("NodeNetworking", { encryption: true, esp: "boot1" });
-    const withEsp = { ...description, networking };
-    const firstFor = async (nodeId: string, has: typeof description): Promise<SessionMessage> => {
-      const stream = dispatcher.session(
-        make("SessionRequest", { description: has }),
-        callFrom(nodeId),
-      );
-      return (await stream[Symbol.asyncIterator]().next()).value as SessionMessage;
-    };
-    assert.deepEqual((await firstFor("n1", withEsp)).networkKeys, [], "it is on no such overlay");
-    await store.update((tx) => {
-      for (const id of ["n1", "n2"]) tx.update("node", { ...tx.view.node.get(id)!, attachments });
-    });
-    assert.deepEqual((await firstFor("n1", withEsp)).networkKeys, keys);
-    assert.deepEqual((await firstFor("n2", description)).networkKeys, [], "its relay needs none");
-    await stop();
-  });
-
   it("sends both root certificates during a CA rotation", async () => {
     const { store, dispatcher, stop } = await open();
     const modules = { clock: systemClock, random: new SeededRandom("ca") };

@@ -149,21 +149,21 @@ describe("the diagnosis of a node's networks", () => {
   });
 
   it("lists the firewall rules needed for the networks on which a node is unreachable", () => {
-    const blue = { ...RED, network: "blue", needs: ["4790/udp", "esp"] };
+    const blue = { ...RED, network: "blue", needs: ["4790/udp", "4789/udp"] };
     const silent = { ...SILENT, path: { ...SILENT.path, network: "blue" } };
     const { findings } = diagnose({}, { overlays: [RED, blue], measured: [measured(), silent] });
     assert.equal(findings.length, 1);
-    assert.match(findings[0]?.evidence ?? "", /must allow 4790\/udp, esp$/);
-    assert.equal(findings[0]?.next, "ufw allow 4790/udp && ufw allow proto esp from any");
+    assert.match(findings[0]?.evidence ?? "", /must allow 4790\/udp, 4789\/udp$/);
+    assert.equal(findings[0]?.next, "ufw allow 4790/udp && ufw allow 4789/udp");
   });
 
   it("names the commands of firewalld on a host that has it", () => {
-    const overlays = [{ ...RED, needs: ["4790/udp", "esp"] }];
+    const overlays = [{ ...RED, needs: ["4790/udp", "4789/udp"] }];
     const { findings } = diagnose({}, { overlays, measured: [SILENT], hasFirewalld: true });
     assert.equal(
       findings[0]?.next,
       "firewall-cmd --add-port=4790/udp && firewall-cmd --permanent --add-port=4790/udp && " +
-        "firewall-cmd --add-protocol=esp && firewall-cmd --permanent --add-protocol=esp",
+        "firewall-cmd --add-port=4789/udp && firewall-cmd --permanent --add-port=4789/udp",
     );
   });
 

@@ -11,7 +11,7 @@ import {
   type OverlayService,
 } from "../../../proto/generated.ts";
 import { planDevices } from "../../../worker/network/kernel/devices/device-plan.ts";
-import { wantedVxlan, type Devices } from "../../../worker/network/kernel/devices/devices.ts";
+import { wantedVxlans, type Devices } from "../../../worker/network/kernel/devices/devices.ts";
 import { IPV4, IPV6, type Family } from "../../../worker/network/kernel/family.ts";
 import { planIptables } from "../../../worker/network/kernel/iptables.ts";
 import { taskInterfaces } from "../../../worker/network/kernel/task-interfaces.ts";
@@ -44,10 +44,6 @@ function seen(overlay: WrittenOverlay): LocalOverlay {
   return local;
 }
 
-function wantedDevices(overlay: LocalOverlay, underlay: typeof UNDERLAY): Devices {
-  return new Map([[overlay.vxlan, wantedVxlan(overlay, underlay)]]);
-}
-
 function overlayRules(overlay: LocalOverlay, family: Family = IPV4): Rules {
   return FABRIC_TABLE.rulesOf(overlay, family);
 }
@@ -60,40 +56,8 @@ function setsOf(rules: Rules | undefined): Readonly<Record<string, readonly stri
 }
 
 function devices(overlay: WrittenOverlay): Devices {
-  return wantedDevices(seen(overlay), UNDERLAY);
+  return wantedVxlans(seen(overlay), UNDERLAY);
 }
-
-describe("the plan of an overlay with a rootless node", () => {
-  const overlay = web().node(1, "192.168.0.11", { relayed: true });
-  const waysOf = (local: LocalOverlay | null): readonly string[] => {
-    assert.ok(local);
-    const { bridge } = planDevices(wantedDevices(local, UNDERLAY), NOTHING);
-    return bridge.filter((line) => line.includes(" self "));
-  };
-  const direct = "fdb replace 02:42:0a:00:01:02 dev ovvx4097 self dst 192.168.0.11";
-
-  it("reaches that node through the relay", () => {
-    const local = localOverlay(overlay, SELF, true);
-    assert.deepEqual(waysOf(local), [
-      "fdb replace 02:42:0a:00:01:02 dev ovvx4097 self dst 127.255.255.255 port 4 permanent",
-    ]);
-    assert.deepEqual([local?.isRelayed, local?.relayPort, local?.vxlanPort], [true, 4790, 4789]);
-  });
-
-  it("reaches that node like any other if there is no relay", () => {
-    const local = localOverlay(overlay, SELF);
-    assert.deepEqual(waysOf(local), [`${direct} permanent`]);
-    assert.equal(local?.isRelayed, false);
-  });
-
-  it("uses the relay on the rootless node itself for incoming traffic", () => {
-    const local = localOverlay(overlay, "n1", true);
-    assert.equal(local?.isRelayed, true);
-    assert.deepEqual(waysOf(local), [
-      "fdb replace 02:42:0a:00:01:01 dev ovvx4097 self dst 192.168.0.10 permanent",
-    ]);
-  });
-});
 
 /** The same with IPv6 addresses, on nodes at IPv6 addresses. */
 function dual(): WrittenOverlay {
@@ -186,7 +150,7 @@ describe("the plan of an overlay's interfaces", () => {
   });
 
   it("restores the neighbour entries that reconfiguring an interface deletes", () => {
-    const narrow = wantedDevices(seen(web()), { ...UNDERLAY, mtu: 1_450 });
+    const narrow = wantedVxlans(seen(web()), { ...UNDERLAY, mtu: 1_450 });
     const { ip, differences } = planDevices(narrow, devices(web()));
     assert.deepEqual(ip, [
       "link set ovvx4097 address 02:42:0a:00:01:01 mtu 1400 group 4097 up",
@@ -220,6 +184,7 @@ describe("the plan of the fabric's nft table", () => {
       "add rule ip skep service-4097-10.0.1.10 dnat to numgen inc mod 2 map { 0 : 10.0.1.20, 1 : 10.0.1.21 }",
       "add rule ip skep service-4097-10.0.1.10 dnat to 10.0.1.20",
       "add element ip skep gateways { 4097 . 10.0.1.1 }",
+      "add element ip skep all-subnets { 10.0.1.0/24 }",
       "add element ip skep same-overlay { 4097 . 4097 }",
       "add element ip skep own-overlay { 4097 . 4097 }",
       "add element ip skep subnets { 10.0.1.0/24 : 4097 }",
@@ -342,6 +307,7 @@ describe("the plan of the fabric's nft table", () => {
     assert.deepEqual(setsOf(rules), {
       gateways: ["4097 . 10.0.1.1"],
       sources: ["4097"],
+      "all-subnets": ["10.0.1.0/24"],
       "ingress-nodes": ["4097 . 4097 . 10.0.1.2"],
     });
   });
@@ -425,11 +391,14 @@ describe("the plan of the host's nft table", () => {
     );
   });
 
-  it("accepts VXLAN only from peers, and includes the port of encrypted overlays", () => {
-    const overlays = [web(), web({ options: { encrypted: "" } })].map(seen);
-    assert.deepEqual(setsOf(HOST_TABLE.commonRules?.(overlays, IPV4)), {
-      "vxlan-ports": ["4789", "4790"],
-      "encrypted-ports": ["4790"],
+  it("accepts unencrypted VXLAN only from the peers of unencrypted overlays", () => {
+    const wireguardKey = Buffer.alloc(32, 1).toString("base64");
+    const secret = web({ options: { encrypted: "" } })
+      .node(0, "192.168.0.10", { wireguardKey })
+      .node(2, "192.168.0.12", { wireguardKey });
+    assert.deepEqual([...seen(secret).peers.keys()], ["n2"]);
+    assert.deepEqual(setsOf(HOST_TABLE.commonRules?.([web(), secret].map(seen), IPV4)), {
+      "vxlan-ports": ["4789"],
       peers: ["192.168.0.11"],
     });
   });

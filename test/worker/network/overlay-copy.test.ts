@@ -3,7 +3,7 @@ import { SeededRandom } from "../../../lib/random.ts";
 import { make } from "../../../proto/codec.ts";
 import { PortProtocol, type OverlayChange } from "../../../proto/generated.ts";
 import { planDevices } from "../../../worker/network/kernel/devices/device-plan.ts";
-import { wantedVxlan, type Devices } from "../../../worker/network/kernel/devices/devices.ts";
+import { wantedVxlans, type Devices } from "../../../worker/network/kernel/devices/devices.ts";
 import { IPV4 } from "../../../worker/network/kernel/family.ts";
 import { localOverlay, type LocalOverlay } from "../../../worker/network/kernel/local-overlay.ts";
 import { FABRIC_TABLE } from "../../../worker/network/kernel/nft/fabric-table.ts";
@@ -20,7 +20,7 @@ const STEPS = 300;
 /** Everything that a data plane would do to get from one overlay to the other, in any order. */
 function commands(before: LocalOverlay | null, after: LocalOverlay | null): readonly string[] {
   const devices = (overlay: LocalOverlay | null): Devices =>
-    overlay ? new Map([[overlay.vxlan, wantedVxlan(overlay, UNDERLAY)]]) : new Map();
+    overlay ? wantedVxlans(overlay, UNDERLAY) : new Map();
   const { deleted, created, ip, bridge } = planDevices(devices(after), devices(before));
   const plans = [FABRIC_TABLE, HOST_TABLE].map((table) => {
     const [from, to] = [before, after].map((one) => (one ? table.rulesOf(one, IPV4) : undefined));

@@ -53,6 +53,7 @@ const NOUNS: Readonly<Record<KernelPart, readonly [noun: string, consequence: st
   address: ["address", "tasks on its overlay have no external connectivity and no DNS"],
   neighbour: ["neighbour entry", "this node and its tasks do not reach that address"],
   forwarding: ["forwarding entry", "this node does not reach another one"],
+  peer: ["WireGuard peer", "this node does not reach another one"],
   route: ["route", "packets of tasks are dropped or misrouted"],
   setting: ["kernel setting", "packets of tasks are dropped or misrouted"],
   rule: ["firewall rule", "connections to services are dropped or misrouted"],
@@ -262,13 +263,12 @@ function pingOf({ path, mtu }: MeasuredPath): string {
 
 /** The commands that open ufw, as an example for any firewall. */
 function openingOf(needs: readonly string[]): string {
-  const rules = needs.map((need) => (need.includes("/") ? need : `proto ${need} from any`));
-  return rules.map((rule) => `ufw allow ${rule}`).join(" && ");
+  return needs.map((port) => `ufw allow ${port}`).join(" && ");
 }
 
 /** The same for firewalld, now and after a reboot. `--reload` would drop the rules that are not permanent. */
 function firewalldOpening(needs: readonly string[]): string {
-  const flags = needs.map((need) => `--add-${need.includes("/") ? "port" : "protocol"}=${need}`);
+  const flags = needs.map((port) => `--add-port=${port}`);
   const commands = flags.map((flag) => `firewall-cmd ${flag} && firewall-cmd --permanent ${flag}`);
   return commands.join(" && ");
 }

@@ -5,7 +5,7 @@ import { tryOr } from "../../../lib/errno.ts";
 import { unavailable } from "../../../lib/errors.ts";
 import { bootId, isAlive, signalProcess, type ProcessStat } from "../../runtime/proc.ts";
 import { findKeeper, startKeeper } from "../keeper.ts";
-import { FABRIC_END, isTaskLink, isVxlan } from "../kernel/names.ts";
+import { FABRIC_END, isTaskLink, isVxlan, TUNNEL } from "../kernel/names.ts";
 import { enterNetwork, runScript, withInput } from "./run-script.ts";
 
 /** File system type of namespaces, see statfs(2). */
@@ -111,7 +111,7 @@ export class FabricNamespace {
   async remove(): Promise<void> {
     if (!this.isKept) return;
     const isOwn = (name: string): boolean =>
-      isVxlan(name) || isTaskLink(name) || name === FABRIC_END.device;
+      isVxlan(name) || isTaskLink(name) || name === FABRIC_END.device || name === TUNNEL;
     await this.deleteLinks((await this.links()).filter(isOwn));
     if (this.#keeper) signalProcess(this.#keeper.pid, "SIGKILL");
     else await runScript([], `ip netns delete ${basename(this.file)}`);

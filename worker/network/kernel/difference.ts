@@ -14,6 +14,7 @@ export type KernelPart =
   | "address"
   | "neighbour"
   | "forwarding"
+  | "peer"
   | "route"
   | "setting"
   | "rule"

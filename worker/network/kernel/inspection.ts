@@ -10,6 +10,7 @@ import type { Tools } from "./tools.ts";
 
 export const NAMED_MAX = 10;
 const REPAIRS_MAX = 100;
+const PLAIN_PEERS_MAX = 20;
 
 /** How the kernel differs from the overlays. Changes nothing. */
 export async function compareAll(
@@ -35,21 +36,14 @@ export async function readHosts(
 /** The paths to the other nodes that are not down and still have their addresses. */
 export function pathsOf({ devices }: FabricParts, all: OverlaysInUse): readonly OverlayPaths[] {
   return [...all].map(([networkId, overlay]) => {
-    const { address, map, peers, isEncrypted, isRelayed, vxlanPort, relayPort } = overlay;
+    const { address, map, peers, transports, ports } = overlay;
     const isLost = map.nodes.get(overlay.nodeId)?.addressLost ?? false;
     const isAway = (id: string): boolean => {
       const node = map.nodes.get(id);
       return node !== undefined && (node.down || node.addressLost);
     };
     const known = [...peers].filter(([nodeId]) => !isAway(nodeId) && !isLost);
-    const hasEsp = known.some(
-      ([, { encryption }]) => encryption !== null && encryption !== "relay",
-    );
-    const needs = [
-      ...(isEncrypted && !hasEsp ? [] : [`${vxlanPort}/udp`]),
-      ...(isRelayed ? [`${relayPort}/tcp`] : []),
-      ...(hasEsp ? ["esp"] : []),
-    ];
+    const needs = transports.map((transport) => `${ports[transport]}/udp`);
     const way = devices.underlay(overlay.underlay);
     const sizes = { mtu: pathMtuOf(overlay, way), overhead: overheadOf(overlay) };
     return {
@@ -67,6 +61,15 @@ export function pathsOf({ devices }: FabricParts, all: OverlaysInUse): readonly 
       ),
     };
   });
+}
+
+/** Ids of the nodes that are not down, and to which packets are sent unencrypted. */
+export function plainPeersOf(all: OverlaysInUse): readonly string[] {
+  const ids = new Set<string>();
+  for (const { peers, map } of all.values())
+    for (const [id, { transport }] of peers)
+      if (transport === "plain" && !map.nodes.get(id)?.down) ids.add(id);
+  return [...ids].toSorted().slice(0, PLAIN_PEERS_MAX);
 }
 
 export class Repairs {

@@ -9,9 +9,8 @@ import {
 } from "../../../contract/engine-mounts.ts";
 import { failedPrecondition, messageOf, unavailable } from "../../../lib/errors.ts";
 import { SerialQueue } from "../../../lib/serial-queue.ts";
-import { isEncrypted } from "../../../model/overlay.ts";
 import { isBehindProxy, PROXY_LAG_MS } from "../../../model/sites.ts";
-import type { EncryptionKey, NodeNetworking, Task } from "../../../proto/generated.ts";
+import type { NodeNetworking, Task } from "../../../proto/generated.ts";
 import type { TaskNetwork } from "../../runtime/runtime.ts";
 import type {
   DataPlane,
@@ -22,15 +21,14 @@ import type {
 } from "../data-plane.ts";
 import { sendProbes, type SendProbes } from "../doctor/probe.ts";
 import { Fabric } from "../fabric/fabric.ts";
-import type { Overlay, OverlayDelta, OverlayMaps } from "../overlays.ts";
+import type { OverlayDelta, OverlayMaps } from "../overlays.ts";
 import { PortTroubles } from "../port-troubles.ts";
 import type { HeldClients } from "../proxy/held-clients.ts";
 import type { Claim } from "./claim.ts";
 import { readHostState } from "./devices/underlay.ts";
 import type { Difference } from "./difference.ts";
-import type { EncryptionCapabilities } from "./encryption/capabilities.ts";
 import { HostPorts } from "./host-ports.ts";
-import { compareAll, NAMED_MAX, pathsOf, readHosts, Repairs } from "./inspection.ts";
+import { compareAll, NAMED_MAX, pathsOf, plainPeersOf, readHosts, Repairs } from "./inspection.ts";
 import { hostOf, type LocalOverlay } from "./local-overlay.ts";
 import { LOST_AFTER_MS, LostTasks, lostTasks } from "./lost-tasks.ts";
 import { HOST_END } from "./names.ts";
@@ -40,6 +38,7 @@ import type { ChangedOverlay } from "./overlay-copy.ts";
 import { FabricParts, HostParts, type PartsModules } from "./parts.ts";
 import type { Reconciler } from "./reconciler.ts";
 import { taskInterfaces } from "./task-interfaces.ts";
+import { removeEspAndRelay } from "./tunnel/esp-leftovers.ts";
 
 const RECONCILE_MS = 10_000;
 /**
@@ -76,8 +75,6 @@ export interface KernelPlaneOptions {
   readonly reconcileMs?: number;
   /** Maximum share of time spent on them, for each part of the configuration. @default 0.02 */
   readonly comparingShareMax?: number;
-  /** The node's capabilities for encrypted overlays. @default none */
-  readonly encryption?: EncryptionCapabilities;
 }
 
 export interface KernelPlaneModules extends PartsModules {
@@ -133,16 +130,13 @@ export class KernelPlane implements DataPlane {
     this.#options = {
       reconcileMs: RECONCILE_MS,
       comparingShareMax: COMPARING_SHARE_MAX,
-      encryption: { encryption: false, lacksEncryption: "", esp: "" },
       ...options,
     };
     this.#modules = modules;
-    const { nodeId, encryption } = this.#options;
-    this.#copies = new OverlayCopies(nodeId, this.#hasRelay);
-    const mtuOf = (overlay: LocalOverlay): number => this.#parts?.devices.mtuOf(overlay) ?? 0;
-    const events = { fabric: () => this.#parts?.fabric, mtuOf, onLost: () => this.review() };
-    const own = { nodeId, hasEsp: encryption.esp !== "", troubles: this.portTroubles };
-    this.#host = new HostParts({ ...own, ...events }, modules);
+    const { nodeId } = this.#options;
+    this.#copies = new OverlayCopies(nodeId, modules.wireguard.switched);
+    const fabric = (): Fabric | undefined => this.#parts?.fabric;
+    this.#host = new HostParts({ nodeId, troubles: this.portTroubles, fabric }, modules);
   }
 
   async hostPorts(): Promise<readonly string[]> {
@@ -158,8 +152,10 @@ export class KernelPlane implements DataPlane {
     return { ...this.#host.relayed.counts, mended: this.#repairs.count, portTroubles };
   }
 
-  describe(signal: AbortSignal, address?: string): Promise<NodeNetworking> {
-    return this.#modules.describe(signal, address);
+  async describe(signal: AbortSignal, address?: string): Promise<NodeNetworking> {
+    const networking = await this.#modules.describe(signal, address);
+    const encryption = await this.#modules.wireguard.describe();
+    return { ...networking, ...encryption, plainPeers: plainPeersOf(this.#copies.inUse) };
   }
 
   async follow(maps: OverlayMaps, deltas: readonly OverlayDelta[]): Promise<void> {
@@ -181,10 +177,6 @@ export class KernelPlane implements DataPlane {
       if (relayed !== undefined) counts.set(serviceId, relayed + count);
     }
     return counts;
-  }
-
-  useKeys(keys: readonly EncryptionKey[]): void {
-    if (this.#host.esp.use(keys)) this.review();
   }
 
   hasPrivateEngine(): Promise<boolean> {
@@ -254,10 +246,6 @@ export class KernelPlane implements DataPlane {
       throw failedPrecondition(
         `${PRIVATE_MOUNTS}, so ${PRIVATE_MOUNTS_EFFECT}: ${PRIVATE_MOUNTS_REMEDY}`,
       );
-    for (const { networkId } of task.networks) {
-      const lacks = this.#lackOf(maps.get(networkId));
-      if (lacks !== "") throw failedPrecondition(lacks);
-    }
     const parts = this.#parts;
     if (!parts)
       throw unavailable(`this node's networks are not set up: ${this.#failures.join("; ")}`);
@@ -295,17 +283,6 @@ export class KernelPlane implements DataPlane {
     await this.#modules.claim.release();
   }
 
-  get #hasRelay(): boolean {
-    return this.#options.encryption.encryption && this.#modules.tls !== undefined;
-  }
-
-  /** Why an overlay cannot be on this node; empty if it can. */
-  #lackOf(map: Overlay | undefined): string {
-    if (!map || !isEncrypted(map.network.options) || this.#hasRelay) return "";
-    const { lacksEncryption } = this.#options.encryption;
-    return `network ${map.network.name} is encrypted, and this node cannot encrypt: ${lacksEncryption}`;
-  }
-
   /** The host's helpers are restarted on demand. */
   #endHelpers(): void {
     this.#parts?.close();
@@ -317,8 +294,7 @@ export class KernelPlane implements DataPlane {
   async #follow(maps: OverlayMaps, deltas: readonly OverlayDelta[]): Promise<void> {
     const changed = new Map<string, ChangedOverlay>();
     for (const delta of deltas) {
-      const map = maps.get(delta.networkId);
-      const overlay = this.#copies.take(this.#lackOf(map) === "" ? map : undefined, delta);
+      const overlay = this.#copies.take(maps.get(delta.networkId), delta);
       if (overlay.before || overlay.after) changed.set(delta.networkId, overlay);
     }
     if (changed.size === 0 && (this.#state === "applied" || this.#state === "idle")) return;
@@ -340,7 +316,7 @@ export class KernelPlane implements DataPlane {
     if (this.#copies.inUse.size === 0) return this.#removeAll();
     const { clock, log } = this.#modules;
     if (this.#state !== "applied") this.#endRests();
-    const failures = await attempt([() => this.#openFabric()]);
+    const failures = await attempt([() => this.#openFabric(), () => this.#switchPeers()]);
     const names: string[] = [];
     const repairs = (this.#parts?.all ?? []).map((part) => async () => {
       for (const { name } of await this.#repair(part)) names.push(name);
@@ -375,6 +351,21 @@ export class KernelPlane implements DataPlane {
       this.#isWatching = false;
       this.review();
     });
+  }
+
+  /** Moves to the tunnel the nodes whose handshake has worked. They are stored first, so that no restart moves them back. */
+  async #switchPeers(): Promise<void> {
+    const { wireguard, log } = this.#modules;
+    const nodeIds = (await this.#parts?.tunnel.readyPeers(this.#copies.inUse)) ?? [];
+    if (nodeIds.length === 0) return;
+    await wireguard.noteSwitched(nodeIds);
+    this.#copies.useSwitched(wireguard.switched);
+    this.#wasApplied = false;
+    this.#endRests();
+    log.info(
+      { nodeIds: nodeIds.slice(0, NAMED_MAX) },
+      "overlay traffic to these nodes is now encrypted",
+    );
   }
 
   async #hostLinks(): Promise<readonly string[]> {
@@ -424,8 +415,9 @@ export class KernelPlane implements DataPlane {
       await this.#parts?.conntrack.clear();
       this.#parts?.close();
       this.#parts = undefined;
-      // Done first, so that no interface remains that could send traffic unencrypted.
+      // Done first, so that no interface remains without the rules that guard it.
       await client.remove();
+      await removeEspAndRelay(this.#modules.tools);
       for (const part of this.#host.all.toReversed()) await part.clear?.();
       this.#hasLeftovers = false;
     };

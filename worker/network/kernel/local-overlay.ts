@@ -1,16 +1,15 @@
 import { isIP, isIPv4, isIPv6 } from "node:net";
 import { DEFAULTS } from "../../../contract/defaults.ts";
-import { isEncrypted } from "../../../model/overlay.ts";
-import type { OverlayNode } from "../../../proto/generated.ts";
+import { encryptionOf, wireguardKey } from "../../../model/overlay.ts";
+import { OverlayEncryption, type OverlayNode } from "../../../proto/generated.ts";
 import type { Overlay } from "../overlays.ts";
-import { macOf, vxlanOf } from "./names.ts";
+import { macOf, type Transport } from "./names.ts";
 
 /** An overlay from this node's point of view. */
 export interface LocalOverlay {
   readonly map: Overlay;
   readonly nodeId: string;
   readonly vni: number;
-  readonly vxlan: string;
   /** This node's own address on the overlay, as CIDR and without the prefix length. */
   readonly cidr: string;
   readonly address: string;
@@ -20,14 +19,11 @@ export interface LocalOverlay {
   readonly ipv6: string;
   /** IP address at which other nodes reach this one. */
   readonly underlay: string;
-  readonly isEncrypted: boolean;
-  /** Encrypted overlays use the next port after that of unencrypted ones. */
-  readonly vxlanPort: number;
-  /** The TCP port of the nodes' relays. */
-  readonly relayPort: number;
-  /** Whether packets from or to other nodes may pass this node's relay. */
-  readonly isRelayed: boolean;
-  /** Other nodes on the overlay, by node id. */
+  /** The overlay has a VXLAN interface for each. It has both only while the swarm is switching to encryption. */
+  readonly transports: readonly Transport[];
+  /** UDP ports of the nodes, for each transport. */
+  readonly ports: Readonly<Record<Transport, number>>;
+  /** The other nodes on the overlay that this one can send to, by node id. */
   readonly peers: ReadonlyMap<string, Peer>;
   /** The smallest MTU of the interfaces through which those nodes are reached; Infinity if none is known. */
   readonly peersMtu: number;
@@ -39,63 +35,71 @@ export interface Peer {
   readonly ipv6: string;
   readonly mac: string;
   readonly underlay: string;
-  /** How packets to it are encrypted; null if they are not. The relay also carries some that need no encryption. */
-  readonly encryption: EspPair | "relay" | null;
+  /** Its public key; empty if one of the two nodes has none, or the overlay does not use the tunnel. */
+  readonly key: string;
+  readonly transport: Transport;
 }
 
-/** What two nodes with ESP know of each other's kernel: see `NodeNetworking.esp`. */
-export interface EspPair {
-  readonly own: string;
-  readonly peer: string;
+const TRANSPORTS: Readonly<Record<OverlayEncryption, readonly Transport[]>> = {
+  [OverlayEncryption.OFF]: ["plain"],
+  [OverlayEncryption.SWITCHING]: ["plain", "tunnel"],
+  [OverlayEncryption.REQUIRED]: ["tunnel"],
+};
+
+/** The UDP ports between the nodes, in a swarm with this data path port; 0 stands for the default. */
+export function portsOf(dataPathPort: number): LocalOverlay["ports"] {
+  const plain = dataPathPort || DEFAULTS.dataPathPort;
+  return { plain, tunnel: plain + 1 };
 }
 
 /**
  * Null if this node has no address on the overlay, which is then not in use here.
- * @param hasRelay whether this node can relay packets
+ * @param switched ids of the nodes with which a handshake has worked while the swarm was switching to encryption
  */
-export function localOverlay(map: Overlay, nodeId: string, hasRelay = false): LocalOverlay | null {
+export function localOverlay(
+  map: Overlay,
+  nodeId: string,
+  switched: ReadonlySet<string> = new Set(),
+): LocalOverlay | null {
   const self = map.nodes.get(nodeId);
   const address = self && overlayAddress(self);
   if (!self || !address) return null;
-  const { vni, vxlanPort, options } = map.network;
-  const isSecret = isEncrypted(options);
-  const port = vxlanPort || DEFAULTS.dataPathPort;
+  const { vni, vxlanPort } = map.network;
+  const transports = TRANSPORTS[encryptionOf(map.network)];
+  const [hasPlain, hasTunnel] = [transports.includes("plain"), transports.includes("tunnel")];
+  const canEncrypt = hasTunnel && wireguardKey(self.wireguardKey) !== "";
   const peers = new Map<string, Peer>();
   let peersMtu = Infinity;
-  let isAnyRelayed = self.relayed && hasRelay;
   for (const [id, node] of map.nodes) {
     const peer = overlayAddress(node);
     // A VXLAN interface sends to addresses of one IP version only.
     const isReached = isIP(node.underlay) !== 0 && isIPv6(node.underlay) === isIPv6(self.underlay);
     if (id === nodeId || !peer || !isReached) continue;
-    const hasEsp = self.esp !== "" && node.esp !== "";
-    const encryption = hasEsp ? { own: self.esp, peer: node.esp } : "relay";
-    const isRelayed = node.relayed && hasRelay && isIPv4(node.underlay);
+    const transport = !hasPlain || (hasTunnel && switched.has(id)) ? "tunnel" : "plain";
+    const key = canEncrypt ? wireguardKey(node.wireguardKey) : "";
+    if (transport === "tunnel" && key === "") continue;
     peers.set(id, {
       address: peer,
       ipv6: hostOf(node.ipv6),
       mac: macOf(peer),
       underlay: node.underlay,
-      encryption: isSecret ? encryption : isRelayed ? "relay" : null,
+      key,
+      transport,
     });
-    isAnyRelayed ||= isRelayed;
     if (node.mtu > 0) peersMtu = Math.min(peersMtu, node.mtu);
   }
   return {
     map,
     nodeId,
     vni,
-    vxlan: vxlanOf(vni),
     cidr: self.address,
     address,
     mac: macOf(address),
     ipv6Cidr: self.ipv6,
     ipv6: hostOf(self.ipv6),
     underlay: self.underlay,
-    isEncrypted: isSecret,
-    vxlanPort: port + (isSecret ? 1 : 0),
-    relayPort: port + 1,
-    isRelayed: isSecret || isAnyRelayed,
+    transports,
+    ports: portsOf(vxlanPort),
     peers,
     peersMtu,
   };

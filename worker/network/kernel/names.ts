@@ -3,6 +3,12 @@
 /** The name of the nft tables: in the host's namespace, in the fabric and in tasks, one for each IP version. */
 export const TABLE = "skep";
 export const VXLAN_PREFIX = "ovvx";
+/** Ends the name of a VXLAN interface that sends through {@link TUNNEL}. */
+const TUNNELLED_SUFFIX = "w";
+/** The WireGuard interface. It is in the fabric, and its UDP socket is in the host's namespace. */
+export const TUNNEL = "skep-wg";
+/** UDP port of VXLAN inside the tunnel. Its socket is in the fabric, so it does not concern the host. */
+export const TUNNELLED_PORT = 4_789;
 
 /** One end of the link between the host's namespace and the fabric. No packet leaves the node with its addresses. */
 export interface UplinkEnd {
@@ -38,13 +44,20 @@ export const LINK_PREFIXES = { external: "se", internal: "si" } as const;
 /** The protocol number that distinguishes these routes from those of other programs. */
 export const ROUTE_ORIGIN = "proto 83";
 
-/** The VXLAN interface of an overlay, which leads to the other nodes. */
-export function vxlanOf(vni: number): string {
-  return `${VXLAN_PREFIX}${vni}`;
+/** How packets travel to another node. */
+export type Transport = "tunnel" | "plain";
+
+/** The VXLAN interface of an overlay that leads to the nodes with this transport. */
+export function vxlanOf(vni: number, transport: Transport): string {
+  return `${VXLAN_PREFIX}${vni}${transport === "tunnel" ? TUNNELLED_SUFFIX : ""}`;
 }
 
 export function isVxlan(name: string): boolean {
-  return /^ovvx\d+$/.test(name);
+  return new RegExp(`^${VXLAN_PREFIX}\\d+${TUNNELLED_SUFFIX}?$`).test(name);
+}
+
+export function transportOf(vxlan: string): Transport {
+  return vxlan.endsWith(TUNNELLED_SUFFIX) ? "tunnel" : "plain";
 }
 
 export function isTaskLink(name: string): boolean {

@@ -5,15 +5,15 @@ import type { OverlaysInUse } from "./reconciler.ts";
 
 export class OverlayCopies {
   readonly #nodeId: string;
-  readonly #hasRelay: boolean;
+  #switched: ReadonlySet<string>;
   /** By network id. */
   readonly #copies = new Map<string, OverlayCopy>();
   readonly #inUse = new Map<string, LocalOverlay>();
 
-  /** @param hasRelay whether this node can relay packets */
-  constructor(nodeId: string, hasRelay: boolean) {
+  /** @param switched the nodes that have switched to the tunnel, see `localOverlay` */
+  constructor(nodeId: string, switched: ReadonlySet<string>) {
     this.#nodeId = nodeId;
-    this.#hasRelay = hasRelay;
+    this.#switched = switched;
   }
 
   get inUse(): OverlaysInUse {
@@ -29,9 +29,16 @@ export class OverlayCopies {
       this.#use(networkId, known);
       return changed;
     }
-    const copy = map && new OverlayCopy(map, this.#nodeId, this.#hasRelay);
+    const copy = map && new OverlayCopy(map, this.#nodeId, this.#switched);
     this.#use(networkId, copy);
     return { before: known?.local ?? null, after: copy?.local ?? null, isOfNodes: true };
+  }
+
+  /** Replaces the nodes that have switched to the tunnel. The caller then has to compare all overlays with the kernel. */
+  useSwitched(switched: ReadonlySet<string>): void {
+    this.#switched = switched;
+    for (const [networkId, { map }] of this.#inUse)
+      this.#use(networkId, new OverlayCopy(map, this.#nodeId, switched));
   }
 
   clear(): void {

@@ -20,11 +20,6 @@ export interface ChangedOverlay {
   readonly isOfNodes: boolean;
 }
 
-/** Whether a change may alter the set of nodes with which this one exchanges encrypted packets. */
-export function concernsEncryption({ before, after, isOfNodes }: ChangedOverlay): boolean {
-  return isOfNodes && Boolean(before?.isRelayed || after?.isRelayed);
-}
-
 /** Ids of the items of a part. */
 interface Selection {
   readonly nodes: ReadonlySet<string>;
@@ -38,7 +33,7 @@ interface Selection {
  */
 export class OverlayCopy {
   readonly #nodeId: string;
-  readonly #hasRelay: boolean;
+  readonly #switched: ReadonlySet<string> | undefined;
   readonly #nodes: Map<string, OverlayNode>;
   readonly #tasks: Map<string, OverlayTask>;
   readonly #services: Map<string, OverlayService>;
@@ -48,10 +43,10 @@ export class OverlayCopy {
   );
   #local: LocalOverlay | null;
 
-  /** @param hasRelay whether this node can relay packets */
-  constructor(map: Overlay, nodeId: string, hasRelay = false) {
+  /** @param switched see {@link localOverlay} */
+  constructor(map: Overlay, nodeId: string, switched?: ReadonlySet<string>) {
     this.#nodeId = nodeId;
-    this.#hasRelay = hasRelay;
+    this.#switched = switched;
     this.#nodes = new Map(map.nodes);
     this.#tasks = new Map(map.tasks);
     this.#services = new Map(map.services);
@@ -74,7 +69,7 @@ export class OverlayCopy {
   /** Whether the overlay's MTU is unchanged. A new MTU affects all entries, so it requires a new copy. */
   keepsMtu(map: Overlay, { changes }: OverlayDelta): boolean {
     if (!changes.some(({ item }) => item === "node")) return true;
-    return localOverlay(map, this.#nodeId, this.#hasRelay)?.peersMtu === this.#local?.peersMtu;
+    return localOverlay(map, this.#nodeId, this.#switched)?.peersMtu === this.#local?.peersMtu;
   }
 
   /** Copies the items listed in `changes` from the original. */
@@ -98,7 +93,7 @@ export class OverlayCopy {
 
   #view({ network }: Overlay): LocalOverlay | null {
     const copy = { network, nodes: this.#nodes, tasks: this.#tasks, services: this.#services };
-    return localOverlay(copy, this.#nodeId, this.#hasRelay);
+    return localOverlay(copy, this.#nodeId, this.#switched);
   }
 
   #index(id: string, before: OverlayTask | undefined, after: OverlayTask | undefined): void {

@@ -9,9 +9,6 @@ import { ConnectionDrain } from "./conntrack/connection-drain.ts";
 import { Conntrack } from "./conntrack/conntrack.ts";
 import { DeviceReconciler } from "./devices/device-reconciler.ts";
 import { Uplink } from "./devices/uplink.ts";
-import { EspReconciler } from "./encryption/esp-reconciler.ts";
-import type { RelayTls } from "./encryption/relay-process.ts";
-import { RelayReconciler } from "./encryption/relay-reconciler.ts";
 import type { Family } from "./family.ts";
 import { IptablesRules } from "./iptables.ts";
 import { KernelEvents } from "./kernel-events.ts";
@@ -24,6 +21,8 @@ import type { ComparingReconciler, Reconciler } from "./reconciler.ts";
 import { RelayedPorts } from "./relayed-ports.ts";
 import { TaskLinks } from "./task-links.ts";
 import { Tools } from "./tools.ts";
+import { Tunnel } from "./tunnel/tunnel.ts";
+import type { WireGuard } from "./tunnel/wireguard.ts";
 
 export interface PartsModules extends BaseModules {
   /** Tools that run in the host's namespace; on a rootless node, that is the one in its user namespace. */
@@ -31,8 +30,7 @@ export interface PartsModules extends BaseModules {
   /** The IP versions that the host supports. */
   readonly families: readonly Family[];
   readonly client: FabricClient;
-  /** The node's certificate, for encrypted overlays. @default none: it has no such overlays */
-  readonly tls?: RelayTls | undefined;
+  readonly wireguard: WireGuard;
   /**
    * Connects the host's namespace with the node's network, on a rootless node. Clients do not reach the kernel's rules
    * there, so swarmd relays all published ports. @default they are the same
@@ -42,28 +40,21 @@ export interface PartsModules extends BaseModules {
 
 export interface HostPartsOptions {
   readonly nodeId: string;
-  readonly hasEsp: boolean;
   readonly troubles: PortTroubles;
   /** The present fabric. */
   readonly fabric: () => Fabric | undefined;
-  readonly mtuOf: (overlay: LocalOverlay) => number;
-  readonly onLost: () => void;
 }
 
 /** The reconcilers that need no fabric. */
 export class HostParts {
-  readonly esp: EspReconciler;
   readonly relayed: RelayedPorts;
-  /** These come first, so that no interface can send traffic before its encryption is set up. */
+  /** Connect the host's namespace with the other nodes. */
   readonly underlay: readonly Reconciler[];
   readonly rules: readonly ComparingReconciler[];
   readonly ports: readonly Reconciler[];
 
-  constructor(
-    { nodeId, hasEsp, troubles, fabric, mtuOf, onLost }: HostPartsOptions,
-    modules: PartsModules,
-  ) {
-    const { tools, clock, log, tls, families, outside } = modules;
+  constructor({ nodeId, troubles, fabric }: HostPartsOptions, modules: PartsModules) {
+    const { tools, clock, log, families, outside } = modules;
     const sockets = (): Sockets => {
       const found = fabric()?.sockets;
       if (!found) throw unavailable("no overlay is in use here");
@@ -75,12 +66,7 @@ export class HostParts {
     };
     const holder = outside ? undefined : new PortHolder(tools, troubles, log);
     this.relayed = new RelayedPorts(nodeId, holder, { ...modules, upstream, troubles });
-    this.esp = new EspReconciler(tools, hasEsp);
-    this.underlay = [
-      ...(outside ? [outside] : []),
-      this.esp,
-      new RelayReconciler({ tools, clock, log, tls, mtuOf, onLost }),
-    ];
+    this.underlay = outside ? [outside] : [];
     this.rules = [
       ...families.map((family) => new RuleReconciler(HOST_TABLE, family, tools.enter, clock)),
       ...families.map((family) => new IptablesRules(tools, family)),
@@ -96,6 +82,7 @@ export class HostParts {
 export class FabricParts {
   readonly fabric: Fabric;
   readonly tools: Tools;
+  readonly tunnel: Tunnel;
   readonly devices: DeviceReconciler;
   readonly names: NamesReconciler;
   readonly conntrack: Conntrack;
@@ -110,18 +97,26 @@ export class FabricParts {
   constructor(
     fabric: Fabric,
     host: HostParts,
-    { tools, families, clock, log, client }: PartsModules,
+    { tools, families, clock, log, client, wireguard }: PartsModules,
   ) {
     const { enter, file } = fabric;
     this.fabric = fabric;
     this.tools = new Tools(clock, enter);
     this.events = new KernelEvents({ fabric: enter, host: tools.enter }, clock, log);
+    this.tunnel = new Tunnel({
+      host: tools,
+      fabric: this.tools,
+      fabricFile: file,
+      wireguard,
+      clock,
+    });
     this.devices = new DeviceReconciler(tools, this.tools, file);
     this.conntrack = new Conntrack({ fabric: enter, host: tools.enter }, families, clock, log);
     this.drain = new ConnectionDrain({ clock, log, families, tools: new Tools(clock, enter) });
     const mtuOf = (overlay: LocalOverlay): number => this.devices.mtuOf(overlay);
     // The uplink turns forwarding on, so it comes after the rules that keep the overlays apart.
     const paths = [
+      this.tunnel,
       this.devices,
       ...families.map((family) => new RuleReconciler(FABRIC_TABLE, family, enter, clock)),
       new Uplink(tools, this.tools, file),

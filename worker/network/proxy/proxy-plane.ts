@@ -112,8 +112,6 @@ export class ProxyPlane implements DataPlane {
     return Promise.resolve({ ...NOTHING_FOUND, lacks: this.#options.lacks });
   }
 
-  useKeys(): void {}
-
   /** No other program can change what the proxy does. */
   review(): void {}
 

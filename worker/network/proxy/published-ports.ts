@@ -1,12 +1,14 @@
 import { BlockList, isIP, isIPv4 } from "node:net";
 import { groupBy } from "../../../lib/group-by.ts";
+import { encryptionOf } from "../../../model/overlay.ts";
 import { isRestricted } from "../../../model/restricted-ports.ts";
-import type {
-  ClientPolicyProxyProtocol,
-  OverlayNode,
-  OverlayTask,
-  PortConfig,
-  PortProtocol,
+import {
+  OverlayEncryption,
+  type ClientPolicyProxyProtocol,
+  type OverlayNode,
+  type OverlayTask,
+  type PortConfig,
+  type PortProtocol,
 } from "../../../proto/generated.ts";
 import { portName } from "../../../model/port-name.ts";
 import { assignBuckets } from "../client-buckets.ts";
@@ -69,6 +71,7 @@ export function publishedPorts(
   const allServing = [...ingress.tasks.values()].filter(({ serves }) => serves);
   const serving = groupBy(allServing, ({ serviceId }) => serviceId);
   const isAlone = isLoopback(ingress.nodes.get(nodeId)?.underlay ?? "");
+  const mustEncrypt = encryptionOf(ingress.network) === OverlayEncryption.REQUIRED;
   const ports = new Map<string, PublishedPort>();
   const hostsOf = addressFinder(interfaces);
   for (const service of ingress.services.values()) {
@@ -102,6 +105,8 @@ export function publishedPorts(
         if (hasEnded(task)) continue;
         // Another machine's loopback address would reach unrelated programs on this one.
         if (isLoopback(node.underlay) && !isAlone) continue;
+        // The proxy does not encrypt, so it may then forward only within this machine.
+        if (mustEncrypt && !isHere && !isLoopback(node.underlay)) continue;
         const at = own?.publishedPort ?? port;
         const mayReturn = isStandIn && at === port;
         const isCountedThere = own === undefined;

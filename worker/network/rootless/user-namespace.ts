@@ -51,7 +51,7 @@ export function enterKeeper(keeper: number): readonly string[] {
 }
 
 export interface UplinkOptions {
-  /** The UDP port of VXLAN; the relay for encrypted overlays has the next TCP port. */
+  /** The UDP port of VXLAN; WireGuard has the next one. */
   readonly vxlanPort: number;
   readonly underlay: Underlay;
 }
@@ -109,8 +109,8 @@ export class UserNamespace {
       `--ns-ifname=${UPLINK}`,
       `--mtu=${underlay.mtu}`,
       ...(underlay.isLocal ? [`--interface=${underlay.device}`] : []),
-      `--tcp-ports=${vxlanPort + 1}`,
-      `--udp-ports=${vxlanPort}`,
+      "--tcp-ports=none",
+      `--udp-ports=${vxlanPort},${vxlanPort + 1}`,
       "--tcp-ns=none",
       "--udp-ns=none",
       this.#log,

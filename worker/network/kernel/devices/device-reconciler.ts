@@ -1,12 +1,19 @@
 import { unavailable } from "../../../../lib/errors.ts";
 import type { Difference } from "../difference.ts";
 import type { LocalOverlay } from "../local-overlay.ts";
+import { transportOf, VXLAN_PREFIX } from "../names.ts";
 import type { ChangedOverlays, ComparingReconciler, OverlaysInUse } from "../reconciler.ts";
 import type { Tools } from "../tools.ts";
 import { planDevices, textOf, type DevicePlan } from "./device-plan.ts";
-import { mtuOf, wantedVxlan, type Devices, type Underlay } from "./devices.ts";
+import { mtuOf, wantedVxlans, type Devices, type Underlay } from "./devices.ts";
 import { readDevices } from "./kernel-state.ts";
 import { NO_HOST_STATE, readHostState, underlayOf } from "./underlay.ts";
+
+/**
+ * Two nodes do not switch to the tunnel at the same moment, so packets may arrive on either interface of an overlay. The
+ * sending node has already checked their source.
+ */
+const LOOSE_SOURCE_CHECK = `for file in /proc/sys/net/ipv4/conf/${VXLAN_PREFIX}*/rp_filter; do echo 2 >"$file"; done`;
 
 /** Keeps the VXLAN interfaces in the fabric, with their addresses, routes, neighbour entries and forwarding entries. */
 export class DeviceReconciler implements ComparingReconciler {
@@ -65,20 +72,24 @@ export class DeviceReconciler implements ComparingReconciler {
 
   #wanted(overlays: Iterable<LocalOverlay>): Devices {
     return new Map(
-      [...overlays].map((one) => [one.vxlan, wantedVxlan(one, this.underlay(one.underlay))]),
+      [...overlays].flatMap((one) => [...wantedVxlans(one, this.underlay(one.underlay))]),
     );
   }
 
   /** A line that fails does not stop the others. */
   async #apply({ deleted, created, ip, bridge }: DevicePlan): Promise<void> {
+    const { plain = [], tunnel: tunnelled = [] } = Object.groupBy(created, ([name]) =>
+      transportOf(name),
+    );
     const steps = [
       [this.#fabric, "ip", deleted.map((name) => `link del ${name}`)],
-      // An interface created from the host keeps its UDP socket in the host's namespace.
+      // An interface keeps its UDP socket in the namespace from which it was created.
       [
         this.#host,
         "ip",
-        created.map(([name, made]) => `link add ${name} netns ${this.#fabricFile} ${made}`),
+        plain.map(([name, made]) => `link add ${name} netns ${this.#fabricFile} ${made}`),
       ],
+      [this.#fabric, "ip", tunnelled.map(([name, made]) => `link add ${name} ${made}`)],
       [this.#fabric, "ip", ip],
       [this.#fabric, "bridge", bridge],
     ] as const;
@@ -92,6 +103,9 @@ export class DeviceReconciler implements ComparingReconciler {
       );
       if (failure !== null) failures.push(`${program}: ${failure}`);
     }
+    const hasTunnelled = this.#settings.keys().some((name) => transportOf(name) === "tunnel");
+    if (created.length > 0 && hasTunnelled)
+      await this.#fabric.try("sh", ["-c", LOOSE_SOURCE_CHECK]);
     if (failures.length > 0) throw unavailable(failures.join("; "));
   }
 }

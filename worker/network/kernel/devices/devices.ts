@@ -1,8 +1,8 @@
 import { isIPv4, isIPv6 } from "node:net";
 import { isAddressIn, parseSubnet, sizeOf, subnetText } from "../../../../lib/subnet.ts";
 import { MTU_OPTION } from "../../../../model/overlay.ts";
-import { relayDestination } from "../encryption/relay-path.ts";
 import type { LocalOverlay, Peer } from "../local-overlay.ts";
+import { TUNNEL, TUNNELLED_PORT, vxlanOf, type Transport } from "../names.ts";
 
 /**
  * A VXLAN interface with everything that belongs to it. It is built both from the maps and from the kernel's state, and
@@ -17,7 +17,7 @@ export interface Device {
   readonly addresses: ReadonlySet<string>;
   /** MAC by IP address. */
   readonly neighbours: ReadonlyMap<string, string>;
-  /** Forwarding entries, by MAC: the address of the node or the relay, and the port if it differs. */
+  /** Forwarding entries, by MAC: the address of the node, and the interface if it is the tunnel. */
   readonly forwarding: ReadonlyMap<string, string>;
   /** Routes through the interface, by destination: the source address (the node's own), and the MTU if set. */
   readonly routes: ReadonlyMap<string, string>;
@@ -36,23 +36,22 @@ export interface Underlay {
 
 /** Bytes that VXLAN adds to a packet: Ethernet, IP, UDP and VXLAN headers. The header of IPv6 is longer. */
 const VXLAN_OVERHEAD = { ipv4: 50, ipv6: 70 };
-/** Bytes that ESP adds to a packet: header, IV, at most 3 for alignment, trailer and checksum (RFC 4106). */
-const ESP_OVERHEAD = 8 + 8 + 3 + 2 + 16;
+/** Bytes that WireGuard adds to a packet: IP, UDP and its own headers, the authentication tag, and at most 15 of padding. */
+const TUNNEL_OVERHEAD = { ipv4: 75, ipv6: 95 };
 
 /** Linux turns IPv6 off on an interface with a smaller MTU (RFC 8200 §5). */
 const IPV6_MTU_MIN = 1_280;
 /** The largest packet that any overlay carries unfragmented over links with that MTU. */
-export const NARROW_MTU = IPV6_MTU_MIN - VXLAN_OVERHEAD.ipv6 - ESP_OVERHEAD;
+export const NARROW_MTU = IPV6_MTU_MIN - VXLAN_OVERHEAD.ipv4 - TUNNEL_OVERHEAD.ipv6;
 
 /** By interface name. */
 export type Devices = ReadonlyMap<string, Device>;
 
-/** Parameters of a VXLAN interface that accepts packets without UDP checksums over IPv6. */
-export const NO_IPV6_CHECKSUM = "udp6zerocsumrx";
-
-/** Bytes that an overlay adds to a packet between two nodes. */
-export function overheadOf({ underlay, isEncrypted }: LocalOverlay): number {
-  return VXLAN_OVERHEAD[isIPv6(underlay) ? "ipv6" : "ipv4"] + (isEncrypted ? ESP_OVERHEAD : 0);
+/** Bytes that an overlay adds to a packet between two nodes. Inside the tunnel, VXLAN always uses IPv4. */
+export function overheadOf({ underlay, transports }: LocalOverlay): number {
+  const version = isIPv6(underlay) ? "ipv6" : "ipv4";
+  if (!transports.includes("tunnel")) return VXLAN_OVERHEAD[version];
+  return VXLAN_OVERHEAD.ipv4 + TUNNEL_OVERHEAD[version];
 }
 
 /**
@@ -79,39 +78,83 @@ function leastMtuOf({ map }: LocalOverlay): number {
   return map.network.subnets.some((subnet) => subnet.includes(":")) ? IPV6_MTU_MIN : 0;
 }
 
-/** The VXLAN interface of an overlay, as it should be configured. It has the node's own addresses. */
-export function wantedVxlan(overlay: LocalOverlay, way: Underlay): Device {
-  const { map, vni, vxlanPort, underlay, peers, mac, address, cidr, ipv6Cidr } = overlay;
+/** The VXLAN interfaces of an overlay, as they should be configured. Each has the node's own addresses. */
+export function wantedVxlans(overlay: LocalOverlay, way: Underlay): Devices {
+  const { vni, transports, mac, cidr, ipv6Cidr } = overlay;
+  const remote = remoteAddresses(overlay);
+  const common = {
+    settings: `address ${mac} mtu ${mtuOf(overlay, way)} group ${vni} up`,
+    addresses: new Set([cidr, ipv6Cidr].filter(Boolean)),
+    neighbours: new Map([...remote].map(([address, peer]) => [address, peer.mac])),
+  };
+  return new Map(
+    transports.map((transport) => {
+      const routes = new Map([
+        ...(transport === transports.at(-1) ? subnetRoutes(overlay, way) : []),
+        ...(transports.length > 1 ? hostRoutes(overlay, way, remote, transport) : []),
+      ]);
+      const made = madeOf(overlay, way, transport);
+      const forwarding = forwardingOf(overlay, transport);
+      return [vxlanOf(vni, transport), { ...common, made, forwarding, routes }];
+    }),
+  );
+}
+
+/** Inside the tunnel, a node has its address on the overlay. The managers assign that, so no other node can claim it. */
+function madeOf(overlay: LocalOverlay, way: Underlay, transport: Transport): string {
+  const { vni, address, underlay, ports } = overlay;
+  // Without an address, the interface would send to IPv4 addresses.
+  const local = way.isLocal || isIPv6(underlay) ? ` local ${underlay}` : "";
+  const socket =
+    transport === "tunnel"
+      ? ` local ${address} dstport ${TUNNELLED_PORT}`
+      : `${local} dstport ${ports.plain}`;
+  // The inner packets have checksums; RFC 7348 (§5) asks for none in the outer UDP header.
+  return `type vxlan id ${vni}${socket} nolearning noudpcsum`;
+}
+
+/**
+ * An entry for the tunnel names that interface, so its packets are dropped if the tunnel is gone. It exists before the node
+ * has switched, so that no packet is lost then. A node that has switched has no entry for plain packets.
+ */
+function forwardingOf({ peers }: LocalOverlay, transport: Transport): Device["forwarding"] {
+  const entries = new Map<string, string>();
+  for (const { mac, address, underlay, key, transport: used } of peers.values())
+    if (transport === "tunnel" && key !== "") entries.set(mac, `${address} via ${TUNNEL}`);
+    else if (transport === "plain" && used === "plain") entries.set(mac, underlay);
+  return entries;
+}
+
+type Route = readonly [destination: string, settings: string];
+
+/** Routes to the overlay's subnets, besides the one that the kernel adds with the node's address. */
+function subnetRoutes(overlay: LocalOverlay, way: Underlay): readonly Route[] {
+  const { map, address } = overlay;
   const others = map.network.subnets.filter(
     (one) => !one.includes(":") && !isAddressIn(address, [one]),
   );
-  // Without an address, the interface would send to IPv4 addresses.
-  const local = way.isLocal || isIPv6(underlay) ? ` local ${underlay}` : "";
-  // Accepts packets without a UDP checksum (RFC 6935). Interfaces that share a UDP port must agree on this flag,
-  // so it cannot change while any of them exists.
-  const unsummed = overlay.isEncrypted && isIPv6(underlay) ? ` ${NO_IPV6_CHECKSUM}` : "";
-  return {
-    // The inner packets have checksums; RFC 7348 (§5) asks for none in the outer UDP header.
-    made: `type vxlan id ${vni}${local} dstport ${vxlanPort} nolearning noudpcsum${unsummed}`,
-    settings: `address ${mac} mtu ${mtuOf(overlay, way)} group ${vni} up`,
-    addresses: new Set([cidr, ipv6Cidr].filter(Boolean)),
-    neighbours: remoteAddresses(overlay),
-    forwarding: new Map([...peers.values()].map((peer) => [peer.mac, wayTo(peer)])),
-    routes: new Map([
-      ...others.map((subnet) => [subnet, address] as const),
-      ...narrowRoutes(overlay, way),
-    ]),
-  };
+  return [...others.map((subnet) => [subnet, address] as const), ...narrowRoutes(overlay, way)];
+}
+
+/** Where an overlay has two interfaces, a route for each remote address chooses between them. */
+function hostRoutes(
+  overlay: LocalOverlay,
+  way: Underlay,
+  remote: ReadonlyMap<string, Peer>,
+  transport: Transport,
+): readonly Route[] {
+  const mtu = pathMtuOf(overlay, way);
+  const ipv4 = mtu === mtuOf(overlay, way) ? overlay.address : `${overlay.address} mtu ${mtu}`;
+  return [...remote]
+    .filter(([, peer]) => peer.transport === transport)
+    .map(([address]) => [address, isIPv4(address) ? ipv4 : overlay.ipv6]);
 }
 
 /**
  * Limits IPv4 to the overlay's real MTU if its interface has a larger one. Each half of a subnet gets a route, because
  * the kernel already has a route for the whole subnet.
  */
-function narrowRoutes(
-  overlay: LocalOverlay,
-  way: Underlay,
-): readonly (readonly [string, string])[] {
+function narrowRoutes(overlay: LocalOverlay, way: Underlay): readonly Route[] {
   const mtu = pathMtuOf(overlay, way);
   if (mtu === mtuOf(overlay, way)) return [];
   return overlay.map.network.subnets
@@ -124,22 +167,18 @@ function narrowRoutes(
     .map((half) => [half, `${overlay.address} mtu ${mtu}`]);
 }
 
-function wayTo({ underlay, encryption }: Peer): string {
-  return encryption === "relay" ? relayDestination(underlay) : underlay;
-}
-
-/** Addresses on other nodes, each with the MAC of its node. */
-function remoteAddresses(overlay: LocalOverlay): ReadonlyMap<string, string> {
+/** Addresses on other nodes, each with its node. */
+function remoteAddresses(overlay: LocalOverlay): ReadonlyMap<string, Peer> {
   const { map, nodeId, peers, ipv6: own } = overlay;
-  const macs = new Map<string, string>();
-  const put = (address: string, ipv6: string, mac: string): void => {
-    if (isIPv4(address)) macs.set(address, mac);
-    if (own !== "" && ipv6 !== "") macs.set(ipv6, mac);
+  const holders = new Map<string, Peer>();
+  const put = (address: string, ipv6: string, peer: Peer): void => {
+    if (isIPv4(address)) holders.set(address, peer);
+    if (own !== "" && ipv6 !== "") holders.set(ipv6, peer);
   };
-  for (const { address, ipv6, mac } of peers.values()) put(address, ipv6, mac);
+  for (const peer of peers.values()) put(peer.address, peer.ipv6, peer);
   for (const { address, ipv6, nodeId: holder } of map.tasks.values()) {
     const peer = holder === nodeId ? undefined : peers.get(holder);
-    if (peer) put(address, ipv6, peer.mac);
+    if (peer) put(address, ipv6, peer);
   }
-  return macs;
+  return holders;
 }

@@ -3,7 +3,7 @@ import { groupBy } from "../../../../lib/group-by.ts";
 import { isAddressIn } from "../../../../lib/subnet.ts";
 import { isVxlan, ROUTE_ORIGIN } from "../names.ts";
 import type { Tools } from "../tools.ts";
-import { NO_IPV6_CHECKSUM, type Device, type Devices } from "./devices.ts";
+import type { Device, Devices } from "./devices.ts";
 import { showAll, type ShownAddresses } from "./underlay.ts";
 
 /** The used fields of an interface in `ip -json -details`. Some versions print `{}` for filtered interfaces. */
@@ -21,7 +21,6 @@ interface ShownLink {
       readonly port?: number;
       readonly learning?: boolean;
       readonly udp_csum?: boolean;
-      readonly udp_zero_csum6_rx?: boolean;
     };
   };
 }
@@ -30,7 +29,7 @@ interface ShownForwarding {
   readonly mac: string;
   readonly ifname?: string;
   readonly dst?: string;
-  readonly port?: number;
+  readonly viaIf?: string;
 }
 
 /** The VXLAN interfaces of the fabric, as the kernel's tools print them. */
@@ -57,8 +56,8 @@ const SHOW = [
   "link show type vxlan",
   "address show type vxlan",
   "neigh show nud permanent",
-  `route show ${ROUTE_ORIGIN}`,
   // Only with `table all` does one command list both families.
+  `route show table all ${ROUTE_ORIGIN}`,
   "route show table all type unicast proto kernel",
 ];
 
@@ -118,8 +117,8 @@ function isRouted(address: string, bits: number, subnets: KernelState["subnets"]
 /** Forwarding entries: the path to a node, by MAC. */
 function readForwarding(shown: readonly ShownForwarding[]): ReadonlyMap<string, string> {
   const ways = new Map<string, string>();
-  for (const { mac, dst, port } of shown)
-    if (dst) ways.set(mac, port ? `${dst} port ${port}` : dst);
+  for (const { mac, dst, viaIf } of shown)
+    if (dst) ways.set(mac, viaIf ? `${dst} via ${viaIf}` : dst);
   return ways;
 }
 
@@ -135,9 +134,8 @@ function readKind({
   const local = own === "" ? "" : ` local ${own}`;
   const learning = data.learning ? "learning" : "nolearning";
   const checksum = data.udp_csum ? "udpcsum" : "noudpcsum";
-  const unsummed = data.udp_zero_csum6_rx ? ` ${NO_IPV6_CHECKSUM}` : "";
   return {
-    made: `type vxlan id ${data.id}${local} dstport ${data.port} ${learning} ${checksum}${unsummed}`,
+    made: `type vxlan id ${data.id}${local} dstport ${data.port} ${learning} ${checksum}`,
     settings: `address ${address} mtu ${mtu} group ${group} ${flags.includes("UP") ? "up" : "down"}`,
   };
 }

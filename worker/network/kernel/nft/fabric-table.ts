@@ -1,7 +1,15 @@
 import { isNarrow, NARROW_MTU } from "../devices/devices.ts";
 import { IPV4, IPV6, type Family } from "../family.ts";
 import type { LocalOverlay } from "../local-overlay.ts";
-import { FABRIC_END, HOST_END, LINK_PREFIXES, TO_HOST_MARK, VXLAN_PREFIX } from "../names.ts";
+import {
+  FABRIC_END,
+  HOST_END,
+  LINK_PREFIXES,
+  TO_HOST_MARK,
+  TUNNEL,
+  TUNNELLED_PORT,
+  VXLAN_PREFIX,
+} from "../names.ts";
 import { leadsToOwnOnly } from "../../client-policy.ts";
 import { Elements, NO_RULES, PROTOCOLS, type Rules, type Spread } from "./rules.ts";
 import { publishedPorts, serviceSpread, servingTasks } from "./spreads.ts";
@@ -11,6 +19,7 @@ import { refuse, SKIP_MIDSTREAM, type BaseChain, type Table } from "./table.ts";
 const FROM_HOST = "ct mark 1";
 const TO_HOST = "ct mark 2";
 const UPLINK = `"${FABRIC_END.device}"`;
+const NEIGHBOUR_DISCOVERY = "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert }";
 /** Bytes of the IP and TCP headers, which a segment's size does not include. */
 const TCP_HEADERS = { ip: 40, ip6: 60 } as const;
 
@@ -21,6 +30,8 @@ function sets({ addressType: address }: Family): Readonly<Record<string, string>
     "same-overlay": "type devgroup . devgroup;",
     "own-overlay": "type mark . devgroup;",
     subnets: `type ${address} : mark; flags interval;`,
+    // The subnets of all overlays, including ingress.
+    "all-subnets": `type ${address}; flags interval;`,
     // Overlays whose interfaces have a larger MTU than the links between the nodes carry.
     narrow: "type devgroup;",
     // The node's own address on each overlay.
@@ -40,7 +51,7 @@ function sets({ addressType: address }: Family): Readonly<Record<string, string>
   };
 }
 
-/** A packet of an established TCP connection between tasks ends each chain at its first rule, without a lookup. */
+/** A packet of an established TCP connection between tasks ends each chain early, without a lookup. */
 function chains(family: Family): Readonly<Record<string, BaseChain>> {
   const { name: ip } = family;
   const only = (wanted: Family, rule: string): readonly string[] =>
@@ -48,7 +59,19 @@ function chains(family: Family): Readonly<Record<string, BaseChain>> {
   const mayLeave = `iifname "${LINK_PREFIXES.external}*"`;
   const clamp = (side: "iif" | "oif"): string =>
     `tcp flags and syn != 0 ${side}group @narrow ${side}name "${VXLAN_PREFIX}*" tcp option maxseg size set ${NARROW_MTU - TCP_HEADERS[ip]}`;
+  // VXLAN inside the tunnel is IPv4. Untracked, it passes no rule that forwards, so other nodes can send nothing else.
+  const untracked = {
+    "raw-prerouting": {
+      hook: "filter hook prerouting priority -300",
+      rules: [`iifname "${TUNNEL}" notrack`],
+    },
+    "raw-output": {
+      hook: "filter hook output priority -300",
+      rules: [`oifname "${TUNNEL}" notrack`],
+    },
+  };
   return {
+    ...(family === IPV4 && untracked),
     // External addresses may overlap with an overlay's, so a mark selects the route to the host.
     "mangle-prerouting": {
       hook: "filter hook prerouting priority -150",
@@ -91,6 +114,8 @@ function chains(family: Family): Readonly<Record<string, BaseChain>> {
     "filter-forward": {
       hook: "filter hook forward priority 0",
       rules: [
+        // While an overlay's interface is missing, its packets have the default route, and would leave the node unencrypted.
+        `oifname ${UPLINK} meta mark != ${TO_HOST_MARK} ${ip} daddr @all-subnets drop`,
         "ct state established tcp flags and syn == 0 accept",
         // Many paths drop fragments, so TCP must not need them. The kernel never raises a segment size.
         clamp("oif"),
@@ -115,7 +140,10 @@ function chains(family: Family): Readonly<Record<string, BaseChain>> {
     "filter-input": {
       hook: "filter hook input priority 0",
       rules: [
-        ...only(IPV6, "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept"),
+        `udp dport ${TUNNELLED_PORT} iifname "${TUNNEL}" accept`,
+        // A task could otherwise send packets into any overlay.
+        `udp dport ${TUNNELLED_PORT} drop`,
+        ...only(IPV6, `${NEIGHBOUR_DISCOVERY} accept`),
         "ct state established,related accept",
         `iifgroup . ${ip} daddr @gateways accept`,
         'iifname "lo" accept',
@@ -133,9 +161,19 @@ function chains(family: Family): Readonly<Record<string, BaseChain>> {
         ),
         // Traffic between tasks goes through the node on purpose, and no sysctl turns redirects off as for IPv4.
         ...only(IPV6, "icmpv6 type nd-redirect drop"),
+        `oifname != ${UPLINK} accept`,
+        // As in the forward chain: neither the connections that swarmd relays, nor ICMP errors, which quote a packet, may leave.
+        "ct mark != 0 accept",
+        `${ip} saddr ${FABRIC_END[ip]} meta l4proto { 6, 17 } accept`,
+        ...only(IPV6, `${NEIGHBOUR_DISCOVERY} accept`),
+        "drop",
       ],
     },
   };
+}
+
+function subnetsOf({ map }: LocalOverlay, family: Family): readonly string[] {
+  return map.network.subnets.filter((subnet) => subnet.includes(":") === (family === IPV6));
 }
 
 function rulesOf(overlay: LocalOverlay, family: Family): Rules {
@@ -143,6 +181,7 @@ function rulesOf(overlay: LocalOverlay, family: Family): Rules {
   if (address === "") return NO_RULES;
   const elements = new Elements();
   elements.put("gateways", `${overlay.vni} . ${address}`);
+  for (const subnet of subnetsOf(overlay, family)) elements.put("all-subnets", subnet);
   if (isNarrow(overlay)) elements.put("narrow", `${overlay.vni}`);
   const add = overlay.map.network.ingress ? addIngress : addOverlay;
   return { chains: add(overlay, family, elements), elements: elements.sets };
@@ -153,8 +192,7 @@ function addOverlay(overlay: LocalOverlay, family: Family, elements: Elements): 
   const { map, vni, nodeId, peers } = overlay;
   elements.put("same-overlay", `${vni} . ${vni}`);
   elements.put("own-overlay", `${vni} . ${vni}`);
-  for (const subnet of map.network.subnets)
-    if (subnet.includes(":") === (family === IPV6)) elements.put("subnets", subnet, `${vni}`);
+  for (const subnet of subnetsOf(overlay, family)) elements.put("subnets", subnet, `${vni}`);
   for (const task of map.tasks.values()) {
     const address = family.of(task.address, task.ipv6);
     if (address === "") continue;

@@ -5,7 +5,6 @@ import { isRestricted } from "../../../../model/restricted-ports.ts";
 import { PortProtocol } from "../../../../proto/generated.ts";
 import { isRelayed, leadsToOwnOnly } from "../../client-policy.ts";
 import { addressFinder, literalAddresses, oncePerAddresses } from "../../port-addresses.ts";
-import { fromRelay, LOCAL_PORT, toSink } from "../encryption/relay-path.ts";
 import { IPV4, IPV6, type Family } from "../family.ts";
 import type { LocalOverlay } from "../local-overlay.ts";
 import { FABRIC_END, HOST_END } from "../names.ts";
@@ -20,7 +19,6 @@ const OF_TASKS = `{ ${FABRIC}, "docker0", "${GATEWAY_BRIDGE}" }`;
 function sets({ addressType: address }: Family): Readonly<Record<string, string>> {
   return {
     "vxlan-ports": "type inet_service;",
-    "encrypted-ports": "type inet_service;",
     peers: `type ${address};`,
     // Published ports with a serving task, and those without one, whose clients are refused.
     forwarded: "type inet_proto . inet_service;",
@@ -41,7 +39,6 @@ function chains(family: Family): Readonly<Record<string, BaseChain>> {
   const toPort = "fib daddr type local meta l4proto . th dport";
   const forward = `${toPort} @forwarded dnat to ${FABRIC_END[ip]}`;
   const forwardAt = `${ip} daddr . meta l4proto . th dport @forwarded-at fib daddr type local dnat to ${FABRIC_END[ip]}`;
-  const isPlain = "udp dport != @encrypted-ports";
   const isFromPeer = `udp dport @vxlan-ports ${ip} saddr @peers`;
   return {
     "raw-prerouting": {
@@ -49,7 +46,6 @@ function chains(family: Family): Readonly<Record<string, BaseChain>> {
       rules: [
         // Otherwise each connection between two tasks would use two more conntrack entries.
         `${isFromPeer} iifname != ${OF_TASKS} notrack accept`,
-        `${fromRelay(family)} iifname "lo" accept`,
         // The fabric's link has `route_localnet`, for replies to clients at 127.0.0.1.
         `${ip} daddr ${loopback} iifname != "lo" drop`,
       ],
@@ -83,16 +79,6 @@ function chains(family: Family): Readonly<Record<string, BaseChain>> {
         `${ip} saddr ${FABRIC_END[ip]} masquerade`,
       ],
     },
-    "filter-output": {
-      hook: "filter hook output priority -5",
-      rules: [
-        `${isPlain} udp dport != ${LOCAL_PORT} accept`,
-        `${fromRelay(family)} accept`,
-        // Encrypted overlay traffic never leaves the node in plain text, whatever else is misconfigured.
-        "udp dport @encrypted-ports rt ipsec missing drop",
-        `${toSink(family)} oifname != "lo" drop`,
-      ],
-    },
     "filter-forward": {
       hook: "filter hook forward priority -5",
       rules: [
@@ -107,10 +93,7 @@ function chains(family: Family): Readonly<Record<string, BaseChain>> {
       hook: "filter hook input priority -5",
       rules: [
         // A task can spoof a node's address.
-        `${isPlain} ${isFromPeer} iifname != ${OF_TASKS} accept`,
-        `meta ipsec exists ${isFromPeer} accept`,
-        `${fromRelay(family)} iifname "lo" accept`,
-        "udp dport @encrypted-ports drop",
+        `${isFromPeer} iifname != ${OF_TASKS} accept`,
         "udp dport @vxlan-ports drop",
         ...refuse(`ct state new ${toPort} @refused`),
       ],
@@ -149,13 +132,13 @@ function rulesOf(overlay: LocalOverlay, family: Family): Rules {
   return { ...NO_RULES, elements: elements.sets };
 }
 
-/** The nodes that may send VXLAN packets, and the ports for them. They are in the table of the nodes' own addresses. */
+/** The nodes that may send unencrypted VXLAN packets, and the ports for them. They are in the table of the nodes' own addresses. */
 function commonRules(overlays: Iterable<LocalOverlay>, family: Family): Rules {
   const elements = new Elements();
-  for (const { vxlanPort, isEncrypted, peers, underlay: own } of overlays) {
+  for (const { ports, transports, peers, underlay: own } of overlays) {
     if (isIPv6(own) !== (family === IPV6)) continue;
-    elements.put("vxlan-ports", `${vxlanPort}`);
-    if (isEncrypted) elements.put("encrypted-ports", `${vxlanPort}`);
+    elements.put("vxlan-ports", `${ports.plain}`);
+    if (!transports.includes("plain")) continue;
     for (const { underlay } of peers.values()) elements.put("peers", underlay);
   }
   return { ...NO_RULES, elements: elements.sets };

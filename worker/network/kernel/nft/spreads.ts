@@ -88,10 +88,10 @@ function spreadOf(
 
 /**
  * Backend of a published port: the task's address on the overlay, or a port of its node if that has no overlays.
- * Undefined if the task cannot be reached.
+ * The latter is unencrypted. Undefined if the task cannot be reached.
  */
 export function portBackend(
-  { map }: LocalOverlay,
+  { map, transports }: LocalOverlay,
   task: OverlayTask,
   port: PortConfig,
   family: Family = IPV4,
@@ -104,6 +104,7 @@ export function portBackend(
     const host = family.of(task.address, task.ipv6);
     return host === "" ? undefined : { host, port: targetPort };
   }
+  if (!transports.includes("plain")) return undefined;
   const own = task.nodePorts.find(
     (one) => one.protocol === protocol && one.targetPort === targetPort,
   );
