@@ -14,7 +14,7 @@ import type { BenchModules } from "./suite.ts";
 const ROOT = join(import.meta.dirname, "..");
 
 /** The built checkout of a commit. It is kept for later runs. */
-function checkoutOf(commit: string, say: BenchModules["say"]): string {
+export function checkoutOf(commit: string, say: BenchModules["say"]): string {
   const ask = ["rev-parse", "--verify", "--end-of-options", `${commit}^{commit}`];
   const id = execFileSync("git", ask, { cwd: ROOT, encoding: "utf8" }).trim();
   const cache = join(process.env["XDG_CACHE_HOME"] || join(homedir(), ".cache"), "skep-bench");

@@ -17,6 +17,7 @@ import { parseCommandLine } from "./options.ts";
 import { healthSuite } from "./health.ts";
 import { metricsSuite } from "./metrics.ts";
 import { networksSuite } from "./networks/suite.ts";
+import { tunnelSuite } from "./networks/tunnel.ts";
 import { nomadSuite } from "./nomad/suite.ts";
 import { orchestratorSuite } from "./orchestrator/suite.ts";
 import { pageSuite } from "./page.ts";
@@ -56,6 +57,7 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["data", dataSuite],
   ["sets", setsSuite],
   ["networks", networksSuite],
+  ["tunnel", tunnelSuite],
   ["https", httpsSuite],
   ["stacks", stacksSuite],
   ["deployments", deploymentsSuite],

@@ -153,8 +153,7 @@ describe("the gate and the release tests", () => {
   after(() => rmSync(home, { recursive: true }));
 
   it("run every test file, and name none that is missing, of which mocha would only warn", () => {
-    // test/esp/run.sh starts mocha for this one, in QEMU.
-    const named = new Set([...gate, ...release, ...soak, "test/esp/esp.test.ts"]);
+    const named = new Set([...gate, ...release, ...soak]);
     const present = readdirSync(join(ROOT, "test"), { recursive: true, encoding: "utf8" })
       .filter((file) => file.endsWith(".test.ts"))
       .map((file) => `test/${file}`);

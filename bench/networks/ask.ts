@@ -5,7 +5,7 @@ import { IS_EMULATED } from "./turns.ts";
 /** The default port of iperf3. */
 export const STREAM_PORT = 5201;
 /** Length of a throughput measurement. */
-export const STREAM_SECONDS = IS_EMULATED ? 1 : 3;
+const STREAM_SECONDS = IS_EMULATED ? 1 : 3;
 /** Timeout for a target that does not answer, in seconds. */
 const PROBE_LIMIT = "20";
 

@@ -6,7 +6,6 @@ import { Asker, STREAM_PORT } from "./ask.ts";
 import { PORT, type ClientLoad } from "./programs/protocol.ts";
 
 const NETWORK = "bench";
-const ENCRYPTED_NETWORK = "bench-encrypted";
 const SCRIPTS = "/app";
 const SERVER = ["sh", "-c", `iperf3 --server --daemon; exec node ${SCRIPTS}/server.js`];
 const CLIENT = ["sh", "-c", 'trap "exit 0" TERM; sleep 1000000 & wait'];
@@ -43,33 +42,25 @@ export class OverlayPair {
   readonly virtual: Target;
   /** The published port on the manager's host. */
   readonly published: Target;
-  /** Address of the server's task on the encrypted overlay, if there is one. */
-  readonly encrypted: Target;
 
   readonly side: Side;
 
   private constructor(
     { inside, side }: Pick<OverlayPair, "inside" | "side">,
-    hosts: Readonly<Record<"task" | "virtual" | "node" | "encrypted", string>>,
+    hosts: Readonly<Record<"task" | "virtual" | "node", string>>,
   ) {
     this.inside = inside;
     this.side = side;
     this.task = { host: hosts.task, port: PORT };
     this.virtual = { host: hosts.virtual, port: PORT };
-    this.encrypted = { host: hosts.encrypted, port: PORT };
     this.published = { host: hosts.node, port: PORT };
   }
 
-  /** @param place address of the manager's host, and whether the tasks are on an encrypted overlay too */
-  static async form(
-    side: Side,
-    { node, isEncrypted }: { readonly node: string; readonly isEncrypted: boolean },
-    { signal }: BenchModules,
-  ): Promise<OverlayPair> {
+  /** @param node address of the manager's host */
+  static async form(side: Side, node: string, { signal }: BenchModules): Promise<OverlayPair> {
     const { client } = side.swarm;
     const id = await createOverlay(side, NETWORK);
     const ids = [id];
-    if (isEncrypted) ids.push(await createOverlay(side, ENCRYPTED_NETWORK, { encrypted: "" }));
     const server = await runOn(side, "worker", { name: "server", ids, command: SERVER }, signal);
     const asker = await runOn(side, "manager", { name: "client", ids, command: CLIENT }, signal);
     const { Endpoint } = (await client.call("GET", "/services/server")) as ServiceInfo;
@@ -86,7 +77,6 @@ export class OverlayPair {
         task: withoutPrefix(addressOn(id)),
         virtual: withoutPrefix(service?.Addr),
         node,
-        encrypted: withoutPrefix(addressOn(ids[1])),
       },
     );
     const isUp = async (): Promise<true | undefined> =>
@@ -97,12 +87,8 @@ export class OverlayPair {
 }
 
 /** Creates an overlay and returns its id. */
-export async function createOverlay(
-  { swarm }: Side,
-  name: string,
-  options: object = {},
-): Promise<string> {
-  const body = { Name: name, Driver: "overlay", Options: options };
+export async function createOverlay({ swarm }: Side, name: string): Promise<string> {
+  const body = { Name: name, Driver: "overlay" };
   return ((await swarm.client.call("POST", "/networks/create", body)) as { readonly Id: string })
     .Id;
 }

@@ -13,6 +13,7 @@ import { FabricClient } from "../../worker/network/fabric/fabric-client.ts";
 import { Detached } from "../../worker/network/keeper.ts";
 import { IPV4, IPV6 } from "../../worker/network/kernel/family.ts";
 import { KernelPlane } from "../../worker/network/kernel/kernel-plane.ts";
+import { WireGuard } from "../../worker/network/kernel/tunnel/wireguard.ts";
 import { Tools } from "../../worker/network/kernel/tools.ts";
 import type { Overlay, OverlayDelta } from "../../worker/network/overlays.ts";
 import { cpuSeconds } from "../cpu-time.ts";
@@ -69,14 +70,19 @@ async function measure(shape: Shape, rounds: number, dir: string): Promise<Progr
   for (let round = 0; round < rounds; round++) {
     const client = new FabricClient({ dir, hasEngine: false, userNamespace: 0 }, systemClock);
     await startFabric(client, dir);
+    const log = openLog({ level: "warn", format: "text" });
+    const modules = {
+      clock: systemClock,
+      random: systemRandom,
+      tools: new Tools(systemClock),
+      log,
+    };
     const plane = new KernelPlane(
       { nodeId: SELF, reconcileMs: NEVER_MS },
       {
-        clock: systemClock,
-        random: systemRandom,
-        tools: new Tools(systemClock),
+        ...modules,
+        wireguard: await WireGuard.open(join(dir, "wireguard"), modules),
         families: [IPV4, IPV6],
-        log: openLog({ level: "warn", format: "text" }),
         client,
         dockerHost: "",
         describe: () => Promise.resolve(make("NodeNetworking")),

@@ -1,9 +1,6 @@
 import { dirname, join } from "node:path";
 import { makeImageTar, scriptsBelow } from "../../test/lab/app/image.ts";
 import { Lan } from "../../test/lab/lan.ts";
-import { encryptionCapabilities } from "../../worker/network/kernel/encryption/capabilities.ts";
-import { IPV4 } from "../../worker/network/kernel/family.ts";
-import { Tools } from "../../worker/network/kernel/tools.ts";
 import { BenchImage, describeEngine, hasEngines } from "../containers/engine.ts";
 import { Side } from "../containers/side.ts";
 import { isInstalled } from "../installed.ts";
@@ -31,8 +28,6 @@ const ALONE: readonly Suite[] = [programSuite, mapCases];
 /** Cases with a server and a client on an overlay, and all cases on hosts, by the prefix of their names. */
 const WITH_PAIRS = ["throughput/", "connections/", "latency/", "publish/", "memory/"];
 const BETWEEN_HOSTS = ["start/", ...WITH_PAIRS];
-/** Cases whose server and client are on an encrypted overlay too. */
-const WITH_ENCRYPTION = ["throughput/encrypted", "memory/"];
 
 /** Overlay networks: Skep compared with Docker's swarm mode, on engines of the same build. */
 export async function networksSuite(
@@ -86,18 +81,9 @@ async function betweenHosts(
   const starts = await overlayStarts({ ours: side, peer: docker }, options, modules);
   if (!WITH_PAIRS.some((part) => wantsAny(options, part))) return starts;
   const [ownNode = "", otherNode = ""] = [own, other].map(({ hosts }) => hosts[0]);
-  const tools = new Tools(modules.clock);
-  const { esp } = await encryptionCapabilities(tools, [IPV4]).finally(() => tools.close());
-  say(esp === "" ? "the kernel has no ESP: Skep encrypts in its relay" : "the kernel has ESP");
-  const isEncrypted = WITH_ENCRYPTION.some((part) => wantsAny(options, part));
   const field: Field = {
-    ours: await OverlayPair.form(side, { node: ownNode, isEncrypted }, modules),
-    // Docker's encrypted overlays need a kernel with ESP.
-    peer: await OverlayPair.form(
-      docker,
-      { node: otherNode, isEncrypted: isEncrypted && esp !== "" },
-      modules,
-    ),
+    ours: await OverlayPair.form(side, ownNode, modules),
+    peer: await OverlayPair.form(docker, otherNode, modules),
     outside: new Asker(outside, [node, script("client")]),
   };
   await letBalancersForward(docker, signal);

@@ -1,9 +1,8 @@
 import { existsSync } from "node:fs";
-import { cpuSeconds } from "../cpu-time.ts";
 import { resultOf, type CaseResult, type Rounds } from "../report.ts";
 import { isWanted, type BenchModules, type BenchOptions } from "../suite.ts";
 import { until } from "../waiting.ts";
-import { STREAM_SECONDS, type Asker } from "./ask.ts";
+import type { Asker } from "./ask.ts";
 import type { OverlayPair, Target } from "./overlay-pair.ts";
 import type { ClientLoad, ClientResult } from "./programs/protocol.ts";
 import { inTurn, IS_EMULATED, list, SYSTEMS, type System } from "./turns.ts";
@@ -86,8 +85,6 @@ export async function traffic(
   const ways = new Set<Way>(["direct", ...streamed, ...asked.flatMap((one) => one.ways)]);
   const routes = await openRoutes(field, ways, modules);
   for (const way of streamed) results.push(await throughput(way, routes, options, modules));
-  if (isWanted(options, "throughput/encrypted"))
-    results.push(...(await encrypted(field, options, modules)));
   for (const question of asked)
     results.push(...(await inTurns(question, routes, options, modules)));
   return results;
@@ -107,43 +104,6 @@ async function throughput(
   const name = STREAMS[way];
   say(`${name}: ${list(found.ours)} Mbit/s; docker ${list(found.peer)}`);
   return resultOf({ case: name, unit: "Mbit/s", better: "higher", ...found });
-}
-
-/**
- * Without ESP in the kernels, this measures the relay, and Docker has no such overlay. Each round also measures Skep's
- * unencrypted overlay.
- */
-async function encrypted(
-  { ours, peer }: Field,
-  { rounds }: BenchOptions,
-  { signal, say }: BenchModules,
-): Promise<readonly CaseResult[]> {
-  const found: Record<System, number[]> = { ours: [], peer: [] };
-  const costs: number[] = [];
-  const seconds: number[] = [];
-  const measure: Readonly<Record<System, () => Promise<number>>> = {
-    async ours() {
-      const plain = await ours.inside.stream(ours.task, signal);
-      const programs = ours.side.pidsOf("swarmd", "fabric", "relay");
-      const before = cpuSeconds(programs);
-      const secret = await ours.inside.stream(ours.encrypted, signal);
-      seconds.push((cpuSeconds(programs) - before) / ((secret * STREAM_SECONDS) / 1_000));
-      costs.push(plain / secret);
-      return secret;
-    },
-    peer: () => peer.inside.stream(peer.encrypted, signal),
-  };
-  const systems: readonly System[] = peer.encrypted.host === "" ? ["ours"] : SYSTEMS;
-  for (let round = 0; round < rounds; round++)
-    for (const system of inTurn(systems, round)) found[system].push(await measure[system]());
-  const name = "throughput/encrypted";
-  say(`${name}: ${list(found.ours)} Mbit/s; docker ${list(found.peer)}`);
-  say(`plain is ${list(costs)} times as fast; ${list(seconds)} s of CPU per Gbit`);
-  return [
-    resultOf({ case: name, unit: "Mbit/s", better: "higher", ...found }),
-    resultOf({ case: `${name}/cost`, unit: "x plain", better: "lower", ours: costs }),
-    resultOf({ case: `${name}/cpu`, unit: "s/Gbit", better: "lower", ours: seconds }),
-  ];
 }
 
 /** A working route to the server of one system. */

@@ -2,7 +2,7 @@
 export const SYSTEMS = ["ours", "peer"] as const;
 export type System = (typeof SYSTEMS)[number];
 
-/** Whether this is the guest of `test/esp/run.sh`, where measuring for a second takes half a minute. */
+/** Whether this is the guest of `test/qemu/run.sh`, where measuring for a second takes half a minute. */
 export const IS_EMULATED = process.env["SKEP_EMULATED"] === "1";
 
 /** The order is reversed in every second round, so that no position has an advantage. */

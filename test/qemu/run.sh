@@ -1,9 +1,9 @@
 #!/usr/bin/env bash
-# Runs esp.test.ts, or the command that is given, under Debian's kernel in QEMU: for machines whose own kernel has no
-# ESP or IPVS. The guest sees this machine's files, keeps what it writes in memory, and has no network.
+# Runs the tests of the tunnel, or the command that is given, under Debian's kernel in QEMU: for machines whose own kernel has
+# no WireGuard or IPVS. The guest sees this machine's files, keeps what it writes in memory, and has no network.
 #
-# The guest's clock advances by a nanosecond for each instruction, and it encrypts with the processor's instructions for
-# AES. So timeouts and speeds depend neither on the emulator nor on this machine's other work.
+# The guest's clock advances by a nanosecond for each instruction. So timeouts and speeds depend neither on the
+# emulator nor on this machine's other work.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 for program in qemu-system-x86_64 busybox depmod; do
@@ -11,7 +11,7 @@ for program in qemu-system-x86_64 busybox depmod; do
     { echo "there is no $program: apt-get install qemu-system-x86 busybox-static kmod" >&2; exit 1; }
 done
 [ $# -gt 0 ] || set -- node_modules/.bin/mocha --no-config --timeout 600000 \
-  --fail-zero test/esp/esp.test.ts
+  --fail-zero test/docker/network/tunnel.test.ts
 scratch=$(mktemp -d)
 trap 'rm -rf "$scratch"' EXIT
 
@@ -47,7 +47,7 @@ ln -s /proc/self/fd /dev/fd
 mount --bind $scratch/kernel/lib/modules /lib/modules
 for directory in /run /tmp; do mount -t tmpfs memory \$directory; done
 # In an emulator, loading them on demand takes longer than a node waits for a tool.
-modprobe -a aesni_intel tun veth bridge vxlan xfrm_user esp4 esp6 gcm ghash_generic ctr seqiv drbg nf_conntrack_netlink \\
+modprobe -a tun veth bridge vxlan wireguard xfrm_user nf_conntrack_netlink \\
   br_netfilter ip_vs ip_vs_rr nft_{chain_nat,compat,ct,fib_ipv4,fib_ipv6,hash,masq,nat,numgen,redir,reject_ipv4,reject_ipv6}
 ip link set lo up
 cd ${PWD@Q} && ${*@Q} </dev/null 2>&1 | cat

@@ -14,7 +14,7 @@ export const LAST_RELEASE = "0.6.0";
 /** The newest release whose nodes and commands are refused. */
 export const REFUSED_RELEASE = "0.5.0";
 
-const COMMITS = { [LAST_RELEASE]: "ec561d13", [REFUSED_RELEASE]: "77811e8f" } as const;
+export const COMMITS = { [LAST_RELEASE]: "ec561d13", [REFUSED_RELEASE]: "77811e8f" } as const;
 
 /** The Node.js for earlier releases, which runs without libatomic. With version 26, their `swarmd` never answers a request that upgrades its connection. */
 export function releaseNode(): string {

@@ -7,7 +7,7 @@ import { rowFor, type Row } from "./table.ts";
 export const TESTS_PER_FILE_MAX = 6;
 
 /** The folders of `test/` that `npm test` leaves out. */
-export const SLOW_FOLDERS = ["docker", "docs/examples", "esp", "package", "soak"];
+export const SLOW_FOLDERS = ["docker", "docs/examples", "package", "soak"];
 
 /** How tests and their harnesses name a built program. */
 const NAMES_BUILD = /(?:ROOT|dirname), "[./]*dist\b|"dist\/cli\//;
