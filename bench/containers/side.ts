@@ -15,7 +15,6 @@ export interface Host {
 const PROGRAMS = {
   swarmd: "/node/main.js",
   fabric: "/fabric-entry.js",
-  relay: "skep-relay",
 } as const;
 
 /** Starts the daemon of one host next to its engine. */

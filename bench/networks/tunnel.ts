@@ -1,4 +1,5 @@
 import { join } from "node:path";
+import { build } from "esbuild";
 import { IMAGE } from "../../test/docker/busybox-image.ts";
 import { swarm } from "../../test/lab/data-lab.ts";
 import { missingForMachines } from "../../test/lab/image.ts";
@@ -31,11 +32,16 @@ export async function tunnelSuite(
 ): Promise<readonly CaseResult[]> {
   const missing = missingForMachines();
   if (missing !== "") throw new Error(missing);
+  const outdir = join(modules.directory, "programs");
+  const entryPoints = ["client", "server"].map((name) =>
+    join(import.meta.dirname, `programs/${name}.ts`),
+  );
+  await build({ entryPoints, outdir, bundle: true, platform: "node", format: "esm" });
   await using labs = new AsyncDisposableStack();
   const open = async (checkout?: string): Promise<Lab> => {
     const lab = labs.adopt(new Lab(), (one) => one.close());
     await lab.open({ managers: 1, workers: 1, timeoutFactor: 5, ...(checkout && { checkout }) });
-    for (const { host } of lab.members) await host.copy([join(import.meta.dirname, "programs")]);
+    for (const { host } of lab.members) await host.copy([outdir]);
     return lab;
   };
   const lab = await open();
@@ -105,12 +111,12 @@ async function byHand(lab: Lab): Promise<Path> {
 }
 
 async function serve(machine: Machine, enter: readonly string[]): Promise<void> {
-  for (const program of ["iperf3 --server", `node ${PROGRAMS}/server.ts`])
+  for (const program of ["iperf3 --server", `node ${PROGRAMS}/server.js`])
     await machine.run(`systemd-run --quiet ${enter.join(" ")} ${program}`);
 }
 
 function askerOn(lab: Lab, enter: readonly string[]): Asker {
-  return new Asker(lab.member("m1").host.command(...enter), ["node", `${PROGRAMS}/client.ts`]);
+  return new Asker(lab.member("m1").host.command(...enter), ["node", `${PROGRAMS}/client.js`]);
 }
 
 /** Proportional set size of Skep's `wireguard-go`; 0 if the kernel has WireGuard. */
