@@ -1,21 +1,38 @@
 import assert from "node:assert/strict";
+import fs from "node:fs";
 import { IMAGE } from "../busybox-image.ts";
 import { APP_IMAGE } from "../../lab/app/app-image.ts";
 import { swarm } from "../../lab/data-lab.ts";
 import { copyPackage } from "../../lab/install-skep.ts";
-import { useLab, type Lab } from "../../lab/lab.ts";
+import { useLab, type Lab, type LabOptions } from "../../lab/lab.ts";
+import type { Machine } from "../../lab/machine.ts";
 import { allAnswered, OverlayLab, WHOAMI_PORT } from "../../lab/overlay-lab.ts";
-import { LAST_RELEASE, useRelease } from "../../system/releases.ts";
+import { Wiretap } from "../../lab/wiretap.ts";
+import { LAST_RELEASE, releaseNode, useRelease } from "../../system/releases.ts";
 import { until } from "../../system/until.ts";
 
 const PORT = 8080;
+/** The leader requires encryption once the nodes have reported no plain traffic for a minute. */
+const SWITCH_MS = 180_000;
 
 interface Versions {
   readonly Components: readonly { readonly Name: string; readonly Version: string }[];
 }
 
+/** The file is replaced, because the programs that run cannot be overwritten. */
+function giveNode(machine: Machine, program: string): void {
+  fs.rmSync(machine.file("/usr/bin/node"));
+  fs.copyFileSync(program, machine.file("/usr/bin/node"));
+}
+
+/** Options of a lab that begins with the last release. */
+function lastRelease(): Pick<LabOptions, "checkout" | "beforeBoot"> {
+  return { checkout: useRelease(), beforeBoot: (machine) => giveNode(machine, releaseNode()) };
+}
+
 async function upgradeMachine(lab: Lab, name: string): Promise<void> {
   const { host, swarmd } = lab.member(name);
+  giveNode(host, process.execPath);
   await copyPackage(host);
   await host.run("swarm install --upgrade");
   await until(`the swarm has heard from the new ${name}`, async () => {
@@ -29,13 +46,22 @@ async function upgradeMachine(lab: Lab, name: string): Promise<void> {
 
 describe(`the upgrade from ${LAST_RELEASE}, with overlays`, function () {
   this.timeout(600_000);
-  const lab = useLab({ managers: 1, workers: 1, image: APP_IMAGE, checkout: useRelease() });
+  const lab = useLab({ managers: 1, workers: 1, image: APP_IMAGE, ...lastRelease() });
   const overlayLab = new OverlayLab(lab);
 
-  it("loses no request while the nodes are upgraded", async () => {
+  it("loses no request while the nodes are upgraded and switch to the tunnel, and sends no encrypted overlay plain", async () => {
     const endpoint = { Ports: [{ TargetPort: WHOAMI_PORT, PublishedPort: PORT }] };
     await overlayLab.network("plain");
     await overlayLab.serve("web", { networks: ["plain"], replicas: 2, endpoint }, 2);
+    await overlayLab.network("secret", { Options: { encrypted: "" } });
+    const vaults = await overlayLab.serve("vault", { networks: ["secret"], isGlobal: true }, 2);
+    await using wiretap = await Wiretap.open(lab.site.lan, ['"service":"(web|vault)"']);
+    /** Asks every task of a service, from one on the first machine. */
+    const askAll = async (name: string): Promise<number | null> => {
+      const script = `for at in $(nslookup -type=a tasks.${name} | sed -n "s/^Address: //p" | grep -v :); do wget -T 2 -qO- $at:${WHOAMI_PORT} || exit; done`;
+      const container = `$(docker ps -qf label=com.docker.swarm.service.name=${name} | head -n 1)`;
+      return (await lab.member("m1").host.try(`docker exec ${container} sh -c '${script}'`)).code;
+    };
     const visits = { count: 100, parallel: 2, everyMs: 10 };
     const targets = lab.members.map(({ swarmd }) => `${swarmd.address}:${PORT}`);
     const tasks = await overlayLab.containers("web", 2);
@@ -46,10 +72,24 @@ describe(`the upgrade from ${LAST_RELEASE}, with overlays`, function () {
       ),
     ];
     try {
-      for (const name of ["w1", "m1"]) await upgradeMachine(lab, name);
+      for (const name of ["w1", "m1"]) {
+        await upgradeMachine(lab, name);
+        await askAll("vault");
+      }
+      const isClosed = async (): Promise<boolean> => {
+        const sockets = await Promise.all(lab.members.map(({ host }) => host.run("ss -Hlun")));
+        return !sockets.join().includes(":4789 ");
+      };
+      await until("the swarm requires encryption", isClosed, SWITCH_MS);
     } finally {
       await Promise.all(visitors.map(allAnswered));
     }
+    assert.deepEqual(await wiretap.take(), ['"service":"web"']);
+    assert.deepEqual([await askAll("web"), await askAll("vault")], [0, 0]);
+    assert.deepEqual(await wiretap.take(), []);
+    const ids = (all: readonly { readonly id: string }[]) => all.map(({ id }) => id).toSorted();
+    assert.deepEqual(ids(await lab.containers("web")), ids(tasks));
+    assert.deepEqual(ids(await lab.containers("vault")), ids(vaults));
     const { code, out } = await lab.member("m1").swarmd.swarm("network", "doctor");
     assert.equal(code, 0, out);
   });
@@ -57,7 +97,7 @@ describe(`the upgrade from ${LAST_RELEASE}, with overlays`, function () {
 
 describe(`the upgrade from ${LAST_RELEASE}, with sidecars and a database in a directory`, function () {
   this.timeout(600_000);
-  const lab = useLab({ managers: 1, workers: 2, checkout: useRelease(), timeoutFactor: 3 });
+  const lab = useLab({ managers: 1, workers: 2, ...lastRelease(), timeoutFactor: 3 });
   const { cluster } = lab;
   const m1 = () => lab.member("m1").host;
   const run = (line: string): Promise<string> => swarm(lab, ...line.split(" "));

@@ -6,11 +6,12 @@ import { firstDay } from "./chapters/first-day.ts";
 import { lostNode } from "./chapters/lost-node.ts";
 import { password } from "./chapters/password.ts";
 import { releases } from "./chapters/releases.ts";
+import { withCapture } from "./chapters/wire.ts";
 import { tell } from "./story.ts";
 
 tell(
   "a shop on three machines",
   3,
-  [firstDay, backups, password, daily, edits, lostNode, releases],
+  [withCapture([firstDay, backups, password, daily, edits, lostNode, releases])],
   disaster,
 );
