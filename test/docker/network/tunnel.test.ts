@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { generateKeyPairSync } from "node:crypto";
+import ipaddr from "ipaddr.js";
 import { OverlayEncryption } from "../../../proto/generated.ts";
 import { macOf } from "../../../worker/network/kernel/names.ts";
 import { findMarked } from "../../../worker/runtime/proc.ts";
@@ -179,6 +180,23 @@ for (const ipv4 of [true, false])
       }
     });
 
+    it("lets no packet of a plain overlay pass for one of an encrypted connection", async () => {
+      const [task, peer] = [swarm.name(secret, 1), fixture.host(0).namespace];
+      const [own, other] = [secret.ipv6(21), secret.ipv6(20)];
+      const hex = (address: string): string =>
+        Buffer.from(ipaddr.parse(address).toByteArray()).toString("hex");
+      const macs = [2, 1].map((last) => macOf(plain.address(last)).replaceAll(":", "")).join("");
+      // A protocol without ports or checksums. IPv6 has no `rp_filter`, so only the fabric's rules can stop it.
+      const answer = `08000000${plain.network.vni.toString(16).padStart(6, "0")}00${macs}86dd600000000004fd40${hex(other)}${hex(own)}c0ffee00`;
+      const open = `import socket; socket.socket(socket.AF_INET6, socket.SOCK_RAW, 253).sendto(b"open", ("${other}", 0))`;
+      await fixture.run(fixture.namespaceOf(task), "python3", "-c", open);
+      const frames = await capture(fixture.namespaceOf(task), async () => {
+        await fixture.run(peer, "python3", "-c", SEND, fixture.host(1).address, "4789", answer);
+        await swarm.answers(secret, 0, 1);
+      });
+      assert.equal(frames.filter((frame) => frame.includes("c0ffee00", "hex")).length, 0);
+    });
+
     it("needs only its own port in a firewall, which the doctor names", async () => {
       const wall = (rule: string): string =>
         `nft 'table inet wall { chain in { type filter hook input priority 0; policy drop; meta l4proto ipv6-icmp accept; ${rule} }; }'`;
@@ -218,6 +236,19 @@ for (const ipv4 of [true, false])
         await swarm.answers(secret, 0, 1);
         assert.equal(await said, "still there");
       });
+
+    it("ends its keepalives after the first handshake", () =>
+      eventually("there is no keepalive", async () =>
+        (await swarm.wg(0, "show", "skep-wg", "persistent-keepalive")).endsWith("\toff\n"),
+      ));
+
+    it("replaces a wireguard-go that hangs", async () => {
+      const found = await findMarked(`${fixture.host(0).settings.dir}/wireguard`);
+      const link = await fixture.inFabric(0, "ip", "-details", "link", "show", "skep-wg");
+      assert.equal(found.length, / wireguard /.test(link) ? 0 : 1);
+      for (const { pid } of found) process.kill(pid, "SIGSTOP");
+      await swarm.answers(secret, 0, 1);
+    });
 
     it("goes on while the data plane restarts, with the same key and session", async () => {
       const state = async (): Promise<readonly string[]> => [

@@ -178,6 +178,11 @@ describe("the plan of an overlay's interfaces", () => {
 });
 
 describe("the plan of the fabric's nft table", () => {
+  it("leads no connection to a task on a node that the tunnel does not reach", () => {
+    const { chains } = overlayRules(seen(web({ options: { encrypted: "" } })));
+    assert.deepEqual(chains.get("service-4097-10.0.1.10")?.backends, ["10.0.1.20"]);
+  });
+
   it("routes a virtual address to the serving tasks round-robin", () => {
     assert.deepEqual(planRules(undefined, overlayRules(seen(web()))).commands, [
       "add chain ip skep service-4097-10.0.1.10",
@@ -185,6 +190,7 @@ describe("the plan of the fabric's nft table", () => {
       "add rule ip skep service-4097-10.0.1.10 dnat to 10.0.1.20",
       "add element ip skep gateways { 4097 . 10.0.1.1 }",
       "add element ip skep all-subnets { 10.0.1.0/24 }",
+      "add element ip skep plain-overlays { 4097 }",
       "add element ip skep same-overlay { 4097 . 4097 }",
       "add element ip skep own-overlay { 4097 . 4097 }",
       "add element ip skep subnets { 10.0.1.0/24 : 4097 }",
@@ -308,6 +314,7 @@ describe("the plan of the fabric's nft table", () => {
       gateways: ["4097 . 10.0.1.1"],
       sources: ["4097"],
       "all-subnets": ["10.0.1.0/24"],
+      "plain-overlays": ["4097"],
       "ingress-nodes": ["4097 . 4097 . 10.0.1.2"],
     });
   });

@@ -389,7 +389,10 @@ export class KernelPlane implements DataPlane {
     this.#parts?.events.noteCompared(reconciler);
     const differences = await reconciler.reconcile(inUse);
     const ended = clock.monotonic();
-    this.#restsUntil.set(reconciler, ended + (ended - began) / this.#options.comparingShareMax);
+    // Forwarding entries refer to the tunnel's interface, which may be a new one.
+    if (reconciler === this.#parts?.tunnel && differences.length > 0) this.#endRests();
+    else
+      this.#restsUntil.set(reconciler, ended + (ended - began) / this.#options.comparingShareMax);
     return differences;
   }
 

@@ -1,19 +1,13 @@
 import { unavailable } from "../../../../lib/errors.ts";
 import type { Difference } from "../difference.ts";
 import type { LocalOverlay } from "../local-overlay.ts";
-import { transportOf, VXLAN_PREFIX } from "../names.ts";
+import { transportOf, vxlanOf } from "../names.ts";
 import type { ChangedOverlays, ComparingReconciler, OverlaysInUse } from "../reconciler.ts";
 import type { Tools } from "../tools.ts";
 import { planDevices, textOf, type DevicePlan } from "./device-plan.ts";
 import { mtuOf, wantedVxlans, type Devices, type Underlay } from "./devices.ts";
 import { readDevices } from "./kernel-state.ts";
 import { NO_HOST_STATE, readHostState, underlayOf } from "./underlay.ts";
-
-/**
- * Two nodes do not switch to the tunnel at the same moment, so packets may arrive on either interface of an overlay. The
- * sending node has already checked their source.
- */
-const LOOSE_SOURCE_CHECK = `for file in /proc/sys/net/ipv4/conf/${VXLAN_PREFIX}*/rp_filter; do echo 2 >"$file"; done`;
 
 /** Keeps the VXLAN interfaces in the fabric, with their addresses, routes, neighbour entries and forwarding entries. */
 export class DeviceReconciler implements ComparingReconciler {
@@ -46,6 +40,9 @@ export class DeviceReconciler implements ComparingReconciler {
     ) as [Devices, Devices];
     for (const [name, device] of after) this.#settings.set(name, textOf(device));
     await this.#apply(planDevices(after, before));
+    await this.#acceptBothTransports(
+      [...changed.values()].flatMap((one) => (one.isOfNodes && one.after) || []),
+    );
   }
 
   async compare(all: OverlaysInUse): Promise<readonly Difference[]> {
@@ -63,6 +60,7 @@ export class DeviceReconciler implements ComparingReconciler {
     const isFollowing = ({ name }: Difference): boolean =>
       (before.get(name) ?? this.#settings.get(name)) !== this.#settings.get(name);
     await this.#apply(plan);
+    await this.#acceptBothTransports([...all.values()]);
     return plan.differences.filter((one) => !isFollowing(one));
   }
 
@@ -74,6 +72,18 @@ export class DeviceReconciler implements ComparingReconciler {
     return new Map(
       [...overlays].flatMap((one) => [...wantedVxlans(one, this.underlay(one.underlay))]),
     );
+  }
+
+  /**
+   * Two nodes do not switch to the tunnel at the same moment. So while an overlay has two interfaces, a packet may arrive on
+   * the one that the route back does not use.
+   */
+  async #acceptBothTransports(overlays: readonly LocalOverlay[]): Promise<void> {
+    const lines = overlays
+      .filter(({ transports }) => transports.length > 1)
+      .flatMap(({ vni, transports }) => transports.map((transport) => vxlanOf(vni, transport)))
+      .map((name) => `echo 2 >/proc/sys/net/ipv4/conf/${name}/rp_filter\n`);
+    if (lines.length > 0) await this.#fabric.run("sh", ["-e"], lines.join(""));
   }
 
   /** A line that fails does not stop the others. */
@@ -103,9 +113,6 @@ export class DeviceReconciler implements ComparingReconciler {
       );
       if (failure !== null) failures.push(`${program}: ${failure}`);
     }
-    const hasTunnelled = this.#settings.keys().some((name) => transportOf(name) === "tunnel");
-    if (created.length > 0 && hasTunnelled)
-      await this.#fabric.try("sh", ["-c", LOOSE_SOURCE_CHECK]);
     if (failures.length > 0) throw unavailable(failures.join("; "));
   }
 }

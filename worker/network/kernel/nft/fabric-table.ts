@@ -32,6 +32,9 @@ function sets({ addressType: address }: Family): Readonly<Record<string, string>
     subnets: `type ${address} : mark; flags interval;`,
     // The subnets of all overlays, including ingress.
     "all-subnets": `type ${address}; flags interval;`,
+    // The overlays that accept unencrypted packets, and the subnets of the others.
+    "plain-overlays": "type devgroup;",
+    "encrypted-subnets": `type ${address}; flags interval;`,
     // Overlays whose interfaces have a larger MTU than the links between the nodes carry.
     narrow: "type devgroup;",
     // The node's own address on each overlay.
@@ -59,19 +62,20 @@ function chains(family: Family): Readonly<Record<string, BaseChain>> {
   const mayLeave = `iifname "${LINK_PREFIXES.external}*"`;
   const clamp = (side: "iif" | "oif"): string =>
     `tcp flags and syn != 0 ${side}group @narrow ${side}name "${VXLAN_PREFIX}*" tcp option maxseg size set ${NARROW_MTU - TCP_HEADERS[ip]}`;
-  // VXLAN inside the tunnel is IPv4. Untracked, it passes no rule that forwards, so other nodes can send nothing else.
-  const untracked = {
+  return {
     "raw-prerouting": {
       hook: "filter hook prerouting priority -300",
-      rules: [`iifname "${TUNNEL}" notrack`],
+      rules: [
+        // Untracked, a packet from the tunnel passes no rule that forwards, so other nodes can send only VXLAN.
+        `iifname "${TUNNEL}" notrack`,
+        // Anybody on the LAN can send into a plain overlay, and such a packet could pass for one of an established connection.
+        `iifgroup @plain-overlays ${ip} saddr @encrypted-subnets drop`,
+      ],
     },
     "raw-output": {
       hook: "filter hook output priority -300",
       rules: [`oifname "${TUNNEL}" notrack`],
     },
-  };
-  return {
-    ...(family === IPV4 && untracked),
     // External addresses may overlap with an overlay's, so a mark selects the route to the host.
     "mangle-prerouting": {
       hook: "filter hook prerouting priority -150",
@@ -182,6 +186,8 @@ function rulesOf(overlay: LocalOverlay, family: Family): Rules {
   const elements = new Elements();
   elements.put("gateways", `${overlay.vni} . ${address}`);
   for (const subnet of subnetsOf(overlay, family)) elements.put("all-subnets", subnet);
+  if (overlay.transports.includes("plain")) elements.put("plain-overlays", `${overlay.vni}`);
+  else for (const subnet of subnetsOf(overlay, family)) elements.put("encrypted-subnets", subnet);
   if (isNarrow(overlay)) elements.put("narrow", `${overlay.vni}`);
   const add = overlay.map.network.ingress ? addIngress : addOverlay;
   return { chains: add(overlay, family, elements), elements: elements.sets };

@@ -139,6 +139,7 @@ function commonRules(overlays: Iterable<LocalOverlay>, family: Family): Rules {
     if (isIPv6(own) !== (family === IPV6)) continue;
     elements.put("vxlan-ports", `${ports.plain}`);
     if (!transports.includes("plain")) continue;
+    // This includes the nodes that this one has switched to the tunnel, because they may switch a moment later.
     for (const { underlay } of peers.values()) elements.put("peers", underlay);
   }
   return { ...NO_RULES, elements: elements.sets };

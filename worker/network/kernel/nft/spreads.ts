@@ -113,8 +113,17 @@ export function portBackend(
 }
 
 /** The tasks that get new connections, by service, in a stable order. */
-export function servingTasks({ map }: LocalOverlay): ReadonlyMap<string, readonly OverlayTask[]> {
-  const serving = [...map.tasks.values()].filter((task) => task.serves && task.serviceId !== "");
+export function servingTasks({
+  map,
+  nodeId,
+  peers,
+}: LocalOverlay): ReadonlyMap<string, readonly OverlayTask[]> {
+  // A node that is on the overlay but no peer cannot be reached, as when it has no key.
+  const isReached = (id: string): boolean =>
+    id === nodeId || peers.has(id) || !map.nodes.get(id)?.address;
+  const serving = [...map.tasks.values()].filter(
+    (task) => task.serves && task.serviceId !== "" && isReached(task.nodeId),
+  );
   const byService = groupBy(serving, ({ serviceId }) => serviceId);
   for (const tasks of byService.values()) tasks.sort((a, b) => (a.taskId < b.taskId ? -1 : 1));
   return byService;

@@ -4,7 +4,7 @@ import type { LocalOverlay } from "../local-overlay.ts";
 
 /**
  * With a keepalive, a node begins a handshake as soon as it has a new peer. So the later of two nodes succeeds at once, while
- * the earlier one would try again only after five seconds. It also keeps a path through NAT open.
+ * the earlier one would try again only after five seconds. The keepalive then ends, so that idle peers cost nothing.
  */
 const KEEPALIVE_S = 25;
 
@@ -25,6 +25,8 @@ export interface ShownTunnel {
   readonly peers: TunnelPeers;
   /** Keys of the peers with which a handshake has worked. */
   readonly connected: ReadonlySet<string>;
+  /** Those of them that still have a keepalive. */
+  readonly keptAlive: readonly string[];
 }
 
 export function wantedPeers(overlays: Iterable<LocalOverlay>): TunnelPeers {
@@ -50,11 +52,13 @@ export function readTunnel(dump: string): ShownTunnel {
     .map((line) => line.split("\t"));
   const peers = new Map<string, TunnelPeer>();
   const connected = new Set<string>();
-  for (const [key = "", , endpoint = "", allowed = "", handshake] of rows) {
+  const keptAlive: string[] = [];
+  for (const [key = "", , endpoint = "", allowed = "", handshake, , , keepalive] of rows) {
     peers.set(key, { endpoint, allowed: allowed.split(",").toSorted().join() });
     if (Number(handshake) > 0) connected.add(key);
+    if (connected.has(key) && keepalive !== "off") keptAlive.push(key);
   }
-  return { publicKey, port: Number(port), peers, connected };
+  return { publicKey, port: Number(port), peers, connected, keptAlive };
 }
 
 export interface TunnelPlan {

@@ -1,5 +1,5 @@
 import { sleep, type Clock } from "../../../../lib/clock.ts";
-import { unavailable } from "../../../../lib/errors.ts";
+import { onCode, unavailable } from "../../../../lib/errors.ts";
 import type { Difference } from "../difference.ts";
 import { TUNNEL } from "../names.ts";
 import type { ChangedOverlays, ComparingReconciler, OverlaysInUse } from "../reconciler.ts";
@@ -21,8 +21,8 @@ const MTU = 65_000;
 /** `wireguard-go` opens its port up to a second after the interface has gone up, and closes it after the interface is gone. */
 const PORT_WAIT_MS = 3_000;
 const PORT_CHECK_MS = 50;
-/** Peers removed by one command, which has them as arguments. */
-const REMOVED_MAX = 500;
+/** Peers changed by one `wg set`, which has them as arguments. */
+const PEERS_PER_COMMAND = 500;
 /** A peer's packets have its address on an overlay as their source, and the route to that is the overlay's. */
 const SOURCE_CHECK = `/proc/sys/net/ipv4/conf/${TUNNEL}/rp_filter`;
 const SET_UP = `echo 0 >${SOURCE_CHECK} && ip link set ${TUNNEL} mtu ${MTU} up`;
@@ -58,7 +58,7 @@ export class Tunnel implements ComparingReconciler {
 
   async compare(all: OverlaysInUse): Promise<readonly Difference[]> {
     const wanted = wantedPeers(all.values());
-    return wanted.size > 0 ? this.#differences(wanted, await this.#readPeers(all)) : [];
+    return wanted.size > 0 ? this.#differences(wanted, await this.#readOwn(all)) : [];
   }
 
   async reconcile(all: OverlaysInUse): Promise<readonly Difference[]> {
@@ -67,11 +67,18 @@ export class Tunnel implements ComparingReconciler {
       if (this.#given?.size !== 0) await this.#remove();
       return [];
     }
-    const actual = await this.#readPeers(all);
+    const actual = await this.#readOwn(all);
     const differences = this.#differences(wanted, actual);
-    if (actual) await this.#setPeers(wanted, actual);
-    else await this.#create(portOf(all), wanted);
+    if (actual) {
+      await this.#set(actual.keptAlive, "persistent-keepalive", "off");
+      await this.#setPeers(wanted, actual.peers);
+    } else await this.#create(portOf(all), wanted);
     return differences;
+  }
+
+  /** The interface disappears when `wireguard-go` ends. */
+  async isLost(): Promise<boolean> {
+    return Boolean(this.#given?.size) && !(await this.#isSetUp());
   }
 
   /** Ids of the nodes that still get unencrypted packets, although a handshake with them has worked. */
@@ -84,24 +91,32 @@ export class Tunnel implements ComparingReconciler {
     return [...waiting].flatMap(([id, key]) => (shown?.connected.has(key) ? id : []));
   }
 
-  #differences(wanted: TunnelPeers, actual: TunnelPeers | undefined): readonly Difference[] {
-    if (actual) return planPeers(wanted, actual).differences;
+  #differences(wanted: TunnelPeers, actual: ShownTunnel | undefined): readonly Difference[] {
+    if (actual) return planPeers(wanted, actual.peers).differences;
     return [{ part: "link", name: TUNNEL, expected: "a WireGuard interface", actual: "" }];
   }
 
-  async #read(): Promise<ShownTunnel | undefined> {
-    const { fabric, wireguard } = this.#modules;
-    const { out, failure } = await wireguard.wg(fabric, ["show", TUNNEL, "dump"]);
-    return failure === null ? readTunnel(out) : undefined;
+  async #isSetUp(): Promise<boolean> {
+    return (await this.#modules.fabric.try("sh", ["-c", IS_SET_UP])).failure === null;
   }
 
-  /** Undefined if the interface is missing, or has to be created again because its own settings are wrong. */
-  async #readPeers(all: OverlaysInUse): Promise<TunnelPeers | undefined> {
+  /** Undefined if there is no interface, or its `wireguard-go` hangs. */
+  async #read(): Promise<ShownTunnel | undefined> {
     const { fabric, wireguard } = this.#modules;
-    if ((await fabric.try("sh", ["-c", IS_SET_UP])).failure !== null) return undefined;
-    const shown = await this.#read();
-    const isOwn = shown?.publicKey === publicKeyOf(wireguard.key) && shown.port === portOf(all);
-    return isOwn ? withoutRoaming(shown.peers, this.#given ?? NONE) : undefined;
+    const shown = await wireguard
+      .wg(fabric, ["show", TUNNEL, "dump"])
+      .catch(onCode(undefined, "unavailable"));
+    return shown?.failure === null ? readTunnel(shown.out) : undefined;
+  }
+
+  /** Also undefined if the interface has to be created again, because its own settings are wrong. */
+  async #readOwn(all: OverlaysInUse): Promise<ShownTunnel | undefined> {
+    const shown = (await this.#isSetUp()) ? await this.#read() : undefined;
+    const isOwn =
+      shown?.publicKey === publicKeyOf(this.#modules.wireguard.key) && shown.port === portOf(all);
+    return isOwn
+      ? { ...shown, peers: withoutRoaming(shown.peers, this.#given ?? NONE) }
+      : undefined;
   }
 
   async #create(port: number, peers: TunnelPeers): Promise<void> {
@@ -133,12 +148,16 @@ export class Tunnel implements ComparingReconciler {
 
   async #setPeers(wanted: TunnelPeers, actual: TunnelPeers): Promise<void> {
     const { removed, config } = planPeers(wanted, actual);
-    for (let at = 0; at < removed.length; at += REMOVED_MAX) {
-      const words = removed.slice(at, at + REMOVED_MAX).flatMap((key) => ["peer", key, "remove"]);
-      await this.#wg(["set", TUNNEL, ...words]);
-    }
+    await this.#set(removed, "remove");
     if (config !== "") await this.#configure(config);
     this.#given = wanted;
+  }
+
+  async #set(keys: readonly string[], ...setting: readonly string[]): Promise<void> {
+    for (let at = 0; at < keys.length; at += PEERS_PER_COMMAND) {
+      const some = keys.slice(at, at + PEERS_PER_COMMAND);
+      await this.#wg(["set", TUNNEL, ...some.flatMap((key) => ["peer", key, ...setting])]);
+    }
   }
 
   #configure(config: string): Promise<void> {

@@ -1,4 +1,3 @@
-import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { installAdvice } from "../../../../contract/host-advice.ts";
 import { localPackageManager } from "../../../../contract/local-package-manager.ts";
@@ -13,7 +12,6 @@ import { openKey, publicKeyOf, storeKey, type StoredKey } from "./key-file.ts";
 
 const KEY_FILE = "key.json";
 const USERSPACE = "wireguard-go";
-const TUN = "/dev/net/tun";
 const NEVER = new AbortController().signal;
 
 interface WireGuardModules extends BaseModules {
@@ -111,13 +109,16 @@ export class WireGuard {
       this.#lacks = `its key cannot be read or stored: ${messageOf(error)}`;
       return;
     }
-    const trial = ["--net", "--", "ip", "link", "add", TUNNEL, "type", "wireguard"];
-    this.#isInKernel = (await tools.try("unshare", trial)).failure === null;
+    const failureOf = async (...command: readonly string[]): Promise<string | null> =>
+      (await tools.try("unshare", ["--net", "--", "ip", ...command])).failure;
+    this.#isInKernel = (await failureOf("link", "add", TUNNEL, "type", "wireguard")) === null;
+    const noTun = this.#isInKernel ? null : await failureOf("tuntap", "add", "mode", "tun");
     const missing: string[] = [];
     for (const program of this.#isInKernel ? ["wg"] : ["wg", USERSPACE])
       if ((await tools.try("command", ["-v", program])).failure !== null) missing.push(program);
     if (missing.length > 0) this.#lacks = installAdvice(localPackageManager(), missing);
-    else if (this.#isInKernel || existsSync(TUN)) this.#lacks = "";
-    else this.#lacks = `the kernel has neither WireGuard nor ${TUN}: run \`modprobe tun\``;
+    else if (noTun === null) this.#lacks = "";
+    else
+      this.#lacks = `the kernel has neither WireGuard nor TUN interfaces (${noTun}): run \`modprobe tun\``;
   }
 }
