@@ -78,6 +78,8 @@ export interface LocalState {
   readonly isReplaying?: boolean;
   /** For how long the node has had no session with a leader. @default 0 */
   readonly disconnectedMs?: number;
+  /** Why the node cannot encrypt, although its swarm requires that. @default empty */
+  readonly lacksEncryption?: string;
   readonly remoteManagers: readonly RemoteManager[];
   /** The certificates' organisation; empty when inactive or locked. */
   readonly clusterId: string;

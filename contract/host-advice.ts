@@ -38,3 +38,7 @@ export function installAdvice(manager: string, programs: readonly string[]): str
   const names = new Set(programs.map((name) => packages[name] ?? name));
   return `${manager} install ${[...names].join(" ")}`;
 }
+
+/** A script that prints the programs that a host lacks for WireGuard. */
+export const MISSING_WIREGUARD_SCRIPT = `command -v wg >/dev/null || printf 'wg '
+  [ -d /sys/module/wireguard ] || modprobe -n wireguard 2>/dev/null || command -v wireguard-go >/dev/null || printf wireguard-go`;

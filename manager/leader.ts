@@ -42,6 +42,7 @@ import { LogBroker } from "./logs/log-broker.ts";
 import type { AuditLog } from "./task-access/audit-log.ts";
 import { AccessBroker } from "./task-access/access-broker.ts";
 import { ORCHESTRATORS } from "./orchestrator/orchestrators.ts";
+import { runOverlayEncryption } from "./overlay-encryption.ts";
 import { runRoles } from "./roles.ts";
 import { runRootRotation } from "./root-rotation.ts";
 import { ExternalSchedulers } from "./scheduler/external/external-schedulers.ts";
@@ -280,6 +281,7 @@ export class Leader implements StandbyApi {
       roles: (inner) => runRoles(modules, inner),
       volumes: (inner) => runVolumes({ ...modules, drivers: modules.csi }, inner),
       rootRotation: (inner) => runRootRotation(modules, inner),
+      overlayEncryption: (inner) => runOverlayEncryption(modules, inner),
       signer: (inner) => runSigner({ ...modules, store: new ReplicatedCaStore(store) }, inner),
     };
     for (const [name, run] of Object.entries(ORCHESTRATORS))

@@ -176,6 +176,7 @@ export class LocalNode implements SwarmNode {
       isLeaderless,
       isReplaying: raft?.isReplaying ?? false,
       disconnectedMs: member?.worker?.disconnectedMs ?? 0,
+      lacksEncryption: member?.lacksEncryption ?? "",
       remoteManagers: member?.managers ?? [],
       clusterId: saved?.clusterId ?? "",
     };

@@ -183,6 +183,11 @@ export class Member {
     return this.#renewal.trouble;
   }
 
+  /** Why the node cannot encrypt, although its swarm requires that; otherwise empty. */
+  get lacksEncryption(): string {
+    return this.#session?.lacksEncryption ?? "";
+  }
+
   /** Resolves when the node has registered with the leader for the first time. */
   registered(): Promise<void> {
     return this.#registered;

@@ -11951,6 +11951,10 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "string",
          "id": 650
+        },
+        "lacksEncryption": {
+         "type": "string",
+         "id": 1500
         }
        },
        "reserved": [

@@ -5205,6 +5205,8 @@ export interface SessionMessage {
   readonly term: number;
   /** The paths that the node is to report on in its description. */
   readonly bindSources: readonly string[];
+  /** Why the node cannot encrypt, although the swarm requires that; otherwise empty. */
+  readonly lacksEncryption: string;
 }
 
 /** A task's resource usage, for autoscaling. */

@@ -1,7 +1,8 @@
 import { DEFAULTS } from "../../contract/defaults.ts";
+import { ENCRYPTION_LABEL } from "../../contract/overlay-encryption.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import { parseUnlockKey, unlockKeyText } from "../../contract/unlock-key.ts";
-import { NodeAvailability, NodeRole } from "../../proto/generated.ts";
+import { NodeAvailability, NodeRole, ReadConsistency } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { readAddressPools } from "../address-pools.ts";
 import {
@@ -179,7 +180,13 @@ async function update(request: ApiRequest): Promise<ReplyTo<"POST /swarm/update"
     managerUnlockKey: strictFlag(query, "rotateManagerUnlockKey"),
   };
   const control = request.control();
-  const spec = readSwarmSpec(request.body);
+  const given = readSwarmSpec(request.body);
+  // Some of Docker's libraries send a spec without the labels that they have read.
+  const { plainOverlays = false } =
+    ENCRYPTION_LABEL in request.body.map("Labels")
+      ? given
+      : ((await readCluster(request, ReadConsistency.LINEARIZABLE)).spec ?? {});
+  const spec = { ...given, plainOverlays };
   await control.updateCluster({ version, spec, rotation }, request.call);
   return empty();
 }

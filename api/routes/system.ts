@@ -1,6 +1,7 @@
 import { IN_DOCKER_SWARM } from "../../contract/advice.ts";
 import { policyInForce } from "../../model/data/volume-policy.ts";
 import { NodeRole, ReadConsistency, type Node } from "../../proto/generated.ts";
+import { ENCRYPTION_OFF_COMMAND } from "../../contract/overlay-encryption.ts";
 import { unstorable } from "../../proto/storable.ts";
 import { isOfHost } from "../addresses.ts";
 import type { ApiRequest } from "../api-request.ts";
@@ -14,7 +15,7 @@ import { json, type Handlers, type ReplyTo } from "../route.ts";
 import type { LocalState } from "../swarm-node.ts";
 import { some, timeText, type Docker, type Json } from "../translate/common.ts";
 import { infoJson } from "../translate/info.ts";
-import { clusterInfoJson } from "../translate/swarm.ts";
+import { clusterInfoJson, encryptionJson } from "../translate/swarm.ts";
 import { withoutDropped } from "../version-changes.ts";
 
 const TWO_MANAGERS_WARNING =
@@ -35,6 +36,15 @@ function addressWarnings({ node }: ApiModules): readonly string[] {
   return [
     `WARNING: this node advertises ${nodeAddr}, which is not an address of its interfaces: other nodes can connect only if that address ` +
       "is forwarded to it.",
+  ];
+}
+
+function encryptionWarnings({ node }: ApiModules): readonly string[] {
+  const { lacksEncryption = "" } = node.localState();
+  if (lacksEncryption === "") return [];
+  return [
+    `WARNING: this node cannot encrypt, so no traffic of tasks passes between it and other nodes: ${lacksEncryption}. ` +
+      `To do without encryption on a trusted network, run on a manager: ${ENCRYPTION_OFF_COMMAND}`,
   ];
 }
 
@@ -130,6 +140,7 @@ async function managerInfo(request: ApiRequest): Promise<Partial<Docker.SwarmInf
       Managers: managers,
       Cluster: cluster ? clusterInfoJson(cluster) : undefined,
       VolumePolicy: cluster ? policyInForce(cluster, nodes) : undefined,
+      OverlayEncryption: cluster ? encryptionJson(cluster) : undefined,
       HasDefaultBackups: swarmRuleOf(cluster?.spec) === DEFAULT_RULE || undefined,
       Warnings: [...(managers === 2 ? [TWO_MANAGERS_WARNING] : []), ...warnings],
     };
@@ -164,6 +175,7 @@ async function info(request: ApiRequest): Promise<ReplyTo<"GET /info">> {
   const warnings = [
     ...(reply === "silent" ? [SILENT_ENGINE_WARNING] : []),
     ...addressWarnings(modules),
+    ...encryptionWarnings(modules),
     ...(isInDockerSwarm(local) ? [`WARNING: ${IN_DOCKER_SWARM}`] : []),
     ...(Warnings ?? []),
   ];

@@ -1,5 +1,6 @@
 import { ruleOf } from "../../contract/node-conditions.ts";
 import { currentConditions } from "../../model/conditions.ts";
+import { lackOfEncryption } from "../../model/node-encryption.ts";
 import { make } from "../../proto/codec.ts";
 import {
   AddressUse,
@@ -140,6 +141,8 @@ export function nodeJson(node: Node): Docker.Node {
       UnreachableFrom: some(status?.unreachableFrom ?? []),
       Conditions: some(currentConditions(node).map(conditionJson)),
       LostAddresses: some(node.description?.networking?.lostAddresses.map(lostAddressJson) ?? []),
+      LacksEncryption: some(lackOfEncryption(node)),
+      PlainPeers: some(node.description?.networking?.plainPeers ?? []),
     },
     ManagerStatus: managerJson(node.managerStatus),
   };

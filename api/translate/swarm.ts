@@ -1,7 +1,7 @@
 import { X509Certificate } from "node:crypto";
 import { DEFAULTS } from "../../contract/defaults.ts";
 import { issuerNamesOf } from "../../lib/der.ts";
-import type { Cluster, RootCa } from "../../proto/generated.ts";
+import { OverlayEncryption, type Cluster, type RootCa } from "../../proto/generated.ts";
 import { base64, metaJson, type Docker } from "./common.ts";
 import { swarmSpecJson } from "./swarm-spec.ts";
 
@@ -41,4 +41,14 @@ export function swarmJson(cluster: Cluster): Docker.Cluster {
     ...clusterInfoJson(cluster),
     JoinTokens: { Worker: tokens?.worker ?? "", Manager: tokens?.manager ?? "" },
   };
+}
+
+const ENCRYPTION_WORDS = {
+  [OverlayEncryption.OFF]: "waiting",
+  [OverlayEncryption.SWITCHING]: "switching",
+  [OverlayEncryption.REQUIRED]: "on",
+} as const;
+
+export function encryptionJson(cluster: Cluster): Docker.SwarmInfo["OverlayEncryption"] {
+  return cluster.spec?.plainOverlays ? "off" : ENCRYPTION_WORDS[cluster.overlayEncryption];
 }

@@ -48,6 +48,7 @@ function clusterLines(swarm: SwarmInfo, cluster: Cluster): readonly string[] {
       : []),
     ...(cluster.SubnetSize ? [` SubnetSize: ${cluster.SubnetSize}`] : []),
     ...(cluster.DataPathPort ? [` Data Path Port: ${cluster.DataPathPort}`] : []),
+    ...(swarm.OverlayEncryption ? [` Overlay Encryption: ${swarm.OverlayEncryption}`] : []),
     " Orchestration:",
     `  Task History Retention Limit: ${spec.Orchestration?.TaskHistoryRetentionLimit ?? 0}`,
     ...placementLines(spec.Labels ?? {}),

@@ -28,7 +28,10 @@ interface InitFlags extends SwarmFlags, DaemonFlags, AddressFlags {
 export function addInit(command: SwarmCommand, context: Context): void {
   addDaemonFlags(addSwarmFlags(addAddressFlags(command)))
     .addOptions(
-      uintFlag("data-path-port", "UDP port of overlay traffic, 1024 - 49151 (default 4789)"),
+      uintFlag(
+        "data-path-port",
+        "UDP port of unencrypted overlay traffic, 1024 - 49151 (default 4789); WireGuard has the next one",
+      ),
       repeatedFlag("default-addr-pool", "cidrs", "Default address pool in CIDR format", (text) =>
         text.split(","),
       ),

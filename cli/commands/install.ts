@@ -37,6 +37,7 @@ import {
   waitForSwarmd,
   type MachineFlags,
 } from "../install/running.ts";
+import { bringWireguard } from "../install/wireguard.ts";
 
 /** Where `npm install --global` puts Skep with the usual prefixes. */
 const NPM_PACKAGES = ["/usr/local/lib/node_modules/skep", "/usr/lib/node_modules/skep"];
@@ -91,6 +92,9 @@ export function addInstall(command: SwarmCommand, context: Context): void {
         await runner(options, modules)(["systemctl", "try-restart", UNIT]);
         await dropEnginePath(options, modules);
       }
+      // The script of a .deb or .rpm runs while the package manager holds its lock.
+      if (options.isLive)
+        await bringWireguard(!options.isDryRun && !upgrade && source !== DEB_BUNDLE, context);
       if (options.isLive && !options.isDryRun) await waitForSwarmd(modules, context);
       if (options.isLive && isBundle(source)) warnOfNpm(context);
       if (!options.isLive && flags.root === undefined)

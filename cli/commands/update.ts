@@ -8,6 +8,7 @@ import type { SwarmSpec } from "../../contract/api/types.ts";
 import { DEFAULTS } from "../../contract/defaults.ts";
 import { countsText, deletionNotice } from "../../contract/kept-backups.ts";
 import { SCHEDULE_WORDS, SWARM_SCHEDULE_LABEL } from "../../contract/options/backup-schedule.ts";
+import { wireguardPort } from "../../contract/overlay-encryption.ts";
 import type { Counts } from "../../lib/keep-by-age.ts";
 import { serviceName } from "../../contract/views/swarm.ts";
 
@@ -42,6 +43,13 @@ async function retentionNotice(api: Api, spec: SwarmSpec, before: SwarmSpec): Pr
   return names.length > 0 ? `Warning: of the backups of ${names.join(", ")}, ${notice}\n` : "";
 }
 
+/** The managers refuse to cut off a node that cannot encrypt, but cannot see a closed port beforehand. */
+async function encryptionNotice(api: Api): Promise<string> {
+  const { OverlayEncryption, Cluster } = (await send(api, "GET /info")).Swarm;
+  if (OverlayEncryption !== "off") return "";
+  return `Note: encryption needs UDP port ${wireguardPort(Cluster?.DataPathPort)} between all nodes. Check them afterwards: swarm doctor\n`;
+}
+
 export function addUpdate(command: SwarmCommand, context: Context): void {
   addSwarmFlags(command).action(async (flags: SwarmFlags) => {
     if (givenFlags(command).length === 0)
@@ -50,6 +58,7 @@ export function addUpdate(command: SwarmCommand, context: Context): void {
     const old = flags.autolock === false ? await readUnlockKey(api) : "";
     const isEnding = flags.backupSchedule === "" || flags.backupSchedule === SCHEDULE_WORDS.off;
     const before = isEnding ? await send(api, "GET /services") : [];
+    if (flags.overlayEncryption === "on") context.err.write(await encryptionNotice(api));
     let replaced: SwarmSpec | undefined;
     await updateSwarm(api, (spec) => applySwarmFlags((replaced = spec), flags), context);
     if ("offsiteMinAge" in flags)

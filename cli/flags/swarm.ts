@@ -18,6 +18,7 @@ export interface SwarmFlags {
   readonly dispatcherHeartbeat?: number;
   readonly externalCa?: readonly ExternalCa[];
   readonly maxSnapshots?: number;
+  readonly overlayEncryption?: string;
   readonly snapshotInterval?: number;
   readonly taskHistoryLimit?: number;
 }

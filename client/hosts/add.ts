@@ -1,6 +1,7 @@
 import { send, type Api } from "../api.ts";
 import { DEFAULTS, MANAGER_PORT } from "../../contract/defaults.ts";
 import type { Labels } from "../../contract/api/types.ts";
+import { wireguardPort } from "../../contract/overlay-encryption.ts";
 import { failedPrecondition, onCode, SwarmError } from "../../lib/errors.ts";
 import { splitHostPort } from "../../lib/host-port.ts";
 import { Limit } from "../../lib/limit.ts";
@@ -27,6 +28,7 @@ import {
   hostObstacles,
   missingPrerequisites,
   mountObstacles,
+  needingWireguard,
   portObstacles,
   refuseObstacles,
   unreachableHost,
@@ -75,6 +77,16 @@ async function pathObstacles(
   return obstacles;
 }
 
+/** The UDP ports for the traffic of tasks. A new swarm encrypts, and a manager of 0.6.0 does not say that it cannot. */
+async function udpPortsOf(manager: Api | undefined): Promise<readonly number[]> {
+  if (!manager) return [wireguardPort(undefined)];
+  const { Cluster, OverlayEncryption = "off" } = await swarmInfo(manager);
+  return [
+    ...(OverlayEncryption === "on" ? [] : [Cluster?.DataPathPort ?? DEFAULTS.dataPathPort]),
+    ...(OverlayEncryption === "off" ? [] : [wireguardPort(Cluster?.DataPathPort)]),
+  ];
+}
+
 async function obstaclesOf(
   { host, facts }: Examined,
   manager: Api | undefined,
@@ -92,12 +104,11 @@ async function obstaclesOf(
       { Subject, Cause: "it is in Docker's own swarm mode", Remedy: "swarm migrate plan" },
     ];
   if (facts.isMember) return general;
-  const cluster = manager && (await swarmInfo(manager)).Cluster;
   return [
     ...general,
     ...portObstacles(Subject, facts, {
       tcpPorts: options.role === "manager" || !manager ? [MANAGER_PORT] : [],
-      udpPorts: [cluster?.DataPathPort ?? DEFAULTS.dataPathPort],
+      udpPorts: await udpPortsOf(manager),
     }),
     ...(manager ? await pathObstacles(host, manager, options) : []),
   ];
@@ -119,9 +130,8 @@ async function firewallObstacles(
   if (managerHost && (await managerHost.run("printf yes").catch(onCode(""))))
     peers.push({ host: managerHost, isManager: true, isMember: true });
   const leader = manager ? splitHostPort(joinAddress(await listNodes(manager))).host : "";
-  const cluster = manager && (await swarmInfo(manager)).Cluster;
-  const dataPathPort = cluster?.DataPathPort ?? DEFAULTS.dataPathPort;
-  return closedPorts(peers, { advertiseAddr, leader, dataPathPort }, work.signal);
+  const udpPorts = await udpPortsOf(manager);
+  return closedPorts(peers, { advertiseAddr, leader, udpPorts }, work.signal);
 }
 
 /** The `swarmd` of a host, if that runs and is a manager. */
@@ -143,12 +153,14 @@ async function examine(
   const obstacles: Obstacle[] = [];
   for (const host of hosts) {
     work.onStep("checking", host.destination);
-    const facts = await readFacts(host, () => work.clock.now());
-    if (typeof facts === "string") obstacles.push(unreachableHost(host.destination, facts));
+    const found = await readFacts(host, () => work.clock.now());
+    if (typeof found === "string") obstacles.push(unreachableHost(host.destination, found));
     else {
-      examined.push({ host, facts });
       // The first host may have created the swarm before, with other addresses and ports than it would choose now.
-      if (host === hosts[0] && facts.isMember) manager ??= await managerOn(host);
+      if (host === hosts[0] && found.isMember) manager ??= await managerOn(host);
+      const isPlain = manager && (await swarmInfo(manager)).OverlayEncryption === "off";
+      const facts = isPlain ? found : needingWireguard(found);
+      examined.push({ host, facts });
       // What no package can fix is refused before any is installed.
       const expected = options.mayInstall && !changed ? onceInstalled(facts) : facts;
       obstacles.push(...(await obstaclesOf({ host, facts: expected }, manager, options)));

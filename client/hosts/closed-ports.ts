@@ -20,7 +20,8 @@ export interface Network {
   readonly advertiseAddr: string;
   /** The address of the manager that the hosts join; empty if the first peer becomes that. */
   readonly leader: string;
-  readonly dataPathPort: number;
+  /** Those of the traffic of tasks. */
+  readonly udpPorts: readonly number[];
 }
 
 /** Links of container engines, which `swarmd` does not advertise either. */
@@ -42,10 +43,10 @@ async function addressOf(host: Host, advertiseAddr: string, leader: string): Pro
   return second === undefined ? first : "";
 }
 
-function closed(from: Peer, to: Peer, address: string, port: string): Obstacle {
+export function closed(from: Host, to: Host, address: string, port: string): Obstacle {
   return {
-    Subject: to.host.destination,
-    Cause: `${from.host.destination} cannot reach its port ${port} at ${address}`,
+    Subject: to.destination,
+    Cause: `${from.destination} cannot reach its port ${port} at ${address}`,
     Remedy: `open it for the other nodes, also at your provider. For example: ufw allow ${port}; with firewalld: firewall-cmd --add-port=${port}, and again with --permanent. If the other nodes do not reach that address at all, as behind NAT, give --advertise-addr or set up a tunnel`,
   };
 }
@@ -53,7 +54,7 @@ function closed(from: Peer, to: Peer, address: string, port: string): Obstacle {
 /** Tries the ports of each new node from the next peer that will use them, and the first manager's from all peers. */
 export async function closedPorts(
   peers: readonly Peer[],
-  { advertiseAddr, leader, dataPathPort }: Network,
+  { advertiseAddr, leader, udpPorts }: Network,
   signal: AbortSignal,
 ): Promise<readonly Obstacle[]> {
   const [first] = peers;
@@ -71,14 +72,14 @@ export async function closedPorts(
     const paths = [
       [MANAGER_PORT, "tcp", isFounder ? others : to.isManager ? next : []],
       [MANAGER_PORT + 1, "tcp", to.isManager ? nextManager : []],
-      [dataPathPort, "udp", next],
+      ...udpPorts.map((port) => [port, "udp", next] as const),
     ] as const;
     const found: Obstacle[] = [];
     for (const [port, protocol, sources] of paths)
       for (const from of sources) {
         const isClosed = protocol === "tcp" ? isBlocked : dropsDatagrams;
         if (!(await isClosed(from.host, to.host, { host, port }))) continue;
-        found.push(closed(from, to, host, `${port}/${protocol}`));
+        found.push(closed(from.host, to.host, host, `${port}/${protocol}`));
         break;
       }
     return found;

@@ -13,6 +13,8 @@ const ENGINES: Readonly<Record<string, string>> = {
 const APT_FLAGS =
   "--yes --no-remove --install-recommends -o DPkg::Lock::Timeout=0 -o Apt::Cmd::Disable-Script-Warning=true";
 
+const APT_UPDATE = "export DEBIAN_FRONTEND=noninteractive; apt-get update";
+
 /** The command that installs what a host lacks. Empty if that is nothing, or if its package manager is not known. */
 export function installCommand(facts: RemoteHostFacts): string {
   const engine = ENGINES[facts.packageManager];
@@ -34,12 +36,26 @@ function unattended(manager: string, command: string): string {
   return `${command} ${manager === "apt" ? APT_FLAGS : "-y"}`;
 }
 
+/** Debian's wireguard-tools recommends a kernel, which a host with another one must not get. */
+function wireguardCommand(manager: string, programs: readonly string[]): string {
+  const command = unattended(manager, installAdvice(manager, programs));
+  return command.replace("--install-recommends", "--no-install-recommends");
+}
+
+/** A script that installs `programs` of WireGuard without questions. It fails if the package manager is not known. */
+export function wireguardScript(manager: string, programs: readonly string[]): string {
+  if (!ENGINES[manager]) return "echo 'the package manager is not known' >&2; exit 1";
+  const update = manager === "apt" ? `${APT_UPDATE} || true; ` : "";
+  return update + wireguardCommand(manager, programs);
+}
+
 /** A script that runs {@link installCommand} and {@link buildxCommand} without questions, and starts an engine that it has installed. */
 export function installScript(facts: RemoteHostFacts): string {
   const { packageManager: manager } = facts;
   const [needed, buildx] = [installCommand(facts), buildxCommand(facts)];
-  const update = `export DEBIAN_FRONTEND=noninteractive; apt-get update${needed ? "" : " || true"}; `;
+  const update = `${APT_UPDATE}${needed ? "" : " || true"}; `;
   const lines = [
+    manager === "apt" && facts.missingTools.includes("wg") && wireguardCommand(manager, ["wg"]),
     needed && unattended(manager, needed),
     // Distributions with an engine before version 23 have no such package, and need none. Other hosts get a warning.
     buildx && `${unattended(manager, buildx)} || true`,

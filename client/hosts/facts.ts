@@ -1,7 +1,11 @@
 import { PRIVATE_MOUNTS_SCRIPT } from "../../contract/engine-mounts.ts";
 import { FIRST_WITHOUT_BUILDKIT } from "../../lib/buildkit.ts";
 import { isSwarmError, messageOf } from "../../lib/errors.ts";
-import { LIBATOMIC, PACKAGE_MANAGERS } from "../../contract/host-advice.ts";
+import {
+  LIBATOMIC,
+  MISSING_WIREGUARD_SCRIPT,
+  PACKAGE_MANAGERS,
+} from "../../contract/host-advice.ts";
 import type { Host } from "./host.ts";
 import type { RemoteHostFacts, Installation, PackageKind } from "./prerequisites.ts";
 
@@ -12,6 +16,7 @@ const SCRIPT = `
   echo "time=$(date +%s)"
   [ ! -d /run/systemd/system ] || echo systemd=yes
   echo "missing=$(for tool in nft ip conntrack tar gzip flock; do has $tool || printf '%s ' $tool; done)"
+  echo "wireguard=$(${MISSING_WIREGUARD_SCRIPT})"
   echo "data=$(has rsync || printf 'rsync '; tar --version 2>/dev/null | grep -q GNU || printf tar)"
   if known=$(/sbin/ldconfig -p 2>/dev/null); then case $known in *${LIBATOMIC}*) ;; *) echo libatomic=missing ;; esac; fi
   if [ -e /proc/net/ip_vs ] || modprobe -n ip_vs 2>/dev/null; then echo ipvs=yes; fi
@@ -67,6 +72,7 @@ export async function readFacts(
     packageManager: fact("manager"),
     hasSystemd: fact("systemd") !== "",
     missingTools: words("missing"),
+    missingWireguard: words("wireguard"),
     missingDataTools: words("data"),
     lacksLibatomic: fact("libatomic") !== "",
     hasIpvs: fact("ipvs") !== "",

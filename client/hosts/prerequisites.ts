@@ -20,6 +20,8 @@ export interface RemoteHostFacts {
   readonly machine: string;
   readonly hasSystemd: boolean;
   readonly missingTools: readonly string[];
+  /** Which of `wg` and, if the kernel has no WireGuard, `wireguard-go` are missing. */
+  readonly missingWireguard: readonly string[];
   /** Which of `rsync` and GNU `tar` are missing. Only volume moves and backups need them. */
   readonly missingDataTools: readonly string[];
   /** Whether it lacks the library without which no package of Skep runs. */
@@ -73,6 +75,11 @@ export function unreachableHost(Subject: string, reason: string): Obstacle {
 export function missingPrerequisites(facts: RemoteHostFacts): readonly string[] {
   const needsLibatomic = facts.lacksLibatomic && facts.installation === "none";
   return needsLibatomic ? [...facts.missingTools, LIBATOMIC] : facts.missingTools;
+}
+
+/** The facts of a host that has to encrypt, and for which WireGuard is therefore a prerequisite. */
+export function needingWireguard(facts: RemoteHostFacts): RemoteHostFacts {
+  return { ...facts, missingTools: [...facts.missingTools, ...facts.missingWireguard] };
 }
 
 /** What keeps a package from running on a host whose older Skep runs. */

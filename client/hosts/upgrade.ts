@@ -12,23 +12,16 @@ import { listNodes, readiness } from "./membership.ts";
 import { confirmUnlockKey, examineNode, unlockNode, type NodeAccess } from "./node-hosts.ts";
 import { missingPackage, packageFor, type Package } from "./package-choice.ts";
 import { installPackage } from "./package.ts";
-import {
-  missingLibatomic,
-  refuseObstacles,
-  type Installation,
-  type Obstacle,
-} from "./prerequisites.ts";
+import { missingLibatomic, refuseObstacles, type Obstacle } from "./prerequisites.ts";
 import { refuseUnsupportedNodes } from "./releases.ts";
 import { about, until, type HostWork } from "./until.ts";
+import { prepareEncryption, type UpgradedHost } from "./upgrade-encryption.ts";
 
 export interface UpgradeOptions extends NodeAccess {
   readonly packages: readonly Package[];
 }
 
-interface Turn {
-  readonly node: Node;
-  readonly host: Host;
-  readonly installation: Installation;
+interface Turn extends UpgradedHost {
   readonly pack: Package;
 }
 
@@ -49,22 +42,24 @@ async function examine(
   const pack = packageFor(packages, facts);
   if (!pack) return missingPackage(nodeName(node), facts);
   if (facts.lacksLibatomic) return missingLibatomic(nodeName(node), facts);
-  return { node, host, pack, installation: facts.installation };
+  return { node, host, pack, facts };
 }
 
 async function brokenNow(manager: Api): Promise<readonly Finding[]> {
   return (await readHealth(manager, true)).Findings.filter(({ Level }) => Level === "broken");
 }
 
-/** Returns whether the node had another version. */
+/** Returns whether the node had another version. Findings with the `expected` codes do not stop it. */
 async function upgradeNode(
   work: HostWork,
   manager: Api,
-  { node, host, installation, pack }: Turn,
+  { node, host, facts: { installation }, pack }: Turn,
   key: string,
+  expected: readonly string[],
 ): Promise<boolean> {
   const before = await brokenNow(manager);
   const isNew = ({ Code, Subject }: Finding): boolean =>
+    !expected.includes(Code) &&
     !before.some((old) => old.Code === Code && old.Subject.ID === Subject.ID);
   work.onStep("copying the package, and installing it unless that version runs", nodeName(node));
   const version = await installPackage(work, host, pack, installation, nodeVersion(node));
@@ -106,10 +101,13 @@ export async function upgradeNodes(
     else obstacles.push(found);
   }
   refuseObstacles(obstacles);
+  const isInterrupted = await prepareEncryption(work, manager, turns);
   let upgraded = 0;
   for (const turn of turns) {
     const subject = `the upgrade has stopped at ${nodeName(turn.node)}`;
-    if (await about(subject, upgradeNode(work, manager, turn, key))) upgraded++;
+    // Stopping halfway would leave the encrypted overlays interrupted.
+    const expected = isInterrupted && turn !== turns.at(-1) ? ["node-unreachable"] : [];
+    if (await about(subject, upgradeNode(work, manager, turn, key, expected))) upgraded++;
   }
   return upgraded;
 }

@@ -10,6 +10,7 @@ import {
   hostNotes,
   hostObstacles,
   mountObstacles,
+  needingWireguard,
   portObstacles,
   unreachableHost,
   type RemoteHostFacts,
@@ -28,6 +29,7 @@ import {
 } from "./core/snapshot.ts";
 import { withoutFormerTeams } from "./core/translate.ts";
 import { apiOf, type MoveModules } from "./move.ts";
+import { overlayPortObstacles } from "./overlay-port.ts";
 import { raftPortObstacles } from "./raft-port.ts";
 import { readImages } from "./read-images.ts";
 import { readNodes, readSwarm } from "./read-swarm.ts";
@@ -84,7 +86,8 @@ async function examineHost(
     const found = unreachableHost(Subject, facts);
     return { obstacles: [{ ...found, Remedy: `${found.Remedy}. Or ${other}` }] };
   }
-  const general = hostObstacles(Subject, facts, packageFor(work.packages, facts) !== undefined);
+  const needed = target === "skep" && !isAlone ? needingWireguard(facts) : facts;
+  const general = hostObstacles(Subject, needed, packageFor(work.packages, facts) !== undefined);
   if (facts.dockerSwarm === "") return { obstacles: general };
   const isInDocker = facts.dockerSwarm !== "inactive";
   const [isInOld, isInNew] =
@@ -168,6 +171,8 @@ export async function survey(work: MoveModules, options: SurveyOptions): Promise
       "not-found",
       `--secret names ${unknown}, but the swarm has no such secret`,
     );
+  const { DataPathPort } = snapshot.cluster;
+  obstacles.push(...(await overlayPortObstacles(work, reached, target, DataPathPort)));
   obstacles.push(...blockersOf(snapshot, target, givenSecrets));
   const registries = options.withRegistryAuth ? await work.readLogins() : undefined;
   // A credential helper that fails must do so before anything is changed.

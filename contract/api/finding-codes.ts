@@ -36,6 +36,8 @@ export type FindingCode =
   | "many-nodes-silent"
   | "many-engines-failed"
   | "node-unreachable"
+  | "node-cannot-encrypt"
+  | "overlays-unencrypted"
   | "access-port-failed"
   | "address-lost"
   | "listener-waits"

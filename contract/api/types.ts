@@ -43,6 +43,10 @@ export interface Node extends Stored {
     readonly Conditions?: readonly NodeCondition[];
     /** Skep's own. */
     readonly LostAddresses?: readonly LostAddress[];
+    /** Skep only: why it cannot encrypt its traffic to other machines. */
+    readonly LacksEncryption?: string;
+    /** Skep only: ids of up to twenty nodes to which it sends the traffic of tasks unencrypted. */
+    readonly PlainPeers?: readonly string[];
   };
   readonly ManagerStatus?: {
     readonly Leader?: boolean;
@@ -117,6 +121,8 @@ export interface SwarmInfo {
   readonly CatchingUp?: boolean;
   /** Skep only: the volume policy of services without a setting of their own. `wait` only if that holds whichever manager leads. */
   readonly VolumePolicy?: "wait" | "start-empty";
+  /** Skep only. An upgraded swarm is `waiting` while a manager runs 0.6.0, and then `switching` until all nodes encrypt. */
+  readonly OverlayEncryption?: "on" | "off" | "waiting" | "switching";
   readonly Error?: string;
   readonly RemoteManagers?: readonly { readonly NodeID: string; readonly Addr: string }[] | null;
   readonly Nodes?: number;

@@ -639,6 +639,12 @@ export const SWARM_OPTIONS: OptionTable = {
     help: "How long a backup may keep tasks paused, 1m by default",
     needs: "skep.backup.schedule",
   },
+  "skep.overlay-encryption": {
+    field: "plainOverlays",
+    type: values.either("on", "off"),
+    flag: "overlay-encryption",
+    help: "Encrypt the traffic of tasks between nodes, on by default",
+  },
   "skep.process-accounts": {
     field: "processAccounts",
     type: values.LIST,

@@ -181,7 +181,13 @@ function Doctor({ nodes }: { readonly nodes: readonly Node[] }): JSX.Element {
   );
 }
 
-const NETWORK_CODES = new Set(["node-unreachable", "addresses-scarce", "subnets-scarce"]);
+const NETWORK_CODES = new Set([
+  "node-unreachable",
+  "node-cannot-encrypt",
+  "overlays-unencrypted",
+  "addresses-scarce",
+  "subnets-scarce",
+]);
 
 /** The swarm's networks: nodes that others do not reach, use of subnets, owners of addresses, and faults. */
 export function NetworksScreen({ swarm, findings }: View): JSX.Element {

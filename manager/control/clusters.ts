@@ -1,14 +1,19 @@
 import { base36 } from "../../lib/ids.ts";
-import { SwarmError } from "../../lib/errors.ts";
+import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
 import type { Random } from "../../lib/random.ts";
 import { UNLOCK_KEY_BYTES } from "../../contract/unlock-key.ts";
-import type {
-  Cluster,
-  ClusterSpec,
-  ControlApi,
-  KeyRotation,
-  CaConfig,
-  RootCa,
+import { namesText } from "../../lib/counted.ts";
+import { lackOfEncryption, unableToEncrypt } from "../../model/node-encryption.ts";
+import { swarmEncryption } from "../../model/overlay.ts";
+import {
+  NodeAvailability,
+  OverlayEncryption,
+  type Cluster,
+  type ClusterSpec,
+  type ControlApi,
+  type KeyRotation,
+  type CaConfig,
+  type RootCa,
 } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import { checkVersion, readView, bindCalls, type ControlModules, type Rpc } from "./context.ts";
@@ -94,6 +99,21 @@ export function withoutSigningKey(spec: ClusterSpec): ClusterSpec {
   return spec.ca ? { ...spec, ca: { ...spec.ca, signingCaCert: "", signingCaKey: "" } } : spec;
 }
 
+const NODES_NAMED_MAX = 5;
+
+/** Refuses to switch encryption on if that would cut off a node in use. Drained nodes have no tasks to lose. */
+function checkEncryption(before: Cluster, after: Cluster, view: StoreView): void {
+  const { REQUIRED } = OverlayEncryption;
+  if (swarmEncryption(before) === REQUIRED || swarmEncryption(after) !== REQUIRED) return;
+  const reasons = unableToEncrypt(view.node.all())
+    .filter(({ spec }) => spec?.availability !== NodeAvailability.DRAIN)
+    .map((node) => `${node.description?.hostname || node.id} (${lackOfEncryption(node)})`);
+  if (reasons.length > 0)
+    throw failedPrecondition(
+      `encryption stays off, because these nodes cannot encrypt and would be cut off: ${namesText(reasons.toSorted(), NODES_NAMED_MAX)}. Fix or drain them, then try again`,
+    );
+}
+
 const updateCluster: Rpc<"updateCluster"> = async (modules, request, call) => {
   const { store, random, clock } = modules;
   const before = clusterOf(store.view);
@@ -116,6 +136,7 @@ const updateCluster: Rpc<"updateCluster"> = async (modules, request, call) => {
       rootCa: rotateTokens(rootCa, request.rotation, random),
       unlockKey: nextUnlockKey(stored, spec, request.rotation, random),
     };
+    checkEncryption(stored, cluster, tx.view);
     tx.update("cluster", cluster);
     return cluster;
   }, call);

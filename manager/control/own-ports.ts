@@ -1,4 +1,5 @@
 import { DEFAULTS } from "../../contract/defaults.ts";
+import { wireguardPort } from "../../contract/overlay-encryption.ts";
 import { invalid } from "../../lib/errors.ts";
 import { splitHostPort } from "../../lib/host-port.ts";
 import { accessAddresses } from "../../model/access.ts";
@@ -21,8 +22,7 @@ function usesOf(view: StoreView, members: Members): ReadonlyMap<string, string> 
     uses.set(keyOf(TCP, splitHostPort(address).port), "nodes reach their managers at it");
   const [cluster] = view.cluster.all();
   const vxlanPort = cluster?.vxlanUdpPort || DEFAULTS.dataPathPort;
-  for (const protocol of [TCP, UDP])
-    uses.set(keyOf(protocol, vxlanPort + 1), "encrypted overlay networks use it");
+  uses.set(keyOf(UDP, wireguardPort(vxlanPort)), "encrypted overlay networks use it");
   return uses.set(keyOf(UDP, vxlanPort), "overlay networks use it");
 }
 

@@ -7,6 +7,8 @@ import { invalid, isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { isSupported } from "../../model/capability.ts";
 import { cloneError } from "../../model/clones.ts";
 import { gracesOf } from "../../model/graces.ts";
+import { lackOfEncryption } from "../../model/node-encryption.ts";
+import { swarmEncryption } from "../../model/overlay.ts";
 import type { Call } from "../../proto/call.ts";
 import { make } from "../../proto/codec.ts";
 import type {
@@ -26,7 +28,7 @@ import type {
   UpdateVolumeStatusRequest,
   UpdateVolumeStatusResponse,
 } from "../../proto/generated.ts";
-import { ChangeKind } from "../../proto/generated.ts";
+import { ChangeKind, OverlayEncryption } from "../../proto/generated.ts";
 import type { StoreEvent } from "../store/tables.ts";
 import { NetworkMaps } from "./networks/network-maps.ts";
 import { Admission, connectAllMs } from "./admission.ts";
@@ -330,12 +332,14 @@ export class Dispatcher implements DispatcherApi {
         addr: member.controlAddr,
         weight: MANAGER_WEIGHT,
       }));
+    const mustEncrypt = swarmEncryption(cluster) === OverlayEncryption.REQUIRED;
     return {
       sessionId: session.id,
       node,
       managers,
       term: raft.status().leading,
       rootCa: cluster?.rootCa ? trustedRoots(cluster.rootCa) : "",
+      lacksEncryption: node && mustEncrypt ? lackOfEncryption(node) : "",
       bindSources: (this.#bindSources ??= askedPaths(store.view.service.all())),
     };
   }

@@ -9,6 +9,7 @@ import { conditions } from "./condition-checks.ts";
 import { foldConsequences } from "./consequences.ts";
 import { disasterLosses } from "./disaster-checks.ts";
 import { drills } from "./drill-checks.ts";
+import { encryption } from "./encryption-checks.ts";
 import type { Facts } from "./facts.ts";
 import { answers, dataTools, disks, dockerEngine, dockerSwarm, membership } from "./host-checks.ts";
 import { images } from "./image-checks.ts";
@@ -55,6 +56,7 @@ const OF_STORE: readonly Check[] = [
   nodesUp,
   conditions,
   withoutCondition("Network", overlays),
+  encryption,
   services,
   pauses,
   addresses,

@@ -7,7 +7,7 @@ import { shellWord } from "../../lib/words.ts";
 import type { Check } from "./check.ts";
 
 /** Finds nodes that other nodes do not reach, although the managers do. */
-export const overlays: Check = ({ nodes = [], services = [] }) => {
+export const overlays: Check = ({ swarm, nodes = [], services = [] }) => {
   const ready = nodes.filter(({ Status }) => Status.State === "ready");
   if (ready.length < 2) return undefined;
   const findings = ready
@@ -22,7 +22,10 @@ export const overlays: Check = ({ nodes = [], services = [] }) => {
     }));
   // Nodes probe each other only on overlays that are in use.
   const isInUse = services.some(({ Endpoint }) => Endpoint?.VirtualIPs?.length);
-  return { well: isInUse ? "overlays" : "", findings };
+  // Nor do they probe a node that cannot encrypt.
+  const isCut =
+    swarm.OverlayEncryption === "on" && ready.some(({ Status }) => Status.LacksEncryption);
+  return { well: isInUse && !isCut ? "overlays" : "", findings };
 };
 
 /** Checks that networks have addresses left, and the pools subnets for new ones. */

@@ -7,6 +7,7 @@ import type { RuleContext } from "../../model/stop-rule.ts";
 import { hasEnded, isCompleted, isWanted } from "../../model/task-state.ts";
 import {
   VolumeWait,
+  type Cluster,
   type Network,
   type Node,
   type Service,
@@ -25,6 +26,7 @@ import { volumeLookupAt } from "../store/volume-lookup.ts";
 export interface ClusterFacts extends PathLookup {
   readonly isMember: (nodeId: string) => boolean;
   readonly serviceSpec: (id: string) => ServiceSpec | null | undefined;
+  readonly cluster: () => Cluster | undefined;
   readonly network: (id: string) => Network | undefined;
   /** The volumes that a mount's source refers to: one by its name, or all of a `group:NAME`. */
   readonly volumes: (source: string) => Iterable<Volume>;
@@ -43,6 +45,7 @@ export interface ClusterFacts extends PathLookup {
   readonly sharing: (task: Task) => Sharing;
   readonly node: (id: string) => Node | undefined;
   readonly nodes: () => Iterable<Node>;
+  readonly nodeCount: () => number;
   /** The services that have to run on the same node as this one. */
   readonly linkedTo: (serviceId: string) => readonly Service[];
   /** What the stop rule knows about a service with `min_available`. Without that limit, nothing keeps its tasks from a preemption. */
@@ -53,6 +56,7 @@ export interface ClusterFacts extends PathLookup {
 export const NO_FACTS: ClusterFacts = {
   isMember: () => true,
   serviceSpec: () => undefined,
+  cluster: () => undefined,
   network: () => undefined,
   volumes: () => [],
   volume: () => undefined,
@@ -67,6 +71,7 @@ export const NO_FACTS: ClusterFacts = {
   sharing: () => ({ sources: [], separate: [] }),
   node: () => undefined,
   nodes: () => [],
+  nodeCount: () => 0,
   linkedTo: () => [],
   limitOf: () => undefined,
 };
@@ -78,6 +83,7 @@ export function factsOf(store: Pick<Store, "view">): ClusterFacts {
   return {
     isMember: (nodeId) => store.view.node.get(nodeId) !== undefined,
     serviceSpec: (id) => store.view.service.get(id)?.spec,
+    cluster: () => [...store.view.cluster.all()][0],
     network: (id) => store.view.network.get(id),
     volumes: (source) =>
       source.startsWith(GROUP)
@@ -99,6 +105,7 @@ export function factsOf(store: Pick<Store, "view">): ClusterFacts {
     sharing: (task) => sharingOf(task, data),
     node: (id) => store.view.node.get(id),
     nodes: () => store.view.node.all(),
+    nodeCount: () => store.view.node.size,
     linkedTo: (serviceId) => {
       const service = store.view.service.get(serviceId);
       return service ? linkedServices(service, data) : [];

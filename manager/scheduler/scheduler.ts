@@ -1,5 +1,6 @@
 import { isHeld } from "../../model/replacement-phase.ts";
 import { isOutdated } from "../../model/data/copy-state.ts";
+import { swarmEncryption } from "../../model/overlay.ts";
 import { stateOf } from "../../model/task-state.ts";
 import { ChangeKind, TaskState, type Task } from "../../proto/generated.ts";
 import { runController, type Controller, type WithStore } from "../store/controller.ts";
@@ -26,7 +27,7 @@ export interface SchedulerModules extends WithStore {
  * event.
  */
 class Scheduler implements Controller {
-  readonly kinds = ["node", "service", "task", "volume", "volumeCopy"] as const;
+  readonly kinds = ["cluster", "node", "service", "task", "volume", "volumeCopy"] as const;
   readonly #modules: SchedulerModules;
   readonly isolation: Isolation;
   #placer: Placer;
@@ -68,6 +69,8 @@ class Scheduler implements Controller {
         this.#placer.nodes.openAll();
       // The node has kept a place for the replica that was held.
       for (const { nodeId } of old.holds) this.#placer.nodes.open(nodeId);
+    } else if (kind === "cluster") {
+      if (swarmEncryption(object) !== swarmEncryption(old)) this.#placer.nodes.openAll();
     } else if (kind === "volume") {
       this.#placer.nodes.openAll();
     } else if (kind === "volumeCopy") {

@@ -56,16 +56,20 @@ export function heldBack(
   return new Map([...missing].filter(([key]) => !used.has(key)));
 }
 
-/** The `keys` that are in use in a specification or as a kind of object, each with an example. */
+/**
+ * The `keys` that are in use in a specification or as a kind of object, each with an example. The swarm's encryption counts
+ * too: without that field, the nodes would return to plain text.
+ */
 export function inUse(keys: ReadonlySet<FieldKey>, view: StoreView): ReadonlyMap<FieldKey, string> {
   const used = new Map<FieldKey, string>();
   // Tasks only contain copies of their services' specifications.
   for (const kind of KINDS.filter((one) => one !== "task"))
     for (const object of view[kind].all()) {
       const specified = "spec" in object ? { spec: object.spec } : object;
+      const kept = "overlayEncryption" in object && { overlayEncryption: object.overlayEncryption };
       withoutFields(
         "StoreObject",
-        toStoreObject(kind, specified as typeof object),
+        toStoreObject(kind, { ...specified, ...kept } as typeof object),
         keys,
         ({ key }) => used.set(key, `${nounOf(kind)} ${object.id}`),
       );

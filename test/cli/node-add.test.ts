@@ -94,6 +94,17 @@ describe("swarm node add, on hosts that lack packages", () => {
     assert.doesNotMatch(text, /WARNING/);
   });
 
+  it("installs WireGuard, without the kernel that Debian recommends with it", async () => {
+    const hosts = { a: { before: `wireguard=wg wireguard-go\n${FIT}` } };
+    const { text, installs, hasPassed } = await add("", hosts, "y");
+    assert.match(text, /a: apt install wireguard-tools wireguard-go\n/);
+    assert.match(
+      installs["a"] ?? "",
+      /apt install wireguard-tools --yes .*--no-install-recommends/,
+    );
+    assert.ok(hasPassed);
+  });
+
   it("installs buildx along with other packages, and warns where it is still missing", async () => {
     const [own, foreign] = [`buildxless=docker-ce\n${FIT}`, `buildxless=other\n${FIT}`];
     const hosts = { a: { before: BARE, after: own }, b: { before: own }, c: { before: foreign } };
@@ -170,7 +181,7 @@ describe("swarm node add, on hosts that lack packages", () => {
 });
 
 describe("swarm node add, behind firewalls", () => {
-  const closed = ["2377/tcp", "2378/tcp", "4789/udp"];
+  const closed = ["2377/tcp", "2378/tcp", "4790/udp"];
   const found = (text: string): string[] => text.match(/\w: \w cannot reach its port \S+/g) ?? [];
 
   it("names each closed port before it installs anything", async () => {
@@ -188,8 +199,8 @@ describe("swarm node add, behind firewalls", () => {
     const { text } = await add("", { a: { before: FIT, closed }, b: { before: FIT, closed } });
     assert.deepEqual(found(text), [
       "a: b cannot reach its port 2377/tcp",
-      "a: b cannot reach its port 4789/udp",
-      "b: a cannot reach its port 4789/udp",
+      "a: b cannot reach its port 4790/udp",
+      "b: a cannot reach its port 4790/udp",
     ]);
     assert.ok((await add("", { a: { before: FIT, closed } })).hasPassed);
   });

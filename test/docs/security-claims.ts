@@ -112,48 +112,34 @@ export const SECURITY_TESTS: Readonly<Record<string, readonly (readonly [string,
       "rejects messages that claim another sender",
     ],
     [
-      "test/docker/network/encrypted-overlay.ts",
-      "carries connections and pings without plain text on the wire",
+      "test/docker/network/tunnel.test.ts",
+      "carries an encrypted overlay without plain text on the wire",
+    ],
+    ["test/docker/network/tunnel.test.ts", "accepts the overlay's packets only from the tunnel"],
+    [
+      "test/docker/network/tunnel.test.ts",
+      "ends a removed node's access, and takes a new one at its address",
+    ],
+    ["test/docker/network/tunnel.test.ts", "sends nothing to a node without a key"],
+    [
+      "test/docker/network/tunnel.test.ts",
+      "does not return to plain text after a restart without the tunnel",
     ],
     [
-      "test/docker/network/encrypted-overlay.ts",
-      "sends no plain text when its interfaces are changed externally",
+      "test/worker/network/tunnel-plan.test.ts",
+      "may send only from their addresses on the shared overlays that use it",
     ],
     [
-      "test/docker/network/encrypted-overlay.ts",
-      "rejects unencrypted packets, even from its own nodes",
+      "test/worker/network/tunnel-plan.test.ts",
+      "is stored for its owner alone, kept, and replaced if damaged",
     ],
     [
       "test/manager/scheduler/filters.test.ts",
       "keeps tasks of encrypted overlays off nodes that cannot encrypt, and says why",
     ],
     [
-      "test/worker/network/encryption/refusal.test.ts",
-      "refuses tasks of an encrypted overlay, with the reason",
-    ],
-    [
-      "test/worker/network/encryption/relay.test.ts",
-      "reject packets from other nodes, of this cluster or another",
-    ],
-    [
-      "test/worker/network/encryption/relay.test.ts",
-      "reach only the overlays that both nodes share",
-    ],
-    [
-      "test/docker/network/encrypted-overlay.ts",
-      "rejects packets from other users of a node, even if they may bind privileged ports",
-    ],
-    [
-      "test/docker/network/encrypted-overlay.ts",
-      "routes no packets to the port of a relay that has exited",
-    ],
-    [
-      "test/manager/dispatcher/dispatcher.test.ts",
-      "gives the keys of encrypted overlays only to nodes whose kernel encrypts one",
-    ],
-    [
-      "test/worker/network/encryption/esp-reconciler.test.ts",
-      "pass keys on standard input only, and keep them out of errors",
+      "test/manager/overlay-encryption.test.ts",
+      "is kept by later writes beside an older manager, and keeps another from joining",
     ],
   ],
   Tasks: [

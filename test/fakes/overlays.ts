@@ -1,5 +1,11 @@
 import { make, type Fields } from "../../proto/codec.ts";
-import type { Network, NetworkAttachment, Node, Task } from "../../proto/generated.ts";
+import type {
+  Network,
+  NetworkAttachment,
+  Node,
+  NodeNetworking,
+  Task,
+} from "../../proto/generated.ts";
 import { NodeState, TaskState } from "../../proto/generated.ts";
 import { VXLAN_IDS } from "../../manager/store/schema.ts";
 import { aNode, aService, aTask } from "./objects.ts";
@@ -52,4 +58,13 @@ export function anOverlayTask(
 ): Task {
   const status = make("TaskStatus", { state: TaskState.RUNNING });
   return aTask(id, aService("web"), { nodeId, networks, status, ...fields });
+}
+
+/** A ready node on a machine of its own, with a WireGuard key unless `fields` say otherwise. */
+export function aKeyedNode(id: string, fields: Fields<NodeNetworking> = {}): Node {
+  const node = aNode(id);
+  const wireguardKey = Buffer.alloc(32, id).toString("base64");
+  const own = { overlays: true, address: "192.0.2.1", wireguardKey };
+  const networking = make("NodeNetworking", { ...own, ...fields });
+  return { ...node, description: node.description && { ...node.description, networking } };
 }

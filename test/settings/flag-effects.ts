@@ -91,6 +91,7 @@ const SWARM = {
   "--replace-stateful-after 7m": "skep.replace-after.stateful:7m",
   "--replace-stateless-after 7m": "skep.replace-after.stateless:7m",
   "--offsite-min-age 48h": "skep.offsite.min-age:48h",
+  "--overlay-encryption off": "skep.overlay-encryption:off",
   "--process-accounts web:app": "skep.process-accounts:web:app",
   "--restart-grace 7m": "skep.restart-grace:7m",
   "--snapshot-interval 7": "SnapshotInterval:7",

@@ -54,6 +54,7 @@ Maintainer: The Skep maintainers
 Installed-Size: ${kibibytes}
 Pre-Depends: libatomic1
 Depends: libc6 (>= ${runtime.glibc}), libgcc-s1, libstdc++6
+Recommends: wireguard-tools, wireguard-go
 Suggests: docker.io | docker-ce, nftables, iproute2, conntrack, restic, rsync
 Section: admin
 Priority: optional

@@ -34,6 +34,7 @@ Summary: Swarm-mode cluster manager
 License: Apache-2.0
 AutoReqProv: no
 Requires: glibc >= ${bundle.runtime.glibc}, libstdc++.so.6()(64bit), libatomic.so.1()(64bit)
+Recommends: wireguard-tools
 Suggests: nftables, iproute, conntrack-tools, restic, rsync
 
 %description

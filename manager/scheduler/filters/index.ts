@@ -5,7 +5,7 @@ import { deviceFilter } from "./devices.ts";
 import type { Filter } from "./filter.ts";
 import { hostPortFilter } from "./host-port.ts";
 import { maxReplicasFilter } from "./max-replicas.ts";
-import { overlayFilter } from "./overlays.ts";
+import { encryptionFilter, overlayFilter } from "./overlays.ts";
 import { platformFilter } from "./platform.ts";
 import { pluginFilter } from "./plugins.ts";
 import { readyFilter } from "./ready.ts";
@@ -33,6 +33,7 @@ export const FILTERS: readonly Filter[] = [
   platformFilter,
   deviceFilter,
   overlayFilter,
+  encryptionFilter,
   hostPortFilter,
   maxReplicasFilter,
   volumeFilter,

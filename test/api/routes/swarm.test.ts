@@ -271,6 +271,28 @@ describe("/swarm", () => {
     assert.equal(odd.status, 400);
   });
 
+  it("keeps encryption off through an update without labels", async () => {
+    await rig.post("/swarm/init", { ListenAddr: "0.0.0.0", Spec: CLI_INIT_SPEC });
+    adoptSpec();
+    const isPlainAfter = async (Labels: object | null): Promise<boolean | undefined> => {
+      const version = rig.control.cluster.meta?.version?.index;
+      const reply = await rig.post(`/swarm/update?version=${version}`, { ...DEFAULT_SPEC, Labels });
+      assert.equal(reply.status, 200, reply.text);
+      return rig.control.cluster.spec?.plainOverlays;
+    };
+    assert.equal(await isPlainAfter({ "skep.overlay-encryption": "off" }), true);
+    assert.equal(await isPlainAfter(null), true);
+    assert.equal(((await rig.get("/info")).json() as Info).Swarm.OverlayEncryption, "off");
+    assert.equal(await isPlainAfter({ "skep.overlay-encryption": "on" }), false);
+  });
+
+  it("warns in /info if this node cannot encrypt", async () => {
+    rig.node.activate();
+    rig.node.state = { ...rig.node.state, lacksEncryption: "apt install wireguard-tools" };
+    const { Warnings } = ((await rig.get("/info")).json() as Info).Swarm;
+    assert.match(Warnings?.join() ?? "", /cannot encrypt.*apt install wireguard-tools/);
+  });
+
   it("returns the unlock key, and accepts it to unlock", async () => {
     rig.node.activate();
     const key = `SWMKEY-1-${Buffer.alloc(32, 7).toString("base64").slice(0, 43)}`;

@@ -22,6 +22,7 @@ const FIT: RemoteHostFacts = {
   packageManager: "apt",
   hasSystemd: true,
   missingTools: [],
+  missingWireguard: [],
   missingDataTools: [],
   lacksLibatomic: false,
   hasIpvs: true,

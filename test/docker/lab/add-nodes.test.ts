@@ -61,15 +61,15 @@ describe("docs/hosts.md, on four machines with only Docker and sshd", function (
 
   it("detects a firewall that drops overlay traffic, and succeeds on a retry", async () => {
     const rule =
-      "add table ip wall; add chain ip wall in { type filter hook input priority 0; }; add rule ip wall in udp dport 4789 drop";
+      "add table ip wall; add chain ip wall in { type filter hook input priority 0; }; add rule ip wall in udp dport 4790 drop";
     await machine(4).run(`nft '${rule}'`);
     const { code, err } = await machine(1).try("swarm node add 10.0.0.4");
     assert.equal(code, 1);
-    assert.match(err, /nothing was changed.*\n +10\.0\.0\.4: .* its port 4789\/udp/);
+    assert.match(err, /nothing was changed.*\n +10\.0\.0\.4: .* its port 4790\/udp/);
     assert.notEqual((await machine(4).try("command -v swarm")).code, 0);
     // Without a login on a manager, only the test of the overlays can find it.
     await machine(1).run("rm -r ~/.config/skep/swarms");
-    assert.match((await machine(1).try("swarm node add 10.0.0.4")).err, /machine4: .*4789/);
+    assert.match((await machine(1).try("swarm node add 10.0.0.4")).err, /machine4: .*4790/);
     await machine(4).run("nft delete table ip wall");
     await page.next();
     assert.equal(await nodes(), `${MANAGERS}\nmachine4 Ready`);

@@ -73,7 +73,7 @@ describe("docs/addresses.md, on three managers and a worker", function () {
   it("avoids a node whose firewall drops overlay packets, and no other", async () => {
     await machine(4)
       .run(`nft 'add table ip wall; add chain ip wall in { type filter hook input priority 0; };
-      add rule ip wall in udp dport 4789 drop'`);
+      add rule ip wall in udp dport 4790 drop'`);
     for (const n of [1, 2, 3]) await untilAnswering(machine(n), [1, 2, 3]);
     await untilAnswering(machine(4), [4]);
     await machine(4).run("nft delete table ip wall");

@@ -14,10 +14,10 @@ const PAGE = "docs/tutorial.md";
 /** How long the swarm may take to get over the loss or the return of a machine. */
 const SETTLE_MS = 120_000;
 
-/** Stops the engine, and moves the programs of three packages to /root/packages. The engine's images stay. */
+/** Stops the engine, and moves the programs of four packages to /root/packages. The engine's images stay. */
 const UNINSTALL = `set -e; systemctl disable --now docker.socket docker.service
   hide() { tar -cPf packages/$1 --remove-files $(shift; command -v "$@"); }
-  mkdir packages; hide docker.io docker dockerd; hide conntrack conntrack; hide rsync rsync`;
+  mkdir packages; hide docker.io docker dockerd; hide conntrack conntrack; hide wireguard-tools wg; hide rsync rsync`;
 
 /** The machines reach no mirror, so this stand-in for `apt install` puts those programs back. */
 const APT = `#!/bin/sh -e

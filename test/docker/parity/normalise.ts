@@ -71,10 +71,15 @@ export function normal(value: unknown, learned: Learned): unknown {
   if (typeof value !== "object" || value === null) return value;
   const entries = Object.entries(value).flatMap(([name, item]): [string, unknown][] => {
     if (LEFT_OUT.has(name) || isAddressUse(name, item)) return [];
+    // Skep adds how a node encrypts.
+    if (["LacksEncryption", "PlainPeers"].includes(name) && "State" in value) return [];
     // Skep adds why a task waits.
     if (name === "Waiting" && "DesiredState" in value) return [];
-    // Skep's managers add their defaults for data to `/info`.
-    if (["VolumePolicy", "HasDefaultBackups"].includes(name) && "LocalNodeState" in value)
+    // Skep's managers add their defaults for data and encryption to `/info`.
+    if (
+      ["VolumePolicy", "HasDefaultBackups", "OverlayEncryption"].includes(name) &&
+      "LocalNodeState" in value
+    )
       return [];
     if (name === "Warnings" && Array.isArray(item) && item.some(isAboutData)) {
       const others = item.filter((one) => !isAboutData(one));

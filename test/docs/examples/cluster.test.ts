@@ -50,7 +50,7 @@ describe("the examples for several machines", function () {
         await untilPrints(machine, "swarm info", /inactive/);
       }),
     );
-    await m1.run("ufw allow 2377:2378/tcp && ufw allow 4789/udp && ufw --force enable");
+    await m1.run("ufw allow 2377:2378/tcp && ufw allow 4790/udp && ufw --force enable");
     await m1.run("swarm init");
     const token = await m1.run("swarm join-token --quiet manager");
     for (const machine of [m2, m3]) await machine.run(`swarm join --token ${token} 10.0.0.1:2377`);
@@ -106,7 +106,7 @@ describe("the examples for several machines", function () {
 
   it("networks.md: a firewall that drops VXLAN", async () => {
     // First, because the doctor also reports packets that have arrived shortly before.
-    await m1.run("ufw delete allow 4789/udp");
+    await m1.run("ufw delete allow 4790/udp");
     await m1.run("swarm network create backend");
     await addService(m1, "web", 3, "--network backend nginx:1.26");
     const doctor = example("docs/networks.md", "swarm network doctor");

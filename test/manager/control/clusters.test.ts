@@ -6,11 +6,13 @@ import { make, type Fields } from "../../../proto/codec.ts";
 import {
   NodeAvailability,
   NodeRole,
+  OverlayEncryption,
   type CaConfig,
   type Cluster,
   type ClusterSpec,
   type KeyRotation,
 } from "../../../proto/generated.ts";
+import { aKeyedNode } from "../../fakes/overlays.ts";
 import { ControlHarness, refused } from "./harness.ts";
 
 const DIGEST = "1".repeat(50);
@@ -105,6 +107,19 @@ describe("control: cluster", () => {
       const harness = await open({ encryption });
       assert.equal(harness.stored("cluster", "c1").unlockKey.length, 32);
     });
+  });
+
+  it("switches encryption on only if that cuts off no node in use", async () => {
+    const harness = await open({ plainOverlays: true });
+    const lacking = aKeyedNode("w1", { wireguardKey: "", lacksEncryption: "apt install wg" });
+    await harness.store.update((tx) => tx.create("node", lacking));
+    await assert.rejects(update(harness, { plainOverlays: false }), /w1 \(apt install wg\)/);
+    await harness.store.update((tx) => {
+      const node = harness.stored("node", "w1");
+      tx.update("node", { ...node, spec: { ...node.spec!, availability: NodeAvailability.DRAIN } });
+    });
+    const { spec, overlayEncryption } = await update(harness, { plainOverlays: false });
+    assert.deepEqual([spec?.plainOverlays, overlayEncryption], [false, OverlayEncryption.REQUIRED]);
   });
 
   it("never shows a private key, but shows the join tokens", async () => {

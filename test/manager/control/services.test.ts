@@ -106,7 +106,6 @@ describe("control: services", () => {
       [port(2376), /swarmd listens on it on node one/],
       [port(4789, UDP), /: overlay networks use it/],
       [port(4790, UDP), /encrypted overlay networks use it/],
-      [port(4790), /encrypted overlay networks use it/],
     ] as const;
     for (const [one, text] of cases) await refused(create("web", publishing(one)), "invalid", text);
     const web = await create("web", publishing(port(2376, UDP), port(4789)));

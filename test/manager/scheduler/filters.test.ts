@@ -20,11 +20,13 @@ import {
   type GenericResource,
   type Node,
   type NodeDescription,
+  OverlayEncryption,
   type NodeNetworking,
   type Task,
   type Volume,
 } from "../../../proto/generated.ts";
-import { aNode, aTask } from "../../fakes/objects.ts";
+import { aNode, aService, aTask } from "../../fakes/objects.ts";
+import { aKeyedNode } from "../../fakes/overlays.ts";
 import { sizedNode, sizedService, type Wish } from "./cases.ts";
 
 const RUNNING = make("TaskStatus", { state: TaskState.RUNNING });
@@ -200,27 +202,55 @@ describe("the overlay filter", () => {
     assert.equal(refusal(attached, task, facts), "");
   });
 
-  it("keeps tasks of encrypted overlays off nodes that cannot encrypt, and says why", () => {
-    const driver = make("Driver", { name: "overlay", options: { encrypted: "" } });
-    const network = make("Network", { id: "net9", spec: make("NetworkSpec", { driver }) });
-    const around = { ...facts, network: () => network };
-    const networks = [make("NetworkAttachment", { networkId: "net9", addresses: ["10.0.9.5/24"] })];
-    const task = { ...on("net9"), networks };
-    const node = (fields: Fields<NodeNetworking>): Node =>
-      described("n", { networking: make("NodeNetworking", { overlays: true, ...fields }) });
-    assert.equal(refusal(node({ encryption: true }), task, around), "");
-    assert.equal(refusal(node({}), task, around), refused);
-    assert.equal(refusal(node({ encryption: true, address: "fd00::11" }), task, around), "");
-    const lackOf = (fields: Fields<NodeNetworking>): string => {
-      const nodes = new NodeSet(around);
-      nodes.putNode(node(fields), []);
+  describe("and encryption", () => {
+    const { SWITCHING, REQUIRED } = OverlayEncryption;
+    const LACKING = { wireguardKey: "", lacksEncryption: "apt install wireguard-tools" };
+    const OLD = { wireguardKey: "", encryption: true };
+    const networks = [make("NetworkAttachment", { networkId: "net9" })];
+
+    /** The advice for a task on one overlay; empty if the node takes it. */
+    function advice(
+      fields: Fields<NodeNetworking>,
+      {
+        state = REQUIRED as OverlayEncryption,
+        options = {},
+        plainOverlays = false,
+        nodeCount = 2,
+      } = {},
+      task: Task = { ...on("net9"), networks },
+    ): string {
+      const driver = make("Driver", { name: "overlay", options });
+      const network = make("Network", { id: "net9", spec: make("NetworkSpec", { driver }) });
+      const spec = make("ClusterSpec", { plainOverlays });
+      const cluster = make("Cluster", { overlayEncryption: state, spec });
+      const around = { network: () => network, cluster: () => cluster, nodeCount: () => nodeCount };
+      const nodes = new NodeSet({ ...facts, ...around });
+      nodes.putNode(aKeyedNode("n", fields), []);
       return judge(task, nodes.get("n")!).lacks[0]?.change ?? "";
-    };
-    assert.equal(lackOf({}), "update swarmd on node n");
-    assert.equal(
-      lackOf({ lacksEncryption: "install perl" }),
-      "make encrypted overlays possible on node n (install perl)",
-    );
+    }
+
+    it("keeps tasks of encrypted overlays off nodes that cannot encrypt, and says why", () => {
+      assert.equal(advice({}), "");
+      assert.match(advice(LACKING), /n \(apt install wireguard-tools\).*--overlay-encryption off$/);
+      assert.match(advice(OLD), /upgrade its swarmd/);
+      const asked = { options: { encrypted: "" }, plainOverlays: true };
+      assert.match(advice(LACKING, asked), /wireguard-tools\)$/);
+      assert.match(advice(OLD, asked), /upgrade its swarmd/);
+    });
+
+    it("counts the ingress network, also on a node without overlays", () => {
+      const task = { ...aTask("t1", aService("s1")), networks };
+      const fields = { wireguardKey: "", overlays: false, lacks: "no nft" };
+      assert.match(advice(fields, {}, task), /overlay networks possible: no nft.*encryption off$/);
+      assert.equal(advice(fields, { plainOverlays: true }, task), "");
+    });
+
+    it("needs no key on a swarm's only node, at a loopback address, or during an upgrade", () => {
+      assert.equal(advice(LACKING, { nodeCount: 1 }), "");
+      assert.equal(advice({ ...LACKING, address: "127.0.0.2" }), "");
+      assert.equal(advice(LACKING, { state: SWITCHING }), "");
+      assert.equal(advice(OLD, { state: SWITCHING, options: { encrypted: "" } }), "");
+    });
   });
 
   it("says what the node lacks", () => {

@@ -63,8 +63,8 @@ export function firstObjects(
   const objects = bootstrapObjects(
     {
       clusterId: CLUSTER_ID,
-      // The simulated nodes keep no files.
-      spec: { ...CLUSTER_DEFAULTS, ...policy, makesNoBackups: true },
+      // The simulated nodes keep no files, and have no keys.
+      spec: { ...CLUSTER_DEFAULTS, ...policy, makesNoBackups: true, plainOverlays: true },
       rootCa: make("RootCa", { caCert: "root" }),
       ...pool,
       vxlanUdpPort: 0,

@@ -121,14 +121,14 @@ export function faultScenario(overlayLab: OverlayLab): void {
 
     it("a blocking firewall: other nodes report the unreachable node and the port to open", async () => {
       const { host, swarmd } = lab.member("w1");
-      const rule = "INPUT -p udp -m udp --dport 4789 -j DROP";
+      const rule = "INPUT -p udp -m udp --dport 4790 -j DROP";
       const manager = await cluster.manager();
       await host.run(`iptables -I ${rule}`);
       try {
         const { code, out } = await manager.swarm("network", "doctor");
         assert.equal(code, 2);
         assert.match(out, /^ {2}broken {3}node w1 does not answer over networks? .*farm/m);
-        assert.match(out, /must allow 4789\/udp.*Next: on w1: ufw allow 4789\/udp/);
+        assert.match(out, /must allow 4790\/udp.*Next: on w1: ufw allow 4790\/udp/);
       } finally {
         await host.run(`iptables -D ${rule}`);
       }

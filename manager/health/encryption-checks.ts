@@ -1,0 +1,81 @@
+import type { KnownFinding } from "../../contract/api/skep-types.ts";
+import type { Node } from "../../contract/api/types.ts";
+import { ENCRYPTION_OFF_COMMAND, wireguardPort } from "../../contract/overlay-encryption.ts";
+import { someNames } from "../../contract/views/node-versions.ts";
+import { nodeName } from "../../contract/views/swarm.ts";
+import { groupBy } from "../../lib/group-by.ts";
+import { CLUSTER, type Check } from "./check.ts";
+import type { Facts } from "./facts.ts";
+
+const OPT_OUT = `On a trusted network you may instead run: ${ENCRYPTION_OFF_COMMAND}`;
+
+const isReady = ({ Status }: Node): boolean => Status.State === "ready";
+
+function cutOff(node: Node): KnownFinding {
+  const Name = nodeName(node);
+  return {
+    Code: "node-cannot-encrypt",
+    // A drained node has no tasks to lose.
+    Level: node.Spec.Availability === "drain" ? "warning" : "broken",
+    Subject: { Kind: "node", ID: node.ID, Name },
+    Cause: `node ${Name} cannot encrypt, so no traffic of tasks passes between it and other nodes`,
+    Evidence: `it gets no tasks with overlays or the routing mesh. ${OPT_OUT}`,
+    Next: `on ${Name}: ${node.Status.LacksEncryption}`,
+  };
+}
+
+/** What keeps an upgraded swarm from being encrypted: the nodes, the reason and its cure. */
+function plainCauses({ swarm, nodes = [] }: Facts): readonly (readonly [string, string])[] {
+  const unable = nodes.filter(({ Status }) => Status.LacksEncryption);
+  const causes = [...groupBy(unable, ({ Status }) => Status.LacksEncryption)].map(
+    ([reason, some]) =>
+      [`${someNames(some)} cannot encrypt`, `on ${someNames(some)}: ${reason}`] as const,
+  );
+  const able = new Set(nodes.flatMap(({ ID, Status }) => (Status.LacksEncryption ? [] : ID)));
+  const plain = nodes.filter(
+    (node) =>
+      isReady(node) && able.has(node.ID) && node.Status.PlainPeers?.some((id) => able.has(id)),
+  );
+  if (plain.length === 0) return causes;
+  if (swarm.OverlayEncryption === "waiting")
+    return [
+      ...causes,
+      [`${someNames(plain)} wait until all managers are upgraded`, "swarm upgrade"],
+    ];
+  // A node with a closed port is plain to all others, and they only to that node.
+  const count = ({ Status }: Node): number =>
+    Status.PlainPeers?.filter((id) => able.has(id)).length ?? 0;
+  const most = Math.max(...plain.map(count));
+  const names = someNames(plain.filter((node) => count(node) === most));
+  const port = `${wireguardPort(swarm.Cluster?.DataPathPort)}/udp`;
+  return [
+    ...causes,
+    [
+      `no WireGuard handshake of ${names} has worked yet, so port ${port} is probably blocked`,
+      `on ${names}: open port ${port} for the other nodes, such as with ufw allow ${port}`,
+    ],
+  ];
+}
+
+/** Finds nodes that are cut off because they cannot encrypt, and traffic that is plain although nobody has asked for that. */
+export const encryption: Check = (facts) => {
+  const { swarm, nodes = [] } = facts;
+  if (nodes.length < 2 || swarm.OverlayEncryption === undefined) return undefined;
+  if (swarm.OverlayEncryption === "off")
+    return { well: "overlay encryption (switched off)", findings: [] };
+  if (swarm.OverlayEncryption === "on") {
+    const unable = nodes.filter((node) => isReady(node) && node.Status.LacksEncryption);
+    return { well: "", findings: unable.map(cutOff) };
+  }
+  const causes = plainCauses(facts);
+  if (causes.length === 0) return undefined;
+  const finding: KnownFinding = {
+    Code: "overlays-unencrypted",
+    Level: "warning",
+    Subject: CLUSTER,
+    Cause: "traffic of tasks between some nodes is still plain text",
+    Evidence: `${causes.map(([cause]) => cause).join("; ")}. ${OPT_OUT}`,
+    Next: causes.map(([, cure]) => cure).join("; "),
+  };
+  return { well: "", findings: [finding] };
+};

@@ -1,0 +1,74 @@
+import { unableToEncrypt } from "../model/node-encryption.ts";
+import { isLost } from "../model/task-state.ts";
+import { OverlayEncryption, type Cluster } from "../proto/generated.ts";
+import { decidedBy } from "./store/asker.ts";
+import { runController, type Controller, type WithStore } from "./store/controller.ts";
+import type { StoreView } from "./store/tables.ts";
+
+/** `Cluster.overlay_encryption`. */
+const FIELD = "Cluster.1500";
+
+/** Several times the interval at which nodes describe themselves, so that each has reported its plain peers. */
+export const ALL_ENCRYPTED_MS = 60_000;
+
+/** Whether forbidding plain text would cut nobody off. A node that is down has to reach the others when it returns. */
+function isAllEncrypted({ spec }: Cluster, view: StoreView): boolean {
+  const nodes = [...view.node.all()];
+  return (
+    !spec?.plainOverlays &&
+    unableToEncrypt(nodes).length === 0 &&
+    nodes.every((node) => isLost(node) || !node.description?.networking?.plainPeers.length)
+  );
+}
+
+/** Moves a swarm that began before 0.7.0 to WireGuard. It only ever increases `cluster.overlay_encryption`. */
+class EncryptionSwitch implements Controller {
+  readonly kinds = ["cluster", "node"] as const;
+  readonly #modules: WithStore<"clock">;
+  /** The monotonic time since which nothing has been plain. */
+  #sinceMs: number | undefined;
+
+  constructor(modules: WithStore<"clock">) {
+    this.#modules = modules;
+  }
+
+  async act(signal: AbortSignal): Promise<number | undefined> {
+    const { store, clock } = this.#modules;
+    const [cluster] = store.view.cluster.all();
+    if (cluster?.overlayEncryption === OverlayEncryption.OFF) {
+      // A manager of 0.6.0 may lead again. It would send the nodes back to plain text, and needs its keys for ESP.
+      if (!store.heldBack().has(FIELD))
+        await this.#raise(OverlayEncryption.SWITCHING, () => true, signal);
+      return undefined;
+    }
+    if (cluster?.overlayEncryption !== OverlayEncryption.SWITCHING) return undefined;
+    if (!isAllEncrypted(cluster, store.view)) return (this.#sinceMs = undefined);
+    this.#sinceMs ??= clock.monotonic();
+    const waitMs = this.#sinceMs + ALL_ENCRYPTED_MS - clock.monotonic();
+    if (waitMs > 0) return waitMs;
+    await this.#raise(OverlayEncryption.REQUIRED, isAllEncrypted, signal);
+    return undefined;
+  }
+
+  async #raise(
+    overlayEncryption: OverlayEncryption,
+    isDue: typeof isAllEncrypted,
+    signal: AbortSignal,
+  ): Promise<void> {
+    await this.#modules.store.update(
+      (tx) => {
+        for (const cluster of tx.view.cluster.all())
+          if (cluster.overlayEncryption < overlayEncryption && isDue(cluster, tx.view))
+            tx.update("cluster", { ...cluster, overlayEncryption, networkBootstrapKeys: [] });
+      },
+      decidedBy("overlay encryption", signal),
+    );
+  }
+}
+
+export function runOverlayEncryption(
+  modules: WithStore<"clock">,
+  signal: AbortSignal,
+): Promise<void> {
+  return runController(new EncryptionSwitch(modules), modules, signal);
+}

@@ -1,0 +1,51 @@
+import assert from "node:assert/strict";
+import type { Checked } from "../../../manager/health/check.ts";
+import { encryption } from "../../../manager/health/encryption-checks.ts";
+import type { Facts } from "../../../manager/health/facts.ts";
+
+const LACKING = { LacksEncryption: "apt install wireguard-tools" };
+
+function check(OverlayEncryption: string, statuses: Record<string, object>): Checked | undefined {
+  const nodes = Object.entries(statuses).map(([ID, Status]) => ({
+    ID,
+    Spec: {},
+    Description: { Hostname: ID },
+    Status: { State: "ready", ...Status },
+  }));
+  const swarm = { OverlayEncryption, Cluster: { DataPathPort: 7000 } };
+  return encryption({ nowMs: 0, swarm, nodes, failures: {} } as unknown as Facts);
+}
+
+const cures = (...args: Parameters<typeof check>): readonly string[] =>
+  check(...args)?.findings.map(({ Level, Next }) => `${Level}: ${Next}`) ?? [];
+
+describe("the check of encryption", () => {
+  it("finds a node that is cut off, unless it is the only one", () => {
+    assert.deepEqual(cures("on", { a: {}, b: LACKING }), [
+      "broken: on b: apt install wireguard-tools",
+    ]);
+    assert.deepEqual(cures("on", { b: LACKING }), []);
+  });
+
+  it("only says so if it is switched off", () => {
+    assert.deepEqual(check("off", { a: { PlainPeers: ["b"] }, b: LACKING }), {
+      well: "overlay encryption (switched off)",
+      findings: [],
+    });
+  });
+
+  it("names the nodes that keep an upgraded swarm plain, and blames no port for them", () => {
+    const old = { State: "down", LacksEncryption: "upgrade its swarmd" };
+    assert.deepEqual(cures("switching", { a: { PlainPeers: ["b"] }, b: LACKING, c: old }), [
+      "warning: on b: apt install wireguard-tools; on c: upgrade its swarmd",
+    ]);
+    assert.deepEqual(cures("switching", { a: {}, b: {} }), []);
+  });
+
+  it("names the port of a node without handshakes, once the managers are upgraded", () => {
+    const toC = { PlainPeers: ["c"] };
+    const nodes = { a: toC, b: toC, c: { PlainPeers: ["a", "b"] } };
+    assert.match(cures("switching", nodes).join(), /^warning: on c: open port 7001\/udp/);
+    assert.deepEqual(cures("waiting", nodes), ["warning: swarm upgrade"]);
+  });
+});
