@@ -1,14 +1,14 @@
-import { execFile } from "node:child_process";
-import { promisify } from "node:util";
 import { wireguardScript } from "../../client/hosts/distribution.ts";
 import { installAdvice, MISSING_WIREGUARD_SCRIPT } from "../../contract/host-advice.ts";
 import { localPackageManager } from "../../contract/local-package-manager.ts";
+import { runProgram } from "../../lib/run-program.ts";
 import type { Context } from "../context.ts";
 
 /** Installs what this machine lacks for WireGuard if `mayInstall`. Otherwise it warns, as after a failure: a single node needs none. */
 export async function bringWireguard(mayInstall: boolean, context: Context): Promise<void> {
-  const { stdout } = await promisify(execFile)("sh", ["-c", MISSING_WIREGUARD_SCRIPT]);
-  const missing = stdout.split(" ").filter(Boolean);
+  const { env, signal } = context;
+  const found = await runProgram(["/bin/sh", "-c", MISSING_WIREGUARD_SCRIPT], { env, signal });
+  const missing = found.split(" ").filter(Boolean);
   if (missing.length === 0) return;
   const manager = localPackageManager();
   const advice = installAdvice(manager, missing);
