@@ -2,8 +2,10 @@
 import { DEFAULTS } from "../contract/defaults.ts";
 import { isAhead } from "../lib/schedule.ts";
 import { make } from "../proto/codec.ts";
-import type { Cluster, ClusterSpec, Service, VolumeBackup } from "../proto/generated.ts";
+import { NodeRole, type Cluster, type ClusterSpec, type Node, type Service, type VolumeBackup } from "../proto/generated.ts";
 import { withRuleChangeNoted } from "./backup-retention.ts";
+import { storesBackupSwitch } from "./capability.ts";
+import { hasRegistered } from "./task-state.ts";
 
 /** The rule of a swarm without a schedule of its own. Nobody has asked for its backups, so their pauses and space are limited. */
 export const DEFAULT_RULE: VolumeBackup = make("VolumeBackup", { cron: DEFAULTS.backupSchedule });
@@ -41,6 +43,13 @@ export function requestedRuleOf(
   const rule = backupRuleOf(service, cluster);
   if (rule && rule !== DEFAULT_RULE) return rule;
   return followsSwarmRule(service) ? REQUESTED_RULE : undefined;
+}
+
+/** False while a manager of release 0.6.0 remains. No default backup runs then, because nobody could switch it off. */
+export function canSwitchBackupsOff(nodes: Iterable<Node>): boolean {
+  return Iterator.from(nodes)
+    .filter((node) => node.role === NodeRole.MANAGER && hasRegistered(node))
+    .every(({ description }) => !description || storesBackupSwitch(description));
 }
 
 /** The time before which the default schedule starts no backup of volumes. */

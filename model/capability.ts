@@ -64,6 +64,11 @@ export function keepsArchiveDrafts(description: Capabilities): boolean {
   return capabilityVersionOf(description) >= 2;
 }
 
+/** Whether the node, as a manager, stores that the swarm's backups are switched off. */
+export function storesBackupSwitch(description: Capabilities): boolean {
+  return capabilityVersionOf(description) >= 2;
+}
+
 /** Whether the node keeps the image volumes of every service, and not only in Compose mode. */
 export function keepsImageVolumes(description: Capabilities): boolean {
   return capabilityVersionOf(description) >= 2;

@@ -118,6 +118,8 @@ export interface ManagerSettings {
   readonly unlockKey: Uint8Array | null;
   /** Whether the swarm's default backups are switched off. */
   readonly isOff: boolean;
+  /** Whether they wait for the upgrade of another manager. @default false */
+  readonly isWaiting?: boolean;
 }
 
 export interface ScheduleModules extends BaseModules {
@@ -135,7 +137,9 @@ const namesIn = (dir: string): Promise<readonly string[]> =>
   readdir(dir).catch(onErrno([], "ENOENT"));
 
 function settingsKey(settings: ManagerSettings | undefined): string {
-  return settings ? `${settings.clusterId} ${keyTag(settings.unlockKey)} ${settings.isOff}` : "";
+  if (!settings) return "";
+  const { clusterId, unlockKey, isOff, isWaiting = false } = settings;
+  return `${clusterId} ${keyTag(unlockKey)} ${isOff} ${isWaiting}`;
 }
 
 /** Backs up the swarm's state on each manager, by the files in a directory: unlike the schedules of volumes, it needs no leader. */
@@ -148,7 +152,7 @@ export class BackupSchedule {
   #made = 0;
   #failed = 0;
   #error = "";
-  /** Undefined while this node is not a manager. None is ever due while they are switched off. */
+  /** Undefined while this node is not a manager, or they wait. None is ever due while they are switched off. */
   #plan: Omit<BackupPlan, "expired"> | undefined;
 
   constructor(places: BackupPlaces, modules: ScheduleModules) {
@@ -233,7 +237,7 @@ export class BackupSchedule {
     const { clock } = this.#modules;
     const { chosen } = this.#places;
     if (settings?.unlockKey) await this.#removeReadable(settings.clusterId, settings.unlockKey);
-    if (!settings) {
+    if (!settings || (settings.isWaiting && !chosen)) {
       this.#plan = undefined;
       return Infinity;
     }

@@ -120,7 +120,8 @@ function backupSettings(node: LocalNode): ManagerSettings | undefined {
   // A manager that has just joined has the key in its state before it locks its files.
   const unlockKey = member.unlockKey ?? (cluster.unlockKey.length > 0 ? cluster.unlockKey : null);
   const isOff = cluster.spec?.makesNoBackups ?? false;
-  return { clusterId: cluster.id, unlockKey, isOff };
+  const isWaiting = !canSwitchBackupsOff(member.manager?.store.view.node.all() ?? []);
+  return { clusterId: cluster.id, unlockKey, isOff, isWaiting };
 }
 
 function managerFacts({ member }: LocalNode, hostname: string): ManagerFacts | undefined {

@@ -19,7 +19,7 @@ import { EXTERNAL_CA_REFUSAL } from "../../model/external-ca.ts";
 import { isDeepStrictEqual } from "node:util";
 import { createRoot, type CaModules } from "../../ca/root.ts";
 import { beginRotation } from "../../ca/rotation.ts";
-import { swarmRuleOf, swarmScheduleSetAtMs } from "../../model/backup-schedule.ts";
+import { canSwitchBackupsOff, DEFAULT_RULE, swarmRuleOf, swarmScheduleSetAtMs } from "../../model/backup-schedule.ts";
 import { mayExpireSooner } from "../../model/backup-retention.ts";
 
 /**
@@ -98,10 +98,12 @@ const updateCluster: Rpc<"updateCluster"> = async (modules, request, call) => {
   const written = await store.update((tx) => {
     const stored = clusterOf(tx.view);
     checkVersion(stored, request.version);
+    // The conversion `defaultBackups` starts the default schedule once it can be switched off.
+    const hasToWait = swarmRuleOf(spec) === DEFAULT_RULE && !canSwitchBackupsOff(tx.view.node.all());
     const cluster: Cluster = {
       ...stored,
       spec: withoutSigningKey(spec),
-      backupScheduleSetAtMs: swarmScheduleSetAtMs(spec, stored, clock.now()),
+      backupScheduleSetAtMs: hasToWait ? 0 : swarmScheduleSetAtMs(spec, stored, clock.now()),
       backupRuleChangedAtMs: mayExpireSooner(swarmRuleOf(spec), swarmRuleOf(stored.spec))
         ? clock.now()
         : stored.backupRuleChangedAtMs,

@@ -1,8 +1,8 @@
 /**
- * The default backup schedule counts from when a leader has first applied it. Releases before 0.7.0 had none. Counted from the
+ * The default backup schedule counts from when the last manager was upgraded. Releases before 0.7.0 had none. Counted from the
  * creation of such a swarm, the backups of all its services would be due in the middle of the upgrade.
  */
-import { DEFAULT_RULE, swarmRuleOf } from "../../model/backup-schedule.ts";
+import { canSwitchBackupsOff, DEFAULT_RULE, swarmRuleOf } from "../../model/backup-schedule.ts";
 import type { Cluster } from "../../proto/generated.ts";
 import type { Conversion } from "./conversion.ts";
 
@@ -15,7 +15,11 @@ export const defaultBackups: Conversion = {
   kind: "cluster",
   notice:
     "this swarm has no backup schedule, so its volumes and its state are now backed up every night. To switch that off: swarm update --backup-schedule off",
-  pending: (view) => [...view.cluster.all()].filter(lacksTime).map(({ id }) => id),
+  watches: "node",
+  pending: (view) =>
+    [...view.cluster.all()]
+      .filter((cluster) => lacksTime(cluster) && canSwitchBackupsOff(view.node.all()))
+      .map(({ id }) => id),
   convert(tx, id, nowMs) {
     const cluster = tx.view.cluster.get(id);
     if (cluster && lacksTime(cluster))

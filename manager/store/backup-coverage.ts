@@ -5,6 +5,7 @@ import { dueAt } from "../../lib/schedule.ts";
 import { loweredCountsOf } from "../../model/backup-retention.ts";
 import {
   backupRuleOf,
+  canSwitchBackupsOff,
   DEFAULT_RULE,
   defaultStartsAtMs,
   requestedRuleOf,
@@ -137,6 +138,7 @@ export class Coverage {
   readonly #linked = new Map<string, readonly PlannedSet[]>();
 
   readonly #isRequested: boolean;
+  #mayRunDefault: boolean | undefined;
 
   /** @param isRequested answers for backups that a user requests, which need no schedule */
   constructor(view: StoreView, { isRequested = false }: { readonly isRequested?: boolean } = {}) {
@@ -191,7 +193,13 @@ export class Coverage {
     const rule = backupRuleOf(service, cluster);
     if (!rule) return Infinity;
     const dueMs = dueAt({ rule, lastMs, setAtMs: this.setAtMs(service) }, nowMs);
-    return rule === DEFAULT_RULE ? Math.max(dueMs, defaultStartsAtMs(cluster, nowMs)) : dueMs;
+    return rule === DEFAULT_RULE ? Math.max(dueMs, this.#defaultStartsAtMs(nowMs)) : dueMs;
+  }
+
+  #defaultStartsAtMs(nowMs: number): number {
+    const [cluster] = this.#view.cluster.all();
+    this.#mayRunDefault ??= canSwitchBackupsOff(this.#view.node.all());
+    return this.#mayRunDefault ? defaultStartsAtMs(cluster, nowMs) : Infinity;
   }
 
   /**
@@ -220,11 +228,13 @@ export class Coverage {
     const shown = sets.filter((set) => !isForMember || ownerOf(set.service.spec) === ownerOf(spec));
     const isFirst = sets.length > 0 && !service.backupStatus;
     const firstMs = isFirst ? this.dueAtMs(service, undefined, nowMs) : Infinity;
+    const hasNotBegun = rule === DEFAULT_RULE && this.#defaultStartsAtMs(nowMs) === Infinity;
     return {
       swarmRule: sets.length > 0 ? (rule ?? null) : null,
       isDefault: sets.length > 0 && rule === DEFAULT_RULE,
       firstDueAtMs: firstMs === Infinity ? 0 : firstMs,
-      setAtMs: this.setAtMs(service),
+      // A schedule that has not begun has no overdue backups.
+      setAtMs: hasNotBegun ? nowMs : this.setAtMs(service),
       savers: [...new Set(shown.map((set) => nameOf(set.service)))],
       imageVolumes: [...new Set(imageVolumes.map(({ name }) => name))],
       remoteVolumes: [...new Set(remote.map(({ name }) => name))],

@@ -1,4 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
+import { BACKUPS_ON_COMMAND } from "../../contract/options/backup-schedule.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
 import type { FieldKey } from "../../proto/baseline-fields.ts";
 import { codec } from "../../proto/codec.ts";
@@ -72,13 +73,22 @@ export function inUse(keys: ReadonlySet<FieldKey>, view: StoreView): ReadonlyMap
   return used;
 }
 
+/** What else a user has to know, for the fields that older scripts may set too. */
+const REMARKS: Readonly<Record<string, { readonly what: string; readonly advice: string }>> = {
+  "ClusterSpec.makesNoBackups": {
+    what: "switching the swarm's backups off",
+    advice: `. The default backups wait for that upgrade too. To end a schedule of your own until then: ${BACKUPS_ON_COMMAND}`,
+  },
+};
+
 function refuse({ key, name }: FoundField, missing: Unstorable): never {
   const [message, field] = name.split(".");
-  const what = message === "StoreObject" ? `a ${nounOf(field as Kind)}` : name;
+  const noun = message === "StoreObject" ? `a ${nounOf(field as Kind)}` : name;
+  const { what = noun, advice = "" } = REMARKS[name] ?? {};
   const managers = (missing.get(key) ?? []).join(", ");
   throw failedPrecondition(
     `${what} cannot be stored yet: ${managers} would lose it, as an older version of swarmd runs there. Upgrade all ` +
-      "managers, then try again",
+      `managers, then try again${advice}`,
     { details: { reason: "not-storable-yet", field: name, managers } },
   );
 }
