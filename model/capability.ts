@@ -74,6 +74,21 @@ export function keepsImageVolumes(description: Capabilities): boolean {
   return capabilityVersionOf(description) >= 2;
 }
 
+/** Whether the node can put back the data that a restore has replaced. */
+export function putsDataBack(description: Capabilities): boolean {
+  return capabilityVersionOf(description) >= 2;
+}
+
+/** Whether the node can pause processes, and not only containers. */
+export function pausesProcesses(description: Capabilities): boolean {
+  return capabilityVersionOf(description) >= 2;
+}
+
+/** Whether the node reports the progress of work that sends nothing. */
+export function reportsActivity(description: Capabilities): boolean {
+  return capabilityVersionOf(description) >= 2;
+}
+
 /** Undefined for a node without an engine, or one that has not described itself. */
 export function builderOf({ description }: Node): Builder | undefined {
   return BUILDERS.find((builder) => description?.features.includes(builder));

@@ -8,7 +8,8 @@ import { completeAmong, setOf, volumeOf } from "../../model/backup-sets.ts";
 import { nodeFits } from "../../model/constraint.ts";
 import { hasFiles, isCurrent } from "../../model/data/copy-state.ts";
 import { fileVolumeNamesOf } from "../../model/data/file-volumes.ts";
-import { imageOwnerOf } from "../../model/data/image-volumes.ts";
+import { imageOwnerOf, isAtDisposablePath } from "../../model/data/image-volumes.ts";
+import { storageOf } from "../../model/data/task-storage.ts";
 import { activeClaims, copyId } from "../../model/data/volume-copies.ts";
 import {
   isPerNode,
@@ -106,6 +107,12 @@ function replicasOfService(
   });
 }
 
+/** The sources of the service's volumes that a restore has to cover. The default schedule leaves out caches and logs. */
+function neededSourcesOf({ spec }: Service): readonly string[] {
+  const disposable = spec?.volumeBackup ? [] : storageOf(spec?.task).disposable;
+  return volumeSources(spec?.task).filter((source) => !disposable.includes(source));
+}
+
 /** One line for each volume of the replicas that neither a record nor a backup knows. */
 function neverSavedOf(
   service: Service,
@@ -117,7 +124,7 @@ function neverSavedOf(
   const names = slots
     .filter((slot) => !found.some((own) => own.slot === slot || own.slot === 0))
     .flatMap((slot) =>
-      volumeSources(service.spec?.task).map(
+      neededSourcesOf(service).map(
         (source) => volumeAt(source, replicaOf(service, slot), nodeScopeOf(undefined)).name,
       ),
     );
@@ -129,10 +136,20 @@ function neverSavedOf(
     .map((name) => `${nameOf(service)}: volume ${name} has no such backup`);
 }
 
-/** Whether the volume may have, or have had, files. Many images declare a volume that they never fill. */
-function mayHaveData(view: StoreView, nodeId: string, volume: VolumeName): boolean {
+/** Whether the volume may have, or have had, files that the replica needs. Many images declare a volume that they never fill. */
+function mayHaveData(
+  view: StoreView,
+  { service, slot, nodeId }: PlannedSet,
+  volume: VolumeName,
+): boolean {
   const copy = view.volumeCopy.get(copyId(nodeId, volume));
-  return !copy?.isRemote && !(isImageVolume(volume.name) && copy?.isEmpty);
+  if (copy?.isRemote || (isImageVolume(volume.name) && copy?.isEmpty)) return false;
+  if (service.spec?.volumeBackup) return true;
+  if (copy && isAtDisposablePath(copy, service)) return false;
+  const scope = nodeScopeOf(view.node.get(nodeId), copy);
+  return !storageOf(service.spec?.task).disposable.some(
+    (source) => volumeAt(source, replicaOf(service, slot), scope).name === volume.name,
+  );
 }
 
 /** The service outside `services` that writes to a copy which those only read. */
@@ -292,7 +309,7 @@ export async function planServices(
     const isSaved = ({ name }: VolumeName): boolean => files.some((one) => volumeOf(one) === name);
     const volumes = open.filter(isSaved);
     const lack = (volume: VolumeName, why: string): void => {
-      if (!service.spec?.needsNoBackup && mayHaveData(view, nodeId, volume))
+      if (!service.spec?.needsNoBackup && mayHaveData(view, own, volume))
         lacking.set(copyId(nodeId, volume), `${nameOf(service)}: volume ${volume.name} ${why}`);
     };
     for (const volume of open) lack(volume, "has no such backup");

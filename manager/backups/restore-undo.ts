@@ -2,19 +2,17 @@
 import { failedPrecondition, type SwarmError } from "../../lib/errors.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { shellWord } from "../../lib/words.ts";
-import { capabilityVersionOf } from "../../model/capability.ts";
+import { putsDataBack } from "../../model/capability.ts";
 import { isCurrent } from "../../model/data/copy-state.ts";
-import { activeClaims } from "../../model/data/volume-copies.ts";
+import { activeClaims, isUsedBy, volumeKey } from "../../model/data/volume-copies.ts";
 import { nameOf } from "../../model/owner.ts";
 import { isLost } from "../../model/task-state.ts";
 import type { DataOperation, RestoredVolume, Service, VolumeClaim } from "../../proto/generated.ts";
 import type { Client } from "../node-work/client.ts";
+import type { StoreView } from "../store/tables.ts";
 import type { DataModules } from "../volumes/modules.ts";
 import { copyIdOf, isUnfinished, restoresIn, type Plan } from "./restore-plan.ts";
 import { isRemoved, serviceOrRemoved } from "./stack-services.ts";
-
-/** The capability version with which a node knows the step PUT_BACK. */
-const PUT_BACK_VERSION = 2;
 
 /** What a request is about. */
 export interface Scope {
@@ -36,6 +34,21 @@ function refusal(name: string, why: string): SwarmError {
   });
 }
 
+/** The node that the volume has left may have no record of it any more. A replica of a global service never changes nodes. */
+function hasLeft(view: StoreView, entry: RestoredVolume): boolean {
+  const copy = view.volumeCopy.get(copyIdOf(entry));
+  if (copy && !isCurrent(copy)) return true;
+  return (
+    entry.slot !== 0 &&
+    [...view.volumeCopy.named(entry.name)].some(
+      (other) =>
+        other.nodeId !== entry.nodeId &&
+        volumeKey(other) === volumeKey(entry) &&
+        isUsedBy(other, entry),
+    )
+  );
+}
+
 /** Throws unless the volume is still the one that was restored, and its node has the previous data. */
 async function mustHavePreviousData(
   entries: readonly RestoredVolume[],
@@ -50,19 +63,17 @@ async function mustHavePreviousData(
         first,
         `the previous data of volume ${first} is on node ${hostname}, which is down`,
       );
-    const isOld = !node.description || capabilityVersionOf(node.description) < PUT_BACK_VERSION;
-    if (isOld)
+    if (!node.description || !putsDataBack(node.description))
       throw refusal(first, `node ${hostname} cannot put data back until its swarmd is upgraded`);
     const { volumes } = await records.refresh(nodeId, signal);
     for (const entry of own) {
       const { name, runtime, replaced, lostNodeId } = entry;
-      const copy = store.view.volumeCopy.get(copyIdOf(entry));
       if (lostNodeId !== "")
         throw refusal(
           name,
           `the previous data of volume ${name} was on a lost node. If that node returns, use: swarm volume choose ${shellWord(name)} --node NODE`,
         );
-      if (copy && !isCurrent(copy))
+      if (hasLeft(store.view, entry))
         throw refusal(name, `volume ${name} has left node ${hostname} since it was restored`);
       const isKept = volumes.some(
         ({ volume, isEmpty }) =>

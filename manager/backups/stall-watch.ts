@@ -2,15 +2,13 @@
 import { abortable, linked } from "../../lib/abort.ts";
 import type { Cancel } from "../../lib/clock.ts";
 import { SwarmError } from "../../lib/errors.ts";
-import { capabilityVersionOf } from "../../model/capability.ts";
+import { reportsActivity } from "../../model/capability.ts";
 import type { AccessOutput, AccessRequest } from "../../proto/generated.ts";
 import type { Client } from "../node-work/client.ts";
 import type { OpenSession } from "../node-work/node-calls.ts";
 import type { DataModules } from "../volumes/modules.ts";
 
 export const STALL_MS = 60_000;
-/** From this capability version on, a node reports work that sends nothing. */
-const REPORTS_ACTIVITY = 2;
 
 interface Session {
   readonly nodeId: string;
@@ -78,7 +76,7 @@ class StallWatch {
     const nodeIds = [...new Set([...this.#sessions].map(({ nodeId }) => nodeId))];
     const descriptions = nodeIds.flatMap((id) => store.view.node.get(id)?.description ?? []);
     // A node of 0.6.0 may compare files for hours without a word. The attempt's own limit applies then.
-    if (descriptions.some((one) => capabilityVersionOf(one) < REPORTS_ACTIVITY)) return;
+    if (!descriptions.every(reportsActivity)) return;
     const names = nodeIds.map((id) => nodes.nameOf(id)).join(" and ");
     const text = `the backup has made no progress for a minute, so it was given up. Check the disks of ${names}, including the backup directory`;
     for (const { stall } of this.#sessions) stall(new SwarmError("deadline", text));

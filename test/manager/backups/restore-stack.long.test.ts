@@ -9,6 +9,7 @@ import { readCatalog } from "../../../manager/backups/catalog.ts";
 import { hasEnded } from "../../../manager/backups/operation-table.ts";
 import { planRestore } from "../../../manager/backups/restore-operation.ts";
 import { volumeLookupOf } from "../../../manager/store/volume-lookup.ts";
+import { forget, handOver } from "../../../manager/volumes/records/handover.ts";
 import { setOf } from "../../../model/backup-sets.ts";
 import { ownCapabilities } from "../../../model/capability.ts";
 import { Locator } from "../../../model/data/locator.ts";
@@ -16,6 +17,7 @@ import { copyId } from "../../../model/data/volume-copies.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import {
   DataOperationPhase as Phase,
+  MountType,
   VolumeWorkStep as Step,
   type RestoreDataWork,
   type RestoreOperation,
@@ -187,6 +189,26 @@ describe("the restore of a stack", function () {
     );
     assert.deepEqual([rows(), operations().at(-1)?.phase], [all("saved"), Phase.FAILED]);
   });
+
+  for (const state of ["is up", "is down", "has no record of the volume"])
+    it(`needs no set of a volume for logs, if the stack ${state}`, async () => {
+      await addService("web", ["logs"]);
+      await world.store.update((tx) => {
+        const web = tx.view.service.resolve("web");
+        const mount = { type: MountType.VOLUME, source: "logs", target: "/var/log/nginx" };
+        const process = { ...web.spec!.task!.process!, mounts: [make("Mount", mount)] };
+        const task = { ...web.spec!.task!, process };
+        tx.update("service", { ...web, spec: { ...web.spec!, task, volumeBackup: null } });
+      });
+      if (state !== "is up") await takeDown();
+      if (state === "has no record of the volume") {
+        fs.rmSync(world.path("w1/volumes/logs"), { recursive: true });
+        const volume = { runtime: "process", name: "logs" };
+        await world.store.update((tx) => forget(tx, { nodeId: "w1", volume }));
+      }
+      await restore();
+      assert.equal(rows(), all("saved"));
+    });
 
   it("leaves out the data of another stack that it only reads", async () => {
     await world.addService("report", ["pages", "reports"], ["node.id==w1"]);
@@ -421,6 +443,21 @@ describe("the restore of a stack", function () {
       }
       await undo();
       assert.equal(rows(), all("newer"));
+    });
+
+    it("but not after a move, even if the superseded copy was removed", async () => {
+      await restore({}, { service: "wiki" });
+      await takeDown();
+      const volume = { runtime: "process", name: "pages" };
+      const from = { nodeId: "w1", volume };
+      await world.fill("m1", "pages", "moved");
+      await world.store.update((tx) =>
+        handOver(tx, from, { nodeId: "m1", volume }, world.clock.now()),
+      );
+      fs.rmSync(world.path("w1/volumes/pages"), { recursive: true });
+      await world.store.update((tx) => forget(tx, from));
+      await assert.rejects(undo(), errorWith({ reason: "cannot-undo", mentions: ["has left"] }));
+      assert.equal(fs.existsSync(fileOf("pages")), false);
     });
 
     it("only if it has happened, its node can, and all replaced data is left", async () => {
