@@ -1,4 +1,4 @@
-/** Keeps `BackupStatus.keepers` and `OffsiteStatus.lacking_service_ids` true when a user deletes a backup. Retention never deletes the latest set. */
+/** Keeps `BackupStatus.keepers` and `OffsiteStatus.lacking_service_ids` true when a user or a node that leaves deletes a backup. Retention never deletes the latest set. */
 import { parseBackupId, setIdOf } from "../../contract/backup-id.ts";
 import { setOf } from "../../model/backup-sets.ts";
 import type { BackupKeepers, StoredBackup } from "../../proto/generated.ts";
@@ -33,6 +33,7 @@ export async function noteDeletion(
   file: StoredBackup,
   { store }: DataModules,
   signal: AbortSignal,
+  cause: string = "swarm backup rm",
 ): Promise<void> {
-  await store.update((tx) => note(tx, file), decidedBy("swarm backup rm", signal));
+  await store.update((tx) => note(tx, file), decidedBy(cause, signal));
 }

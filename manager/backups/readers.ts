@@ -50,6 +50,16 @@ export function mayRead(
   return node.id === own.nodeId || admits(constraintsFor(view, serviceId, own), node);
 }
 
+/** The copies from which the set of `file` was made, and those that their data has gone to since. */
+export function copiesBehind(view: StoreView, file: StoredBackup): readonly VolumeCopy[] {
+  return [...new Set([volumeOf(file), ...file.setVolumes])]
+    .flatMap((name) => [...view.volumeCopy.named(name)])
+    .filter(
+      ({ nodeId, dataId }) =>
+        nodeId === file.sourceNodeId || (dataId !== "" && dataId === file.dataId),
+    );
+}
+
 export interface Readers {
   /** The nodes that have the volumes from which the set was made. */
   readonly homeIds: readonly string[];
@@ -66,12 +76,7 @@ export function readersOf(
   file: StoredBackup,
   service: Service | undefined,
 ): Readers {
-  const copies = [...new Set([volumeOf(file), ...file.setVolumes])]
-    .flatMap((name) => [...view.volumeCopy.named(name)])
-    .filter(
-      ({ nodeId, dataId }) =>
-        nodeId === file.sourceNodeId || (dataId !== "" && dataId === file.dataId),
-    );
+  const copies = copiesBehind(view, file);
   const homeIds = copies.map(({ nodeId }) => nodeId);
   const today = constraintsOf([...(service ? [service] : []), ...usersOf(view, copies)]);
   const all =

@@ -49,8 +49,9 @@ import { Coverage } from "../store/backup-coverage.ts";
 const getService: Rpc<"getService"> = async (modules, request, call) => {
   const view = await readView(modules, request.consistency, call);
   const stored = view.service.resolve(request.ref);
-  const service = redactService(stored);
-  const backups = new Coverage(view).of(stored, modules.clock.now(), Boolean(call.caller.team));
+  const coverage = new Coverage(view);
+  const service = coverage.withPresentStatus(redactService(stored));
+  const backups = coverage.of(stored, modules.clock.now(), Boolean(call.caller.team));
   if (!request.insertDefaults || !service.spec) return { service, backups };
   return { service: { ...service, spec: withServiceDefaults(service.spec) }, backups };
 };
@@ -63,7 +64,8 @@ const listServices: Rpc<"listServices"> = async (modules, request, call) => {
     const own = coverage.of(service, modules.clock.now(), Boolean(call.caller.team));
     return own ? [[service.id, own] as const] : [];
   });
-  return { services: items, next, backups: Object.fromEntries(backups) };
+  const services = items.map((service) => coverage.withPresentStatus(service));
+  return { services, next, backups: Object.fromEntries(backups) };
 };
 
 const listRollouts: Rpc<"listRollouts"> = async (modules, request, call) => {

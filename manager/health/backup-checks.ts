@@ -152,7 +152,7 @@ function findingsOf(
       "volume-backup-not-copied",
       `the last backup of service ${name} is only on the same machine as its volume, and would not survive it`,
       isGone || isOffsite(service, facts) ? undefined : NotCopied,
-      isAlone ? "swarm backup offsite set --help" : "swarm node ls",
+      isAlone ? "swarm backup offsite set --help" : `swarm backup create ${shellWord(name)}`,
       isAlone ? "note" : "warning",
     ),
     ...found(

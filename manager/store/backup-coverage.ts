@@ -19,6 +19,7 @@ import {
   volumeKey,
 } from "../../model/data/volume-copies.ts";
 import { nameOf, ownerOf } from "../../model/owner.ts";
+import { isLost } from "../../model/task-state.ts";
 import type {
   BackupCoverage,
   Service,
@@ -194,6 +195,27 @@ export class Coverage {
     if (!rule) return Infinity;
     const dueMs = dueAt({ rule, lastMs, setAtMs: this.setAtMs(service) }, nowMs);
     return rule === DEFAULT_RULE ? Math.max(dueMs, this.#defaultStartsAtMs(nowMs)) : dueMs;
+  }
+
+  /** The service with the `BackupStatus.not_copied` of now. Since its backup, nodes may have left, and replicas moved. */
+  withPresentStatus(service: Service): Service {
+    const status = service.backupStatus;
+    if (!status) return service;
+    // A node that is only silent will return with its sets, and has a finding of its own.
+    const isMember = (id: string): boolean => {
+      const node = this.#view.node.get(id);
+      return !isLost(node) || Boolean(node?.status?.absence);
+    };
+    const isOnlyAtHome = ({ place, nodeId }: PlannedSet): boolean => {
+      const nodeIds = status.keepers[place]?.nodeIds.filter(isMember);
+      if (!nodeIds) return status.notCopied !== "";
+      return nodeIds.length > 0 && nodeIds.every((id) => id === nodeId);
+    };
+    const notCopied = this.setsOf(service).some(isOnlyAtHome)
+      ? status.notCopied ||
+        "its other copy was deleted or has left the swarm, or the volume has moved to the node that has the backup"
+      : "";
+    return { ...service, backupStatus: { ...status, notCopied } };
   }
 
   #defaultStartsAtMs(nowMs: number): number {

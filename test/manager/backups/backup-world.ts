@@ -91,6 +91,8 @@ export class BackupWorld {
   readonly ports = new Map<string, TransferPort>();
   /** The nodes that have rsync, and so can make and keep incremental sets. The others have archives. */
   readonly withRsync = new Set<string>();
+  /** The nodes that have a `--backup-dir`. It counts from their first work on. */
+  readonly withBackupDir = new Set<string>();
   /** The engines of the nodes that have one. */
   readonly engines = new Map<string, ImageStore>();
   /** Nodes work in real time. While they do, a minute of virtual time makes a backup seem to hang. */
@@ -395,7 +397,13 @@ export class BackupWorld {
     const { clock } = this;
     const backups =
       this.#backupFiles.get(nodeId) ??
-      new BackupFiles({ stateDir: this.path(nodeId) }, { clock, random: this.#random });
+      new BackupFiles(
+        {
+          stateDir: this.path(nodeId),
+          chosenDir: this.withBackupDir.has(nodeId) ? this.path(nodeId, "backups") : undefined,
+        },
+        { clock, random: this.#random },
+      );
     this.#backupFiles.set(nodeId, backups);
     const store = Object.assign(
       new Volumes(this.path(nodeId, "volumes"), this.#freezesOf(nodeId)),

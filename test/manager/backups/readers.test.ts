@@ -6,6 +6,8 @@ import { readCatalog, readFile } from "../../../manager/backups/catalog.ts";
 import { substitutesIn } from "../../../manager/backups/backup-nodes.ts";
 import { releaseBackups } from "../../../manager/backups/release.ts";
 import { runWithdrawals, withdrawFrom } from "../../../manager/backups/withdrawals.ts";
+import { Coverage } from "../../../manager/store/backup-coverage.ts";
+import { handOver } from "../../../manager/volumes/records/handover.ts";
 import { CLOCK_LOOK_MS } from "../../../lib/clock.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import { Faults } from "../../../lib/faults.ts";
@@ -16,6 +18,7 @@ import { make } from "../../../proto/codec.ts";
 import {
   BackupFileWorkStep as Step,
   NodeRole,
+  NodeState,
   type Cluster,
   type Node,
 } from "../../../proto/generated.ts";
@@ -65,6 +68,15 @@ describe("who can read the sets of a service", () => {
   async function database(nodeId: string, constraints: readonly string[]): Promise<void> {
     await world.addService("db", ["data"], constraints);
     await world.fill(nodeId, "data", ROW, "db");
+  }
+  const backUpNow = () =>
+    world.ask({ kind: "backUpService", backUpService: { service: "db", force: false } });
+  async function move(from: string, to: string): Promise<void> {
+    const volume = { runtime: "process", name: "data" };
+    await world.fill(to, "data", ROW);
+    await world.store.update((tx) =>
+      handOver(tx, { nodeId: from, volume }, { nodeId: to, volume }, world.clock.now()),
+    );
   }
 
   beforeEach(async () => {
@@ -138,8 +150,6 @@ describe("who can read the sets of a service", () => {
     const demote = (id: string) => setNode(id, () => ({ role: NodeRole.WORKER }));
     const removeService = () =>
       world.store.update((tx) => tx.remove("service", tx.view.service.resolve("db")));
-    const backUpNow = () =>
-      world.ask({ kind: "backUpService", backUpService: { service: "db", force: false } });
     const onStep = (step: Step, act: (nodeId: string) => unknown): void => {
       world.beforeWork = (nodeId, work) =>
         work.kind === "backupFile" && work.backupFile.step === step && act(nodeId);
@@ -222,6 +232,16 @@ describe("who can read the sets of a service", () => {
       assert.deepEqual([shown("m1"), shown("w1")], [[], [true]]);
     });
 
+    it("keeps them, and still fails after the next backup, if they may be the manager's files on a file server", async () => {
+      for (const id of ["m1", "w1"]) world.withBackupDir.add(id);
+      await database("m1", []);
+      await world.backUp("db", "m1", "data");
+      await constrain(ON_MANAGERS);
+      await world.backUp("db", "m1", "data");
+      await assert.rejects(withdraw("w1"), { message: /swarm backup rm --node w1 / });
+      assert.deepEqual(shown("w1"), [true, false]);
+    });
+
     it("keeps them if the other copy is deleted meanwhile", async () => {
       await onlyCopyOnExcludedWorker();
       const lose = async (): Promise<void> => fs.rmSync(world.backupsOn("m1")[0]!);
@@ -273,23 +293,75 @@ describe("who can read the sets of a service", () => {
     }).timeout(30_000);
   });
 
+  describe("a latest set that is only on the node of its volume", () => {
+    function isReported(): boolean {
+      const { view } = world.store;
+      const { backupStatus } = new Coverage(view).withPresentStatus(view.service.resolve("db"));
+      return backupStatus?.notCopied !== "";
+    }
+    beforeEach(() => setCluster({ backupScheduleSetAtMs: world.clock.now() }));
+
+    it("is reported once the other node has left, but not while that is only silent", async () => {
+      await database("m1", []);
+      await backUpNow();
+      const down = make("NodeStatus", { state: NodeState.DOWN });
+      await setNode("w1", () => ({ status: { ...down, absence: make("Absence") } }));
+      assert.equal(isReported(), false);
+      await setNode("w1", () => ({ status: down }));
+      assert.equal(isReported(), true);
+      await world.store.update((tx) => tx.remove("node", tx.view.node.resolve("w1")));
+      assert.equal(isReported(), true);
+    });
+
+    it("is reported while the volume is on the node to which the set went", async () => {
+      await database("w1", []);
+      await backUpNow();
+      assert.equal(isReported(), false);
+      await move("w1", "m1");
+      assert.equal(isReported(), true);
+      await move("m1", "w1");
+      assert.equal(isReported(), false);
+    });
+  });
+
   describe("a node that leaves", () => {
     it("keeps only the sets that no other node has", async () => {
-      await database("m1", []);
-      await world.backUp("db", "m1", "data");
-      const [only] = world.backupsOn("w1");
+      await addNodes("m2");
+      await database("w1", []);
+      await world.backUp("db", "w1", "data");
+      const [only] = world.backupsOn("m2");
       fs.rmSync(world.backupsOn("m1")[0]!);
-      await world.backUp("db", "m1", "data");
+      await world.clock.advance(1_000);
+      await backUpNow();
+      await releaseBackups("m2", world.modules, signal);
+      assert.deepEqual([world.backupsOn("m2"), shown("m1")], [[only], [true]]);
+      const kept = world.store.view.service.resolve("db").backupStatus?.keepers["1"];
+      assert.deepEqual(kept?.nodeIds, ["m1"]);
+    });
+
+    it("does not rely on the node of the volume", async () => {
+      await database("m1", []);
+      await backUpNow();
       await releaseBackups("w1", world.modules, signal);
-      assert.deepEqual([world.backupsOn("w1"), shown("m1")], [[only], [true]]);
+      assert.deepEqual(shown("w1"), [true]);
+    });
+
+    it("does not rely on the node to which the volume has moved", async () => {
+      await addNodes("m2");
+      await database("w1", []);
+      await backUpNow();
+      await move("w1", "m1");
+      await releaseBackups("m2", world.modules, signal);
+      assert.deepEqual(shown("m2"), [true]);
     });
 
     it("does not rely on a node that is down", async () => {
-      await database("m1", []);
-      await world.backUp("db", "m1", "data");
+      await addNodes("m2");
+      await database("w1", []);
+      await world.backUp("db", "w1", "data");
       await world.lose("m1");
-      await releaseBackups("w1", world.modules, signal);
-      assert.deepEqual(shown("w1"), [true]);
+      await releaseBackups("m2", world.modules, signal);
+      assert.deepEqual(shown("m2"), [true]);
     });
 
     it("does not rely on a copy that is damaged, encrypted, or may be the same file on a file server", () => {
