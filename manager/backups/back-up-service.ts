@@ -197,8 +197,12 @@ export async function backUpService(
   };
   // Old sets expire only now. If this write is refused, the attempt is repeated, and each repetition would displace one.
   await attempt.record(noteStatus, { backup: { doneSlots, requestedBy } });
+  const { warning: noted } = attempt;
   // Without a schedule, nothing says how many sets to keep.
   if (ruleOf(store.view, service) && !isBeingRestored(store.view, service))
     for (const set of made) await set.expireOlder();
+  // Nobody watches a scheduled backup, so the doctor has to show the warnings of the expiry too.
+  if (attempt.warning !== noted)
+    await attempt.record(noteStatus, { backup: { doneSlots, requestedBy } });
   if (failure !== undefined) throw failure;
 }

@@ -2,6 +2,7 @@
  * The share of a node's disk for the sets of the default schedule: together they take no more than they leave free, apart from
  * the node's reserve. So they use at most half of the space that would be free without them.
  */
+import { namesText } from "../../lib/counted.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { formatBytes } from "../../lib/units.ts";
@@ -74,6 +75,7 @@ export function evictableSets(
  * Makes room for `set` within the share on `node`, by deleting old sets of the default schedule. It deletes none if that would
  * not be enough.
  * @param mayEvict false for a set that is only moved, and so replaces none
+ * @returns a warning that names the services whose sets were deleted; empty if none were
  * @throws SwarmError `exhausted` if the set does not fit
  */
 export async function makeRoomInShare(
@@ -82,7 +84,7 @@ export async function makeRoomInShare(
   modules: DataModules,
   signal: AbortSignal,
   { mayEvict = true }: { readonly mayEvict?: boolean } = {},
-): Promise<void> {
+): Promise<string> {
   const { store, nodes, clock, log } = modules;
   const { backups: stored, unasked = [] } = await listNode(modules, node, "", signal);
   if (!stored) throw new SwarmError("unavailable", unasked[0]?.reason ?? "");
@@ -98,7 +100,7 @@ export async function makeRoomInShare(
       (error: unknown) => (isSwarmError(error, "exhausted") ? false : Promise.reject(error)),
     );
   };
-  if (await fitsWithout([])) return;
+  if (await fitsWithout([])) return "";
   const evictable = mayEvict ? evictableSets(store.view, stored, clock.now()) : [];
   if (!(await fitsWithout(evictable.flat()))) {
     const text = `volume ${set.map(volumeOf).join(", ")} does not fit on node ${nodes.nameOf(node.id)}: it needs ${formatBytes(growth)} beside ${formatBytes(spaceOf(own))} of other default backups, which may take only half of the free disk. Free some space there, or set a schedule, whose backups may take more`;
@@ -107,25 +109,30 @@ export async function makeRoomInShare(
   let count = 1;
   while (count < evictable.length && !(await fitsWithout(evictable.slice(0, count).flat())))
     count++;
-  for (const file of evictable.slice(0, count).flat()) {
+  const evicted = evictable.slice(0, count).flat();
+  for (const file of evicted) {
     await removeFile(modules, file, signal);
     log.warn(
       { backup: file.id, nodeId: node.id },
       "deleted an old backup to make room for a new one",
     );
   }
+  const services = new Set(evicted.flatMap(({ id }) => parseBackupId(id)?.service ?? []));
+  return `old backups of ${namesText([...services])} were deleted early on node ${nodes.nameOf(node.id)}, because default backups may take only half of the free disk. Free some space there, or set a schedule, whose backups may take more`;
 }
 
 /**
  * What a tree adds is known only once it is stored. If that was more than its estimate, old sets give way now. If that is not
  * enough, or fails, the next backup reports it.
+ * @returns as {@link makeRoomInShare}
  */
 export async function returnToShare(
   node: Node,
   modules: DataModules,
   signal: AbortSignal,
-): Promise<void> {
-  await makeRoomInShare(node, [], modules, signal).catch((error: unknown) => {
+): Promise<string> {
+  return await makeRoomInShare(node, [], modules, signal).catch((error: unknown) => {
     if (signal.aborted || !isSwarmError(error)) throw error;
+    return "";
   });
 }

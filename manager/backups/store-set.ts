@@ -135,7 +135,7 @@ export class ScheduledSet {
       await discard(file, "an old backup", this.#modules, this.#client);
     for (const [file] of scheduled.isUnasked ? this.#stored : []) {
       const node = file?.isIncremental && store.view.node.get(file.nodeId);
-      if (node) await returnToShare(node, this.#modules, this.#client.signal);
+      if (node) this.#warnOfEviction(await returnToShare(node, this.#modules, this.#client.signal));
     }
   }
 
@@ -220,7 +220,8 @@ export class ScheduledSet {
       const { node } = destination;
       const writer = new SetWriter(node.id, modules, client);
       try {
-        if (scheduled.isUnasked) await makeRoomInShare(node, planned, modules, client.signal);
+        if (scheduled.isUnasked)
+          this.#warnOfEviction(await makeRoomInShare(node, planned, modules, client.signal));
         await writer.prepare(planned, volumes, how);
         return { destination, writer };
       } catch (error) {
@@ -242,7 +243,7 @@ export class ScheduledSet {
       const { node } = destination;
       try {
         if (this.#due.scheduled.isUnasked)
-          await makeRoomInShare(node, files, modules, client.signal);
+          this.#warnOfEviction(await makeRoomInShare(node, files, modules, client.signal));
         await using writer = new SetWriter(node.id, modules, client);
         const isAsIs = hasPassphrase || this.#mayRead(node);
         await (isAsIs
@@ -256,6 +257,10 @@ export class ScheduledSet {
         this.#noteRefusal(destination, error);
       }
     }
+  }
+
+  #warnOfEviction(warning: string): void {
+    if (warning !== "") warn(this.#client, warning);
   }
 
   #noteStored({ written, damaged }: SetWriter): void {

@@ -29,7 +29,7 @@ describe("the share of the disk for default backups", () => {
   }
 
   /** Makes room for 10 bytes on a node whose disk would have `bytes` free without its backups. */
-  function makeRoom(bytes: number): Promise<void> {
+  function makeRoom(bytes: number): Promise<string> {
     const nodes = {
       nameOf: (id: string) => id,
       async *outputs() {
@@ -55,6 +55,12 @@ describe("the share of the disk for default backups", () => {
     assert.deepEqual(stored, all);
     await makeRoom(79);
     assert.deepEqual(stored, all.slice(1));
+  });
+
+  it("names the services whose sets have given way", async () => {
+    stored = [set("wiki", 3), set("wiki", 2), set("db", 1)];
+    assert.equal(await makeRoom(80), "");
+    assert.match(await makeRoom(79), /^old backups of wiki were deleted early on node m1/);
   });
 
   it("deletes nothing for a set that does not fit beside the newest one", async () => {
