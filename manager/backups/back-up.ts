@@ -4,7 +4,7 @@ import { deadline } from "../../lib/deadline.ts";
 import { DEFAULTS } from "../../contract/defaults.ts";
 import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
 import { briefDuration, NS_PER_MS } from "../../lib/units.ts";
-import { capabilityVersionOf } from "../../model/capability.ts";
+import { pausesProcesses } from "../../model/capability.ts";
 import { ownerOf } from "../../model/owner.ts";
 import { stateOf } from "../../model/task-state.ts";
 import {
@@ -42,8 +42,6 @@ import { writersOf } from "./writers.ts";
 
 /** The node resumes the tasks at this limit, so that they run again within 10 s. */
 const UNASKED_PAUSE_NS_MAX = 9_500 * NS_PER_MS;
-/** From this capability version on, a node can pause processes. */
-const PAUSES_PROCESSES = 2;
 
 /** The schedule that requests a backup. */
 export interface Scheduled {
@@ -98,7 +96,9 @@ export class Backup implements Disposable {
     this.#modules = modules;
     this.#client = client;
     this.#stopped = new StoppedReplicas(modules, client);
-    this.#paused = new PausedReplicas(modules, client);
+    // For a backup to a file, `--force` alone only replaces that file.
+    const forceFlags = options.scheduled ? "--force" : "--stop --force";
+    this.#paused = new PausedReplicas(modules, client, forceFlags);
   }
 
   /** Whether a node was asked to pause a task. */
@@ -195,7 +195,7 @@ export class Backup implements Disposable {
   #canBePaused({ spec, nodeId }: Task): boolean {
     const description = this.#modules.store.view.node.get(nodeId)?.description;
     if (spec?.runtime !== "process" || !description) return true;
-    return capabilityVersionOf(description) >= PAUSES_PROCESSES;
+    return pausesProcesses(description);
   }
 
   #mustBePausable(tasks: readonly Task[]): void {

@@ -32,9 +32,12 @@ export class PausedReplicas implements Disposable {
   readonly #feed = new Feed();
   #outputs: AsyncIterator<AccessOutput> | undefined;
   /** Those that are paused now. */
+  readonly #forceFlags: string;
   #tasks: readonly Task[] = [];
 
-  constructor(modules: DataModules, client: Client) {
+  /** @param forceFlags what a refusal tells the user to add */
+  constructor(modules: DataModules, client: Client, forceFlags: string) {
+    this.#forceFlags = forceFlags;
     this.#modules = modules;
     this.#client = client;
     this.#session = linked(client.signal);
@@ -53,7 +56,7 @@ export class PausedReplicas implements Disposable {
     const { store, nodes, random } = this.#modules;
     const [first] = tasks;
     if (!first) return undefined;
-    mustStayAvailable(this.#modules, tasks);
+    mustStayAvailable(this.#modules, tasks, this.#forceFlags);
     const serviceIds = [...new Set(tasks.map(({ serviceId }) => serviceId))];
     const isServedElsewhere = (serviceId: string): boolean =>
       [...store.view.task.by("service", serviceId)]
@@ -85,7 +88,7 @@ export class PausedReplicas implements Disposable {
     const isPrepared =
       answer.value?.kind === "progress" && answer.value.progress.step === "prepared";
     // Other replicas may have failed during the copy.
-    if (isPrepared) mustStayAvailable(this.#modules, tasks);
+    if (isPrepared) mustStayAvailable(this.#modules, tasks, this.#forceFlags);
     if (mayCopy) begin();
     if (isPrepared) {
       await this.#feed.put(Buffer.from("pause"), signal);

@@ -103,7 +103,7 @@ export async function performWork(
     case "restore": {
       const request = work.kind === "backup" ? work.backup : work.restore;
       const stream = work.kind === "backup" ? backUpVolume : restoreVolume;
-      // Reading changes nothing, and is most needed when the managers can store nothing.
+      // A download is most needed when the managers can store nothing. It needs no record, because the node ends a pause by itself.
       if (work.kind === "backup" && !request.stop && request.command === "")
         return stream(request, { ...modules, isForced: request.force }, client);
       const fields = { subject: request.volume?.name ?? "", teamId, isForced: request.force };

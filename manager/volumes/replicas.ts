@@ -94,11 +94,15 @@ function limitOn({ store, clock }: DataModules, tasks: readonly Task[]): string 
 }
 
 /** Throws if stopping `tasks` would break the `skep.min-available` of a service, unless the operation is forced. */
-export function mustStayAvailable(modules: DataModules, tasks: readonly Task[]): void {
+export function mustStayAvailable(
+  modules: DataModules,
+  tasks: readonly Task[],
+  forceFlags: string = "--force",
+): void {
   const [first] = tasks;
   const limit = modules.isForced ? "" : limitOn(modules, tasks);
   if (first && limit !== "")
-    throw refusal(first, `${limit}. Bring its missing replicas back first, or use --force`);
+    throw refusal(first, `${limit}. Bring its missing replicas back first, or use ${forceFlags}`);
 }
 
 /** Says so if a forced operation breaks a limit: `--force` may have been given for another reason. */

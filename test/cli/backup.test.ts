@@ -158,3 +158,22 @@ describe("swarm backup state save", () => {
     assert.match(out, /No quorum answered: .* later changes may be missing\./);
   });
 });
+
+describe("swarm backup volume save --force", () => {
+  it("disregards skep.min-available only with --stop", async () => {
+    const api = await FakeDockerApi.open();
+    const forced: boolean[] = [];
+    api.script(({ path, body }) => {
+      if (path.endsWith("/volumes/data/backup"))
+        forced.push(JSON.stringify(body).includes('"Force":true'));
+      return undefined;
+    });
+    try {
+      for (const flags of [["-f"], ["-f", "--stop"]])
+        await runSwarm(["backup", "volume", "save", ...flags, "data", "-"], api);
+    } finally {
+      await api.close();
+    }
+    assert.deepEqual(forced, [false, true]);
+  });
+});

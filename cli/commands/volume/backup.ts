@@ -32,7 +32,10 @@ export function addVolumeBackup(command: SwarmCommand, context: Context): void {
         "Shell command or JSON array to run first, in the task that uses it",
         "command",
       ),
-      boolFlag("f,force", "Replace the file if it exists, and disregard skep.min-available"),
+      boolFlag(
+        "f,force",
+        "Replace the file if it exists; with --stop, disregard skep.min-available",
+      ),
       boolFlag("q,quiet", "Suppress progress output"),
       boolFlag("stop", "Stop the tasks that write to the volume, instead of pausing them"),
     );
@@ -60,11 +63,9 @@ async function backUp(
   const random = await context.random();
   using work = dataWorkOf(api, context, flags);
   const query = { node: flags.node, runtime: flags.runtime };
-  const input = {
-    name,
-    query,
-    body: { Stop: flags.stop, Command: flags.exec, Force: flags.force },
-  };
+  // A script that only wants to replace its file has not agreed to an outage.
+  const Force = flags.stop && flags.force;
+  const input = { name, query, body: { Stop: flags.stop, Command: flags.exec, Force } };
   const archive = operation(work, callTo("POST /skep/v1/volumes/:name/backup", input));
   const content = passphrase === undefined ? archive : sealed(archive, passphrase, random);
   if (path !== "-") {
