@@ -336,7 +336,7 @@ export function statusOf(facts: StatusFacts): Status {
       : [],
     Nodes: worstFirst(nodes.map((node) => nodeStatus(node, known))),
     StateBackup: lastStateBackup(facts.health, nodes),
-    AreBackupsOff: facts.health?.StateBackups?.some(({ DueAt }) => !DueAt) || undefined,
+    AreBackupsOff: facts.health?.AreBackupsOff,
     Attention,
     Unknown: unknownIn(facts),
   });

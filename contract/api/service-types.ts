@@ -92,7 +92,7 @@ export interface Service extends Stored {
     readonly Warning?: string;
     /** With `Error`: the default schedule has failed at its limit for a pause or for the disk. */
     readonly IsOverDefaultLimit?: true;
-    /** Why a backup is only on the machine of its volume. */
+    /** Why the latest backup is now only on the machine of its volume. */
     readonly NotCopied?: string;
     /** For each replica, the IDs of the nodes that have got its latest set. */
     readonly Keepers?: readonly (readonly string[])[];

@@ -456,6 +456,8 @@ export interface Health {
   readonly Unknown?: readonly string[];
   /** The scheduled backups of the swarm's state, on each manager that reports some. */
   readonly StateBackups?: readonly (StateBackup & { readonly NodeID: string })[];
+  /** Set if the swarm's backup schedule is switched off. */
+  readonly AreBackupsOff?: true;
 }
 
 /** An element of `GET /skep/v1/nodes/load`: the tasks that are to run on a node, and their reservations. */

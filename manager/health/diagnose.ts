@@ -1,3 +1,4 @@
+import { swarmSchedule } from "../../contract/views/backups.ts";
 import { byLevel } from "../../contract/views/findings.ts";
 import type { Health, KnownFinding } from "../../contract/api/skep-types.ts";
 import { accessPort, knownManagers, ownAddresses } from "./address-checks.ts";
@@ -116,8 +117,10 @@ export function diagnoseInFull(facts: Facts): Health {
   const StateBackups = (facts.managers ?? []).flatMap(({ NodeID, Report }) =>
     Report?.StateBackup ? { ...Report.StateBackup, NodeID } : [],
   );
+  const areBackupsOff = facts.swarm.Cluster !== undefined && swarmSchedule(facts.swarm) === "";
   return {
     ...(StateBackups.length > 0 && { StateBackups }),
+    ...(areBackupsOff && { AreBackupsOff: true }),
     Findings: results.flatMap(({ findings }) => findings).toSorted(byLevel),
     Passed,
     Unknown: [...unchecked(facts), ...results.flatMap(({ failed }) => failed ?? [])],

@@ -3,6 +3,7 @@ import { diagnose } from "../../../manager/health/diagnose.ts";
 import type { DataOperation } from "../../../contract/api/data-types.ts";
 import type { Finding } from "../../../contract/api/skep-types.ts";
 import type { Service } from "../../../contract/api/service-types.ts";
+import type { SwarmInfo } from "../../../contract/api/types.ts";
 import { at, findingsIn, MINUTE, NOW, SECOND, service, swarm, task } from "../../fakes/lists.ts";
 
 const HOUR = 60 * MINUTE;
@@ -336,5 +337,17 @@ describe("a service whose replica a backup has stopped", () => {
 
   it("is not confused with a service whose name begins like its own", () => {
     assert.deepEqual(levelsOf(0, 1, "db.old.1"), ["tasks-missing broken"]);
+  });
+});
+
+describe("whether the swarm's backups are switched off", () => {
+  it("follows from the swarm's settings, without any report of a manager", () => {
+    const Cluster = { Spec: { Labels: {} } } as NonNullable<SwarmInfo["Cluster"]>;
+    const areOff = (more: Partial<SwarmInfo>): true | undefined =>
+      diagnose({ nowMs: NOW, swarm: { ...SELF, ...more }, failures: {} }).AreBackupsOff;
+    assert.deepEqual(
+      [areOff({ Cluster }), areOff({ Cluster, HasDefaultBackups: true }), areOff({})],
+      [true, undefined, undefined],
+    );
   });
 });
