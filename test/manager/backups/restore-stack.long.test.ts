@@ -196,8 +196,9 @@ describe("the restore of a stack", function () {
       await world.store.update((tx) => {
         const web = tx.view.service.resolve("web");
         const mount = { type: MountType.VOLUME, source: "logs", target: "/var/log/nginx" };
-        const process = { ...web.spec!.task!.process!, mounts: [make("Mount", mount)] };
-        const task = { ...web.spec!.task!, process };
+        const old = web.spec!.task!;
+        assert.ok(old.runtime === "process");
+        const task = { ...old, process: { ...old.process, mounts: [make("Mount", mount)] } };
         tx.update("service", { ...web, spec: { ...web.spec!, task, volumeBackup: null } });
       });
       if (state !== "is up") await takeDown();
