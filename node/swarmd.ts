@@ -38,7 +38,6 @@ import { NOTIFICATIONS_FILE, StateDir } from "./state-dir.ts";
 import { openTaskSocket } from "./task-socket.ts";
 import type { TraceExporter } from "./traces/exporter.ts";
 import { nodeCommand } from "../lib/node-command.ts";
-import { canSwitchBackupsOff } from "../model/backup-schedule.ts";
 
 export interface SwarmdModules extends BaseModules {
   readonly version: string;
