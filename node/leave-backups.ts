@@ -25,7 +25,7 @@ export async function leaveBackups(
     return [...new Set(all.map(setOf))].toSorted().toReversed();
   };
   using limit = deadline(modules.clock, RELEASE_WAIT_MS, signal);
-  let why = "the swarm may have no copy of them outside their volumes' nodes";
+  let why = "the swarm may have no other copy of them";
   if ((await othersSets()).length > 0)
     try {
       const asked = limit.signal;

@@ -51,7 +51,7 @@ export function mayRead(
 }
 
 /** The copies from which the set of `file` was made, and those that their data has gone to since. */
-export function copiesBehind(view: StoreView, file: StoredBackup): readonly VolumeCopy[] {
+function copiesBehind(view: StoreView, file: StoredBackup): readonly VolumeCopy[] {
   return [...new Set([volumeOf(file), ...file.setVolumes])]
     .flatMap((name) => [...view.volumeCopy.named(name)])
     .filter(

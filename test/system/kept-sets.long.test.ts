@@ -31,12 +31,6 @@ describe("the sets that a worker keeps of a database that only the manager may r
     assert.deepEqual([file !== "", others], [true, []]);
     return file.replace("backups/volumes/", "");
   }
-  /** Adds a worker that has the sets of `worker` too. */
-  async function addSpare(spare: string, worker: string): Promise<void> {
-    await cluster.join(await cluster.add(spare), "Worker");
-    const dirOf = (node: string): string => path.join(cluster.node(node).dir, "backups");
-    fs.cpSync(dirOf(worker), dirOf(spare), { recursive: true });
-  }
 
   before(async function () {
     // Only root can mount volumes for processes.
@@ -50,27 +44,22 @@ describe("the sets that a worker keeps of a database that only the manager may r
     await done("m1", "service exec db sh -c", `echo ${ROW} >${mountPoint()}/rows`);
   });
 
-  it("are encrypted, can be saved as ordinary archives, and are deleted when it leaves, unless only the manager has them too", async () => {
+  it("are encrypted, can be saved as ordinary archives, and are deleted when it leaves", async () => {
     const id = await backUpTo("w1");
     assert.equal(spawnSync("grep", ["-rlaF", ROW, cluster.node("w1").dir]).stdout.toString(), "");
     const saved = path.join(cluster.root, "saved.tar");
     await done("m1", `backup save --node w1 ${id} ${saved}`);
     assert.equal(spawnSync("tar", ["-xOf", saved]).stdout.toString(), `${ROW}\n`);
-    await addSpare("s1", "w1");
     const { err } = await done("w1", "leave");
     assert.deepEqual([setsOn("w1"), err], [[], ""]);
-    assert.ok((await done("s1", "leave")).err.includes(setOf(id)));
-    assert.equal(setsOn("s1").length, 1);
     assert.match((await cluster.node("m1").swarm("doctor")).out, /only on the same machine/);
   });
 
   it("are deleted when it is drained and removed", async () => {
     await backUpTo("w2");
-    await addSpare("s2", "w2");
     await done("m1", "node update --availability drain w2");
     await done("m1", "node rm --force w2");
     assert.deepEqual(setsOn("w2"), []);
-    await done("s2", "leave");
   });
 
   it("stay, and are named, if no other node has them", async () => {

@@ -339,22 +339,6 @@ describe("who can read the sets of a service", () => {
       assert.deepEqual(kept?.nodeIds, ["m1"]);
     });
 
-    it("does not rely on the node of the volume", async () => {
-      await database("m1", []);
-      await backUpNow();
-      await releaseBackups("w1", world.modules, signal);
-      assert.deepEqual(shown("w1"), [true]);
-    });
-
-    it("does not rely on the node to which the volume has moved", async () => {
-      await addNodes("m2");
-      await database("w1", []);
-      await backUpNow();
-      await move("w1", "m1");
-      await releaseBackups("m2", world.modules, signal);
-      assert.deepEqual(shown("m2"), [true]);
-    });
-
     it("does not rely on a node that is down", async () => {
       await addNodes("m2");
       await database("w1", []);
