@@ -1,9 +1,11 @@
 import type { DataModules } from "../volumes/modules.ts";
 import { readCatalog, removeFile } from "./catalog.ts";
 import { substitutesIn } from "./backup-nodes.ts";
+import { noteDeletion } from "./deleted-sets.ts";
 
 /**
  * For a node that leaves: deletes its sets of other nodes' volumes, as far as another node has them too.
+ * If that is only the node of the volume, the doctor reports it until the next backup.
  * Two calls must not overlap, or each could rely on the copy that the other deletes.
  */
 export async function releaseBackups(
@@ -13,7 +15,10 @@ export async function releaseBackups(
 ): Promise<void> {
   const catalog = await readCatalog(modules, "", signal);
   const substitutesFor = substitutesIn(catalog);
-  for (const file of catalog.backups)
-    if (file.nodeId === nodeId && file.sourceNodeId !== nodeId && substitutesFor(file).length > 0)
-      await removeFile(modules, file, signal);
+  for (const file of catalog.backups) {
+    if (file.nodeId !== nodeId || file.sourceNodeId === nodeId) continue;
+    if (substitutesFor(file).length === 0) continue;
+    await noteDeletion(file, modules, signal, "a node that leaves");
+    await removeFile(modules, file, signal);
+  }
 }

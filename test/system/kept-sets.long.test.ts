@@ -52,6 +52,7 @@ describe("the sets that a worker keeps of a database that only the manager may r
     assert.equal(spawnSync("tar", ["-xOf", saved]).stdout.toString(), `${ROW}\n`);
     const { err } = await done("w1", "leave");
     assert.deepEqual([setsOn("w1"), err], [[], ""]);
+    assert.match((await cluster.node("m1").swarm("doctor")).out, /only on the same machine/);
   });
 
   it("are deleted when it is drained and removed", async () => {
