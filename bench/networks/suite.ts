@@ -1,4 +1,6 @@
 import { dirname, join } from "node:path";
+import type { Cluster } from "../../contract/api/types.ts";
+import { ENCRYPTION_LABEL } from "../../contract/overlay-encryption.ts";
 import { makeImageTar, scriptsBelow } from "../../test/lab/app/image.ts";
 import { Lan } from "../../test/lab/lan.ts";
 import { BenchImage, describeEngine, hasEngines } from "../containers/engine.ts";
@@ -76,6 +78,7 @@ async function betweenHosts(
   const script = (name: string): string => join(scriptsBelow(directory), `${name}.js`);
   await using side = await Side.form("skep", { site: own, image }, modules);
   await using docker = await Side.form("docker", { site: other, image }, modules);
+  await switchEncryptionOff(side);
   for (const one of [side, docker]) await one.swarm.add("Worker");
   say("a manager and a worker of each system are up, each with an engine of its own");
   const starts = await overlayStarts({ ours: side, peer: docker }, options, modules);
@@ -95,6 +98,13 @@ async function betweenHosts(
     ...(await fabricMemory(side, options, modules)),
     ...(await firstAnswers(side, knocker, options, modules)),
   ];
+}
+
+/** Docker's overlays are not encrypted either. The suite `tunnel` measures what encryption costs. */
+async function switchEncryptionOff({ swarm: { client } }: Side): Promise<void> {
+  const { Spec, Version } = (await client.call("GET", "/swarm")) as Cluster;
+  const spec = { ...Spec, Labels: { ...Spec.Labels, [ENCRYPTION_LABEL]: "off" } };
+  await client.call("POST", `/swarm/update?version=${Version.Index}`, spec);
 }
 
 /**
