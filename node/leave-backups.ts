@@ -1,4 +1,6 @@
-import { dirname } from "node:path";
+import { existsSync } from "node:fs";
+import { dirname, join } from "node:path";
+import { WRITABLE_FILES_DIR } from "../contract/views/changed-files.ts";
 import { namesText } from "../lib/counted.ts";
 import { deadline } from "../lib/deadline.ts";
 import { isSwarmError } from "../lib/errors.ts";
@@ -51,5 +53,14 @@ export function keptStateNotice(paths: readonly string[]): readonly string[] {
   if (newest === undefined) return [];
   return [
     `The backups of the swarm's state stay in ${dirname(newest)}, because they may be its only ones. They contain its secrets, so delete them once you no longer need them. To bring the swarm back: swarm backup state restore ${shellWord(newest)}`,
+  ];
+}
+
+/** Names the directory in which `StateDir.wipe` has left the secrets that tasks have changed, if it has left any. */
+export function keptFilesNotice(stateDir: string): readonly string[] {
+  const dir = join(stateDir, WRITABLE_FILES_DIR);
+  if (!existsSync(dir)) return [];
+  return [
+    `The copies of secrets that tasks have changed stay in ${dir}, because no other node has them. Delete them once you no longer need them.`,
   ];
 }

@@ -47,7 +47,7 @@ import { isLocked, Membership } from "./membership.ts";
 import { lostAddresses } from "./own-addresses.ts";
 import { mayStepDown, planRecovery } from "./recovery-plan.ts";
 import type { SavedMembership } from "./state-dir.ts";
-import { keptStateNotice, leaveBackups } from "./leave-backups.ts";
+import { keptFilesNotice, keptStateNotice, leaveBackups } from "./leave-backups.ts";
 import { DOCKER_TEXTS } from "../model/docker-texts.ts";
 
 /**
@@ -338,7 +338,7 @@ export class LocalNode implements SwarmNode {
       this.#membership.dropMember();
       // A membership that was never resumed, for example a locked one, may have left tasks as well.
       const kept = await this.#membership.forget(member ? undefined : await state.load(), signal);
-      return [...warnings, ...keptStateNotice(kept)];
+      return [...warnings, ...keptStateNotice(kept), ...keptFilesNotice(state.path)];
     });
   }
 

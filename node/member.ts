@@ -277,10 +277,15 @@ export class Member {
   async leave({ force }: { readonly force: boolean }, signal: AbortSignal): Promise<void> {
     // A clone would remove the original from the group.
     const goesOn = !this.worker?.isClone && (await this.#role?.leaveGroup(signal));
+    const removeBackups = (): Promise<void> =>
+      this.#modules.state.removeStateBackups(this.#saved.clusterId);
+    // A leave that is resumed after a crash cannot tell whether the swarm goes on, and keeps what it finds.
+    if (goesOn) await removeBackups();
     await this.worker?.announceLeave(force, signal);
     const graceNs = force ? 0 : undefined;
     await this.#end(() => this.worker?.clear(signal, graceNs) ?? Promise.resolve());
-    if (goesOn) await this.#modules.state.removeStateBackups(this.#saved.clusterId);
+    // The schedule may have made another one meanwhile.
+    if (goesOn) await removeBackups();
   }
 
   /**

@@ -4,6 +4,7 @@ import { mkdir, mkdtemp, readdir, rm, symlink, writeFile } from "node:fs/promise
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
+import { keptFilesNotice } from "../../node/leave-backups.ts";
 import { StateDir } from "../../node/state-dir.ts";
 
 describe("a state directory", () => {
@@ -82,6 +83,10 @@ describe("a state directory", () => {
     await symlink(join(copies, changed[0]!), join(copies, `d.o.${digest}`));
     await state.wipe();
     assert.deepEqual((await readdir(copies)).sort(), changed);
+    assert.ok(keptFilesNotice(state.path)[0]?.includes(copies));
+    for (const name of changed) await rm(join(copies, name));
+    await state.wipe();
+    assert.deepEqual(keptFilesNotice(state.path), []);
   });
 
   it("sets the backups of the state aside, until their own swarm goes on without the node", async () => {
