@@ -2,11 +2,13 @@
  * Hands the files of an anonymous volume on to a named one. An adopted container keeps writing to its
  * anonymous volume, so the intent is noted first, as a link beside the named volume's data. It outlasts a reboot.
  */
+import { readlinkSync } from "node:fs";
 import { readlink, rename, rm, symlink } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { syncPath } from "../../lib/durable-file.ts";
 import { onErrno } from "../../lib/errno.ts";
 import { Limit } from "../../lib/limit.ts";
+import { tryOr } from "../../lib/errno.ts";
 import type { StoredVolume } from "./node-data.ts";
 import { hasEntries, swapData, type SwapModules } from "./volume-swap.ts";
 
@@ -20,6 +22,16 @@ function linkOf(path: string): string {
 /** The data directory whose files the one at `path` is yet to get; empty if there is none. */
 export function sourceOf(path: string): Promise<string> {
   return path === "" ? Promise.resolve("") : readlink(linkOf(path)).catch(onErrno(""));
+}
+
+/** Whether {@link sourceOf} would return `source`. */
+export function hasSource(path: string, source: string): boolean {
+  return tryOr(() => readlinkSync(linkOf(path)), "") === source;
+}
+
+export async function forgetSource(path: string): Promise<void> {
+  await rm(linkOf(path), { force: true });
+  await syncPath(dirname(path));
 }
 
 /** The name of the volume with that data directory. */
@@ -49,7 +61,6 @@ export function takeOverSource(
     const source = await sourceOf(volume.path);
     if (source === "") return;
     if (hasEntries(source)) await swapData(volume, source, nowMs, modules);
-    await rm(linkOf(volume.path));
-    await syncPath(dirname(volume.path));
+    await forgetSource(volume.path);
   }, modules.signal);
 }

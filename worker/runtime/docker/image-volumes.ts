@@ -6,12 +6,7 @@ import type {
   MountSettings,
 } from "dockerode";
 import { CONTAINER_LABEL } from "../../../contract/api/extra-containers.ts";
-import {
-  COMPOSE_LABEL,
-  SERVICE_ID_LABEL,
-  STACK_LABEL,
-  TASK_ID_LABEL,
-} from "../../../contract/api/labels.ts";
+import { SERVICE_ID_LABEL, STACK_LABEL, TASK_ID_LABEL } from "../../../contract/api/labels.ts";
 import { isDataTarget } from "../../../contract/bind-mount.ts";
 import { imageVolumeAt } from "../../../contract/image-volume-at.ts";
 import { IMAGE_PATH_LABEL } from "../../../contract/image-volume.ts";
@@ -20,8 +15,9 @@ import { failedPrecondition, onCode, unavailable } from "../../../lib/errors.ts"
 import { imageReplicaOf } from "../../../model/data/image-volumes.ts";
 import { mountKey } from "../../../model/data/volume-access.ts";
 import { make } from "../../../proto/codec.ts";
-import { ImageVolumeUse, MountType, TaskState, type Task } from "../../../proto/generated.ts";
+import { MountType, TaskState, type Task } from "../../../proto/generated.ts";
 import { checkVolume, ownerLabels } from "../volume-guard.ts";
+import { keepingOf, type Keeping } from "../volume-keeping.ts";
 import { noteSource, sourceOf, takeOverSource, volumeNameAt } from "../volume-source.ts";
 import { isKnownEmpty, removeIfEmpty, undoInterruptedSwap } from "../volume-swap.ts";
 import {
@@ -59,24 +55,6 @@ interface Mounted {
 /** The engine lists mounts in any order, and a status must change only with its facts. */
 function byName(a: Mounted, b: Mounted): number {
   return a.name < b.name ? -1 : 1;
-}
-
-/**
- * - `named`: the container gets named volumes.
- * - `named-if-free`: the same, unless its predecessor still runs on them. Outside Compose mode, a leader of 0.6.0 does not know
- *   these volumes, and would wait for a start-first update for ever.
- * - `adopted`: the container has anonymous ones for that reason, whose files the named ones get when it has stopped.
- * - `anonymous`: they end with the container.
- */
-type Keeping = "named" | "named-if-free" | "adopted" | "anonymous";
-
-function keepingOf({ imageVolumeUse, serviceAnnotations, jobIteration }: Task): Keeping {
-  if (imageVolumeUse === ImageVolumeUse.KEPT) return "named";
-  if (imageVolumeUse === ImageVolumeUse.ANONYMOUS) return "anonymous";
-  const { labels = {} } = serviceAnnotations ?? {};
-  if (labels[COMPOSE_LABEL] === "true" && labels[STACK_LABEL]) return "named";
-  // A job may be that of an init step, which has a new name for each run.
-  return jobIteration ? "anonymous" : "named-if-free";
 }
 
 /** The anonymous volumes of one container: those of its image, and its mounts without a source. They get names, and outlast the task. */

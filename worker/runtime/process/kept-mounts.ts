@@ -2,39 +2,34 @@
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
 import { STACK_LABEL } from "../../../contract/api/labels.ts";
-import { cleanPath, holdsNothing, isDeclaredData } from "../../../contract/bind-mount.ts";
+import { cleanPath, isDataTarget } from "../../../contract/bind-mount.ts";
 import { imageVolumeAt } from "../../../contract/image-volume-at.ts";
 import { IMAGE_PATH_LABEL } from "../../../contract/image-volume.ts";
 import { isErrnoException } from "../../../lib/errno.ts";
+import type { Clock } from "../../../lib/clock.ts";
+import { unavailable } from "../../../lib/errors.ts";
 import type { Logger } from "../../../lib/log.ts";
 import { imageReplicaOf } from "../../../model/data/image-volumes.ts";
 import { mountKey } from "../../../model/data/volume-access.ts";
 import { expandName, type TemplateScope } from "../../../model/template.ts";
 import { make } from "../../../proto/codec.ts";
-import {
-  ImageVolumeUse,
-  MountType,
-  TaskState,
-  type Mount,
-  type Task,
-} from "../../../proto/generated.ts";
+import { MountType, TaskState, type Mount, type Task } from "../../../proto/generated.ts";
+import { keepingOf } from "../volume-keeping.ts";
+import { forgetSource, hasSource, noteSource, takeOverSource } from "../volume-source.ts";
 import { isKnownEmpty } from "../volume-swap.ts";
+import type { ProcessPauses } from "./process-pauses.ts";
 import { processSpec } from "./process-plan.ts";
 import type { ProcessTable } from "./process-table.ts";
-import type { Volumes } from "./volumes.ts";
+import { Volumes } from "./volumes.ts";
 
 export interface KeptMountsModules {
+  readonly clock: Clock;
   readonly log: Logger;
+  readonly pauses: Pick<ProcessPauses, "userOf">;
   readonly table: Pick<ProcessTable, "has">;
   readonly volumes: Volumes;
   /** The directory with the volumes that end with the task, each under the index of its mount. */
   readonly anonymousDir: (taskId: string) => string;
-}
-
-/** A leader of release 0.6.0 names no use. Its job may be that of an init step, which has a new name for each run. */
-function keepsVolumes({ imageVolumeUse, jobIteration }: Task): boolean {
-  if (imageVolumeUse === ImageVolumeUse.KEPT) return true;
-  return imageVolumeUse !== ImageVolumeUse.ANONYMOUS && !jobIteration;
 }
 
 /** The mount with the name of its volume; undefined unless it has no source, is on the node's disk, and may hold data. */
@@ -45,8 +40,7 @@ function named(mount: Mount, task: Task, scope: TemplateScope): Mount | undefine
   if (mount.type !== MountType.VOLUME || mount.source !== "" || !isPlain || replica === "")
     return undefined;
   const target = cleanPath(expandName(mount.target, scope) ?? "");
-  if (holdsNothing(target) && !isDeclaredData(target, task.spec?.dataTargets ?? []))
-    return undefined;
+  if (!isDataTarget(target, task.spec?.dataTargets)) return undefined;
   const stack = task.serviceAnnotations?.labels[STACK_LABEL];
   const labels = {
     ...mount.volume?.labels,
@@ -70,29 +64,85 @@ function withMounts(task: Task, mounts: readonly Mount[], kept: readonly Mount[]
 
 /** Invariant: a task that has started uses the named volume exactly if it has no anonymous one for that mount. */
 export class KeptMounts {
-  /** The task with the named volumes in its mounts. */
-  readonly task: Task;
+  /** The volumes that have the task's files, or get them when it has stopped. */
   readonly names: readonly string[];
+  readonly #own: Task;
   readonly #modules: KeptMountsModules;
+  /** The mounts with the names of their volumes, by index. */
+  readonly #kept = new Map<number, Mount>();
+  /** The indexes of those whose files are in an anonymous volume until the task has stopped, with its data directory. */
+  readonly #sources = new Map<number, string>();
 
   constructor(task: Task, scope: TemplateScope, modules: KeptMountsModules) {
+    this.#own = task;
     this.#modules = modules;
-    const own = processSpec(task).mounts;
-    const mounts = own.map((mount, index) => {
+    for (const [index, mount] of processSpec(task).mounts.entries()) {
       const wanted = named(mount, task, scope);
-      return wanted && this.#settle(task, wanted, index) ? wanted : mount;
-    });
+      if (!wanted) continue;
+      const source = this.#anonymousPath(index);
+      if (modules.table.has(task.id) && hasSource(modules.volumes.pathOf(wanted.source), source))
+        this.#sources.set(index, source);
+      if (this.#sources.has(index) || this.#settle(task, wanted, index))
+        this.#kept.set(index, wanted);
+    }
+    this.names = [...this.#kept.values()].map(({ source }) => source).toSorted();
+  }
+
+  /** The task with the named volumes in its mounts. */
+  get task(): Task {
+    const own = processSpec(this.#own).mounts;
+    const mounts = own.map((one, index) =>
+      this.#sources.has(index) ? one : (this.#kept.get(index) ?? one),
+    );
     const kept = mounts.filter((mount) => !own.includes(mount));
-    this.names = kept.map(({ source }) => source).toSorted();
-    this.task = kept.length === 0 ? task : withMounts(task, mounts, kept);
+    return kept.length === 0 ? this.#own : withMounts(this.#own, mounts, kept);
   }
 
   /** Those of {@link names} that have files now. */
   async filled(): Promise<readonly string[]> {
     const names: string[] = [];
-    for (const name of this.names)
-      if (!(await isKnownEmpty(this.#modules.volumes.pathOf(name)))) names.push(name);
-    return names;
+    for (const [index, { source: name }] of this.#kept) {
+      const path = this.#sources.get(index) ?? this.#modules.volumes.pathOf(name);
+      if (!(await isKnownEmpty(path))) names.push(name);
+    }
+    return names.toSorted();
+  }
+
+  /**
+   * Call it just before the task's start, since its predecessor may stop until then. It may change {@link task}.
+   * @throws SwarmError `unavailable` while another task uses one of the volumes, unless they are `named-if-free`
+   */
+  async acquire(signal: AbortSignal): Promise<void> {
+    const { pauses, volumes: store, clock } = this.#modules;
+    this.#sources.clear();
+    for (const [index, { source: name }] of this.#kept) {
+      const path = store.pathOf(name);
+      const user = pauses.userOf(name);
+      if (!user) await takeOverSource({ name, path }, clock.now(), { store, signal });
+      else if (keepingOf(this.#own) === "named-if-free") {
+        await noteSource(path, this.#anonymousPath(index));
+        this.#sources.set(index, this.#anonymousPath(index));
+      } else throw unavailable(`waits until task ${user} has stopped, which uses volume ${name}`);
+    }
+  }
+
+  /** Moves the files of the stopped task's anonymous volumes into the named ones, unless another task has outlived it on those. */
+  async handOn(signal: AbortSignal): Promise<void> {
+    const { pauses, volumes: store, clock } = this.#modules;
+    for (const [index, { source: name }] of this.#kept) {
+      const source = this.#sources.get(index);
+      if (source === undefined) continue;
+      const path = store.pathOf(name);
+      if (!pauses.userOf(name) && existsSync(source) && existsSync(path)) {
+        await noteSource(path, source);
+        await takeOverSource({ name, path }, clock.now(), { store, signal });
+      } else if (hasSource(path, source)) await forgetSource(path);
+      this.#sources.delete(index);
+    }
+  }
+
+  #anonymousPath(index: number): string {
+    return new Volumes(this.#modules.anonymousDir(this.#own.id)).pathOf(String(index));
   }
 
   /** Whether the task uses the named volume. One that an earlier release has started gets it by a rename, which its mount follows. */
@@ -100,8 +150,9 @@ export class KeptMounts {
     const { table, volumes, anonymousDir, log } = this.#modules;
     const anonymous = join(anonymousDir(task.id), String(index));
     const hasStarted = table.has(task.id);
-    if (!existsSync(anonymous)) return hasStarted || keepsVolumes(task);
-    if (!keepsVolumes(task)) return false;
+    const isKept = keepingOf(task) !== "anonymous";
+    if (!existsSync(anonymous)) return hasStarted || isKept;
+    if (!isKept) return false;
     if (!hasStarted) {
       rmSync(anonymous, { recursive: true });
       return true;

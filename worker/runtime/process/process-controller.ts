@@ -75,7 +75,7 @@ export interface ControlledTask {
 
 /** Runs one task as a process, under a small shell that records its exit status. */
 export class ProcessController implements TaskController {
-  readonly #task: Task;
+  #task: Task;
   readonly #kept: KeptMounts;
   readonly #scope: TemplateScope;
   readonly #files: TaskFiles;
@@ -95,7 +95,9 @@ export class ProcessController implements TaskController {
     this.#modules = modules;
     this.#hasEndedUnwatched = modules.table.has(task.id) && modules.table.pid(task.id) === null;
     this.#isReportedPaused = task.status?.container?.paused ?? false;
-    const volumes = (): readonly string[] => this.#volumes().map(({ name }) => name);
+    const volumes = (): readonly string[] => [
+      ...new Set([...this.#volumes().map(({ name }) => name), ...this.#kept.names]),
+    ];
     modules.pauses.register(task.id, { serviceId: task.serviceId, volumes });
   }
 
@@ -119,7 +121,7 @@ export class ProcessController implements TaskController {
     using link = linked(signal);
     let reports: Promise<void> | undefined;
     try {
-      if (!table.has(id)) await starts.run(() => this.#launch(network), signal);
+      if (!table.has(id)) await starts.run(() => this.#launch(network, signal), signal);
       covers.add(id);
       reports = this.#reportVolumes(onFacts, link.signal).catch((error) => link.abort(error));
       await this.#healthyStart(signal, onFacts);
@@ -131,7 +133,10 @@ export class ProcessController implements TaskController {
     } finally {
       link.abort();
       await reports;
-      if (table.pid(id) === null) await this.#leave();
+      if (table.pid(id) === null) {
+        await this.#kept.handOn(signal);
+        await this.#leave();
+      }
     }
   }
 
@@ -198,6 +203,7 @@ export class ProcessController implements TaskController {
       await this.shutdown(signal);
     }
     const end = await abortable(table.ended(this.#task.id), signal);
+    await this.#kept.handOn(signal);
     await this.#leave();
     if (end.code === 0 && this.#hasEndedUnwatched && restartsUnlessComplete(this.#task))
       throw interrupted(Interruption.NODE, "the process ended while swarmd was down");
@@ -206,6 +212,7 @@ export class ProcessController implements TaskController {
 
   async shutdown(signal: AbortSignal, graceNs?: number): Promise<void> {
     await this.#stop(signal, graceNs);
+    await this.#kept.handOn(signal);
     await this.#leave();
   }
 
@@ -377,15 +384,11 @@ export class ProcessController implements TaskController {
     else await ports.assign(this.#task.id, nodePorts);
   }
 
-  async #launch(network: TaskNetwork): Promise<void> {
+  async #launch(network: TaskNetwork, signal: AbortSignal): Promise<void> {
     const { table, logs, isolation } = this.#modules;
     const { id } = this.#task;
-    // The managers never let two tasks share such a volume, but a leader of release 0.6.0 does not know it.
-    for (const name of this.#kept.names) {
-      const user = this.#modules.pauses.userOf(name);
-      if (user)
-        throw unavailable(`waits until task ${user} has stopped, which uses volume ${name}`);
-    }
+    await this.#kept.acquire(signal);
+    this.#task = this.#kept.task;
     await this.#openPorts(network);
     this.#modules.volumes.applyOptions(this.#task, this.#volumes());
     const line = await isolation.start(this.#request(network), this.#marks());

@@ -17,6 +17,8 @@ import {
   type WantedVolume,
 } from "../volume-options.ts";
 import type { TemplateScope } from "../../../model/template.ts";
+import { isImageVolume } from "../../../contract/image-volume.ts";
+import { sourceOf } from "../volume-source.ts";
 import { replaceFileSync, syncPathSync } from "../../../lib/durable-file.ts";
 import { LENGTHY, runProgram } from "../../../lib/run-program.ts";
 
@@ -72,18 +74,29 @@ export class Volumes implements VolumeStore {
     return readdirSync(this.#dir).filter((name) => NAME.test(name));
   }
 
-  list(only: string): Promise<readonly StoredVolume[]> {
+  async list(only: string): Promise<readonly StoredVolume[]> {
     const names = this.names().filter(
       (name) => (only === "" || name === only) && existsSync(this.#recordOf(name)),
     );
-    return Promise.resolve(
-      names.map((name) => {
-        const { labels, options, path } = this.#read(name);
-        const isRemote = !isOnDisk({ driver: "", fileSystem: options["type"] ?? "" });
-        const boundDir = boundDirectory(options);
-        return { name, path, boundDir, labels, isMounted: false, isRemote };
-      }),
-    );
+    const volumes: StoredVolume[] = [];
+    for (const name of names) {
+      const { labels, options, path } = this.#read(name);
+      const isRemote = !isOnDisk({ driver: "", fileSystem: options["type"] ?? "" });
+      const boundDir = boundDirectory(options);
+      const source = isImageVolume(name) ? await sourceOf(path) : "";
+      // Only the task that writes to the source knows when its files may be moved.
+      const isMounted = existsSync(source);
+      volumes.push({
+        name,
+        path,
+        boundDir,
+        labels,
+        isMounted,
+        isRemote,
+        ...(isMounted && { source }),
+      });
+    }
+    return volumes;
   }
 
   async create(name: string, labels: StoredVolume["labels"]): Promise<void> {

@@ -27,6 +27,7 @@ import {
 import { openCgroups } from "../../../../worker/runtime/process/cgroups.ts";
 import { openProcessRuntime } from "../../../../worker/runtime/process/process-runtime.ts";
 import { sandboxRefusal } from "../../../../worker/runtime/process/sandbox.ts";
+import { Volumes } from "../../../../worker/runtime/process/volumes.ts";
 import type {
   Runtime,
   TaskController,
@@ -277,13 +278,36 @@ describe("a process in a sandbox", () => {
     assert.deepEqual([facts?.imageVolumes, facts?.filledImageVolumes], [[name], []]);
     writeFileSync(join(dir, "go"), "");
     await eventually(() => facts?.filledImageVolumes?.[0] === name);
-    await assert.rejects(start("true", spec), { code: "unavailable" });
+    const kept = { imageVolumeUse: ImageVolumeUse.KEPT };
+    await assert.rejects(start("true", spec, kept), { code: "unavailable" });
     await first.shutdown(signal, 0);
     await ended;
     await first.remove(signal);
     assert.deepEqual(await run(`cat ${image}/data/x`, spec), ["stdout row"]);
     assert.deepEqual(await run(`ls ${image}/data`, spec, { slot: 4 }), []);
   });
+
+  for (const survivor of ["new", "old"])
+    it(`starts beside its predecessor under a leader of 0.6.0, and keeps the files of the ${survivor} task if that stops last`, async () => {
+      const spec = { mounts: [{ ...NO_SOURCE, target: join(image, "data") }] };
+      const write = async (word: string): Promise<TaskController> => {
+        const task = await start(
+          `echo ${word} >${image}/data/x; touch ${dir}/${word}; sleep 60`,
+          spec,
+        );
+        await eventually(() => existsSync(join(dir, word)));
+        return task;
+      };
+      const tasks = [await write("old"), await write("new")];
+      const [listed] = await new Volumes(join(dir, "state/volumes")).list("");
+      assert.equal(readFileSync(`${listed?.source}/x`, "utf8"), "new\n", "what a backup reads");
+      // A restarted swarmd must know as much.
+      tasks[1] = runtime.controller(processTask(`t${number}`, spec), noFiles);
+      started.splice(0);
+      for (const task of survivor === "new" ? tasks : tasks.toReversed())
+        await task.remove(signal, 0);
+      assert.deepEqual(await run(`cat ${image}/data/x`, spec), [`stdout ${survivor}`]);
+    });
 
   it("gives a name to the anonymous volume of a task that is running already", async () => {
     const spec = { mounts: [{ ...NO_SOURCE, target: join(image, "data") }] };
