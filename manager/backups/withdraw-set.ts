@@ -94,12 +94,21 @@ export async function withdrawSet(
 
   const ranked = rankBackupNodes(catalog.keepers, modules.nodeId);
   const hasDir = ranked.some((one) => one.node.id === node.id && one.hasBackupDir);
+  const advice = `If another node has the set on a disk of its own, run "swarm backup rm --node ${shellWord(file.hostname)} ${shellWord(setOf(file))}"`;
+  const dirIds = ranked.flatMap((one) => (hasDir && one.hasBackupDir ? one.node.id : []));
+  const sharer = catalog.backups.find(
+    (one) => one.nodeId !== node.id && dirIds.includes(one.nodeId) && setOf(one) === setOf(file),
+  );
+  if (sharer)
+    throw failedPrecondition(
+      `node ${sharer.hostname} has it in a --backup-dir too, and the two nodes may share it. ${advice}`,
+    );
   // A node cannot store a second file of one name.
   const blockedIds = catalog.backups.flatMap((one) =>
     setOf(one) === setOf(file) && (one.isSealed || one.damage !== "") ? one.nodeId : [],
   );
   const targets = ranked
-    .filter((one) => readers.includes(one.node) && !(hasDir && one.hasBackupDir))
+    .filter((one) => readers.includes(one.node) && !dirIds.includes(one.node.id))
     .map((one) => one.node)
     .filter(({ id }) => !blockedIds.includes(id) && !others.some(([one]) => one.nodeId === id))
     .toSorted((a, b) => Number(isAway(b.id)) - Number(isAway(a.id)));
@@ -121,7 +130,7 @@ export async function withdrawSet(
   if (!readable)
     throw failedPrecondition(
       refusals[0] ??
-        `no other node can take it. Nodes with a --backup-dir do not count for each other, because they may share it. If another node has the set on a disk of its own, run "swarm backup rm --node ${shellWord(file.hostname)} ${shellWord(setOf(file))}"`,
+        `no other node can take it. Nodes with a --backup-dir do not count for each other, because they may share it. ${advice}`,
     );
 
   await using encrypted = new SetWriter(node.id, modules, client);

@@ -1,9 +1,10 @@
 /** Takes sets from the nodes that may no longer read them, whether or not their services still exist or are backed up. */
 import { parseBackupId } from "../../contract/backup-id.ts";
 import { WITHDRAWAL_LOOP } from "../../contract/api/finding-codes.ts";
-import { linked } from "../../lib/abort.ts";
+import { abortable } from "../../lib/abort.ts";
 import { CLOCK_LOOK_MS, sleep } from "../../lib/clock.ts";
-import { failedPrecondition, isSwarmError, SwarmError } from "../../lib/errors.ts";
+import { deadline } from "../../lib/deadline.ts";
+import { failedPrecondition, isSwarmError } from "../../lib/errors.ts";
 import type { Work } from "../../lib/faults.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { setOf } from "../../model/backup-sets.ts";
@@ -27,6 +28,13 @@ import { withdrawSet, type ExposedSet, type WithdrawalModules } from "./withdraw
 
 /** The delay before a node with unfinished work is examined again doubles up to this. A failed attempt may read whole sets. */
 const RETRY_MS_MAX = 600_000;
+
+/** The time for one set: this much, and a millisecond for each kB. The stall watch does not cover nodes of release 0.6.0. */
+const SET_MS_MIN = 600_000;
+const BYTES_PER_MS = 1_000;
+
+/** A round that copies sets may last for hours, and its failures must still count as repeated. A success ends the fault. */
+const ROUND_MS_MAX = 86_400_000;
 
 /** What `readersOf` takes from the services, as text. */
 function servicesKey(view: StoreView): string {
@@ -57,18 +65,20 @@ function areInUse(view: StoreView, serviceId: string): boolean {
   );
 }
 
-/** Makes a withdrawal give way to other operations. Returns false if it has. */
+/** Makes a withdrawal give way to other operations, and limits its time. */
 async function withdrawUnlessInUse(
   set: ExposedSet,
   modules: WithdrawalModules,
   signal: AbortSignal,
-): Promise<boolean> {
-  const { store } = modules;
-  if (areInUse(store.view, set.serviceId)) return false;
-  using link = linked(signal);
+): Promise<void> {
+  const { store, clock } = modules;
+  const inUse = failedPrecondition('a backup or a restore needs it: see "swarm backup operations"');
+  if (areInUse(store.view, set.serviceId)) throw inUse;
+  const bytes = set.files.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+  using link = deadline(clock, SET_MS_MIN + Math.ceil(bytes / BYTES_PER_MS), signal);
   const unsubscribe = store.onCommit(({ events }) => {
     if (events.some(({ kind }) => kind === "dataOperation") && areInUse(store.view, set.serviceId))
-      link.abort(new SwarmError("aborted", "an operation needs the set"));
+      link.abort(inUse);
   });
   const client: Client = {
     signal: link.signal,
@@ -77,14 +87,13 @@ async function withdrawUnlessInUse(
     report: () => {},
   };
   try {
-    await withdrawSet(set, { ...modules, ...withStallWatch(modules, client) }, client, () => {
+    const watched = { ...modules, ...withStallWatch(modules, client) };
+    const work = withdrawSet(set, watched, client, () => {
       link.signal.throwIfAborted();
       unsubscribe();
     });
-    return true;
-  } catch (error) {
-    if (signal.aborted || !link.signal.aborted) throw error;
-    return false;
+    // A node that hangs may not even end its session.
+    await abortable(work, link.signal);
   } finally {
     unsubscribe();
   }
@@ -92,7 +101,7 @@ async function withdrawUnlessInUse(
 
 /**
  * Withdraws the sets that the node may not read. Returns false if it has to be examined again.
- * @throws SwarmError `failed-precondition` if a set could not be withdrawn, after it has tried the others
+ * @throws SwarmError `failed-precondition` if its sets could not be listed, or one could not be withdrawn
  */
 export async function withdrawFrom(
   node: Node,
@@ -101,13 +110,13 @@ export async function withdrawFrom(
 ): Promise<boolean> {
   const { store, log } = modules;
   // A backup that began before the change may still store a set there.
-  let isDone = ![...store.view.dataOperation.all()].some(
+  const isDone = ![...store.view.dataOperation.all()].some(
     ({ backup, phase }) => backup && phase === Phase.RUNNING,
   );
   const { backups, unasked = [] } = await listNode(modules, node, "", signal);
   if (!backups) {
-    log.debug({ reason: unasked[0]?.reason }, "the sets on a node were not examined");
-    return false;
+    if (store.view.node.get(node.id)?.status?.state !== NodeState.READY) return false;
+    throw failedPrecondition(`its sets could not be listed: ${unasked[0]?.reason}`);
   }
   // The oldest first, so that each incremental copy shares files with the one before it.
   const plain = backups.filter(isPlain).toSorted((a, b) => madeAtMs(a) - madeAtMs(b));
@@ -121,16 +130,20 @@ export async function withdrawFrom(
     const service = store.view.service.get(serviceId);
     const readers = readersOf(store.view, file, service);
     if (readers.includes(store.view.node.get(node.id) ?? node)) continue;
+    // The node may have brought the set from another swarm, to which it still belongs.
+    if (!service && readers.homeIds.length === 0 && !store.view.node.get(file.sourceNodeId))
+      continue;
     try {
-      if (await withdrawUnlessInUse({ node, files, readers, serviceId }, modules, signal))
-        log.info(
-          { set: setOf(file), nodeId: node.id },
-          "took a set from a node that may not read it",
-        );
-      else isDone = false;
+      await withdrawUnlessInUse({ node, files, readers, serviceId }, modules, signal);
+      log.info(
+        { set: setOf(file), nodeId: node.id },
+        "took a set from a node that may not read it",
+      );
     } catch (error) {
       if (signal.aborted || !isSwarmError(error) || error.code === "not-leader") throw error;
       failures.push(`${setOf(file)} could not be moved or encrypted: ${error.message}`);
+      // The other nodes must not wait for each set of one that hangs.
+      if (error.code === "deadline") break;
     }
   }
   if (failures.length === 0) return isDone;
@@ -157,7 +170,7 @@ export async function runWithdrawals(
     loop: WITHDRAWAL_LOOP,
     kind: "node",
     id,
-    everyMs: RETRY_MS_MAX,
+    everyMs: ROUND_MS_MAX,
   });
   for (;;) {
     await sleep(clock, CLOCK_LOOK_MS, signal);
@@ -178,13 +191,13 @@ export async function runWithdrawals(
       let delayMs = Infinity;
       const retryMs = isSame ? Math.min(RETRY_MS_MAX, 2 * last.delayMs) : CLOCK_LOOK_MS;
       try {
-        if (await withdrawFrom(node, modules, signal)) faults?.passed(workFor(node.id));
-        else delayMs = retryMs;
+        if (!(await withdrawFrom(node, modules, signal))) delayMs = retryMs;
+        faults?.passed(workFor(node.id));
       } catch (error) {
         if (signal.aborted || !isSwarmError(error, "failed-precondition")) throw error;
         log.warn(
           { nodeId: node.id, reason: error.message },
-          "a node has sets that it may not read",
+          "a node may have sets that it must not read",
         );
         faults?.failed(workFor(node.id), error);
         delayMs = retryMs;

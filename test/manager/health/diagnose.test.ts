@@ -639,6 +639,14 @@ describe("the doctor's view of Skep's own faults", () => {
     );
   });
 
+  it("gives the same warning to those who are not told which node it is", () => {
+    const failing = { Loop: WITHDRAWAL_LOOP, Since: fault.Since, Times: 3 };
+    const all = [manager("m1", { Faults: [failing] }), manager("m2"), manager("m3")];
+    const { codes, steps } = found({ managers: all });
+    assert.match(codes.join(), /^volume-backup-exposed[^,]*$/);
+    assert.deepEqual(steps, ["warning: swarm backup ls"]);
+  });
+
   it("reports a check that throws, runs the others, and resolves no earlier finding", () => {
     const facts = { ...WELL, managers, receivers: [null as never] };
     const { Findings } = diagnose(facts);
