@@ -31,8 +31,8 @@ export class PausedReplicas implements Disposable {
   readonly #session: Linked;
   readonly #feed = new Feed();
   #outputs: AsyncIterator<AccessOutput> | undefined;
-  /** Those that are paused now. */
   readonly #forceFlags: string;
+  /** Those that are paused now. */
   #tasks: readonly Task[] = [];
 
   /** @param forceFlags what a refusal tells the user to add */

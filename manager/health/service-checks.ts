@@ -1,4 +1,5 @@
 import { waitsForUser } from "../../contract/views/rollout.ts";
+import { isUpdating } from "../../contract/views/snapshot.ts";
 import { dependencyText, stackOf } from "../../contract/views/stacks.ts";
 import {
   hasFailed,
@@ -335,10 +336,9 @@ function unserved(examined: Examined, isDown: boolean): Found | undefined {
   const wanted = (service.ServiceStatus?.DesiredTasks ?? 0) - completedOf(service);
   if (!site && !(isDown && wanted > 0 && stopped === 0)) return undefined;
   const isHeld = Boolean(service.HeldSlots?.length);
-  const isUpdating = ["updating", "rollback_started"].includes(service.UpdateStatus?.State ?? "");
   return {
     Code: "tasks-missing",
-    Level: isHeld || isUpdating ? "note" : "broken",
+    Level: isHeld || isUpdating(service) ? "note" : "broken",
     Cause: `service ${name} ${isHeld ? "is stopped while its volumes are copied" : "has no ready task"}`,
     Evidence: site ? `${site.URL} is down` : `0 of ${wanted} are ready`,
     Next: `swarm service ps ${word}`,

@@ -161,6 +161,7 @@ export class Store implements StateMachine {
    * steps. Other writes wait until it is proposed, so all steps see one state, and `tx.view` stays valid throughout.
    */
   updateInSteps<T>(build: (tx: Transaction) => Steps<T>, occasion?: Occasion): Promise<T> {
+    // Tests make `this.view` expire at the next `await`. The steps may keep a view for longer, so they bypass it.
     return this.#update(build, () => this.#tables.view, occasion, true);
   }
 
