@@ -52,11 +52,16 @@ export function requestedRuleOf(
   return followsSwarmRule(service) ? REQUESTED_RULE : undefined;
 }
 
-/** False while a manager of release 0.6.0 remains. No default backup runs then, because nobody could switch it off. */
-export function canSwitchBackupsOff(nodes: Iterable<Node>): boolean {
+/** The managers of release 0.6.0. No default backup runs while one remains, because nobody could switch it off. */
+export function managersWithoutSwitch(nodes: Iterable<Node>): readonly Node[] {
   return Iterator.from(nodes)
     .filter((node) => node.role === NodeRole.MANAGER && hasRegistered(node))
-    .every(({ description }) => !description || storesBackupSwitch(description));
+    .filter(({ description }) => description && !storesBackupSwitch(description))
+    .toArray();
+}
+
+export function canSwitchBackupsOff(nodes: Iterable<Node>): boolean {
+  return managersWithoutSwitch(nodes).length === 0;
 }
 
 /** The time before which the default schedule starts no backup of volumes. */

@@ -7,7 +7,7 @@ import type { ApiRequest } from "../api-request.ts";
 import { dockerRelease, formatVersion, toldVersions } from "../api-version.ts";
 import { bodyOf, glanceLocal } from "../local/ask-local.ts";
 import { isInDockerSwarm } from "../local/docker-swarm.ts";
-import { DEFAULT_RULE, swarmRuleOf } from "../../model/backup-schedule.ts";
+import { DEFAULT_RULE, managersWithoutSwitch, swarmRuleOf } from "../../model/backup-schedule.ts";
 import type { ApiModules } from "../modules.ts";
 import { toHttpError } from "../request-error.ts";
 import { json, type Handlers, type ReplyTo } from "../route.ts";
@@ -125,12 +125,17 @@ async function managerInfo(request: ApiRequest): Promise<Partial<Docker.SwarmInf
     const { nodes } = await control.listNodes(all, request.call);
     const managers = nodes.filter((node) => node.spec?.desiredRole === NodeRole.MANAGER).length;
     const warnings = upgradeWarnings(nodes, request.modules.node.localState().nodeId);
+    const isDefault = swarmRuleOf(cluster?.spec) === DEFAULT_RULE;
+    const awaited = managersWithoutSwitch(isDefault ? nodes : []).map(
+      ({ id, description }) => description?.hostname || id,
+    );
     return {
       Nodes: nodes.length,
       Managers: managers,
       Cluster: cluster ? clusterInfoJson(cluster) : undefined,
       VolumePolicy: cluster ? policyInForce(cluster, nodes) : undefined,
-      HasDefaultBackups: swarmRuleOf(cluster?.spec) === DEFAULT_RULE || undefined,
+      HasDefaultBackups: isDefault || undefined,
+      DefaultBackupsWaitFor: awaited.length > 0 ? awaited.toSorted() : undefined,
       Warnings: [...(managers === 2 ? [TWO_MANAGERS_WARNING] : []), ...warnings],
     };
   } catch (error) {

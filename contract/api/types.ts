@@ -111,8 +111,10 @@ export interface SwarmInfo {
   /** inactive, pending, active, error or locked. */
   readonly LocalNodeState: string;
   readonly ControlAvailable: boolean;
-  /** Skep only: the swarm has no backup schedule of its own, and makes the default backups every night. */
+  /** Skep only: the swarm has no backup schedule of its own, so the nightly default applies. */
   readonly HasDefaultBackups?: true;
+  /** Skep only: the host names of the managers that must be upgraded before any default backup runs. */
+  readonly DefaultBackupsWaitFor?: readonly string[];
   /** Skep only: this manager is still applying its log after a start. */
   readonly CatchingUp?: boolean;
   /** Skep only: the volume policy of services without a setting of their own. `wait` only if that holds whichever manager leads. */

@@ -24,6 +24,8 @@ export function swarmSchedule({ Cluster, HasDefaultBackups }: SwarmInfo): string
 
 /** `every night at 03:00 UTC (default)`, `0 * * * * (Europe/Paris)`, `off`. */
 export function swarmScheduleText(swarm: SwarmInfo): string {
+  if (swarm.DefaultBackupsWaitFor)
+    return `none until the upgrade of ${swarm.DefaultBackupsWaitFor.join(", ")}`;
   if (swarm.HasDefaultBackups) return "every night at 03:00 UTC (default)";
   const zone = swarm.Cluster?.Spec.Labels?.["skep.backup.time-zone"] ?? "UTC";
   return swarmSchedule(swarm) === "" ? "off" : `${swarmSchedule(swarm)} (${zone})`;

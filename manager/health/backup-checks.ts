@@ -247,6 +247,21 @@ function unsaved({ services = [], swarm }: Facts): readonly KnownFinding[] {
   ];
 }
 
+function notBegun({ swarm }: Facts): readonly KnownFinding[] {
+  if (!swarm.DefaultBackupsWaitFor) return [];
+  return [
+    {
+      Code: "version-differs",
+      Level: "warning",
+      Subject: CLUSTER,
+      Cause:
+        "the nightly backups of volumes and of the state do not run until all managers are upgraded",
+      Evidence: `release 0.6.0 runs on ${swarm.DefaultBackupsWaitFor.join(", ")}`,
+      Next: "swarm node ls -o wide",
+    },
+  ];
+}
+
 /** Finds volumes whose backups are missing, have failed, hang, or would be lost with them. */
 export const backups: Check = (facts) => {
   const { services = [], operations = [] } = facts;
@@ -259,6 +274,6 @@ export const backups: Check = (facts) => {
   });
   return {
     well: "",
-    findings: [...ofServices, ...slowSteps(facts), ...unsaved(facts)],
+    findings: [...ofServices, ...slowSteps(facts), ...unsaved(facts), ...notBegun(facts)],
   };
 };

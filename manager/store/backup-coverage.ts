@@ -211,7 +211,11 @@ export class Coverage {
       if (!nodeIds) return status.notCopied !== "";
       return nodeIds.length > 0 && nodeIds.every((id) => id === nodeId);
     };
-    const notCopied = this.setsOf(service).some(isOnlyAtHome)
+    // Without a schedule no set is planned, but a user may have requested one.
+    const sets = this.ruleOf(service)
+      ? this.setsOf(service)
+      : replicaVolumesOf(this.#view, service);
+    const notCopied = sets.some(isOnlyAtHome)
       ? status.notCopied ||
         "its other copy was deleted or has left the swarm, or the volume has moved to the node that has the backup"
       : "";
@@ -220,8 +224,11 @@ export class Coverage {
 
   #defaultStartsAtMs(nowMs: number): number {
     const [cluster] = this.#view.cluster.all();
-    this.#mayRunDefault ??= canSwitchBackupsOff(this.#view.node.all());
-    return this.#mayRunDefault ? defaultStartsAtMs(cluster, nowMs) : Infinity;
+    return this.#runsDefault ? defaultStartsAtMs(cluster, nowMs) : Infinity;
+  }
+
+  get #runsDefault(): boolean {
+    return (this.#mayRunDefault ??= canSwitchBackupsOff(this.#view.node.all()));
   }
 
   /**
@@ -232,7 +239,9 @@ export class Coverage {
     const view = this.#view;
     const { spec } = service;
     const rule = ruleOf(view, service);
-    const sets = spec?.volumeBackup ? [] : this.setsWith(service);
+    const sets = (spec?.volumeBackup ? [] : this.setsWith(service)).filter(
+      (set) => this.ruleOf(set.service) !== DEFAULT_RULE || this.#runsDefault,
+    );
     const copies = this.#copiesOf(service);
     const imageVolumes = copies.filter(
       (copy) => (isImageVolume(copy.name) || isFileVolume(copy.name)) && hasFiles(copy),

@@ -238,6 +238,18 @@ describe("/swarm", () => {
     assert.equal(await policyWith([true, false]), "wait");
   });
 
+  it("names the managers whose upgrade the default backups wait for", async () => {
+    await rig.post("/swarm/init", { ListenAddr: "0.0.0.0", Spec: CLI_INIT_SPEC });
+    adoptSpec();
+    rig.control.putNode({
+      hostname: "old",
+      role: NodeRole.MANAGER,
+      description: make("NodeDescription", { hostname: "old" }),
+    });
+    const { Swarm } = (await rig.get("/info")).json() as Info;
+    assert.deepEqual(Swarm.DefaultBackupsWaitFor, ["old"]);
+  });
+
   it("updates the spec by version and rotates tokens on request", async () => {
     await rig.post("/swarm/init", { ListenAddr: "0.0.0.0", Spec: CLI_INIT_SPEC });
     adoptSpec();

@@ -71,6 +71,11 @@ describe("who can read the sets of a service", () => {
   }
   const backUpNow = () =>
     world.ask({ kind: "backUpService", backUpService: { service: "db", force: false } });
+  const dropOwnSchedule = () =>
+    world.store.update((tx) => {
+      const service = tx.view.service.resolve("db");
+      tx.update("service", { ...service, spec: { ...service.spec!, volumeBackup: null } });
+    });
   async function move(from: string, to: string): Promise<void> {
     const volume = { runtime: "process", name: "data" };
     await world.fill(to, "data", ROW);
@@ -141,6 +146,20 @@ describe("who can read the sets of a service", () => {
     await database("m1", ON_MANAGERS);
     assert.match(await world.backUp("db", "m1", "data"), /w1/);
     assert.deepEqual(shown("w1"), []);
+  });
+
+  it("shows no default schedule for a service while a manager runs release 0.6.0", async () => {
+    await database("m1", []);
+    await dropOwnSchedule();
+    const rule = () => {
+      const { view } = world.store;
+      return new Coverage(view).of(view.service.resolve("db"), world.clock.now())?.swarmRule;
+    };
+    assert.ok(rule());
+    await setNode("m1", (node) => ({
+      description: { ...node.description!, capabilityVersion: 0 },
+    }));
+    assert.ok(!rule());
   });
 
   describe("a node that may no longer read its sets", () => {
@@ -242,6 +261,69 @@ describe("who can read the sets of a service", () => {
       assert.deepEqual(shown("w1"), [true, false]);
     });
 
+    it("keeps the files of a directory that it shares with a manager, also if a third node could take them", async () => {
+      await addNodes("w2", "w3");
+      for (const id of ["m1", "w1"]) world.withBackupDir.add(id);
+      for (const dir of ["m1/backups", "w1"]) fs.mkdirSync(world.path(dir), { recursive: true });
+      fs.symlinkSync(world.path("m1/backups"), world.path("w1/backups"));
+      await database("w2", ["node.id!=w1"]);
+      await backUpNow();
+      const keepers = () => world.store.view.service.resolve("db").backupStatus?.keepers;
+      const before = [["m1", "w2", "w3"].map(shown), keepers()];
+      assert.deepEqual(shown("m1"), [true]);
+      await assert.rejects(withdraw("w1"), { message: /node m1 .* may share it/ });
+      assert.deepEqual([["m1", "w2", "w3"].map(shown), keepers()], before);
+    });
+
+    it("keeps those that it has brought from another swarm", async () => {
+      await onlyCopyOnExcludedWorker();
+      const index = `${world.backupsOn("w1")[0]!.replace("/volumes/", "/volume-index/")}.json`;
+      const foreign = { sourceNodeId: "elsewhere", dataId: "other", constraints: ON_MANAGERS };
+      const facts = JSON.parse(fs.readFileSync(index, "utf8"));
+      fs.writeFileSync(index, JSON.stringify({ ...facts, ...foreign }));
+      await removeService();
+      assert.equal(await withdraw("w1"), true);
+      assert.deepEqual([shown("m1"), shown("w1")], [[], [true]]);
+    });
+
+    it("loses those of a replica that is gone", async () => {
+      await onlyCopyOnExcludedWorker();
+      await world.store.update((tx) => {
+        for (const task of tx.view.task.all()) tx.remove("task", task);
+        for (const copy of tx.view.volumeCopy.all()) tx.remove("volumeCopy", copy);
+      });
+      await withdraw("w1");
+      assert.deepEqual([shown("m1"), shown("w1")], [[true], []]);
+    });
+
+    it("is reported if it cannot list them", async () => {
+      onStep(Step.LIST, () => Promise.reject(new SwarmError("internal", "bad disk")));
+      await assert.rejects(withdraw("w1"), { code: "failed-precondition", message: /bad disk/ });
+    });
+
+    it("is given up if it runs release 0.6.0 and hangs", async () => {
+      await onlyCopyOnExcludedWorker();
+      await setNode("w1", (node) => ({
+        description: { ...node.description!, capabilityVersion: 0 },
+      }));
+      await addNodes("m2");
+      const hung = Promise.withResolvers<void>();
+      const released = Promise.withResolvers<void>();
+      world.beforeWork = (nodeId, work) => {
+        if (nodeId !== "w1" || (work.kind === "backupFile" && work.backupFile.step === Step.LIST))
+          return undefined;
+        hung.resolve();
+        return released.promise;
+      };
+      const failed = assert.rejects(withdraw("w1"), { message: /no answer within/ });
+      await hung.promise;
+      await world.clock.advance(700_000);
+      await failed;
+      released.resolve();
+      await eventually("its sessions have ended", () => world.openSessions === 0);
+      assert.deepEqual(shown("w1"), [true]);
+    });
+
     it("keeps them if the other copy is deleted meanwhile", async () => {
       await onlyCopyOnExcludedWorker();
       const lose = async (): Promise<void> => fs.rmSync(world.backupsOn("m1")[0]!);
@@ -257,7 +339,7 @@ describe("who can read the sets of a service", () => {
       onStep(Step.WRITE_DRAFT, () =>
         world.store.update((tx) => tx.create("dataOperation", operation)),
       );
-      assert.deepEqual([await withdraw("w1"), await withdraw("w1")], [false, false]);
+      for (const _ of [1, 2]) await assert.rejects(withdraw("w1"), { message: /restore needs it/ });
       assert.deepEqual(shown("w1"), [true]);
     });
 
@@ -310,6 +392,15 @@ describe("who can read the sets of a service", () => {
       await setNode("w1", () => ({ status: down }));
       assert.equal(isReported(), true);
       await world.store.update((tx) => tx.remove("node", tx.view.node.resolve("w1")));
+      assert.equal(isReported(), true);
+    });
+
+    it("is reported although the swarm's schedule is off", async () => {
+      await world.store.update((tx) => tx.remove("node", tx.view.node.resolve("w1")));
+      await database("m1", []);
+      await backUpNow();
+      await setCluster({ spec: { ...cluster().spec!, makesNoBackups: true } });
+      await dropOwnSchedule();
       assert.equal(isReported(), true);
     });
 

@@ -541,7 +541,7 @@ describe("the swarm's backup schedule", () => {
       await world.downgrade("m1");
       world.clock.set(30 * DAY_MS);
       const coverage = new Coverage(view()).of(view().service.resolve("db"), world.clock.now());
-      assert.deepEqual([due(), coverage?.setAtMs], [[], world.clock.now()]);
+      assert.deepEqual([due(), coverage], [[], null]);
       await world.store.update((tx) =>
         tx.update("cluster", { ...tx.view.cluster.resolve("cluster"), backupScheduleSetAtMs: 0 }),
       );

@@ -4,6 +4,7 @@ import type { DataOperation } from "../../../contract/api/data-types.ts";
 import type { Finding } from "../../../contract/api/skep-types.ts";
 import type { Service } from "../../../contract/api/service-types.ts";
 import type { SwarmInfo } from "../../../contract/api/types.ts";
+import { swarmScheduleText } from "../../../contract/views/backups.ts";
 import { at, findingsIn, MINUTE, NOW, SECOND, service, swarm, task } from "../../fakes/lists.ts";
 
 const HOUR = 60 * MINUTE;
@@ -337,6 +338,20 @@ describe("a service whose replica a backup has stopped", () => {
 
   it("is not confused with a service whose name begins like its own", () => {
     assert.deepEqual(levelsOf(0, 1, "db.old.1"), ["tasks-missing broken"]);
+  });
+});
+
+describe("default backups that wait for an upgrade", () => {
+  it("are a warning that names the manager, and are not shown as a schedule", () => {
+    const info: SwarmInfo = { ...SELF, HasDefaultBackups: true, DefaultBackupsWaitFor: ["old"] };
+    const found = diagnose({ nowMs: NOW, swarm: info, failures: {} }).Findings.filter(
+      ({ Code }) => Code === "version-differs",
+    );
+    assert.deepEqual(
+      found.map(({ Level, Evidence }) => [Level, Evidence]),
+      [["warning", "release 0.6.0 runs on old"]],
+    );
+    assert.equal(swarmScheduleText(info), "none until the upgrade of old");
   });
 });
 
