@@ -1,7 +1,7 @@
 import { NS_PER_MS } from "../../../lib/units.ts";
 import { abortable, linked } from "../../../lib/abort.ts";
 import { sleep, type Clock } from "../../../lib/clock.ts";
-import { failedPrecondition, SwarmError, unavailable } from "../../../lib/errors.ts";
+import { failedPrecondition, SwarmError } from "../../../lib/errors.ts";
 import type { Limit } from "../../../lib/limit.ts";
 import { Interruption, PublishMode, type Task } from "../../../proto/generated.ts";
 import { EMPTY_VOLUME_PERIOD_MS, FILLED_VOLUME_PERIOD_MS } from "../mounts.ts";
