@@ -4,7 +4,7 @@ import { JsonObject } from "./json-object.ts";
 import type { Json } from "./translate/common.ts";
 
 /** Request bodies with fields that older versions do not have. */
-type Body = "service" | "swarm init" | "network";
+type Body = "service" | "swarm init";
 
 /** Replies that the local engine contributes to, and from which newer versions have removed fields. */
 type Part = "event" | "info" | "disk usage";
@@ -109,7 +109,6 @@ const CHANGES: ReadonlyMap<ApiVersion, Change> = new Map<ApiVersion, Change>([
       },
     },
   ],
-  [1048, { accepts: { network: ["EnableIPv4"] } }],
   [
     1049,
     {
@@ -162,6 +161,19 @@ function unknownFields(
   );
 }
 
+/** Fields that can take rights away. A request that sets one means it, whatever its version. */
+const RESTRICTING: ReadonlySet<FieldPath> = new Set([
+  `${CONTAINER}.Sysctls`,
+  `${CONTAINER}.CapabilityDrop`,
+  `${CONTAINER}.Ulimits`,
+  `${CONTAINER}.Privileges.Seccomp`,
+  `${CONTAINER}.Privileges.AppArmor`,
+  `${CONTAINER}.Privileges.NoNewPrivileges`,
+  `${CONTAINER}.Mounts[Target].TmpfsOptions.Options`,
+  `${RESOURCES}.Limits.Pids`,
+  `${RESOURCES}.SwapBytes`,
+]);
+
 /** A request body as its version defines it. */
 export interface KnownBody {
   readonly body: JsonObject;
@@ -171,7 +183,8 @@ export interface KnownBody {
 
 /**
  * The body of a request without the fields that its version does not have. `stored` is what an update replaces: those
- * fields stay as they are, so that an older client cannot remove what it does not know.
+ * fields stay as they are, so that an older client cannot remove what it does not know. Those of {@link RESTRICTING} count
+ * if they are set.
  */
 export function knownBody(
   version: ApiVersion | undefined,
@@ -181,8 +194,11 @@ export function knownBody(
 ): KnownBody {
   const unknown = unknownFields(version, kind);
   if (version === undefined || unknown.size === 0) return { body, warning: undefined };
+  const given = new Set<FieldPath>();
+  withFieldsOf(undefined, body.raw as Json, [...unknown.keys()], (path) => given.add(path));
+  const dropped = [...unknown.keys()].filter((path) => !(RESTRICTING.has(path) && given.has(path)));
   const ignored: string[] = [];
-  const known = withFieldsOf(stored?.(), body.raw as Json, [...unknown.keys()], (path) =>
+  const known = withFieldsOf(stored?.(), body.raw as Json, dropped, (path) =>
     ignored.push(
       `${path.replaceAll(/\[\w+\]/g, "")} (new in API ${formatVersion(unknown.get(path) ?? 0)})`,
     ),

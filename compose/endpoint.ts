@@ -1,3 +1,4 @@
+import { PREDEFINED_NETWORKS } from "../contract/api/host-access.ts";
 import type { EndpointSpec, NetworkAttachment } from "../contract/api/service-types.ts";
 import type { Port } from "../contract/api/types.ts";
 import { ADDRESS_KEYS } from "./fixed-addresses.ts";
@@ -49,7 +50,7 @@ export function networksOf(
         gw_priority: "has no effect in a swarm",
       });
       section?.finish();
-      const isOfNode = ["host", "bridge", "none"].includes(network.name);
+      const isOfNode = PREDEFINED_NETWORKS.includes(network.name);
       return [
         {
           Target: network.name,
@@ -63,6 +64,14 @@ export function networksOf(
     },
   );
   return found.toSorted((a, b) => ((a.Target ?? "") < (b.Target ?? "") ? -1 : 1));
+}
+
+function isOnlyInternal(service: Section, context: ServiceContext): boolean {
+  if (service.text("network_mode")) return false;
+  const names = service.names("networks");
+  return (names.length > 0 ? names : ["default"]).every(
+    (name) => context.network(name)?.create["Internal"],
+  );
 }
 
 /** `ports` and `deploy.endpoint_mode`. */
@@ -87,6 +96,12 @@ export function endpointOf(
     }
     return portsIn(range, item.at, context).map((port) => ({ ...port, ...address }));
   });
+  if (context.isCompose && ports.length > 0 && isOnlyInternal(service, context))
+    service.error(
+      "ports",
+      "all networks of the service are internal, so Compose publishes nothing, but a swarm would open the ports and give it a way out: remove ports, or add a network that is not internal",
+      "conflicting-options",
+    );
   const mode = deploy.word("endpoint_mode", ["vip", "dnsrr"]);
   // A published port that is listed twice counts once.
   const unique = new Map(ports.map((one) => [one.PublishedPort ? portKey(one) : one, one]));

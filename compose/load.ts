@@ -115,7 +115,8 @@ export function loadStack(files: readonly ComposeFile[], options: LoadOptions): 
     });
     entries.set("services", { ...services, value: { ...all, entries: new Map(wanted) } });
   }
-  const root = new Section({ ...merged, entries }, "", problems);
+  const strict = new Section({ ...merged, entries }, "", problems);
+  const root = options.fallback?.isDeployed ? strict.tolerant() : strict;
   const stack = readStack(root, sources, inactive, options, problems);
   const readable = [
     stack.networks,

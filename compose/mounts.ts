@@ -9,8 +9,10 @@ import { Section } from "./section.ts";
 import type { ServiceContext } from "./service-context.ts";
 
 const PROPAGATIONS = ["rprivate", "private", "rshared", "shared", "rslave", "slave"];
-/** All options of the short form; Docker's tools ignore others. */
+/** The options of the short form that take effect. */
 const OPTIONS = ["ro", "rw", "nocopy", ...PROPAGATIONS];
+/** Those that restrict nothing. Docker's tools ignore all others too, even `noexec` and a misspelt `ro`. */
+const WITHOUT_EFFECT = ["z", "Z", "cached", "delegated", "consistent", "exec", "suid", "dev", "U"];
 const TYPES = ["volume", "bind", "tmpfs", "npipe", "cluster", "image"];
 /** The colon after the drive letter of a Windows path is not a separator. */
 const PART = /([A-Za-z]:[\\/][^:]*|[^:]*)(?::|$)/g;
@@ -62,11 +64,10 @@ export function parseVolume(text: string): VolumeUse {
 }
 
 function bindOptionsOf(bind: Section): Mount["BindOptions"] {
-  const tolerant = bind.tolerant();
-  const recursive = tolerant.word("recursive", ["enabled", "disabled", "writable", "readonly"]);
+  const recursive = bind.word("recursive", ["enabled", "disabled", "writable", "readonly"]);
   const options = {
     ...pick("Propagation", bind.text("propagation")),
-    ...(tolerant.flag("create_host_path") && { CreateMountpoint: true }),
+    ...(bind.tolerant().flag("create_host_path") && { CreateMountpoint: true }),
     ...(recursive === "disabled" && { NonRecursive: true }),
     ...(recursive === "writable" && { ReadOnlyNonRecursive: true }),
     ...(recursive === "readonly" && { ReadOnlyForceRecursive: true }),
@@ -110,7 +111,12 @@ export function mountsOf(service: Section, context: ServiceContext): readonly Mo
     const use = read(service, item, context);
     if (!use) return [];
     for (const option of use.ignored ?? [])
-      context.problems.warn(item.at, `the option "${option}" of a volume has no effect in a swarm`);
+      if (WITHOUT_EFFECT.includes(option))
+        context.problems.warn(
+          item.at,
+          `the option "${option}" of a volume has no effect in a swarm`,
+        );
+      else service.refuse("volumes", `the options of a mount are ${OPTIONS.join(", ")}`, option);
     if (use.target === "" && use.type !== "cluster")
       service.error(
         "volumes",

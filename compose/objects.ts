@@ -1,3 +1,4 @@
+import { BRIDGE_OPTION_PREFIX, wrongOverlayOptions } from "../contract/api/bridge-options.ts";
 import { STACK_LABEL } from "../contract/api/labels.ts";
 import type { Driver, Labels } from "../contract/api/types.ts";
 import { BYTES_LIMITS, wrongDnsName, wrongFileName } from "../contract/api/object-rules.ts";
@@ -153,9 +154,12 @@ function readSubnet(section: Section): object {
 
 /** A bridge is what an overlay is on one machine. Tasks could not use a real one, which only the manager's engine would have. */
 function forSwarm(driver: Driver | undefined, section: Section): Driver | undefined {
+  const isOverlay = ["bridge", "overlay"].includes(driver?.Name ?? "overlay");
+  const why = isOverlay ? wrongOverlayOptions(driver?.Options) : undefined;
+  if (why) section.error("driver_opts", why, "not-supported");
   if (driver?.Name !== "bridge") return driver;
   const all = Object.entries(driver.Options ?? {});
-  const kept = all.filter(([key]) => !key.startsWith("com.docker.network.bridge."));
+  const kept = all.filter(([key]) => !key.startsWith(BRIDGE_OPTION_PREFIX));
   if (kept.length < all.length)
     section.warn(
       "driver_opts",
@@ -180,7 +184,8 @@ function readNetwork(section: Section, key: string, context: ObjectContext): Sta
   const internal = section.flag("internal");
   const attachable = section.flag("attachable");
   const hasIpv6 = section.flag("enable_ipv6");
-  section.ignore({ enable_ipv4: "has no effect in a swarm" });
+  if (section.flag("enable_ipv4") === false)
+    section.refuse("enable_ipv4", "every network of a swarm has IPv4, so remove it");
   section.finish();
   const create = {
     Name: base.name,

@@ -245,11 +245,17 @@ export class Section {
     return section;
   }
 
-  /** Warns of fields that have no effect in a swarm. */
+  /** Warns of fields that have no effect in a swarm. None of them may take rights away: see {@link refuse}. */
   ignore(reasons: Readonly<Record<string, string>>): void {
     for (const [key, reason] of Object.entries(reasons)) {
       if (this.value(key) !== undefined) this.warn(key, reason, "no-effect");
     }
+  }
+
+  /** Refuses a setting that takes rights away and cannot be honoured. A warning would leave the tasks with those rights. */
+  refuse(key: string, advice: string, value?: string): void {
+    const what = value === undefined ? "it" : `"${value}"`;
+    this.error(key, `a swarm cannot enforce ${what}: ${advice}`, "not-supported");
   }
 
   /** Refuses all fields that have not been read. */

@@ -11,7 +11,7 @@ import { modeOf, placementOf, resourcesOf, restartPolicy, updateConfig } from ".
 import { endpointOf, networksOf } from "./endpoint.ts";
 import { dependenciesOf } from "./dependencies.ts";
 import { withKeys, type KeyFacts } from "./keys/index.ts";
-import { UNSUPPORTED } from "./keys/unsupported.ts";
+import { refuseUnenforceable, UNSUPPORTED } from "./keys/unsupported.ts";
 import { serviceNameOf } from "./objects.ts";
 import { pick } from "./present.ts";
 import { Section } from "./section.ts";
@@ -58,6 +58,7 @@ export function serviceSpec(
   const { container_name: __, links: ___, ...withNames } = UNSUPPORTED;
   const ofOwner = context.isCompose ? withNames : UNSUPPORTED;
   service.ignore(context.ownerOf(key) === key ? ofOwner : inSidecar);
+  refuseUnenforceable(service);
   service.value("volumes_from");
   if (!build) service.ignore({ build: `has no effect without ${withBuild}` });
   const update = updateConfig(deploy.section("update_config"));

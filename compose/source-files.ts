@@ -32,6 +32,8 @@ export interface Fallback {
   readonly text: (path: string) => string | undefined;
   /** The image of a service that has only `build`. */
   readonly image: (service: string) => string | undefined;
+  /** The files are the deployed ones. An earlier release may have accepted what is now an error, and an edit must be able to remove that. */
+  readonly isDeployed?: true;
   /** Set in Compose mode. */
   readonly project?: Project | undefined;
 }

@@ -31,6 +31,7 @@ import { noSuchObject } from "../../lib/errors.ts";
 import { isShared, labelOf, ownerOf, withLabel } from "../../model/owner.ts";
 import { serviceSpecs, usedBy, visible, withFreeNames } from "./reach.ts";
 import { withOwner, type Owned } from "./ownership.ts";
+import { NONE_NETWORK } from "../../contract/api/host-access.ts";
 import { isPredefined, withCallersLabel } from "../routes/networks.ts";
 import { readNetworkSpec } from "../translate/network.ts";
 import { STACK_LABEL, TEAM_LABEL } from "../../contract/api/labels.ts";
@@ -339,8 +340,11 @@ class ScopeCheck {
     for (const { configId, configName } of allOf(spec.task, "configs"))
       check(await findConfig(this.#request, configId), `the config ${configName}`);
     if (!team) return;
-    for (const { target } of spec.task?.networks ?? [])
-      check(await this.#network(target), `the network ${target}`);
+    for (const { target } of spec.task?.networks ?? []) {
+      const network = await this.#network(target);
+      const isNone = isPredefined(network) && network.spec?.annotations?.name === NONE_NETWORK;
+      if (!isNone) check(network, `the network ${target}`);
+    }
     const needed = new Set(stored?.dependsOn.map(({ serviceName }) => serviceName));
     const names = spec.dependsOn
       .map(({ serviceName }) => serviceName)

@@ -1,4 +1,4 @@
-import { NODE_NETWORKS } from "../../contract/api/host-access.ts";
+import { PREDEFINED_NETWORKS } from "../../contract/api/host-access.ts";
 import type { NetworkAttachmentConfig, ServiceSpec } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { forbidden } from "../request-error.ts";
@@ -22,7 +22,7 @@ async function toSwarm(
   const overlay = overlayOf(network);
   if (overlay !== undefined) return { ...attachment, target: overlay };
   const { Name: name } = network;
-  if (NODE_NETWORKS.includes(name)) return { ...attachment, target: name };
+  if (PREDEFINED_NETWORKS.includes(name)) return { ...attachment, target: name };
   throw forbidden(
     `The network ${name} cannot be used with services. Only networks scoped to the swarm can be ` +
       "used, such as those created with the overlay driver.",

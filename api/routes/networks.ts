@@ -1,5 +1,5 @@
 import type { AddressUsage } from "../../contract/api/skep-types.ts";
-import { NODE_NETWORKS } from "../../contract/api/host-access.ts";
+import { PREDEFINED_NETWORKS } from "../../contract/api/host-access.ts";
 import { abortable } from "../../lib/abort.ts";
 import { assert } from "../../lib/assert.ts";
 import { STACK_LABEL, PREDEFINED_LABEL } from "../../contract/api/labels.ts";
@@ -28,7 +28,6 @@ import { removeSwarmNetwork } from "../local/remove-network.ts";
 import { strictFlag } from "../query.ts";
 import { empty, json, param, type Reply, type Handlers, type ReplyTo } from "../route.ts";
 import type { Docker } from "../translate/common.ts";
-import { knownBody } from "../version-changes.ts";
 import { networkServicesJson } from "../translate/network-services.ts";
 import {
   networkDetailsJson,
@@ -286,7 +285,7 @@ async function swarmNames(request: ApiRequest): Promise<readonly string[]> {
 /** Refuses a swarm network with the name of a local network, because this node would have to reject its tasks. */
 async function refuseLocalName(request: ApiRequest, name: string): Promise<void> {
   // The managers return their own error for these names.
-  if (NODE_NETWORKS.includes(name)) return;
+  if (PREDEFINED_NETWORKS.includes(name)) return;
   const reply = await glanceLocal(request, "/networks", new URLSearchParams());
   const all = (typeof reply === "string" ? [] : listOf(reply)) as readonly LocalNetwork[];
   const other = all.find((one) => one.Name === name && isEnginesOwn(one));
@@ -306,8 +305,7 @@ export async function readNewNetwork(request: ApiRequest): Promise<NetworkSpec> 
   const spec = readNetworkSpec(request.body);
   if (spec.driver?.name === "overlay" && request.body.text("Scope") === "local")
     throw forbidden("cannot downgrade network scope for overlay networks");
-  const { body } = knownBody(request.version, "network", request.body);
-  if (body.flag("EnableIPv4") === false)
+  if (request.body.flag("EnableIPv4") === false)
     throw badRequest(
       "IPv4 cannot be disabled in a Swarm scoped network: leave out --ipv4=false (EnableIPv4)",
     );

@@ -173,6 +173,7 @@ export function readEdit(
   const deployed = { ...baseBody(body, kept.Files, inputs), Files: [...needed, ...kept.Files] };
   const base = readStack(name, deployed, {
     ...fallbackOf(inputs, inputs.Directory, images),
+    isDeployed: true,
     image: (service) => images.get(service) ?? unknownValue(`an image for ${service}`),
   });
   const Directory = body.Directory || inputs.Directory;

@@ -36,6 +36,31 @@ export function warnOverruled(service: Section, key: string, winner: string): vo
   );
 }
 
+/** Like {@link warnOverruled}, for a `key` that is stricter than the winner. */
+export function refuseOverruled(service: Section, key: string, winner: string): void {
+  service.error(
+    key,
+    `it would not be enforced, because ${winner} says otherwise: remove one of them`,
+    "conflicting-options",
+  );
+}
+
+/** Like {@link isAllowed}, for a value that can also take rights away, and so is refused without the flag. */
+export function mustBeAllowed(
+  section: Section,
+  key: string,
+  { allowPrivileged, isCompose }: ServiceContext,
+  entry: string,
+): boolean {
+  if (!allowPrivileged)
+    section.error(
+      key,
+      `"${entry}" is enforced only with ${deployCommand(isCompose)} --allow-privileged, because it can also give access to the node: add that flag, or remove this`,
+      "not-supported",
+    );
+  return allowPrivileged;
+}
+
 /** Whether a key that gives access to the node takes effect. If not, a warning names the flag. */
 export function isAllowed(
   section: Section,

@@ -1,7 +1,8 @@
 import { withTask } from "../../contract/api/extra-containers.ts";
 import {
   HOST_NAMESPACES_LABEL,
-  NODE_NETWORKS,
+  NONE_NETWORK,
+  PREDEFINED_NETWORKS,
   PRIVILEGED_LABEL,
   type HostNamespace,
 } from "../../contract/api/host-access.ts";
@@ -10,7 +11,7 @@ import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { joinedBy } from "../owners.ts";
 import type { Section } from "../section.ts";
 import type { ServiceContext } from "../service-context.ts";
-import { isAllowed, warnOverruled, withEntries } from "./edit.ts";
+import { isAllowed, mustBeAllowed, refuseOverruled, warnOverruled, withEntries } from "./edit.ts";
 
 const NAMESPACE_KEYS: Readonly<Record<string, HostNamespace>> = {
   cgroup: "cgroup",
@@ -21,6 +22,9 @@ const NAMESPACE_KEYS: Readonly<Record<string, HostNamespace>> = {
   uts: "uts",
 };
 
+/** Modes that share a namespace with other containers. Without them, a task is only more isolated. */
+const SHARING = /^(?:shareable$|service:|container:)/;
+
 export function withPrivileged(
   spec: ServiceSpec,
   service: Section,
@@ -29,7 +33,11 @@ export function withPrivileged(
   const isWanted = service.flag("privileged");
   const label = spec.Labels?.[PRIVILEGED_LABEL];
   if (label !== undefined && isWanted !== undefined && label !== String(isWanted))
-    warnOverruled(service, "privileged", `the label ${PRIVILEGED_LABEL}`);
+    (isWanted ? warnOverruled : refuseOverruled)(
+      service,
+      "privileged",
+      `the label ${PRIVILEGED_LABEL}`,
+    );
   if (label !== undefined || !isWanted || !isAllowed(service, "privileged", context)) return spec;
   return { ...spec, Labels: { ...spec.Labels, [PRIVILEGED_LABEL]: "true" } };
 }
@@ -43,13 +51,18 @@ export function withNamespaces(
   const names = Object.entries(NAMESPACE_KEYS).flatMap(([key, name]) => {
     const mode = service.text(key) ?? "";
     if (mode === "host") return isAllowed(service, key, context) ? name : [];
-    if (mode !== "") service.warn(key, `"${mode}" has no effect in a swarm: only host has`);
+    // Whether a container has its own cgroup namespace depends on the engine and the kernel.
+    if (SHARING.test(mode) || (mode === "private" && name === "ipc"))
+      service.warn(key, `"${mode}" has no effect in a swarm: only host has`);
+    else if (mode !== "") service.refuse(key, "remove it to get the engine's default", mode);
     return [];
   });
   return withEntries(spec, HOST_NAMESPACES_LABEL, names);
 }
 
-/** `network_mode`, which replaces the stack's default network with one of the node. */
+const isPortLabel = (label: string): boolean => label.startsWith(PORT_LABEL_PREFIX);
+
+/** `network_mode`, which replaces the stack's default network with a predefined one. */
 export function withNetworkMode(
   spec: ServiceSpec,
   service: Section,
@@ -57,24 +70,28 @@ export function withNetworkMode(
 ): ServiceSpec {
   const mode = service.text("network_mode") ?? "";
   if (mode === "" || joinedBy(service) !== undefined) return spec;
-  if (!NODE_NETWORKS.includes(mode)) {
-    service.warn(
-      "network_mode",
-      `"${mode}" has no effect in a swarm: only ${NODE_NETWORKS.join(", ")} and service:NAME have`,
-    );
+  if (!PREDEFINED_NETWORKS.includes(mode)) {
+    service.refuse("network_mode", `use ${PREDEFINED_NETWORKS.join(", ")} or service:NAME`, mode);
     return spec;
   }
-  if (service.value("networks")) {
+  if (service.names("networks").length > 0) {
     if (spec.TaskTemplate.Networks?.some(({ Target }) => Target !== mode))
-      warnOverruled(service, "network_mode", "networks");
+      (mode === "host" ? warnOverruled : refuseOverruled)(service, "network_mode", "networks");
     return spec;
   }
-  if (!isAllowed(service, "network_mode", context)) return spec;
+  if (mode === "host" && !isAllowed(service, "network_mode", context)) return spec;
+  // It keeps the service away from the stack's other services.
+  if (mode === "bridge" && !mustBeAllowed(service, "network_mode", context, mode)) return spec;
   const moved = withTask(spec, { Networks: [{ Target: mode }] });
   const { Ports: ports, ...EndpointSpec } = spec.EndpointSpec ?? {};
-  if (mode !== "host" || !ports) return moved;
+  if (mode === "bridge" || !ports) return moved;
+  if (mode === NONE_NETWORK) {
+    service.warn("ports", "has no effect with network_mode: none, as in Compose", "no-effect");
+    const labels = Object.entries(spec.Labels ?? {}).filter(([label]) => !isPortLabel(label));
+    return { ...moved, Labels: Object.fromEntries(labels), EndpointSpec };
+  }
   // Dropping such a port would open it on all addresses.
-  if (Object.keys(spec.Labels ?? {}).some((label) => label.startsWith(PORT_LABEL_PREFIX)))
+  if (Object.keys(spec.Labels ?? {}).some(isPortLabel))
     service.error(
       "ports",
       "a port cannot be limited to an address with network_mode: host, where the program chooses its addresses: remove one of them",

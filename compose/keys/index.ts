@@ -11,23 +11,23 @@ import { withNamespaces, withNetworkMode, withPrivileged } from "./host.ts";
 import { withLimits } from "./limits.ts";
 import { withPlatform, withRestart, withScale } from "./scheduling.ts";
 import { withSecretVariables } from "./secret-env.ts";
-import { withLessProtection, withMoreProtection } from "./security.ts";
+import { withNoNewPrivileges, withProfiles } from "./security.ts";
 import { withTmpfs } from "./tmpfs.ts";
 
 /** The keys of these readers take effect only with `--allow-privileged`. */
-const PRIVILEGED: readonly KeyReader[] = [
+const PRIVILEGED: readonly KeyReader[] = [withDevices, withGpus];
+
+/** Some values of these keys need that flag, and others take rights away. */
+const ISOLATING: readonly KeyReader[] = [
   withPrivileged,
   withNamespaces,
   withNetworkMode,
-  withDevices,
-  withGpus,
-  withLessProtection,
+  withProfiles,
 ];
 
+const LIMITING: readonly KeyReader[] = [withLimits, withTmpfs, withNoNewPrivileges];
+
 const ORDINARY: readonly KeyReader[] = [
-  withLimits,
-  withTmpfs,
-  withMoreProtection,
   withGroups,
   withDnsOptions,
   withLabelFiles,
@@ -48,8 +48,8 @@ export interface KeyFacts {
 
 /**
  * Adds the keys to `base`. An invalid value is only a warning, because such files could be deployed while the key was
- * ignored. With `--allow-privileged`, it is an error in the keys that need that flag. It always is in hooks and init
- * steps, because a service must not start without its migration.
+ * ignored. With `--allow-privileged`, it is an error in the keys that need that flag. It always is in the keys that can
+ * take rights away, and in hooks and init steps, because a service must not start without its limits or its migration.
  */
 export function withKeys(
   base: ServiceSpec,
@@ -58,8 +58,10 @@ export function withKeys(
 ): { readonly spec: ServiceSpec; readonly facts: KeyFacts } {
   const tolerant = service.tolerant();
   const strict = context.allowPrivileged ? service : tolerant;
-  const without = PRIVILEGED.reduce((spec, read) => read(spec, strict, context), base);
-  const plain = ORDINARY.reduce((before, read) => read(before, tolerant, context), without);
+  const apply = (readers: readonly KeyReader[], section: Section, to: ServiceSpec): ServiceSpec =>
+    readers.reduce((before, read) => read(before, section, context), to);
+  const without = apply(ISOLATING, service, apply(PRIVILEGED, strict, base));
+  const plain = apply(ORDINARY, tolerant, apply(LIMITING, service, without));
   const spec = withHooks(withSecretVariables(plain, service, context), service, context);
   const isChanged = JSON.stringify(spec) !== JSON.stringify(without);
   return {

@@ -3,7 +3,7 @@ import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { parseCpus } from "../../lib/units.ts";
 import { pick } from "../present.ts";
 import type { Section } from "../section.ts";
-import { warnOverruled } from "./edit.ts";
+import { refuseOverruled, warnOverruled } from "./edit.ts";
 
 /** The minimum that an engine accepts. */
 const MEMORY_BYTES_MIN = 6 << 20;
@@ -37,7 +37,8 @@ function cpusOf(service: Section): Given {
   const quota = isUnlimited(service, "cpu_quota") ? 0 : service.count("cpu_quota");
   const period = service.count("cpu_period") || CPU_PERIOD_US;
   const share = quota && Math.round((quota / period) * 1e9);
-  if (cpus && share && cpus !== share) warnOverruled(service, "cpu_quota", "cpus");
+  if (cpus && share && cpus !== share)
+    (share < cpus ? refuseOverruled : warnOverruled)(service, "cpu_quota", "cpus");
   if (!quota) service.ignore({ cpu_period: "has no effect without cpu_quota" });
   return atLeast(service, cpus ? ["cpus", cpus] : ["cpu_quota", share], NANO_CPUS_MIN, "0.01 CPUs");
 }
@@ -74,7 +75,9 @@ export function withLimits(spec: ServiceSpec, service: Section): ServiceSpec {
     [key, value]: Given,
   ): number | undefined => {
     if (known === undefined) return value || undefined;
-    if (value && value !== known) warnOverruled(service, key, `deploy.resources.${field}`);
+    if (!value || value === known) return known;
+    const isStricter = field.startsWith("limits.") && (known === 0 || value < known);
+    (isStricter ? refuseOverruled : warnOverruled)(service, key, `deploy.resources.${field}`);
     return known;
   };
   const pids = isUnlimited(service, "pids_limit") ? 0 : service.count("pids_limit");

@@ -5,7 +5,7 @@ import { isHarmlessTmpfsOption } from "../../contract/api/tmpfs.ts";
 import { filled, pick } from "../present.ts";
 import type { Section } from "../section.ts";
 import type { ServiceContext } from "../service-context.ts";
-import { isAllowed, normalPath, warnOverruled } from "./edit.ts";
+import { isAllowed, normalPath, refuseOverruled, warnOverruled } from "./edit.ts";
 
 const SHM = "/dev/shm";
 /** The default options of a task's tmpfs. */
@@ -69,7 +69,7 @@ export function withTmpfs(
   for (const text of service.texts("tmpfs")) {
     const mount = tmpfsOf(text, service, context);
     const target = mount?.Target ?? "";
-    if (taken.has(target)) warnOverruled(service, "tmpfs", `the volume at ${target}`);
+    if (taken.has(target)) refuseOverruled(service, "tmpfs", `the volume at ${target}`);
     else if (mount) added.set(target, mount);
   }
   const size = service.bytes("shm_size");

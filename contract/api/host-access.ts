@@ -22,8 +22,14 @@ export function entriesOf(value = ""): readonly string[] {
   return value.split(",").flatMap((word) => word.trim() || []);
 }
 
-/** The networks that every node has, and that a service can name. They are named after their drivers. */
+/** The networks through which a task uses its node's own. They are named after their drivers. */
 export const NODE_NETWORKS: readonly string[] = ["host", "bridge"];
+
+/** The network of a container that has only its loopback interface. */
+export const NONE_NETWORK = "none";
+
+/** The networks that every engine has, and that a service can name. */
+export const PREDEFINED_NETWORKS: readonly string[] = [...NODE_NETWORKS, NONE_NETWORK];
 
 /** The kind of generic resource under which GPUs are reserved, unless nodes offer them under another. */
 export const GPU_KIND = "gpu";

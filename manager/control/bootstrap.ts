@@ -3,6 +3,7 @@ import { DEFAULTS } from "../../contract/defaults.ts";
 import { newId } from "../../lib/ids.ts";
 import type { Random } from "../../lib/random.ts";
 import { UNLOCK_KEY_BYTES } from "../../contract/unlock-key.ts";
+import { noneNetwork } from "../../model/none-network.ts";
 import { make } from "../../proto/codec.ts";
 import {
   NodeMembership,
@@ -101,6 +102,7 @@ export function bootstrapObjects(
     { kind: "node", object: node },
     network(random, "ingress", { ingress: true, driver: make("Driver", { name: "overlay" }) }),
     ...NODE_NETWORKS.map((name) => predefined(random, name)),
+    { kind: "network", object: noneNetwork(options.clusterId) },
   ];
 }
 

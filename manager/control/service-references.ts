@@ -1,3 +1,4 @@
+import { NONE_NETWORK } from "../../contract/api/host-access.ts";
 import { depthFirst } from "../../lib/depth-first.ts";
 import { failedPrecondition, invalid, noSuchObject, SwarmError } from "../../lib/errors.ts";
 import { portKey } from "../../model/endpoint.ts";
@@ -37,6 +38,11 @@ function resolveAttachment(
     throw invalid(text);
   }
   const isPredefined = Object.hasOwn(network.spec?.annotations?.labels ?? {}, PREDEFINED_LABEL);
+  if ([attachment.target, name].includes(NONE_NETWORK) && !isPredefined)
+    throw failedPrecondition(
+      `the network ${name} of this swarm is not the predefined one, so it would not isolate the tasks. ` +
+        `Move its services to another network, then: swarm network rm ${network.id}`,
+    );
   return { ...attachment, target: network.id, nodeNetwork: isPredefined ? name : "" };
 }
 
@@ -46,6 +52,21 @@ export function resolveNetworks(view: StoreView, spec: ServiceSpec): ServiceSpec
   if (!task || task.networks.length === 0) return spec;
   const networks = task.networks.map((attachment) => resolveAttachment(view, attachment));
   return { ...spec, task: { ...task, networks } };
+}
+
+/** Refuses whatever would connect a task on the network `none`. */
+function checkNoneNetwork({ task, endpoint }: ServiceSpec): void {
+  if (!task?.networks.some(({ nodeNetwork }) => nodeNetwork === NONE_NETWORK)) return;
+  if (task.runtime !== "container")
+    throw invalid(
+      "only a container can be on the network none: use an image, or put the process on an internal overlay",
+    );
+  if (task.networks.length > 1)
+    throw invalid("a service on the network none cannot be on another network: remove one of them");
+  if (endpoint?.ports.length)
+    throw invalid(
+      "a service on the network none cannot publish ports: remove them, or that network",
+    );
 }
 
 /** Refuses a process on a network that only a container engine can provide, and ports that the engine would ignore. */
@@ -223,6 +244,7 @@ export function checkReferences(
   const before = view.service.get(selfId)?.spec ?? null;
   checkSize(view, resolved, before, survey?.tasks);
   checkOwnPorts(view, members, resolved, before);
+  checkNoneNetwork(resolved);
   checkNativeNetworks(view, resolved);
   checkFixedAddresses(view, resolved, selfId);
   checkPorts(view, resolved, selfId, survey);

@@ -1,6 +1,7 @@
 import { backupScheduleTimes } from "./backup-schedule-times.ts";
 import type { Conversion } from "./conversion.ts";
 import { defaultBackups } from "./default-backups.ts";
+import { addNoneNetwork } from "./none-network.ts";
 import { previousOrigins } from "./previous-origins.ts";
 import { stackConfigs } from "./stack-configs.ts";
 
@@ -11,4 +12,5 @@ export const CONVERSIONS: readonly Conversion[] = [
   stackConfigs,
   previousOrigins,
   defaultBackups,
+  addNoneNetwork,
 ];

@@ -9,25 +9,30 @@ import { Rig } from "./rig.ts";
 const IMAGE = "nginx";
 const CONTAINER = "TaskTemplate.ContainerSpec";
 
+type Field = readonly [path: string, version: string, value: unknown];
+
 /**
  * Fields of a service, the version that added them, and a value. The versions are those of the sections of moby's
  * `api/docs/CHANGELOG.md` that mention the fields in `POST /services/create`.
  */
-const FIELDS: readonly (readonly [string, string, unknown])[] = [
-  [`${CONTAINER}.Sysctls`, "1.40", { a: "b" }],
+const FIELDS: readonly Field[] = [
   ["TaskTemplate.Placement.MaxReplicas", "1.40", 3],
   [`${CONTAINER}.CapabilityAdd`, "1.41", ["CAP_CHOWN"]],
+  ["Mode.GlobalJob", "1.41", {}],
+  [`${CONTAINER}.Healthcheck.StartInterval`, "1.44", 2e9],
+  [`${CONTAINER}.OomScoreAdj`, "1.46", 5],
+  ["TaskTemplate.Resources.MemorySwappiness", "1.52", 10],
+];
+/** Those that can take rights away. */
+const RESTRICTING: readonly Field[] = [
+  [`${CONTAINER}.Sysctls`, "1.40", { a: "b" }],
   [`${CONTAINER}.CapabilityDrop`, "1.41", ["CAP_KILL"]],
   [`${CONTAINER}.Ulimits`, "1.41", [{ Name: "nofile", Hard: 2, Soft: 1 }]],
   ["TaskTemplate.Resources.Limits.Pids", "1.41", 5],
-  ["Mode.GlobalJob", "1.41", {}],
   [`${CONTAINER}.Privileges.NoNewPrivileges`, "1.44", true],
   [`${CONTAINER}.Privileges.Seccomp`, "1.44", { Mode: "unconfined" }],
   [`${CONTAINER}.Privileges.AppArmor`, "1.44", { Mode: "disabled" }],
-  [`${CONTAINER}.Healthcheck.StartInterval`, "1.44", 2e9],
-  [`${CONTAINER}.OomScoreAdj`, "1.46", 5],
   ["TaskTemplate.Resources.SwapBytes", "1.52", -1],
-  ["TaskTemplate.Resources.MemorySwappiness", "1.52", 10],
 ];
 const before = (version: string): string => `1.${Number(version.slice(2)) - 1}`;
 
@@ -78,6 +83,14 @@ describe("versions of Docker's API", () => {
 
   const read = async (): Promise<Seen> => (await rig.get("/services/web")).json();
 
+  for (const [path, version, value] of RESTRICTING)
+    it(`${path} is honoured before ${version} too`, async () => {
+      const spec = added(BASE, at(path, value));
+      const older = await rig.post(`/v${before(version)}/services/create`, spec);
+      assert.equal((older.json() as { Warnings: unknown }).Warnings, null);
+      assert.deepEqual(valueAt((await read()).Spec, path), value);
+    });
+
   for (const [path, version, value] of FIELDS)
     it(`${path} exists from ${version} on`, async () => {
       const spec = added(BASE, at(path, value));
@@ -95,7 +108,7 @@ describe("versions of Docker's API", () => {
     });
 
   it("an older client's update keeps fields that its version lacks", async () => {
-    const all = FIELDS.filter(([path]) => !path.startsWith("Mode"));
+    const all = [...FIELDS, ...RESTRICTING].filter(([path]) => !path.startsWith("Mode"));
     const spec = all.reduce<unknown>((sum, [path, , value]) => added(sum, at(path, value)), BASE);
     const Mounts = [
       { Type: "tmpfs", Target: "/a", TmpfsOptions: { Options: [["noexec"]] } },
@@ -104,14 +117,20 @@ describe("versions of Docker's API", () => {
     await rig.post("/services/create", added(spec, at(`${CONTAINER}.Mounts`, Mounts)));
     const { Spec, Version } = await read();
     // Docker's client sends back what it has read, without the fields that it does not know.
-    const known = added(Spec, at("TaskTemplate.Resources", { SwapBytes: 1, Limits: { Pids: 0 } }));
+    const known = added(
+      Spec,
+      at("TaskTemplate.Resources", { MemorySwappiness: 1, Limits: { Pids: 0 } }),
+    );
     const changed = added(known, at(`${CONTAINER}.Image`, "nginx:2"));
     const without = added(changed, at(`${CONTAINER}.Mounts`, [Mounts[1]]));
     const path = `/v1.39/services/web/update?version=${Version.Index}`;
     const reply = await rig.post(path, without);
     assert.equal(reply.status, 200, reply.text);
     const { Warnings } = reply.json() as { Warnings: readonly string[] };
-    assert.match(Warnings[0] ?? "", /: TaskTemplate.Resources.SwapBytes \(new in API 1.52\)$/);
+    assert.match(
+      Warnings[0] ?? "",
+      /: TaskTemplate.Resources.MemorySwappiness \(new in API 1.52\)$/,
+    );
     const after = (await read()).Spec;
     for (const [field, , value] of all) assert.deepEqual(valueAt(after, field), value, field);
     assert.equal(valueAt(after, `${CONTAINER}.Image`), "nginx:2");
@@ -136,7 +155,7 @@ describe("versions of Docker's API", () => {
     }
   });
 
-  it("networks report whether they have IPv4, which a request can set from 1.48 on", async () => {
+  it("networks report whether they have IPv4, which no request can turn off", async () => {
     await rig.post("/networks/create", { Name: "ov", Driver: "overlay" });
     const fields = async (version: string) =>
       Object.keys((await rig.get(`/v${version}/networks/ov`)).json() as object).filter((name) =>
@@ -145,8 +164,7 @@ describe("versions of Docker's API", () => {
     assert.deepEqual(await fields("1.47"), ["EnableIPv4"]);
     assert.deepEqual(await fields("1.48"), ["EnableIPv4"]);
     const body = { Name: "no4", Driver: "overlay", EnableIPv4: false };
-    assert.equal((await rig.post("/v1.47/networks/create", body)).status, 201);
-    const refused = await rig.post("/v1.48/networks/create", { ...body, Name: "no4b" });
+    const refused = await rig.post("/v1.47/networks/create", body);
     assert.match(refused.message(), /^IPv4 cannot be disabled in a Swarm scoped network/);
   });
 

@@ -92,10 +92,7 @@ describe("the Compose keys that docker stack ignores", () => {
       "device_cgroup_rules: ['c 1:3 mr']": /device-cgroup-rules c 1:3 mr$/,
       "network_mode: host": /^Networks -.*app_default.* \+\{"Target":"host"\}$/,
       "security_opt: ['seccomp:unconfined']": /^Privileges.Seccomp.Mode unconfined$/,
-      "security_opt: [seccomp=profile.json]":
-        /Mode custom; Privileges.Seccomp.Profile eyJhIjoxfQ==$/,
       "security_opt: [apparmor=unconfined]": /^Privileges.AppArmor.Mode disabled$/,
-      "security_opt: ['label:type:spc_t', 'label=level:s0:c1']": /"Type":"spc_t","Level":"s0:c1"/,
       "security_opt: [label=disable]": /"Disable":true/,
       "gpus: all": /devices nvidia.com\/gpu=all$/,
       [reserving("{ capabilities: [gpu] }")]: /devices nvidia.com\/gpu=all$/,
@@ -117,6 +114,20 @@ describe("the Compose keys that docker stack ignores", () => {
     }
   });
 
+  it("are refused without the flag if they can also take rights away", () => {
+    const effects = {
+      "security_opt: [seccomp=profile.json]":
+        /Mode custom; Privileges.Seccomp.Profile eyJhIjoxfQ==$/,
+      "security_opt: ['label:type:spc_t', 'label=level:s0:c1']": /"Type":"spc_t","Level":"s0:c1"/,
+      "network_mode: bridge": /\+\{"Target":"bridge"\}$/,
+    };
+    for (const [keys, effect] of Object.entries(effects)) {
+      assert.throws(() => load(keys), /enforced only with .* --allow-privileged/, keys);
+      assert.match(effectOf(load(keys, true).spec), effect, keys);
+    }
+    assert.throws(() => load("security_opt: [seccomp=none.json]", true), /no file none.json/);
+  });
+
   it("need the flag for a tmpfs with devices, and for the groups of a process", () => {
     for (const [keys, effect] of [
       ["tmpfs: '/t:dev'", /\["dev"\]/],
@@ -129,13 +140,12 @@ describe("the Compose keys that docker stack ignores", () => {
 
   it("yield to an equivalent setting that docker stack supports", () => {
     const winners = {
-      "mem_limit: 8m": "deploy: { resources: { limits: { memory: 9m } } }",
+      "mem_limit: 10m": "deploy: { resources: { limits: { memory: 9m } } }",
       "scale: 2": "deploy: { mode: global }",
       "scale: 3": "deploy: { replicas: 0 }",
       'restart: "no"': "deploy: { restart_policy: { delay: 1s } }",
       "platform: linux/amd64":
         "deploy: { placement: { constraints: [node.platform.os == linux, node.platform.arch == aarch64] } }",
-      "tmpfs: /data/": "volumes: [/srv:/data]",
       "shm_size: 1g": "volumes: [/dev/shm:/dev/shm]",
       "network_mode: host": "networks: [back]",
       "privileged: true": "deploy: { labels: { skep.privileged: 'false' } }",
@@ -154,29 +164,13 @@ describe("the Compose keys that docker stack ignores", () => {
   });
 
   it("do not fail a deployment on an invalid value, unless the flag enables them", () => {
-    const ordinary = [
-      "mem_limit: ''",
-      "mem_limit: 512",
-      "cpus: many",
-      "memswap_limit: 1g",
-      "shm_size: [1]",
-      "tmpfs: run",
-      "tmpfs: '/t:bind'",
-      "platform: a/b/c/d",
-      "scale: -1",
-      "label_file: none",
-      "security_opt: [apparmor=own]",
-      "pid: 'service:db'",
-      "network_mode: none",
-    ];
+    const ordinary = ["platform: a/b/c/d", "scale: -1", "label_file: none", "pid: 'service:db'"];
     const privileged = [
-      "privileged: maybe",
       "devices: [/etc/shadow]",
       "devices: ['/dev/a,/dev/b']",
       "devices: [/dev/../etc]",
       "device_cgroup_rules: [all]",
       "gpus: some",
-      "security_opt: [seccomp=none.json]",
       reserving("{ capabilities: [tpu] }"),
     ];
     for (const keys of [...ordinary, ...privileged]) {

@@ -1,4 +1,5 @@
 /** Obstacles to a migration, and warnings about it. */
+import { NONE_NETWORK } from "../../../contract/api/host-access.ts";
 import { PRE_START_LABEL, SIDECARS_LABEL } from "../../../contract/api/extra-containers.ts";
 import { extrasIn } from "../../../contract/views/containers.ts";
 import { isDockersTmpfsOption } from "../../../contract/api/tmpfs.ts";
@@ -53,6 +54,12 @@ function serviceBlockers(service: MovedService, target: Product): readonly Obsta
     .map((words) => words.join("="))
     .filter((option) => !isDockersTmpfsOption(option));
   return applied(`service ${name}`, [
+    [
+      target === "docker" &&
+        Boolean(spec.TaskTemplate.Networks?.some(({ Target }) => Target === NONE_NETWORK)),
+      "Docker cannot run a service on the network none",
+      `put it on an internal network, or: ${cli} service rm ${name}`,
+    ],
     [service.isUpdating, "an update is under way", `wait for its end: ${cli} service ps ${name}`],
     [
       isJobSpec(spec) && completions === undefined,

@@ -1,4 +1,5 @@
 import ipaddr from "ipaddr.js";
+import { wrongOverlayOptions } from "../../../contract/api/bridge-options.ts";
 import { DEFAULTS } from "../../../contract/defaults.ts";
 import { SwarmError, invalid } from "../../../lib/errors.ts";
 import { parseSubnet } from "../../../lib/subnet.ts";
@@ -142,6 +143,8 @@ export function checkDriver({ driver, ingress, ipam }: NetworkSpec): void {
   const isOverlay = isOverlayDriver(driver?.name ?? "");
   if (ingress && !isOverlay)
     throw invalid("the ingress network is an overlay: use --driver overlay");
+  const why = isOverlay ? wrongOverlayOptions(driver?.options) : undefined;
+  if (why) throw invalid(why);
   const ipamDriver = ipam?.driver?.name ?? "default";
   if (isOverlay && ipamDriver !== "default")
     throw invalid(

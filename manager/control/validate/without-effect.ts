@@ -1,5 +1,11 @@
 import { invalid } from "../../../lib/errors.ts";
-import { MountType, type Mount, type TaskSpec } from "../../../proto/generated.ts";
+import {
+  MountType,
+  type ContainerSpec,
+  type Mount,
+  type TaskSpec,
+} from "../../../proto/generated.ts";
+import { containersOf } from "../../../model/containers.ts";
 import { allOf } from "../../../model/workload.ts";
 
 /** Drivers that keep the output on the node for `service logs`, as the process runtime does. */
@@ -29,9 +35,24 @@ function ofMount(
   ].filter((refusal) => typeof refusal === "string");
 }
 
+function ofContainer({ privileged, privileges, capabilityDrop }: ContainerSpec): readonly string[] {
+  return [
+    privileged &&
+      capabilityDrop.length > 0 &&
+      "a privileged container keeps all capabilities: remove privileged, or CapabilityDrop (cap_drop)",
+    // Older engines ignore the profile.
+    privileged &&
+      privileges?.seccomp?.mode === "custom" &&
+      "a privileged container cannot be held to a seccomp profile: remove one of them",
+  ].filter((refusal) => typeof refusal === "string");
+}
+
 function refusalsOf(task: TaskSpec | null): readonly string[] {
   if (task?.runtime === "container")
-    return allOf(task, "mounts").flatMap((mount) => ofMount(mount, false));
+    return [
+      ...allOf(task, "mounts").flatMap((mount) => ofMount(mount, false)),
+      ...containersOf(task).flatMap(ofContainer),
+    ];
   if (task?.runtime !== "process") return [];
   const { logDriver, resources } = task;
   return [

@@ -1,5 +1,5 @@
 /** The errors of a deployment that the planner sees, and what explains the leader's refusals. */
-import { NODE_NETWORKS } from "../../../contract/api/host-access.ts";
+import { PREDEFINED_NETWORKS } from "../../../contract/api/host-access.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { HTTPS_LABEL, sitesIn } from "../../../contract/sites/site-option.ts";
 import type { StackRefusal } from "../../../contract/stack-changes.ts";
@@ -25,13 +25,21 @@ export function checksOf(prepared: Prepared): Checks {
   const refusals: StackRefusal[] = [];
   const refuse = (Kind: StackRefusal["Kind"], Name: string, Message: string): void =>
     void refusals.push({ Kind, Name, Code: "invalid", Message, Details: {} });
-  const networks = new Set([...NODE_NETWORKS, ...[...snapshot.NetworkNames].flat()]);
+  const networks = new Set([...PREDEFINED_NETWORKS, ...[...snapshot.NetworkNames].flat()]);
   for (const kind of ["secret", "config", "network"] as const)
     for (const { name, isExternal } of stack[`${kind}s`]) {
       const exists =
         kind === "network" ? networks.has(name) : versions.get(`${kind}s/${name}`)?.ID !== "";
       if (isExternal && !exists) refuse(kind, name, "it is external, but does not exist");
     }
+  const open = new Set(snapshot.Networks.flatMap(({ Name, Internal }) => (Internal ? [] : Name)));
+  for (const { name, create } of stack.networks)
+    if (create["Internal"] && open.has(name))
+      refuse(
+        "network",
+        name,
+        "it exists and is not internal, which cannot be changed: give it another name in the file, or remove internal",
+      );
   const missing = new Set<string | undefined>(refusals.map(({ Name }) => Name));
   const lacks = (spec: ServiceSpec): boolean =>
     [

@@ -82,6 +82,9 @@ describe("migrate: the plan", () => {
     };
     assert.deepEqual(blocked(withTmpfs("uid", "7"), "docker"), ["service web"]);
     assert.deepEqual(blocked(withTmpfs("exec"), "docker"), []);
+    const TaskTemplate = { ContainerSpec: { Image: "web" }, Networks: [{ Target: "none" }] };
+    const isolated = { services: [aMovedService({ ...aSpec("web"), TaskTemplate })] };
+    assert.deepEqual([blocked(isolated, "docker"), blocked(isolated)], [["service web"], []]);
     assert.deepEqual(blocked(withLabel("skep.autoscale"), "docker"), []);
     assert.match(
       planText(planOf(aSnapshot(withLabel("skep.autoscale")), "docker", [])),

@@ -210,8 +210,8 @@ class Translation {
       extra_hosts: asSet(service.extra_hosts),
       group_add: asSet(service.group_add),
       healthcheck: healthcheckOf(service.healthcheck),
-      network_mode: /^(host|bridge)$/.test(mode) ? undefined : mode,
-      networks: /^(host|bridge)$/.test(mode)
+      network_mode: /^(host|bridge|none)$/.test(mode) ? undefined : mode,
+      networks: /^(host|bridge|none)$/.test(mode)
         ? { [mode]: { joined: true } }
         : this.#networks(service, key),
       ports: portsOf(service.ports),

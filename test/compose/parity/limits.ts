@@ -2,28 +2,25 @@
 
 /** Keys without effect, at any depth of a service. The warning names the key. */
 const WARNED = `
-  annotations attach blkio_config cgroup_parent cpu_count cpu_percent cpu_rt_period cpu_rt_runtime cpu_shares cpuset
+  annotations attach blkio_config cpu_rt_period cpu_rt_runtime cpu_shares
   develop domainname expose external_links mac_address models oom_kill_disable provider pull_policy pull_refresh_after
-  runtime storage_opt use_api_socket volumes_from
-  ipv4_address ipv6_address link_local_ips priority gw_priority enable_ipv4 app_protocol`
+  runtime use_api_socket volumes_from
+  ipv4_address ipv6_address link_local_ips priority gw_priority app_protocol`
   .trim()
   .split(/\s+/);
 
 /** Paths below a service at which only some values have no effect, and the warning about those. */
 const PARTLY_WARNED: readonly (readonly [path: RegExp, warning: RegExp])[] = [
   [/^(cgroup|ipc|pid)$/, /only host has/],
-  [/^(network_mode$|networks\.)/, /network_mode: "(none|container:.*)" has no effect/],
   [/^depends_on\./, /(ipc|pid): "service:|volumes_from: /],
   [/^networks\./, /provider: has no effect/],
   [/^files\..*\.content$/, /the content comes from elsewhere/],
-  [/^security_opt$/, /security_opt: .* has no effect/],
   [/^ports\..*\.name$/, /ports\.name: has no effect/],
-  [/^ports\./, /has no effect with network_mode: host/],
+  [/^ports\./, /has no effect with network_mode: (host|none)/],
   [/\.bind\.selinux$/, /selinux: has no effect|option "[zZ]"/],
   [/\.ipam\.options\./, /ipam\.options: has no effect/],
   [/\.driver_opts\.com\.docker\.network\.bridge\./, /options of bridges/],
   [/^volumes\.\/dev\/shm\./, /shm_size: has no effect/],
-  [/^memswap_limit$/, /memswap_limit: .* no effect/],
 ];
 
 /** Compose mode has defaults of its own for these. */
@@ -31,6 +28,9 @@ const DEFAULTED = /^deploy\.(update|rollback)_config\./;
 
 const REFUSED: readonly RegExp[] = [
   /build\.(dockerfile_inline|entitlements|isolation|privileged|provenance|sbom|ulimits): --build does not support/,
+  /a swarm cannot enforce|an overlay cannot enforce|it would not be enforced/,
+  /all networks of the service are internal/,
+  /memswap_limit: it includes the memory/,
   /is empty, which a swarm does not accept/,
   /a global service runs one task on each node/,
   /cannot share .* across nodes/,

@@ -9,12 +9,17 @@ import { IMAGE, useEngine } from "../engine.ts";
 
 const COMMON = `image: "${IMAGE}", command: sleep 300, stop_grace_period: 0s, deploy: { update_config: { monitor: 1ms } }`;
 
+const NO_INTERFACE = "test ! -e /sys/class/net/eth0";
+
 const FILE = `services:
   plain: { ${COMMON}, networks: [bridge],
     volumes: [{ type: bind, source: ./made, target: /made, bind: { create_host_path: true } }],
     shm_size: 96m, tmpfs: ["/run:size=2m,exec", "/owned:uid=7,gid=8,mode=0750,size=1m"], group_add: ["44"], dns_opt: [use-vc],
     mem_limit: 32m, memswap_limit: 48m, cpus: 4096, pids_limit: 50, platform: linux, security_opt: ["no-new-privileges:true"] }
   powerful: { ${COMMON}, network_mode: bridge, privileged: true }
+  isolated: { ${COMMON}, network_mode: none,
+    pre_start: [{ command: "sh -c '${NO_INTERFACE}'" }, { command: "sh -c '${NO_INTERFACE}'", per_replica: true }] }
+  beside: { image: "${IMAGE}", command: sleep 300, stop_grace_period: 0s, network_mode: "service:isolated" }
   sharing: { ${COMMON}, network_mode: host, pid: host, ipc: host, uts: host, cgroup: host, userns_mode: host,
     devices: ["/dev/zero:/dev/given"], device_cgroup_rules: ["c 1:11 r"], security_opt: ["seccomp=profile.json"] }
 networks:
@@ -114,13 +119,30 @@ describe("the Compose keys that docker stack ignores, on an engine", function ()
     );
   });
 
+  it("leave a service without a network, with its steps, its sidecar and its one-off commands", async () => {
+    assert.equal((await containerOf("isolated")).HostConfig.NetworkMode, "none");
+    for (const command of [
+      ["service", "exec", "app_isolated"],
+      ["service", "exec", "--container", "beside", "app_isolated"],
+      ["run", "app_isolated"],
+    ]) {
+      const run = await manager.swarm(...command, "sh", "-c", NO_INTERFACE);
+      assert.equal(run.code, 0, run.out + run.err);
+    }
+  });
+
   it("create the source of a bind mount", async () => {
     assert.equal(await inside("plain", "stat -c %F /made"), "directory");
   });
 
   it("are revoked by a deployment without the flag, which reports that and leaves other services unchanged", async () => {
     const { Id } = await containerOf("plain");
-    const said = await deploy(FILE.replaceAll(/network_mode: \w+/g, "networks: [bridge]"));
+    const said = await deploy(
+      FILE.replaceAll(/network_mode: (host|bridge)/g, "networks: [bridge]").replace(
+        "seccomp=profile.json",
+        "seccomp=builtin",
+      ),
+    );
     assert.match(said, /Service app_powerful loses access to its nodes: privileged\./);
     assert.equal(await inside("powerful", MOUNT), "refused");
     assert.equal((await containerOf("sharing")).HostConfig.PidMode, "");

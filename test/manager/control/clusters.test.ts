@@ -97,7 +97,7 @@ describe("control: cluster", () => {
       assert.equal(node?.role, NodeRole.MANAGER);
       assert.equal(node.spec?.desiredRole, NodeRole.MANAGER);
       const names = [...store.view.network.all()].map((n) => n.spec?.annotations?.name);
-      assert.deepEqual(names, ["ingress", "host", "bridge"]);
+      assert.deepEqual(names, ["ingress", "host", "bridge", "none"]);
     });
 
     it("has an unlock key if created with autolock", async () => {

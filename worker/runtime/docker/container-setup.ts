@@ -15,6 +15,7 @@ import { make } from "../../../proto/codec.ts";
 import { Interruption, type Mount, type Task } from "../../../proto/generated.ts";
 import { expandEnv } from "../env.ts";
 import { interrupted, NEVER_RAN } from "../interruption.ts";
+import { refuseUnenforced } from "./unenforced.ts";
 import { placeClusterMounts } from "../mounts.ts";
 import { renderTaskFiles, type TaskFile } from "../task-files.ts";
 import type { TemplateScope } from "../../../model/template.ts";
@@ -209,6 +210,7 @@ export class ContainerSetup {
   async #create(networks: ContainerNetworks, signal: AbortSignal): Promise<void> {
     const { docker } = this.#modules;
     await refuseSubpaths(containerSpec(this.#task).mounts, docker, signal);
+    await refuseUnenforced(this.#task, docker, signal);
     await this.volumes.prepare(signal);
     const rendered = this.#taskFiles();
     const { readOnlyDirectories: directories, writableSecrets } = containerSpec(this.#task);

@@ -4,25 +4,21 @@ import { del, filtered, get, post, type Step } from "../step.ts";
 /** Every API version that Docker Engine 28 supports. */
 const VERSIONS = Array.from({ length: 28 }, (_, index) => `1.${24 + index}`);
 
-/** Fields that some of the versions have, and later ones that none of them has. */
+/** Fields that some of the versions have, and later ones that none of them has. Restrictions are left out: only Docker drops those. */
 const SPEC = {
   TaskTemplate: {
     ContainerSpec: {
       Image: IMAGE,
-      Sysctls: { a: "b" },
       CapabilityAdd: ["CAP_CHOWN"],
-      CapabilityDrop: ["CAP_KILL"],
-      Ulimits: [{ Name: "nofile", Soft: 5, Hard: 10 }],
       Healthcheck: { Test: ["CMD", "x"], Interval: 1e9, StartPeriod: 1e9, StartInterval: 2e9 },
       OomScoreAdj: 5,
       ReadOnly: true,
-      Mounts: [{ Type: "tmpfs", Target: "/t", TmpfsOptions: { Options: [["noexec"]] } }],
-      Privileges: { NoNewPrivileges: true, SELinuxContext: { Disable: true } },
+      Mounts: [{ Type: "tmpfs", Target: "/t" }],
+      Privileges: { SELinuxContext: { Disable: true } },
     },
     Placement: { Constraints: ["node.labels.never==1"], MaxReplicas: 2 },
     Resources: {
-      Limits: { Pids: 5, MemoryBytes: 64 << 20 },
-      SwapBytes: 1 << 20,
+      Limits: { MemoryBytes: 64 << 20 },
       MemorySwappiness: 10,
     },
   },
