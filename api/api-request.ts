@@ -7,6 +7,7 @@ import {
   type LogsApi,
   type ReachApi,
 } from "../proto/generated.ts";
+import { refuseHidden } from "./access/hidden-replies.ts";
 import type { Person } from "./access/person.ts";
 import type { ApiVersion } from "./api-version.ts";
 import type { EventLog } from "./event-log.ts";
@@ -67,13 +68,14 @@ export class ApiRequest {
   readonly #signal: AbortSignal;
   #call: Call | undefined;
 
-  /** `signal` aborts when the client disconnects, the time limit expires or the server closes. */
+  /** `signal` aborts when the client disconnects, the time limit expires or the server closes. Throws 400 for a body with hidden values. */
   constructor(
     received: Received,
     modules: ApiModules,
     { events, planner, examiner }: Shared,
     signal: AbortSignal,
   ) {
+    refuseHidden(received.body);
     this.version = received.version;
     this.params = received.params;
     this.query = received.query;

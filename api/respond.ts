@@ -3,8 +3,9 @@ import type { Duplex } from "node:stream";
 import { setImmediate } from "node:timers/promises";
 import { STATUS_CODES, type ServerResponse } from "node:http";
 import { unreachable } from "../lib/assert.ts";
+import { hiddenReply } from "./access/hidden-replies.ts";
 import { errorHeader, GRPC_PREFIX, toHttpError } from "./request-error.ts";
-import { JsonText, type Reply } from "./route.ts";
+import { JsonText, type OwnReply, type Reply } from "./route.ts";
 
 type Headers = Readonly<Record<string, string | number>>;
 
@@ -19,6 +20,8 @@ export interface ResponderOptions {
 export class Responder {
   readonly #response: ServerResponse;
   readonly #options: ResponderOptions;
+  /** Whether replies are sent without what may be a password. It is cleared for callers who may see that. */
+  hidesValues = true;
 
   constructor(response: ServerResponse, options: ResponderOptions) {
     this.#response = response;
@@ -45,7 +48,8 @@ export class Responder {
    * Sends a route's reply and resolves when all of it has been passed to the connection. Calls `started` when the
    * first byte is sent. Rejects when the signal aborts or a source fails.
    */
-  async reply(reply: Exclude<Reply, { kind: "local" }>, started: () => void): Promise<void> {
+  async reply(whole: OwnReply, started: () => void): Promise<void> {
+    const reply = this.hidesValues ? hiddenReply(whole) : whole;
     if (reply.kind === "list") return this.#list(reply.slices, started);
     started();
     switch (reply.kind) {

@@ -44,6 +44,9 @@ export type Reply<T = unknown> =
   /** The request is passed to the local engine unchanged. */
   | { readonly kind: "local" };
 
+/** A reply that swarmd writes itself. */
+export type OwnReply = Exclude<Reply, { kind: "local" }>;
+
 export type ReplyTo<K extends RouteKey> = Reply<ResponseOf<K>>;
 
 /** A JSON reply. Its type comes from the route, so the compiler refuses unknown fields. */

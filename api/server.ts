@@ -13,6 +13,7 @@ import { REQUESTS_APART_MS } from "../lib/faults.ts";
 import { AccessFile } from "./access/access-file.ts";
 import { actionText } from "./access/action-text.ts";
 import { Authorizer } from "./access/authorizer.ts";
+import { checkFilters, hidesValues } from "./access/hidden-replies.ts";
 import type { Person } from "./access/person.ts";
 import { rightToEngine } from "./access/rights.ts";
 import { narrowed } from "./access/scope.ts";
@@ -31,6 +32,7 @@ import { EventLog } from "./event-log.ts";
 import { Examiner } from "./health/examiner.ts";
 import { JsonObject } from "./json-object.ts";
 import { HEADER_BYTES_MAX, openListener, type Listener, type TlsOptions } from "./listener.ts";
+import { passOn } from "./local/ask-local.ts";
 import { SilentEngineError } from "./local/engine-watch.ts";
 import { isLocalPath, NO_ENGINE, noEngine } from "./local/local-paths.ts";
 import type { Dashboard, ApiModules } from "./modules.ts";
@@ -282,11 +284,13 @@ export class ApiServer {
     const person = await this.#authorizer.personOf(request, step);
     await this.#authorizer.check(person, right, actionText(found, verb));
     if (person.role !== "admin") checkPsArgs(target.query);
+    running.responder.hidesValues = hidesValues(person, found?.key);
+    if (running.responder.hidesValues) checkFilters(target.query, person);
     // A login or logout may end its own token, which must not cut off its reply.
     if (!step) this.#authorizer.guard(person, response);
     if (!found && method === "OPTIONS")
       return running.responder.reply({ kind: "empty", status: 200 }, () => {});
-    if (!found) return this.#pass(path, request, response, running.abort.signal);
+    if (!found) return this.#pass(path, request, response, running);
     const { params, traits } = found;
     if (path !== "/_ping") await this.#modules.resumed?.(running.abort.signal);
     const readsBody = (method === "POST" || method === "PUT") && !traits.includes("ignores-body");
@@ -314,7 +318,7 @@ export class ApiServer {
       running.keptPeer = peerOf(request.socket);
     }
     await this.#run(found, asked, running, () =>
-      this.#pass(path, request, response, signal, readsBody ? body.source : undefined),
+      this.#pass(path, request, response, running, readsBody ? body.source : undefined),
     );
   }
 
@@ -326,7 +330,7 @@ export class ApiServer {
     path: string,
     request: IncomingMessage,
     response: ServerResponse,
-    signal: AbortSignal,
+    { abort: { signal }, responder }: Running,
     body?: string,
   ): Promise<void> {
     const { passthrough } = this.#modules;
@@ -339,7 +343,12 @@ export class ApiServer {
       (await passthrough.glance("/_ping", signal)) === "silent"
     )
       throw new SilentEngineError("it cannot ask the registry");
-    await passthrough.request(request, response, signal, body);
+    if (!responder.hidesValues) return passthrough.request(request, response, signal, body);
+    // The engine gets the query as it was checked, since its own parser might read the original differently.
+    const target = splitTarget(request.url ?? "/");
+    await passthrough.greet(signal);
+    const read = { method: "GET", path: `${target.path}?${target.query.toString()}` };
+    await responder.reply(passOn(await passthrough.call(read, signal)), () => {});
   }
 
   /** Headers of every reply. While the server closes, they tell clients to close the connection. */

@@ -13,6 +13,8 @@ import type { Facts } from "../../manager/health/facts.ts";
 import { make } from "../../proto/codec.ts";
 import { TaskState, type ListFilter, type ListTasksRequest } from "../../proto/generated.ts";
 import { listExceptions } from "../access/exceptions.ts";
+import { hidesValues } from "../access/hidden-replies.ts";
+import { withoutQuotations } from "../access/hidden-values.ts";
 import { isWholeAdmin } from "../access/person.ts";
 import { allows } from "../access/rights.ts";
 import type { ApiRequest } from "../api-request.ts";
@@ -147,7 +149,13 @@ class Reads {
     try {
       await modules.clock.turn();
       call.signal.throwIfAborted();
-      return await abortable(read(this.request), call.signal);
+      const facts = await abortable(read(this.request), call.signal);
+      // Findings repeat errors. The specs stay whole, or a viewer would be told that all is well with a database that
+      // only its command identifies.
+      if (!hidesValues(person, route)) return facts;
+      return Array.isArray(facts)
+        ? ((await inSlices(this.request, facts, withoutQuotations)) as T)
+        : withoutQuotations(facts);
     } catch (error) {
       if (!(call.signal.aborted || error instanceof SwarmError || error instanceof RequestError))
         modules.log.error({ err: error, what }, "a health check could not read its facts");

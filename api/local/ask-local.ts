@@ -113,7 +113,7 @@ export async function* streamLocal(
   }
 }
 
-export function passOn({ status, body }: LocalReply): Reply<never> {
+export function passOn({ status, body }: LocalReply): Exclude<Reply<never>, { kind: "local" }> {
   // The engine's JSON is trusted to be what Docker documents.
   return body === undefined
     ? { kind: "empty", status }

@@ -1,5 +1,4 @@
 import { assert } from "../../lib/assert.ts";
-import type { SecretOrConfig } from "../../contract/api/types.ts";
 import type { Config, ConfigSpec } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { commonFilter, parseFilters } from "../filters.ts";
@@ -22,22 +21,10 @@ export async function findConfig(request: ApiRequest, ref: string): Promise<Conf
   return config;
 }
 
-/** Compose files may contain passwords. */
-function isWithheld({ person }: ApiRequest, { spec }: Config): boolean {
-  return person.role === "viewer" && labelOf(spec, STACK_FILES_LABEL) !== "";
-}
-
 /** The leader moves such a config into its stack's record, which a caller with limited access must not be able to overwrite. */
 export function checkFilesLabel({ person }: ApiRequest, spec: ConfigSpec): void {
   if (person.label !== "" && labelOf(spec, STACK_FILES_LABEL) !== "")
     throw forbidden(`the label ${STACK_FILES_LABEL} is reserved: remove it from the config`);
-}
-
-function listed(request: ApiRequest, config: Config): SecretOrConfig {
-  const whole = configJson(config);
-  return isWithheld(request, config)
-    ? { ...whole, Spec: { ...whole.Spec, Data: undefined } }
-    : whole;
 }
 
 async function listAll(request: ApiRequest): Promise<ReplyTo<"GET /configs">> {
@@ -46,16 +33,11 @@ async function listAll(request: ApiRequest): Promise<ReplyTo<"GET /configs">> {
   const { consistency, call } = request;
   const { configs } = await control.listConfigs({ filter, page: null, consistency }, call);
   const seen = await visible(request, configs);
-  return list(seen, (slice) => slice.map((config) => listed(request, config)));
+  return list(seen, (slice) => slice.map(configJson));
 }
 
 async function inspect(request: ApiRequest): Promise<ReplyTo<"GET /configs/:id">> {
-  const config = await findConfig(request, param(request, "id"));
-  if (isWithheld(request, config))
-    throw forbidden(
-      "this config holds the files of a stack, and reading them requires the role operator: ask an admin",
-    );
-  return json(configJson(config));
+  return json(configJson(await findConfig(request, param(request, "id"))));
 }
 
 async function create(request: ApiRequest): Promise<ReplyTo<"POST /configs/create">> {

@@ -2,8 +2,7 @@ import type { Revision } from "../../contract/api/skep-types.ts";
 import { ago } from "../../lib/ago.ts";
 import { originText } from "./change-rows.ts";
 import { OBJECT, type Listing, type Row } from "./listing.ts";
-import { serviceChanges } from "../../contract/views/service-changes.ts";
-import { changeText } from "../../contract/views/spec-changes.ts";
+import { revisionChanges } from "../../contract/views/service-changes.ts";
 
 export const REVISION_LISTING: Listing<Revision> = {
   table: "{{.Revision}}{{if .Current}} *{{end}}\t{{.When}}\t{{.Who}}\t{{.Changes}}",
@@ -34,7 +33,7 @@ export function revisionRows(
     const before = revisions[at - 1];
     const isFirst = revision.Revision === 1;
     const changes = before
-      ? serviceChanges(before.Spec, revision.Spec, networkNames).map(changeText)
+      ? revisionChanges(before.Spec, revision.Spec, networkNames)
       : isFirst
         ? ["created"]
         : [];

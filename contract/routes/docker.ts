@@ -119,8 +119,9 @@ export const DOCKER_ROUTES = {
 
 /** Routes that are passed to the node's engine. Those that are not listed are for admins. */
 export const ENGINE_ROUTES = {
+  // The arguments of a process may be in any column.
+  "GET /containers/:id/top": route(operate("everything")),
   // These only read, and return no files.
-  "GET /containers/:id/top": route(view("everything")),
   "GET /images/json": route(view("everything")),
   "GET /images/:image/json": route<One<Engine.InspectedImage>>(view("everything")),
   "GET /images/:image/history": route(view("everything")),

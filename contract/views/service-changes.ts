@@ -1,5 +1,6 @@
 import type { FieldChange } from "../api/stack-types.ts";
 import { isTree } from "../../lib/json-tree.ts";
+import { hasHiddenValues } from "../hidden.ts";
 import { IMAGE_LABEL } from "../api/labels.ts";
 import type {
   ConfigReference,
@@ -11,7 +12,7 @@ import type {
 import type { Port } from "../api/types.ts";
 import type { ExtraContainer } from "../api/extra-containers.ts";
 import { commandText, extrasIn, hooksIn, plainLabels, sidecarsIn } from "./containers.ts";
-import { specChanges } from "./spec-changes.ts";
+import { changeText, specChanges } from "./spec-changes.ts";
 
 /** Values that are equivalent to unset, by field. */
 const DEFAULTS: Readonly<Record<string, unknown>> = {
@@ -123,6 +124,16 @@ export function serviceChanges(
   const isKept = Labels?.["skep.autoscale"] && Mode?.Replicated?.Replicas === undefined;
   const written = isKept && present.Mode ? { ...wanted, Mode: present.Mode } : wanted;
   return [...ownChanges(present, written, networkNames), ...extraChanges(present, wanted)];
+}
+
+/** What a revision has changed, in words. A viewer's specs look the same if only hidden values differ. */
+export function revisionChanges(
+  before: ServiceSpec,
+  after: ServiceSpec,
+  networkNames: ReadonlyMap<string, string>,
+): readonly string[] {
+  const changes = serviceChanges(before, after, networkNames).map(changeText);
+  return changes.length === 0 && hasHiddenValues(after) ? ["none that viewers see"] : changes;
 }
 
 function ownChanges(

@@ -1,7 +1,6 @@
 import type { JSX } from "preact";
 import { ago } from "../../lib/ago.ts";
-import { serviceChanges } from "../../contract/views/service-changes.ts";
-import { changeText } from "../../contract/views/spec-changes.ts";
+import { revisionChanges } from "../../contract/views/service-changes.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import { rollBack } from "../actions/service.ts";
 import { clockText } from "../core/text.ts";
@@ -21,9 +20,7 @@ export function RevisionList({ service, now }: { service: Service; now: number }
   const rows = revisions.map((revision, at) => {
     const before = revisions[at - 1];
     const first = revision.Revision === 1 ? "created" : "the oldest retained revision";
-    const changes = before
-      ? serviceChanges(before.Spec, revision.Spec, new Map()).map(changeText)
-      : [];
+    const changes = before ? revisionChanges(before.Spec, revision.Spec, new Map()) : [];
     return { revision, changes: before ? changes : [first] };
   });
   return (

@@ -2,6 +2,7 @@ import type { JSX } from "preact";
 import { useState } from "preact/hooks";
 import { formatPorts } from "../../client/views/ports.ts";
 import type { Mount, Resources, Service } from "../../contract/api/service-types.ts";
+import { hasHiddenValues } from "../../contract/hidden.ts";
 import { pairOf } from "../core/pairs.ts";
 import { whatRuns } from "../core/service-rows.ts";
 import { optionTexts, siteTexts } from "../core/settings.ts";
@@ -43,8 +44,10 @@ export function ServiceFacts({ service }: { readonly service: Service }): JSX.El
   const [isShown, setShown] = useState(false);
   const isProcess = Labels?.["skep.runtime"] === "process";
   const code = (text: string): JSX.Element | "" => text && <code title={text}>{text}</code>;
-  const variable = (entry: string): string => (isShown ? entry : `${pairOf(entry)[0]}=•••`);
-  const tools = Env.length > 0 && (
+  const isWithheld = hasHiddenValues(Env);
+  const variable = (entry: string): string =>
+    isShown || isWithheld ? entry : `${pairOf(entry)[0]}=•••`;
+  const tools = Env.length > 0 && !isWithheld && (
     <button type="button" onClick={() => setShown(!isShown)}>
       {isShown ? "Hide" : "Show"} values
     </button>

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { send, type Api } from "../../../client/api.ts";
 import { apiAs } from "../../../node/own-api.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
+import { HIDDEN } from "../../../contract/hidden.ts";
 import { oneOffSpec } from "../../../manager/node-work/one-off-service.ts";
 import { decidedBy } from "../../../manager/store/asker.ts";
 import { commandConfinementOf, confinementOf } from "../../../model/confinement.ts";
@@ -423,8 +424,8 @@ describe("the objects of teams", () => {
         query: { filters: { name: ["shop"] } },
       });
       assert.deepEqual(
-        configs.filter(({ Spec }) => Spec.Data).map(({ Spec }) => Spec.Name),
-        ["shop_page"],
+        configs.map(({ Spec }) => [Spec.Name, atob(Spec.Data ?? "")]),
+        [["shop_page", HIDDEN]],
       );
     }
   });

@@ -104,7 +104,7 @@ export const ROUTE_TRIALS: Partial<Record<RouteKey, Trial>> = {
   "GET /volumes/:name": ANYONE,
   "GET /containers/json": UNLIMITED,
   "GET /containers/:id/json": UNLIMITED,
-  "GET /containers/:id/top": UNLIMITED,
+  "GET /containers/:id/top": operate({ limited: "none" }),
   "GET /images/json": UNLIMITED,
   "GET /images/:image/json": UNLIMITED,
   "GET /images/:image/history": UNLIMITED,
