@@ -3,7 +3,7 @@ import { listServices } from "../../../client/calls/services.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { stackOrProject } from "../../short-names.ts";
-import { readKnownStack, stackFilters } from "../../../client/stack/stack-objects.ts";
+import { readStackServices, stackFilters } from "../../../client/stack/stack-objects.ts";
 import { textOf } from "../../../lib/text-file.ts";
 import { addListFlags, groupFilters, type ListFlags } from "../../flags/list.ts";
 import { renderListing } from "../../render/listing.ts";
@@ -25,7 +25,7 @@ export function addStackPs(parent: SwarmCommand, context: Context): void {
   addTaskListFlags(command).action(async (named: string | undefined, flags: TaskListFlags) => {
     const name = await stackOrProject(named, context);
     const api = await apiOf(command, context);
-    const { services } = await readKnownStack(api, name);
+    const services = await readStackServices(api, name);
     const tasks = await findTasks(api, flags, { service: services.map(({ ID }) => ID) });
     await printTasks(api, tasks, flags, context);
   });
@@ -39,7 +39,7 @@ export function addStackServices(parent: SwarmCommand, context: Context): void {
   addListFlags(command).action(async (named: string | undefined, flags: ListFlags) => {
     const name = await stackOrProject(named, context);
     const api = await apiOf(command, context);
-    await readKnownStack(api, name);
+    await readStackServices(api, name);
     const given = groupFilters(flags.filter);
     const filters = {
       ...given,
@@ -59,7 +59,7 @@ export function addStackLogs(parent: SwarmCommand, context: Context): void {
   addLogFlags(command).action(async (named: string | undefined, flags: LogFlags) => {
     const name = await stackOrProject(named, context);
     const api = await apiOf(command, context);
-    const { services } = await readKnownStack(api, name);
+    const services = await readStackServices(api, name);
     const sources = services.map(serviceSource);
     await Promise.all(sources.map((source) => runLogs(source, flags, api, context)));
   });
