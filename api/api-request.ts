@@ -7,8 +7,8 @@ import {
   type LogsApi,
   type ReachApi,
 } from "../proto/generated.ts";
-import { refuseHidden } from "./access/hidden-replies.ts";
 import type { Person } from "./access/person.ts";
+import { refuseHidden } from "./access/refuse-hidden.ts";
 import type { ApiVersion } from "./api-version.ts";
 import type { EventLog } from "./event-log.ts";
 import type { Examinations } from "./health/examination.ts";

@@ -1,13 +1,11 @@
-/** Decides who gets replies without values, and keeps requests from guessing a hidden value or storing the placeholder. */
-import { HIDDEN } from "../../contract/hidden.ts";
+/** Decides who gets replies without values, and keeps requests from guessing a hidden value. */
 import type { OwnRouteKey } from "../../contract/routes/table.ts";
 import { unreachable } from "../../lib/assert.ts";
 import { filterValues } from "../filters.ts";
-import type { JsonObject } from "../json-object.ts";
 import { rewriteJson } from "../local/rewrite-json.ts";
-import { badRequest, forbidden } from "../request-error.ts";
+import { forbidden } from "../request-error.ts";
 import { JsonText, type OwnReply } from "../route.ts";
-import { HIDDEN_BASE64, isPlainLabel, withoutValues } from "./hidden-values.ts";
+import { isPlainLabel, withoutValues } from "./hidden-values.ts";
 import { hasRole, type Person } from "./person.ts";
 
 /** The routes whose replies have nothing from the specs or the errors of tasks. A new route is not one of them. */
@@ -91,15 +89,4 @@ export function checkFilters(query: URLSearchParams, { label }: Person): void {
   // An engine compares these with the beginning of `exec_start: COMMAND`.
   if (filterValues(query, "event").some((action) => /^exec_\w+:/.test(action)))
     throw forbidden("commands are hidden from you: filter by the event's name alone");
-}
-
-/** Go's encoder escapes `<`. */
-const PLACEHOLDER = new RegExp(`(?:<|\\\\u003[cC])${HIDDEN.slice(1, -1)}|"${HIDDEN_BASE64}`);
-
-/** Throws 400 if a body comes from a reply without values. Storing it would replace the real ones. */
-export function refuseHidden({ source, raw }: JsonObject): void {
-  if (PLACEHOLDER.test(source || JSON.stringify(raw)))
-    throw badRequest(
-      `the request contains ${HIDDEN} in place of a value, so nothing was changed. Read the object again with the role operator, or fill in the real values`,
-    );
 }

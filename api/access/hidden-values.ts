@@ -38,7 +38,10 @@ function entries(hide: (key: string, text: string) => string): (value: unknown) 
   return (map) =>
     isTree(map)
       ? Object.fromEntries(
-          Object.entries(map).map(([key, value]) => [key, value && hide(key, String(value))]),
+          Object.entries(map).map(([key, value]) => [
+            key,
+            value && (typeof value === "string" ? hide(key, value) : HIDDEN),
+          ]),
         )
       : map;
 }

@@ -270,10 +270,10 @@ describe("every container of a service", () => {
     assert.deepEqual([env, secretEnv], [["A=own"], ["B=pw", "C=pw"]]);
   });
 
-  it("does not show its environment to a viewer's docker top", async () => {
-    const viewer = await swarm.as("viewer");
+  it("does not show its environment to an operator's docker top", async () => {
+    const caller = await swarm.as("operator");
     const top = (ps_args: string) =>
-      viewer.request({ method: "GET", path: "/containers/x/top", query: { ps_args } });
+      caller.request({ method: "GET", path: "/containers/x/top", query: { ps_args } });
     for (const args of ["auxe", "-ef e", "-o pid,environ"])
       await assert.rejects(top(args), /only admins/);
     for (const args of ["", "aux", "-ef", "-eo pid,user"])

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { actingPerson } from "../../api/access/acting.ts";
+import { withoutValues } from "../../api/access/hidden-values.ts";
 import { LOCAL, type Person } from "../../api/access/person.ts";
 import { managersFor } from "../../api/routes/status.ts";
 import { send, type Api } from "../../client/api.ts";
@@ -202,8 +203,10 @@ describe("GET /skep/v1/health", function () {
       for (const [n, fact] of Object.keys(routes).entries()) {
         const answer = answers[n]!;
         if (answer.status === "rejected") assert.ok(isSwarmError(answer.reason, "denied"));
+        // The checks get whole specs also for a viewer, who is to get the same findings.
+        const hasSpecs = person.role === "viewer" && (fact === "services" || fact === "tasks");
         assert.deepEqual(
-          read[fact],
+          hasSpecs ? withoutValues(read[fact]) : read[fact],
           "value" in answer ? answer.value : undefined,
           `${who} ${fact}`,
         );

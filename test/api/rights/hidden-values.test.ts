@@ -19,6 +19,7 @@ import { apiAs } from "../../../node/own-api.ts";
 import { make, messageType } from "../../../proto/codec.ts";
 import type { Messages, ServiceSpec } from "../../../proto/generated.ts";
 import { typeName } from "../../../proto/type-name.ts";
+import { assertEnding, runSwarm } from "../../cli/harness.ts";
 import { FakeContainerEngine } from "../../fakes/container-engine.ts";
 import { openTeamCluster, type TeamCluster } from "../team-cluster.ts";
 import { engineReplies, markersIn, plant, PLANTED } from "./planted.ts";
@@ -94,7 +95,8 @@ describe("values that may be passwords", () => {
 
   for (const role of ["operator", "admin"] as const)
     it(`all reach an ${role}`, async () => {
-      const replies = [...(await readAll(await swarm.as(role), READS)).values()].join();
+      const api = await apiAs(swarm.cluster.server, { name: role, role, label: "" }, life.signal);
+      const replies = [...(await readAll(api, READS)).values()].join();
       assert.deepEqual([...PLANTED.difference(new Set(markersIn(replies)))], []);
       assert(!replies.includes(HIDDEN));
     });
@@ -106,7 +108,7 @@ describe("values that may be passwords", () => {
       { name: "l", role: "viewer", label: "dept=red" },
       life.signal,
     );
-    for (const api of [await swarm.as("viewer"), await swarm.as("viewer", "red"), labelled]) {
+    for (const api of [viewer, await swarm.as("viewer", "red"), labelled]) {
       assert.match(await attempt(api, "GET /services", ""), /STRIPE_KEY=<hidden-from-viewers>/);
       assert.deepEqual(await leaksTo(api), []);
     }
@@ -153,6 +155,14 @@ describe("values that may be passwords", () => {
     assert.deepEqual(revisionChanges(earlier, Spec, new Map()), ["none that viewers see"]);
     const job = await send(viewer, "GET /services/:id", { id: "job" });
     assert.deepEqual(job.Spec.TaskTemplate.ContainerSpec?.Args, ["run", HIDDEN]);
+  });
+
+  it("are marked as hidden in a viewer's commands", async () => {
+    const printed = async (line: string): Promise<string> =>
+      assertEnding(await runSwarm(line.split(" "), undefined, { connect: async () => viewer }), 0);
+    assert.match(await printed("service inspect --pretty shop_web"), /STRIPE_KEY=<hidden-/);
+    assert.match(await printed("config inspect --pretty shop_page"), /Data:\n<hidden-/);
+    assert.match(await printed("stack ps --no-trunc shop"), /readiness probe.*: <hidden-/);
   });
 
   it("cannot be guessed with a filter", async () => {

@@ -1,0 +1,15 @@
+import { HIDDEN } from "../../contract/hidden.ts";
+import type { JsonObject } from "../json-object.ts";
+import { badRequest } from "../request-error.ts";
+import { HIDDEN_BASE64 } from "./hidden-values.ts";
+
+/** Go's encoder escapes `<`. */
+const PLACEHOLDER = new RegExp(`(?:<|\\\\u003[cC])${HIDDEN.slice(1, -1)}|"${HIDDEN_BASE64}`);
+
+/** Throws 400 if a body comes from a reply without values. Storing it would replace the real ones. */
+export function refuseHidden({ source, raw }: JsonObject): void {
+  if (PLACEHOLDER.test(source || JSON.stringify(raw)))
+    throw badRequest(
+      `the request contains ${HIDDEN} in place of a value, so nothing was changed. Read the object again with the role operator, or fill in the real values`,
+    );
+}
