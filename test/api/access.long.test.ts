@@ -48,8 +48,9 @@ describe("rights", () => {
     assert.equal(rightToEngine("POST", "/never/heard").role, "admin");
     const engine = (line: string): string =>
       rightToEngine(...(line.split(" ") as [string, string])).role;
-    for (const line of ["GET /images/json", "GET /containers/a/top", "GET /images/a/b/json"])
+    for (const line of ["GET /images/json", "GET /images/a/b/json"])
       assert.equal(engine(line), "viewer", line);
+    assert.equal(engine("GET /containers/a/top"), "operator");
     for (const line of [
       "POST /containers/a/start",
       "GET /containers/a/archive",
