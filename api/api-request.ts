@@ -8,6 +8,7 @@ import {
   type ReachApi,
 } from "../proto/generated.ts";
 import type { Person } from "./access/person.ts";
+import { refuseHidden } from "./access/refuse-hidden.ts";
 import type { ApiVersion } from "./api-version.ts";
 import type { EventLog } from "./event-log.ts";
 import type { Examinations } from "./health/examination.ts";
@@ -67,13 +68,14 @@ export class ApiRequest {
   readonly #signal: AbortSignal;
   #call: Call | undefined;
 
-  /** `signal` aborts when the client disconnects, the time limit expires or the server closes. */
+  /** `signal` aborts when the client disconnects, the time limit expires or the server closes. Throws 400 for a body with hidden values. */
   constructor(
     received: Received,
     modules: ApiModules,
     { events, planner, examiner }: Shared,
     signal: AbortSignal,
   ) {
+    refuseHidden(received.body);
     this.version = received.version;
     this.params = received.params;
     this.query = received.query;
