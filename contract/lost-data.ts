@@ -66,6 +66,11 @@ export function waitNotice(
   return `Each replica of ${services.join(", ")} ${WAIT_TEXTS[kind]}${optOut}`;
 }
 
+/** Tells the user that the replicas of a service in Compose mode use one `storage`, such as `the volume data`. */
+export function togetherNotice(service: string, storage: string): string {
+  return `The replicas of ${service} share ${storage}. Unless a file server has it, they all run on one node, and are down if that is lost. To spread them, with separate data on each node, set deploy.placement.max_replicas_per_node`;
+}
+
 /** What to do if the volumes of a node that is down have turned up on another. That may be a clone, which only the user knows. */
 export function rejoinedAdvice(nodeId: string, isManager: boolean): string {
   const demote = isManager ? `swarm node demote ${nodeId} && ` : "";

@@ -1,5 +1,6 @@
 /** What the creation of a service says about its data, and so does an update that gives it its first. */
-import { waitNotice } from "../../contract/lost-data.ts";
+import { togetherNotice, waitNotice } from "../../contract/lost-data.ts";
+import { storageText } from "../../contract/views/storage.ts";
 import { namesText } from "../../lib/counted.ts";
 import { storageAt } from "../../model/data/bind-sources.ts";
 import { hasFiles, isOutdated } from "../../model/data/copy-state.ts";
@@ -72,6 +73,14 @@ function separateCopiesNotice(view: StoreView, { service, stored }: Written): re
     `service ${nameOf(service)}: replicas on different nodes get separate copies of ${namesText(sources)}, and do not see each other's files. ` +
       `To share one copy, add the constraint node.hostname==NODE, or use shared storage. To give each replica its own, mount ${first}-{{.Task.Slot}}`,
   ];
+}
+
+/** Says so if an update makes several replicas share data. A stack's deployment has that in its plan. */
+export function sharingNotices(view: StoreView, { service, stored }: Written): readonly string[] {
+  const sharedBy = (one: Service): readonly string[] =>
+    slotCount(one) > 1 ? sharedDataOf(one, volumeLookupOf(view)) : [];
+  const [source] = stored && sharedBy(stored).length === 0 ? sharedBy(service) : [];
+  return source === undefined ? [] : [togetherNotice(nameOf(service), storageText(source))];
 }
 
 /** The changed files that the service no longer gets, as after a rollback. A stack's deployment asks about them by itself. */

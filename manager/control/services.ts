@@ -17,7 +17,7 @@ import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { readView, bindCalls, type ControlModules, type Rpc } from "./context.ts";
 import { formerTeamWarnings, splitOwnerWarnings, withDataAccess } from "./data-access.ts";
-import { dataNotices, leftFileNotices } from "./data-notices.ts";
+import { dataNotices, leftFileNotices, sharingNotices } from "./data-notices.ts";
 import { withServiceDefaults } from "./defaults.ts";
 import { hasLabel } from "./filter.ts";
 import { addressWarnings } from "./fixed-addresses.ts";
@@ -112,6 +112,7 @@ async function writeOne(
       ...(draft.warnings ?? []),
       ...formerTeamWarnings(tx.view, draft.service, call.caller),
       ...dataNotices(tx.view, [draft]),
+      ...sharingNotices(tx.view, draft),
       ...leftFileNotices(tx.view, draft),
     ];
     const service = writeDraft(tx, draft, { modules, call, view: tx.view });

@@ -68,6 +68,21 @@ describe("the requests of a deployment", function () {
     assert.deepEqual(posts[0]?.body, posts[1]?.body);
   });
 
+  for (const way of ["up", "up --no-recreate", "service scale"])
+    it(`say once that replicas share a volume after ${way}`, async () => {
+      rig.project(`  db: { image: "own:1", volumes: ["rows:/rows"], deploy: { update_config: { monitor: 1ms } } }
+volumes: { rows: }`);
+      await rig.deploy();
+      const noticesOf = async (count: number, flag = ""): Promise<number> => {
+        const text = await (way === "service scale"
+          ? rig.swarm(`${way} -d shop_db=${count}`)
+          : rig.compose(`${way} -d --pull never --scale db=${count} ${flag}`));
+        return text.split("The replicas of shop_db share the volume shop_rows").length - 1;
+      };
+      if (way !== "service scale") assert.equal(await noticesOf(2, "--dry-run"), 1);
+      assert.deepEqual([await noticesOf(2), await noticesOf(3)], [1, 0]);
+    });
+
   it("take nothing from changed files for a service that --no-recreate scales", async () => {
     const env = (KEY: string): World => ({ env: { KEY } });
     for (const image of ["web:0", "web:1"]) {

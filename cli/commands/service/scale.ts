@@ -23,8 +23,14 @@ export function addServiceScale(parent: SwarmCommand, context: Context): void {
       try {
         await forEachName([...wanted.keys()], context, async (name) => {
           const replicas = wanted.get(name) ?? 0;
-          const { id } = await editService(api, name, (spec) => scaled(spec, replicas), context);
+          const { id, warnings } = await editService(
+            api,
+            name,
+            (spec) => scaled(spec, replicas),
+            context,
+          );
           ids.push(id);
+          for (const warning of warnings) context.err.write(`${warning}\n`);
           context.out.write(`${name} scaled to ${replicas}\n`);
         });
       } finally {

@@ -6,6 +6,7 @@ import type { PlanEffect } from "../../../contract/api/stack-types.ts";
 import { HTTPS_LABEL, sitesIn } from "../../../contract/sites/site-option.ts";
 import { entriesOf } from "../../../contract/api/host-access.ts";
 import { mostReplicas } from "../../../contract/database.ts";
+import { togetherNotice } from "../../../contract/lost-data.ts";
 import { isSpread } from "../../../contract/spread.ts";
 import { shellWord } from "../../../lib/words.ts";
 import {
@@ -50,6 +51,8 @@ export interface Change {
   /** The labels of each wanted service that do not come from the files. */
   readonly isBesideFiles: (service: string, label: string) => boolean;
 }
+
+type Scaling = Pick<Change, "live" | "wanted" | "renames">;
 
 type Effect = (Service: string, Subject: string, Text: string) => PlanEffect;
 
@@ -158,7 +161,7 @@ function* imageEffects({ live, removed, wanted, staying, volumes }: Change): Ite
 }
 
 /** In Compose, replicas share a volume. So the deployment from which on they do not says so. */
-function* spreadEffects({ live, wanted, renames }: Change): Iterable<PlanEffect> {
+function* spreadEffects({ live, wanted, renames }: Scaling): Iterable<PlanEffect> {
   const written = new Set(wanted.flatMap(writtenBy));
   const dividedBy = (spec: ServiceSpec | undefined): readonly string[] =>
     spec && hasSeveralCopies(spec) ? localVolumes(spec) : [];
@@ -174,7 +177,7 @@ function* spreadEffects({ live, wanted, renames }: Change): Iterable<PlanEffect>
 }
 
 /** Several replicas suggest that the service outlasts a node. So the deployment from which on they share one says so. */
-function* togetherEffects({ live, wanted, renames }: Change): Iterable<PlanEffect> {
+function* togetherEffects({ live, wanted, renames }: Scaling): Iterable<PlanEffect> {
   const tieOf = (spec: ServiceSpec | undefined): string | undefined =>
     spec && isInComposeMode(spec) && mostReplicas(spec) > 1 && !isSpread(spec)
       ? [...localVolumes(spec), ...localDirectories(spec)].find((one) => !one.includes("{{"))
@@ -189,9 +192,14 @@ function* togetherEffects({ live, wanted, renames }: Change): Iterable<PlanEffec
       (before && hasSeveralCopies(before) && sourcesOf([before]).has(source))
     )
       continue;
-    const text = `The replicas of ${name} share ${storageText(source)}. Unless a file server has it, they all run on one node, and are down if that is lost. To spread them, with separate data on each node, set deploy.placement.max_replicas_per_node`;
+    const text = togetherNotice(name, storageText(source));
     yield effect("data", "keep", "notable")(name, source, text);
   }
+}
+
+/** The effects that another number of replicas can have by itself. */
+export function scalingEffects(change: Scaling): readonly PlanEffect[] {
+  return [...spreadEffects(change), ...togetherEffects(change)];
 }
 
 const scheduleOf = ({ Labels }: ServiceSpec): string => Labels?.[BACKUP_LABEL] ?? "";
@@ -350,8 +358,7 @@ export function effectsOf(change: Change): readonly PlanEffect[] {
   const all = { ...change, staying: [...change.staying, ...(change.unselected ?? [])] };
   const finders = [
     dataEffects,
-    spreadEffects,
-    togetherEffects,
+    scalingEffects,
     imageEffects,
     backupEffects,
     siteEffects,

@@ -15,6 +15,7 @@ import { withCreatedPaths } from "./created-paths.ts";
 import { withRestartedDependents } from "./dependents.ts";
 import { laggingSpecs, originsIn, revisionOf } from "./deployed.ts";
 import { applyEdit } from "./edit.ts";
+import { scalingEffects } from "./effects.ts";
 import { needsVolumes, type Facts, type Warn } from "./facts.ts";
 import { keptAccessWarnings, withDeployedAccess } from "./file-access.ts";
 import { findVersions } from "./file-versions.ts";
@@ -230,13 +231,19 @@ export function prepare(
   const others = snapshot.Services.filter((one) => !wanted.has(serviceName(one)));
   const sidecars = new Set(findAbsorbed(others, project.services).map(({ service }) => service));
   const unnamed = others.filter((one) => !sidecars.has(one));
-  const all = [...notRecreated(deployment, snapshot), ...services];
+  const kept = notRecreated(deployment, snapshot);
+  const scaling = scalingEffects({
+    live,
+    wanted: kept.map(({ spec }) => spec),
+    renames: new Map(),
+  });
+  const all = [...kept, ...services];
   // Services that stay as they are have all the objects that they need.
   const needsObjects = !deployment.noRecreate || services.length > 0;
   return {
     stack: needsObjects ? stack : { ...stack, networks: [], secrets: [], configs: [] },
     snapshot,
-    plan: { ...plan, effects: [...plan.effects, ...overwritten] },
+    plan: { ...plan, effects: [...plan.effects, ...scaling, ...overwritten] },
     versions: adapted.versions,
     services: deployment.noRecreate ? inOrder(all, ({ spec }) => spec) : services,
     leftOver: unnamed.filter((one) => !plan.pruned.has(serviceName(one))),
