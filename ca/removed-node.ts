@@ -1,3 +1,4 @@
+import { NOT_A_MEMBER } from "../contract/unknown-node.ts";
 import { isSwarmError, SwarmError } from "../lib/errors.ts";
 
 /** The next step for a node that cannot prove its identity. Its swarmd is running. */
@@ -17,4 +18,17 @@ export function removedNodeError(nodeId: string): SwarmError {
 
 export function isRemovedNodeError(error: unknown): boolean {
   return isSwarmError(error, "unauthenticated") && error.details[REMOVED] !== undefined;
+}
+
+/** Key of `details` for a node of which the leader has no record. */
+const UNKNOWN = "unknown-node";
+
+/** For a node with a valid certificate. Its tasks go on, because the restore of a later state may bring its record back. */
+export function unknownNodeError(nodeId: string): SwarmError {
+  const text = `node ${nodeId} ${NOT_A_MEMBER}, whose state may have been restored from before it joined. ${REJOIN}`;
+  return new SwarmError("not-found", text, { details: { [UNKNOWN]: nodeId } });
+}
+
+export function isUnknownNodeError(error: unknown): boolean {
+  return isSwarmError(error, "not-found") && error.details[UNKNOWN] !== undefined;
 }

@@ -1,7 +1,7 @@
 /** The scheduled backups of the swarm's state (docs/backup.md). */
 import { createHash } from "node:crypto";
 import { mkdir, readdir, rm, stat, statfs } from "node:fs/promises";
-import { join } from "node:path";
+import { basename, join } from "node:path";
 import type { SwarmNode } from "../api/swarm-node.ts";
 import type { BackupSummary } from "../contract/backup-summary.ts";
 import { DEFAULTS } from "../contract/defaults.ts";
@@ -10,7 +10,7 @@ import { unlockKeyText } from "../contract/unlock-key.ts";
 import { onAbort } from "../lib/abort.ts";
 import { AutoResetEvent } from "../lib/auto-reset-event.ts";
 import type { BaseModules } from "../lib/base-modules.ts";
-import { lookIn } from "../lib/clock.ts";
+import { lookIn, sleep } from "../lib/clock.ts";
 import { onErrno } from "../lib/errno.ts";
 import { isSwarmError, messageOf, SwarmError } from "../lib/errors.ts";
 import { writeProved } from "../lib/proved-file.ts";
@@ -64,6 +64,12 @@ function parseName(clusterId: string, name: string): BackupFile | undefined {
   if (of !== clusterId) return undefined;
   const atMs = Date.parse(`${year}-${month}-${day}T${hour}:${minute}:${second}Z`);
   return { name, atMs, keyTag: tag };
+}
+
+/** When the backup at `path` was made; undefined if its name does not tell. */
+export function madeAtMsOf(path: string): number | undefined {
+  const name = basename(path);
+  return parseName(NAME.exec(name)?.[1] ?? "", name)?.atMs;
 }
 
 export interface BackupPlan {
@@ -183,6 +189,20 @@ export class BackupSchedule {
   /** Applies changed settings now, instead of at the next look at the clock. */
   wake(): void {
     this.#wakeup.set();
+  }
+
+  /** Makes a default backup at once, unless those are switched off, wait, or are replaced by a --backup-dir. */
+  async backUpNow(signal: AbortSignal): Promise<void> {
+    const { clock } = this.#modules;
+    const settings = this.#modules.settings();
+    if (!settings || settings.isOff || settings.isWaiting || this.#places.chosen) return;
+    await mkdir(this.#dir, { recursive: true, mode: 0o700 });
+    const { newest } = planBackups(await namesIn(this.#dir), settings, this.#rule, clock.now());
+    // Names have whole seconds, and no backup replaces another.
+    const takenMs = (newest?.atMs ?? 0) + 1_000 - clock.now();
+    if (takenMs > 0) await sleep(clock, takenMs, signal);
+    await this.#mustHaveRoom(newest);
+    await this.#make(settings, signal);
   }
 
   /** Runs until `signal` aborts. A failed backup is logged, counted and retried. */

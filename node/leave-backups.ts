@@ -1,16 +1,22 @@
 import { dirname } from "node:path";
+import { abortable } from "../lib/abort.ts";
+import { humanDuration } from "../lib/ago.ts";
 import { namesText } from "../lib/counted.ts";
 import { deadline } from "../lib/deadline.ts";
-import { isSwarmError } from "../lib/errors.ts";
+import { isSwarmError, messageOf } from "../lib/errors.ts";
 import type { ProvedFileModules } from "../lib/proved-file.ts";
 import { shellWord } from "../lib/words.ts";
 import { setOf } from "../model/backup-sets.ts";
 import { ReachBrokerService } from "../proto/generated.ts";
 import { BackupFiles, type BackupFilesOptions } from "../worker/data/backup-files.ts";
-import type { Member } from "./member.ts";
+import { madeAtMsOf } from "./backup-schedule.ts";
+import type { Member, MemberModules } from "./member.ts";
 
 /** Deleting sets of many files takes a while, but a node must be able to leave a swarm that does not answer. */
 const RELEASE_WAIT_MS = 120_000;
+
+/** A node must be able to leave even if its disk hangs. */
+const LAST_BACKUP_WAIT_MS = 30_000;
 
 /** Has the leader delete this node's sets of other nodes' volumes that the swarm has elsewhere, and returns a warning if any stay. */
 export async function leaveBackups(
@@ -45,11 +51,32 @@ export async function leaveBackups(
   ];
 }
 
+/** Backs up the state of a manager that no other one goes on from. A failure does not keep it from leaving. */
+export async function backUpLastState(
+  { manager }: Member,
+  { backUpState, clock, log }: MemberModules,
+  signal: AbortSignal,
+): Promise<void> {
+  if (!manager || !backUpState) return;
+  const { id, members } = manager.raft.status();
+  if (members.some((one) => one.id !== id && one.reachable)) return;
+  using limit = deadline(clock, LAST_BACKUP_WAIT_MS, signal);
+  try {
+    await abortable(backUpState(limit.signal), limit.signal);
+  } catch (error) {
+    signal.throwIfAborted();
+    log.warn({ reason: messageOf(error) }, "could not back up the state before leaving");
+  }
+}
+
 /** Says where the backups of the state are that a leaving manager has kept. */
-export function keptStateNotice(paths: readonly string[]): readonly string[] {
+export function keptStateNotice(paths: readonly string[], nowMs: number): readonly string[] {
   const newest = paths.toSorted().at(-1);
   if (newest === undefined) return [];
+  const atMs = madeAtMsOf(newest);
+  const age =
+    atMs === undefined ? "of unknown age" : `${humanDuration(nowMs - atMs).toLowerCase()} old`;
   return [
-    `The backups of the swarm's state stay in ${dirname(newest)}, because they may be its only ones. They contain its secrets, so delete them once you no longer need them. To bring the swarm back: swarm backup state restore ${shellWord(newest)}`,
+    `The backups of the swarm's state stay in ${dirname(newest)}, because they may be its only ones. They contain its secrets, so delete them once you no longer need them. The newest is ${age}. To bring the swarm back as it was then: swarm backup state restore ${shellWord(newest)}`,
   ];
 }

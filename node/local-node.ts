@@ -47,7 +47,7 @@ import { isLocked, Membership } from "./membership.ts";
 import { lostAddresses } from "./own-addresses.ts";
 import { mayStepDown, planRecovery } from "./recovery-plan.ts";
 import type { SavedMembership } from "./state-dir.ts";
-import { keptStateNotice, leaveBackups } from "./leave-backups.ts";
+import { backUpLastState, keptStateNotice, leaveBackups } from "./leave-backups.ts";
 import { DOCKER_TEXTS } from "../model/docker-texts.ts";
 
 /**
@@ -323,11 +323,12 @@ export class LocalNode implements SwarmNode {
     await abortable(Promise.all([this.#resuming, this.#membership.evicting]), asker);
     const member = this.member;
     return this.#membership.begin(asker, async (signal) => {
-      const { state, log, options } = this.#modules;
+      const { state, log, options, clock } = this.#modules;
       const own = { stateDir: state.path, chosenDir: options.backups?.dir };
-      // A forced leave waits for nothing, not even for a backup disk.
+      // A forced leave waits neither for the leader nor for a backup disk.
       const warnings =
         member && !force ? await leaveBackups(member, own, this.#modules, signal) : [];
+      if (member) await backUpLastState(member, this.#modules, signal);
       try {
         await state.markLeaving();
       } catch (error) {
@@ -338,7 +339,7 @@ export class LocalNode implements SwarmNode {
       this.#membership.dropMember();
       // A membership that was never resumed, for example a locked one, may have left tasks as well.
       const kept = await this.#membership.forget(member ? undefined : await state.load(), signal);
-      return [...warnings, ...keptStateNotice(kept)];
+      return [...warnings, ...keptStateNotice(kept, clock.now())];
     });
   }
 

@@ -53,6 +53,8 @@ export interface MemberModules extends WorkerHalfModules {
   /** Called when the node has heard from the leader, or has become a manager. */
   readonly onNews?: () => void;
   readonly stateBackup?: ManagerRoleModules["stateBackup"];
+  /** Makes a default backup of the state, if those are on. */
+  readonly backUpState?: (signal: AbortSignal) => Promise<void>;
   /** Called when the key that locks this manager's files has changed. */
   readonly onNewUnlockKey?: () => void;
 }
@@ -180,7 +182,7 @@ export class Member {
 
   /** Why the managers no longer know this node; empty while it is a member. */
   get trouble(): string {
-    return this.#renewal.trouble;
+    return this.#renewal.trouble || (this.worker?.refusal ?? "");
   }
 
   /** Resolves when the node has registered with the leader for the first time. */

@@ -198,6 +198,7 @@ export class Swarmd {
           accessPort: async () => accessPort?.sync() ?? null,
           proveBackup,
           stateBackup: () => schedule?.schedule.report() ?? null,
+          backUpState: async (signal) => schedule?.schedule.backUpNow(signal),
           onNewUnlockKey: () => schedule?.schedule.wake(),
           onNews: () => opened?.followEvents(),
         },

@@ -1,9 +1,10 @@
+import { isUnknownNodeError } from "../ca/removed-node.ts";
 import { mkdirSync } from "node:fs";
 import { join } from "node:path";
 import { abortable, linked, onAbort } from "../lib/abort.ts";
 import type { BaseModules } from "../lib/base-modules.ts";
 import { PRIVATE_MOUNTS_EFFECT, PRIVATE_MOUNTS_REMEDY } from "../contract/engine-mounts.ts";
-import { unavailable } from "../lib/errors.ts";
+import { messageOf, unavailable } from "../lib/errors.ts";
 import { Scope } from "../lib/scope.ts";
 import type { Tracer } from "../lib/tracer.ts";
 import { VERSION_LABEL } from "../contract/api/extensions.ts";
@@ -132,6 +133,7 @@ export class Worker {
   #cdiTold = "";
   /** Monotonic time at which the session was lost; undefined while there is one, and before the first attempt. */
   #disconnectedAtMs: number | undefined;
+  #refusal = "";
 
   constructor(
     options: WorkerOptions,
@@ -156,6 +158,11 @@ export class Worker {
   /** Whether the leader has rejected this machine because another machine has the same node identity. */
   get isClone(): boolean {
     return this.#cloneMark.isSet;
+  }
+
+  /** What a leader that does not know this node has answered; empty once the node is registered. */
+  get refusal(): string {
+    return this.#refusal;
   }
 
   get disconnectedMs(): number {
@@ -211,14 +218,16 @@ export class Worker {
     const sessions = {
       onSession: (message: SessionMessage): void => {
         this.#disconnectedAtMs = undefined;
+        this.#refusal = "";
         announcement.observe(message);
         this.#binds?.ask(message.bindSources);
         this.#modules.onSession(message);
       },
-      onSessionEnd: (): void => {
+      onSessionEnd: (error: unknown): void => {
+        if (isUnknownNodeError(error)) this.#refusal = messageOf(error);
         this.#disconnectedAtMs ??= this.#modules.clock.monotonic();
         announcement.sessionEnded();
-        this.#modules.onSessionEnd?.();
+        this.#modules.onSessionEnd?.(error);
       },
       onClock: (found: readonly Observation[]): void => this.conditions.observe("clock", found),
       cloneMark: this.#cloneMark,

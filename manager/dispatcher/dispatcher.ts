@@ -1,3 +1,4 @@
+import { unknownNodeError } from "../../ca/removed-node.ts";
 import { isDeepStrictEqual } from "node:util";
 import { askedPaths, bindSourcesOf } from "../../model/data/bind-sources.ts";
 import { trustedRoots } from "../../ca/rotation.ts";
@@ -241,8 +242,7 @@ export class Dispatcher implements DispatcherApi {
         if (await this.#sessions.provesAlive(nodeId, call.signal)) throw this.#refusal(call);
     }
     if (this.#stopped) throw new SwarmError("not-leader", "this manager is no longer the leader");
-    if (!store.view.node.get(nodeId))
-      throw new SwarmError("not-found", `node ${nodeId} is not a member of this swarm`);
+    if (!store.view.node.get(nodeId)) throw unknownNodeError(nodeId);
     if (request.claim?.isClone) {
       this.#clones.note(nodeId, addr);
       throw this.#refusal(call);

@@ -1,4 +1,5 @@
 /** Checks of the node that is asked, and of the managers' disks. */
+import { NOT_A_MEMBER } from "../../contract/unknown-node.ts";
 import { localVolumes } from "../../contract/views/volumes.ts";
 import { dataToolsText } from "../../contract/data-tools.ts";
 import { installAdvice } from "../../contract/host-advice.ts";
@@ -44,10 +45,17 @@ const aboutSelf = (facts: Facts): Subject => aboutNode(facts, facts.swarm.NodeID
 const DISCONNECTED_NS_MIN = 10e9;
 
 function disconnected(facts: Facts, forNs: number): KnownFinding {
+  const common = { Code: "node-disconnected", Level: "broken", Subject: aboutSelf(facts) } as const;
+  if (facts.swarm.Error?.includes(NOT_A_MEMBER))
+    return {
+      ...common,
+      Cause: "the swarm does not know this node",
+      Evidence:
+        "its state may have been restored from before this node joined. The node's tasks keep running, but are not managed. Leaving stops them, and keeps their volumes",
+      Next: 'swarm leave --force, then join again as "swarm join-token worker" on a manager says',
+    };
   return {
-    Code: "node-disconnected",
-    Level: "broken",
-    Subject: aboutSelf(facts),
+    ...common,
     Cause: "this node has no connection to a leader",
     Evidence: `for ${Math.round(forNs / 1e9)} s. Its tasks keep running, but are not managed`,
     Next: "on a manager: swarm doctor",

@@ -76,20 +76,27 @@ describe("the default backups of a new swarm", function () {
 
   it("stay encrypted on the last manager when it leaves, also through a new swarm", async () => {
     const before = fs.readFileSync(await onlyBackupOn("m1", /\.key-\w+\.backup$/));
+    await swarm("network create -d overlay later");
     const { code, err } = await cluster.node("m1").swarm("leave", "--force");
-    const [kept = "", ...others] = formerOn("m1");
-    assert.deepEqual([code, err.includes(kept), others, backupsOn("m1")], [0, true, [], []]);
+    const [kept = "", fresh = "", ...others] = formerOn("m1").toSorted();
+    assert.deepEqual([code, others, backupsOn("m1")], [0, [], []]);
+    assert.ok(err.endsWith(`restore ${fresh}\n`), err);
+    assert.match(err, /The newest is .* seconds? old/);
     assert.equal(fs.statSync(path.dirname(kept)).mode & 0o777, 0o700);
     await cluster.init(cluster.node("m1"));
     await onlyBackupOn("m1", /Z\.backup$/);
     assert.deepEqual(fs.readFileSync(kept), before);
+    await swarm("update --backup-schedule off");
     await swarm("leave --force");
-    assert.equal(formerOn("m1").length, 2);
+    assert.equal(formerOn("m1").length, 3);
   });
 
   it("restore the swarm, and are gone once their machine is its worker", async () => {
-    const kept = formerOn("m1").find((file) => file.includes(".key-")) ?? "";
-    const other = formerOn("m1").filter((file) => file !== kept);
+    const kept =
+      formerOn("m1")
+        .toSorted()
+        .findLast((file) => file.includes(".key-")) ?? "";
+    const other = formerOn("m1").filter((file) => !file.includes(".key-"));
     const flags = [
       "--passphrase-file",
       path.join(cluster.root, "key"),
@@ -103,8 +110,9 @@ describe("the default backups of a new swarm", function () {
       .swarm("backup", "state", "restore", ...flags, kept);
     assert.equal(code, 0, err);
     await cluster.meet(cluster.node("w1"));
+    assert.match((await cluster.node("w1").swarm("network", "ls")).out, /later/);
     await cluster.join(cluster.node("m1"), "Worker");
-    await until("m1 has lost it", async () => !fs.existsSync(kept));
+    await until("m1 has lost them", async () => formerOn("m1").length === other.length);
     assert.deepEqual(formerOn("m1"), other);
   });
 });

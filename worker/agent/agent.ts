@@ -25,7 +25,7 @@ export interface AgentModules extends Omit<SessionModules, "onMessage" | "onSpre
   /** Called for every session message: managers, the node's object, keys, trusted roots. */
   readonly onSession: (message: SessionMessage) => void;
   /** Called when a session has ended. @default none */
-  readonly onSessionEnd?: () => void;
+  readonly onSessionEnd?: (error: unknown) => void;
   /** Registers a listener for a new certificate of the node; returns the unsubscriber. */
   readonly onTlsUpdate: (listener: () => void) => () => void;
   /** @default a refusal as a clone is not remembered */
@@ -120,7 +120,7 @@ class Agent {
     const error = await this.#serve(addr, claim, turn.signal);
     const servedMs = this.#registeredAt === null ? 0 : clock.monotonic() - this.#registeredAt;
     this.#registeredAt = null;
-    this.#modules.onSessionEnd?.();
+    this.#modules.onSessionEnd?.(error);
     signal.throwIfAborted();
     if (!isSwarmError(error) || isRemovedNodeError(error)) throw error;
     if (await yieldIfClone(error, this.#modules)) {

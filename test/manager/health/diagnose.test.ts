@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { unknownNodeError } from "../../../ca/removed-node.ts";
 import { WITHDRAWAL_LOOP } from "../../../contract/api/finding-codes.ts";
 import type { Manager } from "../../../contract/api/skep-types.ts";
 import type { Node } from "../../../contract/api/types.ts";
@@ -326,6 +327,16 @@ describe("the checks of nodes and managers", () => {
         host: { ...WELL.host!, Disconnected },
       }).Findings.map(({ Code }) => Code);
     assert.deepEqual([worker(3e9), worker(11e9)], [[], ["node-disconnected"]]);
+  });
+
+  it("tell a worker that the swarm does not know to leave and join again", () => {
+    const [finding] = diagnose({
+      ...WELL,
+      swarm: { ...WELL.swarm, ControlAvailable: false, Error: unknownNodeError("w1").message },
+      host: { ...WELL.host!, Disconnected: 11e9 },
+    }).Findings;
+    assert.equal(finding?.Cause, "the swarm does not know this node");
+    assertMentions(finding.Next, "swarm leave --force", "swarm join-token worker");
   });
 
   it("report a manager that lags, has another version, or is reachable on one port only", () => {

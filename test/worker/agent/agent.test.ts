@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { unknownNodeError } from "../../../ca/removed-node.ts";
 import { cancelled } from "../../../lib/abort.ts";
 import { systemClock, type Clock } from "../../../lib/clock.ts";
 import { SwarmError } from "../../../lib/errors.ts";
@@ -42,6 +43,7 @@ async function startAgent(modules: Partial<Modules> & Pick<Modules, "connect">) 
   const scope = new Scope(new AbortController().signal);
   scope.run((signal) => worker.run(signal));
   return {
+    worker,
     async [Symbol.asyncDispose]() {
       await scope.close(cancelled("test over"));
       await worker.close();
@@ -71,6 +73,23 @@ describe("an agent", () => {
     leader.refuse = () => null;
     for (const listener of listeners) listener();
     await eventually("it is registered", () => leader.sessions === 1);
+  });
+
+  it("says that the leader does not know its node, until it is registered", async () => {
+    const leader = new FakeDispatcher();
+    leader.refuse = () => unknownNodeError("node1");
+    const listeners = new Set<() => void>();
+    await using agent = await startAgent({
+      connect: (addr) => leader.connect(addr),
+      onTlsUpdate: (listener) => {
+        listeners.add(listener);
+        return () => listeners.delete(listener);
+      },
+    });
+    await eventually("it is refused", () => agent.worker.refusal.includes("swarm leave --force"));
+    leader.refuse = () => null;
+    for (const endWait of listeners) endWait();
+    await eventually("it is registered", () => agent.worker.refusal === "");
   });
 
   it("logs why a session has ended once for each cause, and again after it was registered", async () => {
