@@ -147,8 +147,11 @@ export function projectText(status: Status, style: Style): string {
       ["URLs:", namesText(addressesOf(one), max)],
       ["Release:", one.Release ? releaseText(one, style.nowMs) : ""],
       ["Last backup:", lastBackupText(one.Backup, style.nowMs)],
-      ["Earlier ones:", one.Backup.MayHaveEarlier ? "see swarm backup ls" : ""],
-      ["Not saved:", namesText(one.Backup.Unsaved, max)],
+      ["Existing sets:", one.Backup.MayHaveEarlier ? "see swarm backup ls" : ""],
+      [
+        one.Backup.MayHaveEarlier ? "Maybe not saved:" : "Not saved:",
+        namesText(one.Backup.Unsaved, max),
+      ],
     ];
     const services = tableOf(
       one.Services,

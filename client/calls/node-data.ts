@@ -12,6 +12,8 @@ const NAMED_MAX = 20;
 export interface NodeData {
   /** The copies whose data may be nowhere else, those that services need first. */
   readonly copies: readonly NodeVolume[];
+  /** The ID of the node that takes over the other copies, because the machine has joined again as that. */
+  readonly rejoinedAs?: string | undefined;
   /** Why they are not known; empty if they are. */
   readonly failure: string;
 }
@@ -43,7 +45,8 @@ export async function readNodeData(api: Requests, node: string): Promise<NodeDat
     const copies = Volumes.filter(
       (one) => !one.RejoinedAs && (one.IsProtected || isLatest(one) || isSetAside(one)),
     ).toSorted((a, b) => Number(b.IsProtected ?? false) - Number(a.IsProtected ?? false));
-    return { copies, failure: SkippedNodes[0]?.Reason ?? "" };
+    const rejoinedAs = Volumes.find(({ RejoinedAs }) => RejoinedAs)?.RejoinedAs;
+    return { copies, rejoinedAs, failure: SkippedNodes[0]?.Reason ?? "" };
   } catch (error) {
     return { copies: [], failure: messageOf(error) };
   }

@@ -110,7 +110,7 @@ export function lastBackups(
 /** `3 hours ago, off-site`, `none`, `not needed`. */
 export function lastBackupText(backup: LastBackup, nowMs: number): string {
   const { State, At, IsOffsite, MayHaveEarlier, FirstDueAt } = backup;
-  if (MayHaveEarlier) return "none since redeployed";
+  if (MayHaveEarlier) return "none recorded";
   const firstInMs = Date.parse(FirstDueAt ?? "") - nowMs;
   if (firstInMs > 0) return `none yet, first in ${humanDuration(firstInMs).toLowerCase()}`;
   if (At === undefined) return State.replace("-", " ");

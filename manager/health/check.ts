@@ -33,3 +33,6 @@ export function aboutService(service: Service): Subject {
 export function on(facts: Facts, { ID, Name }: Subject, command: string): string {
   return ID === facts.swarm.NodeID && !facts.isReadElsewhere ? command : `on ${Name}: ${command}`;
 }
+
+/** The next step where each copy has data that the other lacks. Either choice gives data up, so choices stand only in the evidence. */
+export const COMPARE_COPIES = "swarm volume ls -o wide";

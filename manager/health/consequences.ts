@@ -120,12 +120,16 @@ export function foldConsequences(findings: readonly Finding[], facts: Facts): re
     const optOut = (facts.services ?? [])
       .filter(({ ID }) => effects.some(({ Subject }) => Subject.ID === ID))
       .flatMap(({ ServiceStatus }) => ServiceStatus?.Waits?.[0]?.Alternatives ?? [])
-      .some((text) => text.includes(OPT_OUT));
+      .filter((text) => text.includes(OPT_OUT));
+    // The leader names an eviction only while that would end a wait.
+    const grace = optOut.some((text) => text.includes("swarm node evict"))
+      ? `, and the swarm's --reboot-grace is over. If the machine is off, "swarm node evict" ends that period`
+      : "";
     const evidence = [
       root.Evidence.replace(/\.$/, ""),
       results.length > 0 && `As a result, ${[...results.slice(0, NAMED_MAX), ...more].join("; ")}`,
-      optOut &&
-        `A service with disposable data stops waiting once it has the label ${OPT_OUT}, and its grace period (after a shutdown, --reboot-grace) is over. If the machine is off, "swarm node evict" ends that period`,
+      optOut.length > 0 &&
+        `A service with disposable data stops waiting once it has the label ${OPT_OUT}${grace}`,
       atRisk.length > 0 && `Requests to ${urlsText(atRisk)} may fail, for lack of a dependency`,
     ];
     const needing = atRisk.map(({ URL: url, ServiceID: ID, ServiceName: Name }) => ({

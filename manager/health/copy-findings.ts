@@ -12,7 +12,7 @@ import { databaseFilesOf } from "../../contract/database.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { formatBytes } from "../../lib/units.ts";
 import { shellWord } from "../../lib/words.ts";
-import { aboutService, CLUSTER } from "./check.ts";
+import { aboutService, CLUSTER, COMPARE_COPIES } from "./check.ts";
 import type { Facts } from "./facts.ts";
 import { isImageVolume } from "../../contract/image-volume.ts";
 import { leftImageVolume } from "./image-volume-findings.ts";
@@ -79,7 +79,7 @@ function left(
       Evidence:
         `it uses the one on ${describe(now, facts.nowMs)}; there is also data on ${describeAll(copies, facts.nowMs)}. ` +
         `If its present data is right, this gives the rest up: ${choose(now)}`,
-      Next: "swarm volume ls -o wide",
+      Next: COMPARE_COPIES,
     };
   if (isImageVolume(old.Name)) return leftImageVolume(old, user, now, facts);
   if (now && copies.every(({ DataID }) => DataID === now.DataID))
@@ -89,19 +89,18 @@ function left(
       Evidence:
         `what it wrote after that backup is only on ${describeAll(copies, facts.nowMs)}. ` +
         `If that node is back, this returns to its data: ${choose(old)}. This gives that data up: ${choose(now)}`,
-      // Once the node is back, each copy has rows that the other lacks, and only the user knows which matter.
-      Next: facts.nodes?.some(({ ID, Status }) => ID === old.NodeID && Status.State === "ready")
-        ? "swarm volume ls -o wide"
-        : choose(now),
+      Next: COMPARE_COPIES,
     };
-  const accept = now ? ` To keep the new data instead: ${choose(now)}` : "";
+  const ways = now
+    ? ` To go back to that, and give up what it has written since: ${wayBack(old, facts)}. To keep the new data instead: ${choose(now)}`
+    : "";
   return {
     Code: "volumes-left-behind",
     Cause: `${userName(user)} left local volume ${old.Name} behind`,
     Evidence:
       `it went on without that data${now ? `, on ${describe(now, facts.nowMs)}` : ""}; ` +
-      `the earlier data is on ${describeAll(copies, facts.nowMs)}.${accept}`,
-    Next: wayBack(old, facts),
+      `the earlier data is on ${describeAll(copies, facts.nowMs)}.${ways}`,
+    Next: now ? COMPARE_COPIES : wayBack(old, facts),
   };
 }
 
@@ -147,7 +146,7 @@ function gone(copy: NodeVolume, user: User, all: readonly NodeVolume[], facts: F
     Next:
       isImageVolume(copy.Name) &&
       !facts.services?.some((one) => serviceName(one) === user.Service && isBackedUp(one))
-        ? `swarm volume choose ${name} --node NODE --empty`
+        ? "swarm join-token worker"
         : `swarm backup recover ${node}`,
   };
 }
@@ -196,6 +195,16 @@ function divided(copies: readonly NodeVolume[], service: string, facts: Facts): 
   };
 }
 
+/** The replicas that have left the copy. One that was scaled away counts only if no earlier one of its service stands for it. */
+function leaversOf({ Users }: NodeVolume, { services = [] }: Facts): readonly User[] {
+  const all = Users.filter(({ HasLeft }) => HasLeft);
+  return all.filter(({ Service, Slot }) => {
+    const { Mode } = services.find((one) => serviceName(one) === Service)?.Spec ?? {};
+    const isAway = Slot > (Mode?.Replicated?.Replicas ?? Infinity);
+    return !isAway || !all.some((one) => one.Service === Service && one.Slot < Slot);
+  });
+}
+
 /** The findings about the copies of one volume, each with the name of its service; empty if none is known. */
 function findingsOf(
   all: readonly NodeVolume[],
@@ -207,7 +216,7 @@ function findingsOf(
   for (const copy of [...having("deleted"), ...having("node-removed")])
     for (const user of copy.Users.slice(0, 1))
       found.push([user.Service, gone(copy, user, all, facts)]);
-  const leavers = having("left").flatMap(({ Users }) => Users.filter(({ HasLeft }) => HasLeft));
+  const leavers = having("left").flatMap((copy) => leaversOf(copy, facts));
   for (const [name, user] of new Map(leavers.map((one) => [userName(one), one]))) {
     const copies = having("left").filter(({ Users }) =>
       Users.some((one) => one.HasLeft && userName(one) === name),

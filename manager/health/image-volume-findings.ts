@@ -3,6 +3,7 @@ import { userName } from "../../contract/views/inventory.ts";
 import type { NodeVolume } from "../../contract/api/data-types.ts";
 import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import { shellWord } from "../../lib/words.ts";
+import { COMPARE_COPIES } from "./check.ts";
 import type { Facts } from "./facts.ts";
 
 function nodeOf({ Node, NodeID }: NodeVolume): string {
@@ -38,20 +39,14 @@ export function leftImageVolume(
       Evidence:
         `it no longer mounts that volume, whose files are on node ${there}. Unless you have copied them to another volume already, back them up, then run swarm backup volume restore --stop --overwrite VOLUME files.tar. ` +
         `To delete them: ${command("volume rm --force", old)}`,
-      Next: host
-        ? after(`${command("backup volume save", old)} files.tar`)
-        : "swarm volume ls -o wide",
+      Next: host ? after(`${command("backup volume save", old)} files.tar`) : COMPARE_COPIES,
     };
   const accept = command("volume choose", now);
   const lacks = `it uses the copy on node ${nodeOf(now)}, which may be older, and lacks what it wrote on node ${there}`;
-  return host
-    ? {
-        Code,
-        Cause,
-        Evidence:
-          `${lacks}. To go on without that: ${accept}. Going back to node ${there} gives up what it has written since, ` +
-          `so save that first: ${command("backup volume save", now)} files.tar`,
-        Next: after(command("volume choose", old)),
-      }
-    : { Code, Cause, Evidence: `${lacks}. That node was removed`, Next: accept };
+  const rest = host
+    ? `Going back to node ${there} gives up what it has written since, so save that first: ${command("backup volume save", now)} files.tar. ` +
+      `To go back: ${after(command("volume choose", old))}`
+    : `Node ${there} was removed`;
+  const Evidence = `${lacks}. To go on without that: ${accept}. ${rest}`;
+  return { Code, Cause, Evidence, Next: COMPARE_COPIES };
 }

@@ -56,8 +56,8 @@ function leftDirectory(
     Level: "warning",
     Subject: aboutService(service),
     Cause: `${replica} runs on ${here}, and has left a directory behind`,
-    Evidence: `${leftDirectoriesText(task)}. To go on without it: ${choose(here)}. If all nodes see the same files there, set the label skep.volume=shared`,
-    Next: choose(directoriesLeftOn(task)[0] ?? ""),
+    Evidence: `${leftDirectoriesText(task)}. To go back to it, and give up what the replica has written since: ${choose(directoriesLeftOn(task)[0] ?? "")}. To go on without it: ${choose(here)}. If all nodes see the same files there, set the label skep.volume=shared`,
+    Next: `swarm service ps ${shellWord(serviceName(service))}`,
     TaskID: task.ID,
   };
 }

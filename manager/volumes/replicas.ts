@@ -195,7 +195,9 @@ export async function untilRunsAgain(
       `${subject} has its data on node ${node}, but ${why}. Next: swarm service ps ${task.serviceAnnotations?.name}`,
     );
   const service = store.view.service.get(task.serviceId);
-  if (service && !service.spec?.stopped && replicasOf(service) > 0)
+  // A replica that was scaled away keeps its claim on the data, and does not start.
+  const count = service && !service.spec?.stopped ? replicasOf(service) : 0;
+  if (count > 0 && (task.slot <= count || tasksInSlot(store.view, task).some(isWanted)))
     client.report({ step: "start", subject, node });
   using limit = deadline(clock, START_WAIT_MS, client.signal, failure("does not run yet"));
   const runs = (view: StoreView): boolean | undefined => {

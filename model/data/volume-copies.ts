@@ -10,7 +10,7 @@ import {
 } from "../../proto/generated.ts";
 import { nodeScopeOf, replicaOf, possibleSources, volumeAt } from "./volume-mounts.ts";
 import { isImageVolume, ownerInName, replicaInName } from "../../contract/image-volume.ts";
-import { isLost } from "../task-state.ts";
+import { isLost, isSilent } from "../task-state.ts";
 import { storageOf } from "./task-storage.ts";
 import { imageOwnerOf, imageReplicaOf, isAtDisposablePath } from "./image-volumes.ts";
 
@@ -159,10 +159,12 @@ export function sameVolumesAs(copy: VolumeCopy, lookup: VolumeLookup): readonly 
     .filter((one) => one.instanceId === instanceId && one.nodeId !== nodeId);
 }
 
-/** The record of the same volume on a node that is not lost, if the copy's own node is. */
+/** The record of the same volume on a node that is not lost, if the copy's own node is. After a restore, that may be only silent for minutes. */
 export function laterSelf(copy: VolumeCopy, lookup: VolumeLookup): VolumeCopy | undefined {
-  if (!isLost(lookup.node(copy.nodeId))) return undefined;
-  return sameVolumesAs(copy, lookup).find(({ nodeId }) => !isLost(lookup.node(nodeId)));
+  const own = lookup.node(copy.nodeId);
+  if (!isSilent(own)) return undefined;
+  const isAway = isLost(own) ? isLost : isSilent;
+  return sameVolumesAs(copy, lookup).find(({ nodeId }) => !isAway(lookup.node(nodeId)));
 }
 
 export function lastUsed(copies: readonly VolumeCopy[]): VolumeCopy | undefined {

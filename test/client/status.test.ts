@@ -95,7 +95,7 @@ describe("the status of projects", () => {
       );
       return lastBackupText(Projects[0]!.Backup, NOW);
     };
-    assert.deepEqual([HOUR, 9 * HOUR].map(textAfter), ["none since redeployed", "none"]);
+    assert.deepEqual([HOUR, 9 * HOUR].map(textAfter), ["none recorded", "none"]);
   });
 
   it("reports a site that is down or failing, although its tasks run", () => {

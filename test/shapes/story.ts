@@ -170,8 +170,8 @@ export class Project {
     return parts.flatMap(({ volumes }) => volumes.map(nodeVolumeJson));
   }
 
-  async findings(): Promise<ReturnType<typeof diagnoseInFull>["Findings"]> {
-    const facts = {
+  async facts(): Promise<Facts> {
+    return {
       nowMs: this.cluster.nowMs,
       swarm: this.cluster.client().swarm,
       failures: {},
@@ -180,7 +180,10 @@ export class Project {
       tasks: await send(this.api, "GET /tasks", { query: {} }),
       volumes: await this.volumes({ troubled: true }),
     } as unknown as Facts;
-    return diagnoseInFull(facts).Findings;
+  }
+
+  async findings(): Promise<ReturnType<typeof diagnoseInFull>["Findings"]> {
+    return diagnoseInFull(await this.facts()).Findings;
   }
 
   /** The doctor's next steps, by the code of the finding. */

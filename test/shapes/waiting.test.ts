@@ -1,5 +1,6 @@
 /** What the commands say about replicas that wait for their data. Each advised command is run, and has to end the wait. */
 import assert from "node:assert/strict";
+import { foldConsequences } from "../../manager/health/consequences.ts";
 import { leaderSurvey } from "../../manager/health/notices/survey.ts";
 import { EMPTY_LEDGER, Tracker } from "../../manager/health/notices/tracker.ts";
 import type { Facts } from "../../manager/health/facts.ts";
@@ -9,10 +10,20 @@ import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { OPT_OUT } from "../../contract/lost-data.ts";
 import { hasReason } from "../../lib/errors.ts";
 import { splitWords } from "../../lib/words.ts";
-import { Departure } from "../../proto/generated.ts";
+import { Departure, NodeState } from "../../proto/generated.ts";
 import { assertMentions } from "../assert-error.ts";
 import { swarmCommand } from "./sim/swarm-command.ts";
-import { BACKUPS, DIRECTORY, plain, spread, story, times, VOLUME, type Project } from "./story.ts";
+import {
+  BACKUPS,
+  DIRECTORY,
+  plain,
+  service,
+  spread,
+  story,
+  times,
+  VOLUME,
+  type Project,
+} from "./story.ts";
 
 const test = (title: string, run: (project: Project) => Promise<void>): void =>
   story(title, run, "wait");
@@ -228,6 +239,50 @@ describe("a replica that waits for its data", function () {
     assertMentions(await swarm(project, "task why db"), "--reboot-grace", "swarm node evict w1");
     await swarm(project, "node evict --yes w1");
     assert.match((await project.starts()).join(), /^db@(?!w1)/);
+  });
+
+  test("is told of an eviction only while that would end its wait", async (project) => {
+    const { worker } = project.cluster.node("w1-0");
+    const evidence = async (): Promise<string> => {
+      await project.starts();
+      const findings = foldConsequences(await project.findings(), await project.facts());
+      return findings.find(({ Code }) => Code === "node-away")?.Evidence ?? "";
+    };
+    await project.begin(DB);
+    worker.stop(Departure.SHUTDOWN, () => worker.crash(true));
+    assertMentions(await evidence(), OPT_OUT, "swarm node evict");
+    await swarm(project, "node evict --yes w1");
+    assertMentions(await evidence(), OPT_OUT);
+    assert.doesNotMatch(await evidence(), /node evict/);
+  });
+
+  test("is not advised a backup when its machine has joined again after a restore", async (project) => {
+    const { cluster } = project;
+    const machine = cluster.node("w1-0");
+    await project.begin(plain("db", VOLUME, BACKUPS));
+    machine.worker.crash(true);
+    await cluster.goBack(cluster.saveState(), true, () => {});
+    await cluster.joinAgain(machine);
+    // After a restore, a node has minutes to report before it counts as down.
+    while (cluster.view.node.get("w1-0")?.status?.state !== NodeState.UNKNOWN)
+      await cluster.sleep(500);
+    const text = await swarm(project, "node rm --force w1-0");
+    assertMentions(text, "has joined again as node w1-again");
+    assert.doesNotMatch(text, /backup recover|cannot reach|will be down/);
+    await assertRunsWithData(project, /^w1-again/);
+  });
+
+  test("is the only one that a recovery names, after another was scaled away", async (project) => {
+    await project.begin(times(2, service("db", VOLUME, BACKUPS)));
+    await project.deploy(service("db", VOLUME, BACKUPS));
+    await project.starts();
+    await project.backUp("db");
+    await project.lose();
+    const text = await swarm(project, "backup recover w1");
+    const causes = (await project.findings()).map(({ Cause }) => Cause).join("\n");
+    assertMentions(text, "Starting db.1");
+    assertMentions(causes, "db.1 goes on from a backup");
+    assert.doesNotMatch(text + causes, /db\.2/);
   });
 
   test("is reported before the grace period of its node is over", async (project) => {

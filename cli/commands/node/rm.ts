@@ -87,12 +87,18 @@ async function lostSetNotes(api: Api, nodeId: string, isUp: boolean): Promise<re
 }
 
 /** Lists the data that was removed from the swarm with the node. */
-function dataNotice(node: string, { copies, failure }: NodeData): readonly string[] {
+function dataNotice(node: string, { copies, rejoinedAs, failure }: NodeData): readonly string[] {
   if (failure !== "")
     return [`Local volumes of node ${node} stay on its disk. They could not be listed: ${failure}`];
-  if (copies.length === 0) return [];
+  const rejoined = rejoinedAs
+    ? [
+        `Its machine has joined again as node ${rejoinedAs}, where the replicas go on with their data.`,
+      ]
+    : [];
+  if (copies.length === 0) return rejoined;
   const next = `Next: "swarm backup recover ${node}" restores them on other nodes from their backups. Keep the disk until you have checked the data.`;
   return [
+    ...rejoined,
     `These volumes stay on the disk of node ${node}, where the swarm cannot reach them:`,
     ...copyLines(copies).map((line) => `  ${line}`),
     ...(copies.some(({ IsProtected }) => IsProtected) ? [next] : []),

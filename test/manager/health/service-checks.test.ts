@@ -194,7 +194,8 @@ describe("the checks of services", () => {
     const tasks = [task("running", MINUTE, { Labels, Spec: { ContainerSpec: { Mounts } } })];
     const [[, evidence = "", next] = []] = told({ tasks });
     assertMentions(evidence, "/srv/my data", "node old");
-    assert.equal(next, "swarm volume choose '/srv/my data' --replica web.1 --node old");
+    assertMentions(evidence, "swarm volume choose '/srv/my data' --replica web.1 --node old");
+    assert.equal(next, "swarm service ps web");
   });
 
   it("report a task whose volume has other options than its service specifies", () => {

@@ -6,6 +6,8 @@ import { COMPOSE_LABEL, STACK_LABEL } from "../../../contract/api/labels.ts";
 import { fileVolumeName } from "../../../contract/file-volume.ts";
 import { drillSpec } from "../../../manager/backups/drill-spec.ts";
 import { planRecovery } from "../../../manager/backups/recover-plan.ts";
+import type { ControlModules } from "../../../manager/control/context.ts";
+import { forecastTasks } from "../../../manager/control/explain.ts";
 import { removeNode } from "../../../manager/control/node-removal.ts";
 import { replicaWaitsOf } from "../../../manager/control/replica-waits.ts";
 import { chooseVolume } from "../../../manager/volumes/choose.ts";
@@ -127,6 +129,16 @@ describe("a file that is mounted without :ro", () => {
     const facts = { nodes: [], nowMs: 0 } as unknown as Facts;
     return copyFindings(volumes.map(nodeVolumeJson), facts).map(({ Code }) => Code);
   }
+
+  it("is planned to stay on the node where it was changed", async () => {
+    await startAndWrite();
+    const { store } = cluster.harness;
+    const service = store.view.service.resolve("shop_web");
+    const task = { ...service.spec!.task!, forceUpdate: 1 };
+    const planned = { ...service, spec: { ...service.spec!, task }, specVersion: { index: 999 } };
+    const plan = await forecastTasks(cluster.modules as unknown as ControlModules, planned, signal);
+    assert.deepEqual([plan.replaced, plan.placements.map(({ nodeId }) => nodeId)], [1, ["node2"]]);
+  });
 
   it("holds nothing while no task has changed it", async () => {
     await start();

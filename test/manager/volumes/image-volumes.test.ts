@@ -277,9 +277,11 @@ describe("a volume that only the image declares", () => {
     await cluster.harness.setNodeState("node2", NodeState.DOWN);
     await pass();
     assert.equal(homeOf(), "node1");
-    assert.deepEqual(nextCommands(), [
-      `start node node2, then swarm volume choose ${VOLUME} --node node2`,
-    ]);
+    assert.deepEqual(nextCommands(), ["swarm volume ls -o wide"]);
+    assertMentions(
+      findings()[0]?.Evidence,
+      `To go back: start node node2, then swarm volume choose ${VOLUME} --node node2`,
+    );
     await choose("node1");
     assert.deepEqual(findings(), []);
   });
@@ -449,7 +451,10 @@ describe("a volume that only the image declares", () => {
       [["starts-empty", VOLUME]],
     );
     await drain("node2");
-    assert.deepEqual(nextCommands(), [`swarm volume choose ${VOLUME} --node node2`]);
+    assertMentions(
+      findings()[0]?.Evidence,
+      `To go back: swarm volume choose ${VOLUME} --node node2`,
+    );
     await choose("node2");
     assert.deepEqual([cluster.rows()[`node2/${VOLUME}`], findings()], ["shop_db,shop_db", []]);
   });

@@ -372,7 +372,8 @@ describe("the records of local volumes", () => {
         "data node3 left-behind -db.1 !left",
       ]);
       const [finding] = findings();
-      assert.equal(finding?.Next, "swarm volume choose data --node node3");
+      assert.equal(finding?.Next, "swarm volume ls -o wide");
+      assertMentions(finding.Evidence, "since: swarm volume choose data --node node3");
       assertMentions(finding.Evidence, "swarm volume choose data --node node2");
     });
 
@@ -538,14 +539,9 @@ describe("the records of local volumes", () => {
     assert.deepEqual(cluster.places("db"), ["node2"]);
     assert.deepEqual(
       findings("node3").map(({ Cause, Next }) => [Cause, Next]),
-      [
-        [
-          "db.1 goes on from a backup of local volume data",
-          "swarm volume choose data --node node2",
-        ],
-      ],
+      [["db.1 goes on from a backup of local volume data", "swarm volume ls -o wide"]],
     );
-    // With the node back, either choice gives rows up, so neither is advised.
+    // Either choice gives rows up, so neither is advised, also with the node back.
     assert.deepEqual(
       findings().map(({ Next }) => Next),
       ["swarm volume ls -o wide"],
