@@ -1,5 +1,6 @@
 import type { IncomingHttpHeaders } from "node:http";
 import { CLIENT_HEADER } from "../contract/api/extensions.ts";
+import { localUserName } from "../contract/local-user.ts";
 import type { Call, Caller } from "../proto/call.ts";
 import {
   ReadConsistency,
@@ -7,6 +8,7 @@ import {
   type LogsApi,
   type ReachApi,
 } from "../proto/generated.ts";
+import type { HeldServices } from "./access/held-services.ts";
 import type { Person } from "./access/person.ts";
 import type { ApiVersion } from "./api-version.ts";
 import type { EventLog } from "./event-log.ts";
@@ -31,6 +33,8 @@ export interface Received {
   /** Method and path, for the record of changes. */
   readonly verb: string;
   readonly person: Person;
+  /** Absent for a request that swarmd makes by itself. */
+  readonly held?: HeldServices | undefined;
 }
 
 /** What all requests of a server share. */
@@ -64,6 +68,7 @@ export class ApiRequest {
   readonly examiner: Examinations;
   readonly verb: string;
   readonly person: Person;
+  readonly held: Received["held"];
   readonly #signal: AbortSignal;
   #call: Call | undefined;
 
@@ -86,28 +91,33 @@ export class ApiRequest {
     this.#signal = signal;
     this.verb = received.verb.slice(0, VERB_CHARS_MAX);
     this.person = received.person;
+    this.held = received.held;
   }
 
   /** The request that would make one of this request's writes by itself, for the checks of its route. It has no query or body unless `fields` do. */
   part(id: string, fields: Partial<Received> = {}, modules = this.modules): ApiRequest {
-    const { version, headers, verb, person } = this;
+    const { version, headers, verb, person, held } = this;
     const own = { params: { id }, query: new URLSearchParams(), body: new JsonObject({}) };
-    const received = { version, headers, verb, person, ...own, ...fields };
+    const received = { version, headers, verb, person, held, ...own, ...fields };
     return new ApiRequest(received, modules, this, this.#signal);
   }
 
   get call(): Call {
     if (this.#call) return this.#call;
-    const { name, role, team } = this.person;
-    const who = { person: name, verb: this.verb, ...(role !== "admin" && { rank: role, team }) };
+    const { role, team } = this.person;
+    const who = {
+      person: this.client,
+      verb: this.verb,
+      ...(role !== "admin" && { rank: role, team }),
+    };
     this.#call = { signal: this.#signal, caller: { ...localCaller(this.modules), ...who } };
     return this.#call;
   }
 
-  /** The client's name for the audit log. Socket users name themselves; over TCP the person is authenticated. */
+  /** The person's name in the record of changes and the audit log. Users of the socket name themselves, which it shows. */
   get client(): string {
     const said = this.headers[CLIENT_HEADER.toLowerCase()];
-    return this.person.isLocal && typeof said === "string" ? said : this.person.name;
+    return this.person.isLocal && typeof said === "string" ? localUserName(said) : this.person.name;
   }
 
   /** Makes the work that the request causes part of the trace that `traceparent` names. */

@@ -13,6 +13,7 @@ import { REQUESTS_APART_MS } from "../lib/faults.ts";
 import { AccessFile } from "./access/access-file.ts";
 import { actionText } from "./access/action-text.ts";
 import { Authorizer } from "./access/authorizer.ts";
+import { HeldServices } from "./access/held-services.ts";
 import type { Person } from "./access/person.ts";
 import { rightToEngine } from "./access/rights.ts";
 import { narrowed } from "./access/scope.ts";
@@ -282,8 +283,9 @@ export class ApiServer {
     const person = await this.#authorizer.personOf(request, step);
     await this.#authorizer.check(person, right, actionText(found, verb));
     if (person.role !== "admin") checkPsArgs(target.query);
+    const held = new HeldServices();
     // A login or logout may end its own token, which must not cut off its reply.
-    if (!step) this.#authorizer.guard(person, response);
+    if (!step) this.#authorizer.guard(person, held, response);
     if (!found && method === "OPTIONS")
       return running.responder.reply({ kind: "empty", status: 200 }, () => {});
     if (!found) return this.#pass(path, request, response, running.abort.signal);
@@ -303,7 +305,7 @@ export class ApiServer {
     const { signal } = running.abort;
     signal.throwIfAborted();
     this.followEvents();
-    const received = { version, params, query, headers, body, verb, person };
+    const received = { version, params, query, headers, body, verb, person, held };
     const asked = this.#received(received, signal);
     // The second step needs the body and the stored objects. No handler runs before it has passed.
     await this.#authorizer.checkObjects(asked, right);

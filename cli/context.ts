@@ -84,7 +84,7 @@ export interface Context {
   readonly openHost?: OpenHost;
   /** @default restic */
   readonly openRepository?: OpenRepository;
-  /** The user and machine that run the command, `user@host`, for the audit log. */
+  /** The user and machine that run the command, `user@host`, for the record of changes and the audit log. */
   readonly client: string;
 }
 

@@ -3,6 +3,7 @@ import { existsSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import type { Interface } from "node:readline/promises";
+import { namedClient } from "../client/transport/named-client.ts";
 import { cancelled } from "../lib/abort.ts";
 import { systemClock } from "../lib/clock.ts";
 import { defaultPaths, SYSTEM_SOCKET } from "../contract/default-paths.ts";
@@ -136,7 +137,7 @@ const context: Context = {
   ask,
   connect: async (...args) => {
     const { openApi } = await import("../client/transport/open-api.ts");
-    return openApi(...args);
+    return namedClient(await openApi(...args), context.client);
   },
   daemon: async (options, isUp, signal) => {
     const { daemonStarter, SWARMD } = await import("./daemon/start.ts");
@@ -154,7 +155,7 @@ const context: Context = {
     const status = once(child, "exit").then(([code]) => (code as number | null) ?? 1);
     return status.catch(() => 127);
   },
-  client: `${user.name}@${hostname()}`,
+  client: `${(user.uid === 0 && process.env["SUDO_USER"]) || user.name}@${hostname()}`,
 };
 
 // The status if the process ends before the command has.

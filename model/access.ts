@@ -1,10 +1,20 @@
 /** Rules for the tokens, the role bindings and the access port in the store. */
 import { splitHostPort, type HostPort } from "../lib/host-port.ts";
-import type { AccessToken, AccessTokenSpec, Node } from "../proto/generated.ts";
+import {
+  TokenPurpose,
+  type AccessToken,
+  type AccessTokenSpec,
+  type Node,
+} from "../proto/generated.ts";
 
 /** The subjects of the role bindings that apply to a token without a role of its own. */
 export function subjectsOf({ user, groups }: AccessTokenSpec): readonly string[] {
   return [`user:${user}`, ...groups.map((group) => `group:${group}`)];
+}
+
+/** Whether it is a session whose role comes from a node's socket or access file. Bindings of the same name do not apply to it. */
+export function isNodeSession({ purpose, parentId, providerId }: AccessTokenSpec): boolean {
+  return purpose === TokenPurpose.SESSION && parentId === "" && providerId === "";
 }
 
 /** The names of the identity provider's users begin with this, and no others do. */

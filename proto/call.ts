@@ -9,8 +9,8 @@ export interface Caller {
   /** IP address of the caller; empty for a call within the process. */
   readonly addr: string;
   /**
-   * The person behind the call, as identified by the HTTP API of `nodeId`: `local` on its socket, otherwise the
-   * name of a certificate or a token. Undefined for calls that a program makes by itself.
+   * The person behind the call, as identified by the HTTP API of `nodeId`: on its socket, a name from
+   * contract/local-user.ts, otherwise the name of a certificate or a token. Undefined for calls that a program makes by itself.
    */
   readonly person?: string | undefined;
   /** The person's role, if it is below admin. */

@@ -20,6 +20,7 @@ import { forbidden, RequestError } from "../request-error.ts";
 import { LOOK_AGAIN_MS, type AccessFile } from "./access-file.ts";
 import type { Credentials } from "./access-list.ts";
 import { actingPerson, NO_TEAM } from "./acting.ts";
+import type { HeldServices } from "./held-services.ts";
 import { hasRightsOf, hasRole, LOCAL, type NodeLogin, type Person } from "./person.ts";
 import { checkScope } from "./scope.ts";
 import { digestOf, findHolder, TOKEN_PREFIX } from "./tokens.ts";
@@ -138,13 +139,18 @@ export class Authorizer {
     this.#deputies.set(connection, person);
   }
 
-  /** Destroys `answer`, such as a stream of logs or a terminal, if `person` loses rights before it closes. */
-  guard(person: Person, answer: Writable): void {
+  /**
+   * Authorises an open request again each second. Destroys its `answer`, such as a stream of logs or a terminal, once
+   * `person` has lost rights or one of the services in `held`, or if that cannot be ruled out.
+   */
+  guard(person: Person, held: HeldServices, answer: Writable): void {
     const identify = this.#identities.get(person);
     if (!identify || (person.isLocal && !person.accessToken) || answer.destroyed) return;
+    const isAllowed = async (): Promise<boolean> =>
+      hasRightsOf(await identify(person.team ?? ""), person) &&
+      !(await held.isAnyLost(() => this.#control(), this.#call()));
     const look = async (): Promise<void> => {
-      const now = await identify(person.team ?? "").catch(() => undefined);
-      if (!now || !hasRightsOf(now, person)) answer.destroy();
+      if (!(await isAllowed().catch(() => false))) answer.destroy();
     };
     const cancel = every(this.#modules.clock, LOOK_AGAIN_MS, () => void look());
     answer.once("close", cancel);

@@ -7,6 +7,7 @@ import {
   type PendingLogin,
   type SessionSecrets,
 } from "../../contract/dashboard-login.ts";
+import { UNNAMED_SESSION } from "../../contract/local-user.ts";
 import { assert } from "../../lib/assert.ts";
 import { deadline } from "../../lib/deadline.ts";
 import { tokenText } from "../../contract/token-text.ts";
@@ -70,7 +71,7 @@ export class Sessions {
   /** Opens a session with the rights that the credentials of `person` have at each request. `client` is their name in the audit log. */
   async open({ accessToken, nodeLogin }: Person, client: string): Promise<SessionSecrets> {
     if (nodeLogin)
-      return this.#store({ user: client === "local" ? "local user" : client }, nodeLogin);
+      return this.#store({ user: client === "local" ? UNNAMED_SESSION : client }, nodeLogin);
     assert(accessToken, "a person is known to the node or to the store");
     return this.#store({ ...accessToken.spec, parentId: accessToken.id });
   }

@@ -1,6 +1,7 @@
 /** What the API needs of the records of volumes. The leader checks mounts and operations itself. */
 import { TEAM_LABEL } from "../../contract/api/labels.ts";
 import type { Volume } from "../../contract/api/volume-types.ts";
+import { make } from "../../proto/codec.ts";
 import type { Task } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { volumeJson } from "../translate/volume.ts";
@@ -20,6 +21,23 @@ export async function boundVolumes(request: ApiRequest, task: Task): Promise<rea
   return mounts
     .filter(({ source }) => copies.some((copy) => resolvesTo(source, task, copy)))
     .map(({ source }) => `the volume ${source}, which binds a directory or device`);
+}
+
+/** Makes a member's request end when their team loses a service that uses the volume `name`. */
+export async function holdVolume(request: ApiRequest, name: string): Promise<void> {
+  const { person, held, consistency, call } = request;
+  if (!person.team) return;
+  const wanted = { consistency, team: person.team };
+  const { copies } = await request.control().listVolumeCopies(wanted, call);
+  const names = copies.flatMap((copy) =>
+    copy.name === name ? copy.claims.map(({ service }) => service) : [],
+  );
+  if (names.length === 0) return;
+  const filter = make("ListFilter", { names, labels: [person.label] });
+  const { services } = await request
+    .control()
+    .listServices({ filter, page: null, consistency }, call);
+  for (const { id } of services) held?.add(id, person.label);
 }
 
 /** The volumes that a member sees with Docker's API: the team's on all nodes, and its cluster volumes. Undefined for others. */

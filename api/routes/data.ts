@@ -25,6 +25,7 @@ import {
   skippedJson,
 } from "../translate/data.ts";
 import { checkExecs } from "../access/scope.ts";
+import { holdVolume } from "../access/volumes.ts";
 
 /** Has the leader do `work`, and returns the lists that it sends. */
 export async function inventoriesOf(
@@ -115,13 +116,15 @@ export const dataRoutes = {
   },
 
   "POST /skep/v1/volumes/:name/backup": async (request, { name, query, body }) => {
+    await holdVolume(request, name);
     const commandTaskIds =
       request.person.team && body.Command ? await tasksForCommand(request, name, query.node) : [];
     const asked = { stop: body.Stop, command: body.Command, commandTaskIds, force: body.Force };
     return takeOver(request, { kind: "backup", backup: { ...volumeIn(name, query), ...asked } });
   },
 
-  "POST /skep/v1/volumes/:name/restore": (request, { name, query, body }) => {
+  "POST /skep/v1/volumes/:name/restore": async (request, { name, query, body }) => {
+    await holdVolume(request, name);
     const asked = {
       stop: body.Stop,
       overwrite: body.Overwrite,

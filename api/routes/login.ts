@@ -1,6 +1,7 @@
 /** Invitations, and the logins of the command line. */
 import { createPublicKey } from "node:crypto";
 import type { Grant } from "../../contract/api/access-types.ts";
+import { invitedRole } from "../../contract/views/roles.ts";
 import { make } from "../../proto/codec.ts";
 import { TokenPurpose, type AccessTokenSpec } from "../../proto/generated.ts";
 import { digestOf } from "../access/tokens.ts";
@@ -46,8 +47,8 @@ export const loginRoutes = {
       (await control.listRoleBindings({ consistency }, call)).bindings
         .map(bindingJson)
         .flatMap(({ User, Role, Team }) => (User === user ? [{ Role, Team }] : []));
-    const keepsRoles =
-      !body.Role && (await grants()).some(({ Team }) => team === "" || Team === team);
+    const before = await grants();
+    const keepsRoles = !body.Role && before.some(({ Team }) => team === "" || Team === team);
     if (!keepsRoles && !body.Role && team === "")
       throw badRequest(
         `${user} has no role yet: give --team, or --role for a role in the whole swarm`,
@@ -55,7 +56,7 @@ export const loginRoutes = {
     const token = await newTokenJson(request, {
       spec: make("AccessTokenSpec", { user, purpose: INVITATION }),
       lifetimeMs: lifetimeMsOf(body.Lifetime, INVITATION_DAYS),
-      binds: keepsRoles ? null : { role: body.Role || "operator", team },
+      binds: keepsRoles ? null : { role: body.Role || invitedRole(before, team), team },
     });
     return json({ ...token, Grants: await grants() });
   },

@@ -15,7 +15,7 @@ import { addDaemonFlags, withDaemon, type DaemonFlags } from "../daemon/ensure.t
 import { addAddressFlags, addressBody, type AddressFlags } from "../daemon/membership.ts";
 import { boolFlag, repeatedFlag, uintFlag } from "../flags/option.ts";
 import { addSwarmFlags, applySwarmFlags, type SwarmFlags } from "../flags/swarm.ts";
-import { joinAdvice, tokenOf } from "../render/join-advice.ts";
+import { printFirstToken } from "./join-token/first.ts";
 
 interface InitFlags extends SwarmFlags, DaemonFlags, AddressFlags {
   readonly dataPathPort?: number;
@@ -55,7 +55,7 @@ async function runInit(flags: InitFlags, command: SwarmCommand, context: Context
   // A forced new cluster keeps autolock: the API cannot tell `false` from a request that does not name the setting.
   if (flags.autolock === false && cluster.Spec.EncryptionConfig?.AutoLockManagers)
     await updateSwarm(api, (spec) => applySwarmFlags(spec, { autolock: false }), context);
-  context.out.write(joinAdvice("worker", tokenOf("worker", cluster), node));
+  await printFirstToken(api, node, context);
   context.out.write(
     'To add a manager to this swarm, run "swarm join-token manager" and follow the instructions.\n',
   );

@@ -11,8 +11,8 @@ export interface GrantFlags {
   readonly ttl?: number;
 }
 
-export function roleFlag(): Option {
-  return choiceFlag("role", "'viewer', 'operator' or 'admin' (default in a team: operator)", [
+export function roleFlag(byDefault = "default in a team: operator"): Option {
+  return choiceFlag("role", `'viewer', 'operator' or 'admin' (${byDefault})`, [
     "viewer",
     "operator",
     "admin",

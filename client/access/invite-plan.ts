@@ -13,6 +13,7 @@ import { CERTIFICATE_LABEL, PASSWORD_LABEL } from "../../contract/sites/site-opt
 import { namesText } from "../../lib/counted.ts";
 import { shellWord } from "../../lib/words.ts";
 import { containerSpecs } from "../../contract/views/containers.ts";
+import { invitedRole } from "../../contract/views/roles.ts";
 import { stackOf } from "../../contract/views/stacks.ts";
 import { serviceName } from "../../contract/views/swarm.ts";
 import { localVolumes } from "../../contract/views/volumes.ts";
@@ -26,7 +27,7 @@ export interface InviteRequest {
   readonly isProgram: boolean;
   /** @default the project's team, or a new one with its name */
   readonly team?: string | undefined;
-  /** @default the role that the user has in the team, or else operator */
+  /** @default the role that the user or program has, or else operator */
   readonly role?: Role | undefined;
 }
 
@@ -313,14 +314,14 @@ export function planInvite(facts: InviteFacts, request: InviteRequest): InvitePl
   const { team, objects, hosts } = setting;
   const { name, project, isProgram } = request;
   const present = facts.teams.find(({ Name }) => Name === team);
-  const bound = facts.bindings.find(
-    ({ User, Team }) => !isProgram && User === name && Team === team,
-  );
+  const grants = isProgram
+    ? facts.tokens.filter(({ Name, Purpose }) => Name === name && Purpose === "program")
+    : facts.bindings.filter(({ User }) => User === name);
   const isAssigned = objects.every(({ stack, owner }) => stack !== project || owner === team);
   const { given, kept } = externalsOf(setting);
   return {
     team,
-    role: request.role ?? bound?.Role ?? "operator",
+    role: request.role ?? invitedRole(grants, team),
     isNewTeam: !present,
     domains: hosts.filter((host) => !present?.Domains?.includes(host)),
     assignments: [

@@ -51,7 +51,7 @@ export interface TokenRequest extends Grant {
 
 export interface InvitationRequest {
   readonly User: string;
-  /** By default a user keeps their role, and a new member of `Team` is an operator. */
+  /** By default a user keeps their role, and somebody without any becomes an operator of `Team`. */
   readonly Role?: Role;
   readonly Team?: string;
   /** In nanoseconds; 3 days by default. */

@@ -1,4 +1,4 @@
-/** Header in which a client names its user and machine, for the audit log. */
+/** Header in which a client names its user and machine, for the record of changes and the audit log. */
 export const CLIENT_HEADER = "X-Skep-Client";
 
 /** Header with the name of the team that a request acts for. */

@@ -6,7 +6,7 @@ import type { FindingCode } from "./finding-codes.ts";
 
 /** The origin of a change. */
 export interface Origin {
-  /** `local` for users of a node's socket; empty when a manager made the change itself. */
+  /** `local` for users of a node's socket, or `local (unverified: NAME)` if they have named themselves; empty when a manager made the change itself. */
   readonly Person: string;
   readonly NodeID: string;
   /** HTTP method and path, or the part of the manager that made the change. */

@@ -1,5 +1,6 @@
 /** Teams, their quotas, role bindings and tokens. */
-import { send } from "../../client/api.ts";
+import { readLastAdminWarning } from "../../client/access/last-admin.ts";
+import { send, type Requests } from "../../client/api.ts";
 import type { AccessToken, Grant, RoleBinding, Team } from "../../contract/api/access-types.ts";
 import {
   amountText,
@@ -7,6 +8,7 @@ import {
   type QuotaRequest,
   type QuotaResource,
 } from "../../contract/api/quotas.ts";
+import type { RoleChange } from "../../contract/views/roles.ts";
 import { invalid } from "../../lib/errors.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
 import { swarmLine, type Action, type Field, type Values } from "./action.ts";
@@ -91,14 +93,22 @@ function roleField(value: string, roles: readonly string[] = ROLES): Field {
   return { name: "role", label: "Role", value, choices: roles.map((role) => [role, role]) };
 }
 
-function grantFields(teams: readonly Team[]): readonly Field[] {
+/** Without a choice, the managers let the user keep their role. */
+const INVITED_ROLE: Field = {
+  name: "role",
+  label: "Role",
+  choices: [["", "as before, or operator if new"], ...ROLES.map((role) => [role, role] as const)],
+  isOptional: true,
+};
+
+function grantFields(teams: readonly Team[], role = roleField("operator")): readonly Field[] {
   const names = teams.map(({ Name }) => Name).toSorted();
   const choices = [
     ["", "Choose …"],
     ...names.map((name) => [name, name] as const),
     [WHOLE_SWARM, "whole swarm"],
   ] as const;
-  return [{ name: "team", label: "Team", choices }, roleField("operator")];
+  return [{ name: "team", label: "Team", choices }, role];
 }
 
 function roleOf(values: Values): Grant["Role"] {
@@ -109,6 +119,19 @@ function grantOf(values: Values): Grant {
   const team = values("team");
   if (!team) throw invalid("Choose a team, or the whole swarm.");
   return { Role: roleOf(values), Team: team === WHOLE_SWARM ? undefined : team };
+}
+
+async function warningsOf(api: Requests, change: RoleChange): Promise<readonly string[]> {
+  const warning = await readLastAdminWarning(api, change);
+  return warning === undefined ? [] : [warning];
+}
+
+function bindingOf(values: Values): RoleBinding {
+  return { [values("group") ? "Group" : "User"]: values("name"), ...grantOf(values) };
+}
+
+async function grantWarnings(api: Requests, values: Values): Promise<readonly string[]> {
+  return values("team") && values("role") ? warningsOf(api, bindingOf(values)) : [];
 }
 
 function grantLine(words: string, values: Values): string {
@@ -136,10 +159,17 @@ export function invite(teams: readonly Team[]): Action {
     label: "Invite",
     title: "Invite a user",
     needs: "POST /skep/v1/invitations",
-    fields: [{ name: "name", label: "Name" }, ...grantFields(teams), daysField("3")],
+    fields: [{ name: "name", label: "Name" }, ...grantFields(teams, INVITED_ROLE), daysField("3")],
+    forecast: grantWarnings,
     command: (values) => grantLine("access invite", values),
     async run(values, { api, onWarning, onNext }) {
-      const body = { User: values("name"), ...grantOf(values), Lifetime: lifetimeOf(values) };
+      const { Role, Team } = grantOf(values);
+      const body = {
+        User: values("name"),
+        Team,
+        Role: values("role") ? Role : undefined,
+        Lifetime: lifetimeOf(values),
+      };
       onNext((await send(api, "POST /skep/v1/invitations", { body })).Token);
       onWarning(
         `Send this to ${body.User} in private, to paste into "swarm login" or the dashboard. It works once, and is not shown again.`,
@@ -159,11 +189,10 @@ export function grantRole(teams: readonly Team[]): Action {
       { name: "group", label: "It is a group of the identity provider", kind: "check" },
       ...grantFields(teams),
     ],
+    forecast: grantWarnings,
     command: (values) => grantLine(`access grant${values("group") && " --group"}`, values),
-    run(values, { api }) {
-      const body = { [values("group") ? "Group" : "User"]: values("name"), ...grantOf(values) };
-      return send(api, "POST /skep/v1/role-bindings", { body });
-    },
+    run: async (values, { api }) =>
+      send(api, "POST /skep/v1/role-bindings", { body: bindingOf(values) }),
   };
 }
 
@@ -177,6 +206,7 @@ export function bindingActions({
   const name = user ?? group ?? "";
   const words = [...(group ? ["--group"] : []), ...flagsOf({ team }), name];
   const role = `the role of ${name} in ${team ? `team ${team}` : "the whole swarm"}`;
+  const holder = { User: user, Group: group, Team: team };
   return [
     {
       label: "Change role",
@@ -188,9 +218,10 @@ export function bindingActions({
           ROLES.filter((one) => !team || one !== "admin"),
         ),
       ],
+      forecast: (api, values) => warningsOf(api, { ...holder, Role: roleOf(values) }),
       command: (values) => swarmLine("access grant --role", values("role"), ...words),
       run(values, { api }) {
-        const body = { User: user, Group: group, Team: team, Role: roleOf(values) };
+        const body = { ...holder, Role: roleOf(values) };
         return send(api, "POST /skep/v1/role-bindings", { body });
       },
     },
@@ -201,9 +232,10 @@ export function bindingActions({
       isDestructive: true,
       affects: [
         team
-          ? "Their other roles stay."
+          ? "Their other roles stay. If they have none, their logins end."
           : "Their roles in teams are removed too, and a user's logins end.",
       ],
+      forecast: (api) => warningsOf(api, holder),
       command: () => swarmLine("access revoke", ...words),
       run: (_, { api }) =>
         send(api, "DELETE /skep/v1/role-bindings", { query: { user, group, team, all: !team } }),

@@ -1,9 +1,10 @@
 /** Tokens of people and programs. Managers store and exchange only their digests. */
 import { ACTIVITY_INTERVAL_MS, SESSION_IDLE_MS } from "../../contract/dashboard-login.ts";
+import { verifiedName } from "../../contract/local-user.ts";
 import { SwarmError, invalid } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { SerialQueue } from "../../lib/serial-queue.ts";
-import { isValid, PROVIDER_USER_PREFIX, subjectsOf } from "../../model/access.ts";
+import { isNodeSession, isValid, PROVIDER_USER_PREFIX, subjectsOf } from "../../model/access.ts";
 import { make } from "../../proto/codec.ts";
 import {
   TokenPurpose,
@@ -11,16 +12,17 @@ import {
   type ControlApi,
   type CreateAccessTokenRequest,
 } from "../../proto/generated.ts";
+import { decidedBy } from "../store/asker.ts";
 import { versionOf } from "../store/table.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { readView, type ControlModules } from "./context.ts";
 import { redactAccessToken } from "./redact.ts";
-import { checkGrant, setBinding, teamIdOf } from "./teams.ts";
+import { checkGrant, removeBindings, setBinding, teamIdOf } from "./teams.ts";
 
 const TOKENS_MAX = 10_000;
 /** Valid tokens of one user and purpose, so that nobody can lock others out. */
 const OWN_TOKENS_MAX = 100;
-/** Ended tokens that each new one removes. */
+/** Ended tokens that are removed before each new one. */
 const PRUNED_MAX = 100;
 const WAITING_MAX = 256;
 const GROUPS_MAX = 100;
@@ -47,7 +49,8 @@ function addToken(
   const tokens = tx.view.accessToken;
   if (!spec || digest === "" || ![spec.user, ...spec.groups].every((name) => NAME.test(name)))
     throw invalid("a token needs a name of 1 to 256 printable characters");
-  if (spec.user === "local") throw invalid('the name "local" is reserved for users of the socket');
+  if (verifiedName(spec.user) === "local" && !isNodeSession(spec))
+    throw invalid('the name "local" is reserved for users of the socket');
   if (spec.user.startsWith(PROVIDER_USER_PREFIX) !== (spec.providerId !== ""))
     throw invalid(
       `names that begin with "${PROVIDER_USER_PREFIX}" are reserved for users of the identity provider`,
@@ -82,7 +85,6 @@ function addToken(
     throw invalid(
       `a user has ${OWN_TOKENS_MAX} such tokens at most, and a swarm ${TOKENS_MAX}: revoke some with swarm token rm`,
     );
-  for (const one of ended.slice(0, PRUNED_MAX)) tx.remove("accessToken", one);
   if (replacesId !== "") tx.remove("accessToken", tokens.resolve(replacesId));
   const expiresAtMs = Math.min(
     nowMs + lifetimeMs,
@@ -90,6 +92,11 @@ function addToken(
   );
   const teamId = teamIdOf(tx.view, spec.grant?.team ?? "");
   tx.create("accessToken", make("AccessToken", { id, spec, digest, expiresAtMs, teamId }));
+}
+
+function pruneTokens(tx: Transaction, nowMs: number): void {
+  const ended = [...tx.view.accessToken.all()].filter((one) => !isValid(one, tx.view, nowMs));
+  for (const one of ended.slice(0, PRUNED_MAX)) tx.remove("accessToken", one);
 }
 
 function removeSubject(tx: Transaction, subject: string): void {
@@ -102,7 +109,7 @@ function removeSubject(tx: Transaction, subject: string): void {
       "not-found",
       `${subject.replace(":", " ")} has no role and no login: see swarm access ls, and swarm token ls for programs`,
     );
-  for (const one of bindings) tx.remove("roleBinding", one);
+  removeBindings(tx, bindings);
   for (const one of tokens) tx.remove("accessToken", one);
 }
 
@@ -128,7 +135,12 @@ export function accessTokenApi(modules: ControlModules) {
         addToken(tx, request, id, clock.now());
         if (grant) setBinding(tx, { subject: `user:${spec?.user}`, grant }, newId(random));
       };
-      await queue.run(() => store.update(build, call));
+      await queue.run(async () => {
+        // In the caller's transaction, the record of changes would say that they have removed other people's tokens.
+        const occasion = decidedBy("the removal of ended tokens", call.signal);
+        await store.update((tx) => pruneTokens(tx, clock.now()), occasion);
+        await store.update(build, call);
+      });
       return { token: redactAccessToken(store.view.accessToken.resolve(id)) };
     },
     listAccessTokens: async ({ consistency }, call) => {

@@ -4,11 +4,13 @@ import { QUOTA_RESOURCES } from "../../contract/api/quotas.ts";
 import { failedPrecondition, SwarmError, invalid } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { isSiteName } from "../../contract/sites/site-option.ts";
+import { isNodeSession, subjectsOf } from "../../model/access.ts";
 import { ownerOf } from "../../model/owner.ts";
 import { make } from "../../proto/codec.ts";
 import type {
   ControlApi,
   GrantDomainsRequest,
+  RoleBinding,
   RoleBindingSpec,
   RoleGrant,
 } from "../../proto/generated.ts";
@@ -44,6 +46,31 @@ export function checkGrant({ role, team }: RoleGrant): void {
     throw invalid(`invalid role "${role}": use viewer, operator or admin`);
 }
 
+/**
+ * Removes the logins, sessions and invitations of `subjects` that have no role apart from `lost`. Otherwise they would get
+ * the roles of whoever is given that name next.
+ */
+function endLoginsWithoutRole(
+  tx: Transaction,
+  subjects: ReadonlySet<string | undefined>,
+  lost: ReadonlySet<RoleBinding>,
+): void {
+  const { accessToken, roleBinding } = tx.view;
+  const hasRole = (subject: string): boolean =>
+    [...roleBinding.by("subject", subject)].some((one) => !lost.has(one));
+  for (const token of accessToken.all()) {
+    const { spec } = token;
+    const own = !spec || spec.grant || isNodeSession(spec) ? [] : subjectsOf(spec);
+    if (own.some((one) => subjects.has(one)) && !own.some(hasRole)) tx.remove("accessToken", token);
+  }
+}
+
+/** Removes role bindings, and the logins that depend on them alone. */
+export function removeBindings(tx: Transaction, bindings: readonly RoleBinding[]): void {
+  for (const one of bindings) tx.remove("roleBinding", one);
+  endLoginsWithoutRole(tx, new Set(bindings.map(({ spec }) => spec?.subject)), new Set(bindings));
+}
+
 function removeTeam(tx: Transaction, name: string): void {
   const { view } = tx;
   const team = view.team.resolve(teamIdOf(view, name));
@@ -56,8 +83,10 @@ function removeTeam(tx: Transaction, name: string): void {
     const text = `team ${name} still owns ${namesText(owned, NAMED_MAX)}: remove them first`;
     throw failedPrecondition(text);
   }
-  for (const one of view.roleBinding.all())
-    if (one.teamId === team.id) tx.remove("roleBinding", one);
+  removeBindings(
+    tx,
+    [...view.roleBinding.all()].filter(({ teamId }) => teamId === team.id),
+  );
   for (const one of view.accessToken.all())
     if (one.teamId === team.id) tx.remove("accessToken", one);
   for (const one of view.receiver.all()) if (ownerOf(one.spec) === name) tx.remove("receiver", one);
@@ -75,7 +104,7 @@ export function setBinding(tx: Transaction, spec: RoleBindingSpec, id: string): 
   const teamId = teamIdOf(tx.view, grant.team);
   const old = [...tx.view.roleBinding.by("subject", subject)].find((one) => one.teamId === teamId);
   if (grant.role === "") {
-    if (old) return tx.remove("roleBinding", old);
+    if (old) return removeBindings(tx, [old]);
     const where = grant.team === "" ? "the whole swarm" : `team ${grant.team}`;
     throw new SwarmError("not-found", `${subject.replace(":", " ")} has no role in ${where}`);
   }
@@ -83,6 +112,8 @@ export function setBinding(tx: Transaction, spec: RoleBindingSpec, id: string): 
   if (old) return tx.update("roleBinding", { ...old, spec });
   if (tx.view.roleBinding.size >= BINDINGS_MAX)
     throw invalid(`a swarm has ${BINDINGS_MAX} role bindings at most: bind groups instead`);
+  // A login without a role may have been stored by 0.6.0, or left by two revocations at the same time.
+  endLoginsWithoutRole(tx, new Set([subject]), new Set());
   tx.create("roleBinding", make("RoleBinding", { id, spec, teamId }));
 }
 

@@ -20,7 +20,7 @@ export interface AuditEntry {
   readonly action: string;
   /** Node id of the manager that received the request, as proven by its certificate. */
   readonly manager: string;
-  /** The client's own statement of who it is; not verified. */
+  /** The person, as in the record of changes. */
   readonly client: string;
   readonly tasks: readonly string[];
   readonly services: readonly string[];

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
-import { send, type Api } from "../../client/api.ts";
+import { once } from "node:events";
+import { callTo, send, type Api } from "../../client/api.ts";
 import type { ServiceSpec } from "../../contract/api/service-types.ts";
 import { accessOfRun, withVolumesOf } from "../../manager/one-off/run-volumes.ts";
 import { noteBuilt } from "../../manager/images/team-images.ts";
@@ -87,6 +88,35 @@ describe("the volumes and images of teams", () => {
     await assert.rejects(
       create(red, spec("forged", "new", { VolumeOptions: { Labels: { "skep.shared": "true" } } })),
       /only an admin/,
+    );
+  });
+
+  it("ends a member's download of a volume when its service goes to another team", async () => {
+    await record("moving", { teamId: idOf("red"), claims: claims("mover") });
+    await create(red, idle(spec("mover", "moving")));
+    rig.cluster.access = {
+      async *open(_, { signal }) {
+        yield { kind: "started", started: {} };
+        await once(signal, "abort");
+      },
+    };
+    try {
+      const save = (name: string) =>
+        red.upgrade(
+          callTo("POST /skep/v1/volumes/:name/backup", { name, query: { node: "" }, body: {} }),
+        );
+      const [kept, moving] = [await save("red-1"), await save("moving")];
+      const body = { Kind: "service", Name: "mover", Team: "blue" } as const;
+      await send(admin, "POST /skep/v1/ownership", { body });
+      await once(moving.resume(), "end");
+      assert(!kept.resume().readableEnded);
+      for (const socket of [kept, moving]) socket.destroy();
+    } finally {
+      rig.cluster.access = undefined;
+    }
+    await send(admin, "DELETE /services/:id", { id: "mover" });
+    await rig.cluster.store.update((tx) =>
+      tx.remove("volumeCopy", tx.view.volumeCopy.resolve("moving")),
     );
   });
 

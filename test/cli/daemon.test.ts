@@ -132,7 +132,8 @@ describe("starting swarmd in the background", function () {
       run.out,
       `Swarm initialized: current node (${"aa".padEnd(25, "0")}) is now a manager.\n\n` +
         "To add a worker to this swarm, run the following command:\n\n" +
-        "    swarm join --token SWMTKN-1-worker 10.0.0.1:2377\n\n" +
+        "    swarm join --token SWMTKN-1-made 10.0.0.1:2377\n\n" +
+        'This token expires in 24 hours. For another, run "swarm join-token create --expires 24h".\n' +
         'To add a manager to this swarm, run "swarm join-token manager" and follow the ' +
         "instructions.\n",
     );

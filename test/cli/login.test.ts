@@ -98,9 +98,8 @@ describe("swarm access, token, login and logout with a real swarmd", () => {
     const second = ada.token("prod");
     await assert.rejects(ada("context rm -f prod"), /swarm logout/);
     await admin("access revoke ada --team web");
-    await assert.rejects(program(second), /has no role/);
-    await ada("logout");
     await assert.rejects(program(second), /revoked/);
+    await ada("logout");
     assert.equal(await ada("context ls -q"), "default");
     assert(!fs.existsSync(ada.docker("prod-web").tls));
   });
@@ -138,7 +137,7 @@ describe("swarm access, token, login and logout with a real swarmd", () => {
   it("give docker a certificate for each team, which counts only while its login does", async () => {
     const cy = laptop();
     await admin("access grant cy --team pay --role viewer");
-    await cy("login --name prod", await admin("access invite cy --team web"));
+    await cy("login --name prod", await admin("access invite cy --team web --role operator"));
     const folder = (team: string) => `${cy.docker(`prod-${team}`).tls}/docker`;
     const who = (team: string) =>
       swarm(`-H tcp://${OWN_ADDRESS}:${port} whoami`, { env: { SWARM_CERT_PATH: folder(team) } });

@@ -6,6 +6,7 @@ import {
   bindingActions,
   createToken,
   grantRole,
+  invite,
   teamActions,
 } from "../../dashboard/actions/access.ts";
 import type { Action, ActionWork } from "../../dashboard/actions/action.ts";
@@ -25,7 +26,7 @@ describe("the dashboard's actions for teams", () => {
   after(() => rig.close());
 
   async function run(action: Action, entered: Record<string, string>, ownLabel = "") {
-    const work: Partial<ActionWork> = { api: rig.admin, ownLabel };
+    const work: Partial<ActionWork> = { api: rig.admin, ownLabel, onNext() {}, onWarning() {} };
     const preset = (name: string) => action.fields?.find((one) => one.name === name)?.value;
     await action.run((name) => entered[name] ?? preset(name) ?? "", work as ActionWork);
   }
@@ -42,6 +43,27 @@ describe("the dashboard's actions for teams", () => {
     assert.deepEqual(await send(rig.admin, "GET /skep/v1/role-bindings"), [
       { Group: "devs", Role: "operator", Team: "blue" },
     ]);
+  });
+
+  it("keep the role of somebody who is invited again", async () => {
+    await send(rig.admin, "POST /skep/v1/access-port", { body: {} });
+    await run(grantRole([]), { name: "vic", team: "*", role: "viewer" });
+    for (const team of ["*", "red"]) await run(invite([]), { name: "vic", team });
+    const bindings = await send(rig.admin, "GET /skep/v1/role-bindings");
+    const roles = bindings.flatMap(({ User, Role }) => (User === "vic" ? Role : []));
+    assert.deepEqual(roles, ["viewer", "viewer"]);
+  });
+
+  it("warn before the last admin loses that role", async () => {
+    const entered = { name: "root", team: "*", role: "viewer" };
+    const actions = [...bindingActions({ User: "root", Role: "admin" }), grantRole([]), invite([])];
+    const values = (name: string): string => entered[name as keyof typeof entered] ?? "";
+    const warnings = async () =>
+      (await Promise.all(actions.map(async (one) => one.forecast?.(rig.admin, values)))).flat();
+    await run(grantRole([]), { ...entered, role: "admin" });
+    assert.equal((await warnings()).filter((one) => one?.includes("last admin")).length, 4);
+    await run(grantRole([]), { ...entered, name: "other", role: "admin" });
+    assert.deepEqual(await warnings(), []);
   });
 
   it("change only the edited limits of a quota", async () => {

@@ -23,6 +23,22 @@ export const SECURITY_TESTS: Readonly<Record<string, readonly (readonly [string,
       "test/api/rights/ownership.long.test.ts",
       "keep other teams out of their stack and their names, before anything is written",
     ],
+    [
+      "test/system/revocation.long.test.ts",
+      "closes what depends on a project that goes to another team, and nothing else",
+    ],
+    [
+      "test/system/revocation.long.test.ts",
+      "closes what a lowered role, a revoked role or a removed token has allowed",
+    ],
+    [
+      "test/system/revocation.long.test.ts",
+      "ends logins and sessions with the last role, so they do not get the next one of that name",
+    ],
+    [
+      "test/system/revocation.long.test.ts",
+      "records what users of the socket claim as unverified, and ignores the claims of others",
+    ],
     ["test/api/rights/ownership.long.test.ts", "give no operator a raw connection to the engine"],
     ["test/api/rights/ownership.long.test.ts", "withhold the stack's files from viewers"],
     [
@@ -86,6 +102,10 @@ export const SECURITY_TESTS: Readonly<Record<string, readonly (readonly [string,
     ],
   ],
   "Network between nodes": [
+    [
+      "test/system/revocation.long.test.ts",
+      "admits workers for 24 hours, and is not the swarm's own",
+    ],
     [
       "test/worker/data/transfer-port.test.ts",
       "admits only the named node of the cluster with its grant, and only once",

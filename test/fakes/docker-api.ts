@@ -139,6 +139,8 @@ export class FakeDockerApi {
       return { json: { StateDir: "/state", ReplacedStates: this.replacedStates, Disk: disk } };
     }
     if (path === "/skep/v1/rollouts") return this.#rollouts(request);
+    if (method === "POST" && path === "/skep/v1/join-tokens")
+      return { json: { ID: "t1", Role: "worker", Token: "SWMTKN-1-made" } };
     if (path.startsWith("/swarm")) return this.#routeSwarm(request);
     const [, collection = "", name = "", verb = ""] = path.split("/");
     if (!isCollection(collection)) return { status: 404, json: { message: "page not found" } };

@@ -205,14 +205,17 @@ swarm
   cli/login: --team
 swarm access grant
   cli/login: --group --role --team
+  system/revocation.long: --yes
 swarm access invite
   cli/login: --role --team --ttl
+  system/revocation.long: --yes
 swarm access ls
   cli/login: --format --output=-o --quiet=-q
 swarm access open
   cli/login: --cert --key --name --port
 swarm access revoke
   cli/login: --group --team
+  system/revocation.long: --yes
 swarm invite
   cli/invite.long: --ci --plan --port --project --role --team --ttl --yes
 swarm login

@@ -1,17 +1,38 @@
-import { send } from "../../../client/api.ts";
+import { readLastAdminWarning } from "../../../client/access/last-admin.ts";
+import { send, type Api } from "../../../client/api.ts";
+import type { RoleChange } from "../../../contract/views/roles.ts";
+import { failedPrecondition } from "../../../lib/errors.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
+import { confirm } from "../../confirm.ts";
 import type { Context } from "../../context.ts";
 import { roleFlag, roleOf, teamFlag, ttlFlag, type GrantFlags } from "../../flags/grant.ts";
 import { addFormatFlags } from "../../flags/list.ts";
 import { boolFlag } from "../../flags/option.ts";
 import { BINDING_LISTING, bindingRow, expiryText, grantText } from "../../render/access-rows.ts";
 import { renderListing, type ListOptions } from "../../render/listing.ts";
+import { printable } from "../../render/printable.ts";
 
 interface Flags extends GrantFlags {
   readonly group?: boolean;
+  readonly yes?: boolean;
 }
 
 const GROUP = "NAME is a group of the identity provider";
+const YES = "Do not ask before the last admin loses that role";
+
+/** Warns before the last admin loses that role. A caller whose own role is stored in the swarm must confirm it. */
+async function checkLastAdmin(
+  api: Api,
+  change: RoleChange,
+  { yes }: Flags,
+  context: Context,
+): Promise<void> {
+  const warning = await readLastAdminWarning(api, change);
+  if (warning === undefined) return;
+  context.err.write(`WARNING: ${printable(warning)}\n`);
+  if (yes || !(await send(api, "GET /skep/v1/whoami")).Grants) return;
+  if (!(await confirm("Go on?", "--yes", context))) throw failedPrecondition("nothing was changed");
+}
 
 function addInvite(access: SwarmCommand, context: Context): void {
   access
@@ -19,15 +40,14 @@ function addInvite(access: SwarmCommand, context: Context): void {
     .description("Give a user a role, and print an invitation for one login")
     .argument("USER")
     .addOption(teamFlag())
-    .addOption(roleFlag())
+    .addOption(roleFlag("default: the present role, or operator in a team"))
     .addOption(ttlFlag("3d"))
-    .action(async (User: string, { team, role, ttl }: Flags, command: SwarmCommand) => {
-      const body = { User, Team: team, Role: role, Lifetime: ttl };
-      const { Token, ExpiresAt, Grants } = await send(
-        await apiOf(command, context),
-        "POST /skep/v1/invitations",
-        { body },
-      );
+    .addOption(boolFlag("y,yes", YES))
+    .action(async (User: string, flags: Flags, command: SwarmCommand) => {
+      const body = { User, Team: flags.team, Role: flags.role, Lifetime: flags.ttl };
+      const api = await apiOf(command, context);
+      if (flags.role) await checkLastAdmin(api, body, flags, context);
+      const { Token, ExpiresAt, Grants } = await send(api, "POST /skep/v1/invitations", { body });
       context.out.write(`${Token}\n`);
       context.err.write(
         `Send this to ${User} (${Grants.map(grantText).join(", ")}) in private, to paste into "swarm login" or the dashboard.\n` +
@@ -45,13 +65,16 @@ export function addRoleCommands(access: SwarmCommand, context: Context): void {
     .addOption(teamFlag())
     .addOption(roleFlag())
     .addOption(boolFlag("group", GROUP))
+    .addOption(boolFlag("y,yes", YES))
     .action(async (name: string, flags: Flags, command: SwarmCommand) => {
       const body = {
         [flags.group ? "Group" : "User"]: name,
         Role: roleOf(flags),
         Team: flags.team,
       };
-      await send(await apiOf(command, context), "POST /skep/v1/role-bindings", { body });
+      const api = await apiOf(command, context);
+      await checkLastAdmin(api, body, flags, context);
+      await send(api, "POST /skep/v1/role-bindings", { body });
       context.out.write(`${name}: ${grantText(body)}\n`);
     });
   access
@@ -60,9 +83,13 @@ export function addRoleCommands(access: SwarmCommand, context: Context): void {
     .argument("NAME")
     .addOption(teamFlag("Only remove the role in this team"))
     .addOption(boolFlag("group", GROUP))
-    .action(async (name: string, { team, group }: Flags, command: SwarmCommand) => {
+    .addOption(boolFlag("y,yes", YES))
+    .action(async (name: string, flags: Flags, command: SwarmCommand) => {
+      const { team, group } = flags;
+      const api = await apiOf(command, context);
+      await checkLastAdmin(api, { [group ? "Group" : "User"]: name, Team: team }, flags, context);
       const query = { [group ? "group" : "user"]: name, team, all: team === undefined };
-      await send(await apiOf(command, context), "DELETE /skep/v1/role-bindings", { query });
+      await send(api, "DELETE /skep/v1/role-bindings", { query });
       context.out.write(`${name}\n`);
     });
   const ls = access.command("ls").alias("list").description("List the roles of users and groups");

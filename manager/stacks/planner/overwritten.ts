@@ -2,6 +2,7 @@
 import type { Revision } from "../../../contract/api/skep-types.ts";
 import type { StackRelease } from "../../../contract/api/stack-record-types.ts";
 import type { FieldChange, PlanEffect } from "../../../contract/api/stack-types.ts";
+import { verifiedName } from "../../../contract/local-user.ts";
 import { serviceChanges } from "../../../contract/views/service-changes.ts";
 
 /** The values after `changes`, or before them, by setting. Each environment variable is a setting, and shows only whether it exists. */
@@ -31,7 +32,8 @@ export function overwrittenChanges(
   revisions: readonly Revision[],
   { person, releases }: { readonly person: string; readonly releases: readonly StackRelease[] },
 ): readonly PlanEffect[] {
-  const sinceMs = Date.parse(releases.findLast(({ Person }) => Person === person)?.At ?? "") || 0;
+  const isOwn = (name: string): boolean => verifiedName(name) === person;
+  const sinceMs = Date.parse(releases.findLast(({ Person }) => isOwn(Person))?.At ?? "") || 0;
   const open = settings(changes, "After");
   const effects: PlanEffect[] = [];
   // The swarm has undone the revisions after the current one.
@@ -42,7 +44,7 @@ export function overwrittenChanges(
       open.has(key) && (Date.parse(Time) > sinceMs || open.get(key) === before) ? key : [],
     );
     for (const key of made.keys()) open.delete(key);
-    if (lost.length === 0 || !Person || Person === person) continue;
+    if (lost.length === 0 || !Person || isOwn(Person)) continue;
     effects.push({
       Kind: "service",
       Action: "overwrite",

@@ -2,6 +2,7 @@
  * The release that a rollback returns to, as JSON in its record. The specs stay in the revisions of their services, where
  * no client can forge them.
  */
+import { verifiedName } from "../../../contract/local-user.ts";
 import { readJson } from "../../../compose/kept-files.ts";
 import type { Service, ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { RecordedService } from "../../../contract/api/stack-record-types.ts";
@@ -88,5 +89,9 @@ export function isTrusted(
   { Caller, Record }: Pick<StackSnapshot, "Caller" | "Record">,
   { IsForeign }: Previous,
 ): boolean {
-  return Caller.Label !== "" || (!IsForeign && Record?.PreviousWriter?.Person === Caller.Name);
+  const writer = Record?.PreviousWriter?.Person;
+  return (
+    Caller.Label !== "" ||
+    (!IsForeign && writer !== undefined && verifiedName(writer) === Caller.Name)
+  );
 }

@@ -119,7 +119,7 @@ describe("task access over HTTP", () => {
       [EXEC_FRAMES.exit, "7"],
     ]);
     assert.ok(taskAccess.ask?.kind === "exec");
-    assert.equal(taskAccess.ask.client, "me@here");
+    assert.equal(taskAccess.ask.client, "local (unverified: me@here)");
     const terminal = { rows: 30, columns: 90 };
     assert.deepEqual(
       { ...taskAccess.ask.exec },
