@@ -3,7 +3,6 @@ import { existsSync } from "node:fs";
 import { hostname } from "node:os";
 import { join } from "node:path";
 import type { Interface } from "node:readline/promises";
-import { namedClient } from "../client/transport/named-client.ts";
 import { cancelled } from "../lib/abort.ts";
 import { systemClock } from "../lib/clock.ts";
 import { defaultPaths, SYSTEM_SOCKET } from "../contract/default-paths.ts";
@@ -137,6 +136,7 @@ const context: Context = {
   ask,
   connect: async (...args) => {
     const { openApi } = await import("../client/transport/open-api.ts");
+    const { namedClient } = await import("../client/api.ts");
     return namedClient(await openApi(...args), context.client);
   },
   daemon: async (options, isUp, signal) => {

@@ -1,4 +1,5 @@
 import type { Duplex, Readable } from "node:stream";
+import { CLIENT_HEADER } from "../contract/api/extensions.ts";
 import { invalid, onCode } from "../lib/errors.ts";
 import { splitKey } from "../contract/routes/route.ts";
 import type { BodyOf, ParamsOf, QueryOf, ResponseOf, RouteKey } from "../contract/routes/table.ts";
@@ -101,6 +102,18 @@ function filtersQuery(filters: Filters): string | undefined {
 /** A client whose failed requests end in `onError`. Streams and upgrades are not affected. */
 export function catching(api: Api, onError: (error: unknown) => never): Api {
   return { ...api, request: <T>(call: Call) => api.request<T>(call).catch(onError) };
+}
+
+/** A client whose requests say who sends them, for the record of changes. Managers ignore that where they know the user. */
+export function namedClient(api: Api, name: string): Api {
+  const headers = { [CLIENT_HEADER]: encodeURI(name) };
+  const named = (call: Call): Call => ({ ...call, headers: { ...call.headers, ...headers } });
+  return {
+    ...api,
+    request: <T>(call: Call) => api.request<T>(named(call)),
+    stream: (call) => api.stream(named(call)),
+    upgrade: (call) => api.upgrade(named(call)),
+  };
 }
 
 /** The result of `request`; undefined if the object or the route does not exist. */

@@ -96,7 +96,7 @@ describe("the volumes and images of teams", () => {
     await create(red, idle(spec("mover", "moving")));
     rig.cluster.access = {
       async *open(_, { signal }) {
-        yield { kind: "started", started: {} };
+        yield { kind: "started", started: true };
         await once(signal, "abort");
       },
     };

@@ -3,6 +3,7 @@ import { once } from "node:events";
 import { createServer } from "node:net";
 import { hostname, userInfo } from "node:os";
 import type { Readable } from "node:stream";
+import { WebSocket } from "ws";
 import { callTo } from "../../client/api.ts";
 import { startExec } from "../../client/calls/exec.ts";
 import { Client } from "../../client/client.ts";
@@ -177,6 +178,24 @@ describe("access that is taken away, with two managers", () => {
     await until("events arrive", async () => events.every(({ text }) => text.includes("blog_web")));
     for (const { text } of events) assert.doesNotMatch(text, /shop_web/);
     await swarm("service scale shop_web=1 blog_web=1");
+  });
+
+  it("closes a terminal of the dashboard when its project goes to another team", async () => {
+    await assign("shop", "blue");
+    const [first] = await clientsOf(await logIn("al", "blue"));
+    const { headers } = await fetch(await linkOf(first!), { redirect: "manual" });
+    const id = (await cluster.running("shop_web", 1))[0]!.ID;
+    const path = `${headers.get("location")?.split("?")[0]}terminal/${id}?shell=sh&rows=24&columns=80`;
+    const socket = new WebSocket(Origin.replace("http", "ws") + path, {
+      headers: { Origin, Cookie: headers.get("set-cookie")?.split(";")[0] },
+    });
+    const closed = once(socket, "close");
+    // The shell's prompt.
+    await once(socket, "message");
+    await swarm("team assign stack blog red");
+    assert.equal(socket.readyState, WebSocket.OPEN);
+    await assign("shop", "red");
+    await closed;
   });
 
   it("closes what a lowered role, a revoked role or a removed token has allowed", async () => {
