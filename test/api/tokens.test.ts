@@ -51,10 +51,16 @@ describe("tokens and role bindings in the store", () => {
     );
   });
 
-  it("let a person act for each of their teams with the role that they have there", async () => {
-    const ada = await login("a", { groups: ["ops"] });
+  it("give a stored login without a role none of the roles that its name gets later", async () => {
+    const ada = await login("a");
     await assert.rejects(who(ada()), /ada has no role here/);
     await bind({ User: "ada", Role: "operator", Team: "red" });
+    await assert.rejects(who(ada()), { code: "unauthenticated" });
+  });
+
+  it("let a person act for each of their teams with the role that they have there", async () => {
+    await bind({ User: "ada", Role: "operator", Team: "red" });
+    const ada = await login("a", { groups: ["ops"] });
     await assert.rejects(who(ada("blue")), /no role in team blue/);
     await bind({ Group: "ops", Role: "viewer", Team: "blue" });
     assert.deepEqual(
