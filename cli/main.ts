@@ -136,7 +136,8 @@ const context: Context = {
   ask,
   connect: async (...args) => {
     const { openApi } = await import("../client/transport/open-api.ts");
-    return openApi(...args);
+    const { namedClient } = await import("../client/api.ts");
+    return namedClient(await openApi(...args), context.client);
   },
   daemon: async (options, isUp, signal) => {
     const { daemonStarter, SWARMD } = await import("./daemon/start.ts");
@@ -154,7 +155,7 @@ const context: Context = {
     const status = once(child, "exit").then(([code]) => (code as number | null) ?? 1);
     return status.catch(() => 127);
   },
-  client: `${user.name}@${hostname()}`,
+  client: `${(user.uid === 0 && process.env["SUDO_USER"]) || user.name}@${hostname()}`,
 };
 
 // The status if the process ends before the command has.
