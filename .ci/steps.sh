@@ -21,7 +21,7 @@ packages() {
 # The lab's machines and servers; overlays, also without root; the programs of test images; the dashboard; monitoring.
 install_tools() {
   packages debootstrap systemd-container dnsmasq-base docker-registry apache2-utils openssl \
-    iproute2 nftables iptables conntrack passt curl wireguard-tools wireguard-go \
+    iproute2 nftables iptables ufw conntrack passt curl wireguard-tools wireguard-go \
     busybox-static nginx-light redis-server python3-minimal xfsprogs \
     chromium prometheus pebble restic rsync tcsh fish "$@"
 }

@@ -2,6 +2,10 @@ import { PortProtocol } from "../proto/generated.ts";
 
 /** Formats a port as `8080/tcp`. */
 export function portName(port: { readonly protocol: PortProtocol; readonly port: number }): string {
-  if (port.protocol === PortProtocol.UDP) return `${port.port}/udp`;
-  return `${port.port}/${port.protocol === PortProtocol.SCTP ? "sctp" : "tcp"}`;
+  return `${port.port}/${protocolName(port.protocol)}`;
+}
+
+export function protocolName(protocol: PortProtocol): string {
+  if (protocol === PortProtocol.UDP) return "udp";
+  return protocol === PortProtocol.SCTP ? "sctp" : "tcp";
 }

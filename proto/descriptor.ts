@@ -762,6 +762,43 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "LostAddress",
          "id": 300
+        },
+        "firewall": {
+         "type": "HostFirewall",
+         "id": 1520
+        }
+       }
+      },
+      "HostFirewall": {
+       "fields": {
+        "name": {
+         "type": "string",
+         "id": 1
+        },
+        "rules": {
+         "rule": "repeated",
+         "type": "FirewallRule",
+         "id": 2
+        }
+       }
+      },
+      "FirewallRule": {
+       "fields": {
+        "allows": {
+         "type": "bool",
+         "id": 1
+        },
+        "protocol": {
+         "type": "string",
+         "id": 2
+        },
+        "firstPort": {
+         "type": "uint32",
+         "id": 3
+        },
+        "lastPort": {
+         "type": "uint32",
+         "id": 4
         }
        }
       },
@@ -4596,6 +4633,11 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "PortClash",
          "id": 1240
+        },
+        "closedPorts": {
+         "rule": "repeated",
+         "type": "PortClash",
+         "id": 1520
         }
        }
       },

@@ -820,6 +820,24 @@ export interface NodeNetworking {
   readonly plainPeers: readonly string[];
   /** Addresses that the node needs, and that its machine no longer has. */
   readonly lostAddresses: readonly LostAddress[];
+  /** Null if it cannot read the rules of its host. */
+  readonly firewall: HostFirewall | null;
+}
+
+/** Which ports a host's firewall closes, as far as its rules show. See contract/host-firewall.ts. */
+export interface HostFirewall {
+  /** `ufw`, `firewalld`, `iptables` or `nftables`; empty if no rule closes a port. */
+  readonly name: string;
+  /** The first rule for a port decides. A port without one is open. */
+  readonly rules: readonly FirewallRule[];
+}
+
+export interface FirewallRule {
+  readonly allows: boolean;
+  /** Empty for all protocols. */
+  readonly protocol: string;
+  readonly firstPort: number;
+  readonly lastPort: number;
 }
 
 /** An address of a node that its machine had, and no longer has. */
@@ -2469,6 +2487,8 @@ export interface GetProxyResponse {
   readonly sites: readonly SiteState[];
   /** Empty for a team. */
   readonly portClashes: readonly PortClash[];
+  /** The nodes whose firewall closes a port of the proxy. */
+  readonly closedPorts: readonly PortClash[];
 }
 
 export interface CheckProxyAccountRequest {}
@@ -6390,6 +6410,8 @@ export interface Messages {
   CsiNodeInfo: CsiNodeInfo;
   UsedSubnet: UsedSubnet;
   NodeNetworking: NodeNetworking;
+  HostFirewall: HostFirewall;
+  FirewallRule: FirewallRule;
   LostAddress: LostAddress;
   SilentPeer: SilentPeer;
   PortTrouble: PortTrouble;

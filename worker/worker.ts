@@ -18,6 +18,7 @@ import type {
   LostAddress,
   NetworkReport,
   NodeDescription,
+  PortConfig,
   NodeTlsInfo,
   OverlayNetwork,
   Secret,
@@ -194,7 +195,9 @@ export class Worker {
     this.#running = network;
     const common = { ...this.#modules, assignments, reporter, volumes, network };
     const parts = { ...common, store: this.#store };
-    const tasks = new TaskSet(parts, scope.signal);
+    const onHostModePorts = async (ports: readonly PortConfig[]): Promise<void> =>
+      this.#modules.dataPlane?.setHostModePorts?.(ports);
+    const tasks = new TaskSet({ ...parts, onHostModePorts }, scope.signal);
     this.#tasks = tasks;
     await tasks.open(true);
     scope.run(() => tasks.run());

@@ -11,6 +11,7 @@ import {
 import { portName } from "../../model/port-name.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { forbidden } from "../request-error.ts";
+import { openedPorts } from "./opened-ports.ts";
 
 /** Reserved in both modes, because a node that joins later or reports no ports needs it too. */
 const SSH_PORT = "22/tcp";
@@ -27,30 +28,32 @@ function isSamePort(a: PortConfig, b: PortConfig): boolean {
   );
 }
 
-/** Checks the ports that `spec` adds to `stored` against those of the hosts. Returns warnings for an admin, and throws 403 for others. */
+/**
+ * Checks the ports that `spec` adds to `stored` against those of the hosts' programs: returns warnings for an admin, and throws
+ * 403 for others. It also warns of ports that a firewall closes, and with `namesOpenPorts` names the others too.
+ */
 export async function checkHostPorts(
   request: ApiRequest,
   spec: ServiceSpec | null,
   stored: ServiceSpec | null,
+  namesOpenPorts: boolean = false,
 ): Promise<readonly string[]> {
   const had = groupBy(stored?.endpoint?.ports ?? [], ({ publishedPort }) => publishedPort);
   const added = (spec?.endpoint?.ports ?? []).filter(
-    (port) =>
-      port.publishedPort !== 0 &&
-      !had.get(port.publishedPort)?.some((old) => isSamePort(old, port)),
+    (port) => !had.get(port.publishedPort)?.some((old) => isSamePort(old, port)),
   );
+  if (added.length === 0) return [];
   const inIngress = new Set(
     added.filter((port) => port.publishMode === PublishMode.INGRESS).map(nameOf),
   );
   const uses = new Map<string, string>();
   if (added.some((port) => nameOf(port) === SSH_PORT)) uses.set(SSH_PORT, "SSH");
-  if (inIngress.size > 0) {
-    const all = make("ListNodesRequest", { consistency: ReadConsistency.LOCAL });
-    for (const { description } of (await request.control().listNodes(all, request.call)).nodes)
-      for (const name of description?.hostPorts ?? [])
-        if (inIngress.has(name) && !uses.has(name))
-          uses.set(name, `a program on node ${description?.hostname}`);
-  }
+  const all = make("ListNodesRequest", { consistency: ReadConsistency.LOCAL });
+  const { nodes } = await request.control().listNodes(all, request.call);
+  for (const { description } of nodes)
+    for (const name of description?.hostPorts ?? [])
+      if (inIngress.has(name) && !uses.has(name))
+        uses.set(name, `a program on node ${description?.hostname}`);
   const texts = [...uses]
     .slice(0, WARNINGS_MAX)
     .map(
@@ -59,5 +62,11 @@ export async function checkHostPorts(
     );
   if (texts.length > 0 && request.person.role !== "admin")
     throw forbidden(`${texts[0]}: publish another port, or ask an admin`);
-  return texts.map((text) => `${text}. If you do not want that, publish another port`);
+  const notes = openedPorts(added, spec?.task?.placement?.constraints ?? [], nodes)
+    .filter(({ isClosed }) => isClosed || namesOpenPorts)
+    .slice(0, WARNINGS_MAX);
+  return [
+    ...texts.map((text) => `${text}. If you do not want that, publish another port`),
+    ...notes.map(({ text }) => text),
+  ];
 }

@@ -183,13 +183,16 @@ interface Warned<T> {
 }
 
 /** Reads and admits a request to create a service. Throws 400 and 403. */
-export async function readCreate(request: ApiRequest): Promise<Warned<CreateServiceRequest>> {
+export async function readCreate(
+  request: ApiRequest,
+  isOfStack: boolean = false,
+): Promise<Warned<CreateServiceRequest>> {
   const { spec: read, warnings: ignored } = await admit(request, readSpec(request), null);
   const name = read.annotations?.name || randomName(request.modules.random);
   const spec = { ...read, annotations: { labels: {}, ...read.annotations, name } };
   const imported = readImported(request.body.object("Imported"));
   await checkLeaderGuards(request, spec, null);
-  const taken = await checkHostPorts(request, spec, null);
+  const taken = await checkHostPorts(request, spec, null, isOfStack);
   return { message: { spec, imported }, warnings: [...ignored, ...taken] };
 }
 
@@ -214,7 +217,10 @@ function readRollback(
 }
 
 /** Reads and admits a request to update a service, or to roll it back. Throws 400, 403 and 404. */
-export async function readUpdate(request: ApiRequest): Promise<Warned<UpdateServiceRequest>> {
+export async function readUpdate(
+  request: ApiRequest,
+  isOfStack: boolean = false,
+): Promise<Warned<UpdateServiceRequest>> {
   const { query } = request;
   const version = versionOf(query, "service");
   const back = readRollback(query);
@@ -245,7 +251,7 @@ export async function readUpdate(request: ApiRequest): Promise<Warned<UpdateServ
   const result = revision ? codec("ServiceSpec").decode(revision.spec) : previous || spec;
   const started = result && startAgain ? { ...result, stopped: false } : result;
   await checkLeaderGuards(request, started, had);
-  const taken = await checkHostPorts(request, result, stored?.spec ?? null);
+  const taken = await checkHostPorts(request, result, stored?.spec ?? null, isOfStack);
   const registryAuthFromPrevious = authFrom === "previous-spec";
   const target = skipsRun ? { rollbackWithoutRunTo: back.rollbackTo } : back;
   const fields = { id, version, spec, ...target, registryAuthFromPrevious, retry, startAgain };

@@ -1,9 +1,14 @@
 /** The swarm's HTTPS proxy. The leader does the work (`manager/sites`). */
-import type { Proxy, Renewal, Site } from "../../contract/sites/site-types.ts";
+import type {
+  PortClash as PortClashJson,
+  Proxy,
+  Renewal,
+  Site,
+} from "../../contract/sites/site-types.ts";
 import { shellWord } from "../../lib/words.ts";
 import { HTTPS_PORT, portsOf } from "../../model/proxy-ports.ts";
 import { make } from "../../proto/codec.ts";
-import type { SiteRenewal, SiteState } from "../../proto/generated.ts";
+import type { PortClash, SiteRenewal, SiteState } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { empty, json, type Handlers } from "../route.ts";
 import { some } from "../translate/common.ts";
@@ -108,8 +113,12 @@ function renewalJson({ name, isDone, error, expiresAtMs }: SiteRenewal): Renewal
   return { Name: name, State, Error: some(error), ExpiresAt: timeOf(expiresAtMs) };
 }
 
+function clashJson({ nodeId, text, next }: PortClash): PortClashJson {
+  return { NodeID: nodeId, Text: text, Next: next };
+}
+
 export async function proxyStatus({ control, consistency, call }: ApiRequest): Promise<Proxy> {
-  const { proxy, portClashes } = await control().getProxy({ consistency }, call);
+  const { proxy, portClashes, closedPorts } = await control().getProxy({ consistency }, call);
   const ports = portsOf(proxy?.spec ?? null);
   const { email = "", acmeDirectory = "", acmeRoots = "", skipsDnsCheck } = proxy?.spec ?? {};
   return {
@@ -122,11 +131,8 @@ export async function proxyStatus({ control, consistency, call }: ApiRequest): P
     SkipDNSCheck: skipsDnsCheck,
     HTTPPort: ports.http,
     HTTPSPort: ports.https,
-    PortClashes: portClashes.map(({ nodeId, text, next }) => ({
-      NodeID: nodeId,
-      Text: text,
-      Next: next,
-    })),
+    PortClashes: portClashes.map(clashJson),
+    ClosedPorts: some(closedPorts.map(clashJson)),
     TrustedProxies: proxy?.spec?.trustedProxies ?? [],
     ProxyProtocol: proxy?.spec?.acceptsProxyProtocol,
     CACertificate: proxy?.caCertificate,

@@ -61,11 +61,11 @@ export async function readServiceWrite(
   const fields = { query, headers, body };
   const part = await checkedPart(request, { Kind: "service", Action, ID }, fields);
   if (Action === "create") {
-    const { message: create, warnings } = await readCreate(part);
+    const { message: create, warnings } = await readCreate(part, true);
     return { write: { write: "create", create }, warnings };
   }
   if (Action === "update") {
-    const { message: update, warnings } = await readUpdate(part);
+    const { message: update, warnings } = await readUpdate(part, true);
     return { write: { write: "update", update }, warnings };
   }
   const { id } = await findService(part, part.params["id"] ?? "");

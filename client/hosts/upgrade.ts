@@ -20,9 +20,12 @@ import {
 } from "./prerequisites.ts";
 import { refuseUnsupportedNodes } from "./releases.ts";
 import { about, until, type HostWork } from "./until.ts";
+import { portsToBeClosed } from "./upgrade-firewalls.ts";
 
 export interface UpgradeOptions extends NodeAccess {
   readonly packages: readonly Package[];
+  /** Called before any change, if firewalls would close published ports. It throws to stop the upgrade. */
+  readonly confirmClosedPorts: (lines: readonly string[]) => Promise<void>;
 }
 
 interface Turn {
@@ -106,6 +109,8 @@ export async function upgradeNodes(
     else obstacles.push(found);
   }
   refuseObstacles(obstacles);
+  const closed = await portsToBeClosed(manager, turns);
+  if (closed.length > 0) await options.confirmClosedPorts(closed);
   let upgraded = 0;
   for (const turn of turns) {
     const subject = `the upgrade has stopped at ${nodeName(turn.node)}`;

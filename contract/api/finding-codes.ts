@@ -94,6 +94,7 @@ export type FindingCode =
   | "service-needs-admin"
   | "proxy-failing"
   | "proxy-outdated"
+  | "proxy-port-closed"
   | "proxy-port-in-use"
   | "site-dns-wrong"
   | "site-front-failing"

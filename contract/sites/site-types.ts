@@ -44,9 +44,11 @@ export interface Proxy extends ProxySettings {
   readonly OutdatedCaddy?: string;
   /** Empty for a team's members. */
   readonly PortClashes?: readonly PortClash[];
+  /** The nodes whose firewall closes a port of the proxy. Absent for a team's members. */
+  readonly ClosedPorts?: readonly PortClash[];
 }
 
-/** A node on which the proxy and another program want the same port. */
+/** A node on which the proxy does not get the clients of a port, or takes those of another program. */
 export interface PortClash {
   readonly NodeID: string;
   readonly Text: string;

@@ -19,7 +19,7 @@ import { beyondOperators } from "./operator-checks.ts";
 import { receivers } from "./receiver-checks.ts";
 import { pauses } from "./pause-checks.ts";
 import { services } from "./service-checks.ts";
-import { maintenancePages, proxyPorts, proxyVersion } from "./proxy-checks.ts";
+import { closedProxyPorts, maintenancePages, proxyPorts, proxyVersion } from "./proxy-checks.ts";
 import { sites } from "./site-checks.ts";
 import { databaseTwins, stackNotices, unfinishedRequests } from "./stack-checks.ts";
 import { stateBackups } from "./state-backup-checks.ts";
@@ -60,6 +60,7 @@ const OF_STORE: readonly Check[] = [
   addresses,
   fixedAddresses,
   proxyPorts,
+  closedProxyPorts,
   proxyVersion,
   sites,
   maintenancePages,

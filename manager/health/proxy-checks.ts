@@ -16,6 +16,19 @@ export const proxyPorts: Check = (facts) => ({
   })),
 });
 
+/** Finds the nodes whose firewall keeps visitors from the proxy. The rules may have been misread, so it is only a warning. */
+export const closedProxyPorts: Check = (facts) => ({
+  well: "",
+  findings: (facts.proxy?.ClosedPorts ?? []).map(({ NodeID, Text, Next }) => ({
+    Code: "proxy-port-closed",
+    Level: "warning",
+    Subject: aboutNode(facts, NodeID),
+    Cause: "a node's firewall keeps visitors from the proxy",
+    Evidence: Text,
+    Next,
+  })),
+});
+
 /** Finds a Caddy that takes the configuration, but does not keep all its promises. */
 export const proxyVersion: Check = ({ proxy, services = [] }) => ({
   well: "",

@@ -73,6 +73,31 @@ describe("the proxy's ports", function () {
     assert.deepEqual((await send(member, "GET /skep/v1/proxy")).PortClashes, []);
   });
 
+  it("are a finding on a node whose firewall closes them", async () => {
+    await enabled();
+    const rules = [
+      { allows: true, protocol: "tcp", firstPort: 443, lastPort: 443 },
+      { allows: false, protocol: "", firstPort: 0, lastPort: 65_535 },
+    ];
+    await swarm.cluster.store.update((tx) => {
+      const networking = make("NodeNetworking", { firewall: { name: "ufw", rules } });
+      const node = make("Node", {
+        id: "edge".padEnd(25, "0"),
+        spec: make("NodeSpec"),
+        status: make("NodeStatus", { state: NodeState.READY }),
+        description: make("NodeDescription", { hostname: "edge", networking }),
+      });
+      tx.create("node", node);
+    });
+    const closed = async () => {
+      const { Findings } = await send(swarm.admin, "GET /skep/v1/health");
+      return Findings.filter(({ Code }) => Code === "proxy-port-closed").map(({ Next }) => Next);
+    };
+    assert.match((await closed()).join(), /^on edge: ufw allow 80\/tcp\. /);
+    await enabled("--constraint node.hostname!=edge");
+    assert.deepEqual(await closed(), []);
+  });
+
   it("are not taken from a service", async () => {
     const EndpointSpec = { Ports: [{ TargetPort: 80, PublishedPort: 443 }] };
     const body = { Name: "web", TaskTemplate: { ContainerSpec: { Image: "a" } }, EndpointSpec };

@@ -467,7 +467,12 @@ export class FakeControl implements Partial<ControlApi> {
   getCluster: ControlApi["getCluster"] = async () => ({ cluster: this.cluster });
 
   listVolumeCopies: ControlApi["listVolumeCopies"] = async () => ({ copies: [] });
-  getProxy: ControlApi["getProxy"] = async () => ({ proxy: null, sites: [], portClashes: [] });
+  getProxy: ControlApi["getProxy"] = async () => ({
+    proxy: null,
+    sites: [],
+    portClashes: [],
+    closedPorts: [],
+  });
   getOffsite: ControlApi["getOffsite"] = async () => ({ offsite: null, areImagesUnknown: false });
   listDataOperations: ControlApi["listDataOperations"] = async () => ({ operations: [] });
   listStacks: ControlApi["listStacks"] = async () => ({

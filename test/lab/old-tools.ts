@@ -8,11 +8,11 @@ const SUITE = "bullseye";
 /** nft needs the extensions of iptables to list the rules of iptables. */
 const PACKAGES = ["nftables", "iproute2", "conntrack", "iptables"];
 /** Where the packages have the programs. */
-const PROGRAMS = ["usr/sbin/nft", "bin/ip", "sbin/bridge", "usr/sbin/conntrack"];
+const PROGRAMS = ["usr/sbin/nft", "bin/ip", "sbin/bridge", "sbin/tc", "usr/sbin/conntrack"];
 const ROOT = path.join(IMAGES, `${SUITE}-tools`);
 
 /**
- * A directory with the old `nft`, `ip`, `bridge` and `conntrack`, for the beginning of PATH. Every user can run them.
+ * A directory with the old `nft`, `ip`, `bridge`, `tc` and `conntrack`, for the beginning of PATH. Every user can run them.
  * The first call downloads and unpacks the packages, which takes a minute; nothing is installed.
  */
 export function oldTools(mirror: () => string = debianMirror): string {

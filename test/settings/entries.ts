@@ -405,6 +405,7 @@ swarm unlock-key
   cli/cluster: --quiet=-q --rotate
 swarm upgrade
   docker/lab/add-nodes: --package
+  cli/upgrade-firewalls: --yes
 swarm backup volume save
   system/volumes.long: --passphrase-file
 swarm backup volume verify

@@ -34,7 +34,7 @@ Summary: Swarm-mode cluster manager
 License: Apache-2.0
 AutoReqProv: no
 Requires: glibc >= ${bundle.runtime.glibc}, libstdc++.so.6()(64bit), libatomic.so.1()(64bit)
-Suggests: nftables, iproute, conntrack-tools, restic, rsync
+Suggests: nftables, iproute, iproute-tc, conntrack-tools, restic, rsync
 
 %description
 ${bundle.description}

@@ -10,11 +10,18 @@ import { isSameReplica, replicaOfTask } from "../../model/data/volume-copies.ts"
 import { isWanted } from "../../model/task-state.ts";
 import { configIds, secretIds } from "../../model/workload.ts";
 import { make } from "../../proto/codec.ts";
-import { Interruption, TaskState, type Task, type TaskStatus } from "../../proto/generated.ts";
+import {
+  Interruption,
+  TaskState,
+  type PortConfig,
+  type Task,
+  type TaskStatus,
+} from "../../proto/generated.ts";
 import { interrupted } from "../runtime/interruption.ts";
 import type { Runtime, TaskController, TaskFiles } from "../runtime/runtime.ts";
 import type { NodeVolumes } from "../volumes/node-volumes.ts";
 import type { Assignments, TaskChanges } from "./assignments.ts";
+import { HostModePorts } from "./host-mode-ports.ts";
 import type { Reporter } from "./reporter.ts";
 import { TaskRunner, type RunnerModules } from "./task-runner.ts";
 import type { StoredTask, TaskChange, TaskStore } from "./task-store.ts";
@@ -41,6 +48,8 @@ export interface TaskSetModules extends Omit<
   readonly reporter: Reporter;
   readonly assignments: Assignments;
   readonly volumes: Pick<NodeVolumes, "apply" | "path">;
+  /** Gets all ports that containers have in host mode. A container starts only after it has succeeded. @default nothing to do */
+  readonly onHostModePorts?: (ports: readonly PortConfig[]) => Promise<void>;
 }
 
 /** Interval between attempts to store a new task on a disk that cannot be written. */
@@ -101,6 +110,7 @@ export class TaskSet {
   readonly #entries = new Map<string, Entry>();
   /** The tasks with writable storage that are no longer assigned, until they are removed. */
   readonly #leaving = new Set<Task>();
+  readonly #hostModePorts = new HostModePorts();
   readonly #hasEnded = new Condition();
   readonly #listeners = new Set<(runner: TaskRunner) => void>();
   /** The number of statuses that are being stored. The reporter gets each one afterwards. */
@@ -119,6 +129,8 @@ export class TaskSet {
     const known = new Set(assigned.map(({ task }) => task.id));
     await retry(() => runtime.adopt(known, signal, mayDefer), ADOPTION, this.#modules, signal);
     await this.#forget(unassigned);
+    for (const { task, status } of assigned) this.#hostModePorts.note(task, status);
+    await this.#passPortsOn();
     for (const stored of assigned) this.#add(stored, true);
   }
 
@@ -207,7 +219,12 @@ export class TaskSet {
       ...this.#modules,
       files: filesOf(stored.task, this.#modules),
       record: (task, status) => this.#record(task, status),
-      beforeStart: (task, signal) => this.#untilAlone(task, signal),
+      beforeStart: async (task, signal) => {
+        await this.#untilAlone(task, signal);
+        this.#hostModePorts.note(task, { state: TaskState.STARTING, ports: [] });
+        if (this.#hostModePorts.has(task.id))
+          await this.#modules.onHostModePorts?.(this.#hostModePorts.all);
+      },
       whenAcknowledged: (taskId, signal) => this.#modules.reporter.whenAcknowledged(taskId, signal),
     });
     const scope = new Scope(this.#scope.signal);
@@ -273,6 +290,7 @@ export class TaskSet {
     const { store, reporter, log } = this.#modules;
     const { id: taskId } = task;
     this.#storing++;
+    if (this.#hostModePorts.note(task, status)) await this.#passPortsOn();
     try {
       await store.save([{ kind: "status", taskId, status }]);
     } catch (error) {
@@ -285,6 +303,16 @@ export class TaskSet {
     reporter.report(task, status);
   }
 
+  /** A failure must not hold up running tasks. The data plane retries by itself. */
+  async #passPortsOn(): Promise<void> {
+    try {
+      await this.#modules.onHostModePorts?.(this.#hostModePorts.all);
+    } catch (error) {
+      if (!isSwarmError(error)) throw error;
+      this.#modules.log.error({ err: error }, "ports in host mode may not obey the firewall");
+    }
+  }
+
   #release(taskId: string): void {
     const entry = this.#entries.get(taskId);
     if (!entry) return;
@@ -294,6 +322,7 @@ export class TaskSet {
     this.#scope.run(async (signal) => {
       await entry.scope.close(cancelled("the task is no longer assigned"));
       await this.#remove(entry.runner, signal);
+      if (this.#hostModePorts.forget(taskId)) await this.#passPortsOn();
       this.#leaving.delete(task);
       this.#hasEnded.notifyAll();
       this.#modules.reporter.forget(taskId);

@@ -1,4 +1,4 @@
-import type { NodeNetworking, Task } from "../../proto/generated.ts";
+import type { NodeNetworking, PortConfig, Task } from "../../proto/generated.ts";
 import type { TaskNetwork } from "../runtime/runtime.ts";
 import type { HostNetworkFacts } from "./doctor/host-facts.ts";
 import type { SendProbes } from "./doctor/probe.ts";
@@ -89,6 +89,11 @@ export interface DataPlane {
   readonly lostTasks?: Pick<LostTasks, "all" | "found">;
   /** Ports of other programs, whose clients a published port would take. Never rejects. @default it cannot take any */
   hostPorts?(): Promise<readonly string[]>;
+  /**
+   * Makes these ports, which the engine publishes for containers, obey the host's firewall; they replace those of the last
+   * call. Throws `unavailable`. @default it cannot change the host's rules
+   */
+  setHostModePorts?(ports: readonly PortConfig[]): Promise<void>;
   /** Whether the engine hides mounts that the plane needs; rechecked after `review`. Never rejects. @default false */
   hasPrivateEngine?(): Promise<boolean>;
   /**

@@ -1,10 +1,12 @@
-/** Finds the nodes on which the proxy would take the clients of another program. */
+/** Finds the nodes on which the proxy would take the clients of another program, or is closed by the firewall. */
+import { closesPort, openingOf } from "../../../contract/host-firewall.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
 import { nodeFits } from "../../../model/constraint.ts";
 import { portName } from "../../../model/port-name.ts";
 import { isLost } from "../../../model/task-state.ts";
 import {
   NodeAvailability,
+  PortProtocol,
   type Node,
   type PortClash,
   type ServiceSpec,
@@ -80,4 +82,27 @@ export function portClashes(view: StoreView): readonly PortClash[] {
   if (!spec) return [];
   const nodes = [...view.node.all()].filter((node) => !isLost(node));
   return nodes.flatMap((node) => clashOn(node, spec) ?? troubleOn(node, spec) ?? []);
+}
+
+/** The nodes whose firewall closes a port of the enabled proxy. Browsers do without UDP. */
+export function closedPorts(view: StoreView): readonly PortClash[] {
+  const spec = view.service.get(proxyOf(view)?.serviceId ?? "")?.spec;
+  if (!spec) return [];
+  const ports = (spec.endpoint?.ports ?? []).filter(
+    ({ protocol }) => protocol === PortProtocol.TCP,
+  );
+  return [...view.node.all()].flatMap((node) => {
+    const { hostname = node.id, networking } = node.description ?? {};
+    const firewall = networking?.firewall;
+    if (!firewall || isLost(node) || !runsProxy(node, spec)) return [];
+    const closed = ports.flatMap(({ publishedPort: port }) =>
+      closesPort(firewall, port, "tcp") ? `${port}/tcp` : [],
+    );
+    if (closed.length === 0) return [];
+    return {
+      nodeId: node.id,
+      text: `${firewall.name} closes port ${closed.join(" and ")} on node ${hostname}`,
+      next: `on ${hostname}: ${openingOf(firewall.name, closed)}. If the node is to get no visitors: swarm proxy enable --constraint 'node.hostname!=${hostname}', with your other constraints`,
+    };
+  });
 }

@@ -14,7 +14,7 @@ import type {
   SetProxyRequest,
 } from "../../../proto/generated.ts";
 import { setMaintenance } from "./maintenance.ts";
-import { portClashes, refuseClashes } from "./port-clashes.ts";
+import { closedPorts, portClashes, refuseClashes } from "./port-clashes.ts";
 import { withAccount } from "./account.ts";
 import { PROXY_NAME } from "../../../contract/proxy-name.ts";
 import { proxyService } from "./proxy-service.ts";
@@ -173,7 +173,9 @@ export function proxyApi(
       const [proxy] = view.proxy.all();
       const sites = siteStates(view, call.caller.team ?? "", clock.now());
       const clashes = call.caller.team ? [] : portClashes(view);
-      return { proxy: proxy ? redactProxy(proxy) : null, sites, portClashes: clashes };
+      const closed = call.caller.team ? [] : closedPorts(view);
+      const shown = proxy ? redactProxy(proxy) : null;
+      return { proxy: shown, sites, portClashes: clashes, closedPorts: closed };
     },
   };
 }

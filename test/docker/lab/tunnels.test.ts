@@ -99,6 +99,7 @@ describe("docs/tunnels.md, with wireguard-go, ufw and two machines behind NAT", 
 
   it("carries large responses through published ports and overlays, although fragments are dropped", async () => {
     for (const one of site().machines) await one.run(DROP_FRAGMENTS);
+    await machine(1).run(`ufw allow ${WEB_PORT}/tcp`);
     const url = `http://203.0.113.1:${WEB_PORT}/big?[1-3]`;
     const [program = "", ...args] = site().outside(
       ..."curl --noproxy * -fsS --max-time 30 -o /dev/null -w %{size_download},".split(" "),

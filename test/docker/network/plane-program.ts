@@ -7,7 +7,13 @@ import { messageOf } from "../../../lib/errors.ts";
 import { openLog, silentLog } from "../../../lib/log.ts";
 import { systemRandom } from "../../../lib/random.ts";
 import { make } from "../../../proto/codec.ts";
-import type { NetworkReport, NodeNetworking, SilentPeer, Task } from "../../../proto/generated.ts";
+import type {
+  NetworkReport,
+  NodeNetworking,
+  PortConfig,
+  SilentPeer,
+  Task,
+} from "../../../proto/generated.ts";
 import { IPV4, IPV6 } from "../../../worker/network/kernel/family.ts";
 import { KernelPlane } from "../../../worker/network/kernel/kernel-plane.ts";
 import { Tools } from "../../../worker/network/kernel/tools.ts";
@@ -124,6 +130,10 @@ const calls = {
 
   describe(): Promise<NodeNetworking> {
     return opened().describe(new AbortController().signal);
+  },
+
+  setHostModePorts(ports: readonly PortConfig[]): Promise<void> {
+    return opened().setHostModePorts(ports);
   },
 
   /** The status reported by the fabric's process. */

@@ -1,3 +1,4 @@
+import { openingOf } from "../../../contract/host-firewall.ts";
 import { namesText } from "../../../lib/counted.ts";
 import {
   PRIVATE_MOUNTS,
@@ -214,7 +215,7 @@ function paths({ measured, overlays, isHeard, isLongSilent, hasFirewalld }: Netw
         all.some(({ path }) => path.network === network),
       );
       const needs = [...new Set(affected.flatMap((overlay) => overlay.needs))];
-      const opening = hasFirewalld ? firewalldOpening(needs) : openingOf(needs);
+      const opening = openingOf(hasFirewalld ? "firewalld" : "ufw", needs);
       return finding(
         FindingLevel.BROKEN,
         `node ${nodeId} does not answer over ${networksOf(all)}`,
@@ -259,18 +260,6 @@ function paths({ measured, overlays, isHeard, isLongSilent, hasFirewalld }: Netw
 /** Sends packets as large as the probes, since only those may be lost. IPv4 and ICMP add 28 bytes to the size. */
 function pingOf({ path, mtu }: MeasuredPath): string {
   return `ping -i 0.2 -c 50 -s ${(mtu || path.mtu) + path.overhead - 28} ${path.underlay}`;
-}
-
-/** The commands that open ufw, as an example for any firewall. */
-function openingOf(needs: readonly string[]): string {
-  return needs.map((port) => `ufw allow ${port}`).join(" && ");
-}
-
-/** The same for firewalld, now and after a reboot. `--reload` would drop the rules that are not permanent. */
-function firewalldOpening(needs: readonly string[]): string {
-  const flags = needs.map((port) => `--add-port=${port}`);
-  const commands = flags.map((flag) => `firewall-cmd ${flag} && firewall-cmd --permanent ${flag}`);
-  return commands.join(" && ");
 }
 
 type Paths = readonly [MeasuredPath, ...MeasuredPath[]];

@@ -7,10 +7,11 @@ import {
   PRIVATE_MOUNTS_EFFECT,
   PRIVATE_MOUNTS_REMEDY,
 } from "../../../contract/engine-mounts.ts";
+import { FIREWALL_SCRIPT, parseFirewall } from "../../../contract/host-firewall.ts";
 import { failedPrecondition, messageOf, unavailable } from "../../../lib/errors.ts";
 import { SerialQueue } from "../../../lib/serial-queue.ts";
 import { isBehindProxy, PROXY_LAG_MS } from "../../../model/sites.ts";
-import type { NodeNetworking, Task } from "../../../proto/generated.ts";
+import type { NodeNetworking, PortConfig, Task } from "../../../proto/generated.ts";
 import type { TaskNetwork } from "../../runtime/runtime.ts";
 import type {
   DataPlane,
@@ -143,6 +144,10 @@ export class KernelPlane implements DataPlane {
     return this.#modules.outside ? [] : this.#hostPorts.read();
   }
 
+  async setHostModePorts(ports: readonly PortConfig[]): Promise<void> {
+    await this.#host.input?.setHostPorts(ports);
+  }
+
   get heldClients(): HeldClients {
     return this.#host.relayed.heldClients;
   }
@@ -155,7 +160,10 @@ export class KernelPlane implements DataPlane {
   async describe(signal: AbortSignal, address?: string): Promise<NodeNetworking> {
     const networking = await this.#modules.describe(signal, address);
     const encryption = await this.#modules.wireguard.describe();
-    return { ...networking, ...encryption, plainPeers: plainPeersOf(this.#copies.inUse) };
+    const { tools, outside } = this.#modules;
+    // Without root, the rules of the host cannot be read.
+    const firewall = outside ? null : parseFirewall(await tools.run("sh", ["-c", FIREWALL_SCRIPT]));
+    return { ...networking, ...encryption, firewall, plainPeers: plainPeersOf(this.#copies.inUse) };
   }
 
   async follow(maps: OverlayMaps, deltas: readonly OverlayDelta[]): Promise<void> {
@@ -279,6 +287,7 @@ export class KernelPlane implements DataPlane {
     this.#changed.notifyAll();
     this.#cancelTimer();
     await this.#turns.settled();
+    await this.#host.input?.stop();
     this.#endHelpers();
     await this.#modules.claim.release();
   }

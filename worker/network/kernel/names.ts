@@ -2,6 +2,8 @@
 
 /** The name of the nft tables: in the host's namespace, in the fabric and in tasks, one for each IP version. */
 export const TABLE = "skep";
+/** The name of the host's tables that lead clients of published ports through its firewall. They do not depend on overlays. */
+export const INPUT_TABLE = "skep-input";
 export const VXLAN_PREFIX = "ovvx";
 /** Ends the name of a VXLAN interface that sends through {@link TUNNEL}. */
 const TUNNELLED_SUFFIX = "w";

@@ -10,6 +10,7 @@ import { Conntrack } from "./conntrack/conntrack.ts";
 import { DeviceReconciler } from "./devices/device-reconciler.ts";
 import { Uplink } from "./devices/uplink.ts";
 import type { Family } from "./family.ts";
+import { InputPath } from "./firewall/input-path.ts";
 import { IptablesRules } from "./iptables.ts";
 import { KernelEvents } from "./kernel-events.ts";
 import type { LocalOverlay } from "./local-overlay.ts";
@@ -48,8 +49,10 @@ export interface HostPartsOptions {
 /** The reconcilers that need no fabric. */
 export class HostParts {
   readonly relayed: RelayedPorts;
-  /** Connect the host's namespace with the other nodes. */
+  /** Connect the host's namespace with the other nodes, and with clients. */
   readonly underlay: readonly Reconciler[];
+  /** Undefined on a rootless node, where clients connect to swarmd like to any other program. */
+  readonly input: InputPath | undefined;
   readonly rules: readonly ComparingReconciler[];
   readonly ports: readonly Reconciler[];
 
@@ -66,7 +69,8 @@ export class HostParts {
     };
     const holder = outside ? undefined : new PortHolder(tools, troubles, log);
     this.relayed = new RelayedPorts(nodeId, holder, { ...modules, upstream, troubles });
-    this.underlay = outside ? [outside] : [];
+    this.input = outside ? undefined : new InputPath(modules);
+    this.underlay = [outside, this.input].filter((part) => part !== undefined);
     this.rules = [
       ...families.map((family) => new RuleReconciler(HOST_TABLE, family, tools.enter, clock)),
       ...families.map((family) => new IptablesRules(tools, family)),

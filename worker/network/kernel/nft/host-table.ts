@@ -1,11 +1,11 @@
 import { isIPv6 } from "node:net";
 import { networkInterfaces } from "node:os";
-import { GATEWAY_BRIDGE } from "../../../../model/overlay.ts";
 import { isRestricted } from "../../../../model/restricted-ports.ts";
 import { PortProtocol } from "../../../../proto/generated.ts";
 import { isRelayed, leadsToOwnOnly } from "../../client-policy.ts";
 import { addressFinder, literalAddresses, oncePerAddresses } from "../../port-addresses.ts";
 import { IPV4, IPV6, type Family } from "../family.ts";
+import { OF_TASKS, toInput } from "../firewall/input-plan.ts";
 import type { LocalOverlay } from "../local-overlay.ts";
 import { FABRIC_END, HOST_END } from "../names.ts";
 import { Elements, NO_RULES, type Rules } from "./rules.ts";
@@ -13,8 +13,6 @@ import { publishedPorts } from "./spreads.ts";
 import { refuse, SKIP_MIDSTREAM, type BaseChain, type Table } from "./table.ts";
 
 const FABRIC = `"${HOST_END.device}"`;
-/** The interfaces through which tasks reach the host: the fabric's, and two bridges of the Docker Engine. */
-const OF_TASKS = `{ ${FABRIC}, "docker0", "${GATEWAY_BRIDGE}" }`;
 
 function sets({ addressType: address }: Family): Readonly<Record<string, string>> {
   return {
@@ -38,7 +36,8 @@ function chains(family: Family): Readonly<Record<string, BaseChain>> {
   const loopback = family === IPV4 ? "127.0.0.0/8" : "::1";
   const toPort = "fib daddr type local meta l4proto . th dport";
   const forward = `${toPort} @forwarded dnat to ${FABRIC_END[ip]}`;
-  const forwardAt = `${ip} daddr . meta l4proto . th dport @forwarded-at fib daddr type local dnat to ${FABRIC_END[ip]}`;
+  const toPortAt = `${ip} daddr . meta l4proto . th dport @forwarded-at fib daddr type local`;
+  const forwardAt = `${toPortAt} dnat to ${FABRIC_END[ip]}`;
   const isFromPeer = `udp dport @vxlan-ports ${ip} saddr @peers`;
   return {
     "raw-prerouting": {
@@ -56,7 +55,13 @@ function chains(family: Family): Readonly<Record<string, BaseChain>> {
     },
     "nat-prerouting": {
       hook: "nat hook prerouting priority -110",
-      rules: [SKIP_MIDSTREAM, forwardAt, forward],
+      rules: [
+        SKIP_MIDSTREAM,
+        `${toPortAt} ${toInput(family)}`,
+        `${toPort} @forwarded ${toInput(family)}`,
+        forwardAt,
+        forward,
+      ],
     },
     "nat-output": {
       hook: "nat hook output priority -110",

@@ -1,0 +1,144 @@
+/**
+ * Reads from a host's rules which ports its firewall closes. The result is only used for advice: the firewall itself judges
+ * the connections. A port counts as open if a rule that names it accepts any client.
+ */
+import { isAddressIn } from "../lib/subnet.ts";
+
+export interface FirewallRule {
+  readonly allows: boolean;
+  /** `tcp`, `udp` or `sctp`; empty for all. */
+  readonly protocol: string;
+  readonly firstPort: number;
+  readonly lastPort: number;
+}
+
+export interface HostFirewall {
+  /** `ufw`, `firewalld`, `iptables` or `nftables`; empty if no rule closes a port. */
+  readonly name: string;
+  /** The first rule for a port decides. A port without one is open. */
+  readonly rules: readonly FirewallRule[];
+}
+
+/** Prints the input of {@link parseFirewall}, without the elements of sets. A program that is missing prints nothing. */
+export const FIREWALL_SCRIPT =
+  "iptables -w -S 2>/dev/null || true; nft -n -t list ruleset 2>/dev/null || true";
+
+/** A node reports its rules with its description. */
+const RULES_MAX = 200;
+const LOOPBACK = ["127.0.0.0/8", "::1/128"];
+const ALL_PORTS = "0-65535";
+const PROTOCOL_NAMES: Readonly<Record<string, string>> = { 6: "tcp", 17: "udp", 132: "sctp" };
+const CLOSED = rulesFor(false, "", ALL_PORTS);
+
+export function parseFirewall(listing: string): HostFirewall {
+  const found = [ofIptables(listing), ...listing.split(/^(?=table )/m).map(ofNftTable)];
+  const closing = found.filter(({ rules }) => rules.some(({ allows }) => !allows));
+  // iptables may keep its rules in nftables, where they are harder to read.
+  const { name = "", rules = [] } = closing.find(isClosedByDefault) ?? closing[0] ?? {};
+  const distinct = [...new Map(rules.map((rule) => [JSON.stringify(rule), rule])).values()];
+  return { name, rules: distinct.filter((_, at) => at < RULES_MAX || at === distinct.length - 1) };
+}
+
+export function closesPort({ rules }: HostFirewall, port: number, protocol: string): boolean {
+  const rule = rules.find(
+    (one) => [protocol, ""].includes(one.protocol) && one.firstPort <= port && port <= one.lastPort,
+  );
+  return rule?.allows === false;
+}
+
+/** The commands that open ports such as `80/tcp` or `8000-8010/udp`. Other firewalls have none that would outlast a reboot. */
+export function openingOf(firewall: string, ports: readonly string[]): string {
+  if (firewall === "ufw")
+    return ports.map((port) => `ufw allow ${port.replace("-", ":")}`).join(" && ");
+  if (firewall !== "firewalld")
+    return `accept ${ports.join(", ")} in the input chain of ${firewall}`;
+  // `--reload` would drop the rules that are not permanent.
+  const flags = ports.map((port) => `--add-port=${port}`);
+  return flags
+    .map((flag) => `firewall-cmd ${flag} && firewall-cmd --permanent ${flag}`)
+    .join(" && ");
+}
+
+/** Names ports of one protocol as `80/tcp`, and joins consecutive ones: `8000-8010/tcp`. */
+export function portRanges(ports: readonly number[], protocol: string): readonly string[] {
+  const ranges: [number, number][] = [];
+  for (const port of [...new Set(ports)].toSorted((a, b) => a - b)) {
+    const last = ranges.at(-1);
+    if (last?.[1] === port - 1) last[1] = port;
+    else ranges.push([port, port]);
+  }
+  return ranges.map(
+    ([first, last]) => `${first === last ? first : `${first}-${last}`}/${protocol}`,
+  );
+}
+
+/** Whether a port that is published on these addresses is meant for other hosts. None stands for all. */
+export function isForOtherHosts(addresses: readonly string[]): boolean {
+  return addresses.length === 0 || addresses.some((one) => !isAddressIn(one, LOOPBACK));
+}
+
+function isClosedByDefault({ rules }: HostFirewall): boolean {
+  return rules.some((rule) => CLOSED.includes(rule));
+}
+
+/** @param ports such as `80,443`, `8000:8010` or `{ 22, 8000-8010 }` */
+function rulesFor(allows: boolean, protocol: string, ports: string): readonly FirewallRule[] {
+  return [...ports.matchAll(/(\d+)(?:[-:](\d+))?/g)].map(([, first, last = first]) => ({
+    allows,
+    protocol: PROTOCOL_NAMES[protocol] ?? protocol,
+    firstPort: Number(first),
+    lastPort: Number(last),
+  }));
+}
+
+function ofIptables(listing: string): HostFirewall {
+  const chains = Map.groupBy(listing.matchAll(/^-A (\S+) (.*)$/gm), ([, chain = ""]) => chain);
+  const seen = new Set<string>();
+  const walk = (chain: string, isForAll: boolean): readonly FirewallRule[] => {
+    if (seen.has(chain)) return [];
+    seen.add(chain);
+    let isReached = isForAll;
+    return (chains.get(chain) ?? []).flatMap(([, , text = ""]) => {
+      const rule = text.replace(/-m comment --comment (?:"(?:[^"\\]|\\.)*"|\S+) /, "");
+      const [, match = "", target = ""] = /^(.*?) ?-[jg] (\S+)/.exec(rule) ?? [];
+      const [, protocol = ""] = /(?<!! )-p (\w+)/.exec(match) ?? [];
+      const [, ports] = /(?<!! )--dports? (\S+)/.exec(match) ?? [];
+      const hasCondition =
+        match.replaceAll(/(-p|-m|--dports?) \S+|--(ct)?state NEW/g, "").trim() !== "";
+      const isSure = isReached && !hasCondition;
+      if (target === "RETURN") isReached = false;
+      const mayAccept = chains.get(target)?.some(([line]) => line.endsWith("-j ACCEPT"));
+      if (target === "ACCEPT" || (ports && mayAccept))
+        return ports || isSure ? rulesFor(true, protocol, ports ?? ALL_PORTS) : [];
+      if (!["DROP", "REJECT"].includes(target)) return walk(target, isSure && match === "");
+      if (!isSure) return [];
+      return match === "" ? CLOSED : rulesFor(false, protocol, ports ?? ALL_PORTS);
+    });
+  };
+  const rules = [...walk("INPUT", true), ...(/^-P INPUT DROP$/m.test(listing) ? CLOSED : [])];
+  return { name: chains.has("ufw-before-input") ? "ufw" : "iptables", rules };
+}
+
+/** Does not follow jumps: firewalld's depend on zones, and only the zones in use have chains. */
+function ofNftTable(table: string): HostFirewall {
+  const name = /^table \w+ firewalld /.test(table) ? "firewalld" : "nftables";
+  const chains = table.split(/^(?=\tchain )/m);
+  const isClosed = chains.some(
+    (chain) =>
+      chain.includes(" hook input ") &&
+      /policy drop;|^\t\t(counter packets \d+ bytes \d+ )?(drop|reject)\b/m.test(chain),
+  );
+  const trustsAll = /^\t\t(goto|jump) filter_IN_trusted$/m.test(table);
+  if (!isClosed || trustsAll || !/^table (ip|inet) /.test(table)) return { name, rules: [] };
+  const rules = chains
+    .filter((chain) => !/ hook (?!input)|^\tchain \S*(forward|fwd|output|docker)/i.test(chain))
+    .flatMap((chain) => [...chain.matchAll(/\b(tcp|udp|sctp|th) dport (\{[^}]*\}|\S+)(.*)/g)])
+    .flatMap(([, header = "", ports = "", rest = ""]) => {
+      const protocol = header === "th" ? "" : header;
+      // The ports of a set or a map are not known.
+      if (!/^[\d{]/.test(ports))
+        return /\b(drop|reject)\b/.test(rest) ? [] : rulesFor(true, protocol, ALL_PORTS);
+      return /\b(accept|jump|goto)\b/.test(rest) ? rulesFor(true, protocol, ports) : [];
+    });
+  return { name, rules: [...rules, ...CLOSED] };
+}

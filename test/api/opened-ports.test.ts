@@ -1,0 +1,84 @@
+import assert from "node:assert/strict";
+import { openedPorts } from "../../api/access/opened-ports.ts";
+import { closesPort, parseFirewall } from "../../contract/host-firewall.ts";
+import { make } from "../../proto/codec.ts";
+import { NodeState, PublishMode } from "../../proto/generated.ts";
+
+const UFW = `-P INPUT DROP
+-A INPUT -j ufw-before-input
+-A ufw-before-input -i lo -j ACCEPT
+-A ufw-before-input -j ufw-not-local
+-A ufw-before-input -j ufw-user-input
+-A ufw-not-local -m addrtype --dst-type LOCAL -j RETURN
+-A ufw-not-local -j DROP
+-A ufw-user-input -p tcp -m tcp --dport 8005 -j DROP
+-A ufw-user-input -p tcp -m multiport --dports 80,8000:8010 -m comment --comment "a -j b" -j ACCEPT
+-A ufw-user-input -s 10.0.0.0/24 -p tcp -m tcp --dport 2377 -j ACCEPT
+-A ufw-user-forward -p tcp -m tcp --dport 5432 -j ACCEPT
+`;
+const FIREWALLD = `-P INPUT ACCEPT
+table inet firewalld {
+\tchain filter_INPUT {
+\t\ttype filter hook input priority 10; policy accept;
+\t\tjump filter_INPUT_ZONES
+\t\treject with icmpx 3
+\t}
+\tchain filter_IN_public_allow {
+\t\ttcp dport 80 accept
+\t}
+}
+`;
+
+describe("the rules of a host's firewall", () => {
+  const closed = (listing: string): readonly number[] =>
+    [80, 2_377, 5_432, 8_004, 8_005].filter((port) =>
+      closesPort(parseFirewall(listing), port, "tcp"),
+    );
+
+  it("close what no rule of the input chains accepts", () => {
+    assert.deepEqual(closed(UFW), [5_432, 8_005]);
+    assert.deepEqual(closed(FIREWALLD), [2_377, 5_432, 8_004, 8_005]);
+    assert.ok(closesPort(parseFirewall(UFW), 80, "udp"));
+  });
+
+  it("close only single ports if the rest is accepted", () => {
+    assert.deepEqual(closed(UFW.replace("INPUT DROP", "INPUT ACCEPT")), [8_005]);
+    assert.deepEqual(closed("-P INPUT ACCEPT\n-A INPUT -s 10.0.0.9/32 -j DROP\n"), []);
+    assert.deepEqual(
+      closed(FIREWALLD.replace("jump filter_INPUT_ZONES", "goto filter_IN_trusted")),
+      [],
+    );
+  });
+});
+
+describe("the notes on new ports", () => {
+  const nodes = Object.entries({ a: "", b: UFW, c: UFW, d: FIREWALLD }).map(([id, listing]) => {
+    const networking = make("NodeNetworking", { firewall: parseFirewall(listing) });
+    const description = make("NodeDescription", { hostname: id, networking });
+    return make("Node", {
+      id,
+      description,
+      status: make("NodeStatus", { state: NodeState.READY }),
+    });
+  });
+  const notes = (numbers: readonly number[], fields = {}, constraints: string[] = []) =>
+    openedPorts(
+      numbers.map((publishedPort) => make("PortConfig", { publishedPort, ...fields })),
+      constraints,
+      nodes,
+    ).map(({ text }) => text);
+
+  it("count the machines, and name the command for each firewall", () => {
+    assert.deepEqual(notes([80, 5_432, 5_433]), [
+      "port 80/tcp is opened on 4 machines",
+      "port 5432-5433/tcp is opened on 1 of 4 machines, because a firewall closes it. To open it, on b, c: ufw allow 5432:5433/tcp; on d: firewall-cmd --add-port=5432-5433/tcp && firewall-cmd --permanent --add-port=5432-5433/tcp",
+    ]);
+  });
+
+  it("leave out nodes that get no task in host mode, and ports on 127.0.0.1", () => {
+    assert.deepEqual(notes([5_432], { publishMode: PublishMode.HOST }, ["node.hostname==a"]), [
+      "port 5432/tcp is opened on 1 machine",
+    ]);
+    assert.deepEqual(notes([5_432], { hostAddresses: ["127.0.0.1"] }), []);
+  });
+});

@@ -1,0 +1,172 @@
+import { networkInterfaces } from "node:os";
+import type { BaseModules } from "../../../../lib/base-modules.ts";
+import type { Cancel } from "../../../../lib/clock.ts";
+import { messageOf, unavailable } from "../../../../lib/errors.ts";
+import { SerialQueue } from "../../../../lib/serial-queue.ts";
+import type { PortConfig } from "../../../../proto/generated.ts";
+import type { Difference } from "../difference.ts";
+import type { Family } from "../family.ts";
+import { HOST_END, INPUT_TABLE } from "../names.ts";
+import type { ChangedOverlays, OverlaysInUse, Reconciler } from "../reconciler.ts";
+import { Tools } from "../tools.ts";
+import {
+  clientDevices,
+  planFilters,
+  planInputTable,
+  planRemoval,
+  REMOVE_FILTERS,
+  SHOW_FILTERS,
+  type ShownLink,
+} from "./input-plan.ts";
+
+/** Interval between comparisons while a container has a port in host mode; the node may have no overlay then. */
+const COMPARE_MS = 10_000;
+const WAITING_MAX = 1_000;
+const NEEDS =
+  "published ports need the program tc, and the kernel modules nft_dup_ipv4, nft_dup_ipv6, sch_ingress, cls_u32 and act_mirred";
+
+export interface InputPathModules extends Pick<BaseModules, "clock" | "log"> {
+  readonly families: readonly Family[];
+}
+
+/** Keeps the nft tables and tc filters of input-plan.ts, while the node has the ingress network or a port in host mode. */
+export class InputPath implements Reconciler {
+  readonly #modules: InputPathModules;
+  readonly #tools: Tools;
+  readonly #turns = new SerialQueue({ what: "changes of published ports", max: WAITING_MAX });
+  /** These two are undefined until the node has loaded its maps and its tasks. What an earlier run has set up stays meanwhile. */
+  #hasIngress: boolean | undefined;
+  #hostPorts: readonly PortConfig[] | undefined;
+  /** The last commands for `nft`, and the tables as it listed them afterwards. */
+  #loaded = { script: "", listing: "" };
+  /** Whether the kernel is known to have neither tables nor filters. */
+  #isRemoved = false;
+  #isStopped = false;
+  #cancelTimer: Cancel = () => {};
+
+  constructor(modules: InputPathModules) {
+    this.#modules = modules;
+    this.#tools = new Tools(modules.clock);
+  }
+
+  /** Sets all ports that containers have in host mode. If it throws `unavailable`, it keeps retrying. */
+  setHostPorts(ports: readonly PortConfig[]): Promise<void> {
+    this.#hostPorts = ports;
+    return this.#apply();
+  }
+
+  async change(_changed: ChangedOverlays, all: OverlaysInUse): Promise<void> {
+    if (hasIngress(all) !== this.#hasIngress) await this.reconcile(all);
+  }
+
+  /** Reports no differences: a new interface is no fault, and a flushed ruleset shows in the host's other table. */
+  async reconcile(all: OverlaysInUse): Promise<readonly Difference[]> {
+    this.#hasIngress = hasIngress(all);
+    await this.#apply();
+    return [];
+  }
+
+  canRest(): boolean {
+    return true;
+  }
+
+  async isLost(): Promise<boolean> {
+    return !this.#isRemoved && (await this.#listTables()) !== this.#loaded.listing;
+  }
+
+  async clear(): Promise<void> {
+    await this.reconcile(new Map());
+  }
+
+  /** Ends the comparisons and the helper process; kernel state stays. */
+  async stop(): Promise<void> {
+    this.#isStopped = true;
+    this.#cancelTimer();
+    await this.#turns.settled();
+    this.#tools.close();
+  }
+
+  #apply(): Promise<void> {
+    return this.#turns.run(async () => {
+      if (this.#isStopped) return;
+      const hasHostPorts = Boolean(this.#hostPorts?.length);
+      try {
+        await (this.#hasIngress || hasHostPorts ? this.#setUp() : this.#removeUnused());
+      } finally {
+        this.#cancelTimer();
+        if (hasHostPorts && !this.#isStopped) this.#compareLater();
+        if (this.#isRemoved) this.#tools.close();
+      }
+    });
+  }
+
+  #compareLater(): void {
+    const { clock, log } = this.#modules;
+    this.#cancelTimer = clock.after(COMPARE_MS, () => {
+      this.#apply().catch((error: unknown) =>
+        log.error({ reason: messageOf(error) }, "ports in host mode may not obey the firewall"),
+      );
+    });
+  }
+
+  /** The filters come first: without them, the tables would close ports that an earlier version has published. */
+  async #setUp(): Promise<void> {
+    this.#isRemoved = false;
+    const failure = await this.#setUpFilters();
+    const commands = this.#modules.families.flatMap((family) =>
+      planInputTable(family, this.#hostPorts, networkInterfaces),
+    );
+    const script = linesOf(commands);
+    if (script !== this.#loaded.script || (await this.isLost())) {
+      const { failure: refusal } = await this.#tools.try("nft", ["-f", "-"], script);
+      if (refusal !== null) throw unavailable(`${NEEDS}: ${refusal}`);
+      this.#loaded = { script, listing: await this.#listTables() };
+    }
+    if (failure !== null) throw unavailable(`${NEEDS}: ${failure}`);
+  }
+
+  /** Returns the error output of `tc`; null if it has succeeded. */
+  async #setUpFilters(): Promise<string | null> {
+    const { out: listing } = await this.#tools.try("tc", SHOW_FILTERS);
+    const commands = planFilters(listing, clientDevices(await this.#links()));
+    if (commands.length === 0) return null;
+    // This fails if another program has added the qdisc. Other causes make the filters fail too.
+    if (listing === "") await this.#tools.try("tc", ["qdisc", "add", "dev", "lo", "clsact"]);
+    return (await this.#tools.try("tc", ["-force", "-batch", "-"], linesOf(commands))).failure;
+  }
+
+  async #removeUnused(): Promise<void> {
+    if (this.#isRemoved || !this.#hostPorts) return;
+    if ((await this.#listTables()) !== "" || this.#loaded.script !== "") {
+      const mayHaveIngress =
+        this.#hasIngress === undefined &&
+        (await this.#links()).some(({ ifname }) => ifname === HOST_END.device);
+      if (mayHaveIngress) return this.#setUp();
+      await this.#tools.try("sh", ["-c", REMOVE_FILTERS]);
+      const commands = this.#modules.families.flatMap(planRemoval);
+      await this.#tools.run("nft", ["-f", "-"], linesOf(commands));
+    }
+    this.#loaded = { script: "", listing: "" };
+    this.#isRemoved = true;
+  }
+
+  async #links(): Promise<readonly ShownLink[]> {
+    return JSON.parse(await this.#tools.run("ip", ["-json", "link"])) as readonly ShownLink[];
+  }
+
+  /** Leaves out a table that does not exist. */
+  async #listTables(): Promise<string> {
+    let listing = "";
+    for (const { name } of this.#modules.families)
+      listing += (await this.#tools.try("nft", ["-n", "list", "table", name, INPUT_TABLE])).out;
+    return listing;
+  }
+}
+
+function hasIngress(all: OverlaysInUse): boolean {
+  return all.values().some(({ map }) => map.network.ingress);
+}
+
+function linesOf(commands: readonly string[]): string {
+  return `${commands.join("\n")}\n`;
+}
