@@ -7,7 +7,6 @@ import {
   PRIVATE_MOUNTS_EFFECT,
   PRIVATE_MOUNTS_REMEDY,
 } from "../../../contract/engine-mounts.ts";
-import { FIREWALL_SCRIPT, parseFirewall } from "../../../contract/host-firewall.ts";
 import { failedPrecondition, messageOf, unavailable } from "../../../lib/errors.ts";
 import { SerialQueue } from "../../../lib/serial-queue.ts";
 import { isBehindProxy, PROXY_LAG_MS } from "../../../model/sites.ts";
@@ -28,6 +27,7 @@ import type { HeldClients } from "../proxy/held-clients.ts";
 import type { Claim } from "./claim.ts";
 import { readHostState } from "./devices/underlay.ts";
 import type { Difference } from "./difference.ts";
+import { readFirewall } from "./firewall/read-firewall.ts";
 import { HostPorts } from "./host-ports.ts";
 import { compareAll, NAMED_MAX, pathsOf, plainPeersOf, readHosts, Repairs } from "./inspection.ts";
 import { hostOf, type LocalOverlay } from "./local-overlay.ts";
@@ -162,7 +162,7 @@ export class KernelPlane implements DataPlane {
     const encryption = await this.#modules.wireguard.describe();
     const { tools, outside } = this.#modules;
     // Without root, the rules of the host cannot be read.
-    const firewall = outside ? null : parseFirewall(await tools.run("sh", ["-c", FIREWALL_SCRIPT]));
+    const firewall = outside ? null : await readFirewall(tools);
     return { ...networking, ...encryption, firewall, plainPeers: plainPeersOf(this.#copies.inUse) };
   }
 
@@ -276,9 +276,10 @@ export class KernelPlane implements DataPlane {
   }
 
   clear(): Promise<void> {
-    return this.#turns.run(() => {
+    return this.#turns.run(async () => {
       this.#copies.clear();
-      return this.#removeAll();
+      await this.#removeAll();
+      await this.setHostModePorts([]);
     });
   }
 

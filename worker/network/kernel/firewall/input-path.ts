@@ -88,14 +88,13 @@ export class InputPath implements Reconciler {
 
   #apply(): Promise<void> {
     return this.#turns.run(async () => {
-      if (this.#isStopped) return;
       const hasHostPorts = Boolean(this.#hostPorts?.length);
       try {
         await (this.#hasIngress || hasHostPorts ? this.#setUp() : this.#removeUnused());
       } finally {
         this.#cancelTimer();
         if (hasHostPorts && !this.#isStopped) this.#compareLater();
-        if (this.#isRemoved) this.#tools.close();
+        if (this.#isRemoved || this.#isStopped) this.#tools.close();
       }
     });
   }
