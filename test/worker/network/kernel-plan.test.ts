@@ -387,7 +387,7 @@ describe("the plan of the host's nft table", () => {
       .filter((rule) => rule.includes("@forwarded-at"));
     assert.deepEqual(
       rules.map((rule) => rule.includes("fib daddr type local")),
-      [true, true, true, true],
+      [true, true, true, true, true, true],
     );
   });
 
