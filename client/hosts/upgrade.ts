@@ -16,9 +16,12 @@ import { missingLibatomic, refuseObstacles, type Obstacle } from "./prerequisite
 import { refuseUnsupportedNodes } from "./releases.ts";
 import { about, until, type HostWork } from "./until.ts";
 import { prepareEncryption, type UpgradedHost } from "./upgrade-encryption.ts";
+import { portsToBeClosed } from "./upgrade-firewalls.ts";
 
 export interface UpgradeOptions extends NodeAccess {
   readonly packages: readonly Package[];
+  /** Called before any change, if firewalls would close published ports. It throws to stop the upgrade. */
+  readonly confirmClosedPorts: (lines: readonly string[]) => Promise<void>;
 }
 
 interface Turn extends UpgradedHost {
@@ -101,6 +104,8 @@ export async function upgradeNodes(
     else obstacles.push(found);
   }
   refuseObstacles(obstacles);
+  const closed = await portsToBeClosed(manager, turns);
+  if (closed.length > 0) await options.confirmClosedPorts(closed);
   const isInterrupted = await prepareEncryption(work, manager, turns);
   let upgraded = 0;
   for (const turn of turns) {

@@ -10,7 +10,7 @@ import {
 import { failedPrecondition, messageOf, unavailable } from "../../../lib/errors.ts";
 import { SerialQueue } from "../../../lib/serial-queue.ts";
 import { isBehindProxy, PROXY_LAG_MS } from "../../../model/sites.ts";
-import type { NodeNetworking, Task } from "../../../proto/generated.ts";
+import type { NodeNetworking, PortConfig, Task } from "../../../proto/generated.ts";
 import type { TaskNetwork } from "../../runtime/runtime.ts";
 import type {
   DataPlane,
@@ -27,6 +27,7 @@ import type { HeldClients } from "../proxy/held-clients.ts";
 import type { Claim } from "./claim.ts";
 import { readHostState } from "./devices/underlay.ts";
 import type { Difference } from "./difference.ts";
+import { readFirewall } from "./firewall/read-firewall.ts";
 import { HostPorts } from "./host-ports.ts";
 import { compareAll, NAMED_MAX, pathsOf, plainPeersOf, readHosts, Repairs } from "./inspection.ts";
 import { hostOf, type LocalOverlay } from "./local-overlay.ts";
@@ -143,6 +144,10 @@ export class KernelPlane implements DataPlane {
     return this.#modules.outside ? [] : this.#hostPorts.read();
   }
 
+  async setHostModePorts(ports: readonly PortConfig[]): Promise<void> {
+    await this.#host.input?.setHostPorts(ports);
+  }
+
   get heldClients(): HeldClients {
     return this.#host.relayed.heldClients;
   }
@@ -155,7 +160,10 @@ export class KernelPlane implements DataPlane {
   async describe(signal: AbortSignal, address?: string): Promise<NodeNetworking> {
     const networking = await this.#modules.describe(signal, address);
     const encryption = await this.#modules.wireguard.describe();
-    return { ...networking, ...encryption, plainPeers: plainPeersOf(this.#copies.inUse) };
+    const { tools, outside } = this.#modules;
+    // Without root, the rules of the host cannot be read.
+    const firewall = outside ? null : await readFirewall(tools);
+    return { ...networking, ...encryption, firewall, plainPeers: plainPeersOf(this.#copies.inUse) };
   }
 
   async follow(maps: OverlayMaps, deltas: readonly OverlayDelta[]): Promise<void> {
@@ -268,9 +276,10 @@ export class KernelPlane implements DataPlane {
   }
 
   clear(): Promise<void> {
-    return this.#turns.run(() => {
+    return this.#turns.run(async () => {
       this.#copies.clear();
-      return this.#removeAll();
+      await this.#removeAll();
+      await this.setHostModePorts([]);
     });
   }
 
@@ -279,6 +288,7 @@ export class KernelPlane implements DataPlane {
     this.#changed.notifyAll();
     this.#cancelTimer();
     await this.#turns.settled();
+    await this.#host.input?.stop();
     this.#endHelpers();
     await this.#modules.claim.release();
   }
