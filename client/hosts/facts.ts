@@ -15,7 +15,7 @@ const SCRIPT = `
   ports() { ss -Hln "$1" 2>/dev/null | sed -nE 's/^([^ ]+ +){3}[^ ]*:([0-9]+) .*/\\2/p' | tr '\\n' ' '; }
   echo "time=$(date +%s)"
   [ ! -d /run/systemd/system ] || echo systemd=yes
-  echo "missing=$(for tool in nft ip conntrack tar gzip flock; do has $tool || printf '%s ' $tool; done)"
+  echo "missing=$(for tool in nft ip tc conntrack tar gzip flock; do has $tool || printf '%s ' $tool; done)"
   echo "wireguard=$(${MISSING_WIREGUARD_SCRIPT})"
   echo "data=$(has rsync || printf 'rsync '; tar --version 2>/dev/null | grep -q GNU || printf tar)"
   if known=$(/sbin/ldconfig -p 2>/dev/null); then case $known in *${LIBATOMIC}*) ;; *) echo libatomic=missing ;; esac; fi

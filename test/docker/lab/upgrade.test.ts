@@ -58,7 +58,7 @@ describe(`the upgrade from ${LAST_RELEASE}, with overlays`, function () {
     await using wiretap = await Wiretap.open(lab.site.lan, ['"service":"(web|vault)"']);
     /** Asks every task of a service, from one on the first machine. */
     const askAll = async (name: string): Promise<number | null> => {
-      const script = `for at in $(nslookup -type=a tasks.${name} | sed -n "s/^Address: //p" | grep -v :); do wget -T 2 -qO- $at:${WHOAMI_PORT} || exit; done`;
+      const script = `for at in $(nslookup -type=a tasks.${name} | sed -n "s/^Address: //p" | grep -v :); do timeout 2 wget -qO- $at:${WHOAMI_PORT} || exit; done`;
       const container = `$(docker ps -qf label=com.docker.swarm.service.name=${name} | head -n 1)`;
       return (await lab.member("m1").host.try(`docker exec ${container} sh -c '${script}'`)).code;
     };
