@@ -1,3 +1,4 @@
+import { isEncrypted } from "../contract/overlay-encryption.ts";
 import {
   OverlayEncryption,
   PublishMode,
@@ -32,11 +33,6 @@ export function usesIngress(endpoint: EndpointSpec | null | undefined): boolean 
 /** Whether tasks use networks other than those that every node has. */
 export function hasNetworks(task: TaskSpec | null | undefined): boolean {
   return task?.networks.some(({ nodeNetwork }) => nodeNetwork === "") ?? false;
-}
-
-export function isEncrypted(options: Readonly<Record<string, string>> | undefined): boolean {
-  const asked = options?.["encrypted"];
-  return asked !== undefined && asked !== "false";
 }
 
 /** The encryption of the overlays that do not have the option `encrypted`. */

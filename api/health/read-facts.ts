@@ -2,6 +2,7 @@
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Host, Manager } from "../../contract/api/skep-types.ts";
 import type { Node, Task } from "../../contract/api/types.ts";
+import { isEncrypted } from "../../contract/overlay-encryption.ts";
 import { OWN_ROUTES, type OwnRouteKey } from "../../contract/routes/table.ts";
 import { abortable } from "../../lib/abort.ts";
 import type { Clock } from "../../lib/clock.ts";
@@ -20,7 +21,7 @@ import { allows } from "../access/rights.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { RequestError, toHttpError } from "../request-error.ts";
 import { inventoriesOf } from "../routes/data.ts";
-import { addressUsage } from "../routes/networks.ts";
+import { addressUsage, listNetworks } from "../routes/networks.ts";
 import { offsiteContents, offsiteStatus } from "../routes/offsite.ts";
 import { visibleReceivers } from "../routes/receivers.ts";
 import { SHOWN_RUNTIMES, withCounts } from "../routes/services.ts";
@@ -112,6 +113,25 @@ async function readPlacements(
   return tasks.map(({ nodeId, serviceId }) => ({ NodeID: nodeId, ServiceID: serviceId }));
 }
 
+async function readNodesOnEncrypted(
+  request: ApiRequest,
+  nodes: readonly Node[],
+): Promise<readonly string[]> {
+  const nodeIds = nodes.flatMap(({ ID, Status }) => (Status.LacksEncryption ? ID : []));
+  if (nodeIds.length === 0) return [];
+  const networks = await listNetworks(request);
+  const encrypted = new Set(
+    networks.flatMap(({ id, spec }) => (isEncrypted(spec?.driver?.options) ? id : [])),
+  );
+  if (encrypted.size === 0) return [];
+  const wanted = listOf(request, { nodeIds, desiredStates: [TaskState.RUNNING] });
+  const { tasks } = await request.control().listTasks(wanted, request.call);
+  const attached = tasks.filter((task) =>
+    task.networks.some(({ networkId }) => encrypted.has(networkId)),
+  );
+  return [...new Set(attached.map(({ nodeId }) => nodeId))];
+}
+
 /** The one read that needs the leader. It answers from the records, and asks no node. */
 async function readVolumes(
   request: ApiRequest,
@@ -180,6 +200,9 @@ async function readStore(reads: Reads, nodes: readonly Node[] = []): Promise<Par
     ),
     placements: await reads.get("the tasks of nodes with conditions", "GET /tasks", (request) =>
       readPlacements(request, nodes),
+    ),
+    nodesOnEncrypted: await reads.get("the tasks on encrypted overlays", "GET /tasks", (request) =>
+      readNodesOnEncrypted(request, nodes),
     ),
     addressUsage: await reads.get(
       "the networks' addresses",

@@ -1,6 +1,10 @@
 import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import type { Node } from "../../contract/api/types.ts";
-import { ENCRYPTION_OFF_COMMAND, wireguardPort } from "../../contract/overlay-encryption.ts";
+import {
+  ENCRYPTION_OFF_COMMAND,
+  OLD_SWARMD,
+  wireguardPort,
+} from "../../contract/overlay-encryption.ts";
 import { someNames } from "../../contract/views/node-versions.ts";
 import { nodeName } from "../../contract/views/swarm.ts";
 import { groupBy } from "../../lib/group-by.ts";
@@ -11,15 +15,28 @@ const OPT_OUT = `On a trusted network you may instead run: ${ENCRYPTION_OFF_COMM
 
 const isReady = ({ Status }: Node): boolean => Status.State === "ready";
 
-function cutOff(node: Node): KnownFinding {
+/** An overlay with the option `encrypted` needs WireGuard whatever the swarm's setting is. Nodes of 0.6.0 encrypt it in their own way. */
+const isOnEncrypted = ({ ID, Status }: Node, { nodesOnEncrypted = [] }: Facts): boolean =>
+  Status.LacksEncryption !== OLD_SWARMD && nodesOnEncrypted.includes(ID);
+
+/** Whether traffic of the node's tasks is dropped because it cannot encrypt. */
+export function isCutOff(node: Node, facts: Facts): boolean {
+  if (!isReady(node) || !node.Status.LacksEncryption) return false;
+  return facts.swarm.OverlayEncryption === "on" || isOnEncrypted(node, facts);
+}
+
+function cutOff(node: Node, facts: Facts): KnownFinding {
   const Name = nodeName(node);
+  const where = facts.swarm.OverlayEncryption === "on" ? "" : " on encrypted overlays";
   return {
     Code: "node-cannot-encrypt",
     // A drained node has no tasks to lose.
     Level: node.Spec.Availability === "drain" ? "warning" : "broken",
     Subject: { Kind: "node", ID: node.ID, Name },
-    Cause: `node ${Name} cannot encrypt, so no traffic of tasks passes between it and other nodes`,
-    Evidence: `it gets no tasks with overlays or the routing mesh. ${OPT_OUT}`,
+    Cause: `node ${Name} cannot encrypt, so no traffic of tasks${where} passes between it and other nodes`,
+    Evidence: isOnEncrypted(node, facts)
+      ? "it has a task on an overlay with the option encrypted, which is never sent as plain text"
+      : `it gets no tasks with overlays or the routing mesh. ${OPT_OUT}`,
     Next: `on ${Name}: ${node.Status.LacksEncryption}`,
   };
 }
@@ -61,13 +78,12 @@ function plainCauses({ swarm, nodes = [] }: Facts): readonly (readonly [string, 
 export const encryption: Check = (facts) => {
   const { swarm, nodes = [] } = facts;
   if (nodes.length < 2 || swarm.OverlayEncryption === undefined) return undefined;
+  const cut = nodes.filter((node) => isCutOff(node, facts)).map((node) => cutOff(node, facts));
   if (swarm.OverlayEncryption === "off")
-    return { well: "overlay encryption (switched off)", findings: [] };
-  if (swarm.OverlayEncryption === "on") {
-    const unable = nodes.filter((node) => isReady(node) && node.Status.LacksEncryption);
-    return { well: "", findings: unable.map(cutOff) };
-  }
+    return { well: "overlay encryption (switched off)", findings: cut };
+  if (swarm.OverlayEncryption === "on") return { well: "", findings: cut };
   const causes = plainCauses(facts);
+  // A node that is cut off is among the causes.
   if (causes.length === 0) return undefined;
   const finding: KnownFinding = {
     Code: "overlays-unencrypted",
@@ -77,5 +93,5 @@ export const encryption: Check = (facts) => {
     Evidence: `${causes.map(([cause]) => cause).join("; ")}. ${OPT_OUT}`,
     Next: causes.map(([, cure]) => cure).join("; "),
   };
-  return { well: "", findings: [finding] };
+  return { well: "", findings: [...cut, finding] };
 };

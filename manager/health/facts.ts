@@ -23,6 +23,8 @@ export interface Facts {
   readonly tasks?: readonly Task[] | undefined;
   /** The services that run on the nodes with conditions. */
   readonly placements?: readonly Pick<Task, "NodeID" | "ServiceID">[] | undefined;
+  /** Of the nodes that cannot encrypt, the IDs of those with a task on an overlay that has the option `encrypted`. */
+  readonly nodesOnEncrypted?: readonly string[] | undefined;
   readonly addressUsage?: AddressUsage | undefined;
   /** The copies of the volumes that need attention. Undefined also without records, and for a role that may not list volumes. */
   readonly volumes?: readonly NodeVolume[] | undefined;

@@ -5,9 +5,11 @@ import { FIXED_ADDRESSES_LABEL } from "../../contract/fixed-address.ts";
 import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import { shellWord } from "../../lib/words.ts";
 import type { Check } from "./check.ts";
+import { isCutOff } from "./encryption-checks.ts";
 
 /** Finds nodes that other nodes do not reach, although the managers do. */
-export const overlays: Check = ({ swarm, nodes = [], services = [] }) => {
+export const overlays: Check = (facts) => {
+  const { nodes = [], services = [] } = facts;
   const ready = nodes.filter(({ Status }) => Status.State === "ready");
   if (ready.length < 2) return undefined;
   const findings = ready
@@ -23,8 +25,7 @@ export const overlays: Check = ({ swarm, nodes = [], services = [] }) => {
   // Nodes probe each other only on overlays that are in use.
   const isInUse = services.some(({ Endpoint }) => Endpoint?.VirtualIPs?.length);
   // Nor do they probe a node that cannot encrypt.
-  const isCut =
-    swarm.OverlayEncryption === "on" && ready.some(({ Status }) => Status.LacksEncryption);
+  const isCut = ready.some((node) => isCutOff(node, facts));
   return { well: isInUse && !isCut ? "overlays" : "", findings };
 };
 

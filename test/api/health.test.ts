@@ -61,6 +61,42 @@ describe("GET /skep/v1/health", function () {
     );
   });
 
+  it("finds a node without a key on an encrypted overlay, also if encryption is off", async () => {
+    const { store } = swarm.cluster;
+    const nodeId = "w".repeat(25);
+    const body = { Name: "closed", Driver: "overlay", Options: { encrypted: "" } };
+    await send(swarm.admin, "POST /networks/create", { body });
+    await store.update((tx) => {
+      const [cluster] = tx.view.cluster.all();
+      assert(cluster?.spec);
+      tx.update("cluster", { ...cluster, spec: { ...cluster.spec, plainOverlays: true } });
+      const networking = make("NodeNetworking", {
+        overlays: true,
+        address: "192.0.2.7",
+        lacksEncryption: "install it",
+      });
+      const description = make("NodeDescription", { hostname: "keyless", networking });
+      tx.update("node", { ...tx.view.node.resolve(nodeId), description });
+    });
+    const read = async () => JSON.stringify(await send(swarm.admin, "GET /skep/v1/health"));
+    assert.doesNotMatch(await read(), /node-cannot-encrypt/);
+    await store.update((tx) => {
+      const task = make("Task", {
+        id: "t".repeat(25),
+        nodeId,
+        desiredState: TaskState.RUNNING,
+        spec: make("TaskSpec", {
+          runtime: "container",
+          container: make("ContainerSpec", { image: "a" }),
+        }),
+        status: make("TaskStatus", { state: TaskState.RUNNING }),
+        networks: [make("NetworkAttachment", { networkId: tx.view.network.resolve("closed").id })],
+      });
+      tx.create("task", task);
+    });
+    assert.match(await read(), /node keyless cannot encrypt/);
+  });
+
   /** Each owner gets a network, a receiver that fails, and a service with findings. */
   async function plant(): Promise<Record<string, Api>> {
     swarm.cluster.fate = () => ({ ends: { state: TaskState.REJECTED, afterMs: 0 } });

@@ -1,7 +1,7 @@
-import { ENCRYPTION_OFF_COMMAND } from "../../../contract/overlay-encryption.ts";
+import { ENCRYPTION_OFF_COMMAND, isEncrypted } from "../../../contract/overlay-encryption.ts";
 import { OverlayEncryption, type Task } from "../../../proto/generated.ts";
 import { lackOfEncryption } from "../../../model/node-encryption.ts";
-import { isEncrypted, isOverlay, swarmEncryption } from "../../../model/overlay.ts";
+import { isOverlay, swarmEncryption } from "../../../model/overlay.ts";
 import { clashOf } from "../../../model/used-subnets.ts";
 import type { NodeInfo } from "../node-info.ts";
 import { nameOf, nodes, type Filter } from "./filter.ts";

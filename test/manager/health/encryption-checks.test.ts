@@ -2,10 +2,15 @@ import assert from "node:assert/strict";
 import type { Checked } from "../../../manager/health/check.ts";
 import { encryption } from "../../../manager/health/encryption-checks.ts";
 import type { Facts } from "../../../manager/health/facts.ts";
+import { overlays } from "../../../manager/health/network-checks.ts";
 
 const LACKING = { LacksEncryption: "apt install wireguard-tools" };
 
-function check(OverlayEncryption: string, statuses: Record<string, object>): Checked | undefined {
+function factsOf(
+  OverlayEncryption: string,
+  statuses: Record<string, object>,
+  nodesOnEncrypted: readonly string[] = [],
+): Facts {
   const nodes = Object.entries(statuses).map(([ID, Status]) => ({
     ID,
     Spec: {},
@@ -13,8 +18,12 @@ function check(OverlayEncryption: string, statuses: Record<string, object>): Che
     Status: { State: "ready", ...Status },
   }));
   const swarm = { OverlayEncryption, Cluster: { DataPathPort: 7000 } };
-  return encryption({ nowMs: 0, swarm, nodes, failures: {} } as unknown as Facts);
+  const services = [{ Endpoint: { VirtualIPs: [{}] } }];
+  return { nowMs: 0, swarm, nodes, services, nodesOnEncrypted, failures: {} } as unknown as Facts;
 }
+
+const check = (...args: Parameters<typeof factsOf>): Checked | undefined =>
+  encryption(factsOf(...args));
 
 const cures = (...args: Parameters<typeof check>): readonly string[] =>
   check(...args)?.findings.map(({ Level, Next }) => `${Level}: ${Next}`) ?? [];
@@ -25,6 +34,21 @@ describe("the check of encryption", () => {
       "broken: on b: apt install wireguard-tools",
     ]);
     assert.deepEqual(cures("on", { b: LACKING }), []);
+  });
+
+  it("finds a node that is cut off from an encrypted overlay in every state, and offers no opt-out", () => {
+    for (const state of ["on", "off", "switching", "waiting"]) {
+      const facts = factsOf(state, { a: {}, b: LACKING }, ["b"]);
+      const { Code, Level, Evidence } = encryption(facts)?.findings[0] ?? assert.fail(state);
+      assert.deepEqual([Code, Level, overlays(facts)?.well], ["node-cannot-encrypt", "broken", ""]);
+      assert.doesNotMatch(Evidence, /trusted network/);
+    }
+  });
+
+  it("leaves an encrypted overlay to a node of 0.6.0, and plain overlays to any", () => {
+    const old = { LacksEncryption: "upgrade its swarmd" };
+    const facts = factsOf("off", { a: LACKING, b: old }, ["b"]);
+    assert.deepEqual([encryption(facts)?.findings, overlays(facts)?.well], [[], "overlays"]);
   });
 
   it("only says so if it is switched off", () => {
