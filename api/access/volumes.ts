@@ -1,6 +1,8 @@
 /** What the API needs of the records of volumes. The leader checks mounts and operations itself. */
-import { TEAM_LABEL } from "../../contract/api/labels.ts";
+import { STACK_LABEL, TEAM_LABEL } from "../../contract/api/labels.ts";
 import type { Volume } from "../../contract/api/volume-types.ts";
+import { parseBackupId } from "../../contract/backup-id.ts";
+import { onCode } from "../../lib/errors.ts";
 import { make } from "../../proto/codec.ts";
 import type { Task } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
@@ -23,21 +25,55 @@ export async function boundVolumes(request: ApiRequest, task: Task): Promise<rea
     .map(({ source }) => `the volume ${source}, which binds a directory or device`);
 }
 
+/** Holds the team's services that have one of `names`, if any are given, and all `labels`. */
+async function hold(
+  request: ApiRequest,
+  names: readonly string[],
+  labels: readonly string[] = [],
+): Promise<void> {
+  const { person, held, consistency, call } = request;
+  if (!person.team) return;
+  const filter = make("ListFilter", { names, labels: [person.label, ...labels] });
+  const { services } = await request
+    .control()
+    .listServices({ filter, page: null, consistency }, call);
+  for (const { id } of services) held?.add(id, person.label);
+}
+
 /** Makes a member's request end when their team loses a service that uses the volume `name`. */
 export async function holdVolume(request: ApiRequest, name: string): Promise<void> {
-  const { person, held, consistency, call } = request;
+  const { person, consistency, call } = request;
   if (!person.team) return;
   const wanted = { consistency, team: person.team };
   const { copies } = await request.control().listVolumeCopies(wanted, call);
   const names = copies.flatMap((copy) =>
     copy.name === name ? copy.claims.map(({ service }) => service) : [],
   );
-  if (names.length === 0) return;
-  const filter = make("ListFilter", { names, labels: [person.label] });
-  const { services } = await request
+  if (names.length > 0) await hold(request, names);
+}
+
+/** Like {@link holdVolume} for the volume of a backup. A backup outlives its volume, so its service is held too. */
+export async function holdBackup(request: ApiRequest, id: string): Promise<void> {
+  const backup = parseBackupId(id);
+  if (!backup) return;
+  await holdVolume(request, backup.volume);
+  await hold(request, [backup.service]);
+}
+
+/** Makes a member's request end when their team loses a service of the stack `name`. */
+export function holdStack(request: ApiRequest, name: string): Promise<void> {
+  return hold(request, [], [`${STACK_LABEL}=${name}`]);
+}
+
+/** Makes a member's request end when their team loses the service `ref`. The leader refuses an unknown or foreign one. */
+export async function holdService(request: ApiRequest, ref: string): Promise<void> {
+  const { person, held, consistency, call } = request;
+  if (!person.team || ref === "") return;
+  const { service } = await request
     .control()
-    .listServices({ filter, page: null, consistency }, call);
-  for (const { id } of services) held?.add(id, person.label);
+    .getService({ ref, consistency, insertDefaults: false }, call)
+    .catch(onCode({ service: null }, "not-found"));
+  if (service && ownerOf(service.spec) === person.team) held?.add(service.id, person.label);
 }
 
 /** The volumes that a member sees with Docker's API: the team's on all nodes, and its cluster volumes. Undefined for others. */

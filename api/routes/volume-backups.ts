@@ -18,6 +18,7 @@ import {
   type RestorePlan,
   type StoredBackup,
 } from "../../proto/generated.ts";
+import { holdBackup, holdService, holdStack } from "../access/volumes.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { badRequest } from "../request-error.ts";
 import type { RestoreDataRequest } from "../../contract/api/request-types.ts";
@@ -167,11 +168,16 @@ export const volumeBackupRoutes = {
     return json(planJson(inventory?.restorePlan ?? make("RestorePlan")));
   },
 
-  "POST /skep/v1/volume-backups/restore": async (request, { body }) =>
-    takeOver(request, { kind: "restoreData", restoreData: await restoreWorkOf(request, body) }),
+  "POST /skep/v1/volume-backups/restore": async (request, { body }) => {
+    const restoreData = await restoreWorkOf(request, body);
+    await (body.Stack === "" ? holdService(request, body.Service) : holdStack(request, body.Stack));
+    return takeOver(request, { kind: "restoreData", restoreData });
+  },
 
-  "POST /skep/v1/volume-backups/read": (request, { query }) =>
-    takeOver(request, { kind: "readBackup", readBackup: query }),
+  "POST /skep/v1/volume-backups/read": async (request, { query }) => {
+    await holdBackup(request, query.id);
+    return takeOver(request, { kind: "readBackup", readBackup: query });
+  },
 
   "POST /skep/v1/nodes/:id/recover-volumes": (request, { id: ref, body }) => {
     const asked = { node: ref, to: body.To, partial: body.Partial, passphrase: body.Passphrase };
@@ -181,8 +187,10 @@ export const volumeBackupRoutes = {
   "POST /skep/v1/services/:id/backup": (request, { id: service, body }) =>
     takeOver(request, { kind: "backUpService", backUpService: { service, force: body.Force } }),
 
-  "POST /skep/v1/stacks/:name/backup": (request, { name: stack, body }) =>
-    takeOver(request, { kind: "backUpStack", backUpStack: { stack, force: body.Force } }),
+  "POST /skep/v1/stacks/:name/backup": async (request, { name: stack, body }) => {
+    await holdStack(request, stack);
+    return takeOver(request, { kind: "backUpStack", backUpStack: { stack, force: body.Force } });
+  },
 
   "POST /skep/v1/services/:id/drill": (request, { id: service }) =>
     takeOver(request, { kind: "drillService", drillService: { service } }),

@@ -91,9 +91,10 @@ describe("the volumes and images of teams", () => {
     );
   });
 
-  it("ends a member's download of a volume when its service goes to another team", async () => {
+  it("ends a member's downloads, backups and restores when its service goes to another team", async () => {
     await record("moving", { teamId: idOf("red"), claims: claims("mover") });
-    await create(red, idle(spec("mover", "moving")));
+    const Labels = { "com.docker.stack.namespace": "moved" };
+    await create(red, idle({ ...spec("mover", "moving"), Labels }));
     rig.cluster.access = {
       async *open(_, { signal }) {
         yield { kind: "started", started: true };
@@ -105,12 +106,31 @@ describe("the volumes and images of teams", () => {
         red.upgrade(
           callTo("POST /skep/v1/volumes/:name/backup", { name, query: { node: "" }, body: {} }),
         );
-      const [kept, moving] = [await save("red-1"), await save("moving")];
-      const body = { Kind: "service", Name: "mover", Team: "blue" } as const;
+      const read = (of: string) =>
+        red.upgrade(
+          callTo("POST /skep/v1/volume-backups/read", {
+            query: { id: `${of}/20260131T080000Z.tar` },
+          }),
+        );
+      const restore = (body: { Service?: string; Stack?: string }) =>
+        red.upgrade(callTo("POST /skep/v1/volume-backups/restore", { body }));
+      const backUp = (name: string) =>
+        red.upgrade(callTo("POST /skep/v1/stacks/:name/backup", { name, body: {} }));
+      const kept = [await save("red-1"), await read("own.1/red-1"), await backUp("other")];
+      const moving = [
+        await save("moving"),
+        await read("former.1/moving"),
+        await read("mover.1/lost"),
+        await restore({ Service: "mover" }),
+        await restore({ Stack: "moved" }),
+        await backUp("moved"),
+      ];
+      const body = { Kind: "stack", Name: "moved", Team: "blue" } as const;
       await send(admin, "POST /skep/v1/ownership", { body });
-      await once(moving.resume(), "end");
-      assert(!kept.resume().readableEnded);
-      for (const socket of [kept, moving]) socket.destroy();
+      for (const socket of kept) socket.resume();
+      await Promise.all(moving.map((socket) => once(socket.resume(), "end")));
+      assert(kept.every((socket) => !socket.readableEnded));
+      for (const socket of [...kept, ...moving]) socket.destroy();
     } finally {
       rig.cluster.access = undefined;
     }
