@@ -62,6 +62,8 @@ export interface StackSnapshot {
   readonly Nodes: readonly Node[];
   /** The swarm's backup schedule; empty if it has none. */
   readonly BackupSchedule: string;
+  /** Whether an overlay without the option `encrypted` may carry plain text. @default false */
+  readonly AllowsPlain?: boolean;
   /** The volumes on the nodes; undefined if they were not asked for, or the caller may not list them. */
   readonly Volumes: readonly NodeVolume[] | undefined;
 }

@@ -13,9 +13,16 @@ import type {
 } from "../../contract/stack-changes.ts";
 import { stackConfigOf, unconvertedStack } from "../../contract/stack-configs.ts";
 import { isSwarmError, onCode } from "../../lib/errors.ts";
+import { swarmEncryption } from "../../model/overlay.ts";
 import { labelOf, nameOf, ownerOf } from "../../model/owner.ts";
 import { make } from "../../proto/codec.ts";
-import { ReadConsistency, type Config, type Secret, type Stack } from "../../proto/generated.ts";
+import {
+  OverlayEncryption,
+  ReadConsistency,
+  type Config,
+  type Secret,
+  type Stack,
+} from "../../proto/generated.ts";
 import type { Owned } from "../access/ownership.ts";
 import { isMember, visible } from "../access/reach.ts";
 import { exceedsLabel, rightFor } from "../access/rights.ts";
@@ -98,6 +105,9 @@ export async function readSnapshot(
   const consistency = ReadConsistency.LINEARIZABLE;
   const asked = make("ReadStackRequest", { ...names, name, label, consistency });
   const state = await request.control().readStack(asked, call);
+  const { cluster } = await request
+    .control()
+    .getCluster({ consistency: ReadConsistency.LOCAL }, call);
   const { stack, digests } = state;
   const isOwn = ({ spec }: Owned): boolean =>
     label === "" || matchesLabels(spec?.annotations?.labels ?? {}, [label]);
@@ -154,6 +164,7 @@ export async function readSnapshot(
     Configs,
     Nodes: state.nodes.map(nodeJson),
     BackupSchedule: state.backupSchedule,
+    AllowsPlain: swarmEncryption(cluster ?? undefined) !== OverlayEncryption.REQUIRED,
     Volumes: undefined,
   };
 }

@@ -88,6 +88,21 @@ describe("settings: restrictions in requests", function () {
     for (let round = 0; round < 2; round++) await deploy(file("internal: true, name: closed"));
   });
 
+  it("refuse encrypted for a network that exists without it, while the swarm does not encrypt", async () => {
+    const file = (network: string): string =>
+      `services: { web: { image: a, deploy: { replicas: 0 } } }\nnetworks: { default: { ${network} } }`;
+    const encrypted = "driver_opts: { encrypted: '' }";
+    await deploy(file(""));
+    await deploy(file(encrypted));
+    await swarm.cluster.store.update((tx) => {
+      const [cluster] = tx.view.cluster.all();
+      assert(cluster?.spec);
+      tx.update("cluster", { ...cluster, spec: { ...cluster.spec, plainOverlays: true } });
+    });
+    await assert.rejects(deploy(file(encrypted)), /it exists and is not encrypted/);
+    for (let round = 0; round < 2; round++) await deploy(file(`${encrypted}, name: closed`));
+  });
+
   it("refuse those that an overlay or an engine would ignore", async () => {
     const Options = { "com.docker.network.bridge.enable_icc": "false" };
     const network = post("/networks/create", { Name: "a", Driver: "overlay", Options });

@@ -1,6 +1,8 @@
 /** The errors of a deployment that the planner sees, and what explains the leader's refusals. */
 import { PREDEFINED_NETWORKS } from "../../../contract/api/host-access.ts";
+import type { Labels } from "../../../contract/api/base-types.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
+import { isEncrypted } from "../../../contract/overlay-encryption.ts";
 import { HTTPS_LABEL, sitesIn } from "../../../contract/sites/site-option.ts";
 import type { StackRefusal } from "../../../contract/stack-changes.ts";
 import { containerSpecs } from "../../../contract/views/containers.ts";
@@ -39,6 +41,20 @@ export function checksOf(prepared: Prepared): Checks {
         "network",
         name,
         "it exists and is not internal, which cannot be changed: give it another name in the file, or remove internal",
+      );
+  const plain = new Set(
+    snapshot.Networks.flatMap(({ Name, Options }) => (isEncrypted(Options ?? {}) ? [] : Name)),
+  );
+  for (const { name, create } of stack.networks)
+    if (
+      snapshot.AllowsPlain &&
+      isEncrypted(create["Options"] as Labels | undefined) &&
+      plain.has(name)
+    )
+      refuse(
+        "network",
+        name,
+        "it exists and is not encrypted, which cannot be changed: give it another name in the file, or remove encrypted",
       );
   const missing = new Set<string | undefined>(refusals.map(({ Name }) => Name));
   const lacks = (spec: ServiceSpec): boolean =>
