@@ -2,6 +2,7 @@ import { PREDEFINED_NETWORKS } from "../contract/api/host-access.ts";
 import type { EndpointSpec, NetworkAttachment } from "../contract/api/service-types.ts";
 import type { Port } from "../contract/api/types.ts";
 import { ADDRESS_KEYS } from "./fixed-addresses.ts";
+import { networkModeOf } from "./keys/host.ts";
 import { comparePorts, onAddress, readPortRange, type PortJson, type PortRange } from "./ports.ts";
 import type { Place } from "./problems.ts";
 import { filled, pick } from "./present.ts";
@@ -67,7 +68,7 @@ export function networksOf(
 }
 
 function isOnlyInternal(service: Section, context: ServiceContext): boolean {
-  if (service.text("network_mode")) return false;
+  if (networkModeOf(service) !== "") return false;
   const names = service.names("networks");
   return (names.length > 0 ? names : ["default"]).every(
     (name) => context.network(name)?.create["Internal"],

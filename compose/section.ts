@@ -245,6 +245,20 @@ export class Section {
     return section;
   }
 
+  /** The same mapping, but an empty text, as `${X:-}` gives it, is unset. */
+  withoutEmpty(): Section {
+    const filled = [...this.mapping.entries].filter(
+      ([, { value }]) => value.kind !== "scalar" || value.text !== "",
+    );
+    const section = new Section(
+      { ...this.mapping, entries: new Map(filled) },
+      this.path,
+      this.#problems,
+    );
+    section.#known = this.#known;
+    return section;
+  }
+
   /** Warns of fields that have no effect in a swarm. None of them may take rights away: see {@link refuse}. */
   ignore(reasons: Readonly<Record<string, string>>): void {
     for (const [key, reason] of Object.entries(reasons)) {

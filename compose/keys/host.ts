@@ -51,10 +51,10 @@ export function withNamespaces(
   const names = Object.entries(NAMESPACE_KEYS).flatMap(([key, name]) => {
     const mode = service.text(key) ?? "";
     if (mode === "host") return isAllowed(service, key, context) ? name : [];
-    // Whether a container has its own cgroup namespace depends on the engine and the kernel.
-    if (SHARING.test(mode) || (mode === "private" && name === "ipc"))
-      service.warn(key, `"${mode}" has no effect in a swarm: only host has`);
-    else if (mode !== "") service.refuse(key, "remove it to get the engine's default", mode);
+    // A task has its own IPC namespace. Whether it has its own cgroup namespace depends on the engine and the kernel.
+    if (mode === "" || (mode === "private" && name === "ipc")) return [];
+    if (SHARING.test(mode)) service.warn(key, `"${mode}" has no effect in a swarm: only host has`);
+    else service.refuse(key, "remove it to get the engine's default", mode);
     return [];
   });
   return withEntries(spec, HOST_NAMESPACES_LABEL, names);
@@ -62,13 +62,19 @@ export function withNamespaces(
 
 const isPortLabel = (label: string): boolean => label.startsWith(PORT_LABEL_PREFIX);
 
+/** Empty if the service stays on the stack's networks. */
+export function networkModeOf(service: Section): string {
+  const mode = service.text("network_mode") ?? "";
+  return mode === "default" ? "" : mode;
+}
+
 /** `network_mode`, which replaces the stack's default network with a predefined one. */
 export function withNetworkMode(
   spec: ServiceSpec,
   service: Section,
   context: ServiceContext,
 ): ServiceSpec {
-  const mode = service.text("network_mode") ?? "";
+  const mode = networkModeOf(service);
   if (mode === "" || joinedBy(service) !== undefined) return spec;
   if (!PREDEFINED_NETWORKS.includes(mode)) {
     service.refuse("network_mode", `use ${PREDEFINED_NETWORKS.join(", ")} or service:NAME`, mode);

@@ -57,11 +57,12 @@ export function withKeys(
   context: ServiceContext,
 ): { readonly spec: ServiceSpec; readonly facts: KeyFacts } {
   const tolerant = service.tolerant();
+  const filled = service.withoutEmpty();
   const strict = context.allowPrivileged ? service : tolerant;
   const apply = (readers: readonly KeyReader[], section: Section, to: ServiceSpec): ServiceSpec =>
     readers.reduce((before, read) => read(before, section, context), to);
-  const without = apply(ISOLATING, service, apply(PRIVILEGED, strict, base));
-  const plain = apply(ORDINARY, tolerant, apply(LIMITING, service, without));
+  const without = apply(ISOLATING, filled, apply(PRIVILEGED, strict, base));
+  const plain = apply(ORDINARY, tolerant, apply(LIMITING, filled, without));
   const spec = withHooks(withSecretVariables(plain, service, context), service, context);
   const isChanged = JSON.stringify(spec) !== JSON.stringify(without);
   return {

@@ -4,17 +4,17 @@ import type { Section } from "../section.ts";
 import type { ServiceContext } from "../service-context.ts";
 import { isAllowed, mustBeAllowed } from "./edit.ts";
 
-/** Options that only restate every container's defaults. */
+/** Options that only restate every container's defaults. An engine reads Booleans with Go's ParseBool. */
 const DEFAULTS =
-  /^(?:(?:no-new-privileges|writable-cgroups)[:=]false|seccomp[:=]builtin|apparmor[:=]docker-default)$/;
-const NO_NEW_PRIVILEGES = /^no-new-privileges(?:[:=]true)?$/;
+  /^(?:(?:no-new-privileges|writable-cgroups)[:=](?:0|f|F|false|False|FALSE)|seccomp[:=]builtin|apparmor[:=]docker-default)$/;
+const NO_NEW_PRIVILEGES = /^no-new-privileges(?:[:=](?:1|t|T|true|True|TRUE))?$/;
 /** Options that turn a protection off. */
 const UNCONFINED = /^(?:(?:seccomp|apparmor)[:=]unconfined|label[:=]disable)$/;
 /** Options that replace a protection, by a weaker or a stricter one. */
 const PROFILES = /^(?:seccomp[:=].+|label[:=](?:user|role|type|level):.+)$/;
 /** Options that only give rights, and that a swarm does not have. */
 const WITHOUT_EFFECT =
-  /^(?:systempaths[:=]unconfined|writable-cgroups(?:[:=]true)?|credentialspec[:=].+)$/;
+  /^(?:systempaths[:=]unconfined|writable-cgroups(?:[:=](?:1|t|T|true|True|TRUE))?|credentialspec[:=].+)$/;
 
 /** Whether an option is a profile that takes effect. An unknown one is refused, because it may be a restriction. */
 function isProfile(option: string, service: Section, context: ServiceContext): boolean {

@@ -67,6 +67,7 @@ export function withTmpfs(
   const taken = new Map(volumes.map((mount) => [normalPath(mount.Target ?? ""), mount]));
   const added = new Map<string, Mount>();
   for (const text of service.texts("tmpfs")) {
+    if (text === "") continue;
     const mount = tmpfsOf(text, service, context);
     const target = mount?.Target ?? "";
     if (taken.has(target)) refuseOverruled(service, "tmpfs", `the volume at ${target}`);

@@ -46,6 +46,12 @@ describe("the Compose keys that docker stack ignores", () => {
       "cpus: 1.5, pids_limit: 9": "Resources.Limits.NanoCPUs 1500000000; Resources.Limits.Pids 9",
       "cpu_quota: 25000, cpu_period: 50000": "Resources.Limits.NanoCPUs 500000000",
       "pids_limit: -1, mem_limit: 0, cpus: 0, privileged: false, devices: []": "",
+      "mem_limit: ''": "",
+      "cpus: '', pids_limit: '', shm_size: '', tmpfs: '', privileged: ''": "",
+      "tmpfs: [''], network_mode: default, ipc: private": "",
+      "security_opt: [no-new-privileges=True]": "Privileges.NoNewPrivileges true",
+      "security_opt: ['no-new-privileges:1']": "Privileges.NoNewPrivileges true",
+      "security_opt: ['no-new-privileges:0', no-new-privileges=False]": "",
       "group_add: [video, 44], dns_opt: [use-vc]": "Groups +video +44; DNSConfig.Options +use-vc",
       "label_file: labels, labels: { a: own }": "Labels.a own; Labels.b 2",
       "security_opt: ['no-new-privileges:true', seccomp=builtin]":

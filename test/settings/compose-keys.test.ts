@@ -179,7 +179,12 @@ describe("settings: Compose keys that take rights away", () => {
   });
 
   it("refuse ports in Compose mode that would give an internal service a way out", () => {
-    const text = fileWith("ports: ['80:80']", "internal: true");
-    assert.throws(() => loadText(text, { isCompose: true }), /ports: all networks .* are internal/);
+    for (const keys of ["ports: ['80:80']", "ports: ['80:80'], network_mode: default"]) {
+      const text = fileWith(keys, "internal: true");
+      assert.throws(
+        () => loadText(text, { isCompose: true }),
+        /ports: all networks .* are internal/,
+      );
+    }
   });
 });
