@@ -50,9 +50,7 @@ export const loginRoutes = {
     const before = await grants();
     const keepsRoles = !body.Role && before.some(({ Team }) => team === "" || Team === team);
     if (!keepsRoles && !body.Role && team === "")
-      throw badRequest(
-        `${user} has no role yet: give --team, or --role for a role in the whole swarm`,
-      );
+      throw badRequest(`${user} has no role yet: choose a team, or a role for the whole swarm`);
     const token = await newTokenJson(request, {
       spec: make("AccessTokenSpec", { user, purpose: INVITATION }),
       lifetimeMs: lifetimeMsOf(body.Lifetime, INVITATION_DAYS),

@@ -97,7 +97,10 @@ function roleField(value: string, roles: readonly string[] = ROLES): Field {
 const INVITED_ROLE: Field = {
   name: "role",
   label: "Role",
-  choices: [["", "as before, or operator if new"], ...ROLES.map((role) => [role, role] as const)],
+  choices: [
+    ["", "as before, or operator if new to a team"],
+    ...ROLES.map((role) => [role, role] as const),
+  ],
   isOptional: true,
 };
 

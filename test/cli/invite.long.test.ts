@@ -129,7 +129,10 @@ describe("swarm invite", () => {
     const first = await invite("ci --ci --project shop --ttl 48h --yes");
     assertMentions(first, "in 2 days", "swarm up --build --wait --yes -p shop");
     const second = await invite("ci --ci --project shop --yes");
-    assert.match(second, /shop:\n +1\. create the token ci[^]*Earlier.*swarm token rm \w+/);
+    assert.match(
+      second,
+      /shop:\n +1\. create the token ci as operator[^]*Earlier.*swarm token rm \w+/,
+    );
     for (const text of [first, second]) await rig.deploy("", 0, withToken(secretIn(text)));
   });
 
