@@ -182,11 +182,9 @@ async function update(request: ApiRequest): Promise<ReplyTo<"POST /swarm/update"
   const control = request.control();
   const given = readSwarmSpec(request.body);
   // Some of Docker's libraries send a spec without the labels that they have read.
-  const { plainOverlays = false } =
-    ENCRYPTION_LABEL in request.body.map("Labels")
-      ? given
-      : ((await readCluster(request, ReadConsistency.LINEARIZABLE)).spec ?? {});
-  const spec = { ...given, plainOverlays };
+  const isGiven = ENCRYPTION_LABEL in request.body.map("Labels");
+  const source = isGiven ? given : (await readCluster(request, ReadConsistency.LINEARIZABLE)).spec;
+  const spec = { ...given, plainOverlays: source?.plainOverlays ?? false };
   await control.updateCluster({ version, spec, rotation }, request.call);
   return empty();
 }
