@@ -62,10 +62,10 @@ export function withNamespaces(
 
 const isPortLabel = (label: string): boolean => label.startsWith(PORT_LABEL_PREFIX);
 
-/** Empty if the service stays on the stack's networks. */
+/** Empty if the service stays on the stack's networks. For the engine, `default` means its default bridge. */
 export function networkModeOf(service: Section): string {
   const mode = service.text("network_mode") ?? "";
-  return mode === "default" ? "" : mode;
+  return mode === "default" ? "bridge" : mode;
 }
 
 /** `network_mode`, which replaces the stack's default network with a predefined one. */

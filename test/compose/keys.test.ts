@@ -48,7 +48,7 @@ describe("the Compose keys that docker stack ignores", () => {
       "pids_limit: -1, mem_limit: 0, cpus: 0, privileged: false, devices: []": "",
       "mem_limit: ''": "",
       "cpus: '', pids_limit: '', shm_size: '', tmpfs: '', privileged: ''": "",
-      "tmpfs: [''], network_mode: default, ipc: private": "",
+      "tmpfs: [''], ipc: private": "",
       "security_opt: [no-new-privileges=True]": "Privileges.NoNewPrivileges true",
       "security_opt: ['no-new-privileges:1']": "Privileges.NoNewPrivileges true",
       "security_opt: ['no-new-privileges:0', no-new-privileges=False]": "",

@@ -179,7 +179,7 @@ describe("settings: Compose keys that take rights away", () => {
   });
 
   it("refuse ports in Compose mode that would give an internal service a way out", () => {
-    for (const keys of ["ports: ['80:80']", "ports: ['80:80'], network_mode: default"]) {
+    for (const keys of ["ports: ['80:80']", "ports: ['80:80'], network_mode: ''"]) {
       const text = fileWith(keys, "internal: true");
       assert.throws(
         () => loadText(text, { isCompose: true }),
