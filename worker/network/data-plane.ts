@@ -94,6 +94,8 @@ export interface DataPlane {
    * call. Throws `unavailable`. @default it cannot change the host's rules
    */
   setHostModePorts?(ports: readonly PortConfig[]): Promise<void>;
+  /** Why a change of the node keeps failing, also when it is retried; empty if none does. @default empty */
+  lastingFailure?(): string;
   /** Whether the engine hides mounts that the plane needs; rechecked after `review`. Never rejects. @default false */
   hasPrivateEngine?(): Promise<boolean>;
   /**

@@ -103,6 +103,18 @@ describe("the diagnosis of a node's networks", () => {
     );
   });
 
+  it("reports a failure that lasts, also without a difference or an overlay", () => {
+    assert.deepEqual(found({ failure: "no tc" }), []);
+    for (const overlays of [[RED], []]) {
+      const { findings, well } = diagnose({}, { overlays, lastingFailure: "no tc" });
+      assert.deepEqual(
+        findings.map(({ level, reason, evidence }) => [level, reason, evidence]),
+        [[FindingLevel.BROKEN, "network-misconfigured", "no tc"]],
+      );
+      assert.ok(!well.includes("published ports"));
+    }
+  });
+
   it("lists a limited number of findings, and counts the others", () => {
     const many = Array.from({ length: 500 }, (_, at) => ({ ...NEIGHBOUR, name: `neigh ${at}` }));
     const lines = found({ found: many, left: many });

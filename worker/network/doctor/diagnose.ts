@@ -43,6 +43,8 @@ export interface NetworkFacts {
   /** Whether the path has not answered for longer than `isHeard` looks back. */
   readonly isLongSilent: (path: MeasuredPath["path"]) => boolean;
   readonly portTroubles: readonly PortTrouble[];
+  /** Why a change of the node keeps failing. @default none does */
+  readonly lastingFailure?: string | undefined;
   /** @default false */
   readonly hasPrivateEngine?: boolean | undefined;
   /** @default false */
@@ -115,12 +117,16 @@ function listed<T>(all: readonly T[], each: (one: T) => NetworkFinding): readonl
   return [...first, finding(level, `${rest} more like these`, `${all.length} in all`, next)];
 }
 
-function drift({ inspection, node }: NetworkFacts): Checked {
+function drift({ inspection, node, lastingFailure }: NetworkFacts): Checked {
   const { found, left, failure } = inspection;
   const names = new Set(left.map(({ name }) => name));
   const mended = found.filter(({ name }) => !names.has(name));
   const next = failure === "" ? `swarm network doctor ${node} --fix` : "journalctl -u swarmd";
   const reason = failure === "" ? "" : `, and repairing it fails: ${failure}`;
+  const cause = "this node cannot set up its networks or published ports";
+  const failing = lastingFailure
+    ? [finding(FindingLevel.BROKEN, cause, lastingFailure, "journalctl -u swarmd")]
+    : [];
   const findings = [
     ...asCondition(
       "network-misconfigured",
@@ -128,6 +134,7 @@ function drift({ inspection, node }: NetworkFacts): Checked {
         finding(FindingLevel.BROKEN, causeOf(one), `${evidenceOf(one)}${reason}`, next),
       ),
     ),
+    ...asCondition("network-misconfigured", failing),
     ...listed(mended, (one) => finding(FindingLevel.MENDED, causeOf(one), evidenceOf(one))),
   ];
   return { well: "links, addresses, entries and rules", findings };
@@ -274,13 +281,13 @@ function networksOf(measured: readonly MeasuredPath[]): string {
   return `network${measured.length > 1 ? "s" : ""} ${namesText(names, LISTED_MAX)}`;
 }
 
-function ports({ portTroubles }: NetworkFacts): Checked {
+function ports({ portTroubles, lastingFailure }: NetworkFacts): Checked {
   const findings = listed(portTroubles, ({ port, reason }) => {
     const [number, protocol] = port.split("/");
     const next = `ss -Hln${protocol === "udp" ? "u" : "t"}p sport = :${number}`;
     return finding(FindingLevel.WARNING, `published port ${port} has a fault`, reason, next);
   });
-  return { well: "published ports", findings };
+  return { well: lastingFailure ? "" : "published ports", findings };
 }
 
 /** Entries that other programs change repeatedly. */

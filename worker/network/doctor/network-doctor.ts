@@ -128,7 +128,8 @@ export class NetworkDoctor {
   }
 
   async #examineQuietly(signal: AbortSignal): Promise<void> {
-    if (this.#modules.plane.paths().length === 0) {
+    const { plane } = this.#modules;
+    if (plane.paths().length === 0 && !plane.lastingFailure?.()) {
       this.#note([]);
       return;
     }
@@ -162,6 +163,7 @@ export class NetworkDoctor {
       isHeard: (address) => this.#isHeard(address),
       isLongSilent: (path) => this.#watch.isLongSilent(path),
       portTroubles: plane.portTroubles.list(),
+      lastingFailure: plane.lastingFailure?.(),
       hasPrivateEngine: await plane.hasPrivateEngine?.(),
       hasFirewalld: existsSync("/usr/bin/firewall-cmd"),
     });

@@ -122,6 +122,8 @@ export class KernelPlane implements DataPlane {
   readonly #repairs = new Repairs();
   /** The failures of the last attempt; they are not logged again. */
   #failures: readonly string[] = [];
+  /** Whether the attempt before the last one had failures. */
+  #hadFailed = false;
   /** When other nodes were last heard, by address. */
   #heard: ReadonlyMap<string, number> = new Map();
   #lostProbeAt = -Infinity;
@@ -146,6 +148,11 @@ export class KernelPlane implements DataPlane {
 
   async setHostModePorts(ports: readonly PortConfig[]): Promise<void> {
     await this.#host.input?.setHostPorts(ports);
+  }
+
+  lastingFailure(): string {
+    const reasons = [...(this.#hadFailed ? this.#failures : []), this.#host.input?.lastingFailure];
+    return [...new Set(reasons)].filter(Boolean).join("; ");
   }
 
   get heldClients(): HeldClients {
@@ -444,6 +451,7 @@ export class KernelPlane implements DataPlane {
     for (const reason of failures)
       if (!this.#failures.includes(reason))
         this.#modules.log.warn({ reason }, "this node's networks are incomplete; retrying");
+    this.#hadFailed = this.#failures.length > 0;
     this.#failures = failures;
     if (failures.length > 0) this.#schedule(RETRY_MS);
     else this.#wasApplied = state === "applied";

@@ -21,9 +21,13 @@ import {
 
 /** Interval between comparisons while a container has a port in host mode; the node may have no overlay then. */
 const COMPARE_MS = 10_000;
+const RETRY_MS = 1_000;
 const WAITING_MAX = 1_000;
 const NEEDS =
   "published ports need the program tc, and the kernel modules nft_dup_ipv4, nft_dup_ipv6, sch_ingress, cls_u32 and act_mirred";
+
+const HAS_INGRESS_QDISC =
+  "published ports need the qdisc clsact on lo, where another program has added the qdisc ingress. To remove that one: tc qdisc delete dev lo ingress";
 
 export interface InputPathModules extends Pick<BaseModules, "clock" | "log"> {
   readonly families: readonly Family[];
@@ -41,12 +45,19 @@ export class InputPath implements Reconciler {
   #loaded = { script: "", listing: "" };
   /** Whether the kernel is known to have neither tables nor filters. */
   #isRemoved = false;
+  /** How many attempts in a row have failed, and why the last one did. */
+  #failed = { times: 0, reason: "" };
   #isStopped = false;
   #cancelTimer: Cancel = () => {};
 
-  constructor(modules: InputPathModules) {
+  constructor(modules: InputPathModules, tools: Tools = new Tools(modules.clock)) {
     this.#modules = modules;
-    this.#tools = new Tools(modules.clock);
+    this.#tools = tools;
+  }
+
+  /** Why the last attempt has failed, if the one before it has failed too; otherwise empty. */
+  get lastingFailure(): string {
+    return this.#failed.times > 1 ? this.#failed.reason : "";
   }
 
   /** Sets all ports that containers have in host mode. If it throws `unavailable`, it keeps retrying. */
@@ -91,6 +102,10 @@ export class InputPath implements Reconciler {
       const hasHostPorts = Boolean(this.#hostPorts?.length);
       try {
         await (this.#hasIngress || hasHostPorts ? this.#setUp() : this.#removeUnused());
+        this.#failed = { times: 0, reason: "" };
+      } catch (error) {
+        this.#failed = { times: this.#failed.times + 1, reason: messageOf(error) };
+        throw error;
       } finally {
         this.#cancelTimer();
         if (hasHostPorts && !this.#isStopped) this.#compareLater();
@@ -101,42 +116,71 @@ export class InputPath implements Reconciler {
 
   #compareLater(): void {
     const { clock, log } = this.#modules;
-    this.#cancelTimer = clock.after(COMPARE_MS, () => {
+    this.#cancelTimer = clock.after(this.#failed.times === 1 ? RETRY_MS : COMPARE_MS, () => {
       this.#apply().catch((error: unknown) =>
         log.error({ reason: messageOf(error) }, "ports in host mode may not obey the firewall"),
       );
     });
   }
 
-  /** The filters come first: without them, the tables would close ports that an earlier version has published. */
+  /**
+   * The filters come first, so that the ports are not interrupted. If they fail, the tables are loaded all the same and
+   * close the ports. That is deliberate: otherwise the ports would bypass the firewall.
+   */
   async #setUp(): Promise<void> {
     this.#isRemoved = false;
-    const failure = await this.#setUpFilters();
-    const commands = this.#modules.families.flatMap((family) =>
-      planInputTable(family, this.#hostPorts, networkInterfaces),
-    );
-    const script = linesOf(commands);
-    if (script !== this.#loaded.script || (await this.isLost())) {
-      const { failure: refusal } = await this.#tools.try("nft", ["-f", "-"], script);
-      if (refusal !== null) throw unavailable(`${NEEDS}: ${refusal}`);
-      this.#loaded = { script, listing: await this.#listTables() };
-    }
-    if (failure !== null) throw unavailable(`${NEEDS}: ${failure}`);
+    const ofFilters = await this.#setUpFilters();
+    const failure = (await this.#setUpTables()) ?? ofFilters;
+    if (failure !== null) throw unavailable(failure);
   }
 
-  /** Returns the error output of `tc`; null if it has succeeded. */
+  /** Returns why a table is incomplete; null if none is. Each family has its own transaction, since it has its own `dup`. */
+  async #setUpTables(): Promise<string | null> {
+    const { families } = this.#modules;
+    const scriptOf = (family: Family, canCopy: boolean): string =>
+      linesOf(planInputTable(family, this.#hostPorts, networkInterfaces, canCopy));
+    const script = families.map((family) => scriptOf(family, true)).join("");
+    if (script === this.#loaded.script && !(await this.isLost())) return null;
+    let reason: string | null = null;
+    for (const family of families) {
+      const { failure } = await this.#tools.try("nft", ["-f", "-"], scriptOf(family, true));
+      if (failure === null) continue;
+      reason ??= `${NEEDS}: ${failure}`;
+      await this.#tools.try("nft", ["-f", "-"], scriptOf(family, false));
+    }
+    this.#loaded = { script: reason === null ? script : "", listing: await this.#listTables() };
+    return reason;
+  }
+
+  /** Returns why a filter is missing; null if none is. */
   async #setUpFilters(): Promise<string | null> {
-    const { out: listing } = await this.#tools.try("tc", SHOW_FILTERS);
-    const commands = planFilters(listing, clientDevices(await this.#links()));
+    const { out: qdiscs } = await this.#tools.try("tc", ["qdisc", "show", "dev", "lo"]);
+    // The kernel would accept the filters for this qdisc, and apply them in the wrong direction.
+    if (qdiscs.includes("qdisc ingress ")) return HAS_INGRESS_QDISC;
+    if (!qdiscs.includes("qdisc clsact ")) {
+      const { failure } = await this.#tools.try("tc", ["qdisc", "add", "dev", "lo", "clsact"]);
+      if (failure !== null) return `${NEEDS}: ${failure}`;
+    }
+    const commands = await this.#planFilters();
     if (commands.length === 0) return null;
-    // This fails if another program has added the qdisc. Other causes make the filters fail too.
-    if (listing === "") await this.#tools.try("tc", ["qdisc", "add", "dev", "lo", "clsact"]);
-    return (await this.#tools.try("tc", ["-force", "-batch", "-"], linesOf(commands))).failure;
+    const { failure } = await this.#tools.try("tc", ["-force", "-batch", "-"], linesOf(commands));
+    if (failure === null) return null;
+    // An interface that has vanished meanwhile, as the veth of a starting container does, needs no filter.
+    const left = await this.#planFilters();
+    return left.some((command) => commands.includes(command)) ? `${NEEDS}: ${failure}` : null;
+  }
+
+  async #planFilters(): Promise<readonly string[]> {
+    return planFilters(await this.#listFilters(), clientDevices(await this.#links()));
+  }
+
+  async #listFilters(): Promise<string> {
+    return (await this.#tools.try("tc", SHOW_FILTERS)).out;
   }
 
   async #removeUnused(): Promise<void> {
     if (this.#isRemoved || !this.#hostPorts) return;
-    if ((await this.#listTables()) !== "" || this.#loaded.script !== "") {
+    if ((await this.#listTables()) !== "" || (await this.#listFilters()) !== "") {
       const mayHaveIngress =
         this.#hasIngress === undefined &&
         (await this.#links()).some(({ ifname }) => ifname === HOST_END.device);

@@ -43,11 +43,13 @@ export function planRemoval({ name }: Family): readonly string[] {
 /**
  * The commands of `nft` that load the table. The rules for ports in ingress mode are next to their DNAT (host-table.ts).
  * @param hostPorts the ports of containers in host mode; undefined keeps those that an earlier run has loaded
+ * @param canCopy false leaves out the chains that need `dup`, so that the ports are closed on a kernel without it
  */
 export function planInputTable(
   family: Family,
   hostPorts: readonly PortConfig[] | undefined,
   interfaces: () => NodeInterfaces,
+  canCopy: boolean = true,
 ): readonly string[] {
   const { name: ip, addressType } = family;
   const table = `${ip} ${INPUT_TABLE}`;
@@ -57,7 +59,7 @@ export function planInputTable(
     ...rules.map((rule) => `add rule ${table} ${name} ${rule}`),
   ];
   const loopback = family === IPV4 ? "127.0.0.1" : "::1";
-  return [
+  const closing = [
     ...(hostPorts ? planRemoval(family) : []),
     `add table ${table}`,
     `add set ${table} ports { type inet_proto . inet_service; }`,
@@ -68,6 +70,13 @@ export function planInputTable(
       `meta l4proto . th dport @ports fib daddr type local ${toInput(family)}`,
       `${ip} daddr . meta l4proto . th dport @ports-at fib daddr type local ${toInput(family)}`,
     ),
+    ...[...elementsOf(hostPorts ?? [], family, interfaces)].map(
+      (element) => `add element ${table} ${element}`,
+    ),
+  ];
+  if (!canCopy) return closing;
+  return [
+    ...closing,
     // Only conntrack, which confirms the entry, comes later.
     ...chain(
       "filter-input",
@@ -82,9 +91,6 @@ export function planInputTable(
           `meta priority ${ACCEPTED} meta l4proto != 6 ip frag-off set 0`,
         )
       : []),
-    ...[...elementsOf(hostPorts ?? [], family, interfaces)].map(
-      (element) => `add element ${table} ${element}`,
-    ),
   ];
 }
 
