@@ -1,49 +1,54 @@
 /**
  * Reads from a host's rules which ports its firewall closes. The result is only used for advice: the firewall itself judges
- * the connections. A port counts as open if a rule that names it accepts any client.
+ * the connections. A port counts as closed only if no rule that names it accepts any client.
  */
 import { isAddressIn } from "../lib/subnet.ts";
-
-export interface FirewallRule {
-  readonly allows: boolean;
-  /** `tcp`, `udp` or `sctp`; empty for all. */
-  readonly protocol: string;
-  readonly firstPort: number;
-  readonly lastPort: number;
-}
+import {
+  ALL_PORTS,
+  drops,
+  findDoubts,
+  IPV6_PREFIX,
+  rulesFor,
+  type FirewallRule,
+} from "./firewall-doubts.ts";
 
 export interface HostFirewall {
   /** `ufw`, `firewalld`, `iptables` or `nftables`; empty if no rule closes a port. */
   readonly name: string;
-  /** The first rule for a port decides. A port without one is open. */
+  /** The first rule for a port decides. A port without one is not known to be closed. */
   readonly rules: readonly FirewallRule[];
+  /** The ports that are not accepted for every client, as rules that drop them. */
+  readonly doubts: readonly FirewallRule[];
 }
 
 /** Prints the input of {@link parseFirewall}, without the elements of sets. A program that is missing prints nothing. */
-export const FIREWALL_SCRIPT =
-  "iptables -w -S 2>/dev/null || true; nft -n -t list ruleset 2>/dev/null || true";
+export const FIREWALL_SCRIPT = `iptables -w -S 2>/dev/null || true; ip6tables -w -S 2>/dev/null | sed 's/^/${IPV6_PREFIX}/'; nft -n -t list ruleset 2>/dev/null || true`;
 
 /** A node reports its rules with its description. */
 const RULES_MAX = 200;
 const LOOPBACK = ["127.0.0.0/8", "::1/128"];
-const ALL_PORTS = "0-65535";
-const PROTOCOL_NAMES: Readonly<Record<string, string>> = { 6: "tcp", 17: "udp", 132: "sctp" };
 const CLOSED = rulesFor(false, "", ALL_PORTS);
+
+type Closing = Omit<HostFirewall, "doubts">;
 
 export function parseFirewall(listing: string): HostFirewall {
   const found = [ofIptables(listing), ...listing.split(/^(?=table )/m).map(ofNftTable)];
   const closing = found.filter(({ rules }) => rules.some(({ allows }) => !allows));
+  const { name: doubting, doubts } = findDoubts(listing);
   // iptables may keep its rules in nftables, where they are harder to read.
-  const { name = "", rules = [] } = closing.find(isClosedByDefault) ?? closing[0] ?? {};
+  const { name = doubting, rules = [] } = closing.find(isClosedByDefault) ?? closing[0] ?? {};
   const distinct = [...new Map(rules.map((rule) => [JSON.stringify(rule), rule])).values()];
-  return { name, rules: distinct.filter((_, at) => at < RULES_MAX || at === distinct.length - 1) };
+  const kept = distinct.filter((_, at) => at < RULES_MAX || at === distinct.length - 1);
+  return { name, rules: kept, doubts };
 }
 
 export function closesPort({ rules }: HostFirewall, port: number, protocol: string): boolean {
-  const rule = rules.find(
-    (one) => [protocol, ""].includes(one.protocol) && one.firstPort <= port && port <= one.lastPort,
-  );
-  return rule?.allows === false;
+  return drops(rules, port, protocol);
+}
+
+/** Whether the port is closed, or may be for some clients. */
+export function mayClosePort(firewall: HostFirewall, port: number, protocol: string): boolean {
+  return closesPort(firewall, port, protocol) || drops(firewall.doubts, port, protocol);
 }
 
 /** The commands that open ports such as `80/tcp` or `8000-8010/udp`. Other firewalls have none that would outlast a reboot. */
@@ -77,21 +82,11 @@ export function isForOtherHosts(addresses: readonly string[]): boolean {
   return addresses.length === 0 || addresses.some((one) => !isAddressIn(one, LOOPBACK));
 }
 
-function isClosedByDefault({ rules }: HostFirewall): boolean {
+function isClosedByDefault({ rules }: Closing): boolean {
   return rules.some((rule) => CLOSED.includes(rule));
 }
 
-/** @param ports such as `80,443`, `8000:8010` or `{ 22, 8000-8010 }` */
-function rulesFor(allows: boolean, protocol: string, ports: string): readonly FirewallRule[] {
-  return [...ports.matchAll(/(\d+)(?:[-:](\d+))?/g)].map(([, first, last = first]) => ({
-    allows,
-    protocol: PROTOCOL_NAMES[protocol] ?? protocol,
-    firstPort: Number(first),
-    lastPort: Number(last),
-  }));
-}
-
-function ofIptables(listing: string): HostFirewall {
+function ofIptables(listing: string): Closing {
   const chains = Map.groupBy(listing.matchAll(/^-A (\S+) (.*)$/gm), ([, chain = ""]) => chain);
   const seen = new Set<string>();
   const walk = (chain: string, isForAll: boolean): readonly FirewallRule[] => {
@@ -120,7 +115,7 @@ function ofIptables(listing: string): HostFirewall {
 }
 
 /** Does not follow jumps: firewalld's depend on zones, and only the zones in use have chains. */
-function ofNftTable(table: string): HostFirewall {
+function ofNftTable(table: string): Closing {
   const name = /^table \w+ firewalld /.test(table) ? "firewalld" : "nftables";
   const chains = table.split(/^(?=\tchain )/m);
   const isClosed = chains.some(

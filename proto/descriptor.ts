@@ -779,6 +779,11 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "FirewallRule",
          "id": 2
+        },
+        "doubts": {
+         "rule": "repeated",
+         "type": "FirewallRule",
+         "id": 3
         }
        }
       },

@@ -828,8 +828,10 @@ export interface NodeNetworking {
 export interface HostFirewall {
   /** `ufw`, `firewalld`, `iptables` or `nftables`; empty if no rule closes a port. */
   readonly name: string;
-  /** The first rule for a port decides. A port without one is open. */
+  /** The first rule for a port decides. A port without one is not known to be closed. */
   readonly rules: readonly FirewallRule[];
+  /** The ports that are not accepted for every client, as rules that drop them. */
+  readonly doubts: readonly FirewallRule[];
 }
 
 export interface FirewallRule {

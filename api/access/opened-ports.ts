@@ -2,6 +2,7 @@
 import {
   closesPort,
   isForOtherHosts,
+  mayClosePort,
   openingOf,
   portRanges,
 } from "../../contract/host-firewall.ts";
@@ -21,45 +22,58 @@ export interface PortNote {
   readonly isClosed: boolean;
 }
 
-/** One note for the ports that are closed on the same nodes. Nodes that cannot read their firewall are not counted. */
+/** One note for the ports that are closed on the same nodes. A node that cannot read its firewall may close any port; if none can, there is nothing to tell. */
 export function openedPorts(
   ports: readonly PortConfig[],
   constraints: readonly string[],
   nodes: readonly Node[],
 ): readonly PortNote[] {
-  const known = nodes.filter((node) => !isLost(node) && node.description?.networking?.firewall);
-  const fitting = known.filter((node) => nodeFits(node, constraints));
+  const present = nodes.filter((node) => !isLost(node));
+  if (!present.some(({ description }) => description?.networking?.firewall)) return [];
+  const fitting = present.filter((node) => nodeFits(node, constraints));
   const judged = ports
     .filter(({ hostAddresses }) => isForOtherHosts(hostAddresses))
     .map((port) => {
       const isHostMode = port.publishMode === PublishMode.HOST;
-      const all = isHostMode ? fitting : known;
+      const all = isHostMode ? fitting : present;
       const [number, protocol] = [port.publishedPort || CHOSEN_PORT, protocolName(port.protocol)];
       const closed = all.filter(({ description }) => {
         const firewall = description?.networking?.firewall;
         return firewall && closesPort(firewall, number, protocol);
       });
-      return { port, protocol, isHostMode, count: all.length, closed };
+      const unsure = all.filter(({ description }) => {
+        const firewall = description?.networking?.firewall;
+        return !firewall || mayClosePort(firewall, number, protocol);
+      });
+      const doubted = unsure.length - closed.length;
+      return { port, protocol, isHostMode, count: all.length, closed, doubted };
     });
   const alike = groupBy(
     judged.filter(({ count }) => count > 0),
-    ({ port, protocol, isHostMode, closed }) =>
-      [port.publishedPort === 0, protocol, isHostMode, ...closed.map(({ id }) => id)].join(),
+    ({ port, protocol, isHostMode, closed, doubted }) =>
+      [
+        port.publishedPort === 0,
+        protocol,
+        isHostMode,
+        doubted,
+        ...closed.map(({ id }) => id),
+      ].join(),
   );
   return [...alike.values()].map((group) => {
-    const { port, protocol, isHostMode, count, closed } = group[0]!;
+    const { port, protocol, isHostMode, count, closed, doubted } = group[0]!;
     const numbers = group.map((one) => one.port.publishedPort || one.port.targetPort);
     const names = portRanges(numbers, protocol);
     const isChosen = port.publishedPort === 0;
     const subject = `${isChosen ? "the port that is chosen for" : "port"} ${names.join(", ")}`;
     const open = count - closed.length;
     const machines = `${count} machine${count === 1 ? "" : "s"}`;
-    const upTo = isHostMode && open > 1 ? "up to " : "";
+    const upTo = doubted > 0 || (isHostMode && open > 1) ? "up to " : "";
+    const doubt = doubted > 0 ? ` (a firewall may close it on ${doubted})` : "";
     if (closed.length === 0)
-      return { text: `${subject} is opened on ${upTo}${machines}`, isClosed: false };
+      return { text: `${subject} is opened on ${upTo}${machines}${doubt}`, isClosed: false };
     const advice = adviceFor(closed, isChosen ? [`PORT/${protocol}`] : names);
     return {
-      text: `${subject} is opened on ${upTo}${open} of ${machines}, because a firewall closes it. To open it, ${advice}`,
+      text: `${subject} is opened on ${upTo}${open} of ${machines}${doubt}, because a firewall closes it. To open it, ${advice}`,
       isClosed: true,
     };
   });

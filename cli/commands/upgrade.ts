@@ -40,7 +40,7 @@ async function confirmClosedPorts(
 ): Promise<void> {
   const list = lines.map((line) => `  ${printable(line)}\n`).join("");
   context.out.write(
-    `After the upgrade, published ports obey the firewall, which closes these:\n${list}`,
+    `After the upgrade, published ports obey the firewall, which may close these:\n${list}`,
   );
   if (!yes && !(await confirm("Close them?", "--yes", context)))
     throw failedPrecondition("no node was upgraded");

@@ -80,7 +80,7 @@ describe("the proxy's ports", function () {
       { allows: false, protocol: "", firstPort: 0, lastPort: 65_535 },
     ];
     await swarm.cluster.store.update((tx) => {
-      const networking = make("NodeNetworking", { firewall: { name: "ufw", rules } });
+      const networking = make("NodeNetworking", { firewall: { name: "ufw", rules, doubts: [] } });
       const node = make("Node", {
         id: "edge".padEnd(25, "0"),
         spec: make("NodeSpec"),

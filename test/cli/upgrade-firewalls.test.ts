@@ -68,8 +68,8 @@ describe("swarm upgrade, where a firewall would close published ports", () => {
   it("names them with the commands, and changes nothing without a yes", async () => {
     const text = await upgrade(OF_OLD_NODE, [], "n");
     assert.deepEqual(text.match(/m1: \d.*/g), [
-      "m1: 5432/tcp of service db. To keep it open: ufw allow 5432/tcp",
-      "m1: 53/udp of service db. To keep it open: ufw allow 53/udp",
+      "m1: 5432/tcp of service db may be closed. To keep it open: ufw allow 5432/tcp",
+      "m1: 53/udp of service db may be closed. To keep it open: ufw allow 53/udp",
     ]);
     assert.match(text, /no node was upgraded/);
     assert.match(await upgrade(OF_OLD_NODE), /add --yes/);
@@ -83,6 +83,16 @@ describe("swarm upgrade, where a firewall would close published ports", () => {
   it("does not ask without a firewall, or if the ports obey it already", async () => {
     assert.ok((await upgrade("table ip skep {\n}\n")).includes(BEGUN));
     assert.ok((await upgrade(`${OF_OLD_NODE}table ip skep-input {\n}\n`)).includes(BEGUN));
+  });
+
+  it("asks about a port that only some clients may reach", async () => {
+    const listing = `-A INPUT -s 10.0.0.0/8 -p tcp --dport 5432 -j ACCEPT\n${OF_OLD_NODE}`;
+    assert.match(await upgrade(listing, [], "n"), /5432\/tcp of service db may be closed/);
+  });
+
+  it("changes nothing if a node's kernel fails the trial", async () => {
+    const text = await upgrade("trial fails: Error: no qdisc\ntable ip skep {\n}\n", ["--yes"]);
+    assert.match(text, /no qdisc.*nothing was changed.*modprobe/s);
   });
 
   it("changes nothing if a node lacks tc", async () => {

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { existsSync } from "node:fs";
-import { closesPort } from "../../../contract/host-firewall.ts";
+import { closesPort, mayClosePort } from "../../../contract/host-firewall.ts";
 import { make } from "../../../proto/codec.ts";
 import { PortProtocol, PublishMode } from "../../../proto/generated.ts";
 import { eventually } from "../../fakes/eventually.ts";
@@ -207,6 +207,8 @@ describe("published ports and the host's firewall", function () {
     await opens([INGRESS_PORT]);
     assert.equal(await ask([HOST_MODE_PORT]), "closed");
     assert.equal(await reported(), `ufw,${HOST_MODE_PORT}`);
+    const { firewall } = await host().plane.call("describe", undefined);
+    assert(firewall && !mayClosePort(firewall, INGRESS_PORT, "tcp"));
     await ufw(`deny ${INGRESS_PORT}`, `limit ${HOST_MODE_PORT}`);
     assert.deepEqual([await ask([INGRESS_PORT]), await ask([HOST_MODE_PORT])], ["closed", "web"]);
     assert.equal(await reported(), `ufw,${INGRESS_PORT}`);
