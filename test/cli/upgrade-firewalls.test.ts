@@ -23,6 +23,7 @@ const Ports = [
 ];
 const ANSWERS: Readonly<Record<string, unknown>> = {
   "/info": { Swarm: { HasDefaultBackups: true } },
+  "/networks": [],
   "/nodes": [
     {
       ID: "n1",
