@@ -254,7 +254,9 @@ for (const ipv4 of [true, false])
       const state = async (): Promise<readonly string[]> => [
         await fixture.keyOf(0),
         await fixture.inFabric(0, "ip", "link", "show", "skep-wg"),
-        `${(await findMarked(`${fixture.host(0).settings.dir}/wireguard`)).map(({ pid }) => pid)}`,
+        (await findMarked(`${fixture.host(0).settings.dir}/wireguard`))
+          .map(({ pid }) => pid)
+          .join(),
       ];
       const before = await state();
       await fixture.restart(0);

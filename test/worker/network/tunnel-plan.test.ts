@@ -57,7 +57,11 @@ describe("the peers of the tunnel", () => {
   });
 
   it("leave out a node that reports anything but a key, and send nothing to it", () => {
-    for (const wireguardKey of ["", crypto.randomUUID(), `${keyOf(1)}\nAllowedIPs=0.0.0.0/0`]) {
+    for (const wireguardKey of [
+      "",
+      "6f1c2a9e-3b7d-4e55-9a10-0c8d7e6f5a4b",
+      `${keyOf(1)}\nAllowedIPs=0.0.0.0/0`,
+    ]) {
       const written = overlay(1, 1).node(1, "192.168.0.2", { wireguardKey });
       assert.deepEqual([peersOf(written).size, localOverlay(written, "n0")?.peers.size], [0, 0]);
     }

@@ -76,8 +76,10 @@ export class WireGuard {
   /** Creates the interface in the host's namespace, where its UDP socket stays. `wireguard-go` ends when the interface is deleted. */
   async addInterface(): Promise<void> {
     const { tools, clock } = this.#modules;
-    if (this.#isInKernel)
-      return void (await tools.run("ip", ["link", "add", TUNNEL, "type", "wireguard"]));
+    if (this.#isInKernel) {
+      await tools.run("ip", ["link", "add", TUNNEL, "type", "wireguard"]);
+      return;
+    }
     const program = ["env", "WG_PROCESS_FOREGROUND=1", USERSPACE, TUNNEL];
     const started = new Detached([...tools.enter, ...this.#prefix, ...program], this.#dir);
     const answers = async (): Promise<boolean> =>
