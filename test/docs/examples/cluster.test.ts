@@ -104,14 +104,16 @@ describe("the examples for several machines", function () {
     await untilPrints(m1, "swarm node ls", /(?: Ready [^]*){3}/);
   });
 
-  it("networks.md: a firewall that drops VXLAN", async () => {
+  it("networks.md: a firewall that drops WireGuard's packets", async () => {
     // First, because the doctor also reports packets that have arrived shortly before.
-    await m1.run("ufw delete allow 4790/udp");
+    // Without its rule for the port, ufw would still accept the answers to the node's own handshakes.
+    const rule = "INPUT -p udp --dport 4790 -j DROP";
+    await m1.run(`iptables -I ${rule}`);
     await m1.run("swarm network create backend");
     await addService(m1, "web", 3, "--network backend nginx:1.26");
     const doctor = example("docs/networks.md", "swarm network doctor");
     const { code, out } = await m1.try(doctor.next());
-    await m1.run("ufw disable");
+    await m1.run(`iptables -D ${rule} && ufw disable`);
     await removeServices(m1);
     assertShows(out, doctor.output, /10\.0\.\d+\.\d+/g);
     assert.equal(code, 2);
