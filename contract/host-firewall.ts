@@ -15,7 +15,10 @@ import {
 export interface HostFirewall {
   /** `ufw`, `firewalld`, `iptables` or `nftables`; empty if no rule closes a port. */
   readonly name: string;
-  /** The first rule for a port decides. A port without one is not known to be closed. */
+  /**
+   * The first rule for a port decides. A port without one is not known to be closed. If the firewall trusts some sources or
+   * interfaces whatever the port is, a last rule accepts all ports; only {@link closesPortToAll} heeds it.
+   */
   readonly rules: readonly FirewallRule[];
   /** The ports that are not accepted for every client, as rules that drop them. */
   readonly doubts: readonly FirewallRule[];
@@ -29,21 +32,37 @@ const RULES_MAX = 200;
 const LOOPBACK = ["127.0.0.0/8", "::1/128"];
 const CLOSED = rulesFor(false, "", ALL_PORTS);
 
-type Closing = Omit<HostFirewall, "doubts">;
+const TRUSTED = rulesFor(true, "", ALL_PORTS);
+
+interface Closing extends Omit<HostFirewall, "doubts"> {
+  /** Whether a rule without ports accepts some sources or interfaces, as `ufw allow from 10.0.0.0/24` does. */
+  readonly trustsSome?: boolean;
+}
 
 export function parseFirewall(listing: string): HostFirewall {
   const found = [ofIptables(listing), ...listing.split(/^(?=table )/m).map(ofNftTable)];
   const closing = found.filter(({ rules }) => rules.some(({ allows }) => !allows));
   const { name: doubting, doubts } = findDoubts(listing);
   // iptables may keep its rules in nftables, where they are harder to read.
-  const { name = doubting, rules = [] } = closing.find(isClosedByDefault) ?? closing[0] ?? {};
+  const {
+    name = doubting,
+    rules = [],
+    trustsSome = false,
+  } = closing.find(isClosedByDefault) ?? closing[0] ?? {};
   const distinct = [...new Map(rules.map((rule) => [JSON.stringify(rule), rule])).values()];
   const kept = distinct.filter((_, at) => at < RULES_MAX || at === distinct.length - 1);
-  return { name, rules: kept, doubts };
+  return { name, rules: trustsSome ? [...kept, ...TRUSTED] : kept, doubts };
 }
 
 export function closesPort({ rules }: HostFirewall, port: number, protocol: string): boolean {
   return drops(rules, port, protocol);
+}
+
+/** Whether the port is closed even for trusted sources, which other nodes may be. */
+export function closesPortToAll(firewall: HostFirewall, port: number, protocol: string): boolean {
+  const last = firewall.rules.at(-1);
+  const trustsSome = last?.allows === true && last.firstPort === 0 && last.protocol === "";
+  return closesPort(firewall, port, protocol) && !trustsSome;
 }
 
 /** Whether the port is closed, or may be for some clients. */
@@ -111,7 +130,14 @@ function ofIptables(listing: string): Closing {
     });
   };
   const rules = [...walk("INPUT", true), ...(/^-P INPUT DROP$/m.test(listing) ? CLOSED : [])];
-  return { name: chains.has("ufw-before-input") ? "ufw" : "iptables", rules };
+  const trustsSome = [...seen]
+    .flatMap((chain) => chains.get(chain) ?? [])
+    .some(([, , text = ""]) =>
+      /^(?!.*(--dport|-p icmp|skep|docker))(.* )?(-s|-i(?! lo )|--match-set|--src-range) .*-j ACCEPT$/.test(
+        text,
+      ),
+    );
+  return { name: chains.has("ufw-before-input") ? "ufw" : "iptables", rules, trustsSome };
 }
 
 /** Does not follow jumps: firewalld's depend on zones, and only the zones in use have chains. */
@@ -125,8 +151,15 @@ function ofNftTable(table: string): Closing {
   );
   const trustsAll = /^\t\t(goto|jump) filter_IN_trusted$/m.test(table);
   if (!isClosed || trustsAll || !/^table (ip|inet) /.test(table)) return { name, rules: [] };
-  const rules = chains
-    .filter((chain) => !/ hook (?!input)|^\tchain \S*(forward|fwd|output|docker)/i.test(chain))
+  const inputs = chains.filter(
+    (chain) => !/ hook (?!input)|^\tchain \S*(forward|fwd|output|docker)/i.test(chain),
+  );
+  const trustsSome = inputs.some((chain) =>
+    /^(?!.*(dport|icmp|skep|docker|"br-|"lo")).*\b(saddr|iif|iifname) .*\b(accept|filter_IN_trusted)\b/m.test(
+      chain,
+    ),
+  );
+  const rules = inputs
     .flatMap((chain) => [...chain.matchAll(/\b(tcp|udp|sctp|th) dport (\{[^}]*\}|\S+)(.*)/g)])
     .flatMap(([, header = "", ports = "", rest = ""]) => {
       const protocol = header === "th" ? "" : header;
@@ -135,5 +168,5 @@ function ofNftTable(table: string): Closing {
         return /\b(drop|reject)\b/.test(rest) ? [] : rulesFor(true, protocol, ALL_PORTS);
       return /\b(accept|jump|goto)\b/.test(rest) ? rulesFor(true, protocol, ports) : [];
     });
-  return { name, rules: [...rules, ...CLOSED] };
+  return { name, rules: [...rules, ...CLOSED], trustsSome };
 }

@@ -14,7 +14,12 @@ export function isEncrypted(options: Readonly<Record<string, string>> | undefine
   return asked !== undefined && asked !== "false";
 }
 
+/** The UDP port of plain overlays in a swarm with this data path port; 0 stands for the default. */
+export function plainPort(dataPathPort: number | undefined): number {
+  return dataPathPort || DEFAULTS.dataPathPort;
+}
+
 /** The UDP port of WireGuard in a swarm with this data path port; 0 stands for the default. */
 export function wireguardPort(dataPathPort: number | undefined): number {
-  return (dataPathPort || DEFAULTS.dataPathPort) + 1;
+  return plainPort(dataPathPort) + 1;
 }

@@ -3,16 +3,15 @@ import {
   closesPort,
   isForOtherHosts,
   mayClosePort,
-  openingOf,
   portRanges,
 } from "../../contract/host-firewall.ts";
 import { groupBy } from "../../lib/group-by.ts";
+import { openingAdvice } from "../../model/closed-ports.ts";
 import { nodeFits } from "../../model/constraint.ts";
 import { protocolName } from "../../model/port-name.ts";
 import { isLost } from "../../model/task-state.ts";
 import { PublishMode, type Node, type PortConfig } from "../../proto/generated.ts";
 
-const NODES_NAMED_MAX = 5;
 /** Stands for a port that the managers or the engine have yet to choose. */
 const CHOSEN_PORT = 32_767;
 
@@ -71,21 +70,13 @@ export function openedPorts(
     const doubt = doubted > 0 ? ` (a firewall may close it on ${doubted})` : "";
     if (closed.length === 0)
       return { text: `${subject} is opened on ${upTo}${machines}${doubt}`, isClosed: false };
-    const advice = adviceFor(closed, isChosen ? [`PORT/${protocol}`] : names);
+    const advice = openingAdvice(closed, isChosen ? [`PORT/${protocol}`] : names);
+    const lookUp = isChosen
+      ? `find PORT with "swarm service ${isHostMode ? "ps SERVICE" : "ls"}", then `
+      : "";
     return {
-      text: `${subject} is opened on ${upTo}${open} of ${machines}${doubt}, because a firewall closes it. To open it, ${advice}`,
+      text: `${subject} is opened on ${upTo}${open} of ${machines}${doubt}, because a firewall closes it. To open it, ${lookUp}${advice}`,
       isClosed: true,
     };
   });
-}
-
-function adviceFor(nodes: readonly Node[], ports: readonly string[]): string {
-  const byFirewall = groupBy(nodes, (node) => node.description?.networking?.firewall?.name ?? "");
-  const parts = [...byFirewall].map(([firewall, own]) => {
-    const names = own.map(({ id, description }) => description?.hostname ?? id).toSorted();
-    const more = names.length - NODES_NAMED_MAX;
-    const named = names.slice(0, NODES_NAMED_MAX).join(", ");
-    return `on ${named}${more > 0 ? ` and ${more} more` : ""}: ${openingOf(firewall, ports)}`;
-  });
-  return parts.join("; ");
 }

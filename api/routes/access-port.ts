@@ -2,8 +2,12 @@
 import { sleep } from "../../lib/clock.ts";
 import type { AccessPort } from "../../contract/api/access-types.ts";
 import { ACCESS_PORT } from "../../contract/defaults.ts";
-import { PORT_MAX } from "../../lib/host-port.ts";
+import { closesPort, isForOtherHosts } from "../../contract/host-firewall.ts";
+import { groupBy } from "../../lib/group-by.ts";
+import { PORT_MAX, splitHostPort } from "../../lib/host-port.ts";
+import { openingAdvice } from "../../model/closed-ports.ts";
 import { make } from "../../proto/codec.ts";
+import { ReadConsistency } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { badRequest } from "../request-error.ts";
 import { json, type Handlers } from "../route.ts";
@@ -47,22 +51,49 @@ function unconfirmed({ nodeId, told, failure }: ManagerAnswer): AccessPort["Mana
   };
 }
 
+/** One warning for each port, because managers that share a machine serve different ones. */
+async function firewallWarnings(
+  managers: AccessPort["Managers"],
+  request: ApiRequest,
+): Promise<readonly string[]> {
+  const all = make("ListNodesRequest", { consistency: ReadConsistency.LOCAL });
+  const { nodes } = await request.control().listNodes(all, request.call);
+  const closed = managers.flatMap(({ NodeID, Addr }) => {
+    const node = nodes.find(({ id }) => id === NodeID);
+    const firewall = node?.description?.networking?.firewall;
+    if (!Addr || !node || !firewall) return [];
+    const { host, port } = splitHostPort(Addr);
+    return port && isForOtherHosts([host]) && closesPort(firewall, port, "tcp")
+      ? [{ node, name: `${port}/tcp` }]
+      : [];
+  });
+  return [...groupBy(closed, ({ name }) => name)].map(([name, group]) => {
+    const advice = openingAdvice(
+      group.map(({ node }) => node),
+      [name],
+    );
+    return `a firewall closes the access port ${name}, so logins may time out. To open it, ${advice}`;
+  });
+}
+
 async function describe(request: ApiRequest): Promise<AccessPort> {
   const { consistency, call } = request;
   const { setting, addresses, pin } = await request.control().getAccessPort({ consistency }, call);
   if (!setting) return describeClosed(request);
   const answers = await answersTo(setting.id, request);
+  const managers = answers.map((answer) => {
+    const own = answer.told?.report.accessPort;
+    if (own?.settingId !== setting.id) return unconfirmed(answer);
+    return { NodeID: answer.nodeId, Addr: own.addr, Error: some(own.failure) };
+  });
   return {
     Port: setting.port,
     Names: some(setting.names),
     Certificate: some(setting.certificate),
     Pin: some(pin),
     Addresses: addresses,
-    Managers: answers.map((answer) => {
-      const own = answer.told?.report.accessPort;
-      if (own?.settingId !== setting.id) return unconfirmed(answer);
-      return { NodeID: answer.nodeId, Addr: own.addr, Error: some(own.failure) };
-    }),
+    Managers: managers,
+    Warnings: some(await firewallWarnings(managers, request)),
   };
 }
 

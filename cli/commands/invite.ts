@@ -81,7 +81,8 @@ function planText(invite: Invite): string {
 }
 
 /** One manager is enough to log in. */
-function mustServe({ Managers }: AccessPort, { err }: Context): void {
+function mustServe({ Managers, Warnings = [] }: AccessPort, { err }: Context): void {
+  for (const warning of Warnings) err.write(`WARNING: ${printable(warning)}\n`);
   const errors = Managers.flatMap(({ Error: error }) => error ?? []);
   if (errors.length === 0) return;
   const text = `the access port does not work on ${errors.length} of ${Managers.length} managers: ${errors[0]}. Next: swarm access status`;

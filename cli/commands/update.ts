@@ -8,7 +8,7 @@ import type { SwarmSpec } from "../../contract/api/types.ts";
 import { DEFAULTS } from "../../contract/defaults.ts";
 import { countsText, deletionNotice } from "../../contract/kept-backups.ts";
 import { SCHEDULE_WORDS, SWARM_SCHEDULE_LABEL } from "../../contract/options/backup-schedule.ts";
-import { wireguardPort } from "../../contract/overlay-encryption.ts";
+import { plainPort, wireguardPort } from "../../contract/overlay-encryption.ts";
 import type { Counts } from "../../lib/keep-by-age.ts";
 import { serviceName } from "../../contract/views/swarm.ts";
 
@@ -43,11 +43,14 @@ async function retentionNotice(api: Api, spec: SwarmSpec, before: SwarmSpec): Pr
   return names.length > 0 ? `Warning: of the backups of ${names.join(", ")}, ${notice}\n` : "";
 }
 
-/** The managers refuse to cut off a node that cannot encrypt, but cannot see a closed port beforehand. */
-async function encryptionNotice(api: Api): Promise<string> {
+/** The managers refuse a switch that a node's own firewall would block, but cannot see firewalls between the nodes. */
+async function encryptionNotice(api: Api, wanted: string | undefined): Promise<string> {
+  if (wanted === undefined) return "";
   const { OverlayEncryption, Cluster } = (await send(api, "GET /info")).Swarm;
-  if (OverlayEncryption !== "off") return "";
-  return `Note: encryption needs UDP port ${wireguardPort(Cluster?.DataPathPort)} between all nodes. Check them afterwards: swarm doctor\n`;
+  const isPlain = wanted === "off";
+  if (isPlain === (OverlayEncryption === "off")) return "";
+  const port = (isPlain ? plainPort : wireguardPort)(Cluster?.DataPathPort);
+  return `Note: ${isPlain ? "plain" : "encrypted"} overlays need UDP port ${port} between all nodes. Check them afterwards: swarm doctor\n`;
 }
 
 export function addUpdate(command: SwarmCommand, context: Context): void {
@@ -58,7 +61,7 @@ export function addUpdate(command: SwarmCommand, context: Context): void {
     const old = flags.autolock === false ? await readUnlockKey(api) : "";
     const isEnding = flags.backupSchedule === "" || flags.backupSchedule === SCHEDULE_WORDS.off;
     const before = isEnding ? await send(api, "GET /services") : [];
-    if (flags.overlayEncryption === "on") context.err.write(await encryptionNotice(api));
+    const portNotice = await encryptionNotice(api, flags.overlayEncryption);
     let replaced: SwarmSpec | undefined;
     await updateSwarm(api, (spec) => applySwarmFlags((replaced = spec), flags), context);
     if ("offsiteMinAge" in flags)
@@ -66,6 +69,7 @@ export function addUpdate(command: SwarmCommand, context: Context): void {
         "From the next off-site copy on, older copies are deleted unless their service keeps them. To see which: swarm backup ls\n",
       );
     context.out.write("Swarm updated.\n");
+    context.err.write(portNotice);
     const ended = before.filter(({ BackupCoverage }) => BackupCoverage?.Schedule).map(serviceName);
     const volumes = ended.length > 0 ? `the volumes of ${ended.join(", ")}, nor ` : "";
     if (isEnding)

@@ -94,6 +94,8 @@ export interface AccessPort {
     readonly Addr?: string;
     readonly Error?: string;
   }[];
+  /** Which managers' firewalls close the port, and how to open it. */
+  readonly Warnings?: readonly string[];
 }
 
 /** A token without its secret. One without a `Role` has those that are bound to its user and groups. */

@@ -1,10 +1,14 @@
 import { base36 } from "../../lib/ids.ts";
 import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
 import type { Random } from "../../lib/random.ts";
+import { closesPortToAll } from "../../contract/host-firewall.ts";
+import { plainPort, wireguardPort } from "../../contract/overlay-encryption.ts";
 import { UNLOCK_KEY_BYTES } from "../../contract/unlock-key.ts";
 import { namesText } from "../../lib/counted.ts";
-import { lackOfEncryption, unableToEncrypt } from "../../model/node-encryption.ts";
+import { openingAdvice } from "../../model/closed-ports.ts";
+import { isAtLoopback, lackOfEncryption, unableToEncrypt } from "../../model/node-encryption.ts";
 import { swarmEncryption } from "../../model/overlay.ts";
+import { isLost } from "../../model/task-state.ts";
 import {
   NodeAvailability,
   OverlayEncryption,
@@ -114,6 +118,25 @@ function checkEncryption(before: Cluster, after: Cluster, view: StoreView): void
     );
 }
 
+/** Refuses to switch encryption on or off while the firewall of a node in use closes the port that overlays would move to. */
+function checkOverlayPort(before: Cluster, after: Cluster, view: StoreView): void {
+  const state = swarmEncryption(after);
+  // While a swarm is switching, two nodes keep the plain port until their handshake has worked.
+  if (state === swarmEncryption(before) || state === OverlayEncryption.SWITCHING) return;
+  const isPlain = state === OverlayEncryption.OFF;
+  const port = (isPlain ? plainPort : wireguardPort)(after.vxlanUdpPort);
+  const peers = [...view.node.all()].filter((node) => !isLost(node) && !isAtLoopback(node));
+  const closed = peers.filter(({ spec, description }) => {
+    const networking = description?.networking;
+    if (spec?.availability === NodeAvailability.DRAIN || !networking?.overlays) return false;
+    return networking.firewall && closesPortToAll(networking.firewall, port, "udp");
+  });
+  if (peers.length > 1 && closed.length > 0)
+    throw failedPrecondition(
+      `encryption stays ${isPlain ? "on" : "off"}, because a firewall closes port ${port}/udp, which overlays would need. To open it, ${openingAdvice(closed, [`${port}/udp`])}. If strangers can reach a node, allow only the other nodes' addresses. Try again half a minute later`,
+    );
+}
+
 const updateCluster: Rpc<"updateCluster"> = async (modules, request, call) => {
   const { store, random, clock } = modules;
   const before = clusterOf(store.view);
@@ -137,6 +160,7 @@ const updateCluster: Rpc<"updateCluster"> = async (modules, request, call) => {
       unlockKey: nextUnlockKey(stored, spec, request.rotation, random),
     };
     checkEncryption(stored, cluster, tx.view);
+    checkOverlayPort(stored, cluster, tx.view);
     tx.update("cluster", cluster);
     return cluster;
   }, call);

@@ -3,6 +3,7 @@ import type { Node } from "../../contract/api/types.ts";
 import {
   ENCRYPTION_OFF_COMMAND,
   OLD_SWARMD,
+  plainPort,
   wireguardPort,
 } from "../../contract/overlay-encryption.ts";
 import { someNames } from "../../contract/views/node-versions.ts";
@@ -23,6 +24,16 @@ const isOnEncrypted = ({ ID, Status }: Node, { nodesOnEncrypted = [] }: Facts): 
 export function isCutOff(node: Node, facts: Facts): boolean {
   if (!isReady(node) || !node.Status.LacksEncryption) return false;
   return facts.swarm.OverlayEncryption === "on" || isOnEncrypted(node, facts);
+}
+
+/** The ports on which the node exchanges the traffic of tasks, such as `4790/udp`. */
+export function overlayPorts(node: Node, facts: Facts): readonly string[] {
+  const { OverlayEncryption: state, Cluster } = facts.swarm;
+  const isEncrypting = state === "on" || state === "switching" || isOnEncrypted(node, facts);
+  return [
+    ...(state === "on" ? [] : [plainPort(Cluster?.DataPathPort)]),
+    ...(isEncrypting ? [wireguardPort(Cluster?.DataPathPort)] : []),
+  ].map((port) => `${port}/udp`);
 }
 
 function cutOff(node: Node, facts: Facts): KnownFinding {

@@ -5,7 +5,7 @@ import { FIXED_ADDRESSES_LABEL } from "../../contract/fixed-address.ts";
 import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import { shellWord } from "../../lib/words.ts";
 import type { Check } from "./check.ts";
-import { isCutOff } from "./encryption-checks.ts";
+import { isCutOff, overlayPorts } from "./encryption-checks.ts";
 
 /** Finds nodes that other nodes do not reach, although the managers do. */
 export const overlays: Check = (facts) => {
@@ -19,7 +19,12 @@ export const overlays: Check = (facts) => {
       Level: "broken",
       Subject: { Kind: "node", ID: node.ID, Name: nodeName(node) },
       Cause: `other nodes cannot reach node ${nodeName(node)}`,
-      Evidence: node.Status.Message ?? "",
+      Evidence: [
+        node.Status.Message,
+        `firewalls must allow ${overlayPorts(node, facts).join(" and ")}`,
+      ]
+        .filter(Boolean)
+        .join("; "),
       Next: `swarm network doctor ${shellWord(nodeName(node))}`,
     }));
   // Nodes probe each other only on overlays that are in use.

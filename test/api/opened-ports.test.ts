@@ -1,6 +1,11 @@
 import assert from "node:assert/strict";
 import { openedPorts } from "../../api/access/opened-ports.ts";
-import { closesPort, mayClosePort, parseFirewall } from "../../contract/host-firewall.ts";
+import {
+  closesPort,
+  closesPortToAll,
+  mayClosePort,
+  parseFirewall,
+} from "../../contract/host-firewall.ts";
 import { make } from "../../proto/codec.ts";
 import { NodeState, PublishMode } from "../../proto/generated.ts";
 
@@ -42,6 +47,19 @@ describe("the rules of a host's firewall", () => {
     assert.deepEqual(closed(UFW), [5_432, 8_005]);
     assert.deepEqual(closed(FIREWALLD), [2_377, 5_432, 8_004, 8_005]);
     assert.ok(closesPort(parseFirewall(UFW), 80, "udp"));
+  });
+
+  it("close a port to all only if they trust no source or interface", () => {
+    const isShut = (listing: string): boolean =>
+      closesPortToAll(parseFirewall(listing), 4_789, "udp");
+    assert.deepEqual([isShut(UFW), isShut(FIREWALLD)], [true, true]);
+    for (const match of ["-s 10.0.0.0/24 -p udp --dport 4789", "-s 10.0.0.0/24", "-i tailscale0"]) {
+      const listing = `${UFW}-A ufw-user-input ${match} -j ACCEPT\n`;
+      assert.equal(isShut(listing), false, match);
+      assert.deepEqual(closed(listing), [5_432, 8_005]);
+    }
+    const zone = "ip saddr 10.0.0.0/24 goto filter_IN_trusted\n\t\tgoto filter_IN_public_allow";
+    assert.equal(isShut(FIREWALLD.replace("goto filter_IN_public_allow", zone)), false);
   });
 
   it("close only single ports if the rest is accepted", () => {
@@ -132,6 +150,14 @@ describe("the notes on new ports", () => {
       openedPorts([port], [], [...nodes.slice(0, 2), silent]).map(({ text }) => text),
       ["port 2377/tcp is opened on up to 3 machines (a firewall may close it on 2)"],
     );
+  });
+
+  it("say where to find a port that has yet to be chosen", () => {
+    assert.match(
+      notes([0], { targetPort: 80 })[0]!,
+      /find PORT with "swarm service ls", then on b, c: ufw allow PORT\/tcp/,
+    );
+    assert.match(notes([0], { publishMode: PublishMode.HOST })[0]!, /"swarm service ps SERVICE"/);
   });
 
   it("leave out nodes that get no task in host mode, and ports on 127.0.0.1", () => {

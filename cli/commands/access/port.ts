@@ -5,6 +5,7 @@ import { hostPortText, PORT_MAX } from "../../../lib/host-port.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import { readText, type Context } from "../../context.ts";
 import { listFlag, textFlag, uintFlag } from "../../flags/option.ts";
+import { printable } from "../../render/printable.ts";
 
 interface OpenFlags {
   readonly port?: number;
@@ -16,10 +17,14 @@ interface OpenFlags {
 const CLOSED = "The access port is closed. To open it: swarm access open\n";
 
 /** Prints each manager's address. Throws unless all of them have applied the setting. */
-async function report(api: Api, ask: () => Promise<AccessPort>, { out }: Context): Promise<void> {
+async function report(
+  api: Api,
+  ask: () => Promise<AccessPort>,
+  { out, err }: Context,
+): Promise<void> {
   // Read first, because the request may replace the port that this client uses.
   const nodes = await send(api, "GET /nodes", { query: { filters: { role: ["manager"] } } });
-  const { Port: port, Names = [], Managers, Pin } = await ask();
+  const { Port: port, Names = [], Managers, Pin, Warnings = [] } = await ask();
   if (port === undefined && Managers.length === 0) return out.write(CLOSED);
   for (const { NodeID, Addr, Error: error } of Managers) {
     const name = nodes.find(({ ID }) => ID === NodeID)?.Description.Hostname || NodeID;
@@ -34,6 +39,7 @@ async function report(api: Api, ask: () => Promise<AccessPort>, { out }: Context
     out.write(
       "Clients must already trust the certificate's CA. If it is private, append its root to the file of --cert.\n",
     );
+  for (const warning of Warnings) err.write(`WARNING: ${printable(warning)}\n`);
   const failed = Managers.filter((one) => one.Error !== undefined).length;
   if (failed > 0)
     throw unavailable(

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import { createRoot } from "../../../ca/root.ts";
+import { parseFirewall } from "../../../contract/host-firewall.ts";
 import { systemClock } from "../../../lib/clock.ts";
 import { bootstrapObjects, createObjects } from "../../../manager/control/bootstrap.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
@@ -121,6 +122,29 @@ describe("control: cluster", () => {
     const { spec, overlayEncryption } = await update(harness, { plainOverlays: false });
     assert.deepEqual([spec?.plainOverlays, overlayEncryption], [false, OverlayEncryption.REQUIRED]);
   });
+
+  for (const [plainOverlays, port] of [
+    [true, 4_789],
+    [false, 4_790],
+  ] as const)
+    it(`switches encryption ${plainOverlays ? "off" : "on"} only if no firewall closes port ${port}`, async () => {
+      const harness = await open({ plainOverlays: !plainOverlays });
+      const ufw =
+        "-P INPUT DROP\n-A INPUT -j ufw-before-input\n-A ufw-before-input -i lo -j ACCEPT\n";
+      const closed = aKeyedNode("w1", { firewall: parseFirewall(ufw) });
+      await harness.store.update((tx) => {
+        for (const node of [closed, aKeyedNode("w2")]) tx.create("node", node);
+      });
+      const advice = new RegExp(`on \\S*w1: ufw allow ${port}/udp`);
+      await assert.rejects(update(harness, { plainOverlays }), advice);
+      await update(harness, {});
+      const allowed = `${ufw}-A INPUT -s 192.0.2.0/24 -p udp --dport ${port} -j ACCEPT\n`;
+      const { description } = aKeyedNode("w1", { firewall: parseFirewall(allowed) });
+      await harness.store.update((tx) =>
+        tx.update("node", { ...harness.stored("node", "w1"), description }),
+      );
+      assert.equal((await update(harness, { plainOverlays })).spec?.plainOverlays, plainOverlays);
+    });
 
   it("never shows a private key, but shows the join tokens", async () => {
     const encryption = make("EncryptionConfig", { autoLockManagers: true });

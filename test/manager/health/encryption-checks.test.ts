@@ -45,6 +45,16 @@ describe("the check of encryption", () => {
     }
   });
 
+  it("names the ports that an unreachable node needs", () => {
+    const evidence = (state: string, onEncrypted: readonly string[] = []): string | undefined =>
+      overlays(factsOf(state, { a: {}, b: { UnreachableFrom: ["a"] } }, onEncrypted))?.findings[0]
+        ?.Evidence;
+    assert.equal(evidence("on"), "firewalls must allow 7001/udp");
+    assert.equal(evidence("off"), "firewalls must allow 7000/udp");
+    for (const both of [evidence("switching"), evidence("off", ["b"])])
+      assert.equal(both, "firewalls must allow 7000/udp and 7001/udp");
+  });
+
   it("leaves an encrypted overlay to a node of 0.6.0, and plain overlays to any", () => {
     const old = { LacksEncryption: "upgrade its swarmd" };
     const facts = factsOf("off", { a: LACKING, b: old }, ["b"]);

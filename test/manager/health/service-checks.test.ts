@@ -272,7 +272,7 @@ describe("the checks of services", () => {
       [
         [
           "other nodes cannot reach node n1",
-          "no packets pass between it and n2",
+          "no packets pass between it and n2; firewalls must allow 4789/udp",
           "swarm network doctor n1",
         ],
       ],
