@@ -35,7 +35,7 @@ function refusal(name: string, why: string): SwarmError {
 }
 
 /** The node that the volume has left may have no record of it any more. A replica of a global service never changes nodes. */
-function hasLeft(view: StoreView, entry: RestoredVolume): boolean {
+function hasMovedAway(view: StoreView, entry: RestoredVolume): boolean {
   const copy = view.volumeCopy.get(copyIdOf(entry));
   if (copy && !isCurrent(copy)) return true;
   return (
@@ -73,7 +73,7 @@ async function mustHavePreviousData(
           name,
           `the previous data of volume ${name} was on a lost node. If that node returns, use: swarm volume choose ${shellWord(name)} --node NODE`,
         );
-      if (hasLeft(store.view, entry))
+      if (hasMovedAway(store.view, entry))
         throw refusal(name, `volume ${name} has left node ${hostname} since it was restored`);
       const isKept = volumes.some(
         ({ volume, isEmpty }) =>

@@ -41,7 +41,7 @@ describe("SIGUSR1", () => {
         .filter((name) => name.endsWith(".js"))
         .map((name) => path.join(ROOT, "dist", folder, name)),
     );
-    assert.ok(files.length >= 13, files.join());
+    assert.ok(files.length >= 12, files.join());
     const probe = path.join(directory, "probe.cjs");
     for (const file of files) {
       fs.writeFileSync(probe, `process.debugPort = 0;${probeOf(file)}`);

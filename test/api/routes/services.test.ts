@@ -235,7 +235,7 @@ describe("/services", () => {
     assert.ok(old.length > 0 && old.every((service) => !("ServiceStatus" in service)));
   });
 
-  it("drops fields that the client's API version did not have", async () => {
+  it("drops fields that the client's API version did not have, unless they can take rights away", async () => {
     const spec = {
       Name: "old",
       TaskTemplate: {
@@ -253,6 +253,7 @@ describe("/services", () => {
     assert.deepEqual(Spec.TaskTemplate["ContainerSpec"], {
       Image: "nginx",
       Isolation: "default",
+      Sysctls: { a: "1" },
     });
   });
 

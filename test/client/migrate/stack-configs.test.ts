@@ -9,6 +9,7 @@ import { swarmNetworks } from "../../../client/migrate/read-swarm.ts";
 import { copyObjects } from "../../../client/migrate/steps/objects.ts";
 import { configsToCopy, labelStackConfigs } from "../../../client/migrate/steps/stack-configs.ts";
 import { STACK_FILES_LABEL, STACK_LABEL } from "../../../contract/api/labels.ts";
+import { HIDDEN } from "../../../contract/hidden.ts";
 import { systemClock } from "../../../lib/clock.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { CONVERSIONS } from "../../../manager/conversions/conversions.ts";
@@ -128,9 +129,8 @@ describe("migrate: a stack that has its files in configs", function () {
       [0, ["app.compose.10", "app.previous.1"], 2],
     );
     const viewer = await swarm.as("viewer");
-    await assert.rejects(send(viewer, "GET /configs/:id", { id: "app.compose.10" }), {
-      code: "denied",
-    });
+    const { Spec } = await send(viewer, "GET /configs/:id", { id: "app.compose.10" });
+    assert.equal(Spec.Data, btoa(HIDDEN));
     await createService();
     await labelStackConfigs(run());
     assert.deepEqual(recordOf(), deployed);

@@ -191,7 +191,9 @@ export const NODES: readonly Step[] = [
 /** Leaving the swarm. */
 export const LEAVING: readonly Step[] = [
   post("/swarm/leave"),
-  post("/swarm/leave?force=1"),
+  post("/swarm/leave?force=1", undefined, {
+    differs: { status: 200, why: "the last manager says where the backups of the state stay" },
+  }),
   get("/swarm"),
   post("/swarm/leave?force=1"),
 ];

@@ -201,9 +201,10 @@ export const FIELDS: readonly Step[] = [
     {
       Name: "old",
       TaskTemplate: {
-        ...container({ Sysctls: { a: "b" }, CapabilityAdd: ["CAP_CHOWN"] }),
+        // Unlike Docker, Skep keeps the newer fields that can take rights away.
+        ...container({ CapabilityAdd: ["CAP_CHOWN"] }),
         Placement: { ...PLACEMENT, MaxReplicas: 3 },
-        Resources: { Limits: { Pids: 4 } },
+        Resources: { Limits: {} },
       },
     },
     { compare: "nothing" },
