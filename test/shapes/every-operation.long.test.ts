@@ -128,7 +128,7 @@ describe("shapes and operations", () => {
     const names = namesIn(EDITS);
     // Each edit is a person's, and comes while the last one is still being rolled out.
     const steps = names.map((name) => ({ ...calmStep(name), pick: 1, pauseMs: 6_000 }));
-    await play({ shape: "project", policy: "wait", seed: 1 }, steps, tally);
+    await play({ shape: "project", policy: "wait", seed: 2 }, steps, tally);
     const answers = ["data", "writer", "name"].map((one) => `answer: ${one}`);
     const expected = [...names.map((name) => `project: ${name}`), ...answers];
     assert.deepEqual(tally.rarerThan(expected.map((one) => [one, 1])), []);
