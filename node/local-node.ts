@@ -47,7 +47,12 @@ import { isLocked, Membership } from "./membership.ts";
 import { lostAddresses } from "./own-addresses.ts";
 import { mayStepDown, planRecovery } from "./recovery-plan.ts";
 import type { SavedMembership } from "./state-dir.ts";
-import { backUpLastState, keptFilesNotice, keptStateNotice, leaveBackups } from "./leave-backups.ts";
+import {
+  backUpLastState,
+  keptFilesNotice,
+  keptStateNotice,
+  leaveBackups,
+} from "./leave-backups.ts";
 import { DOCKER_TEXTS } from "../model/docker-texts.ts";
 
 /**
