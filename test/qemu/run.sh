@@ -44,6 +44,7 @@ mount -t cgroup2 cgroup /sys/fs/cgroup
 mkdir -p /lib/modules /dev/pts
 mount -t devpts pts /dev/pts
 ln -s /proc/self/fd /dev/fd
+ln -s fd/0 /dev/stdin
 mount --bind $scratch/kernel/lib/modules /lib/modules
 for directory in /run /tmp; do mount -t tmpfs memory \$directory; done
 # In an emulator, loading them on demand takes longer than a node waits for a tool.
