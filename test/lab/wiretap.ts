@@ -5,7 +5,9 @@ import { until } from "../system/until.ts";
 import type { Lan } from "./lan.ts";
 
 const CONTROL = "the-wiretap-works";
-const SEND = `require("dgram").createSocket("udp4").send(process.argv[1], 9, process.argv[2], () => process.exit())`;
+const SEND = `const [text, ...addresses] = process.argv.slice(1), socket = require("dgram").createSocket("udp4").unref();
+  for (const address of addresses) socket.send(text, 9, address, () => {});
+  setTimeout(() => {}, 50);`;
 
 /** Looks for texts in all packets that pass the switch of a LAN. */
 export class Wiretap implements AsyncDisposable {
@@ -41,7 +43,9 @@ export class Wiretap implements AsyncDisposable {
   /** What was found since the last call. It waits for a packet of its own, so a capture that has failed does not pass for silence. */
   async take(): Promise<readonly string[]> {
     const control = `${CONTROL}-${this.#controls++}`;
-    const send = [process.execPath, "-e", SEND, `${control}\n`, this.#lan.address(0)];
+    // Any of the hosts may be switched off.
+    const addresses = Array.from({ length: this.#lan.size }, (_, host) => this.#lan.address(host));
+    const send = [process.execPath, "-e", SEND, `${control}\n`, ...addresses];
     await until("the capture sees a packet", async () => {
       await once(spawn("nsenter", [`--net=/run/netns/${this.#lan.switch}`, ...send]), "close");
       return this.#found.has(control);

@@ -40,6 +40,8 @@ export function difference(step: Step, docker: Normal, skep: Normal): string | u
     return skep.status === step.differs.status ? undefined : `another status${told}`;
   }
   if (!sameStatus(docker.status, skep.status)) return `another status${told}`;
+  if (step.adds && docker.body === "")
+    return isDeepStrictEqual(without(skep.body, step.adds), {}) ? undefined : `another body${told}`;
   if (docker.type !== skep.type) return `another content type${told}`;
   if (step.compare === "nothing") return undefined;
   if (docker.status >= 400)

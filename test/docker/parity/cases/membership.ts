@@ -191,9 +191,8 @@ export const NODES: readonly Step[] = [
 /** Leaving the swarm. */
 export const LEAVING: readonly Step[] = [
   post("/swarm/leave"),
-  post("/swarm/leave?force=1", undefined, {
-    differs: { status: 200, why: "the last manager says where the backups of the state stay" },
-  }),
+  // The last manager says where the backups of the state stay.
+  post("/swarm/leave?force=1", undefined, { adds: ["Warnings"] }),
   get("/swarm"),
   post("/swarm/leave?force=1"),
 ];
