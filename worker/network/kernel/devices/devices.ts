@@ -105,12 +105,11 @@ function madeOf(overlay: LocalOverlay, way: Underlay, transport: Transport): str
   const { vni, address, underlay, ports } = overlay;
   // Without an address, the interface would send to IPv4 addresses.
   const local = way.isLocal || isIPv6(underlay) ? ` local ${underlay}` : "";
-  const socket =
-    transport === "tunnel"
-      ? ` local ${address} dstport ${TUNNELLED_PORT}`
-      : `${local} dstport ${ports.plain}`;
-  // The inner packets have checksums; RFC 7348 (§5) asks for none in the outer UDP header.
-  return `type vxlan id ${vni}${socket} nolearning noudpcsum`;
+  // RFC 7348 (§5) asks for no checksum in the outer UDP header. But only with one does `wireguard-go` join the packets that it
+  // receives, so that the fabric routes them together.
+  return transport === "tunnel"
+    ? `type vxlan id ${vni} local ${address} dstport ${TUNNELLED_PORT} nolearning udpcsum`
+    : `type vxlan id ${vni}${local} dstport ${ports.plain} nolearning noudpcsum`;
 }
 
 /**
