@@ -2,7 +2,7 @@
 import type { Option } from "commander";
 import { listServices } from "../../client/calls/services.ts";
 import { watchRollouts } from "../../client/progress/rollouts.ts";
-import { hasEnded } from "../../contract/views/snapshot.ts";
+import { hasEnded } from "../../contract/views/lifecycle.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Task } from "../../contract/api/types.ts";

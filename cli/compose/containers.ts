@@ -2,7 +2,7 @@
 import { ifFound, send, type Api } from "../../client/api.ts";
 import { listServices } from "../../client/calls/services.ts";
 import { tasksOf } from "../../client/calls/tasks.ts";
-import { hasEnded, isOfThisRun } from "../../contract/views/snapshot.ts";
+import { hasEnded, isOfThisRun } from "../../contract/views/lifecycle.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";
 import { byTime } from "../../contract/views/by-time.ts";
 import { isStopped } from "../../contract/views/stopped.ts";

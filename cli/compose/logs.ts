@@ -1,5 +1,5 @@
 /** Prints the logs of a project's services as Compose does. */
-import { hasEnded } from "../../contract/views/snapshot.ts";
+import { hasEnded } from "../../contract/views/lifecycle.ts";
 import { MAIN_CONTAINER, stepName } from "../../contract/api/extra-containers.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Task } from "../../contract/api/types.ts";

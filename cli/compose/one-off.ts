@@ -5,7 +5,7 @@ import { withRemovals } from "../../contract/options/removals.ts";
 import { isJobSpec } from "../../contract/views/mode.ts";
 import { tasksOf } from "../../client/calls/tasks.ts";
 import type { Stack } from "../../compose/load.ts";
-import { isOfThisRun } from "../../contract/views/snapshot.ts";
+import { isOfThisRun } from "../../contract/views/lifecycle.ts";
 import { databasesIn } from "../../contract/database.ts";
 import { sharingWith } from "../../contract/second-server.ts";
 import { stackFilters } from "../../client/stack/stack-objects.ts";

@@ -11,7 +11,7 @@ import { taskName } from "../render/task-rows.ts";
 import { openDisplay } from "./display.ts";
 import { polls } from "../../client/progress/poll.ts";
 import { workOf } from "../work.ts";
-import { hasEnded, stateRank } from "../../contract/views/snapshot.ts";
+import { hasEnded, stateRank } from "../../contract/views/lifecycle.ts";
 import type { ProgressLine } from "./render.ts";
 import { listTasks } from "../../client/calls/tasks.ts";
 

@@ -4,7 +4,7 @@ import { isSameRelease } from "../../contract/views/rollback-target.ts";
 import { readService, revisionsIfKept } from "../../client/calls/services.ts";
 import { isJobSpec } from "../../contract/views/mode.ts";
 import { listTasks, tasksOf } from "../../client/calls/tasks.ts";
-import { isOfThisRun, isRolledBack } from "../../contract/views/snapshot.ts";
+import { isOfThisRun, isRolledBack } from "../../contract/views/lifecycle.ts";
 import { isServing } from "../../client/views/choose-task.ts";
 import { UP_TO_DATE_FILTER } from "../../contract/api/extensions.ts";
 import { neededBy } from "../../contract/views/dependencies.ts";

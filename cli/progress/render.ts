@@ -1,4 +1,4 @@
-import { stateRank } from "../../contract/views/snapshot.ts";
+import { stateRank } from "../../contract/views/lifecycle.ts";
 import { printable } from "../render/printable.ts";
 
 export const STEPS_TOTAL: number = stateRank("running") + 1;

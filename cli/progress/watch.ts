@@ -5,7 +5,7 @@ import type { ServiceRollout } from "../../contract/api/rollout-types.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import { isJobSpec } from "../../contract/views/mode.ts";
 import { releaseText } from "../../contract/views/rollout.ts";
-import { isRolledBack, stateRank } from "../../contract/views/snapshot.ts";
+import { isRolledBack, stateRank } from "../../contract/views/lifecycle.ts";
 import { isStopped } from "../../contract/views/stopped.ts";
 import { serviceName } from "../../contract/views/swarm.ts";
 import type { Context } from "../context.ts";

@@ -1,6 +1,6 @@
 import { send, type Requests } from "../api.ts";
 import type { Task } from "../../contract/api/types.ts";
-import { isHalfUpdated } from "../../contract/views/snapshot.ts";
+import { isHalfUpdated } from "../../contract/views/lifecycle.ts";
 import type { Swarm } from "../../contract/views/swarm.ts";
 import { UP_TO_DATE_FILTER } from "../../contract/api/extensions.ts";
 

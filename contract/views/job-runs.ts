@@ -1,7 +1,7 @@
 import type { Service } from "../api/service-types.ts";
 import type { Task } from "../api/types.ts";
 import { groupBy } from "../../lib/group-by.ts";
-import { newestTasks } from "./snapshot.ts";
+import { newestTasks } from "./lifecycle.ts";
 import { hasFailed, isWanted, reasonOf } from "./swarm.ts";
 
 /** One run of a job, as far as its tasks are kept. */

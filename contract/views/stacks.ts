@@ -1,5 +1,5 @@
 import { groupBy } from "../../lib/group-by.ts";
-import { isOfThisRun, isPaused } from "./snapshot.ts";
+import { isOfThisRun, isPaused } from "./lifecycle.ts";
 import { byName } from "../../lib/by-name.ts";
 import { currentRun, type Run } from "./job-runs.ts";
 import { releaseText } from "./rollout.ts";

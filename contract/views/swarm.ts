@@ -1,7 +1,7 @@
 import { isJobSpec } from "./mode.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { createdAt, placeOf } from "./task-place.ts";
-import { hasEnded } from "./snapshot.ts";
+import { hasEnded } from "./lifecycle.ts";
 import { byName } from "../../lib/by-name.ts";
 import type { Service } from "../api/service-types.ts";
 import type { NodeLoad } from "../api/skep-types.ts";

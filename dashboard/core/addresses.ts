@@ -1,6 +1,6 @@
 import { slotOf } from "../../contract/views/task-place.ts";
 import { nodeName, serviceName, type Swarm } from "../../contract/views/swarm.ts";
-import { hasEnded } from "../../contract/views/snapshot.ts";
+import { hasEnded } from "../../contract/views/lifecycle.ts";
 
 export interface Address {
   readonly network: string;

@@ -3,7 +3,7 @@ import { isRunning } from "../../client/views/choose-task.ts";
 import { serviceName, type Swarm } from "../../contract/views/swarm.ts";
 import { ago } from "../../lib/ago.ts";
 import type { ReleaseStatus, Service } from "../../contract/api/service-types.ts";
-import { isUpdating } from "../../contract/views/snapshot.ts";
+import { isUpdating } from "../../contract/views/lifecycle.ts";
 import { isStopped } from "../../contract/views/stopped.ts";
 import { rolloutActions } from "../actions/service.ts";
 import { Actions, Card } from "../ui/layout.tsx";

@@ -1,7 +1,7 @@
 /** Which failures of tasks are worth reporting. */
 import { ROLLBACK_NEWS_MS } from "../../contract/views/rollout.ts";
 import { isDeepStrictEqual } from "node:util";
-import { hasEnded, isOfThisRun } from "../../contract/views/snapshot.ts";
+import { hasEnded, isOfThisRun } from "../../contract/views/lifecycle.ts";
 import { hasFailed, isLive, isWanted, restartsOf, type Slot } from "../../contract/views/swarm.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Task } from "../../contract/api/types.ts";

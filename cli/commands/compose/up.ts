@@ -1,6 +1,6 @@
 /** `swarm compose up`, `swarm up` and `swarm compose create`: `stack deploy --compose` with the flags of Compose. */
 import type { Option } from "commander";
-import { hasEnded } from "../../../contract/views/snapshot.ts";
+import { hasEnded } from "../../../contract/views/lifecycle.ts";
 import { isStopped, wantsNoTasks } from "../../../contract/views/stopped.ts";
 import { SCHEDULE_LABEL } from "../../../contract/api/labels.ts";
 import type { Service } from "../../../contract/api/service-types.ts";

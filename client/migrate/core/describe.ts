@@ -1,7 +1,7 @@
 /** Turns the answers of Docker's API into the parts of a snapshot. */
 import { groupBy } from "../../../lib/group-by.ts";
 import { byTime } from "../../../contract/views/by-time.ts";
-import { isUpdating } from "../../../contract/views/snapshot.ts";
+import { isUpdating } from "../../../contract/views/lifecycle.ts";
 import { currentTask, isWanted } from "../../../contract/views/swarm.ts";
 import type { Service, ServiceSpec } from "../../../contract/api/service-types.ts";
 import type { Network, Port, Task } from "../../../contract/api/types.ts";

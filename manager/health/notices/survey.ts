@@ -1,7 +1,7 @@
 /** Converts the result of one health examination into input for notifications. */
 import type { Finding, Health } from "../../../contract/api/skep-types.ts";
 import { ruleOf } from "../../../contract/node-conditions.ts";
-import { isUpdating } from "../../../contract/views/snapshot.ts";
+import { isUpdating } from "../../../contract/views/lifecycle.ts";
 import { aboutNode, CLUSTER, SHOW_LOG } from "../check.ts";
 import { diagnoseInFull } from "../diagnose.ts";
 import type { Facts } from "../facts.ts";

@@ -5,7 +5,7 @@ import type { RecordedService } from "../../../contract/api/stack-record-types.t
 import { NO_REVISION } from "../../../contract/api/stack-types.ts";
 import { STACK_LABEL } from "../../../contract/api/labels.ts";
 import type { StackSnapshot, StoredFile, StoredTask } from "../../../contract/stack-changes.ts";
-import { hasEnded } from "../../../contract/views/snapshot.ts";
+import { hasEnded } from "../../../contract/views/lifecycle.ts";
 import { nodeName } from "../../../contract/views/swarm.ts";
 import { groupBy } from "../../../lib/group-by.ts";
 import { recordedServices } from "../../../contract/views/recorded-services.ts";

@@ -2,7 +2,7 @@
 import type { StackRelease } from "../../../contract/api/stack-record-types.ts";
 import type { StackSnapshot } from "../../../contract/stack-changes.ts";
 import { differs, isSameRelease } from "../../../contract/views/rollback-target.ts";
-import { isHalfUpdated, isPaused } from "../../../contract/views/snapshot.ts";
+import { isHalfUpdated, isPaused } from "../../../contract/views/lifecycle.ts";
 import { keepingStop } from "../../../contract/views/stopped.ts";
 import { originsIn } from "./deployed.ts";
 import {

@@ -6,7 +6,7 @@ import type { StackSnapshot } from "../../../contract/stack-changes.ts";
 import { neededBy } from "../../../contract/views/dependencies.ts";
 import { isJobSpec, scaled } from "../../../contract/views/mode.ts";
 import { serviceChanges } from "../../../contract/views/service-changes.ts";
-import { hasEnded, isOfThisRun, isUpdating } from "../../../contract/views/snapshot.ts";
+import { hasEnded, isOfThisRun, isUpdating } from "../../../contract/views/lifecycle.ts";
 import { isStopped, startedSpec, wantsNoTasks } from "../../../contract/views/stopped.ts";
 import { nameOf } from "../../../contract/views/storage.ts";
 import { serviceName } from "../../../contract/views/swarm.ts";

@@ -20,7 +20,7 @@ import { hostAccessChange } from "../../../contract/views/host-access.ts";
 import { isInComposeMode, isJobSpec } from "../../../contract/views/mode.ts";
 import { differs, isSameRelease } from "../../../contract/views/rollback-target.ts";
 import { serviceChanges } from "../../../contract/views/service-changes.ts";
-import { isPaused } from "../../../contract/views/snapshot.ts";
+import { isPaused } from "../../../contract/views/lifecycle.ts";
 import { keepingStop } from "../../../contract/views/stopped.ts";
 import { nameOf, sourcesOf } from "../../../contract/views/storage.ts";
 import { failedPrecondition, type ErrorReason, type SwarmError } from "../../../lib/errors.ts";

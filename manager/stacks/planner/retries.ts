@@ -9,7 +9,7 @@ import {
   isUpdating,
   newestTasks,
   stateRank,
-} from "../../../contract/views/snapshot.ts";
+} from "../../../contract/views/lifecycle.ts";
 import { neededBy } from "../../../contract/views/dependencies.ts";
 import type { PreparedService } from "./prepared.ts";
 import type { Task } from "../../../contract/api/types.ts";

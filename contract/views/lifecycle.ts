@@ -1,4 +1,4 @@
-/** The states of tasks and updates, as the API shows them. */
+/** Where a task or an update is in its lifecycle, by the state that the API shows. */
 import type { Service } from "../api/service-types.ts";
 import type { Task } from "../api/types.ts";
 import { createdAt, placeOf } from "./task-place.ts";
