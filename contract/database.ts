@@ -106,6 +106,14 @@ function startsServer({ server }: Kind, words: readonly string[]): boolean {
   return programs.some((program) => server.test(program ?? ""));
 }
 
+const placeOf = (source: string, path: string): string =>
+  withAnyVersion(cleanPath(`${source}/${path}`).replace(/\/$/, ""));
+
+/** The key that a data directory has on another source. */
+export function keyOn(source: string, { path, key }: DataDirectory): string {
+  return placeOf(source, path) + key.slice(key.lastIndexOf(" "));
+}
+
 function dataOf(
   kind: Kind,
   { settings, major }: Readonly<Record<"settings" | "major", string>>,
@@ -122,8 +130,8 @@ function dataOf(
     const { target, VolumeOptions } = mount;
     const [source, inner] = [cleanPath(mount.Source), directory.slice(target.length + 1)];
     const path = [VolumeOptions?.Subpath, inner].filter(Boolean).join("/");
-    const place = withAnyVersion(cleanPath(`${source}/${path}`).replace(/\/$/, ""));
-    return { source, target, inner, path, key: `${place} ${kind.file?.exec(settings)?.[1] ?? ""}` };
+    const key = `${placeOf(source, path)} ${kind.file?.exec(settings)?.[1] ?? ""}`;
+    return { source, target, inner, path, key };
   }
   return undefined;
 }
@@ -156,11 +164,8 @@ function findDatabases(spec: ServiceSpec): readonly Database[] {
   });
 }
 
-/** The templates with which two services, or two replicas of one, get different sources. */
-export const OWN_SOURCE = {
-  service: /\{\{.*\.(Service\.|Task\.(ID|Name))/,
-  replica: /\{\{.*\.Task\./,
-};
+/** The templates with which two replicas of a service get different sources. */
+export const PER_REPLICA = /\{\{.*\.Task\./;
 
 /** What another server must not use. It leaves out the sources that match `own`, by default all templates. */
 export function databaseFilesOf(

@@ -5,13 +5,13 @@
 import { groupBy } from "../lib/group-by.ts";
 import { DEPENDS_LABEL, SCHEDULE_LABEL, SHARES_DATA_LABEL } from "./api/labels.ts";
 import type { ServiceSpec } from "./api/service-types.ts";
+import { commonSource, rivalKeysOf, serverFilesOf, serverKeysOf } from "./database-files.ts";
 import {
   areKeptApart,
   databaseFilesOf,
-  databasesIn,
   keepsRunning,
   mostReplicas,
-  OWN_SOURCE,
+  PER_REPLICA,
 } from "./database.ts";
 import { isInComposeMode } from "./views/mode.ts";
 import { wantsNoTasks } from "./views/stopped.ts";
@@ -39,25 +39,9 @@ export interface SecondServer {
   readonly isRefused: boolean;
 }
 
-const isTemplate = (source: string): boolean => source.includes("{{");
-
-/** The service whose run has this name; undefined if it is no such name. */
-const originOf = ({ Name = "" }: ServiceSpec): string | undefined =>
-  /^(.+)-run-\w+$/.exec(Name)?.[1];
-
-/** Two services can be servers on the same files only if they have one of these keys in common. */
-export function serverKeysOf(spec: ServiceSpec): readonly string[] {
-  const keys = databasesIn(spec).flatMap(({ name, data }) => {
-    if (!data) return [];
-    return [`${name} ${data.key}`, isTemplate(data.source) ? spec.Name : originOf(spec)];
-  });
-  return [...new Set(keys)].filter((key) => key !== undefined);
-}
-
 /** The storage on which both would run a database server; undefined if there is none. */
 function commonStorage(spec: ServiceSpec, other: ServiceSpec): string | undefined {
-  const keys = new Set(databaseFilesOf(other, OWN_SOURCE.service).map(({ key }) => key));
-  const source = databaseFilesOf(spec, OWN_SOURCE.service).find(({ key }) => keys.has(key))?.source;
+  const source = commonSource(spec, other);
   return source && !areKeptApart(spec, other) ? source : undefined;
 }
 
@@ -72,19 +56,13 @@ function startsAfter({ spec, before }: ServiceState, { spec: job }: ServiceState
 /** The storage on which both do run a database server, in these specs. */
 function activeStorage(a: ServiceState, b: ServiceState): string | undefined {
   if (wantsNoTasks(a.spec) || wantsNoTasks(b.spec)) return undefined;
-  if (!a.isRun && !b.isRun)
-    return startsAfter(a, b) || startsAfter(b, a) ? undefined : commonStorage(a.spec, b.spec);
-  const [run, other] = a.isRun ? [a.spec, b.spec] : [b.spec, a.spec];
-  // A run has a replica's source in place of its service's template.
-  const isOwn =
-    originOf(run) === other.Name &&
-    databasesIn(other).some(({ data }) => isTemplate(data?.source ?? ""));
-  return isOwn ? databaseFilesOf(run)[0]?.source : commonStorage(run, other);
+  const isInTurn = !a.isRun && !b.isRun && (startsAfter(a, b) || startsAfter(b, a));
+  return isInTurn ? undefined : commonStorage(a.spec, b.spec);
 }
 
 function replicatedFiles(spec: ServiceSpec): ReturnType<typeof databaseFilesOf> {
   const isSeveral = mostReplicas(spec) > 1 && spec.TaskTemplate.Placement?.MaxReplicas !== 1;
-  return isSeveral ? databaseFilesOf(spec, OWN_SOURCE.replica) : [];
+  return isSeveral ? databaseFilesOf(spec, PER_REPLICA) : [];
 }
 
 /** The storage on which several replicas would each run a server, and more than before. A stopped service counts, so its start adds none. */
@@ -119,26 +97,28 @@ const earlier = (one: ServiceState): ServiceState | undefined =>
 
 /** The second servers that the changes among `services` add. */
 export function secondServers(services: readonly ServiceState[]): readonly SecondServer[] {
-  const entries = services.flatMap((one) => serverKeysOf(one.spec).map((key) => ({ key, one })));
+  const entries = services.flatMap((one, at) =>
+    serverKeysOf(serverFilesOf(one.spec)).map((key) => ({ key, at })),
+  );
+  const index = groupBy(entries, ({ key }) => key);
   const isChanged = ({ spec, before }: ServiceState): boolean => spec !== before;
   // Of two services, the one that was not a server on these files is the second.
-  const rankOf = ({ key, one }: (typeof entries)[number]): number => {
+  const rankOf = (one: ServiceState, other: ServiceState): number => {
     if (!isChanged(one)) return 0;
-    return one.before && !wantsNoTasks(one.before) && serverKeysOf(one.before).includes(key)
-      ? 1
-      : 2;
+    return one.before && !wantsNoTasks(one.before) && commonSource(one.before, other.spec) ? 1 : 2;
   };
-  const pairs = [...groupBy(entries, ({ key }) => key).values()].flatMap((group) => {
-    const oldestFirst = group.toSorted((a, b) => rankOf(a) - rankOf(b)).map(({ one }) => one);
-    return oldestFirst.flatMap((one, at) =>
-      (isChanged(one) ? oldestFirst.slice(0, at) : []).flatMap((other) => {
-        const source = activeStorage(one, other);
-        const [a, b] = [earlier(one), earlier(other)];
-        return !source || (a && b && activeStorage(a, b) === source)
-          ? []
-          : verdictOn(one, other, source);
-      }),
-    );
+  const pairs = services.flatMap((one, at) => {
+    if (!isChanged(one)) return [];
+    const near = rivalKeysOf(serverFilesOf(one.spec)).flatMap((key) => index.get(key) ?? []);
+    return [...new Set(near.map((entry) => entry.at))].flatMap((otherAt) => {
+      const other = services[otherAt]!;
+      if ((rankOf(one, other) - rankOf(other, one) || at - otherAt) <= 0) return [];
+      const source = activeStorage(one, other);
+      const [a, b] = [earlier(one), earlier(other)];
+      return !source || (a && b && activeStorage(a, b) === source)
+        ? []
+        : verdictOn(one, other, source);
+    });
   });
   const replicas = services.flatMap((one) => {
     const source = isChanged(one) && isInComposeMode(one.spec) && replicatedStorage(one);

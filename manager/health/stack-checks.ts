@@ -1,12 +1,9 @@
 import { serviceName } from "../../contract/views/swarm.ts";
 import type { KnownFinding } from "../../contract/api/skep-types.ts";
 import type { StackNotice } from "../../contract/api/stack-record-types.ts";
-import {
-  areKeptApart,
-  databaseFilesOf,
-  keepsRunning,
-  OWN_SOURCE,
-} from "../../contract/database.ts";
+import { serverFilesOf } from "../../contract/database-files.ts";
+import { databaseFilesOf, keepsRunning, PER_REPLICA } from "../../contract/database.ts";
+import { secondServers } from "../../contract/second-server.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import { isInComposeMode } from "../../contract/views/mode.ts";
 import { stackOf } from "../../contract/views/stacks.ts";
@@ -120,30 +117,31 @@ export const databaseTwins: Check = (facts) => {
   const { services = [] } = facts;
   // Outside Compose mode, services with one volume name may have a copy each, on different nodes.
   const isCompose = ({ Spec }: Service): boolean => isInComposeMode(Spec);
-  const entries = services
+  const servers = services
     .filter(({ Spec }) => keepsRunning(Spec) && !isStopped(Spec))
-    .toSorted((a, b) => Number(isCompose(b)) - Number(isCompose(a)))
-    .flatMap((service) =>
-      databaseFilesOf(service.Spec, OWN_SOURCE.service).map((files) => ({ ...files, service })),
-    );
-  const findings = [...groupBy(entries, ({ key }) => key).values()].flatMap(
-    ([first, ...rest]): readonly KnownFinding[] =>
-      rest
-        .filter(
-          ({ service }) =>
-            isCompose(first.service) &&
-            service !== first.service &&
-            !areKeptApart(service.Spec, first.service.Spec),
-        )
-        .map(({ service, source }) => ({
-          Code: "databases-share-data",
-          Level: "warning",
-          Subject: aboutService(service),
-          Cause: `services ${serviceName(first.service)} and ${serviceName(service)} run two database servers on ${source}`,
-          Evidence:
-            "neither sees the other's lock, so they overwrite each other's data. Stop one, take it out of the files, and check the data",
-          Next: `swarm stop ${shellWord(serviceName(service))}`,
-        })),
+    .toSorted((a, b) => Number(isCompose(b)) - Number(isCompose(a)));
+  const named = new Map(servers.map((one) => [serviceName(one), one]));
+  const pairs = secondServers(
+    servers.map(({ Spec }) => ({ spec: Spec, before: undefined })),
+  ).filter(({ service, other }) => service !== other && isCompose(named.get(other)!));
+  const findings = [...groupBy(pairs, ({ service }) => service).values()].map(
+    ([{ service, other, source }]): KnownFinding => {
+      const [second, first] = [named.get(service)!, named.get(other)!];
+      const keys = serverFilesOf(first.Spec).map(({ key }) => key);
+      const isSure = serverFilesOf(second.Spec).some(({ key }) => keys.includes(key));
+      return {
+        Code: "databases-share-data",
+        Level: "warning",
+        Subject: aboutService(second),
+        Cause: `services ${other} and ${service} ${isSure ? "run" : "may run"} two database servers on ${source}`,
+        Evidence:
+          "neither sees the other's lock, so they overwrite each other's data. Stop one, take it out of the files, and check the data",
+        Next: `swarm stop ${shellWord(service)}`,
+      };
+    },
+  );
+  const entries = servers.flatMap((service) =>
+    databaseFilesOf(service.Spec, PER_REPLICA).map(({ source }) => ({ source, service })),
   );
   const replicas = entries.flatMap(({ service, source }): readonly KnownFinding[] => {
     const [name, nodeId] = [serviceName(service), service.ServiceStatus?.SharedNodeID];

@@ -1,6 +1,7 @@
+import { mayBeSame, rivalKeysOf } from "../../contract/database-files.ts";
 import { overlappingKeys } from "../../model/data/bind-sources.ts";
 import { roleOf } from "../../model/data/copy-state.ts";
-import { databaseKeysOf } from "../../model/data/database-servers.ts";
+import { databasesOf, databasesOfTask } from "../../model/data/database-servers.ts";
 import { isStoppedOrAtZero } from "../../model/scale.ts";
 import { gracesOf, isGivenUp } from "../../model/graces.ts";
 import {
@@ -24,15 +25,18 @@ export interface StoredRuleContext extends RuleContext {
   readonly noteDown: (slot: SlotId) => void;
 }
 
-/** Whether the task's service was removed, or no longer serves one of `databases`. The task may still be running. */
-function isFormerWriter(view: StoreView, task: Task, databases: readonly string[]): boolean {
-  const own = view.service.get(task.serviceId);
-  if (!own?.spec) return true;
-  if (databases.length === 0) return false;
-  const kept = isStoppedOrAtZero(own) ? [] : databaseKeysOf(own);
-  return databaseKeysOf({ spec: { ...own.spec, task: task.spec } }).some(
-    (key) => databases.includes(key) && !kept.includes(key),
-  );
+/** The tasks on the database files of `service` whose own services no longer serve those. They may still be running. */
+function formerServersOf(view: StoreView, service: Service): readonly Task[] {
+  const wanted = databasesOf(service);
+  const near = new Set(rivalKeysOf(wanted).flatMap((key) => [...view.task.by("database", key)]));
+  return [...near].filter((task) => {
+    if (task.serviceId === service.id) return false;
+    const common = databasesOfTask(task).filter((a) => wanted.some((b) => mayBeSame(a, b)));
+    return common.some(({ key }) => {
+      const own = view.service.get(task.serviceId);
+      return !own || isStoppedOrAtZero(own) || databasesOf(own).every((kept) => kept.key !== key);
+    });
+  });
 }
 
 /**
@@ -54,10 +58,9 @@ export function ruleContextOf(
   const running = (): readonly Task[] => [...view.task.by("running", service.id)];
   const isConfirmed = (task: Task): boolean => !isUnconfirmed(task, node, nowMs);
   const former = new Map<string, readonly Task[]>();
-  let databases: readonly string[] | undefined;
-  const isFormer = (task: Task): boolean =>
-    task.serviceId !== service.id &&
-    isFormerWriter(view, task, (databases ??= databaseKeysOf(service)));
+  let formerServers: readonly Task[] | undefined;
+  const isFormer = ({ serviceId }: Task): boolean =>
+    serviceId !== service.id && !view.service.get(serviceId)?.spec;
   const formerWritersOf = (key: string): readonly Task[] => {
     const tasks = former.get(key) ?? [...view.task.by("written", key)].filter(isFormer);
     former.set(key, tasks);
@@ -71,7 +74,8 @@ export function ruleContextOf(
       ({ serviceId, nodeId }) =>
         !view.service.get(serviceId) && (task.slot > 0 || nodeId === task.nodeId),
     );
-    return [...keys.flatMap(formerWritersOf), ...formerImageUsers];
+    formerServers ??= formerServersOf(view, service);
+    return [...keys.flatMap(formerWritersOf), ...formerServers, ...formerImageUsers];
   };
   const owner = imageOwnerOf(service);
   const isOwn = (name: string): boolean =>

@@ -1,8 +1,9 @@
 import { STACK_LABEL } from "../../contract/api/labels.ts";
+import { serverKeysOf } from "../../contract/database-files.ts";
 import { blocksAround } from "../../lib/subnet.ts";
 import { portKey } from "../../model/endpoint.ts";
 import { labelOf, nameOf, ownerOf } from "../../model/owner.ts";
-import { databaseKeysOf } from "../../model/data/database-servers.ts";
+import { databasesOf, databasesOfTask } from "../../model/data/database-servers.ts";
 import { replicaKey, volumeKey } from "../../model/data/volume-copies.ts";
 import {
   bindSourcesOf,
@@ -317,7 +318,10 @@ export const SCHEMAS = {
       },
       team: { keysOf: ({ spec }: Service) => [ownerOf(spec)].filter(Boolean), isSame: isSameSpec },
       volume: { keysOf: volumeNames, isSame: isSameSpec },
-      database: { keysOf: databaseKeysOf, isSame: isSameSpec },
+      database: {
+        keysOf: (service: Service) => serverKeysOf(databasesOf(service)),
+        isSame: isSameSpec,
+      },
       imageOwner: {
         keysOf: (service: Service) => [imageOwnerOf(service)].filter(Boolean),
         isSame: isSameSpec,
@@ -389,6 +393,11 @@ export const SCHEMAS = {
       /** The tasks that are on a node, by {@link writtenKeys}. */
       written: {
         keysOf: (task: Task) => (isOnNode(task) ? writtenKeys(task.spec) : NONE),
+        isSame: (a: Task, b: Task) => isOnNode(a) === isOnNode(b) && isSameSpec(a, b),
+      },
+      /** The database servers that are on a node, by {@link serverKeysOf}. */
+      database: {
+        keysOf: (task: Task) => (isOnNode(task) ? serverKeysOf(databasesOfTask(task)) : NONE),
         isSame: (a: Task, b: Task) => isOnNode(a) === isOnNode(b) && isSameSpec(a, b),
       },
       /** The tasks that are on a node and have image volumes, by `OWNER.SLOT`. */

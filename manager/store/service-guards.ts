@@ -1,8 +1,9 @@
 /** The guards that compare a service with other services. Each write of a user passes them, and so does an automatic rollback. */
 import { SHARES_DATA_LABEL } from "../../contract/api/labels.ts";
+import { rivalKeysOf } from "../../contract/database-files.ts";
 import { secondServers, type ServiceState } from "../../contract/second-server.ts";
 import { failedPrecondition, type SwarmError } from "../../lib/errors.ts";
-import { databaseKeysOf, serverSpecOf } from "../../model/data/database-servers.ts";
+import { databasesOf, serverSpecOf } from "../../model/data/database-servers.ts";
 import { nameOf } from "../../model/owner.ts";
 import { lostProtection } from "../../model/site-protection.ts";
 import { sitesOf } from "../../model/sites.ts";
@@ -36,9 +37,9 @@ function secondServer(
   isRollback: boolean,
 ): SwarmError | undefined {
   const written = [...changes.values()].flatMap((service) => service ?? []);
-  const keys = new Set(written.flatMap(databaseKeysOf));
-  if (keys.size === 0) return undefined;
-  const near = new Set([...keys].flatMap((key) => [...view.service.by("database", key)]));
+  const keys = rivalKeysOf(written.flatMap(databasesOf));
+  if (keys.length === 0) return undefined;
+  const near = new Set(keys.flatMap((key) => [...view.service.by("database", key)]));
   const staying = [...near].filter((one) => !changes.has(one.id) && !isEndedRun(view, one));
   const states = [...staying, ...written].flatMap((service): ServiceState | [] => {
     if (!service.spec) return [];
@@ -99,7 +100,7 @@ export function checkServiceWrites(tx: Transaction, kind: WriteKind = {}): void 
 }
 
 /**
- * The databases and sites whose services get other specs. Two transactions that have one in common must not be checked on the same state.
+ * The kinds of database and the sites whose services get other specs. Two transactions that have one in common must not be checked on the same state.
  * Nor may two requests be recorded on the same state, whose version is their ID.
  */
 export function guardedKeysOf(tx: Transaction): readonly string[] {
@@ -109,6 +110,7 @@ export function guardedKeysOf(tx: Transaction): readonly string[] {
     const [spec = null, before = null] = [service?.spec, stored?.spec];
     if (spec === before) return [];
     const sites = [...sitesOf(spec), ...sitesOf(before)].map(({ name }) => `site ${name}`);
-    return [...databaseKeysOf({ spec }), ...sites];
+    // Only the kind is common to a template and all the names that it may give.
+    return [...new Set(databasesOf({ spec }).map(({ kind }) => kind)), ...sites];
   });
 }

@@ -2,11 +2,12 @@
 import { SIDECARS, SIDECARS_LABEL } from "../../contract/api/extra-containers.ts";
 import { DEPENDS_LABEL, SCHEDULE_LABEL, STOPPED_LABEL } from "../../contract/api/labels.ts";
 import type * as Docker from "../../contract/api/service-types.ts";
+import { serverFilesOf, type ServerFiles } from "../../contract/database-files.ts";
 import { databaseFilesOf } from "../../contract/database.ts";
 import { AUTOSCALE } from "../../contract/options/autoscale.ts";
 import { DEPENDENCIES } from "../../contract/options/values.ts";
-import { serverKeysOf } from "../../contract/second-server.ts";
-import type { ContainerSpec, Service, ServiceSpec } from "../../proto/generated.ts";
+import { make } from "../../proto/codec.ts";
+import type { ContainerSpec, Service, ServiceSpec, Task, TaskSpec } from "../../proto/generated.ts";
 import { containersOf } from "../containers.ts";
 import { nameOf } from "../owner.ts";
 import { isJob } from "../workload.ts";
@@ -41,10 +42,20 @@ export function serverSpecOf(spec: ServiceSpec): Docker.ServiceSpec {
   };
 }
 
-/** See {@link serverKeysOf}. */
-export function databaseKeysOf({ spec }: Pick<Service, "spec">): readonly string[] {
-  const hasMounts = containersOf(spec?.task).some(({ mounts }) => mounts.length > 0);
-  return spec && hasMounts ? serverKeysOf(serverSpecOf(spec)) : [];
+const hasMounts = (spec: TaskSpec | null | undefined): boolean =>
+  containersOf(spec).some(({ mounts }) => mounts.length > 0);
+
+/** See {@link serverFilesOf}. */
+export function databasesOf({ spec }: Pick<Service, "spec">): readonly ServerFiles[] {
+  return spec && hasMounts(spec.task) ? serverFilesOf(serverSpecOf(spec)) : [];
+}
+
+/** The same for a task, whose service may have changed or gone. */
+export function databasesOfTask({
+  spec: task,
+  serviceAnnotations: annotations,
+}: Task): readonly ServerFiles[] {
+  return hasMounts(task) ? databasesOf({ spec: make("ServiceSpec", { annotations, task }) }) : [];
 }
 
 /** Whether a container is the server of a known database, on storage with one name for all replicas. */

@@ -75,6 +75,8 @@ describe("the leader's guards", function () {
   }
   const job = (mode: string, command = "") =>
     `service create -d --no-resolve-image --name job --mode ${mode} --mount src=shop_rows,dst=${DATA} postgres:17 ${command}`;
+  const on = (volume: string) =>
+    `service create -d --no-resolve-image --mount src=${volume},dst=${DATA} postgres:17`;
   const untilEnded = (name: string) =>
     eventually("the job has ended", () => {
       const { task, service } = rig.cluster.store.view;
@@ -112,6 +114,39 @@ describe("the leader's guards", function () {
     "scaling from 0 on volumes that are named after the slots": [
       () => upWithVolume("rows-{{.Task.Slot}}", pg("db") + pg("db2", "scale: 0")),
       () => update("db2", scaled(1)),
+    ],
+    ...Object.fromEntries(
+      Object.entries({
+        "rows-{{.Task.Slot}}": "rows-1",
+        "{{.Service.Name}}-rows": "shop_db-rows",
+        "rows-{{.Node.Hostname}}": "rows-m1",
+      }).flatMap(([template, name]): [string, Way][] => [
+        [
+          `a service on ${name} beside ${template}`,
+          [() => upWithVolume(template, pg("db")), on(name)],
+        ],
+        [
+          `a deployment on ${template} beside ${name}`,
+          [
+            async () => {
+              await rig.swarm(on(name));
+              rig.write(
+                "shop/compose.yaml",
+                `services:\n${pg("db")}volumes: { rows: { name: "${template}" } }`,
+              );
+            },
+            "up --no-wait --resolve-image never -f ROOT/shop/compose.yaml",
+          ],
+        ],
+      ]),
+    ),
+    "a run on the volume of its own first replica": [
+      () => upWithVolume("rows-{{.Task.Slot}}", pg("db")),
+      "compose -f ROOT/shop/compose.yaml run db",
+    ],
+    "a run on the volume of another service's replica": [
+      () => upWithVolume("rows-{{.Task.Slot}}", pg("db") + pg("db2", "scale: 0")),
+      "compose -f ROOT/shop/compose.yaml run db2",
     ],
     "autoscaling bounds": [
       one,
@@ -202,9 +237,13 @@ describe("the leader's guards", function () {
     assert.equal((await read("db2")).Spec.Mode?.Replicated?.Replicas, 2);
   });
 
-  for (const volume of ["shop_rows", "rows-{{.Task.Slot}}"])
+  for (const [own, volume] of [
+    ["shop_rows", "shop_rows"],
+    ["rows-{{.Task.Slot}}", "rows-{{.Task.Slot}}"],
+    ["rows-{{.Task.Slot}}", "rows-1"],
+  ] as const)
     it(`lets a service outside Compose mode share ${volume} if told to, and the doctor says so`, async () => {
-      await upWithVolume(volume, pg("db"));
+      await upWithVolume(own, pg("db"));
       await rig.swarm(
         `service create -d --no-resolve-image --label ${SHARES_DATA_LABEL}=shop_db --mount src=${volume},dst=${DATA} postgres:17`,
       );

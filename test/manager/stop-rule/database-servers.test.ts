@@ -30,17 +30,23 @@ describe("two database servers with one volume", () => {
     "scaled to 0": { replicated: { replicas: 0 } },
     "given another volume": server("old", "other"),
   };
+  const SOURCES = [
+    ["rows", "rows"],
+    ["rows-{{.Task.Slot}}", "rows-1"],
+    ["rows-1", "rows-{{.Task.Slot}}"],
+  ] as const;
   for (const [ending, change] of Object.entries(ENDINGS))
-    it(`do not overlap while the first, which was ${ending}, shuts down`, async () => {
-      cluster.fates["old:postgres"] = { stopMs: 8_000 };
-      await cluster.add("old", 1, server("old"));
-      await cluster.harness.respec("old", (spec) => ({ ...spec, ...change }) as ServiceSpec);
-      await cluster.add("new", 1, server("new"));
-      const [first] = cluster.harness.store.view.task.by("service", "old");
-      assert.deepEqual([first?.status?.state, cluster.images("new")], [TaskState.RUNNING, []]);
-      await cluster.pass(10);
-      assert.deepEqual(cluster.images("new"), ["postgres"]);
-    });
+    for (const [old, next] of SOURCES)
+      it(`do not overlap on ${next} while the first, on ${old} until it was ${ending}, shuts down`, async () => {
+        cluster.fates["old:postgres"] = { stopMs: 8_000 };
+        await cluster.add("old", 1, server("old", old));
+        await cluster.harness.respec("old", (spec) => ({ ...spec, ...change }) as ServiceSpec);
+        await cluster.add("new", 1, server("new", next));
+        const [first] = cluster.harness.store.view.task.by("service", "old");
+        assert.deepEqual([first?.status?.state, cluster.images("new")], [TaskState.RUNNING, []]);
+        await cluster.pass(10);
+        assert.deepEqual(cluster.images("new"), ["postgres"]);
+      });
 
   it("do not come from an automatic rollback", async () => {
     const update = make("UpdateConfig", { failureAction: UpdateConfigFailureAction.ROLLBACK });
