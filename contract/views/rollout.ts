@@ -1,9 +1,6 @@
 import type { StackRelease } from "../api/stack-record-types.ts";
 import type { Service } from "../api/service-types.ts";
 
-/** How long a completed rollback is reported. */
-export const ROLLBACK_NEWS_MS = 3_600_000;
-
 /** What a user can do about an update that is under way. */
 export type Steering = "continue" | "pause" | "abort";
 

@@ -1,6 +1,4 @@
 import { currentRun, type Run } from "../../contract/views/job-runs.ts";
-import { ROLLBACK_NEWS_MS } from "../../contract/views/rollout.ts";
-import { shortName, type Stack } from "../../contract/views/stacks.ts";
 import { shortImage } from "../../contract/views/service-changes.ts";
 import {
   countOf,
@@ -38,24 +36,6 @@ export function serviceRows(
     const level = (run?.state === "completed" ? ofCompleted : levels).get(service.ID);
     const state = serviceState(service, count, level, run);
     return { service, name: serviceName(service), state, run, ...count };
-  });
-}
-
-/** What is wrong with a stack, whose services are `rows`, apart from what its deployment waits for. */
-export function stackTroubles(
-  stack: Stack,
-  rows: readonly ServiceRow[],
-  now: number,
-): readonly string[] {
-  return rows.flatMap(({ service, name, state, run }) => {
-    const short = shortName(name, stack.name);
-    const { Failure, CompletedAt = "" } = service.UpdateStatus ?? {};
-    if (run?.state === "failed")
-      return `${short} has failed: ${run.reason || "no reason was reported"}`;
-    if (Failure && !(now - Date.parse(CompletedAt) > ROLLBACK_NEWS_MS))
-      return `The last update of ${short} failed: ${Failure}`;
-    const isUnwell = state.tone === "bad" || state.tone === "warn";
-    return isUnwell && stack.waitsFor.length === 0 ? `${short} needs attention.` : [];
   });
 }
 

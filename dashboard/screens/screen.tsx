@@ -68,7 +68,7 @@ export function Screen({ known, route }: { known: Followed; route: Route }): JSX
         />
       );
     case "stacks":
-      return <StacksScreen {...view} />;
+      return <StacksScreen known={known} {...view} />;
     case "stack":
       return <StackScreen key={route.name} name={route.name} known={known} {...view} />;
     case "editor":

@@ -1,20 +1,15 @@
 import type { JSX } from "preact";
 import type { Followed } from "../../client/follow/follow.ts";
-import { capitalize } from "../../lib/ago.ts";
+import type { ProjectStatus, ServiceHealth } from "../../client/views/status.ts";
+import type { Service } from "../../contract/api/service-types.ts";
 import { groupBy } from "../../lib/group-by.ts";
-import {
-  dependencyText,
-  shortName,
-  stackOf,
-  stacksOf,
-  type Member,
-  type Stack,
-} from "../../contract/views/stacks.ts";
-import { isStopped } from "../../contract/views/stopped.ts";
+import { dependencyText, shortName, stackOf, startOrder } from "../../contract/views/stacks.ts";
+import { serviceName } from "../../contract/views/swarm.ts";
 import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { stackActions } from "../actions/stack.ts";
-import { serviceRows, stackTroubles, type ServiceRow } from "../core/service-rows.ts";
-import { verdictState, type Tone } from "../core/states.ts";
+import { serviceRows } from "../core/service-rows.ts";
+import { stackNews } from "../core/stack-state.ts";
+import { verdictState } from "../core/states.ts";
 import { usePage } from "../page-context.ts";
 import { serviceLink, stackLink } from "../route.ts";
 import { Actions, Card, Missing, Title } from "../ui/layout.tsx";
@@ -31,29 +26,29 @@ import { ServiceTable } from "./services.tsx";
 import { SitesOf } from "./sites.tsx";
 import type { View } from "./view.ts";
 
-/** The states of services, by name. */
-type Tones = ReadonlyMap<string, Tone>;
-
 /** Maximum number of stacks shown; each has its own page. */
 const STACKS_MAX = 100;
 
-function MemberCard(props: { member: Member; stack: string; tones: Tones }): JSX.Element {
-  const { member, stack, tones } = props;
-  const { name, shortName, dependencies, waits, isHeld, running, goal } = member;
+function MemberCard(props: {
+  readonly service: Service;
+  /** Undefined until the managers have answered. */
+  readonly health: ServiceHealth | undefined;
+}): JSX.Element {
+  const { service, health } = props;
+  const [name, stack] = [serviceName(service), stackOf(service)];
+  const state = health && verdictState(health.Health);
+  const dependencies = service.ServiceStatus?.Dependencies ?? [];
   return (
     <li class="member">
-      <a class={`state ${tones.get(name) ?? "idle"}`} href={serviceLink(name)}>
-        {shortName}
+      <a class={`state ${state?.tone ?? "idle"}`} href={serviceLink(name)}>
+        {shortName(name, stack)}
       </a>
-      <b>{goal === 0 ? "" : `${running}/${goal}`}</b>
-      {waits !== "" && !isHeld && <p>{capitalize(waits)}</p>}
+      <b>{health?.Wanted ? `${health.Ready}/${health.Wanted}` : ""}</b>
+      {state && state.tone !== "good" && <p>{state.text}</p>}
       {dependencies.length > 0 && (
         <ul>
           {dependencies.map((dependency) => (
-            <li
-              key={dependency.Service}
-              class={`dependency ${dependency.Met && !dependency.unfinished ? "met" : "unmet"}`}
-            >
+            <li key={dependency.Service} class={`dependency ${dependency.Met ? "met" : "unmet"}`}>
               {dependencyText(dependency, stack)}
             </li>
           ))}
@@ -64,44 +59,30 @@ function MemberCard(props: { member: Member; stack: string; tones: Tones }): JSX
 }
 
 /** The services of a stack from left to right, in the order in which their dependencies let them start. */
-function Steps(props: { stack: Stack; rows: readonly ServiceRow[]; now: number }): JSX.Element {
-  const { stack, rows, now } = props;
-  const { name, steps, waitsFor } = stack;
-  const tones = new Map(rows.map((row) => [row.name, row.state.tone]));
-  const stopped = rows
-    .filter(({ service }) => isStopped(service.Spec))
-    .map((row) => shortName(row.name, name));
-  const troubles = stackTroubles(stack, rows, now);
+function Steps(props: {
+  readonly services: readonly Service[];
+  readonly project: ProjectStatus | undefined;
+}): JSX.Element {
+  const healths = new Map(props.project?.Services.map((one) => [one.Name, one]));
   return (
-    <>
-      {troubles.map((text) => (
-        <p key={text} class="short">
-          {text}
-        </p>
+    <ol class="steps">
+      {startOrder(props.services).map((step, at) => (
+        <li key={at}>
+          <ul>
+            {step.map((one) => (
+              <MemberCard key={one.ID} service={one} health={healths.get(serviceName(one))} />
+            ))}
+          </ul>
+        </li>
       ))}
-      {waitsFor.length > 0 && <p>Not ready: {waitsFor.join(", ")}.</p>}
-      {stopped.length > 0 && <p>Stopped: {stopped.join(", ")}.</p>}
-      {waitsFor.length + troubles.length + stopped.length === 0 && (
-        <p class="quiet">Everything runs.</p>
-      )}
-      <ol class="steps">
-        {steps.map((members, at) => (
-          <li key={at}>
-            <ul>
-              {members.map((member) => (
-                <MemberCard key={member.name} member={member} stack={name} tones={tones} />
-              ))}
-            </ul>
-          </li>
-        ))}
-      </ol>
-    </>
+    </ol>
   );
 }
 
-export function StacksScreen({ swarm, findings, now }: View): JSX.Element {
-  const stacks = stacksOf(swarm);
-  const rows = groupBy(serviceRows(swarm, findings), ({ service }) => stackOf(service));
+export function StacksScreen({ known, ...view }: View & { readonly known: Followed }): JSX.Element {
+  const { status, isReading } = useStatus(view, known);
+  const stacks = status.Projects;
+  const services = groupBy(view.swarm.services, stackOf);
   return (
     <>
       <Title text="Stacks">
@@ -110,12 +91,19 @@ export function StacksScreen({ swarm, findings, now }: View): JSX.Element {
       {stacks.length === 0 && (
         <p class="empty">No stacks. A stack is the services of a Compose file.</p>
       )}
-      {stacks.slice(0, STACKS_MAX).map((stack) => (
-        <section key={stack.name} class="card">
+      {stacks.slice(0, STACKS_MAX).map((project) => (
+        <section key={project.Name} class="card">
           <h2>
-            <a href={stackLink(stack.name)}>{stack.name}</a>
+            <a href={stackLink(project.Name)}>{project.Name}</a>
           </h2>
-          <Steps stack={stack} rows={rows.get(stack.name) ?? []} now={now} />
+          <p>{!isReading && <StateLabel {...verdictState(project.Health)} />}</p>
+          {stackNews(project).map((text) => (
+            <p key={text}>{text}</p>
+          ))}
+          <Steps
+            services={services.get(project.Name) ?? []}
+            project={isReading ? undefined : project}
+          />
         </section>
       ))}
       {stacks.length > STACKS_MAX && <p class="quiet">and {stacks.length - STACKS_MAX} more</p>}
@@ -141,14 +129,9 @@ export function StackScreen({
   const { may } = usePage();
   const { status, isReading, sites, stacks } = useStatus(view, known);
   const project = status.Projects.find(({ Name }) => Name === name);
-  const stack = stacksOf(swarm).find((one) => one.name === name);
-  if (!stack) return <UnlistedStack key={name} name={name} changes={view.changes} />;
-  const rows = serviceRows(
-    swarm,
-    findings,
-    swarm.services.filter((one) => stackOf(one) === name),
-  );
-  const services = rows.map((row) => row.service);
+  const services = swarm.services.filter((one) => stackOf(one) === name);
+  if (services.length === 0) return <UnlistedStack key={name} name={name} changes={view.changes} />;
+  const rows = serviceRows(swarm, findings, services);
   return (
     <>
       <Title
@@ -171,7 +154,7 @@ export function StackScreen({
             <StackBackups services={services} all={swarm.services} nodes={swarm.nodes} now={now} />
           )}
           <Card title="Order of start">
-            <Steps stack={stack} rows={rows} now={now} />
+            <Steps services={services} project={isReading ? undefined : project} />
           </Card>
         </div>
         <Card title="Releases">

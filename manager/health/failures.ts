@@ -1,10 +1,12 @@
 /** Which failures of tasks are worth reporting. */
-import { ROLLBACK_NEWS_MS } from "../../contract/views/rollout.ts";
 import { isDeepStrictEqual } from "node:util";
 import { hasEnded, isOfThisRun } from "../../contract/views/lifecycle.ts";
 import { hasFailed, isLive, isWanted, restartsOf, type Slot } from "../../contract/views/swarm.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Task } from "../../contract/api/types.ts";
+
+/** How long a completed rollback is reported. */
+const ROLLBACK_NEWS_MS = 3_600_000;
 
 /** A slot whose last failure is older has recovered. */
 const FAILURE_RECENT_MS = 5 * 60_000;

@@ -4,7 +4,7 @@ import { followSwarm } from "../../client/follow/follow.ts";
 import { BURST_MS, waitMs } from "../../client/follow/pacer.ts";
 import { fullestNode } from "../../client/views/room.ts";
 import { steering } from "../../contract/views/rollout.ts";
-import { dependencyText, stacksOf } from "../../contract/views/stacks.ts";
+import { dependencyText, startOrder } from "../../contract/views/stacks.ts";
 import type {
   DependencyStatus,
   ReleaseStatus,
@@ -75,13 +75,10 @@ describe("the stacks of a swarm", () => {
     const Labels = { "com.docker.stack.namespace": "shop", "skep.depends-on": needs };
     return { ...one, Spec: { ...one.Spec, Labels, Mode: Mode ?? { Replicated: { Replicas: 1 } } } };
   };
-  const of = (name: string, State: string, more: Partial<Task> = {}): Task =>
-    task(State, MINUTE, { ServiceID: `shop_${name}`, ...more });
   const services = [
     member("web", "shop_migrate:completed, shop_db"),
     member("migrate", "shop_db:healthy", { ReplicatedJob: { TotalCompletions: 1 } }),
     member("db"),
-    service("alone"),
   ];
   /** The service as a manager lists it while the dependencies in `met` are met. */
   const judged = (one: Service, met: readonly string[] = []): Service => {
@@ -92,68 +89,33 @@ describe("the stacks of a swarm", () => {
     });
     return { ...one, ServiceStatus: { RunningTasks: 0, DesiredTasks: 0, Dependencies } };
   };
-  const shop = (tasks: readonly Task[], ...met: readonly string[]) => {
-    const [stack, ...others] = stacksOf(
-      swarm({ services: services.map((one) => judged(one, met)), tasks }),
-    );
-    assert.ok(stack);
-    assert.deepEqual(others, []);
+  const shop = (...met: readonly string[]) => {
+    const steps = startOrder(services.map((one) => judged(one, met)));
     return {
-      steps: stack.steps.map((members) => members.map(({ shortName }) => shortName).join()),
-      waitsFor: stack.waitsFor.join(),
-      reasons: stack.steps.flat().flatMap(({ waits, isHeld }) => (isHeld ? [] : waits || [])),
-      needs: stack.steps
+      steps: steps.map((step) => step.map(({ Spec }) => Spec.Name).join()),
+      needs: steps
         .flat()
-        .flatMap(({ dependencies }) => dependencies.map((one) => dependencyText(one, "shop"))),
+        .flatMap(({ ServiceStatus }) => ServiceStatus?.Dependencies ?? [])
+        .map((one) => dependencyText(one, "shop")),
     };
   };
-  const job = { DesiredState: "complete", Slot: 0 };
 
-  it("order their services by dependency, and name the blocking ones", () => {
-    assert.deepEqual(
-      shop([of("db", "starting"), of("migrate", "ready", job), of("web", "ready")]),
-      {
-        steps: ["db", "migrate", "web"],
-        waitsFor: "db",
-        reasons: ["0 of 1 tasks run"],
-        needs: [
-          "waits until db is healthy",
-          "waits until migrate has completed",
-          "waits until db has started",
-        ],
-      },
-    );
+  it("order their services by dependency", () => {
+    assert.deepEqual(shop(), {
+      steps: ["shop_db", "shop_migrate", "shop_web"],
+      needs: [
+        "waits until db is healthy",
+        "waits until migrate has completed",
+        "waits until db has started",
+      ],
+    });
   });
 
-  it("show the dependencies that are met, and wait for nothing when all run", () => {
-    const db = of("db", "running");
-    const half = shop([db, of("migrate", "running", job), of("web", "ready")], "shop_db");
-    assert.equal(half.waitsFor, "migrate");
-    assert.deepEqual(half.reasons, ["its run has not ended yet"]);
-    assert.deepEqual(half.needs, [
+  it("show the dependencies that are met, but take none for a job's result", () => {
+    assert.deepEqual(shop("shop_db", "shop_migrate").needs, [
       "db is healthy",
-      "waits until migrate has completed",
+      "no longer waits for migrate",
       "db has started",
     ]);
-    const done = shop(
-      [db, of("migrate", "complete", job), of("web", "running")],
-      "shop_db",
-      "shop_migrate",
-    );
-    assert.equal(done.waitsFor, "");
-  });
-
-  it("do not wait for a dependency of tasks that have started", () => {
-    const tasks = [of("migrate", "complete", job), of("web", "running")];
-    assert.equal(shop(tasks).waitsFor, "db");
-  });
-
-  it("wait for a dependency, also when it has no replicas or does not exist", () => {
-    const idle = [member("web", "shop_db"), member("db", "", { Replicated: { Replicas: 0 } })];
-    const waitsFor = (given: readonly Service[]) =>
-      stacksOf(swarm({ services: given.map((one) => judged(one)), tasks: [of("web", "ready")] }))[0]
-        ?.waitsFor;
-    assert.deepEqual(waitsFor(idle), ["db"]);
-    assert.deepEqual(waitsFor(idle.slice(0, 1)), ["db"]);
   });
 });

@@ -242,7 +242,7 @@ describe("the dashboard in a browser", function () {
     await page.getByText("waits until db has started", { exact: true }).waitFor();
     await cluster.update("shop_db", { ...db, replicas: 1 });
     await page.locator(".dependency.met", { hasText: "db has started" }).waitFor();
-    await page.getByText("Everything runs.").waitFor();
+    await page.locator("section.card > p .state.good", { hasText: "healthy" }).waitFor();
     await page.getByRole("link", { name: "shop", exact: true }).click();
     await page.getByRole("heading", { name: "Order of start" }).waitFor();
     assert.equal(await page.title(), "shop – Skep");

@@ -146,7 +146,7 @@ describe("a project in the dashboard", function () {
     await confirm("swarm stop -p shop");
     assert.deepEqual(await running(), []);
     await health("stopped");
-    assert.equal(await page.getByText("Everything runs").count(), 0);
+    assert.equal(await page.locator(".member .state.good").count(), 0);
 
     await button("Start").click();
     await confirm("swarm start -p shop");
