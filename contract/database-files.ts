@@ -26,14 +26,14 @@ const SOURCE_MAX = 4_096;
 const hasAction = (text: string): boolean => text.includes("{{");
 
 /** `source` with the service's name and labels, and with one spelling of each other action. */
-function withServiceFields(source: string, { Name = "", Labels = {} }: ServiceSpec): string {
+function withServiceFields(source: string, { Name = "", Labels }: ServiceSpec): string {
   return source.replace(ACTION, (_, spaced: string) => {
     const body = spaced.trim();
     if (body === ".Service.Name") return Name;
     if (body === ".Task.Name") return `${Name}.${SLOT}.{{.Task.ID}}`;
     const [, field, label = field] = LABEL.exec(body) ?? [];
     if (label === undefined) return `{{${body}}}`;
-    return Object.hasOwn(Labels, label) ? (Labels[label] ?? "").slice(0, SOURCE_MAX) : "";
+    return Labels && Object.hasOwn(Labels, label) ? (Labels[label] ?? "").slice(0, SOURCE_MAX) : "";
   });
 }
 

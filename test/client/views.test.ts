@@ -12,7 +12,7 @@ import type {
   ServiceSpec,
 } from "../../contract/api/service-types.ts";
 import type { Task } from "../../contract/api/types.ts";
-import { MINUTE, node, service, swarm, task } from "../fakes/lists.ts";
+import { MINUTE, node, service, task } from "../fakes/lists.ts";
 import { SimClock } from "../fakes/sim-clock.ts";
 
 describe("the set of actions for a rollout", () => {
