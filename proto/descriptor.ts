@@ -6539,6 +6539,11 @@ export const descriptor = JSON.parse(`{
          "type": "ImageVolumeUse",
          "id": 812
         },
+        "neededImageVolumes": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1600
+        },
         "volumeUse": {
          "type": "VolumeUse",
          "id": 240

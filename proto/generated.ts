@@ -3148,6 +3148,8 @@ export interface Task {
   readonly volumeGenerations: { readonly [key: string]: number };
   /** What becomes of its anonymous volumes. Not stored either. */
   readonly imageVolumeUse: ImageVolumeUse;
+  /** The volumes that its replica has had from its images. The node refuses the task if it would start without files that are in them. Not stored either. */
+  readonly neededImageVolumes: readonly string[];
   /** How much of the task's life cycle its volume records include. Written only by manager/volumes, with those records. */
   readonly volumeUse: VolumeUse;
   /** Why no node may take it. Written only by the orchestrator, when it creates the task. */

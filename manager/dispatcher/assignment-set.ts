@@ -10,7 +10,8 @@ import {
 } from "../../proto/generated.ts";
 import { versionOf } from "../store/table.ts";
 import type { StoreView } from "../store/tables.ts";
-import { volumeLookupOf } from "../store/volume-lookup.ts";
+import { tasksInSlot, volumeLookupOf } from "../store/volume-lookup.ts";
+import { neededImageVolumes } from "./needed-image-volumes.ts";
 import { VolumeAssignments } from "./volume-assignments.ts";
 import { nativeNetworksOf } from "../../model/native-network.ts";
 import { STACK_LABEL } from "../../contract/api/labels.ts";
@@ -77,7 +78,11 @@ function withImageVolumeUse(task: Task, view: StoreView): Task {
   if (!service || !workloadOf(task.spec)) return task;
   const [cluster] = view.cluster.all();
   const stack = view.stack.get(labelOf(service.spec, STACK_LABEL));
-  return { ...task, imageVolumeUse: imageVolumeUseOf(service, cluster, stack) };
+  const imageVolumeUse = imageVolumeUseOf(service, cluster, stack);
+  if (stateOf(task) >= TaskState.RUNNING) return { ...task, imageVolumeUse };
+  const context = { service, cluster, volumes: volumeLookupOf(view) };
+  const needed = neededImageVolumes(task, tasksInSlot(view, task), context);
+  return { ...task, imageVolumeUse, neededImageVolumes: needed };
 }
 
 function asSent(stored: Task, view: StoreView): Task {

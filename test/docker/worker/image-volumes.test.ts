@@ -2,13 +2,16 @@ import assert from "node:assert/strict";
 import { mkdir, mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { imageVolumeAt } from "../../../contract/image-volume-at.ts";
 import { SeededRandom } from "../../../lib/random.ts";
+import { imageReplicaOf } from "../../../model/data/image-volumes.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import {
   ImageVolumeUse,
   MountType,
   TaskState,
   type ContainerSpec,
+  type Mount,
   type Task,
   type TaskSpec,
 } from "../../../proto/generated.ts";
@@ -22,7 +25,14 @@ import { useEngine } from "../engine.ts";
 
 const signal = new AbortController().signal;
 /** The path that each image declares. */
-const DECLARED = { "db:1": "/data", "db:2": "/data/", "app:1": "/tmp" };
+const DECLARED = {
+  "db:1": "/data",
+  "db:2": "/data/",
+  "app:1": "/tmp",
+  "db:moved": "/var/lib/db",
+  "db:inner": "/data/db",
+  "db:both": "/data /data/db",
+};
 const ADD_ROW = "echo row >>/data/rows; cat /data/rows";
 const KEEP_RUNNING = `${ADD_ROW}; sleep 1000`;
 
@@ -240,6 +250,73 @@ describe("volumes that only an image declares", function () {
     await rowsOf(of("red"));
     await assert.rejects(run(of("blue")), { code: "denied" });
     assert.equal(await rowsOf(of("red")), 2);
+  });
+
+  describe("when the next image declares other paths", () => {
+    const ADD_INNER_ROW = "mkdir -p /data/db; echo row >>/data/db/rows; cat /data/db/rows";
+    const nameAt = (target: string): string =>
+      imageVolumeAt(imageReplicaOf(taskOf("")), "", target);
+    const next = (script: string, spec: Fields<ContainerSpec>, target = "/data"): Task =>
+      taskOf(script, spec, { neededImageVolumes: [nameAt(target)] });
+    const prepare = (task: Task): Promise<void> =>
+      runtime.controller(task, noFiles).prepare(signal);
+    const volumeAt = (target: string, fields: Fields<Mount> = {}): Mount =>
+      make("Mount", { type: MountType.VOLUME, target, ...fields });
+
+    for (const image of ["db:moved", "db:inner", "app:1"])
+      it(`refuse ${image} while the predecessor runs, until a mount keeps their path`, async () => {
+        const first = await keepRunning(taskOf(KEEP_RUNNING));
+        await assert.rejects(prepare(next(ADD_ROW, { image })), {
+          code: "failed-precondition",
+          message: /no volume at \/data, .* --mount-add type=volume,target=\/data,/,
+        });
+        await stopLast(first);
+        assert.equal(await rowsOf(next(ADD_ROW, { image, mounts: [volumeAt("/data")] })), 2);
+      });
+
+    it("refuse an image that declares their parent, as PostgreSQL 18 does", async () => {
+      await rowsOf(taskOf(ADD_INNER_ROW, { image: "db:inner" }));
+      await assert.rejects(
+        prepare(next(ADD_INNER_ROW, {}, "/data/db")),
+        /no volume at \/data\/db,/,
+      );
+      const mounts = [volumeAt("/data/db")];
+      assert.equal(await rowsOf(next(ADD_INNER_ROW, { mounts }, "/data/db")), 2);
+    });
+
+    it("refuse a new volume inside them only if it would hide files", async () => {
+      const image = "db:both";
+      await rowsOf(taskOf(ADD_ROW));
+      assert.equal(await rowsOf(next(ADD_ROW, { image })), 2);
+      await rowsOf(next(ADD_INNER_ROW, {}));
+      await assert.rejects(prepare(next(ADD_INNER_ROW, { image })), /would hide .*subpath=db,/);
+      const volume = make("MountVolumeOptions", { subpath: "db" });
+      const mounts = [volumeAt("/data/db", { source: nameAt("/data"), volume })];
+      assert.equal(await rowsOf(next(ADD_INNER_ROW, { image, mounts })), 2);
+    });
+
+    it("can be mounted at the new path, or give way to a mount at the old one", async () => {
+      const image = "db:moved";
+      await rowsOf(taskOf(ADD_ROW));
+      const mounts = [volumeAt("/var/lib/db", { source: nameAt("/data") })];
+      assert.equal(await rowsOf(next("cat /var/lib/db/rows", { image, mounts })), 1);
+      const tmpfs = [make("Mount", { type: MountType.TMPFS, target: "/data" })];
+      assert.equal(await rowsOf(next(ADD_ROW, { image, mounts: tmpfs })), 1);
+    });
+
+    it("refuse nothing while they are empty", async () => {
+      await (await run(taskOf("true"))).wait(signal);
+      assert.equal(await rowsOf(next("echo ran", { image: "db:moved" })), 1);
+    });
+
+    it("refuse the start if the predecessor has filled them when it stopped", async () => {
+      const script = "trap 'touch /data/dump; exit' TERM; echo ready; while sleep 0.1; do :; done";
+      const first = await keepRunning(taskOf(script));
+      const second = runtime.controller(next("true", { image: "db:moved" }), noFiles);
+      await second.prepare(signal);
+      await first.shutdown(signal);
+      await assert.rejects(second.start(signal), /no volume at \/data,/);
+    });
   });
 
   describe("in a container of 0.6.0", () => {

@@ -15,6 +15,7 @@ import { imageVolumeName, imageVolumeOwner } from "../../../contract/image-volum
 import { CONDITIONS } from "../../../contract/node-conditions.ts";
 import { DEFAULTS } from "../../../contract/defaults.ts";
 import { removeNode } from "../../../manager/control/node-removal.ts";
+import { AssignmentSet } from "../../../manager/dispatcher/assignment-set.ts";
 import { chooseDirectory } from "../../../manager/volumes/choose-directory.ts";
 import { chooseVolume } from "../../../manager/volumes/choose.ts";
 import { listVolumes, recordedVolumes } from "../../../manager/volumes/inventory.ts";
@@ -23,7 +24,7 @@ import { pruneClassOf } from "../../../manager/volumes/records/removal.ts";
 import { ruleContextOf } from "../../../manager/store/rule-context.ts";
 import { imageVolumeUseOf } from "../../../model/data/image-volume-policy.ts";
 import { hasImageVolumes, imageReplicaOf } from "../../../model/data/image-volumes.ts";
-import { make } from "../../../proto/codec.ts";
+import { make, type Fields } from "../../../proto/codec.ts";
 import {
   BindSourceState,
   Departure,
@@ -35,8 +36,11 @@ import {
   PruneClass,
   TaskState,
   UpdateConfigOrder,
+  UpdateStatusState,
   VolumePolicy,
+  type ContainerSpec,
   type Service,
+  type ServiceSpec,
   type Stack,
 } from "../../../proto/generated.ts";
 import { generationsDigest, volumesDigest } from "../../../proto/volumes-digest.ts";
@@ -57,6 +61,11 @@ function serviceOf(name: string, labels: Record<string, string> = {}, replicas =
     update: make("UpdateConfig", { parallelism: 1, order: UpdateConfigOrder.START_FIRST }),
   };
   return aService(name, { replicas, spec });
+}
+
+function withContainer({ spec }: Service, fields: Fields<ContainerSpec>): ServiceSpec {
+  const task = make("TaskSpec", { runtime: "container", container: make("ContainerSpec", fields) });
+  return make("ServiceSpec", { ...spec, task });
 }
 
 describe("a volume that only the image declares", () => {
@@ -569,6 +578,88 @@ describe("a volume that only the image declares", () => {
     await cluster.harness.newImage("shop_db", "db:1");
     await pass();
     assert.deepEqual([cluster.rows()[`node2/${VOLUME}`], findings()], ["shop_db,shop_db", []]);
+  });
+
+  describe("is among those that the node must give to the next task", () => {
+    /** By image, what the node was first told for the latest task. */
+    let needed: Record<string, readonly string[]>;
+
+    beforeEach(() => {
+      const { store } = cluster.harness;
+      const seen = new Set<string>();
+      needed = {};
+      store.onCommit(() => {
+        for (const { assignment } of new AssignmentSet("node2").complete(store.view).changes) {
+          const task = assignment?.item === "task" ? assignment.task : undefined;
+          if (task?.spec?.runtime !== "container" || seen.has(task.id)) continue;
+          seen.add(task.id);
+          needed[task.spec.container.image] = task.neededImageVolumes;
+        }
+      });
+    });
+
+    async function update(image: string): Promise<readonly string[] | undefined> {
+      await cluster.harness.newImage("shop_db", image);
+      await pass();
+      return needed[image];
+    }
+
+    it("until one has run without it, also if that has crashed", async () => {
+      await start();
+      assert.deepEqual([needed["db:1"], await update("db:2")], [[], [VOLUME]]);
+      assert.deepEqual(await update("plain"), [VOLUME]);
+      await cluster.harness.setAvailability("node1", NodeAvailability.PAUSE);
+      const container = make("ContainerStatus", { containerId: "c1" });
+      const status = make("TaskStatus", { state: TaskState.FAILED, container });
+      await cluster.harness.store.update((tx) => {
+        for (const task of cluster.harness.running("shop_db"))
+          tx.update("task", { ...task, status });
+      });
+      await pass();
+      assert.deepEqual(needed["plain"], []);
+    });
+
+    it("while it is empty, since the program may fill it when it stops", async () => {
+      await startEmpty({ savesAtStop: true });
+      assert.deepEqual(await update("plain"), [VOLUME]);
+    });
+
+    it("after an update while the service was scaled to 0", async () => {
+      await start();
+      await scale(0);
+      await update("plain");
+      await scale(1);
+      assert.deepEqual(needed["plain"], [VOLUME]);
+    });
+
+    it("unless the service may start empty", async () => {
+      await start(startsEmpty());
+      assert.deepEqual(await update("plain"), []);
+    });
+
+    it("unless the update is a rollback", async () => {
+      await start();
+      await cluster.harness.change("shop_db", (service) => ({
+        ...service,
+        spec: withContainer(service, { image: "plain" }),
+        specVersion: service.meta?.version ?? null,
+        updateStatus: make("UpdateStatus", { state: UpdateStatusState.ROLLBACK_STARTED }),
+      }));
+      await pass();
+      assert.deepEqual(needed["plain"], []);
+    });
+
+    it("unless it stood for a mount that a user has removed", async () => {
+      const name = imageVolumeAt("shop_db.1", "", "/data");
+      cluster.harness.agents.imageVolumes = ({ serviceId }) =>
+        serviceId === "shop_db" ? [name] : [];
+      const service = serviceOf("shop_db");
+      const mounts = [make("Mount", { type: MountType.VOLUME, target: "/data/" })];
+      await start({ ...service, spec: withContainer(service, { image: "db:1", mounts }) });
+      await cluster.harness.respec("shop_db", () => withContainer(service, { image: "plain" }));
+      await pass();
+      assert.deepEqual(needed["plain"], []);
+    });
   });
 
   it("stays with each of several replicas in an update", async () => {

@@ -4,6 +4,7 @@ import type {
   ContainerInfo,
   ContainerInspectInfo,
   MountSettings,
+  VolumeInspectInfo,
 } from "dockerode";
 import { CONTAINER_LABEL } from "../../../contract/api/extra-containers.ts";
 import { SERVICE_ID_LABEL, STACK_LABEL, TASK_ID_LABEL } from "../../../contract/api/labels.ts";
@@ -32,6 +33,7 @@ import {
 import type { ContainerView } from "./container-view.ts";
 import type { DockerModules } from "./docker-modules.ts";
 import { engineCall } from "./engine-client.ts";
+import { mustGetFiles, type WrittenVolume } from "./needed-volumes.ts";
 import { EngineVolumeStore } from "./volume-store.ts";
 
 type Modules = Pick<DockerModules, "docker" | "clock" | "log" | "startingVolumes">;
@@ -111,6 +113,15 @@ export class ImageVolumes {
       .map((Target): MountSettings => ({ Type: "volume", Source: "", Target }));
     const isKept = (mount: MountSettings): boolean =>
       isPlainAnonymous(mount) && isMountable(mount.Target) && this.#holdsData(mount.Target);
+    if (image) {
+      const paths = ofImage.map(({ Target }) => Target);
+      const added = paths.filter(
+        (one) => !this.#task.neededImageVolumes.includes(this.#nameAt(one)),
+      );
+      const targets = [...taken, ...paths];
+      const sources = own.map(({ Source }) => Source);
+      await mustGetFiles(this.#task, await this.#needed(signal), { targets, sources, added });
+    }
     const Mounts: MountSettings[] = [];
     const mounted: Mounted[] = [];
     for (const mount of [...own, ...ofImage]) {
@@ -163,6 +174,7 @@ export class ImageVolumes {
    */
   async acquire(signal: AbortSignal): Promise<Disposable> {
     const names = await this.names(signal);
+    await this.#mustGetSavedFiles(names, signal);
     const { startingVolumes: starting } = this.#modules;
     const busy = names.find((name) => starting.has(name));
     if (busy) throw unavailable(`another task is starting on volume ${busy}`);
@@ -223,6 +235,31 @@ export class ImageVolumes {
 
   #anonymousOf(found: ContainerInspectInfo): readonly AnonymousVolume[] {
     return anonymousVolumesOf(found).filter(({ target }) => this.#holdsData(target));
+  }
+
+  /** This container's share of `Task.neededImageVolumes`. The managers decide about a volume that the node lacks. */
+  async #needed(signal: AbortSignal): Promise<readonly WrittenVolume[]> {
+    const volumes: WrittenVolume[] = [];
+    for (const name of this.#task.neededImageVolumes) {
+      const found = await this.#inspect(name, signal);
+      const target = found?.Labels?.[IMAGE_PATH_LABEL] ?? "";
+      if (!found || name !== this.#nameAt(target) || !this.#holdsData(target)) continue;
+      const source = await sourceOf(found.Mountpoint);
+      volumes.push({ name, target, path: existsSync(source) ? source : found.Mountpoint });
+    }
+    return volumes;
+  }
+
+  /** The predecessor may have saved its first files when it stopped, after this container was created. */
+  async #mustGetSavedFiles(mounted: readonly string[], signal: AbortSignal): Promise<void> {
+    if (this.#keeping === "anonymous") return;
+    if (this.#task.neededImageVolumes.every((name) => mounted.includes(name))) return;
+    const { Mounts = [], HostConfig } = (await this.#view.find(signal)) ?? {};
+    await mustGetFiles(this.#task, await this.#needed(signal), {
+      targets: [...otherTargets(HostConfig), ...Mounts.map((one) => cleaned(one.Destination))],
+      sources: Mounts.flatMap(({ Name }) => Name ?? []),
+      added: [],
+    });
   }
 
   async #prepare(mount: MountSettings, signal: AbortSignal): Promise<Mounted> {
@@ -358,10 +395,13 @@ export class ImageVolumes {
     return found.Mountpoint;
   }
 
-  async #pathOf(name: string, signal: AbortSignal): Promise<string> {
+  #inspect(name: string, signal: AbortSignal): Promise<VolumeInspectInfo | undefined> {
     const inspect = () => this.#modules.docker.getVolume(name).inspect();
-    const found = await engineCall(inspect, signal).catch(onCode(undefined, "not-found"));
-    return found?.Mountpoint ?? "";
+    return engineCall(inspect, signal).catch(onCode(undefined, "not-found"));
+  }
+
+  async #pathOf(name: string, signal: AbortSignal): Promise<string> {
+    return (await this.#inspect(name, signal))?.Mountpoint ?? "";
   }
 
   /** A running container with the volume. The task's own init steps do not count. */

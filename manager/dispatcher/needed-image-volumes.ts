@@ -1,0 +1,52 @@
+/** Which image volumes a task must get. The leader tells the node, which cannot know what a user has left behind on purpose. */
+import { cleanPath } from "../../contract/bind-mount.ts";
+import { imageVolumeAt } from "../../contract/image-volume-at.ts";
+import { lastStarted } from "../../model/data/image-data.ts";
+import {
+  imageReplicaOf,
+  imageVolumesOf,
+  mayMountImageVolume,
+} from "../../model/data/image-volumes.ts";
+import { hasWaitPolicy, type DataContext } from "../../model/data/volume-policy.ts";
+import { workloadOf } from "../../model/workload.ts";
+import { UpdateStatusState, type Task } from "../../proto/generated.ts";
+
+/** The names that image volumes have at the targets of the task's own mounts. */
+function namesAtMounts(task: Task): readonly string[] {
+  const main = { name: "", container: workloadOf(task.spec) };
+  return [main, ...(task.spec?.sidecars ?? [])].flatMap(({ name, container }) =>
+    (container?.mounts ?? []).map(({ target }) =>
+      imageVolumeAt(imageReplicaOf(task), name, cleanPath(target)),
+    ),
+  );
+}
+
+/**
+ * The volumes that the task's replica has had from its images. Only the node sees what the next image declares, so it refuses a
+ * task that would start without their files. Empty ones are included, because the predecessor may fill them when it stops.
+ *
+ * A user has said that the replica may go on without a volume by opting out, by a rollback, or by removing its mount from the spec.
+ * Once a task has run without it, it is no longer needed. If no task of the slot has run, every volume on the node counts.
+ * @param tasks those of the slot
+ */
+export function neededImageVolumes(
+  task: Task,
+  tasks: readonly Task[],
+  { service, cluster, volumes }: Pick<DataContext, "service" | "cluster" | "volumes">,
+): readonly string[] {
+  if (!hasWaitPolicy(service.spec, cluster)) return [];
+  const recorded = [...volumes.imageCopies(imageReplicaOf(task))]
+    .filter(({ nodeId }) => nodeId === task.nodeId)
+    .map(({ name }) => name);
+  // A task whose container has never run has reported no volumes.
+  const last = lastStarted(tasks.filter(({ status }) => status?.container));
+  // This holds in a rollback too, since the earlier spec may never have run either.
+  if (!last) return recorded;
+  const state = service.updateStatus?.state;
+  if (state === UpdateStatusState.ROLLBACK_STARTED || state === UpdateStatusState.ROLLBACK_PAUSED)
+    return [];
+  // The status of a task is ahead of the records.
+  return [...new Set([...imageVolumesOf(last), ...recorded])].filter(
+    (name) => mayMountImageVolume(last, name) && !namesAtMounts(last).includes(name),
+  );
+}

@@ -1,0 +1,118 @@
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import { join } from "node:path";
+import { splitWords } from "../../../lib/words.ts";
+import { assertMentions } from "../../assert-error.ts";
+import { SystemCluster } from "../../system/cluster.ts";
+import { run, SWARM } from "../../system/swarm-process.ts";
+import { makeBusyboxTar } from "../busybox-image.ts";
+import { useEngine } from "../engine.ts";
+
+/** By tag, the path that the image declares. */
+const DECLARED = { 17: "/db/data", 18: "/db" };
+const REFUSAL = "declares no volume at /db/data";
+
+describe("an update to an image that declares another volume", function () {
+  this.timeout(180_000);
+  const engine = useEngine();
+  const cluster = new SystemCluster();
+
+  function attempt(line: string): ReturnType<typeof run> {
+    const env = { ...process.env, SWARM_HOST: `unix://${cluster.node("m1").socket}` };
+    return run(process.execPath, [SWARM, ...splitWords(line)], env);
+  }
+
+  async function swarm(line: string): Promise<string> {
+    const { code, out, err } = await attempt(line);
+    assert.equal(code, 0, `${line}\n${out}${err}`);
+    return out.trim();
+  }
+
+  async function assertRefused(line: string): Promise<void> {
+    const { code, out, err } = await attempt(line);
+    assert.notEqual(code, 0, `${line}\n${out}${err}`);
+    assertMentions(out + err, REFUSAL, "--mount-add type=volume,target=/db/data");
+  }
+
+  const containers = async (): Promise<readonly string[]> =>
+    (await engine().docker.listContainers()).map(({ Id }) => Id).toSorted();
+  const write = (name: string): Promise<string> =>
+    swarm(`service exec ${name} sh -c 'echo row >/db/data/rows'`);
+  const rowsOf = (name: string): Promise<string> =>
+    swarm(`service exec ${name} sh -c 'touch /db/new; cat /db/data/rows || true'`);
+
+  async function create(name: string): Promise<void> {
+    await swarm(
+      `service create --name ${name} --no-resolve-image --stop-grace-period 0s --update-monitor 1ms --rollback-monitor 1ms db:17 sleep 900`,
+    );
+    await write(name);
+  }
+
+  /** Writes the project's file, and returns the command that deploys it. */
+  function up(tag: number, volumes = "[]"): string {
+    const file = join(engine().dir, "shop/compose.yaml");
+    const text = `services:
+  db: { image: "db:${tag}", command: sleep 900, stop_grace_period: 0s, networks: [bridge], restart: always,
+    deploy: { update_config: { monitor: 1ms } }, volumes: ${volumes} }
+networks: { bridge: { external: true } }
+`;
+    fs.writeFileSync(file, text);
+    return `up --resolve-image never -f ${file}`;
+  }
+
+  before(async () => {
+    const { docker, dir, host } = engine();
+    for (const name of ["image", "shop"]) fs.mkdirSync(join(dir, name));
+    const tar = await makeBusyboxTar(join(dir, "image"));
+    for (const [tag, path] of Object.entries(DECLARED)) {
+      const stream = await docker.importImage(tar, { repo: "db", tag, changes: `VOLUME ${path}` });
+      await new Promise((resolve) => docker.modem.followProgress(stream, resolve));
+    }
+    const flags = ["--runtime", "docker", "--docker-host", host, "--prefer-local-images"];
+    const node = cluster.place("m1", flags);
+    node.start();
+    await cluster.answering(node);
+    await cluster.init(node);
+  });
+  after(() => cluster.remove());
+
+  it("fails while the old task runs on, and goes on with the mount that its error names", async () => {
+    await create("kept");
+    const before = await containers();
+    await assertRefused("service update --no-resolve-image --image db:18 kept");
+    assert.deepEqual(await containers(), before);
+    await swarm("service update kept --mount-add type=volume,target=/db/data");
+    assert.notDeepEqual(await containers(), before);
+    assert.equal(await rowsOf("kept"), "row");
+  });
+
+  it("starts empty with the label, which can be removed again", async () => {
+    await create("left");
+    await assertRefused("service update --no-resolve-image --image db:18 left");
+    await swarm("service update --label-add skep.volume=start-empty left");
+    await swarm("service update --label-rm skep.volume left");
+    await swarm("service restart left");
+    assert.equal(await rowsOf("left"), "");
+  });
+
+  it("can be rolled back after the new image has written to its own volume", async () => {
+    await create("back");
+    await swarm(
+      "service update --no-resolve-image --image db:18 --label-add skep.volume=start-empty back",
+    );
+    assert.equal(await rowsOf("back"), "");
+    await swarm("service rollback back");
+    assert.equal(await rowsOf("back"), "row");
+  });
+
+  it("fails in a project, also after it was taken down", async () => {
+    await swarm(up(17));
+    await write("shop_db");
+    await assertRefused(up(18));
+    assert.equal(await rowsOf("shop_db"), "row");
+    await swarm("stack rm shop");
+    await assertRefused(up(18));
+    await swarm(up(18, "[/db/data]"));
+    assert.equal(await rowsOf("shop_db"), "row");
+  });
+});
