@@ -3,7 +3,7 @@ import fs from "node:fs";
 import { join } from "node:path";
 import { splitWords } from "../../../lib/words.ts";
 import { assertMentions } from "../../assert-error.ts";
-import { SystemCluster } from "../../system/cluster.ts";
+import { SystemCluster, until } from "../../system/cluster.ts";
 import { run, SWARM } from "../../system/swarm-process.ts";
 import { makeBusyboxTar } from "../busybox-image.ts";
 import { useEngine } from "../engine.ts";
@@ -111,7 +111,12 @@ networks: { bridge: { external: true } }
     await assertRefused(up(18));
     assert.equal(await rowsOf("shop_db"), "row");
     await swarm("stack rm shop");
-    await assertRefused(up(18));
+    // A new service has no update that could pause, so the command would go on waiting.
+    await swarm(`${up(18)} --no-wait`);
+    await until("its task is rejected", async () => {
+      const tasks = await swarm("service ps --no-trunc shop_db");
+      return tasks.includes(REFUSAL) || undefined;
+    });
     await swarm(up(18, "[/db/data]"));
     assert.equal(await rowsOf("shop_db"), "row");
   });
