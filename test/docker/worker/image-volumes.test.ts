@@ -268,7 +268,7 @@ describe("volumes that only an image declares", function () {
         const first = await keepRunning(taskOf(KEEP_RUNNING));
         await assert.rejects(prepare(next(ADD_ROW, { image })), {
           code: "failed-precondition",
-          message: /no volume at \/data, .* --mount-add type=volume,target=\/data,/,
+          message: /no volume at \/data, .* --mount-add type=volume,target=\/data\./,
         });
         await stopLast(first);
         assert.equal(await rowsOf(next(ADD_ROW, { image, mounts: [volumeAt("/data")] })), 2);

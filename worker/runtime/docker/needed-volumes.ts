@@ -43,7 +43,7 @@ export async function mustGetFiles(
   const update = `swarm service update ${shellWord(serviceAnnotations?.name ?? "")}`;
   const refusal = (cause: string, mount: string): Error =>
     failedPrecondition(
-      `${cause}. To go on with them at that path: ${update} --mount-add ${shellWord(mount)}, or add that mount to the Compose file. ` +
+      `${cause}. To go on with them at that path: ${update} --mount-add ${shellWord(mount)}. ` +
         `To start without them, update with the label ${OPT_OUT}, and then remove that label`,
       { details: NEVER_RAN },
     );
