@@ -4283,6 +4283,10 @@ export const descriptor = JSON.parse(`{
         "consistency": {
          "type": "ReadConsistency",
          "id": 1
+        },
+        "expiredViewers": {
+         "type": "bool",
+         "id": 2
         }
        }
       },

@@ -2318,6 +2318,8 @@ export interface CreateAccessTokenResponse {
 
 export interface ListAccessTokensRequest {
   readonly consistency: ReadConsistency;
+  /** Instead of the valid tokens, the expired ones that are kept because they show that a program was a viewer. */
+  readonly expiredViewers: boolean;
 }
 
 export interface ListAccessTokensResponse {

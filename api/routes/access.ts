@@ -55,8 +55,8 @@ export const accessRoutes = {
     return bind(request, user, group, all ? "none" : { role: "", team });
   },
 
-  "GET /skep/v1/tokens": async ({ control, consistency, call }) => {
-    const { tokens } = await control().listAccessTokens({ consistency }, call);
+  "GET /skep/v1/tokens": async ({ control, consistency, call }, { query: { expiredViewers } }) => {
+    const { tokens } = await control().listAccessTokens({ consistency, expiredViewers }, call);
     return list(tokens, (slice) => slice.map(accessTokenJson));
   },
 

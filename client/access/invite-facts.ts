@@ -25,6 +25,8 @@ export interface InviteFacts {
   readonly teams: readonly Team[];
   readonly bindings: readonly RoleBinding[];
   readonly tokens: readonly AccessToken[];
+  /** The last tokens of programs that were viewers until those expired. */
+  readonly expiredViewers: readonly AccessToken[];
   readonly port: AccessPort;
 }
 
@@ -50,6 +52,7 @@ export async function readInviteFacts(api: Api, project: string): Promise<Invite
     teams: await send(api, "GET /skep/v1/teams"),
     bindings: await send(api, "GET /skep/v1/role-bindings"),
     tokens: await send(api, "GET /skep/v1/tokens"),
+    expiredViewers: await send(api, "GET /skep/v1/tokens", { query: { expiredViewers: true } }),
     port: await send(api, "GET /skep/v1/access-port"),
   };
 }

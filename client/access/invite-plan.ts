@@ -315,7 +315,9 @@ export function planInvite(facts: InviteFacts, request: InviteRequest): InvitePl
   const { name, project, isProgram } = request;
   const present = facts.teams.find(({ Name }) => Name === team);
   const grants = isProgram
-    ? facts.tokens.filter(({ Name, Purpose }) => Name === name && Purpose === "program")
+    ? [...facts.tokens, ...facts.expiredViewers].filter(
+        ({ Name, Purpose }) => Name === name && Purpose === "program",
+      )
     : facts.bindings.filter(({ User }) => User === name);
   const isAssigned = objects.every(({ stack, owner }) => stack !== project || owner === team);
   const { given, kept } = externalsOf(setting);

@@ -377,8 +377,11 @@ export const SKEP_ROUTES = {
   "POST /skep/v1/login/keys": route<{ body: { PublicKey: string } }>(view("common"), 204),
   /** logout: Revokes the request's login, with its keys. */
   "DELETE /skep/v1/login": route(view("common"), "logout", 204),
-  /** listTokens: The tokens, invitations and logins that are valid. */
-  "GET /skep/v1/tokens": route<Get<readonly Access.AccessToken[]>>(ADMIN, "dashboard"),
+  /** listTokens: The tokens, invitations and logins that are valid. With `expiredViewers`, instead each program's last token in a team, if that was a viewer's and has expired. */
+  "GET /skep/v1/tokens": route<Get<readonly Access.AccessToken[], { expiredViewers?: boolean }>>(
+    ADMIN,
+    "dashboard",
+  ),
   /** createToken: Creates a token for a program. Only this response contains it. */
   "POST /skep/v1/tokens": route<Post<Access.TokenRequest, Access.NewAccessToken>>(
     ADMIN,

@@ -94,8 +94,22 @@ function addToken(
   tx.create("accessToken", make("AccessToken", { id, spec, digest, expiresAtMs, teamId }));
 }
 
+/** Each program's last token in a team, if it was a viewer's and has expired. Nothing else records a program's role for its next invitation. */
+function expiredViewersOf(view: Transaction["view"], nowMs: number): readonly AccessToken[] {
+  const oldestFirst = [...view.accessToken.all()]
+    .filter(({ spec }) => spec?.purpose === TokenPurpose.PROGRAM)
+    .sort((a, b) => versionOf(a) - versionOf(b));
+  const last = new Map(oldestFirst.map((one) => [`${one.teamId} ${one.spec?.user}`, one]));
+  return [...last.values()]
+    .filter((one) => one.spec?.grant?.role === "viewer" && !isValid(one, view, nowMs))
+    .slice(-TOKENS_MAX);
+}
+
 function pruneTokens(tx: Transaction, nowMs: number): void {
-  const ended = [...tx.view.accessToken.all()].filter((one) => !isValid(one, tx.view, nowMs));
+  const kept = new Set(expiredViewersOf(tx.view, nowMs));
+  const ended = [...tx.view.accessToken.all()].filter(
+    (one) => !isValid(one, tx.view, nowMs) && !kept.has(one),
+  );
   for (const one of ended.slice(0, PRUNED_MAX)) tx.remove("accessToken", one);
 }
 
@@ -122,7 +136,7 @@ function removeToken(tx: Transaction, ref: string, nowMs: number): void {
   tx.remove("accessToken", all.get(ref) ?? (only && !other ? only : all.resolve(ref)));
 }
 
-/** The calls on tokens. None of them returns a digest, or a token that has ended. */
+/** The calls on tokens. None of them returns a digest. */
 export function accessTokenApi(modules: ControlModules) {
   const { store, random, clock } = modules;
   // A transaction does not see those in flight, so concurrent ones would pass the limits together.
@@ -143,10 +157,12 @@ export function accessTokenApi(modules: ControlModules) {
       });
       return { token: redactAccessToken(store.view.accessToken.resolve(id)) };
     },
-    listAccessTokens: async ({ consistency }, call) => {
-      const { accessToken: all } = await readView(modules, consistency, call);
-      const valid = [...all.all()].filter((one) => isUsable(one, store.view, clock.now()));
-      return { tokens: valid.map(redactAccessToken) };
+    listAccessTokens: async ({ consistency, expiredViewers }, call) => {
+      const view = await readView(modules, consistency, call);
+      const tokens = expiredViewers
+        ? expiredViewersOf(view, clock.now())
+        : [...view.accessToken.all()].filter((one) => isUsable(one, view, clock.now()));
+      return { tokens: tokens.map(redactAccessToken) };
     },
     removeAccessToken: async ({ ref }, call) => {
       await store.update((tx) => removeToken(tx, ref, clock.now()), call);

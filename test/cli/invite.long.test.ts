@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { send } from "../../client/api.ts";
 import { assertMentions } from "../assert-error.ts";
+import { eventually } from "../fakes/eventually.ts";
 import { openComposeRig, type ComposeRig } from "./compose-rig.ts";
 import type { World } from "./harness.ts";
 import { answering } from "./project-rig.ts";
@@ -142,6 +143,14 @@ describe("swarm invite", () => {
     const text = await invite("ada --project shop --yes");
     assertMentions(text, "as viewer in team shop", "viewer in team red");
     assert.doesNotMatch(await rig.swarm("access ls"), /operator/);
+  });
+
+  it("keeps the role of a program whose token has expired", async () => {
+    await invite("ci --ci --project shop --role viewer --ttl 1s --yes");
+    await eventually("the token has expired", async () => (await rig.swarm("token ls -q")) === "");
+    // A new token removes those that have ended.
+    await invite("ada --project shop --yes");
+    assertMentions(await invite("ci --ci --project shop --yes"), "token ci as viewer");
   });
 
   it("refuses a name that has a role in the whole swarm", async () => {

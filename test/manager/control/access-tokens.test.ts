@@ -60,6 +60,28 @@ describe("control: access tokens, teams and role bindings", () => {
     assert.equal(h.store.view.accessToken.size, 1);
   });
 
+  it("keeps a viewer program's expired token until it has a newer one, without accepting it", async () => {
+    const program = (user: string, role: string) =>
+      create({ user, purpose: TokenPurpose.PROGRAM, grant: { role, team: "" } });
+    const listed = async (expiredViewers: boolean): Promise<readonly string[]> => {
+      const request = make("ListAccessTokensRequest", { expiredViewers });
+      return (await h.api.listAccessTokens(request, h.call)).tokens.map(({ id }) => id);
+    };
+    await program("ci", "viewer");
+    const last = await program("ci", "viewer");
+    await program("deploy", "operator");
+    assert.deepEqual(await listed(true), []);
+    now += 1000;
+    const other = await create();
+    assert.deepEqual([await listed(true), await listed(false)], [[last.id], [other.id]]);
+    assert.equal(h.store.view.accessToken.size, 2);
+    assert.equal((await holder("digest-1")).token, null);
+    await program("ci", "operator");
+    now += 1000;
+    await create();
+    assert.equal(h.store.view.accessToken.size, 1);
+  });
+
   it("limits each user's tokens under concurrency, and still renews them", async () => {
     const { id } = await create();
     assert.equal(await successes(110, () => create()), 99);

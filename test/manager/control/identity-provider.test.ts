@@ -54,7 +54,8 @@ describe("control: the identity provider and sessions", () => {
       touch: () => api.touchSession({ id }, call),
       works: async (digest: string) =>
         !!(await api.getTokenHolder({ digest, consistency }, call)).token,
-      listed: async () => (await api.listAccessTokens({ consistency }, call)).tokens.length,
+      listed: async () =>
+        (await api.listAccessTokens({ consistency, expiredViewers: false }, call)).tokens.length,
     };
   }
 
