@@ -108,4 +108,21 @@ describe("a node's WireGuard key", () => {
     assert.notEqual(second.privateKey, first.privateKey);
     assert.deepEqual(await open(), second);
   });
+
+  it("returns no peer with a key to plain text if it is damaged while the swarm is switching", async () => {
+    await using dir = await mkdtempDisposable(join(tmpdir(), "skep-key-"));
+    const path = join(dir.path, "key.json");
+    const map = overlay(1, 2, OverlayEncryption.SWITCHING).node(2, "192.168.0.3");
+    const transports = async (): Promise<string> => {
+      const { switched } = await openKey(path, { random: systemRandom, log: silentLog });
+      const { peers } = localOverlay(map, "n0", switched)!;
+      return [...peers.values()].map(({ transport }) => transport).join();
+    };
+    assert.equal(await transports(), "plain,plain");
+    for (const damaged of ["", "null", '{"privateKey":"x","switched":[]}']) {
+      await writeFile(path, damaged);
+      assert.equal(await transports(), "tunnel,plain");
+      assert.equal(await transports(), "tunnel,plain", "after the next restart");
+    }
+  });
 });

@@ -40,6 +40,12 @@ export interface Peer {
   readonly transport: Transport;
 }
 
+/**
+ * Ids of the nodes with which a handshake has worked while the swarm was switching to encryption. If that record is lost,
+ * it is `unknown`, and each node with a key counts as switched.
+ */
+export type Switched = readonly string[] | "unknown";
+
 const TRANSPORTS: Readonly<Record<OverlayEncryption, readonly Transport[]>> = {
   [OverlayEncryption.OFF]: ["plain"],
   [OverlayEncryption.SWITCHING]: ["plain", "tunnel"],
@@ -52,14 +58,11 @@ export function portsOf(dataPathPort: number): LocalOverlay["ports"] {
   return { plain, tunnel: plain + 1 };
 }
 
-/**
- * Null if this node has no address on the overlay, which is then not in use here.
- * @param switched ids of the nodes with which a handshake has worked while the swarm was switching to encryption
- */
+/** Null if this node has no address on the overlay, which is then not in use here. */
 export function localOverlay(
   map: Overlay,
   nodeId: string,
-  switched: ReadonlySet<string> = new Set(),
+  switched: Switched = [],
 ): LocalOverlay | null {
   const self = map.nodes.get(nodeId);
   const address = self && overlayAddress(self);
@@ -68,6 +71,7 @@ export function localOverlay(
   const transports = TRANSPORTS[encryptionOf(map.network)];
   const [hasPlain, hasTunnel] = [transports.includes("plain"), transports.includes("tunnel")];
   const canEncrypt = hasTunnel && wireguardKey(self.wireguardKey) !== "";
+  const known = switched === "unknown" ? undefined : new Set(switched);
   const peers = new Map<string, Peer>();
   let peersMtu = Infinity;
   for (const [id, node] of map.nodes) {
@@ -75,7 +79,8 @@ export function localOverlay(
     // A VXLAN interface sends to addresses of one IP version only.
     const isReached = isIP(node.underlay) !== 0 && isIPv6(node.underlay) === isIPv6(self.underlay);
     if (id === nodeId || !peer || !isReached) continue;
-    const transport = !hasPlain || (hasTunnel && switched.has(id)) ? "tunnel" : "plain";
+    const hasSwitched = known ? known.has(id) : wireguardKey(node.wireguardKey) !== "";
+    const transport = !hasPlain || (hasTunnel && hasSwitched) ? "tunnel" : "plain";
     const key = canEncrypt ? wireguardKey(node.wireguardKey) : "";
     if (transport === "tunnel" && key === "") continue;
     peers.set(id, {

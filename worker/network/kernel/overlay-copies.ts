@@ -1,17 +1,16 @@
 import type { Overlay, OverlayDelta } from "../overlays.ts";
-import type { LocalOverlay } from "./local-overlay.ts";
+import type { LocalOverlay, Switched } from "./local-overlay.ts";
 import { OverlayCopy, type ChangedOverlay } from "./overlay-copy.ts";
 import type { OverlaysInUse } from "./reconciler.ts";
 
 export class OverlayCopies {
   readonly #nodeId: string;
-  #switched: ReadonlySet<string>;
+  #switched: Switched;
   /** By network id. */
   readonly #copies = new Map<string, OverlayCopy>();
   readonly #inUse = new Map<string, LocalOverlay>();
 
-  /** @param switched the nodes that have switched to the tunnel, see `localOverlay` */
-  constructor(nodeId: string, switched: ReadonlySet<string>) {
+  constructor(nodeId: string, switched: Switched) {
     this.#nodeId = nodeId;
     this.#switched = switched;
   }
@@ -35,7 +34,7 @@ export class OverlayCopies {
   }
 
   /** Replaces the nodes that have switched to the tunnel. The caller then has to compare all overlays with the kernel. */
-  useSwitched(switched: ReadonlySet<string>): void {
+  useSwitched(switched: Switched): void {
     this.#switched = switched;
     for (const [networkId, { map }] of this.#inUse)
       this.#use(networkId, new OverlayCopy(map, this.#nodeId, switched));

@@ -6,7 +6,7 @@ import type {
 } from "../../../proto/generated.ts";
 import { IndexByKey } from "../index-by-key.ts";
 import type { Overlay, OverlayDelta } from "../overlays.ts";
-import { localOverlay, type LocalOverlay } from "./local-overlay.ts";
+import { localOverlay, type LocalOverlay, type Switched } from "./local-overlay.ts";
 
 /**
  * What a message changed in an overlay: the subset that may affect the configuration, before and after. Null = the
@@ -33,7 +33,7 @@ interface Selection {
  */
 export class OverlayCopy {
   readonly #nodeId: string;
-  readonly #switched: ReadonlySet<string> | undefined;
+  readonly #switched: Switched | undefined;
   readonly #nodes: Map<string, OverlayNode>;
   readonly #tasks: Map<string, OverlayTask>;
   readonly #services: Map<string, OverlayService>;
@@ -43,8 +43,7 @@ export class OverlayCopy {
   );
   #local: LocalOverlay | null;
 
-  /** @param switched see {@link localOverlay} */
-  constructor(map: Overlay, nodeId: string, switched?: ReadonlySet<string>) {
+  constructor(map: Overlay, nodeId: string, switched?: Switched) {
     this.#nodeId = nodeId;
     this.#switched = switched;
     this.#nodes = new Map(map.nodes);

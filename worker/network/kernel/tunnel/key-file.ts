@@ -6,6 +6,7 @@ import { replaceFile } from "../../../../lib/durable-file.ts";
 import { isErrnoException } from "../../../../lib/errno.ts";
 import { FIRST_FORMAT } from "../../../../lib/file-format.ts";
 import { wireguardKey } from "../../../../model/overlay.ts";
+import type { Switched } from "../local-overlay.ts";
 
 const KEY_BYTES = 32;
 /** What precedes an X25519 key in PKCS #8 (RFC 8410 §7). */
@@ -14,8 +15,7 @@ const PKCS8_PREFIX = Buffer.from("302e020100300506032b656e04220420", "hex");
 export interface StoredKey {
   /** In base64. It never leaves the node. */
   readonly privateKey: string;
-  /** See `localOverlay`. */
-  readonly switched: readonly string[];
+  readonly switched: Switched;
 }
 
 export function publicKeyOf({ privateKey }: StoredKey): string {
@@ -29,17 +29,20 @@ export async function openKey(
   path: string,
   { random, log }: Pick<BaseModules, "random" | "log">,
 ): Promise<StoredKey> {
+  let isDamaged = false;
   try {
-    const { privateKey, switched } = JSON.parse(await readFile(path, "utf8")) as StoredKey;
-    if (wireguardKey(privateKey) === "" || !Array.isArray(switched)) throw new SyntaxError();
+    const { privateKey, switched } = Object(JSON.parse(await readFile(path, "utf8"))) as StoredKey;
+    if (wireguardKey(privateKey) === "" || !(Array.isArray(switched) || switched === "unknown"))
+      throw new SyntaxError();
     return { privateKey, switched };
   } catch (error) {
+    isDamaged = error instanceof SyntaxError;
     // The message of a SyntaxError may quote the key.
-    if (error instanceof SyntaxError)
-      log.warn({ file: path }, "the WireGuard key is damaged; making a new one");
+    if (isDamaged) log.warn({ file: path }, "the WireGuard key is damaged; making a new one");
     else if (!isErrnoException(error, "ENOENT")) throw error;
   }
-  const key = { privateKey: Buffer.from(random.bytes(KEY_BYTES)).toString("base64"), switched: [] };
+  const privateKey = Buffer.from(random.bytes(KEY_BYTES)).toString("base64");
+  const key: StoredKey = { privateKey, switched: isDamaged ? "unknown" : [] };
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });
   await storeKey(path, key);
   return key;

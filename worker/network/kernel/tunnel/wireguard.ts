@@ -6,6 +6,7 @@ import { messageOf, unavailable } from "../../../../lib/errors.ts";
 import type { NodeNetworking } from "../../../../proto/generated.ts";
 import { findMarked, signalProcess } from "../../../runtime/proc.ts";
 import { Detached } from "../../keeper.ts";
+import type { Switched } from "../local-overlay.ts";
 import { TUNNEL } from "../names.ts";
 import type { Tools } from "../tools.ts";
 import { openKey, publicKeyOf, storeKey, type StoredKey } from "./key-file.ts";
@@ -46,9 +47,8 @@ export class WireGuard {
     throw unavailable(`this node cannot encrypt: ${this.#lacks}`);
   }
 
-  /** See `localOverlay`. */
-  get switched(): ReadonlySet<string> {
-    return new Set(this.#key?.switched);
+  get switched(): Switched {
+    return this.#key?.switched ?? "unknown";
   }
 
   /** Looks again for what was missing, so that installing it needs no restart. */
@@ -62,7 +62,9 @@ export class WireGuard {
   }
 
   async noteSwitched(nodeIds: readonly string[]): Promise<void> {
-    const key = { ...this.key, switched: [...new Set([...this.switched, ...nodeIds])] };
+    const { switched } = this.key;
+    if (switched === "unknown") return;
+    const key = { ...this.key, switched: [...new Set([...switched, ...nodeIds])] };
     await storeKey(join(this.#dir, KEY_FILE), key);
     this.#key = key;
   }
