@@ -1,4 +1,5 @@
 /** Installs a self-contained package of Skep on a host. */
+import { ENCRYPTION_OFF_COMMAND } from "../../contract/overlay-encryption.ts";
 import { sleep } from "../../lib/clock.ts";
 import { messageOf, SwarmError } from "../../lib/errors.ts";
 import { shellWord } from "../../lib/words.ts";
@@ -31,6 +32,12 @@ const INCOMING = "/usr/local/lib/skep.incoming";
 /** Waits for an installation that an interrupted command has left running. Daemons must not inherit descriptor 9. */
 const LOCK = "exec 9>/run/skep-install.lock; flock 9";
 
+/** A leader of 0.6.0 would return the whole swarm to plain text. */
+const REFUSE_PLAIN = `case $version in 0.[0-6].*)
+  echo "Skep $version would send the traffic of tasks as plain text, so it was not installed. To go back anyway, first run: ${ENCRYPTION_OFF_COMMAND}" >&2
+  exit 1;;
+esac`;
+
 /** Longest wait for dpkg, whose lock automatic updates hold for minutes. */
 const DPKG_WAIT_MS = 10 * 60_000;
 const DPKG_POLL_MS = 2_000;
@@ -46,17 +53,23 @@ function dpkgLockHolder(error: unknown): string | undefined {
 const DPKG_LOCKS =
   "lslocks --notruncate --output PATH 2>/dev/null | grep -E '/(dpkg|apt/[a-z]+)/lock' || true";
 
+interface InstallOptions {
+  /** The version of the host's swarmd, if that is known. */
+  readonly running?: string;
+  /** Whether to refuse a package without WireGuard. */
+  readonly mustEncrypt?: boolean;
+}
+
 /**
  * Installs or upgrades Skep, unless the host runs that version already. The package's program has to run on the host
  * before anything is replaced. Returns the package's version. Throws `deadline` if dpkg stays locked.
- * @param running the version of the host's swarmd; empty if that is not known
  */
 export async function installPackage(
   work: HostWork,
   host: Host,
   pack: Package,
   installation: Installation,
-  running = "",
+  { running = "", mustEncrypt = false }: InstallOptions = {},
 ): Promise<string> {
   const { unpack } = SCRIPTS[pack.kind];
   const { install } = SCRIPTS[installation === "tar" ? "tar" : pack.kind];
@@ -66,6 +79,7 @@ export async function installPackage(
     rm -rf ${INCOMING}; mkdir -p -m 700 ${INCOMING}; cd ${INCOMING}
     ${unpack}
     version=$($swarm --version) || { echo "the package does not run on this $(uname -m) machine" >&2; exit 1; }
+    ${mustEncrypt ? REFUSE_PLAIN : ""}
     echo "$version"
     [ "$version" = ${shellWord(running)} ] || { ${install}; } >&2 9>&-`;
   return (await whenDpkgIsFree(work, host, () => host.run(script, pack.open()))).trim();

@@ -8,7 +8,7 @@ import type { Finding } from "../../contract/api/skep-types.ts";
 import type { Node } from "../../contract/api/types.ts";
 import { destinationsOf } from "./destinations.ts";
 import type { Host } from "./host.ts";
-import { listNodes, readiness } from "./membership.ts";
+import { listNodes, readiness, swarmInfo } from "./membership.ts";
 import { confirmUnlockKey, examineNode, unlockNode, type NodeAccess } from "./node-hosts.ts";
 import { missingPackage, packageFor, type Package } from "./package-choice.ts";
 import { installPackage } from "./package.ts";
@@ -65,8 +65,11 @@ async function upgradeNode(
     !expected.includes(Code) &&
     !before.some((old) => old.Code === Code && old.Subject.ID === Subject.ID);
   work.onStep("copying the package, and installing it unless that version runs", nodeName(node));
-  const version = await installPackage(work, host, pack, installation, nodeVersion(node));
-  const isChanged = version !== nodeVersion(node);
+  const { OverlayEncryption: state } = await swarmInfo(manager);
+  const mustEncrypt = state === "on" || state === "switching";
+  const running = nodeVersion(node);
+  const version = await installPackage(work, host, pack, installation, { running, mustEncrypt });
+  const isChanged = version !== running;
   await until(work, async () => {
     await unlockNode(work, node, host, key);
     const now = await readNode(manager, node.ID);

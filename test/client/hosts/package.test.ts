@@ -1,7 +1,12 @@
 import assert from "node:assert/strict";
+import { spawnSync } from "node:child_process";
+import fs from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { Readable } from "node:stream";
 import type { Host } from "../../../client/hosts/host.ts";
 import { installPackage } from "../../../client/hosts/package.ts";
+import type { HostWork } from "../../../client/hosts/until.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import { SimClock } from "../../fakes/sim-clock.ts";
 
@@ -54,5 +59,44 @@ describe("installing a .deb", () => {
   it("does not wait after another error", async () => {
     const result = "dpkg: error: cannot access archive";
     assert.deepEqual(await install(Infinity, result), { result, steps: [], copies: 1 });
+  });
+});
+
+describe("going back to a release without WireGuard", () => {
+  /** Runs the real script in a temporary directory. Returns what the script and the package's program print as errors. */
+  async function installTarball(version: string, mustEncrypt: boolean): Promise<string> {
+    using dir = fs.mkdtempDisposableSync(join(tmpdir(), "skep-package-"));
+    const program = `#!/bin/sh\nif [ "$1" = install ]; then echo installed; else echo ${version}; fi\n`;
+    fs.mkdirSync(join(dir.path, "bin"));
+    fs.writeFileSync(join(dir.path, "bin/swarm"), program, { mode: 0o755 });
+    const input = spawnSync("tar", ["-cz", "-C", dir.path, "./bin"]).stdout;
+    let printed = "";
+    const run: Host["run"] = async (script) => {
+      const local = script.replaceAll(/\/(usr\/local\/lib|run)\//g, `${dir.path}/`);
+      printed = spawnSync("sh", ["-ec", local], { input, encoding: "utf8" }).stderr;
+      return "";
+    };
+    const work = { clock: new SimClock() } as unknown as HostWork;
+    const pack = { kind: "tar", open: () => Readable.from([]) } as const;
+    await installPackage(work, { run } as Host, pack, "tar", { mustEncrypt });
+    return printed;
+  }
+
+  it("is refused until the swarm's encryption is off", async () => {
+    assert.match(
+      await installTarball("0.6.0+ec561d13", true),
+      /^Skep 0\.6\.0\S* would send .* plain text.*: swarm update --overlay-encryption off\n$/,
+    );
+    assert.equal(await installTarball("0.6.0", false), "installed\n");
+    for (const version of ["0.7.1", "0.10.0", "1.0.0"])
+      assert.equal(await installTarball(version, true), "installed\n");
+  });
+
+  it("gets a warning from the .deb that is replaced", () => {
+    const script = join(import.meta.dirname, "../../../tools/package/debian/prerm");
+    const warningOf = (version: string): string =>
+      spawnSync("sh", [script, "upgrade", version], { encoding: "utf8" }).stderr;
+    assert.match(warningOf("0.6.0"), /^WARNING: Skep 0\.6\.0 .* plain text/);
+    assert.equal(warningOf("0.7.1"), "");
   });
 });
