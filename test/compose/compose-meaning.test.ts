@@ -92,6 +92,15 @@ describe("Compose's meaning of values", () => {
     );
   });
 
+  it("takes the last mode of a port, whether its number is quoted or not", () => {
+    const quoted = 'ports: [{ target: 80, published: "8080", mode: host }]';
+    const { spec } = web([quoted, "ports: [{ target: 80, published: 8080 }]", quoted]);
+    assert.deepEqual(
+      spec.EndpointSpec!.Ports!.map(({ PublishMode }) => PublishMode),
+      ["host"],
+    );
+  });
+
   it("counts a port or a mount once, however it is spelled", () => {
     const { spec, container } = web([
       'ports: ["80-81:80-81", "0.0.0.0:80:80"], volumes: ["/a:/x", "/b:/x/"]',
