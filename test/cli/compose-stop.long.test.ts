@@ -225,6 +225,19 @@ describe("swarm compose stop, start, restart and kill", function () {
     assert.equal((await readService(rig.admin, "shop_migrate")).Intent, undefined);
   });
 
+  it("goes on with a stop after an edit of the kept files, which starts nothing", async () => {
+    rig.cluster.fate = (task) => (keyOf(task) === "web" ? { stopMs: 3_000 } : undefined);
+    await deploy(PROJECT);
+    const name = "shop";
+    const { Files, Revision } = await send(rig.admin, "GET /skep/v1/stacks/:name/files", { name });
+    await send(rig.admin, "POST /skep/v1/intents", { body: { Action: "stop", Stack: name } });
+    const edited = Files.map((one) => ({ ...one, Data: btoa(`# a comment\n${atob(one.Data)}`) }));
+    const body = { Files: edited, ComposeFiles: Files.map(({ Path }) => Path), Base: Revision };
+    await send(rig.admin, "POST /skep/v1/stacks/:name", { name, body });
+    await untilDone();
+    assert.equal(running(), "");
+  });
+
   it("lets a later stop replace a start that is not finished", async () => {
     await failMigration();
     await rig.compose("stop web");

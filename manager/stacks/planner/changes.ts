@@ -105,7 +105,8 @@ export function changesOf(
       ...versionRemovals(snapshot, prepared.stack, versions, restorable),
     ],
     Services: [...writes, ...removed.map(({ ID }): ServiceWrite => ({ Action: "remove", ID }))],
-    LeftIDs: services.filter(isLeft).flatMap(({ service }) => service?.ID ?? []),
+    // An edit neither stops nor starts a service, so it must not end a stop or a start that is under way.
+    LeftIDs: edit?.base ? [] : services.filter(isLeft).flatMap(({ service }) => service?.ID ?? []),
     Record: {
       ...recordOf(prepared, local?.Folder, consent),
       Files: IsRelease ? Files : kept,
