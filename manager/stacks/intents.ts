@@ -37,18 +37,25 @@ const SPECS_BYTES_MAX = 32 << 10;
 type Progress = Partial<Pick<ServiceIntent, "phase" | "error" | "warning">>;
 
 function stopProgress(view: StoreView, service: WithIntent, nowMs: number): Progress {
-  const { id, spec, intent } = service;
+  const { id, spec, intent, preStart } = service;
   const isOver = (task: Task): boolean =>
     state.hasEnded(task) ||
     (!state.isWanted(task) && (!state.isOnNode(task) || state.isLost(view.node.get(task.nodeId))));
-  if ([...view.task.by("service", id)].every(isOver))
+  // An init step that has begun is not stopped, and still needs the dependencies. A removal ends it with the service.
+  const job = intent.action === "stop" ? view.service.get(preStart?.jobId ?? "") : undefined;
+  const isStepOver = (task: Task): boolean =>
+    !state.isOnNode(task) || state.isLost(view.node.get(task.nodeId));
+  const step = job && ![...view.task.by("service", job.id)].every(isStepOver) ? nameOf(job) : "";
+  if (step === "" && [...view.task.by("service", id)].every(isOver))
     return { phase: "done", warning: lostTaskWarnings(view, service).join(". ") };
   const graceNs = (intent.stopTimeoutNs ?? workloadOf(spec?.task)?.stopGracePeriodNs)?.value;
   const graceMs = graceNs === undefined ? DEFAULTS.stopGraceMs : graceNs / NS_PER_MS;
   // The containers of a task stop one after the other.
   const limitMs = graceMs * Math.max(1, containersOf(spec?.task).length) + STOP_MARGIN_MS;
   const name = nameOf(service);
-  const error = `${name} has not stopped yet. Next: swarm service ps ${name}`;
+  const error = step
+    ? `an init step of ${name} still runs, which "swarm service rm ${step}" cancels. Next: swarm service logs ${step}`
+    : `${name} has not stopped yet. Next: swarm service ps ${name}`;
   return nowMs - intent.beganAtMs > limitMs ? { error } : {};
 }
 

@@ -238,6 +238,18 @@ describe("swarm compose stop, start, restart and kill", function () {
     assert.equal(running(), "");
   });
 
+  it("stops a database only after a running init step of its dependent has ended", async () => {
+    const ends = { state: TaskState.COMPLETE, afterMs: 2_000 };
+    rig.cluster.fate = (task) => (keyOf(task) === "step" ? { ends } : undefined);
+    rig.project(
+      "  db: { image: db, restart: always }\n  web: { image: web, depends_on: [db], pre_start: [{ image: step }] }",
+    );
+    await rig.deploy();
+    await eventually("the step runs", () => tasks("step").some(keepsRunning), 15_000);
+    await rig.compose("stop");
+    assert.deepEqual([tasks("step").filter((task) => !hasEnded(task)).length, running()], [0, ""]);
+  });
+
   it("lets a later stop replace a start that is not finished", async () => {
     await failMigration();
     await rig.compose("stop web");
