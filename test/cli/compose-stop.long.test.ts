@@ -250,6 +250,21 @@ describe("swarm compose stop, start, restart and kill", function () {
     assert.deepEqual([tasks("step").filter((task) => !hasEnded(task)).length, running()], [0, ""]);
   });
 
+  it("keeps a release failed if up --no-recreate scales its failing service to 0", async () => {
+    const project = (tag: string): string =>
+      `  db: { image: db, restart: always }\n  web: { image: ${tag}, restart: always, deploy: { update_config: { monitor: 300ms, failure_action: pause } } }`;
+    const state = async (): Promise<string | undefined> =>
+      (await send(rig.admin, "GET /skep/v1/stacks"))[0]?.Releases.at(-1)?.State;
+    const ends = { state: TaskState.FAILED, afterMs: 0 };
+    rig.cluster.fate = (task) => (keyOf(task) === "bad" ? { ends } : undefined);
+    await deploy(project("web"));
+    rig.project(project("bad"));
+    await rig.deploy();
+    await eventually("the release has failed", async () => (await state()) === "failed", 15_000);
+    await rig.compose("up -d --no-recreate --scale web=0");
+    assert.equal(await state(), "failed");
+  });
+
   it("lets a later stop replace a start that is not finished", async () => {
     await failMigration();
     await rig.compose("stop web");

@@ -158,6 +158,22 @@ function ownVolumes(before: Stack, { spec, present, services }: Deployment): Sta
   );
 }
 
+/** The record with what the writes of `services` would hide, if they scale some to 0. */
+function withScalesNoted(
+  view: StoreView,
+  stack: Stack,
+  services: readonly Service[],
+  nowMs: number,
+): Stack {
+  const isAtZero = ({ spec }: Service): boolean =>
+    spec?.mode === "replicated" && spec.replicated.replicas === 0;
+  const ending = services
+    .filter(isAtZero)
+    .flatMap(({ id }) => view.service.get(id) ?? [])
+    .filter((stored) => !isAtZero(stored));
+  return ending.length > 0 ? withFailureKept(view, stack, ending, nowMs) : stack;
+}
+
 /** The record after a deployment. */
 export function deployedRecord(
   view: StoreView,
@@ -199,7 +215,7 @@ export function deployedRecord(
     releases:
       isRelease || !before
         ? withRelease(view, stack, { ...deployment, files: filesIn(spec.files) })
-        : stack.releases,
+        : withScalesNoted(view, stack, services, timeMs).releases,
     ...withRemoved(stack, removed, gone),
     ...(spec.previous !== stack.spec?.previous && {
       previousWriter: make("StackWriter", { timeMs, person }),
@@ -264,11 +280,7 @@ export function noteRemoval(tx: Transaction, gone: readonly Service[], nowMs: nu
 
 /** Notes in its stack's record what a write of `service` would hide, if it scales that to 0. */
 export function noteScaleToZero(tx: Transaction, service: Service, nowMs: number): void {
-  const stored = tx.view.service.get(service.id);
   const stack = tx.view.stack.get(labelOf(service.spec, STACK_LABEL));
-  const isAtZero = ({ spec }: Service): boolean =>
-    spec?.mode === "replicated" && spec.replicated.replicas === 0;
-  if (!stored || !stack || isAtZero(stored) || !isAtZero(service)) return;
-  const noted = withFailureKept(tx.view, stack, [stored], nowMs);
-  if (noted !== stack) tx.update("stack", noted);
+  const noted = stack && withScalesNoted(tx.view, stack, [service], nowMs);
+  if (noted && noted !== stack) tx.update("stack", noted);
 }
