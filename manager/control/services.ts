@@ -1,7 +1,8 @@
 import { STACK_LABEL } from "../../contract/api/labels.ts";
+import { failedPrecondition } from "../../lib/errors.ts";
 import { Limit } from "../../lib/limit.ts";
 import { withScheduleNoted } from "../../model/backup-schedule.ts";
-import { labelOf } from "../../model/owner.ts";
+import { labelOf, nameOf } from "../../model/owner.ts";
 import { rolloutsOf } from "../../model/rollout.ts";
 import type { Call } from "../../proto/call.ts";
 import {
@@ -161,10 +162,24 @@ const steerUpdate: Rpc<"steerUpdate"> = async (modules, { ref, action }, call) =
   return { service: current(modules, written) };
 };
 
+/** Once a restore has given up, only the hold keeps a replica off its volumes, and a new service of that name would have none. */
+function mustNotBeHalfRestored(view: StoreView, service: Service): void {
+  const name = nameOf(service);
+  const pinned = service.holds.find(({ isPinned }) => isPinned);
+  // On a node that was removed, no restore can be finished.
+  const copies = [...view.volumeCopy.by("service", name)];
+  if (!pinned || !copies.some(({ nodeId }) => view.node.get(nodeId))) return;
+  throw failedPrecondition(
+    `service ${name} was not removed, because a restore has replaced only a part of its volumes. Next: swarm doctor`,
+    { details: { reason: "half-restored", name: `${name}.${pinned.slot}` } },
+  );
+}
+
 /** Removes the service. The orchestrator then stops and removes its tasks. */
 const removeService: Rpc<"removeService"> = async ({ store, clock }, request, call) => {
   const remove = (tx: Transaction): void => {
     const service = tx.view.service.resolve(request.ref);
+    mustNotBeHalfRestored(tx.view, service);
     writeRemoval(tx, service);
     checkServiceWrites(tx);
     noteRemoval(tx, [service], clock.now());

@@ -4,7 +4,13 @@ import type { IntentRequest } from "../../contract/api/intent-types.ts";
 import { containersOf } from "../../model/containers.ts";
 import { hasEnded, keepsRunning } from "../../model/task-state.ts";
 import { make } from "../../proto/codec.ts";
-import { NodeState, TaskState, type Service, type Task } from "../../proto/generated.ts";
+import {
+  NodeState,
+  TaskState,
+  type Service,
+  type Task,
+  type VolumeCopy,
+} from "../../proto/generated.ts";
 import { openComposeRig, type ComposeRig } from "./compose-rig.ts";
 import { QUICK } from "./release-rig.ts";
 import { send } from "../../client/api.ts";
@@ -263,6 +269,25 @@ describe("swarm compose stop, start, restart and kill", function () {
     await eventually("the release has failed", async () => (await state()) === "failed", 15_000);
     await rig.compose("up -d --no-recreate --scale web=0");
     assert.equal(await state(), "failed");
+  });
+
+  it("refuses service rm while a restore has replaced only a part of its volumes", async () => {
+    await deploy("  db: { image: db }");
+    const { store } = rig.cluster;
+    const copyOn = (nodeId: string): VolumeCopy => {
+      const claims = [make("VolumeClaim", { service: "shop_db", slot: 1 })];
+      return make("VolumeCopy", { id: `${nodeId}/docker/data`, name: "data", nodeId, claims });
+    };
+    const present = copyOn(tasks("db")[0]!.nodeId);
+    await store.update((tx) => {
+      const holds = [make("SlotHold", { slot: 1, isPinned: true })];
+      tx.update("service", { ...tx.view.service.resolve("shop_db"), holds });
+      tx.create("volumeCopy", present);
+      tx.create("volumeCopy", copyOn("removed"));
+    });
+    await rig.swarm("service rm shop_db", { reason: "half-restored", name: "shop_db.1" });
+    await store.update((tx) => tx.remove("volumeCopy", tx.view.volumeCopy.get(present.id)!));
+    await rig.swarm("service rm shop_db");
   });
 
   it("lets a later stop replace a start that is not finished", async () => {
