@@ -4,7 +4,7 @@ import type { ControlApi } from "../../proto/generated.ts";
 import type { ControlModules } from "./context.ts";
 
 const isChange = (name: string): boolean =>
-  /^(?:create|update|deploy|steer|remove)[A-Z]/.test(name);
+  /^(?:create|update|deploy|record|steer|remove)[A-Z]/.test(name);
 
 /** Errors that depend on the state and not only on the request. */
 const STATE_ERRORS = ["not-found", "exists", "out-of-sequence", "failed-precondition"] as const;

@@ -59,6 +59,14 @@ describe("control: a leader that lags in applying commits", () => {
     assert.deepEqual(config, store.view.config.get("c"));
   });
 
+  it("records the stop of a service that other managers already show", async () => {
+    const spec = make("ServiceSpec", { annotations: make("Annotations", { name: "web" }) });
+    await store.update((tx) => tx.create("service", make("Service", { id: "s", spec })));
+    const request = make("RecordIntentRequest", { action: "stop", serviceIds: ["s"] });
+    await leader.recordIntent(request, CALL);
+    assert.equal(store.view.service.get("s")?.intent?.action, "stop");
+  });
+
   it("still rejects invalid requests", async () => {
     await store.update((tx) => tx.create("config", aConfig("c")));
     const request = make("RemoveConfigRequest", { ref: "d" });
