@@ -4,7 +4,13 @@ import type { IntentRequest } from "../../contract/api/intent-types.ts";
 import { containersOf } from "../../model/containers.ts";
 import { hasEnded, keepsRunning } from "../../model/task-state.ts";
 import { make } from "../../proto/codec.ts";
-import { NodeState, TaskState, type Service, type Task } from "../../proto/generated.ts";
+import {
+  NodeState,
+  TaskState,
+  type Service,
+  type Task,
+  type VolumeCopy,
+} from "../../proto/generated.ts";
 import { openComposeRig, type ComposeRig } from "./compose-rig.ts";
 import { QUICK } from "./release-rig.ts";
 import { send } from "../../client/api.ts";
@@ -223,6 +229,65 @@ describe("swarm compose stop, start, restart and kill", function () {
     await send(rig.admin, "POST /skep/v1/intents", { body: { Action: "stop", Stack: "shop" } });
     await rig.deploy();
     assert.equal((await readService(rig.admin, "shop_migrate")).Intent, undefined);
+  });
+
+  it("goes on with a stop after an edit of the kept files, which starts nothing", async () => {
+    rig.cluster.fate = (task) => (keyOf(task) === "web" ? { stopMs: 3_000 } : undefined);
+    await deploy(PROJECT);
+    const name = "shop";
+    const { Files, Revision } = await send(rig.admin, "GET /skep/v1/stacks/:name/files", { name });
+    await send(rig.admin, "POST /skep/v1/intents", { body: { Action: "stop", Stack: name } });
+    const edited = Files.map((one) => ({ ...one, Data: btoa(`# a comment\n${atob(one.Data)}`) }));
+    const body = { Files: edited, ComposeFiles: Files.map(({ Path }) => Path), Base: Revision };
+    await send(rig.admin, "POST /skep/v1/stacks/:name", { name, body });
+    await untilDone();
+    assert.equal(running(), "");
+  });
+
+  it("stops a database only after a running init step of its dependent has ended", async () => {
+    const ends = { state: TaskState.COMPLETE, afterMs: 2_000 };
+    rig.cluster.fate = (task) => (keyOf(task) === "step" ? { ends } : undefined);
+    rig.project(
+      "  db: { image: db, restart: always }\n  web: { image: web, depends_on: [db], pre_start: [{ image: step }] }",
+    );
+    await rig.deploy();
+    await eventually("the step runs", () => tasks("step").some(keepsRunning), 15_000);
+    await rig.compose("stop");
+    assert.deepEqual([tasks("step").filter((task) => !hasEnded(task)).length, running()], [0, ""]);
+  });
+
+  it("keeps a release failed if up --no-recreate scales its failing service to 0", async () => {
+    const project = (tag: string): string =>
+      `  db: { image: db, restart: always }\n  web: { image: ${tag}, restart: always, deploy: { update_config: { monitor: 300ms, failure_action: pause } } }`;
+    const state = async (): Promise<string | undefined> =>
+      (await send(rig.admin, "GET /skep/v1/stacks"))[0]?.Releases.at(-1)?.State;
+    const ends = { state: TaskState.FAILED, afterMs: 0 };
+    rig.cluster.fate = (task) => (keyOf(task) === "bad" ? { ends } : undefined);
+    await deploy(project("web"));
+    rig.project(project("bad"));
+    await rig.deploy();
+    await eventually("the release has failed", async () => (await state()) === "failed", 15_000);
+    await rig.compose("up -d --no-recreate --scale web=0");
+    assert.equal(await state(), "failed");
+  });
+
+  it("refuses service rm while a restore has replaced only a part of its volumes", async () => {
+    await deploy("  db: { image: db }");
+    const { store } = rig.cluster;
+    const copyOn = (nodeId: string): VolumeCopy => {
+      const claims = [make("VolumeClaim", { service: "shop_db", slot: 1 })];
+      return make("VolumeCopy", { id: `${nodeId}/docker/data`, name: "data", nodeId, claims });
+    };
+    const present = copyOn(tasks("db")[0]!.nodeId);
+    await store.update((tx) => {
+      const holds = [make("SlotHold", { slot: 1, isPinned: true })];
+      tx.update("service", { ...tx.view.service.resolve("shop_db"), holds });
+      tx.create("volumeCopy", present);
+      tx.create("volumeCopy", copyOn("removed"));
+    });
+    await rig.swarm("service rm shop_db", { reason: "half-restored", name: "shop_db.1" });
+    await store.update((tx) => tx.remove("volumeCopy", tx.view.volumeCopy.get(present.id)!));
+    await rig.swarm("service rm shop_db");
   });
 
   it("lets a later stop replace a start that is not finished", async () => {
