@@ -293,19 +293,23 @@ export function rollBackStack(name: string): Action {
       const { api, onWarning } = work;
       if (Planned === "") throw failedPrecondition("Nothing was changed, as no change is planned.");
       const { Warnings, Missing } = await send(api, needs, { name, body: { Planned } });
-      [...Warnings, ...Missing.map((why) => `Still missing is ${why}.`)].forEach(onWarning);
+      Warnings.forEach(onWarning);
       work.onStep(ROLLING_BACK);
       let own: number | undefined;
       for await (const stacks of polls(() => send(api, "GET /skep/v1/stacks"), work)) {
         const { Releases = [] } = stacks.find(({ Name }) => Name === name) ?? {};
         own ??= Releases.at(-1)?.Number;
         const { State, Reason } = Releases.find((one) => one.Number === own) ?? {};
-        if (State === "done" || State === "stopped") return;
+        if (State === "done" || State === "stopped") break;
         if (State !== "rolling-out")
           throw failedPrecondition(
             Reason ?? `Stack ${name} was changed or removed before the rollback had ended.`,
           );
       }
+      if (Missing.length > 0)
+        throw failedPrecondition(
+          `Stack ${name} was rolled back without ${Missing.join("; ")}. Deploy the earlier files again to create what is missing.`,
+        );
     },
   };
 }

@@ -112,8 +112,11 @@ describe("the rollback of a stack in the dashboard", () => {
   });
 
   /** Rolls back to make release 3. After one poll, the stack has releases in these states, from 3 on. */
-  async function rollBack(...states: readonly string[]): Promise<void> {
-    const plan = { ID: "p1", Services: [], Removed: ["blog_cache"], Missing: [], Warnings: [] };
+  async function rollBack(
+    states: readonly string[],
+    Missing: readonly string[] = [],
+  ): Promise<void> {
+    const plan = { ID: "p1", Services: [], Removed: ["blog_cache"], Missing, Warnings: [] };
     const listed = (all: readonly string[]): object => [
       { Name: "blog", Releases: all.map((State, at) => ({ Number: 3 + at, State })) },
     ];
@@ -127,10 +130,14 @@ describe("the rollback of a stack in the dashboard", () => {
   }
 
   it("is done only if its own release is", async () => {
-    await rollBack("done", "rolling-out");
-    await rollBack("stopped");
+    await rollBack(["done", "rolling-out"]);
+    await rollBack(["stopped"]);
     for (const states of [["superseded", "done"], ["unknown"], []])
-      await assert.rejects(rollBack(...states), /changed or removed before the rollback had ended/);
+      await assert.rejects(rollBack(states), /changed or removed before the rollback had ended/);
+  });
+
+  it("fails if a service has not come back", async () => {
+    await assert.rejects(rollBack(["done"], ["blog_db: it is gone"]), /without blog_db/);
   });
 });
 
