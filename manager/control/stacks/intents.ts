@@ -4,6 +4,7 @@ import { failedPrecondition, isSwarmError, noSuchObject, SwarmError } from "../.
 import { groupBy } from "../../../lib/group-by.ts";
 import { endsTasks, intentOrder, isPending, type WithIntent } from "../../../model/intent.ts";
 import { labelOf, nameOf } from "../../../model/owner.ts";
+import { withFailureKept } from "../../../model/release-state.ts";
 import { isStoppedOrAtZero } from "../../../model/scale.ts";
 import { precedesStart, withoutStop } from "../../../model/stopped.ts";
 import { hasEnded, hostnameOf, indexOf, isLost, isOnNode } from "../../../model/task-state.ts";
@@ -181,6 +182,16 @@ function withGoals(
   });
 }
 
+/** A release that was done counts as failed only while a service keeps crashing. A stop ends the crashes, so it stores that failure. */
+function noteCrashes(tx: Transaction, stopping: readonly Service[], nowMs: number): void {
+  for (const [name, services] of groupBy(stopping, ({ spec }) => labelOf(spec, STACK_LABEL))) {
+    const stack = tx.view.stack.get(name);
+    if (stack?.releases.at(-1)?.state !== "done") continue;
+    const noted = withFailureKept(tx.view, stack, services, nowMs);
+    if (noted !== stack) tx.update("stack", noted);
+  }
+}
+
 export const recordIntent: Rpc<"recordIntent"> = ({ store, clock }, request, call) =>
   store.update((tx) => {
     const { view } = tx;
@@ -204,6 +215,7 @@ export const recordIntent: Rpc<"recordIntent"> = ({ store, clock }, request, cal
       checkServiceWrites(end);
     }
     if (!isImmediate) for (const service of services) tx.update("service", service);
+    if (action === "stop") noteCrashes(tx, services, clock.now());
     const targets = services.map((one) => ({ kind: "service", id: one.id, name: nameOf(one) }));
     return {
       id: intent.id,

@@ -69,6 +69,9 @@ describe("the state of a stack's releases", function () {
       });
       assert.equal(await states(), expected);
     }
+    await rig.swarm("stop app_web");
+    assert.equal(stored().releases[1]!.state, "failed");
+    await rig.swarm("start app_web");
     await rig.deploy(web(3));
     assert.match(await rig.swarm("stack rollback app"), /returns to release 1,/);
   });
