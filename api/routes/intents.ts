@@ -102,6 +102,8 @@ export const intentRoutes = {
     if (Action === "") throw badRequest("the request needs an Action");
     if ((MustRun && Action !== "start") || (Immediately && (Action !== "remove" || Timeout)))
       throw badRequest("MustRun needs the action start, and Immediately remove without a Timeout");
+    if (Action !== "remove" && body.Stack && request.body.has("Services"))
+      throw badRequest(`a ${Action} takes Services or a Stack, not both`);
     if (Timeout > TIMEOUT_MAX) throw badRequest(`Timeout may be ${TIMEOUT_MAX} seconds at most`);
     if (Action === "start" && request.body.has("Timeout"))
       throw badRequest("a start stops nothing, so it takes no Timeout");

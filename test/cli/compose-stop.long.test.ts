@@ -420,6 +420,10 @@ describe("swarm compose stop, start, restart and kill", function () {
     await ask({ Action: "remove", Services: [], Stack: "shop" }, "operator", "blue");
     assert.equal(rig.cluster.store.view.network.named("shop_default").size, 1);
     assert.equal(tasks("db").length, 1);
+    await assert.rejects(
+      ask({ Action: "stop", Services: ["shop_db"], Stack: "blog" }, "operator", "red"),
+      /not both/,
+    );
     await ask({ Action: "restart", Services: ["shop_db"], Timeout: 1 }, "operator", "red");
     await untilDone();
     assert.equal(tasks("db").length, 2);
