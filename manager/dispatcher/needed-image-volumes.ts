@@ -1,6 +1,7 @@
 /** Which image volumes a task must get. The leader tells the node, which cannot know what a user has left behind on purpose. */
 import { cleanPath } from "../../contract/bind-mount.ts";
 import { imageVolumeAt } from "../../contract/image-volume-at.ts";
+import { containersOf } from "../../model/containers.ts";
 import { lastStarted } from "../../model/data/image-data.ts";
 import {
   imageReplicaOf,
@@ -8,6 +9,7 @@ import {
   mayMountImageVolume,
 } from "../../model/data/image-volumes.ts";
 import { hasWaitPolicy, type DataContext } from "../../model/data/volume-policy.ts";
+import { hasStarted } from "../../model/data/volume-use.ts";
 import { workloadOf } from "../../model/workload.ts";
 import { UpdateStatusState, type Task } from "../../proto/generated.ts";
 
@@ -19,6 +21,16 @@ function namesAtMounts(task: Task): readonly string[] {
       imageVolumeAt(imageReplicaOf(task), name, cleanPath(target)),
     ),
   );
+}
+
+/** Whether a node has refused the task's images for this slot, and no task is known to have run with them. */
+function hasRefusedImages(task: Task, tasks: readonly Task[]): boolean {
+  const imagesOf = ({ spec }: Task): string =>
+    containersOf(spec)
+      .map(({ image }) => image)
+      .join();
+  const alike = tasks.filter((one) => one.id !== task.id && imagesOf(one) === imagesOf(task));
+  return alike.some(({ status }) => status?.neverRan) && !alike.some(hasStarted);
 }
 
 /**
@@ -43,8 +55,10 @@ export function neededImageVolumes(
   // This holds in a rollback too, since the earlier spec may never have run either.
   if (!last) return recorded;
   const state = service.updateStatus?.state;
-  if (state === UpdateStatusState.ROLLBACK_STARTED || state === UpdateStatusState.ROLLBACK_PAUSED)
-    return [];
+  const isRollback =
+    state === UpdateStatusState.ROLLBACK_STARTED || state === UpdateStatusState.ROLLBACK_PAUSED;
+  // `service rollback --to` can also name the revision of an update that was rejected.
+  if (isRollback && !hasRefusedImages(task, tasks)) return [];
   // The status of a task is ahead of the records.
   return [...new Set([...imageVolumesOf(last), ...recorded])].filter(
     (name) => mayMountImageVolume(last, name) && !namesAtMounts(last).includes(name),

@@ -649,6 +649,24 @@ describe("a volume that only the image declares", () => {
       assert.deepEqual(needed["plain"], []);
     });
 
+    it("in a rollback to an image that the node has refused, and that has never run", async () => {
+      await start();
+      const { store } = cluster.harness;
+      const [task] = cluster.harness.running("shop_db");
+      const spec = withContainer(store.view.service.resolve("shop_db"), { image: "plain" });
+      const status = make("TaskStatus", { state: TaskState.REJECTED, neverRan: true });
+      const refused = { id: "refused", spec: spec.task, status, desiredState: TaskState.SHUTDOWN };
+      await store.update((tx) => tx.create("task", make("Task", { ...task, ...refused })));
+      await cluster.harness.change("shop_db", (service) => ({
+        ...service,
+        spec,
+        specVersion: service.meta?.version ?? null,
+        updateStatus: make("UpdateStatus", { state: UpdateStatusState.ROLLBACK_STARTED }),
+      }));
+      await pass();
+      assert.deepEqual(needed["plain"], [VOLUME]);
+    });
+
     it("unless it stood for a mount that a user has removed", async () => {
       const name = imageVolumeAt("shop_db.1", "", "/data");
       cluster.harness.agents.imageVolumes = ({ serviceId }) =>
