@@ -1,7 +1,11 @@
 /** What an upgrade has to do and to say because nodes of 0.6.0 have no WireGuard. */
 import type { Node } from "../../contract/api/types.ts";
 import { installAdvice } from "../../contract/host-advice.ts";
-import { ENCRYPTION_OFF_COMMAND, wireguardPort } from "../../contract/overlay-encryption.ts";
+import {
+  ENCRYPTION_OFF_COMMAND,
+  isEncrypted,
+  wireguardPort,
+} from "../../contract/overlay-encryption.ts";
 import { nodeVersion } from "../../contract/views/node-versions.ts";
 import { nodeName } from "../../contract/views/swarm.ts";
 import { isSwarmError } from "../../lib/errors.ts";
@@ -21,10 +25,7 @@ export interface UpgradedHost {
 
 async function encryptedOverlays(manager: Api): Promise<readonly string[]> {
   return (await send(manager, "GET /networks"))
-    .filter(
-      ({ Driver, Options }) =>
-        Driver === "overlay" && (Options?.["encrypted"] ?? "false") !== "false",
-    )
+    .filter(({ Driver, Options }) => Driver === "overlay" && isEncrypted(Options ?? {}))
     .map(({ Name }) => Name);
 }
 

@@ -1,5 +1,5 @@
 import { waitsForUser } from "../../contract/views/rollout.ts";
-import { isUpdating } from "../../contract/views/lifecycle.ts";
+import { hasEnded, isUpdating } from "../../contract/views/lifecycle.ts";
 import { dependencyText, stackOf } from "../../contract/views/stacks.ts";
 import {
   hasFailed,
@@ -38,7 +38,6 @@ import {
 } from "./failures.ts";
 import { neededBy } from "../../contract/views/dependencies.ts";
 import { completedOf, entranceOf } from "../../contract/views/completion.ts";
-import { hasEnded } from "../../contract/views/lifecycle.ts";
 import { isStopped, wantsNoTasks } from "../../contract/views/stopped.ts";
 
 /** A service that exits with 0 after a longer time was probably a server. */

@@ -22,7 +22,7 @@ export interface AgentModules extends Omit<SessionModules, "onMessage" | "onSpre
   readonly managers: ManagerList;
   /** Opens a connection to the manager at `addr` with the node's current credentials. */
   readonly connect: (addr: string) => AgentConnection;
-  /** Called for every session message: managers, the node's object, keys, trusted roots. */
+  /** Called for every session message: managers, the node's object, trusted roots. */
   readonly onSession: (message: SessionMessage) => void;
   /** Called when a session has ended. @default none */
   readonly onSessionEnd?: (error: unknown) => void;

@@ -6,9 +6,8 @@ import { readlinkSync } from "node:fs";
 import { readlink, rename, rm, symlink } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { syncPath } from "../../lib/durable-file.ts";
-import { onErrno } from "../../lib/errno.ts";
+import { onErrno, tryOr } from "../../lib/errno.ts";
 import { Limit } from "../../lib/limit.ts";
-import { tryOr } from "../../lib/errno.ts";
 import type { StoredVolume } from "./node-data.ts";
 import { hasEntries, swapData, type SwapModules } from "./volume-swap.ts";
 

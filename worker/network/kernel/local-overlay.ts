@@ -1,5 +1,5 @@
 import { isIP, isIPv4, isIPv6 } from "node:net";
-import { DEFAULTS } from "../../../contract/defaults.ts";
+import { plainPort, wireguardPort } from "../../../contract/overlay-encryption.ts";
 import { encryptionOf, wireguardKey } from "../../../model/overlay.ts";
 import { OverlayEncryption, type OverlayNode } from "../../../proto/generated.ts";
 import type { Overlay } from "../overlays.ts";
@@ -52,12 +52,6 @@ const TRANSPORTS: Readonly<Record<OverlayEncryption, readonly Transport[]>> = {
   [OverlayEncryption.REQUIRED]: ["tunnel"],
 };
 
-/** The UDP ports between the nodes, in a swarm with this data path port; 0 stands for the default. */
-export function portsOf(dataPathPort: number): LocalOverlay["ports"] {
-  const plain = dataPathPort || DEFAULTS.dataPathPort;
-  return { plain, tunnel: plain + 1 };
-}
-
 /** Null if this node has no address on the overlay, which is then not in use here. */
 export function localOverlay(
   map: Overlay,
@@ -104,7 +98,7 @@ export function localOverlay(
     ipv6: hostOf(self.ipv6),
     underlay: self.underlay,
     transports,
-    ports: portsOf(vxlanPort),
+    ports: { plain: plainPort(vxlanPort), tunnel: wireguardPort(vxlanPort) },
     peers,
     peersMtu,
   };
