@@ -23,14 +23,13 @@ function namesAtMounts(task: Task): readonly string[] {
   );
 }
 
-/** Whether a node has refused the task's images for this slot, and no task is known to have run with them. */
-function hasRefusedImages(task: Task, tasks: readonly Task[]): boolean {
+/** Whether the slot's history has a task that has run with the same images. */
+function haveImagesRun(task: Task, tasks: readonly Task[]): boolean {
   const imagesOf = ({ spec }: Task): string =>
     containersOf(spec)
       .map(({ image }) => image)
       .join();
-  const alike = tasks.filter((one) => one.id !== task.id && imagesOf(one) === imagesOf(task));
-  return alike.some(({ status }) => status?.neverRan) && !alike.some(hasStarted);
+  return tasks.some((one) => hasStarted(one) && imagesOf(one) === imagesOf(task));
 }
 
 /**
@@ -58,7 +57,7 @@ export function neededImageVolumes(
   const isRollback =
     state === UpdateStatusState.ROLLBACK_STARTED || state === UpdateStatusState.ROLLBACK_PAUSED;
   // `service rollback --to` can also name the revision of an update that was rejected.
-  if (isRollback && !hasRefusedImages(task, tasks)) return [];
+  if (isRollback && haveImagesRun(task, tasks)) return [];
   // The status of a task is ahead of the records.
   return [...new Set([...imageVolumesOf(last), ...recorded])].filter(
     (name) => mayMountImageVolume(last, name) && !namesAtMounts(last).includes(name),

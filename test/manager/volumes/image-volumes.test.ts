@@ -637,35 +637,30 @@ describe("a volume that only the image declares", () => {
       assert.deepEqual(await update("plain"), []);
     });
 
-    it("unless the update is a rollback", async () => {
-      await start();
-      await cluster.harness.change("shop_db", (service) => ({
-        ...service,
-        spec: withContainer(service, { image: "plain" }),
-        specVersion: service.meta?.version ?? null,
-        updateStatus: make("UpdateStatus", { state: UpdateStatusState.ROLLBACK_STARTED }),
-      }));
-      await pass();
-      assert.deepEqual(needed["plain"], []);
-    });
-
-    it("in a rollback to an image that the node has refused, and that has never run", async () => {
-      await start();
-      const { store } = cluster.harness;
-      const [task] = cluster.harness.running("shop_db");
-      const spec = withContainer(store.view.service.resolve("shop_db"), { image: "plain" });
-      const status = make("TaskStatus", { state: TaskState.REJECTED, neverRan: true });
-      const refused = { id: "refused", spec: spec.task, status, desiredState: TaskState.SHUTDOWN };
-      await store.update((tx) => tx.create("task", make("Task", { ...task, ...refused })));
-      await cluster.harness.change("shop_db", (service) => ({
-        ...service,
-        spec,
-        specVersion: service.meta?.version ?? null,
-        updateStatus: make("UpdateStatus", { state: UpdateStatusState.ROLLBACK_STARTED }),
-      }));
-      await pass();
-      assert.deepEqual(needed["plain"], [VOLUME]);
-    });
+    for (const [title, state, expected] of [
+      ["unless the update is a rollback to an image that has run", TaskState.COMPLETE, []],
+      ["in a rollback to an image that the node has refused", TaskState.REJECTED, [VOLUME]],
+      ["in a rollback to an image that the history does not show", undefined, [VOLUME]],
+    ] as const)
+      it(title, async () => {
+        await start();
+        const { store } = cluster.harness;
+        const [task] = cluster.harness.running("shop_db");
+        const spec = withContainer(store.view.service.resolve("shop_db"), { image: "plain" });
+        if (state) {
+          const status = make("TaskStatus", { state, neverRan: state === TaskState.REJECTED });
+          const old = { id: "old", spec: spec.task, status, desiredState: TaskState.SHUTDOWN };
+          await store.update((tx) => tx.create("task", make("Task", { ...task, ...old })));
+        }
+        await cluster.harness.change("shop_db", (service) => ({
+          ...service,
+          spec,
+          specVersion: service.meta?.version ?? null,
+          updateStatus: make("UpdateStatus", { state: UpdateStatusState.ROLLBACK_STARTED }),
+        }));
+        await pass();
+        assert.deepEqual(needed["plain"], expected);
+      });
 
     it("unless it stood for a mount that a user has removed", async () => {
       const name = imageVolumeAt("shop_db.1", "", "/data");
