@@ -387,3 +387,40 @@ describe("a swarm that switches to the tunnel", () => {
     await keepsConnection();
   });
 });
+
+describe("the tunnel of a node with 1,000 peers", () => {
+  const swarm = new Swarm();
+  const overlay = new WrittenOverlay(0, { subnets: ["10.0.0.0/16"], encryption: REQUIRED });
+  /** Only the two hosts exist. The other peers are at their loopback addresses, and never answer. */
+  const addPeer = (number: number): void => {
+    const end = `${1 + (number >> 7)}.${1 + (number & 127)}`;
+    const fields = { address: `10.0.${end}/16`, wireguardKey: anyKey() };
+    overlay.node(100 + number, `127.0.${end}`, fields);
+  };
+
+  before(async function () {
+    await needOverlays(this);
+    swarm.fixture = await NetworkFixture.open(2);
+    await swarm.add(overlay, [0, 1]);
+    for (let number = 1; number < 1_000; number++) addPeer(number);
+    await swarm.fixture.tell(overlay);
+    await swarm.start(overlay);
+    await swarm.answers(overlay, 0, 1);
+  });
+
+  after(() => swarm.fixture?.close());
+
+  it("gets one more, and loses no packet meanwhile", async () => {
+    const { fixture } = swarm;
+    const peers = async (): Promise<Set<string>> =>
+      new Set((await swarm.wg(0, "show", "skep-wg", "allowed-ips")).trim().split("\n"));
+    const before = await peers();
+    const ping = ["busybox", "ping", "-q", "-c", "500", "-i", "0.01", overlay.address(21)];
+    const pinged = fixture.run(fixture.namespaceOf(swarm.name(overlay, 0)), ...ping);
+    addPeer(1_000);
+    await fixture.tell(overlay);
+    assert.match(await pinged, /500 packets received/);
+    const after = await peers();
+    assert.deepEqual([before.size, after.size, after.difference(before).size], [1_000, 1_001, 1]);
+  });
+});
