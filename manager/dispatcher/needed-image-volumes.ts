@@ -1,6 +1,4 @@
 /** Which image volumes a task must get. The leader tells the node, which cannot know what a user has left behind on purpose. */
-import { cleanPath } from "../../contract/bind-mount.ts";
-import { imageVolumeAt } from "../../contract/image-volume-at.ts";
 import { containersOf } from "../../model/containers.ts";
 import { lastStarted } from "../../model/data/image-data.ts";
 import {
@@ -10,18 +8,7 @@ import {
 } from "../../model/data/image-volumes.ts";
 import { hasWaitPolicy, type DataContext } from "../../model/data/volume-policy.ts";
 import { hasStarted } from "../../model/data/volume-use.ts";
-import { workloadOf } from "../../model/workload.ts";
 import { UpdateStatusState, type Task } from "../../proto/generated.ts";
-
-/** The names that image volumes have at the targets of the task's own mounts. */
-function namesAtMounts(task: Task): readonly string[] {
-  const main = { name: "", container: workloadOf(task.spec) };
-  return [main, ...(task.spec?.sidecars ?? [])].flatMap(({ name, container }) =>
-    (container?.mounts ?? []).map(({ target }) =>
-      imageVolumeAt(imageReplicaOf(task), name, cleanPath(target)),
-    ),
-  );
-}
 
 /** Whether the slot's history has a task that has run with the same images. */
 function haveImagesRun(task: Task, tasks: readonly Task[]): boolean {
@@ -36,7 +23,8 @@ function haveImagesRun(task: Task, tasks: readonly Task[]): boolean {
  * The volumes that the task's replica has had from its images. Only the node sees what the next image declares, so it refuses a
  * task that would start without their files. Empty ones are included, because the predecessor may fill them when it stops.
  *
- * A user has said that the replica may go on without a volume by opting out, by a rollback, or by removing its mount from the spec.
+ * A user has said that the replica may go on without a volume by opting out, or by a rollback. Removing a mount without a source
+ * does not say so, because that also happens when a deployment replaces a spec that was changed by hand.
  * Once a task has run without it, it is no longer needed. If no task of the slot has run, every volume on the node counts.
  * @param tasks those of the slot
  */
@@ -59,7 +47,7 @@ export function neededImageVolumes(
   // `service rollback --to` can also name the revision of an update that was rejected.
   if (isRollback && haveImagesRun(task, tasks)) return [];
   // The status of a task is ahead of the records.
-  return [...new Set([...imageVolumesOf(last), ...recorded])].filter(
-    (name) => mayMountImageVolume(last, name) && !namesAtMounts(last).includes(name),
+  return [...new Set([...imageVolumesOf(last), ...recorded])].filter((name) =>
+    mayMountImageVolume(last, name),
   );
 }

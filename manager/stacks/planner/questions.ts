@@ -2,6 +2,7 @@
 import type { NodeVolume } from "../../../contract/api/data-types.ts";
 import type { ServiceSpec } from "../../../contract/api/service-types.ts";
 import { keepsRunning } from "../../../contract/database.ts";
+import { replicaInName } from "../../../contract/image-volume.ts";
 import type { SecondServer } from "../../../contract/second-server.ts";
 import { groupBy } from "../../../lib/group-by.ts";
 import { shellWord } from "../../../lib/words.ts";
@@ -235,9 +236,15 @@ function adviceFor(question: Question): string {
   if (isWithin || (kept && to.isBind))
     return `If you have moved the data there, add ${flag("keep")}. ${leave}`;
   if (kept) return `To go on with the data, add ${flag("keep")}. ${leave}`;
-  const canCopy = ![from, to].some(({ isBind, subpath }) => isBind || subpath) && to.source !== "";
+  // A mount without a source has a volume for each slot, and an image's volume tells its slot.
+  const slot = replicaInName(from.source).split(".").at(-1);
+  const into = slot ? to.source.replaceAll("{{.Task.Slot}}", slot) : to.source;
+  const canCopy =
+    ![from, to].some(({ isBind, subpath }) => isBind || subpath) &&
+    into !== "" &&
+    !(from.source + into).includes("{{");
   const copy = canCopy
-    ? `, or first copy it (swarm backup volume save --stop ${shellWord(from.source)} data.tar, then swarm backup volume restore ${shellWord(to.source)} data.tar)`
+    ? `, or first copy it (swarm backup volume save --stop ${shellWord(from.source)} data.tar, then swarm backup volume restore ${shellWord(into)} data.tar, in a swarm of several nodes with --node)`
     : "";
   return `That data cannot be kept in this place: undo that edit${copy}. To go on without that storage, add ${flag("leave")}.`;
 }

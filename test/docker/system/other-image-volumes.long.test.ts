@@ -28,10 +28,13 @@ describe("an update to an image that declares another volume", function () {
     return out.trim();
   }
 
-  async function assertRefused(line: string): Promise<void> {
+  async function assertRefused(
+    line: string,
+    advice = "--mount-add type=volume,target=/db/data",
+  ): Promise<void> {
     const { code, out, err } = await attempt(line);
     assert.notEqual(code, 0, `${line}\n${out}${err}`);
-    assertMentions(out + err, REFUSAL, "--mount-add type=volume,target=/db/data");
+    assertMentions(out + err, REFUSAL, advice);
   }
 
   const containers = async (): Promise<readonly string[]> =>
@@ -49,10 +52,10 @@ describe("an update to an image that declares another volume", function () {
   }
 
   /** Writes the project's file, and returns the command that deploys it. */
-  function up(tag: number): string {
+  function up(tag: number, volumes = ""): string {
     const file = join(engine().dir, "shop/compose.yaml");
     const text = `services:
-  db: { image: "db:${tag}", command: sleep 900, stop_grace_period: 0s, networks: [bridge], restart: always,
+  db: { image: "db:${tag}", command: sleep 900, stop_grace_period: 0s, networks: [bridge], restart: always, volumes: [${volumes}],
     deploy: { update_config: { monitor: 1ms } } }
 networks: { bridge: { external: true } }
 `;
@@ -84,6 +87,7 @@ networks: { bridge: { external: true } }
     await swarm("service update kept --mount-add type=volume,target=/db/data");
     assert.notDeepEqual(await containers(), before);
     assert.equal(await rowsOf("kept"), "row");
+    await assertRefused("service update kept --mount-rm /db/data");
   });
 
   it("starts empty with the label, which can be removed again", async () => {
@@ -108,7 +112,7 @@ networks: { bridge: { external: true } }
   it("fails in a project, also after it was taken down", async () => {
     await swarm(up(17));
     await write("shop_db");
-    await assertRefused(up(18));
+    await assertRefused(up(18), "add /db/data to the service's volumes");
     assert.equal(await rowsOf("shop_db"), "row");
     await swarm("stack rm shop");
     // A new service has no update that could pause, so the command would go on waiting.
@@ -118,6 +122,17 @@ networks: { bridge: { external: true } }
       return tasks.includes(REFUSAL) || undefined;
     });
     await swarm(up(17));
+    assert.equal(await rowsOf("shop_db"), "row");
+  });
+
+  it("goes on in a project with the commands that the deployment prints", async () => {
+    const { err } = await attempt(up(18, "/db/data"));
+    const [, save, restore, leave] =
+      /swarm (backup volume save .*?) data\.tar, then swarm (backup volume restore .*?) data\.tar.* add (--data \S+=leave)/s.exec(
+        err,
+      ) ?? assert.fail(err);
+    for (const copy of [save, restore]) await swarm(`${copy} ${join(engine().dir, "data.tar")}`);
+    await swarm(`${up(18, "/db/data")} ${leave}`);
     assert.equal(await rowsOf("shop_db"), "row");
   });
 });

@@ -662,7 +662,7 @@ describe("a volume that only the image declares", () => {
         assert.deepEqual(needed["plain"], expected);
       });
 
-    it("unless it stood for a mount that a user has removed", async () => {
+    it("also if it stood for a mount without a source, which the update removes", async () => {
       const name = imageVolumeAt("shop_db.1", "", "/data");
       cluster.harness.agents.imageVolumes = ({ serviceId }) =>
         serviceId === "shop_db" ? [name] : [];
@@ -671,7 +671,7 @@ describe("a volume that only the image declares", () => {
       await start({ ...service, spec: withContainer(service, { image: "db:1", mounts }) });
       await cluster.harness.respec("shop_db", () => withContainer(service, { image: "plain" }));
       await pass();
-      assert.deepEqual(needed["plain"], []);
+      assert.deepEqual(needed["plain"], [name]);
     });
   });
 

@@ -1,6 +1,7 @@
 /** Refuses a container whose image declares other volumes than those in which its replica has files. */
 import { realpath } from "node:fs/promises";
 import { join } from "node:path";
+import { STACK_LABEL } from "../../../contract/api/labels.ts";
 import { OPT_OUT } from "../../../contract/lost-data.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
 import { shellWord } from "../../../lib/words.ts";
@@ -41,23 +42,33 @@ export async function mustGetFiles(
   { targets, sources, added }: ContainerMounts,
 ): Promise<void> {
   const update = `swarm service update ${shellWord(serviceAnnotations?.name ?? "")}`;
-  const refusal = (cause: string, mount: string): Error =>
-    failedPrecondition(
-      `${cause}. To go on with them at that path: ${update} --mount-add ${shellWord(mount)}. ` +
-        `To start without them, update with the label ${OPT_OUT}, and then remove that label`,
+  // The next deployment of a stack would undo a mount that is not in its files.
+  const isInStack = Boolean(serviceAnnotations?.labels[STACK_LABEL]);
+  const refusal = (cause: string, name: string, path: string, mount: string): Error => {
+    const keep = isInStack
+      ? `add ${path} to the service's volumes in its Compose file, and deploy it again`
+      : `${update} --mount-add ${shellWord(mount)}`;
+    return failedPrecondition(
+      `${cause}. To go on with them at that path: ${keep}. ` +
+        `To start without them, update with the label ${OPT_OUT}. Then remove the label, and the volume: swarm volume rm --force ${name}`,
       { details: NEVER_RAN },
     );
+  };
   for (const volume of volumes) {
     const { name, target, path } = volume;
     if (!targets.includes(target) && !sources.includes(name) && !(await isKnownEmpty(path)))
       throw refusal(
         `the image declares no volume at ${target}, where the replica has files in ${name}`,
+        name,
+        target,
         `type=volume,target=${target}`,
       );
     for (const inner of added)
       if (await hasFilesBelow(volume, inner))
         throw refusal(
           `the image declares a new volume at ${inner}, which would hide the replica's files there in ${name}`,
+          name,
+          inner,
           `type=volume,source=${name},volume-subpath=${inner.slice(target.length + 1)},target=${inner}`,
         );
   }
