@@ -4,7 +4,7 @@ import { once } from "node:events";
 import { readFile, writeFile } from "node:fs/promises";
 import type { IncomingMessage } from "node:http";
 import { connect } from "node:http2";
-import { Agent, get } from "node:https";
+import { Agent, request as send } from "node:https";
 import { join } from "node:path";
 import { createSecureContext, type SecureContext } from "node:tls";
 import { caddyConfig } from "../manager/sites/caddy/config.ts";
@@ -13,6 +13,7 @@ import type { Host } from "../manager/sites/site-lookup.ts";
 import { CERTIFICATES_DIR } from "../model/sites.ts";
 import { make } from "../proto/codec.ts";
 import { reservePort } from "../test/fakes/reserve-port.ts";
+import { serveTaskNames } from "../test/fakes/task-names.ts";
 import { end, start } from "./child.ts";
 import { cpuSeconds } from "./cpu-time.ts";
 import { closedLoop, type LoadResult } from "./load.ts";
@@ -24,7 +25,7 @@ const CADDY = process.env["SKEP_CADDY"] ?? "caddy";
 const NAME = "shop.example.com";
 const LOOPBACK = "127.0.0.1";
 const LOAD = { inFlight: 16, ms: 3_000 } as const;
-const CASES = ["open", "open-h2", "handshake"] as const;
+const CASES = ["open", "open-h2", "post", "handshake"] as const;
 
 interface Client {
   request(): Promise<unknown>;
@@ -54,7 +55,7 @@ async function addCertificate(file: string): Promise<string> {
 
 /** What the leader sends for one site, with other ports and another directory, and without the admin API. */
 async function swarmConfig(directory: string, port: number, servicePort: number): Promise<string> {
-  const service = make("Service", {});
+  const service = make("Service", { id: "web" });
   const routes = [{ name: NAME, path: "", port: servicePort, address: LOOPBACK, service }];
   const host: Host = { name: NAME, routes, certificate: undefined, isOwn: false, digest: "" };
   const text = caddyConfig([host], { thumbprint: "", spec: make("ProxySpec") })
@@ -79,8 +80,9 @@ function plainCaddyfile(certificate: string, port: number, servicePort: number):
   }`;
 }
 
-async function request(agent: Agent, port: number): Promise<true> {
-  const sent = get({ agent, host: LOOPBACK, port, servername: NAME, headers: { Host: NAME } });
+async function request(agent: Agent, port: number, body?: string): Promise<true> {
+  const to = { agent, host: LOOPBACK, port, servername: NAME, headers: { Host: NAME } };
+  const sent = send({ ...to, method: body ? "POST" : "GET" }).end(body);
   const [reply] = (await once(sent, "response")) as [IncomingMessage];
   assert.equal((await reply.toArray()).join(""), "ok");
   return true;
@@ -134,6 +136,7 @@ export async function httpsSuite(
   const agentOf = (keepAlive: boolean): Agent =>
     new Agent({ keepAlive, secureContext, maxCachedSessions: 0 });
   const servicePort = await reservePort();
+  const names = await serveTaskNames(() => [LOOPBACK]);
   const service = caddy("respond", "--listen", `${LOOPBACK}:${servicePort}`, "ok");
 
   async function startProxy(file: string, port: number, config: string): Promise<Proxy> {
@@ -147,8 +150,9 @@ export async function httpsSuite(
 
   function clientOf(name: (typeof CASES)[number], port: number): Client {
     if (name === "open-h2") return http2Client(secureContext, port);
-    const agent = agentOf(name === "open");
-    return { request: () => request(agent, port), close: () => agent.destroy() };
+    const agent = agentOf(name !== "handshake");
+    const body = name === "post" ? "row" : undefined;
+    return { request: () => request(agent, port, body), close: () => agent.destroy() };
   }
 
   async function measure({ child, port }: Proxy, name: (typeof CASES)[number]): Promise<Sample> {
@@ -173,7 +177,7 @@ export async function httpsSuite(
   try {
     const ourPort = await reservePort();
     const ourConfig = await swarmConfig(directory, ourPort, servicePort);
-    const swarm = await startProxy("swarm.json", ourPort, ourConfig);
+    const swarm = await startProxy("swarm.json", ourPort, names.leadHere(ourConfig));
     const plainPort = await reservePort();
     const plainConfig = plainCaddyfile(certificate, plainPort, servicePort);
     const plain = await startProxy("Caddyfile", plainPort, plainConfig);
@@ -192,5 +196,6 @@ export async function httpsSuite(
     return results;
   } finally {
     await Promise.all(children.map((child) => end(child, "SIGKILL")));
+    await names.close();
   }
 }

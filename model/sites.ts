@@ -16,7 +16,7 @@ import { allOf } from "./workload.ts";
 /** In the proxy's tasks: a file for each name, with its chain and key. */
 export const CERTIFICATES_DIR = "/run/skep-certificates";
 
-/** With affinity: for how long a proxy may still send requests to a task that its node has taken out of the rotation. */
+/** For how long a proxy may still send requests to a task that its node has taken out of the rotation. */
 export const PROXY_LAG_MS = 1_000;
 
 /** The logger under which Caddy writes requests. */

@@ -1,6 +1,5 @@
 /**
  * Which sites show a page instead of calling their service. That must not reload Caddy, so each proxy has a file for such a site.
- * A request for an open site costs one look for a file.
  */
 import { createHash } from "node:crypto";
 import { isStoppedOrAtZero } from "../../model/scale.ts";
@@ -8,7 +7,7 @@ import type { Site } from "../../proto/generated.ts";
 import type { Host, Route } from "./site-lookup.ts";
 
 /** A name with its path is too long for a file. */
-function keyOf({ name, path }: Site): string {
+export function keyOf({ name, path }: Site): string {
   return createHash("sha256").update(`${name}${path}`).digest("hex").slice(0, 32);
 }
 
@@ -17,7 +16,7 @@ export const closedFileOf = (site: Site): string => `closed@${keyOf(site)}`;
 /** Beside the other file, it chooses the page. */
 export const maintenanceFileOf = (site: Site): string => `maintenance@${keyOf(site)}`;
 
-function isClosed({ maintenance, giver, service }: Route): boolean {
+export function isClosed({ maintenance, giver, service }: Route): boolean {
   return Boolean(maintenance) || (!giver && isStoppedOrAtZero(service));
 }
 

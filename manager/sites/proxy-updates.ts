@@ -23,6 +23,7 @@ import { holdFilesOf } from "./held-requests.ts";
 import { hashAhead } from "./passwords.ts";
 import { hostsOf, proxyOf, type Host } from "./site-lookup.ts";
 import { TEMPORARY_FILE, temporaryCertificate } from "./temporary-certificate.ts";
+import { unpooledFilesOf } from "./unpooled-sites.ts";
 
 const AT_ONCE_MAX = 8;
 const COMMAND_LIMIT_MS = 60_000;
@@ -113,7 +114,7 @@ function wantedIn(
   if (!proxy) return undefined;
   const hosts = hostsOf(view, proxy);
   const down = downHostsOf(view, hosts, nowMs);
-  const holds = [...holdFilesOf(view, hosts), ...closedFilesOf(hosts)];
+  const holds = [...holdFilesOf(view, hosts), ...closedFilesOf(hosts), ...unpooledFilesOf(hosts)];
   const digests = Object.fromEntries([
     ...[...hosts, ...down].map(({ name, digest }) => [name, digest] as const),
     ...holds.map((name) => [name, HELD] as const),

@@ -45,6 +45,18 @@ const FAILURES = {
   sampling: SAMPLING,
 } as const;
 
+const UPSTREAM_LOGGER = "http.handlers.reverse_proxy";
+
+/**
+ * Caddy encodes each request for this log in advance, also if it writes no line. And it writes one for each request that finds no
+ * task, which could displace the lines of other sites.
+ */
+const UPSTREAMS = {
+  include: [UPSTREAM_LOGGER],
+  encoder: { ...ENCODER, fields: { request: DELETE } },
+  sampling: { ...SAMPLING, first: 10 },
+} as const;
+
 /** What the configuration and each server of sites need for that. */
 export function accessLogs(hosts: readonly Host[]): {
   readonly root: object;
@@ -59,8 +71,9 @@ export function accessLogs(hosts: readonly Host[]): {
   });
   const own = Object.fromEntries(logged.map(({ service: { id } }) => [`site-${id}`, logOf(id)]));
   const logs = {
-    default: { exclude: [ACCESS_LOGGER, ERROR_LOGGER], encoder: ENCODER },
+    default: { exclude: [ACCESS_LOGGER, ERROR_LOGGER, UPSTREAM_LOGGER], encoder: ENCODER },
     failures: FAILURES,
+    upstreams: UPSTREAMS,
     ...own,
   };
   return { root: { logging: { logs } }, server: logged.length > 0 ? { logs: {} } : {} };

@@ -4,13 +4,15 @@ import { logRoutes } from "./access-log.ts";
 import { COMPRESSION_ROUTE } from "./compression.ts";
 import { guardRoutes } from "./guard.ts";
 import { closedPages, DOWN_PAGE } from "./pages.ts";
+import { poolOf } from "./pool.ts";
 import { redirectToName } from "./redirects.ts";
 import { upstreamOf } from "./upstream.ts";
 
 function handlersOf(route: Route): readonly object[] {
   const { name, address, port } = route;
   if (port === 0) return redirectToName(name.slice("www.".length));
-  return [closedPages(route), ...(address === "" ? DOWN_PAGE : upstreamOf(route))];
+  if (address === "") return [closedPages(route), ...DOWN_PAGE];
+  return [...poolOf(route), closedPages(route), ...upstreamOf(route)];
 }
 
 /** What the site's options do before it answers. */

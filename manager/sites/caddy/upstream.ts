@@ -1,10 +1,11 @@
-/** How Caddy passes a request to a service. */
+/** How Caddy passes a request to a service on a connection of its own. Those in `pool.ts` share theirs. */
 import { CERTIFICATES_DIR } from "../../../model/sites.ts";
 import { HttpsProtocol } from "../../../proto/generated.ts";
 import { holdFileOf } from "../held-requests.ts";
 import type { Route } from "../site-lookup.ts";
 import { affinityOf, type Affinity } from "./affinity.ts";
 import { FORWARDED_HEADERS } from "./front.ts";
+import { tasksOf } from "./tasks.ts";
 import { MAY_BUFFER_FILE } from "./version.ts";
 
 /** A matcher that no request meets, because the empty one matches all. */
@@ -28,20 +29,27 @@ const SMALL_UPLOAD = {
 } as const;
 const READ_FIRST = { request_buffers: 1 << 20 } as const;
 
+/** Otherwise a new site would close the WebSockets of all others. */
+export const KEEPS_STREAMS = { stream_close_delay: "720h" } as const;
+
+const NEW_CONNECTIONS = { keep_alive: { enabled: false } } as const;
+
 const protocolOf = ({ service, giver }: Route): HttpsProtocol =>
   (giver?.handover.https ?? service.spec?.https)?.protocol ?? HttpsProtocol.HTTP;
 
-const speaksH2c = (route: Route): boolean =>
+export const speaksH2c = (route: Route): boolean =>
   protocolOf(route) === HttpsProtocol.H2C || protocolOf(route) === HttpsProtocol.GRPC;
 
 function setting(more: object = {}): object {
   return { request: { set: { ...FORWARDED_HEADERS, ...more } } };
 }
 
-/** The part of `reverse_proxy` that speaks the service's protocol. */
-function speaking(route: Route): object {
-  // If a reused connection breaks, Go repeats a GET on the next idle one, and so on, whatever `retry_match` says.
-  const transport = { protocol: "http", keep_alive: { enabled: false } };
+/**
+ * The part of `reverse_proxy` that speaks the service's protocol.
+ * @param connections more settings of its transport
+ */
+export function speaking(route: Route, connections: object): object {
+  const transport = { protocol: "http", ...connections };
   if (speaksH2c(route))
     return {
       transport: { ...transport, versions: ["h2c"] },
@@ -63,8 +71,8 @@ export function reverseProxy(route: Route, duration = WAIT, affinity?: Affinity)
   return {
     handler: "reverse_proxy",
     upstreams: [{ dial: `${route.address}:${route.port}` }],
-    dynamic_upstreams: affinity?.tasks,
-    ...speaking(route),
+    dynamic_upstreams: affinity && tasksOf(route),
+    ...speaking(route, NEW_CONNECTIONS),
     load_balancing: {
       selection_policy: affinity?.policy,
       // A refused connection is tried again, which bridges the gap between a stopped task and its successor.
@@ -73,8 +81,7 @@ export function reverseProxy(route: Route, duration = WAIT, affinity?: Affinity)
       // By default Caddy also repeats a GET that was delivered, so one that crashes its server would stop every replica.
       retry_match: [NO_REQUEST],
     },
-    // Otherwise a new site would close the WebSockets of all others.
-    stream_close_delay: "720h",
+    ...KEEPS_STREAMS,
   };
 }
 
@@ -83,7 +90,7 @@ function proxyTo(route: Route, duration: string, more: object = {}): readonly ob
   return [...(affinity?.before ?? []), { ...reverseProxy(route, duration, affinity), ...more }];
 }
 
-function hasFile(name: string): object {
+export function hasFile(name: string): object {
   return { file: { root: CERTIFICATES_DIR, try_files: [`/${name}`] } };
 }
 

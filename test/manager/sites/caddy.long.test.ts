@@ -10,6 +10,7 @@ import { MAY_BUFFER_FILE } from "../../../manager/sites/caddy/version.ts";
 import { holdFileOf } from "../../../manager/sites/held-requests.ts";
 import { CERTIFICATES_DIR } from "../../../model/sites.ts";
 import { reservePort } from "../../fakes/reserve-port.ts";
+import { serveTaskNames, type TaskNames } from "../../fakes/task-names.ts";
 import { skipWhere } from "../../skip-where.ts";
 import { until } from "../../system/until.ts";
 import { configFor } from "./one-site.ts";
@@ -50,6 +51,7 @@ for (const [file, configOf] of Object.entries(CONFIGS))
     this.timeout(60_000);
     let dir: string;
     let caddy: ChildProcess;
+    let names: TaskNames;
     let log: string;
     let url: string;
     let servicePort: number;
@@ -71,7 +73,9 @@ for (const [file, configOf] of Object.entries(CONFIGS))
       servicePort = await reservePort();
       [url, log, received] = [`http://127.0.0.1:${port}`, "", []];
       dir = fs.mkdtempSync(join(tmpdir(), "skep-caddy-"));
-      fs.writeFileSync(join(dir, file), configOf(port, servicePort));
+      // As in the gap of an update, no task is listed. pool.long.test.ts has the other case.
+      names = await serveTaskNames(() => []);
+      fs.writeFileSync(join(dir, file), names.leadHere(configOf(port, servicePort)));
       if (file === "held.json") fs.writeFileSync(join(dir, HOLD_FILE), "held");
       fs.writeFileSync(join(dir, MAY_BUFFER_FILE), "");
       caddy = spawn(CADDY, ["run", "--config", file], { cwd: dir, env: { HOME: dir } });
@@ -81,6 +85,7 @@ for (const [file, configOf] of Object.entries(CONFIGS))
     afterEach(async () => {
       service.close();
       if (caddy.kill("SIGKILL")) await once(caddy, "exit");
+      await names.close();
       fs.rmSync(dir, { recursive: true });
     });
 

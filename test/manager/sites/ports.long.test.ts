@@ -6,6 +6,7 @@ import type { AddressInfo } from "node:net";
 import { join } from "node:path";
 import { closedFilesOf } from "../../../manager/sites/closed-sites.ts";
 import type { Route } from "../../../manager/sites/site-lookup.ts";
+import { unpooledFilesOf } from "../../../manager/sites/unpooled-sites.ts";
 import { make } from "../../../proto/codec.ts";
 import { reservePort } from "../../fakes/reserve-port.ts";
 import { skipWhere } from "../../skip-where.ts";
@@ -96,7 +97,10 @@ describe("the proxy's own pages", function () {
   }
 
   async function whileClosed(route: Route, check: () => Promise<void>): Promise<void> {
-    const files = closedFilesOf([hostWith(route)]).map((name) => join(caddy.dir, name));
+    const hosts = [hostWith(route)];
+    const files = [...closedFilesOf(hosts), ...unpooledFilesOf(hosts)].map((name) =>
+      join(caddy.dir, name),
+    );
     for (const file of files) fs.writeFileSync(file, "");
     try {
       await check();
@@ -111,8 +115,8 @@ describe("the proxy's own pages", function () {
     assert.equal(await seen("/down", "POST"), "503 down");
     assert.equal(await seen("/new"), "503 down");
     received = 0;
-    assert.equal(await seen("/crash"), "502 failed");
-    assert.equal(received, 1);
+    for (const method of ["GET", "POST"]) assert.equal(await seen("/crash", method), "502 failed");
+    assert.equal(received, 2);
     await until(
       "the cause is logged",
       async () => /connection refused/.test(caddy.log()) || undefined,
@@ -141,7 +145,8 @@ describe("the proxy's own pages", function () {
     await whileClosed({ ...site, maintenance: make("SiteMaintenance") }, async () => {
       received = 0;
       for (const path of ["/", "/a/", "/api/../x", "/*", "/{http.vars.root}"])
-        assert.equal(await seen(path, "POST"), "503 maintenance", path);
+        for (const method of ["GET", "POST"])
+          assert.equal(await seen(path, method), "503 maintenance", path);
       assert.equal(received, 0);
       assert.equal(await seen("/api"), "200 own");
       const { text } = await caddy.visit("/.well-known/acme-challenge/t", { isPlain: true });

@@ -7,11 +7,13 @@ import https from "node:https";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { caddyConfig } from "../../../manager/sites/caddy/config.ts";
+import { servingIdOf } from "../../../manager/sites/caddy/tasks.ts";
 import type { Host, Route } from "../../../manager/sites/site-lookup.ts";
 import { certificateFileOf, CERTIFICATES_DIR } from "../../../model/sites.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import type { Https, ProxySpec } from "../../../proto/generated.ts";
 import { reservePort } from "../../fakes/reserve-port.ts";
+import { serveTaskNames } from "../../fakes/task-names.ts";
 import { until } from "../../system/until.ts";
 
 const CADDY = process.env["SKEP_CADDY"] ?? "";
@@ -58,12 +60,18 @@ export interface Visit extends http.RequestOptions {
 /**
  * @param hosts those without routes stand for projects that were taken down
  * @param edit changes the text of the configuration, for example to shorten a wait
+ * @param tasks the addresses that the name server has for every service; by default one task, at its virtual address
  */
 export async function startCaddy(
   hosts: readonly Host[],
   spec: Fields<ProxySpec> = {},
   edit = (config: string): string => config,
+  tasks?: () => readonly string[],
 ) {
+  const all = hosts.flatMap(({ routes }) => routes);
+  const names = await serveTaskNames(
+    tasks ?? ((id) => [all.findLast((one) => servingIdOf(one) === id)!.address]),
+  );
   const dir = fs.mkdtempSync(join(tmpdir(), "skep-caddy-"));
   const ports = { http: await reservePort(), https: await reservePort() };
   for (const { name } of hosts)
@@ -86,7 +94,7 @@ export async function startCaddy(
   const file = join(dir, ".config.json");
   fs.writeFileSync(
     file,
-    JSON.stringify({ ...JSON.parse(edit(config)), admin: { disabled: true } }),
+    JSON.stringify({ ...JSON.parse(names.leadHere(edit(config))), admin: { disabled: true } }),
   );
   const child = spawn(CADDY, ["run", "--config", file], { cwd: dir, env: { HOME: dir } });
   const ended = once(child, "exit");
@@ -95,6 +103,7 @@ export async function startCaddy(
   const stop = async () => {
     child.kill("SIGKILL");
     await ended;
+    await names.close();
     fs.rmSync(dir, { recursive: true });
   };
   const hasStarted = () => log.includes("serving initial configuration");

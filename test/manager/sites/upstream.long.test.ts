@@ -1,5 +1,4 @@
 import assert from "node:assert/strict";
-import { createSocket } from "node:dgram";
 import { once } from "node:events";
 import fs from "node:fs";
 import http from "node:http";
@@ -9,8 +8,6 @@ import type { AddressInfo, Server } from "node:net";
 import { join } from "node:path";
 import type { TLSSocket } from "node:tls";
 import * as grpc from "@grpc/grpc-js";
-import dnsPacket from "dns-packet";
-import { NAME_SERVER } from "../../../manager/sites/caddy/affinity.ts";
 import type { Route } from "../../../manager/sites/site-lookup.ts";
 import { make } from "../../../proto/codec.ts";
 import {
@@ -41,8 +38,12 @@ describe("how real Caddy reaches a service", function () {
     return (server.address() as AddressInfo).port;
   }
 
-  async function proxyFor(route: Route, edit?: (config: string) => string) {
-    const caddy = await startCaddy([hostWith(route)], {}, edit);
+  async function proxyFor(
+    route: Route,
+    edit?: (config: string) => string,
+    tasks?: () => readonly string[],
+  ) {
+    const caddy = await startCaddy([hostWith(route)], {}, edit, tasks);
     cleanups.push(caddy.stop);
     return caddy;
   }
@@ -116,53 +117,6 @@ describe("how real Caddy reaches a service", function () {
     });
   });
 
-  describe("connections", () => {
-    /** It closes the connection of a request for /drop. */
-    async function site() {
-      const received = new Map<string, number>();
-      const server = http.createServer(({ url = "", socket }, response) => {
-        received.set(url, (received.get(url) ?? 0) + 1);
-        if (url.startsWith("/drop")) socket.destroy();
-        else response.end();
-      });
-      server.keepAliveTimeout = 0;
-      const caddy = await proxyFor(routeTo(await listen(server)));
-      return { ...caddy, received };
-    }
-
-    for (const isLoaded of [false, true])
-      it(`delivers each request once, ${isLoaded ? "under" : "after"} load`, async () => {
-        const { visit, received, ports } = await site();
-        const agents = Array.from({ length: 16 }, visitor);
-        await times(16, (index) => visit("/", { agent: agents[index] }));
-        const session = http2.connect(`https://127.0.0.1:${ports.https}`, {
-          servername: NAME,
-          rejectUnauthorized: false,
-        });
-        cleanups.push(() => session.destroy());
-        const overHttp2 = (path: string) =>
-          session.request({ ":authority": NAME, ":path": path }).toArray();
-        await times(16, () => overHttp2("/"));
-        const load = { goesOn: isLoaded };
-        const loading = times(24, async (index) => {
-          const agent = agents[index];
-          while (load.goesOn) await (agent ? visit("/", { agent }) : overHttp2("/"));
-        });
-        const agent = visitor();
-        const post = { method: "POST", headers: { "Idempotency-Key": "a" } };
-        for (let turn = 0; turn < 5; turn++) {
-          await visit("/", { agent });
-          assert.equal((await visit(`/drop-post${turn}`, { agent, ...post })).status, 502);
-          assert.equal((await visit(`/drop-get${turn}`, { agent })).status, 502);
-          await overHttp2(`/drop-h2${turn}`);
-          const counts = ["post", "get", "h2"].map((kind) => received.get(`/drop-${kind}${turn}`));
-          assert.deepEqual(counts, [1, 1, 1]);
-        }
-        load.goesOn = false;
-        await loading;
-      });
-  });
-
   describe("affinity", () => {
     const TASKS = ["127.0.0.2", "127.0.0.3", "127.0.0.4"];
 
@@ -176,24 +130,8 @@ describe("how real Caddy reaches a service", function () {
         port = await listen(server, address, port);
       }
       const listed = { tasks: TASKS };
-      const dns = createSocket("udp4").on("message", (query, from) => {
-        const { id, questions = [] } = dnsPacket.decode(query);
-        const name = "tasks.web";
-        const tasks = questions[0]?.name === name ? listed.tasks : [];
-        // Each answer has another order.
-        listed.tasks = [...listed.tasks.slice(1), ...listed.tasks.slice(0, 1)];
-        const answers = tasks.map((data) => ({ type: "A" as const, name, data }));
-        const flags = dnsPacket.RECURSION_AVAILABLE;
-        const reply = dnsPacket.encode({ type: "response", id, flags, questions, answers });
-        dns.send(reply, from.port, from.address);
-      });
-      await once(dns.bind(0, "127.0.0.1"), "listening");
-      cleanups.push(() => dns.close());
-      const edit = (config: string) =>
-        config
-          .replaceAll(NAME_SERVER, `127.0.0.1:${dns.address().port}`)
-          .replaceAll('"refresh":"250ms"', '"refresh":"1ns"');
-      const [one, other] = await times(2, () => proxyFor(routeAt(port), edit));
+      const edit = (config: string) => config.replaceAll('"refresh":"250ms"', '"refresh":"1ns"');
+      const [one, other] = await times(2, () => proxyFor(routeAt(port), edit, () => listed.tasks));
       return { one: one!, other: other!, listed };
     }
     const withCookie = (port: number) => routeTo(port, { affinity: HttpsAffinity.COOKIE });

@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
 import * as fc from "fast-check";
+import { newId } from "../../../../lib/ids.ts";
+import { systemRandom } from "../../../../lib/random.ts";
 import { answer, type Answer } from "../../../../worker/network/names/core/answer.ts";
 import { Directory } from "../../../../worker/network/names/core/directory.ts";
 import { mapsOf, OverlayFixture } from "./overlay-fixture.ts";
@@ -64,6 +66,14 @@ const reverse = (last: string): string =>
   `fd000001${"0".repeat(20)}${last}`.split("").toReversed().join(".").concat(".ip6.arpa");
 const NONE: Answer = { kind: "none" };
 const FOREIGN: Answer = { kind: "foreign" };
+
+describe("the tasks of a service that is gone", () => {
+  it("are not looked for at other name servers, if the proxy asks by its id", () => {
+    const directory = directoryOf(overlays());
+    assert.deepEqual(ask(directory, `tasks.${newId(systemRandom)}`), NONE);
+    assert.deepEqual(ask(directory, "tasks.example"), FOREIGN);
+  });
+});
 
 describe("the tasks of a service with a canary", () => {
   it("are repeated for the swarm's proxy, as often as they have turns", () => {

@@ -1,4 +1,5 @@
 import ipaddr from "ipaddr.js";
+import { ID_LENGTH } from "../../../../lib/ids.ts";
 import type { Asker } from "./directory.ts";
 import type { Question } from "./message.ts";
 
@@ -18,6 +19,11 @@ const REVERSE = /^(\d{1,3})\.(\d{1,3})\.(\d{1,3})\.(\d{1,3})\.in-addr\.arpa$/;
 const REVERSE_IPV6 = /^((?:[\da-f]\.){32})ip6\.arpa$/;
 /** Labels that name a service of a host (RFC 2782): `_http._tcp.`. */
 const SERVICE_LABELS = /^(?:_[^.]+\.)+/;
+/**
+ * What the swarm's proxy asks, also for a service that has just been removed. All its sites would wait for another name server, and
+ * it would send requests to any address that this one names.
+ */
+const TASKS_BY_ID = new RegExp(`^tasks\\.[0-9a-z]{${ID_LENGTH}}$`);
 
 /**
  * Answers a question of `asker`. Names on our overlays are never forwarded to other name servers, whatever the
@@ -31,6 +37,7 @@ export function answer(asker: Asker, { name, type }: Question): Answer {
   if (digits) return nameOf(overlays, ipv6Of(digits), type);
   const addresses = addressesOf(asker, name);
   if (addresses) return { kind: "addresses", addresses: addresses.filter(isOfType(type)) };
+  if (TASKS_BY_ID.test(name)) return { kind: "none" };
   const host = name.replace(SERVICE_LABELS, "");
   return host !== name && addressesOf(asker, host) ? NO_DATA : { kind: "foreign" };
 }
