@@ -14,6 +14,7 @@ import { until } from "../../system/until.ts";
 
 const NAME = "www.shop.test";
 const WEB = "  web: { image: app:1 }";
+const PROXYING = '"handler":"reverse_proxy"';
 
 describe("the sites of a project that was taken down", function () {
   this.timeout(20_000);
@@ -50,9 +51,9 @@ describe("the sites of a project that was taken down", function () {
     const modules = { ...tools, store, nodeId: "", taskAccess: { open } };
     const running = runProxyUpdates(modules, life.signal).catch(() => {});
     try {
-      await until("it is served", async () => last.includes("reverse_proxy") || undefined);
+      await until("it is served", async () => last.includes(PROXYING) || undefined);
       await rig.swarm("stack rm shop");
-      await until("it has no service", async () => !last.includes("reverse_proxy") || undefined);
+      await until("it has no service", async () => !last.includes(PROXYING) || undefined);
       assert.ok(last.startsWith(`${NAME} `), "its certificate is kept");
       assert.ok(last.includes(`"host":["${NAME}"]`));
       await store.update((tx) => tx.remove("siteCertificate", tx.view.siteCertificate.get(NAME)!));
