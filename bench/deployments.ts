@@ -1,5 +1,5 @@
 import { sleep } from "../lib/clock.ts";
-import { startPings } from "./parsers/blocks.ts";
+import { blocksIn } from "../test/blocks.ts";
 import { resultOf, type CaseResult } from "./report.ts";
 import { loopback } from "./site.ts";
 import { isWanted, type BenchModules, type BenchOptions } from "./suite.ts";
@@ -49,15 +49,15 @@ export async function deploymentsSuite(
     if (!STEPS.some(([step]) => isWanted(options, `${size}/${step}`))) continue;
     for (let round = 0; round < options.rounds; round++) {
       const home = `${directory}/${size}-${round}`;
-      const begin = skepDaemons(home, loopback(1), undefined, {}, options.checkout);
+      const begin = skepDaemons(home, loopback(1));
       await using swarm = await Swarm.form(begin, 0, signal);
-      await using pings = startPings(await swarm.add("Manager"));
+      await swarm.add("Manager");
       for (const [step, path, release] of STEPS) {
         const name = `${size}/${step}`;
-        await pings.longest();
+        const longest = blocksIn();
         await swarm.client.call("POST", `/skep/v1/stacks/big${path}`, project(size, release));
         await sleep(clock, AFTER_MS, signal);
-        const ms = await pings.longest();
+        const ms = longest() ?? 0;
         say(`${name}: blocked for ${ms.toFixed(0)} ms`);
         blocks.set(name, [...(blocks.get(name) ?? []), ms]);
       }

@@ -1,4 +1,4 @@
-import { startPings } from "./parsers/blocks.ts";
+import { blocksIn } from "../test/blocks.ts";
 import { resultOf, type CaseResult } from "./report.ts";
 import { loopback } from "./site.ts";
 import { isWanted, type BenchModules, type BenchOptions } from "./suite.ts";
@@ -44,18 +44,17 @@ const PROJECT = {
   ResolveImage: "never",
 };
 
-/** The most CPU time that a leader with 200 projects uses between two pings, while 500 callers ask for its health at once. */
+/** The longest block of a leader with 200 projects, while 500 callers ask for its health at once. */
 export async function healthSuite(
   options: BenchOptions,
   { directory, say, signal }: BenchModules,
 ): Promise<readonly CaseResult[]> {
-  const begin = skepDaemons(directory, loopback(1), undefined, {}, options.checkout);
+  const begin = skepDaemons(directory, loopback(1));
   await using swarm = await Swarm.form(begin, 0, signal);
   const daemon = await swarm.add("Manager");
   for (let n = 0; n < PROJECTS; n++)
     await swarm.client.call("POST", `/skep/v1/stacks/p${n}`, PROJECT);
   await swarm.client.call("GET", HEALTH);
-  await using pings = startPings(daemon);
   const results: CaseResult[] = [];
   for (const [name, steps] of Object.entries(CASES)) {
     if (!isWanted(options, name)) continue;
@@ -66,9 +65,9 @@ export async function healthSuite(
     };
     const ours: number[] = [];
     for (let round = 0; round < options.rounds; round++) {
-      await pings.longest();
+      const longest = blocksIn();
       const answers = await Promise.allSettled(Array.from({ length: CALLERS }, ask));
-      ours.push(await pings.longest());
+      ours.push(longest() ?? 0);
       const failed = answers.filter(({ status }) => status === "rejected").length;
       say(`${name}: blocked for ${ours.at(-1)?.toFixed(0)} ms; ${failed} callers got an error`);
     }

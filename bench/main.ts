@@ -3,6 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { cancelled } from "../lib/abort.ts";
 import { systemClock } from "../lib/clock.ts";
+import { watchBlocks } from "../test/blocks.ts";
 import { runAgainst } from "./against.ts";
 import { allocatorSuite } from "./allocator.ts";
 import { autoscaleSuite } from "./autoscale.ts";
@@ -32,7 +33,7 @@ import { stacksSuite } from "./stacks.ts";
 import { deploymentsSuite } from "./deployments.ts";
 import { startupSuite } from "./startup.ts";
 import { storeSuite } from "./store/suite.ts";
-import { toTable, type Report, failedCases } from "./report.ts";
+import { resultOf, toTable, type Report, failedCases } from "./report.ts";
 import { schedulerSuite } from "./scheduler.ts";
 import { tracesSuite } from "./traces.ts";
 import { writesSuite } from "./writes/suite.ts";
@@ -70,6 +71,16 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["release", releaseSuite],
 ]);
 
+function withLongestBlock(suite: Suite): Suite {
+  return async (options, modules) => {
+    const longest = watchBlocks(modules.directory);
+    const results = await suite(options, modules);
+    const { of, ms } = longest();
+    const shape = { unit: "CPU ms", better: "lower" } as const;
+    return [...results, resultOf({ case: `longest-block/${of}`, ...shape, ours: [ms] })];
+  };
+}
+
 async function main(): Promise<void> {
   const options = parseCommandLine(process.argv.slice(2), [...SUITES.keys()]);
   const suite = SUITES.get(options.name) as Suite;
@@ -84,7 +95,8 @@ async function main(): Promise<void> {
   };
   try {
     const modules = { clock: systemClock, directory, say, signal: ended.signal };
-    const results = await (options.against.length === 0 ? suite : runAgainst)(options, modules);
+    const run = options.against.length === 0 ? withLongestBlock(suite) : runAgainst;
+    const results = await run(options, modules);
     for (const one of failedCases(results)) {
       say(`${one.case}: ${one.ours} ${one.unit}`);
       process.exitCode = 1;

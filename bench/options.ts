@@ -18,13 +18,7 @@ const NODES_MAX = 10_000;
 const TASKS_MAX = 1_000_000;
 const MEGABYTES_MAX = 10_000;
 /** Some releases lack these suites, which need only their swarmd. */
-export const TAKES_CHECKOUT: readonly string[] = [
-  "deployments",
-  "failover",
-  "sets",
-  "footprint",
-  "health",
-];
+export const TAKES_CHECKOUT: readonly string[] = ["failover", "sets", "footprint"];
 /** The files of the suites whose work is all in their own process, so that its CPU time can stand for their time. */
 export const TAKES_CPU: Readonly<Record<string, string>> = {
   orchestrator: "bench/orchestrator/suite.ts",
@@ -80,10 +74,7 @@ export function parseCommandLine(argv: readonly string[], names: readonly string
     .addOption(new Option("--minutes <n>", "cluster: of churn").argParser(count).default(0))
     .addOption(new Option("--profile <dir>", "cluster: write CPU profiles there").default(""))
     .addOption(
-      new Option(
-        "--checkout <dir>",
-        "failover, sets, footprint, health: measure its swarmd",
-      ).default(""),
+      new Option("--checkout <dir>", "failover, sets, footprint: measure its swarmd").default(""),
     )
     .addOption(
       new Option("--stores <list>", "release: image stores")

@@ -18,7 +18,7 @@ export interface BenchOptions {
   readonly minutes: number;
   /** Directory for CPU profiles of that suite; empty for none. */
   readonly profile: string;
-  /** The built checkout whose swarmd the suites `failover`, `sets`, `footprint` and `health` measure; empty for this one. */
+  /** The built checkout whose swarmd the suites `failover`, `sets` and `footprint` measure; empty for this one. */
   readonly checkout: string;
   /** The engines' image stores in the suite `release`, and the sizes of its image. */
   readonly stores: readonly string[];

@@ -1,6 +1,7 @@
 import os from "node:os";
 import path from "node:path";
 import { cancelled } from "../lib/abort.ts";
+import { BLOCK_LOG, logBlocks } from "../lib/block-log.ts";
 import { every, systemClock, type Cancel } from "../lib/clock.ts";
 import { currentUser } from "../lib/current-user.ts";
 import {
@@ -102,6 +103,8 @@ async function run(options: SwarmdOptions, isValidation: boolean): Promise<void>
   const tracer = await openTraces({ ...modules, hostname: options.hostname });
   const swarmd = await Swarmd.open(options, { ...modules, tracer }, (error) => fail(log, error));
   log.info({ addresses: swarmd.addresses, version: VERSION }, "swarmd answers");
+  const blockLog = process.env[BLOCK_LOG];
+  if (blockLog) logBlocks(blockLog);
   const logFile = path.join(options.stateDir, "swarmd.log");
   every(systemClock, LOG_FILE_CHECK_MS, () => void rotateLogFile(logFile, process.stderr.fd));
   const hint = lingerAdvice(user);

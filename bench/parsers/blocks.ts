@@ -1,13 +1,12 @@
-import { once } from "node:events";
-import { Worker } from "node:worker_threads";
 import { sleep } from "../../lib/clock.ts";
 import { messageOf } from "../../lib/errors.ts";
+import { blocksIn } from "../../test/blocks.ts";
 import { run } from "../child.ts";
 import { resultOf, type CaseResult } from "../report.ts";
 import { isWanted, type BenchModules, type BenchOptions } from "../suite.ts";
 import type { HttpClient } from "../writes/http-client.ts";
 import { skepDaemons } from "../writes/skep-daemon.ts";
-import { Swarm, type Daemon } from "../writes/swarm.ts";
+import { Swarm } from "../writes/swarm.ts";
 import { REQUESTS, type Requests } from "./requests.ts";
 
 /** How long the controllers are watched after a request. */
@@ -38,24 +37,6 @@ async function play(
   return outcome;
 }
 
-/** `longest` is the maximum CPU time of the daemon's main thread between two replies since its last call, in ms. */
-export function startPings({
-  socketPath,
-  process: { pid },
-}: Daemon): AsyncDisposable & { readonly longest: () => Promise<number> } {
-  const entry = new URL("./ping-thread.ts", import.meta.url);
-  const worker = new Worker(entry, { execArgv: [], workerData: { socketPath, pid } });
-  return {
-    async longest() {
-      worker.postMessage(null);
-      return ((await once(worker, "message")) as [number])[0];
-    },
-    async [Symbol.asyncDispose]() {
-      await worker.terminate();
-    },
-  };
-}
-
 /** How long the most expensive requests block a manager. Needs root: it publishes ports in a network namespace. */
 export async function blockCases(
   options: BenchOptions,
@@ -70,14 +51,15 @@ export async function blockCases(
     await run("ip", ["-n", namespace, "link", "set", "lo", "up"]);
     const begin = skepDaemons(directory, { hosts: ["127.0.0.1"], namespaces: [namespace] });
     await using swarm = await Swarm.form(begin, 0, signal);
-    await using pings = startPings(await swarm.add("Manager"));
-    await pings.longest();
+    await swarm.add("Manager");
+    await sleep(modules.clock, AFTER_MS, signal);
+    const longest = blocksIn();
     const results: CaseResult[] = [];
     for (const [name, requests] of wanted) {
       const ours: number[] = [];
       for (let round = 0; round < options.rounds; round++) {
         const outcome = await play(requests, swarm.client, modules);
-        const ms = await pings.longest();
+        const ms = longest() ?? 0;
         say(`${name}: ${ms.toFixed(0)} ms; ${outcome}`);
         ours.push(ms);
       }

@@ -3,6 +3,7 @@ import { systemClock } from "../../lib/clock.ts";
 import { messageOf } from "../../lib/errors.ts";
 import { openLog } from "../../lib/log.ts";
 import { systemRandom } from "../../lib/random.ts";
+import { BLOCK_LOG, logBlocks } from "../../lib/block-log.ts";
 import type { RaftNode } from "../../raft/index.ts";
 import { openRaft } from "../../raft/shell/open-raft.ts";
 import { closedLoop } from "../load.ts";
@@ -89,6 +90,9 @@ function block({ ms }: Calls["block"]["input"]): Promise<MemberFacts> {
   Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, ms);
   return Promise.resolve(facts());
 }
+
+const blockLog = process.env[BLOCK_LOG];
+if (blockLog) logBlocks(blockLog);
 
 const HANDLERS: { [K in CallName]: (input: Calls[K]["input"]) => Promise<Calls[K]["output"]> } = {
   open,

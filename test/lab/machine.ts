@@ -12,6 +12,11 @@ import { Cgroup } from "./cgroup.ts";
 import { LabDisk } from "./disk.ts";
 import { imageStoreOf, imageRoot } from "./image.ts";
 import type { Lan } from "./lan.ts";
+import { BLOCK_LOG } from "../../lib/block-log.ts";
+
+/** Where its swarmd logs blocks of the event loop, if this process collects them. They are passed on when it is scrapped. */
+const BLOCKS = "/var/log/skep-blocks";
+const BLOCKS_SETTING = "/etc/systemd/system/swarmd.service.d/blocks.conf";
 
 /** Maximum time until systemd runs, and longest silence of the engine in a request, milliseconds. */
 const ANSWER_MS = 120_000;
@@ -154,6 +159,8 @@ export class Machine {
 
   /** Switches it on; resolves when its engine answers, unless that is not expected to start. */
   async boot({ needsEngine = true } = {}): Promise<void> {
+    if (process.env[BLOCK_LOG])
+      this.write(BLOCKS_SETTING, `[Service]\nEnvironment=${BLOCK_LOG}=${BLOCKS}\n`);
     if (this.#nspawn) await this.#lan.replug(this.index);
     const env = { PATH: process.env["PATH"], ...NSPAWN_ENVIRONMENT };
     const nspawn = this.#spawn(this.#cgroup.command(...this.#nspawnCommand()), "console", env);
@@ -264,6 +271,8 @@ export class Machine {
     if (this.#isScrapped) return;
     this.#isScrapped = true;
     await this.#kill();
+    const [blockLog, blocks] = [process.env[BLOCK_LOG], this.file(BLOCKS)];
+    if (blockLog && fs.existsSync(blocks)) fs.appendFileSync(blockLog, fs.readFileSync(blocks));
     execFileSync("umount", ["--lazy", this.file("/")]);
     this.disk.scrap();
   }
