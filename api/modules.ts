@@ -37,6 +37,8 @@ export interface ApiModules extends BaseModules {
   /** Undefined whenever {@link control} is. */
   readonly taskAccess: () => ReachApi | undefined;
   readonly node: SwarmNode;
+  /** See `--timeout-factor`. @default 1 */
+  readonly timeoutFactor?: number;
   /** The local container engine; undefined when this node uses none. */
   readonly passthrough?: Passthrough | undefined;
   /** @default interrupted execs are not detected */

@@ -1,5 +1,6 @@
 import type { IncomingMessage } from "node:http";
 import type { Clock } from "../lib/clock.ts";
+import { afterAwake } from "../lib/stalls.ts";
 import { JsonObject } from "./json-object.ts";
 import { checkShape } from "./json-shape.ts";
 import { badRequest, RequestError } from "./request-error.ts";
@@ -24,7 +25,7 @@ function projectBytes(body: Buffer): number {
 // Uses events, because an async iterator costs more than parsing a small body.
 function readBytes(request: IncomingMessage, clock: Clock, bytesMax: number): Promise<Buffer> {
   return new Promise((resolve, reject) => {
-    const cancel = clock.after(BODY_TIME_MS, () => {
+    const cancel = afterAwake(clock, BODY_TIME_MS, () => {
       reject(new RequestError(408, `the request body took longer than ${BODY_TIME_MS / 1000} s`));
     });
     const chunks: Buffer[] = [];

@@ -33,6 +33,13 @@ export function forbidden(message: string, details?: ErrorDetails): RequestError
   return new RequestError(403, message, details);
 }
 
+/** Refuses a request for now, before it has had any effect. The reply says when to repeat it. */
+export function tooBusy(message: string): RequestError {
+  return new RequestError(429, `${message}: try again later`, { reason: "overloaded" });
+}
+
+const RETRY_AFTER_S = 1;
+
 /** The routes whose work continues after their time limit. */
 const LATE_TEXTS: Readonly<Partial<Record<RouteKey, string>>> = {
   "POST /swarm/join":
@@ -94,13 +101,15 @@ export function detailsOf(error: unknown): ErrorDetails {
   return error instanceof RequestError ? error.details : {};
 }
 
-/** The header with the machine-readable form of `error`. Other details stay in swarmd. */
+/** The headers with the machine-readable form of `error`. Other details stay in swarmd. */
 export function errorHeader(error: unknown): Readonly<Record<string, string>> {
   const details = detailsOf(error);
   const sent = new URLSearchParams();
   for (const key of ["code", "reason", "kind", "name", "field", "service", "other"])
     if (details[key] && details[key].length <= DETAIL_CHARS_MAX) sent.set(key, details[key]);
-  return sent.size === 0 ? {} : { [ERROR_HEADER]: sent.toString() };
+  if (sent.size === 0) return {};
+  const retry = details.reason === "overloaded" && { "Retry-After": String(RETRY_AFTER_S) };
+  return { [ERROR_HEADER]: sent.toString(), ...retry };
 }
 
 /** Converts an error of the local node rather than the cluster: same status, but not formatted like a gRPC error. */

@@ -10,6 +10,7 @@ import { BASELINE_RELEASE } from "../contract/baseline.ts";
 import { duplexPair } from "../lib/duplex-pair.ts";
 import { invalid, SwarmError } from "../lib/errors.ts";
 import { REQUESTS_APART_MS } from "../lib/faults.ts";
+import { afterAwake } from "../lib/stalls.ts";
 import { AccessFile } from "./access/access-file.ts";
 import { actionText } from "./access/action-text.ts";
 import { Authorizer } from "./access/authorizer.ts";
@@ -41,18 +42,20 @@ import { splitTarget } from "./query.ts";
 import { projectBodyBytes, readJsonBody } from "./request-body.ts";
 import { RequestError, toHttpError, badRequest, lateError } from "./request-error.ts";
 import { Responder } from "./respond.ts";
-import { readTurn } from "./route.ts";
+import { readTurn, type Reply, type Takeover } from "./route.ts";
 import { findRoute, type Found } from "./router.ts";
 import { PlannerThreads } from "./stacks/planner-threads.ts";
 import { refuseUnsupportedClient } from "./unsupported-clients.ts";
 import { Upgrades, type Upgrade } from "./upgrades.ts";
 import { can } from "./version-changes.ts";
+import { WaitingReads } from "./waiting-reads.ts";
 import { checkPsArgs } from "./local/secret-variables.ts";
 
 /** Time limit of a request that does not stream; the same as in Docker. */
 const REQUEST_TIME_MS = 20_000;
-/** An examination of faulty networks takes tens of seconds, and may first wait for the periodic one. */
+/** An examination of faulty networks or slow managers takes tens of seconds, and may first wait for another one. */
 const SLOW_REQUEST_TIME_MS = 90_000;
+const JOIN_TIME_MAX_MS = 600_000;
 /** How long closing waits for running requests. */
 const CLOSE_GRACE_MS = 2_000;
 
@@ -75,6 +78,13 @@ export interface OpenPort {
   renew(tls: TlsOptions): void;
   /** Stops listening, and ends its connections after a short time. */
   close(): void;
+}
+
+/** A join goes on after its time limit, so its client may ask to wait longer for the result (RFC 7240 §4.3). */
+function limitOf({ key, traits }: Found, prefer: string): number {
+  if (traits.includes("slow")) return SLOW_REQUEST_TIME_MS;
+  const seconds = key === "POST /swarm/join" && /\bwait=(\d+)/.exec(prefer)?.[1];
+  return seconds ? Math.min(JOIN_TIME_MAX_MS, Number(seconds) * 1_000) : REQUEST_TIME_MS;
 }
 
 function closed(server: Server): Promise<void> {
@@ -111,6 +121,7 @@ export class ApiServer {
     .on("request", (request, response) => this.#request(request, response))
     .on("upgrade", (request, socket, head) => this.#upgrade({ request, socket, head }));
   readonly #running = new Set<Running>();
+  readonly #reads = new WaitingReads();
   /** The version for which {@link #headers} was computed. */
   #version: ApiVersion = 0;
   #headers: Headers = {};
@@ -383,13 +394,10 @@ export class ApiServer {
     const { abort, responder } = running;
     running.streams = route.traits.includes("streams");
     const isTimed = !running.streams && !route.traits.includes("untimed");
-    const cancel = isTimed ? this.#limit(route, running) : (): void => {};
+    const cancel = isTimed ? this.#limit(route, request, running) : (): void => {};
     try {
-      if (route.key.startsWith("GET ") && route.key !== "GET /_ping" && !running.streams) {
-        await readTurn();
-        abort.signal.throwIfAborted();
-      }
-      const reply = await route.handle(request);
+      const isRead = route.key.startsWith("GET ") && route.key !== "GET /_ping" && !running.streams;
+      const reply = await (isRead ? this.#read(route, request) : route.handle(request));
       assert("kind" in reply, "only a route that upgrades takes over its connection");
       abort.signal.throwIfAborted();
       if (reply.kind !== "local") return await responder.reply(reply, cancel);
@@ -407,10 +415,17 @@ export class ApiServer {
     }
   }
 
+  async #read(route: Found, request: ApiRequest): Promise<Reply | Takeover> {
+    using _waiting = this.#reads.add(request.person.name);
+    await readTurn();
+    request.call.signal.throwIfAborted();
+    return await route.handle(request);
+  }
+
   /** Replies when the time limit of a route expires, even if its handler ignores the signal. */
-  #limit(route: Found, { abort, responder }: Running): Cancel {
-    const limitMs = route.traits.includes("slow") ? SLOW_REQUEST_TIME_MS : REQUEST_TIME_MS;
-    return this.#modules.clock.after(limitMs, () => {
+  #limit(route: Found, { headers }: ApiRequest, { abort, responder }: Running): Cancel {
+    const limitMs = limitOf(route, String(headers["prefer"] ?? ""));
+    return afterAwake(this.#modules.clock, limitMs, () => {
       const error = lateError(route.key);
       abort.abort(error);
       responder.error(error);

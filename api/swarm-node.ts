@@ -16,6 +16,9 @@ import type {
 } from "../proto/generated.ts";
 import { type HostPort } from "../lib/host-port.ts";
 
+/** How long a manager may take for its report, before the timeout factor. */
+export const MANAGER_ANSWER_MS = 3_000;
+
 /** The local node's state in relation to a swarm; Docker's `LocalNodeState`. */
 export type LocalNodeState = "inactive" | "pending" | "active" | "error" | "locked";
 

@@ -44,6 +44,9 @@ function segment(name: string): string {
   return encodeURIComponent(name).replaceAll("%3A", ":").replaceAll("%40", "@");
 }
 
+/** The headers of a join. On a busy machine it takes longer than the 20 s after which the reply leaves its result open. */
+export const JOIN_HEADERS: Call["headers"] = { Prefer: "wait=180" };
+
 /** Docker's filters of a list, such as `{ label: ["team=shop"] }`. */
 export type Filters = Readonly<Record<string, readonly string[]>>;
 

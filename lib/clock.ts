@@ -1,4 +1,5 @@
-import { setTimeout as nodeSetTimeout } from "node:timers";
+import { setInterval as nodeSetInterval, setTimeout as nodeSetTimeout } from "node:timers";
+import { AWAKE_TICK_MS, StallMeter, type Stalls } from "./stalls.ts";
 import type { Reading } from "./timeline.ts";
 
 export { sleep } from "./sleep.ts";
@@ -23,6 +24,8 @@ export interface Clock {
    * delay.
    */
   turn(): Promise<void>;
+  /** See `stalls.ts`. @default this thread never stalls, as in virtual time */
+  stalls?(): Stalls;
 }
 
 /** The maximum duration of one Node timer, 24 days. */
@@ -44,7 +47,16 @@ export const systemClock: Clock = {
     return () => clearTimeout(timer);
   },
   turn: turnQueue(),
+  stalls: () => (stallMeter ??= startStallMeter()).read(performance.now()),
 };
+
+let stallMeter: StallMeter | undefined;
+
+function startStallMeter(): StallMeter {
+  const meter = new StallMeter(performance.now());
+  nodeSetInterval(() => meter.tick(performance.now()), AWAKE_TICK_MS).unref();
+  return meter;
+}
 
 /** A function like {@link Clock.turn} with a queue of its own. In each round of the event loop, one caller of each queue continues. */
 export function turnQueue(): () => Promise<void> {

@@ -112,6 +112,8 @@ export type ErrorReason =
   | "outside-volumes"
   /** This manager's state differs from that of the majority. */
   | "outvoted"
+  /** The request has had no effect, and may be repeated after the time in `Retry-After`. */
+  | "overloaded"
   /** Volumes were not read within the time for which their tasks may be paused. */
   | "pause-too-long"
   | "pull-failed"

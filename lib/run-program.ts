@@ -7,6 +7,7 @@ import { systemClock } from "./clock.ts";
 import { tryOr } from "./errno.ts";
 import { failedPrecondition, SwarmError } from "./errors.ts";
 import { spawn } from "./spawn.ts";
+import { afterAwake } from "./stalls.ts";
 
 /** Maximum length of the tail of a program's standard error that is kept. */
 export const MESSAGES_CHARS_MAX = 2_000;
@@ -72,7 +73,7 @@ export function startProgram(
     endGrace = systemClock.after(graceMs, () => kill("SIGKILL"));
   };
   const late = (): void => stop(new SwarmError("deadline", `${file} did not end in time`));
-  const cancel = timeoutMs === undefined ? undefined : systemClock.after(timeoutMs, late);
+  const cancel = timeoutMs === undefined ? undefined : afterAwake(systemClock, timeoutMs, late);
   const ended = Promise.all([
     once(child, "exit"),
     ...read.map((pipe) => pipe && once(pipe, "close")),

@@ -1,6 +1,5 @@
 import { once } from "node:events";
 import net from "node:net";
-import type { ManagerAnswer } from "../api/swarm-node.ts";
 import { abortable } from "../lib/abort.ts";
 import type { Clock } from "../lib/clock.ts";
 import { messageOf } from "../lib/errors.ts";
@@ -10,8 +9,7 @@ import type { RaftMemberStatus } from "../raft/index.ts";
 import type { ManagerConnection } from "./ask-leader.ts";
 import { deadline } from "../lib/deadline.ts";
 import { splitHostPort } from "../lib/host-port.ts";
-
-const ANSWER_LIMIT_MS = 3_000;
+import { MANAGER_ANSWER_MS, type ManagerAnswer } from "../api/swarm-node.ts";
 
 export interface AskModules {
   readonly clock: Clock;
@@ -19,6 +17,8 @@ export interface AskModules {
   readonly connect: (addr: string) => ManagerConnection;
   /** See `ReportRequest`. @default false */
   readonly onlyState?: boolean;
+  /** Multiplies the time limit of a manager that Raft reaches, and that is therefore slow at worst. @default 1 */
+  readonly timeoutFactor?: number;
 }
 
 type Peer = Pick<RaftMemberStatus, "nodeId" | "addr" | "controlAddr" | "reachable" | "learner">;
@@ -39,7 +39,8 @@ export function askManagers(
       const peer = { nodeId, ...at, isLearner: learner };
       const ask = (inner: AbortSignal): Promise<Timed> =>
         timed(controlAddr, caller, modules, inner);
-      return { ...peer, ...(await answerOf(ask, modules, signal)) };
+      const limitMs = MANAGER_ANSWER_MS * (reachable ? (modules.timeoutFactor ?? 1) : 1);
+      return { ...peer, ...(await answerOf(ask, limitMs, modules, signal)) };
     }),
   );
 }
@@ -58,7 +59,7 @@ export function probeManagers(
         socket.destroy();
         return null;
       };
-      const answer = await answerOf(probe, modules, signal);
+      const answer = await answerOf(probe, MANAGER_ANSWER_MS, modules, signal);
       return { nodeId: "", addr, raftAddr: "", isRaftOpen: true, isLearner: false, ...answer };
     }),
   );
@@ -90,10 +91,11 @@ async function timed(
 
 async function answerOf(
   ask: (signal: AbortSignal) => Promise<Timed | null>,
+  limitMs: number,
   { clock }: Pick<AskModules, "clock">,
   signal: AbortSignal,
 ): Promise<Pick<ManagerAnswer, "failure" | "told">> {
-  using limit = deadline(clock, ANSWER_LIMIT_MS, signal);
+  using limit = deadline(clock, limitMs, signal);
   try {
     return { failure: "", told: await ask(limit.signal) };
   } catch (error) {

@@ -3,6 +3,7 @@ import { mkdtemp, open, rm, statfs } from "node:fs/promises";
 import path from "node:path";
 import type { Clock } from "../lib/clock.ts";
 import { messageOf } from "../lib/errors.ts";
+import { awakeTime } from "../lib/stalls.ts";
 import { make } from "../proto/codec.ts";
 import type { DiskReport } from "../proto/generated.ts";
 import { FREE_BYTES_LOW } from "../raft/shell/driver/free-space.ts";
@@ -11,6 +12,8 @@ import { FREE_BYTES_LOW } from "../raft/shell/driver/free-space.ts";
 const WRITES = 5;
 /** About the size of a small change in the log. */
 const WRITE_BYTES = 512;
+/** A shorter time is below the precision of the measurement. */
+const MIN_MS = 0.01;
 
 export class Disk {
   readonly #directory: string;
@@ -52,14 +55,23 @@ export class Disk {
     try {
       await using handle = await open(path.join(place, "writes"), "wx", 0o600);
       for (let i = 0; i < WRITES; i++) {
-        const begun = this.#clock.monotonic();
-        await handle.write(Buffer.alloc(WRITE_BYTES, i));
-        await handle.datasync();
-        times.push(this.#clock.monotonic() - begun);
+        const tookMs = await this.#time(async () => {
+          await handle.write(Buffer.alloc(WRITE_BYTES, i));
+          await handle.datasync();
+        });
+        // As many calls that need no disk show how long a busy event loop takes to notice their ends.
+        const ownMs = await this.#time(() => handle.stat().then(() => handle.stat()));
+        times.push(Math.max(MIN_MS, tookMs - ownMs));
       }
     } finally {
       await rm(place, { recursive: true, force: true });
     }
     return times.toSorted((a, b) => a - b)[Math.floor(WRITES / 2)] ?? 0;
+  }
+
+  async #time(work: () => Promise<unknown>): Promise<number> {
+    const begunMs = awakeTime(this.#clock);
+    await work();
+    return awakeTime(this.#clock) - begunMs;
   }
 }

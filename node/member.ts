@@ -37,7 +37,7 @@ import { dataPathOf, lostAddresses, transferAddressOf } from "./own-addresses.ts
 import type { ManagerRole, ManagerRoleModules, ManagerRoleStart } from "./manager-role.ts";
 import { WorkerHalf, type WorkerHalfModules } from "./worker-half.ts";
 import type { SavedMembership } from "./state-dir.ts";
-import type { ManagerAnswer, RemoteManager } from "../api/swarm-node.ts";
+import { MANAGER_ANSWER_MS, type ManagerAnswer, type RemoteManager } from "../api/swarm-node.ts";
 import type { Observation } from "../worker/conditions/damper.ts";
 
 /** Delay before a failed change of role is retried, milliseconds. */
@@ -246,7 +246,12 @@ export class Member {
   /** See `SwarmNode.askManagers`. */
   askManagers(signal: AbortSignal, onlyState = false): Promise<readonly ManagerAnswer[]> {
     const { manager } = this;
-    const modules = { ...this.#modules, onlyState, connect: (addr: string) => this.#connect(addr) };
+    const {
+      clock,
+      options: { timeoutFactor },
+    } = this.#modules;
+    const connect = (addr: string): ManagerConnection => this.#connect(addr);
+    const modules = { clock, timeoutFactor, onlyState, connect };
     if (!manager) return probeManagers(this.#knownAddrs, modules, signal);
     return askManagers(
       manager.raft.status().members,
@@ -318,10 +323,16 @@ export class Member {
   #connect(addr: string, dial?: (addr: string) => ManagerConnection): ManagerConnection {
     const { manager } = this;
     if (manager?.controlAddr === addr) return manager.connect();
-    const { clock } = this.#modules;
+    const { clock, options } = this.#modules;
+    const pingTimeoutMs = MANAGER_ANSWER_MS * options.timeoutFactor;
     return (
       dial?.(addr) ??
-      new RpcConnection({ addr, credentials: this.tls.client, now: () => clock.now() })
+      new RpcConnection({
+        addr,
+        credentials: this.tls.client,
+        pingTimeoutMs,
+        now: () => clock.now(),
+      })
     );
   }
 
@@ -368,7 +379,11 @@ export class Member {
     // Raft may not know its members yet, and the saved ones may have moved.
     const own = this.manager ? [this.manager.controlAddr] : [];
     const managers = [...new Set([...this.#knownAddrs, ...own])];
-    const dial = nodeConnector(this.tls.client, this.#modules.clock);
+    const dial = nodeConnector(
+      this.tls.client,
+      this.#modules.clock,
+      this.#modules.options.timeoutFactor,
+    );
     const worker = await this.#workerHalf.openWorker(
       { address, managers },
       {

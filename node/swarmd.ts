@@ -236,6 +236,7 @@ export class Swarmd {
         {
           ...modules,
           node,
+          timeoutFactor: options.timeoutFactor,
           passthrough,
           execs: new ExecStreams(state.join("execs"), modules.log),
           resumed: (signal) => node.resumed(signal),

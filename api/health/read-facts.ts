@@ -30,6 +30,7 @@ import { readRecords } from "../routes/stack-records.ts";
 import { answerJson, hostStatus, managersFor, timesJson } from "../routes/status.ts";
 import { swarmInfo } from "../routes/system.ts";
 import { networksOf } from "../routes/tasks.ts";
+import { MANAGER_ANSWER_MS } from "../swarm-node.ts";
 import {
   dataOperationJson,
   keptImageJson,
@@ -40,8 +41,8 @@ import { nodeJson } from "../translate/node.ts";
 import { stackSummaryJson } from "../translate/stack-record.ts";
 import { taskJson } from "../translate/task.ts";
 
-/** Time limit of all reads together, so that a caller can wait for two examinations. That of the managers waits three seconds. */
-const READ_LIMIT_MS = 8_000;
+/** All reads together may take this much longer than the managers have to answer. A caller can wait for two examinations. */
+const READ_LIMIT_MS = 5_000;
 
 /** How long the probes of the disk and of the managers are reused. */
 const PROBES_KEPT_MS = 15_000;
@@ -291,7 +292,8 @@ export class FactReader {
   }
 
   async read(ask: Ask, signal: AbortSignal): Promise<Facts> {
-    using limit = deadline(this.#clock, READ_LIMIT_MS, signal);
+    const { timeoutFactor = 1 } = ask(signal).modules;
+    using limit = deadline(this.#clock, READ_LIMIT_MS + MANAGER_ANSWER_MS * timeoutFactor, signal);
     const reads = new Reads(ask(limit.signal));
     const { modules, person } = reads.request;
     // Read first: if the manager has caught up by now, no other fact is from before that.

@@ -7,6 +7,7 @@ import { deadline } from "../../lib/deadline.ts";
 import type { Cancel, Clock } from "../../lib/clock.ts";
 import { invalid, SwarmError } from "../../lib/errors.ts";
 import { Limit } from "../../lib/limit.ts";
+import { tooBusy } from "../request-error.ts";
 import type { PLANNER } from "./planner-calls.ts";
 
 /** Calls that a manager runs at once, and those that wait for their turn. */
@@ -72,16 +73,15 @@ export class PlannerThreads implements Planner {
     this.#clock = clock;
   }
 
-  /** @throws SwarmError `unavailable` if too many calls wait */
+  /** @throws RequestError 429 if too many calls wait */
   async call<K extends keyof Calls>(
     name: K,
     args: Parameters<Calls[K]>,
     signal: AbortSignal,
   ): Promise<ReturnType<Calls[K]>> {
     if (this.#calls >= THREADS_MAX + WAITING_MAX)
-      throw new SwarmError(
-        "unavailable",
-        `this manager is busy with ${this.#calls} other requests to plan or deploy stacks: try again later`,
+      throw tooBusy(
+        `this manager is busy with ${this.#calls} other requests to plan or deploy stacks`,
       );
     this.#calls++;
     const { result, problems, refusal } = await this.#limit
@@ -94,9 +94,8 @@ export class PlannerThreads implements Planner {
 
   hold(bytes: number): Disposable {
     if (this.#heldBytes + bytes > HELD_MIB_MAX << 20)
-      throw new SwarmError(
-        "unavailable",
-        `this manager is busy with other requests to plan or deploy stacks, and keeps at most ${HELD_MIB_MAX} MiB of projects at once: try again later`,
+      throw tooBusy(
+        `this manager is busy with other requests to plan or deploy stacks, and keeps at most ${HELD_MIB_MAX} MiB of projects at once`,
       );
     this.#heldBytes += bytes;
     return { [Symbol.dispose]: () => void (this.#heldBytes -= bytes) };

@@ -4,7 +4,7 @@ import { readText, type Context } from "../context.ts";
 import { addDaemonFlags, withDaemon, type DaemonFlags } from "../daemon/ensure.ts";
 import { addAddressFlags, addressBody, type AddressFlags } from "../daemon/membership.ts";
 import { textFlag } from "../flags/option.ts";
-import { send } from "../../client/api.ts";
+import { JOIN_HEADERS, send } from "../../client/api.ts";
 
 interface JoinFlags extends AddressFlags, DaemonFlags {
   readonly token?: string;
@@ -34,7 +34,7 @@ async function runJoin(
     );
   const { Swarm } = await withDaemon(command, flags, context, async (api) => {
     const body = { ...addressBody(flags), RemoteAddrs: [remote], JoinToken: token };
-    await send(api, "POST /swarm/join", { body });
+    await send(api, "POST /swarm/join", { body, headers: JOIN_HEADERS });
     return send(api, "GET /info");
   });
   const role = Swarm.ControlAvailable ? "manager" : "worker";

@@ -1,6 +1,6 @@
 /** Node operations common to Docker and Skep. Each waits for its effect and is idempotent. */
 import { isDeepStrictEqual } from "node:util";
-import { send, type Api } from "../api.ts";
+import { JOIN_HEADERS, send, type Api } from "../api.ts";
 import { readNode, writeNode } from "../calls/nodes.ts";
 import type { Labels, Node, NodeSpec, SwarmInfo } from "../../contract/api/types.ts";
 import { failedPrecondition, messageOf } from "../../lib/errors.ts";
@@ -47,7 +47,8 @@ export async function enter(
     nodeId = NodeID;
     if (state === "active") return true;
     if (state !== "inactive" || isSent) return error || `the node is ${state}`;
-    await send(api, `POST /swarm/${verb}`, { body: await body() }).catch((cause: unknown) => {
+    const input = { body: await body(), headers: JOIN_HEADERS };
+    await send(api, `POST /swarm/${verb}`, input).catch((cause: unknown) => {
       // Retrying a refused request would not help.
       throw failedPrecondition(messageOf(cause), { cause });
     });

@@ -17,6 +17,7 @@ const CODE_BY_STATUS: Readonly<Record<number, ErrorCode>> = {
   404: "not-found",
   409: "exists",
   413: "invalid",
+  429: "exhausted",
   501: "unimplemented",
   503: "unavailable",
   504: "deadline",
@@ -99,6 +100,7 @@ function translated(text: string): string {
     .trim()
     .replace(/^rpc error: code = \w+ desc = /, "")
     .replace(/["`]docker swarm ([a-z-]+)/g, (quoted, verb) => `${quoted[0]}swarm ${verb}`)
+    .replace('Use the "docker info" command', 'Use the "swarm info" command')
     .replace(
       /update out of sequence$/,
       "update out of sequence: it was changed by someone else meanwhile. Try again",

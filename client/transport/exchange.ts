@@ -1,7 +1,8 @@
 import http from "node:http";
 import type { Duplex, Readable } from "node:stream";
 import { onAbort } from "../../lib/abort.ts";
-import { SwarmError } from "../../lib/errors.ts";
+import { sleep, systemClock } from "../../lib/clock.ts";
+import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { pinOf } from "../../contract/token-text.ts";
 import type { Certificates } from "./certificates.ts";
 import type { Endpoint } from "./endpoint.ts";
@@ -12,6 +13,9 @@ import { ReleaseCheck } from "./release-check.ts";
 import type { Call, ApiStreams } from "../api.ts";
 
 const ERROR_BYTES_MAX = 64 * 1024;
+
+/** The longest time that a call spends in the pauses that a busy server asks for. */
+const BUSY_WAIT_MAX_MS = 60_000;
 
 /** Options for a connection that becomes a stream: each side can end its direction and keep reading. */
 const OWN_CONNECTION = { agent: false, allowHalfOpen: true } as const;
@@ -143,18 +147,23 @@ export function streamsOf(
   );
   const checked = async (call: Call, isUpgrade = false): Promise<Exchange> => {
     await release.check(call.path);
-    try {
-      return await exchange(
-        target,
-        call,
-        signal,
-        (headers) => release.noteReply(headers),
-        isUpgrade,
-      );
-    } catch (error) {
-      // The server's age may be why it has refused the request.
-      await release.check(call.path);
-      throw error;
+    for (let waitedMs = 0; ;) {
+      let retryAfter: string | undefined;
+      const onReply = (headers: http.IncomingHttpHeaders): void => {
+        release.noteReply(headers);
+        retryAfter = headers["retry-after"];
+      };
+      try {
+        return await exchange(target, call, signal, onReply, isUpgrade);
+      } catch (error) {
+        // The server's age may be why it has refused the request.
+        await release.check(call.path);
+        // Status 429 means that the call has had no effect. Without a number of seconds, the pause is NaN.
+        const pauseMs = Math.max(1, Number(retryAfter)) * 1_000;
+        waitedMs += pauseMs;
+        if (!isSwarmError(error, "exhausted") || !(waitedMs <= BUSY_WAIT_MAX_MS)) throw error;
+        await sleep(systemClock, pauseMs, signal);
+      }
     }
   };
   const stream = async (call: Call): Promise<Readable> => {

@@ -34,6 +34,7 @@ export const SKEP_ROUTES = {
   "GET /skep/v1/health": route<Get<Skep.Health, { fresh?: boolean; grouped?: boolean }>>(
     view("common"),
     "dashboard",
+    "slow",
   ),
   /** getCaller: Who the caller is, and what they may do. */
   "GET /skep/v1/whoami": route<Get<Skep.Caller>>(view("common"), "dashboard"),
@@ -199,6 +200,7 @@ export const SKEP_ROUTES = {
   "GET /skep/v1/nodes/what-if": route<Get<Skep.NodeLoss, { down?: Ask.Refs }>>(
     VIEW_ALL,
     "dashboard",
+    "slow",
   ),
   /** planNodeChange: What an update of a node would stop, or with `remove` its removal. `labelAdd` has `KEY=VALUE`. */
   "GET /skep/v1/nodes/:id/plan": route<
@@ -411,11 +413,11 @@ export const SKEP_ROUTES = {
   /** changeAddresses: Gives this node other addresses. */
   "POST /skep/v1/addresses": route<Post<Ask.AddressRequest, Skep.AddressChange>>(ADMIN),
   /** listManagers: Every known manager with its version, clock, log and disk. */
-  "GET /skep/v1/managers": route<Get<readonly Skep.Manager[]>>(view("common"), "dashboard"),
+  "GET /skep/v1/managers": route<Get<readonly Skep.Manager[]>>(view("common"), "dashboard", "slow"),
   /** rejoin: Tells this node the addresses of its managers, and waits until it has reached one. */
   "POST /skep/v1/managers": route<{ body: { Addrs: readonly string[] } }>(ADMIN),
   /** planRecovery: After quorum is lost: what each manager has, and which has the most. */
-  "GET /skep/v1/recovery": route<Get<Skep.RecoveryPlan>>(ADMIN),
+  "GET /skep/v1/recovery": route<Get<Skep.RecoveryPlan>>(ADMIN, "slow"),
   /** recoverSwarm: Starts a new cluster from the manager `Best` of the plan. */
   "POST /skep/v1/recovery": route<{ body: { Best?: string } }>(ADMIN, "untimed"),
   /** getProxy: The settings of the HTTPS proxy, without its keys. */

@@ -3,6 +3,7 @@ import { DEFAULTS } from "../../contract/defaults.ts";
 import { messageOf, SwarmError } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
+import { afterAwake } from "../../lib/stalls.ts";
 import { serves } from "../../model/task-state.ts";
 import { make } from "../../proto/codec.ts";
 import type { AccessOutput, Task } from "../../proto/generated.ts";
@@ -103,7 +104,7 @@ export class PausedReplicas implements Disposable {
   /** Waits until they run again. A failure is only a warning: the backup is complete, and the node keeps trying. */
   async resume(): Promise<void> {
     if (!this.#outputs) return;
-    const cancel = this.#modules.clock.after(END_MS_MAX, () =>
+    const cancel = afterAwake(this.#modules.clock, END_MS_MAX, () =>
       this.#session.abort(new SwarmError("deadline", "its node does not answer")),
     );
     try {

@@ -2,6 +2,7 @@
 import { abortable, linked } from "../../lib/abort.ts";
 import type { Cancel } from "../../lib/clock.ts";
 import { SwarmError } from "../../lib/errors.ts";
+import { afterAwake } from "../../lib/stalls.ts";
 import { reportsActivity } from "../../model/capability.ts";
 import type { AccessOutput, AccessRequest } from "../../proto/generated.ts";
 import type { Client } from "../node-work/client.ts";
@@ -68,7 +69,7 @@ class StallWatch {
   #restart(): void {
     this.#cancel();
     if (this.#sessions.size > 0)
-      this.#cancel = this.#modules.clock.after(STALL_MS, () => this.#end());
+      this.#cancel = afterAwake(this.#modules.clock, STALL_MS, () => this.#end());
   }
 
   #end(): void {

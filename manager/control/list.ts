@@ -12,6 +12,8 @@ const SLICE_OBJECTS = 2_000;
 export interface ListQuery {
   readonly filter: ListFilter | null;
   readonly page: Page | null;
+  /** Ends a long list between two slices. @default it is always completed */
+  readonly signal?: AbortSignal;
 }
 
 export interface Listed<T> {
@@ -68,7 +70,7 @@ export async function listObjects<K extends Kind>(
   { clock, store }: { readonly clock: Clock; readonly store: Pick<Store, "view"> },
   view: StoreView,
   kind: K,
-  { filter, page }: ListQuery,
+  { filter, page, signal }: ListQuery,
   present: (object: Objects[K]) => Objects[K] | undefined = (object) => object,
 ): Promise<Listed<Objects[K]>> {
   const matches = matcher(store, kind, filter);
@@ -79,6 +81,7 @@ export async function listObjects<K extends Kind>(
   const mayMatch = filter?.troubled ? await maybeTroubled(() => store.view, clock) : undefined;
   for (let from = 0; from < all.length; from += SLICE_OBJECTS) {
     if (from > 0) await clock.turn();
+    signal?.throwIfAborted();
     for (const object of all.slice(from, from + SLICE_OBJECTS)) {
       if (mayMatch && !mayMatch(object as Objects["task"])) continue;
       const shown = object.id > after && matches(object) && present(object);

@@ -51,8 +51,12 @@ const listNodes: Rpc<"listNodes"> = async (modules, request, call) => {
   const view = await readView(modules, request.consistency, call);
   const status = modules.raft.status();
   const reached = withUnreachableFrom(view);
-  const { items, next } = await listObjects(modules, view, "node", request, (node) =>
-    withManagerStatus(reached(node), status),
+  const { items, next } = await listObjects(
+    modules,
+    view,
+    "node",
+    { ...request, signal: call.signal },
+    (node) => withManagerStatus(reached(node), status),
   );
   return { nodes: items, next };
 };

@@ -59,7 +59,13 @@ const getService: Rpc<"getService"> = async (modules, request, call) => {
 
 const listServices: Rpc<"listServices"> = async (modules, request, call) => {
   const view = await readView(modules, request.consistency, call);
-  const { items, next } = await listObjects(modules, view, "service", request, redactService);
+  const { items, next } = await listObjects(
+    modules,
+    view,
+    "service",
+    { ...request, signal: call.signal },
+    redactService,
+  );
   const coverage = new Coverage(modules.store.view);
   const backups = items.flatMap((service) => {
     const own = coverage.of(service, modules.clock.now(), Boolean(call.caller.team));

@@ -22,8 +22,12 @@ function isOnlyRecord(task: Task): boolean {
 
 const listTasks: Rpc<"listTasks"> = async (modules, request, call) => {
   const view = await readView(modules, request.consistency, call);
-  const { items, next } = await listObjects(modules, view, "task", request, (task) =>
-    isOnlyRecord(task) ? undefined : redactTask(task),
+  const { items, next } = await listObjects(
+    modules,
+    view,
+    "task",
+    { ...request, signal: call.signal },
+    (task) => (isOnlyRecord(task) ? undefined : redactTask(task)),
   );
   return { tasks: items, next };
 };

@@ -72,6 +72,8 @@ export interface Beginning {
   readonly connectMs: number;
   /** See `Absence.may_be_booting`. It is stored at once, so that it outlasts this leader. */
   readonly mayBeBooting: boolean;
+  /** Whether the leader has just been stalled for long, so that the node may have given it up. @default false */
+  readonly followsStall?: boolean;
 }
 
 /** What the verdicts depend on, besides time. */
@@ -150,13 +152,17 @@ export class Absences {
     };
   }
 
-  begin(nodeId: string, { cause, status, isSilent, connectMs, mayBeBooting }: Beginning): void {
+  begin(nodeId: string, beginning: Beginning): void {
+    const { cause, status, isSilent, connectMs, mayBeBooting, followsStall } = beginning;
     const { awakeMs, openMs, calmMs } = this.#now;
     // Behind a crowd, the node's next attempts may time out.
     const mayWait = cause === "connection" && this.#isArriving && this.#hasCrowdBehind;
+    // Such a node is looking for a leader, together with all others, as after a failover.
+    const searchMs =
+      cause === "connection" && followsStall ? this.#times.newLeaderGraceMs + connectMs : 0;
     const began = {
-      awakeMs,
-      openMs: openMs + (mayWait ? connectMs : 0),
+      awakeMs: awakeMs + searchMs,
+      openMs: openMs + Math.max(searchMs, mayWait ? connectMs : 0),
       calmMs: calmMs + connectMs,
     };
     const entry = { cause, began, mayBeBooting, verdict: status, isSilent, count: undefined };

@@ -254,13 +254,14 @@ export class Dispatcher implements DispatcherApi {
       await this.health.ready(nodeId, description, addr);
       return undefined;
     }
-    const session = this.#sessions.open(nodeId, this.#heartbeat().expiryMs);
+    const session = this.#sessions.open(nodeId);
     try {
       await this.health.ready(nodeId, description, addr);
     } catch (error) {
       this.#close(session);
       throw error;
     }
+    this.#sessions.expectBeats(session, this.#heartbeat().expiryMs);
     log.info({ nodeId, addr }, "node registered");
     return session;
   }

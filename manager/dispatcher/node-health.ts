@@ -2,6 +2,7 @@ import { isDeepStrictEqual } from "node:util";
 import type { Cancel } from "../../lib/clock.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
 import { firstOf } from "../../lib/first-of.ts";
+import { awakeTime } from "../../lib/stalls.ts";
 import { isAboutRuntime } from "../../model/conditions.ts";
 import { claimantsOf } from "../../model/data/volume-copies.ts";
 import { graceMs, gracesOf, isBootAwaited, type Graces } from "../../model/graces.ts";
@@ -37,8 +38,8 @@ const TICK_MS = 100;
 /** An evaluation reads every absent node, so its interval grows by one tick per this many nodes. */
 const ABSENCES_PER_TICK = 500;
 
-/** Delay of a tick beyond which the leader counts as stalled. */
-const TICK_LATE_MAX_MS = 50;
+/** After stalls of this length, nodes may have closed their connections because the leader did not answer. */
+const LONG_STALL_MS = 2_000;
 
 /** The status of a node with a session, by what it has announced. */
 const CONNECTED: Readonly<Record<Departure, StatusVerdict>> = {
@@ -136,8 +137,8 @@ export class NodeHealth implements Controller {
   readonly #registering = new Map<string, Promise<void>>();
   /** The grace periods that services have set themselves; undefined after a change. */
   #ownGraces: readonly number[] | undefined;
-  /** The pending tick: when time was last counted, and how much more may be counted before it is a stall. */
-  #tick: { readonly cancel: Cancel; countedAt: number; leftMs: number } | undefined;
+  /** The pending tick, and the awake time up to which absences have been counted. */
+  #tick: { readonly cancel: Cancel; countedAt: number } | undefined;
   /** See `Circumstances.nodes`. */
   #nodesUp = 0;
   #ticksUnjudged = 0;
@@ -316,7 +317,15 @@ export class NodeHealth implements Controller {
     const isLate =
       this.#presence.isColdStart === true && found === "new-leader" && hasAwaitedData(view, node);
     const mayBeBooting = isLate || (node.status?.absence?.mayBeBooting ?? false);
-    this.#absences.begin(nodeId, { cause, status, isSilent, connectMs, mayBeBooting });
+    const followsStall = (this.#modules.clock.stalls?.().recentMs ?? 0) >= LONG_STALL_MS;
+    this.#absences.begin(nodeId, {
+      cause,
+      status,
+      isSilent,
+      connectMs,
+      mayBeBooting,
+      followsStall,
+    });
     this.#keepTicking();
   }
 
@@ -334,18 +343,16 @@ export class NodeHealth implements Controller {
     if (this.#tick || this.#isStopped) return;
     const { clock } = this.#modules;
     const cancel = clock.after(TICK_MS, () => this.#judge());
-    this.#tick = { cancel, countedAt: clock.monotonic(), leftMs: TICK_MS + TICK_LATE_MAX_MS };
+    this.#tick = { cancel, countedAt: awakeTime(clock) };
   }
 
   /** Advances the clocks by the time since the last call, excluding any stall. */
   #countTime(): void {
     const tick = this.#tick;
     if (!tick) return;
-    const now = this.#modules.clock.monotonic();
-    const ms = Math.min(now - tick.countedAt, tick.leftMs);
+    const now = awakeTime(this.#modules.clock);
+    this.#absences.pass(now - tick.countedAt, this.#presence.isQueued());
     tick.countedAt = now;
-    tick.leftMs -= ms;
-    this.#absences.pass(ms, this.#presence.isQueued());
   }
 
   #judge(): void {

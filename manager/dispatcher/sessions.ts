@@ -4,13 +4,11 @@ import { invalid, SwarmError } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import type { Cancel, Clock } from "../../lib/clock.ts";
 import type { Random } from "../../lib/random.ts";
+import { afterAwake } from "../../lib/stalls.ts";
 
 /** How often a node may register within {@link REGISTRATION_WINDOW_MS}. More than that is a fault or an attack. */
 const REGISTRATIONS_MAX = 20;
 const REGISTRATION_WINDOW_MS = 8_000;
-
-/** The heartbeat timeout is split into this many timers, so a stall of the leader uses up only one. */
-const EXPIRY_PARTS = 3;
 
 /** Heartbeats that prove a node alive. The first may have been in flight when the node died; the second follows our reply. */
 const PROOF_BEATS = 2;
@@ -72,11 +70,10 @@ export class Sessions {
   }
 
   /**
-   * Starts a session and ends an earlier one of the same node.
-   * @param expiryMs how long the node may be silent
+   * Starts a session and ends an earlier one of the same node. It does not expire before {@link expectBeats}.
    * @throws SwarmError `exhausted` when the node registers too often
    */
-  open(nodeId: string, expiryMs: number): Session {
+  open(nodeId: string): Session {
     this.#limitRate(nodeId);
     this.end(nodeId, new SwarmError("aborted", "the node opened another session"));
     const controller = new AbortController();
@@ -92,8 +89,13 @@ export class Sessions {
     };
     const entry: Entry = { id, nodeId, signal, controller, ...beating };
     this.#byNode.set(nodeId, entry);
-    this.#arm(entry, expiryMs);
     return entry;
+  }
+
+  /** Starts the heartbeat timeout. Call it when the node is told of its session, since it sends no heartbeat before. */
+  expectBeats({ nodeId, id }: Session, expiryMs: number): void {
+    const entry = this.#byNode.get(nodeId);
+    if (entry?.id === id) this.#arm(entry, expiryMs);
   }
 
   /**
@@ -136,10 +138,9 @@ export class Sessions {
     for (const nodeId of this.#byNode.keys()) this.end(nodeId, reason);
   }
 
-  #arm(entry: Entry, expiryMs: number, partsLeft: number = EXPIRY_PARTS): void {
+  #arm(entry: Entry, expiryMs: number): void {
     entry.cancelTimer();
-    entry.cancelTimer = this.#clock.after(expiryMs / EXPIRY_PARTS, () => {
-      if (partsLeft > 1) return this.#arm(entry, expiryMs, partsLeft - 1);
+    entry.cancelTimer = afterAwake(this.#clock, expiryMs, () => {
       this.end(entry.nodeId, new SwarmError("aborted", "heartbeat failure"), entry.id);
       this.#hooks.onExpired(entry.nodeId);
     });

@@ -77,18 +77,21 @@ export const quorum: Check = ({ managers, swarm, nodes = [] }) => {
   if (!managers) return undefined;
   if (swarm.ControlAvailable && managers.length === 0)
     return { well: "", findings: [NEVER_REACHED] };
-  // A node that gets no report from itself cannot judge the others.
-  const own = managers.find(({ NodeID }) => NodeID === swarm.NodeID)?.Report;
-  if (!own) return undefined;
+  const self = managers.find(({ NodeID }) => NodeID === swarm.NodeID);
+  const own = self?.Report;
+  // If its own report is late, this manager still runs, and its list of nodes shows whether it has a leader.
+  if (!self || (!own && nodes.length === 0)) return undefined;
+  const hasLeader = own ? Boolean(own.LeaderID) : nodes.some((one) => one.ManagerStatus?.Leader);
   const voters = managers.filter(({ Learner }) => !Learner);
   const total = voters.length;
-  const up = voters.filter(isUp).length;
+  const running = voters.filter((one) => isUp(one) || (one === self && !own));
+  const up = running.length;
   const needed = quorumOf(total);
-  const spare = spareAmong(voters.filter(isUp), needed);
+  const spare = spareAmong(running, needed);
   const Evidence = `${up} of ${total} managers ${up === 1 ? "is" : "are"} up, ${needed} needed`;
   // The next election may cut nodes off, which has its own finding.
   const losesNodes = voters.some((one) => cutOffFrom(one, nodes).length > 0);
-  const well = losesNodes ? "" : `quorum (${Evidence}: ${spare} more may fail)`;
+  const well = losesNodes || !own ? "" : `quorum (${Evidence}: ${spare} more may fail)`;
   const found = (
     Code: FindingCode,
     Level: KnownFinding["Level"],
@@ -98,7 +101,7 @@ export const quorum: Check = ({ managers, swarm, nodes = [] }) => {
     well,
     findings: [{ Code, Level, Subject: CLUSTER, Cause, Evidence, Next }],
   });
-  const isLed = managers.some(({ Report }) => Report?.LeaderID);
+  const isLed = hasLeader || managers.some(({ Report }) => Report?.LeaderID);
   if (!isLed && spare < 0) {
     const cause = "the quorum is lost: tasks keep running, but nothing can be changed";
     return found(
@@ -109,7 +112,7 @@ export const quorum: Check = ({ managers, swarm, nodes = [] }) => {
     );
   }
   if (!isLed) return found("no-leader", "broken", "there is no leader at the moment", SHOW_LOG);
-  if (!own.LeaderID && !own.HasLostChanges) {
+  if (!hasLeader && !own?.HasLostChanges) {
     const cause = "the other managers have a leader, but it does not reach this one";
     return found("no-leader", "broken", cause, SHOW_LOG);
   }
@@ -143,7 +146,8 @@ export const ports: Check = (facts) => {
   if (managers.length === 0) return undefined;
   const findings = managers.flatMap((manager): KnownFinding[] => {
     const { NodeID, Addr, RaftAddr = "", RaftReachable, Error: error } = manager;
-    if (error === undefined && RaftReachable) return [];
+    // A manager asks itself without a connection. If that report is late, its contents are listed as unchecked.
+    if (NodeID === facts.swarm.NodeID || (error === undefined && RaftReachable)) return [];
     const node = aboutNode(facts, NodeID);
     const Subject: typeof node = NodeID === "" ? { ...node, Name: Addr } : node;
     const seen: Pick<KnownFinding, "Cause" | "Evidence" | "Next"> =

@@ -1,5 +1,6 @@
 import { BoundedQueue } from "../../lib/bounded-queue.ts";
 import type { Cancel } from "../../lib/clock.ts";
+import { afterAwake } from "../../lib/stalls.ts";
 import { hostnameOf } from "../../model/task-state.ts";
 import { make } from "../../proto/codec.ts";
 import type {
@@ -227,7 +228,7 @@ export class Subscription {
   #resetTimer(nodeId: string, source: Source, failure: string): void {
     source.cancelTimer();
     if (this.follow) return;
-    source.cancelTimer = this.#modules.clock.after(NODE_SILENCE_MS, () =>
+    source.cancelTimer = afterAwake(this.#modules.clock, NODE_SILENCE_MS, () =>
       this.done(nodeId, `node ${this.nameOf(nodeId)} ${failure}`),
     );
   }

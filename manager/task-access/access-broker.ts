@@ -28,6 +28,7 @@ import { auditFields, checkAsk, type CheckedAsk } from "./ask.ts";
 import type { AuditEntry, AuditLog } from "./audit-log.ts";
 import { AccessSession } from "./session.ts";
 import { deadline } from "../../lib/deadline.ts";
+import { afterAwake } from "../../lib/stalls.ts";
 
 /** Maximum number of concurrent sessions. Each connection of a port-forward is a session. */
 const SESSIONS_MAX = 1_024;
@@ -256,7 +257,7 @@ export class AccessBroker implements ReachApi, ReachBrokerApi {
     listener.publish(make("AccessNotice", { id, ask }));
     const text = `node ${nodeId} did not answer in time`;
     const late = unavailable(text);
-    const cancel = this.#modules.clock.after(ANSWER_WAIT_MS, () => session.fail(late));
+    const cancel = afterAwake(this.#modules.clock, ANSWER_WAIT_MS, () => session.fail(late));
     await session.answered().finally(cancel);
   }
 

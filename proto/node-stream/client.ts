@@ -17,6 +17,8 @@ type Transport = Pick<RpcConnection, "api" | "close" | "isConnected">;
 export interface NodeConnectionModules {
   readonly clock: Clock;
   readonly dial: () => Transport;
+  /** Multiplies the time that the manager has to answer. */
+  readonly timeoutFactor: number;
   /** The last `StreamMessage.silence_ms` of any manager. A busy one may need long for its first message. */
   readonly swarm: { silenceMs: number };
 }
@@ -43,7 +45,7 @@ export class NodeConnection {
         times: () => {
           const { silenceMs } = modules.swarm;
           const ms = NODE_FACTOR * (this.#sessions > 0 ? silenceMs : standbySilenceMs(silenceMs));
-          return { silenceMs: ms, answerMs: ms };
+          return { silenceMs: ms, answerMs: ms * modules.timeoutFactor };
         },
         ask: () => this.#outbox.flush(true),
         onSilent: () => {
@@ -164,12 +166,13 @@ async function only(responses: AsyncIterable<unknown>): Promise<unknown> {
 export function nodeConnector(
   credentials: ClientOptions["credentials"],
   clock: Clock,
+  timeoutFactor: number = 1,
 ): (addr: string) => NodeConnection {
   const swarm = { silenceMs: silenceMsOf(0) };
   const now = (): number => clock.now();
   return (addr) => {
     // The stream's watchdog takes the place of gRPC's keepalive.
     const dial = (): Transport => new RpcConnection({ addr, credentials, now, keepaliveMs: 0 });
-    return new NodeConnection({ clock, dial, swarm });
+    return new NodeConnection({ clock, dial, swarm, timeoutFactor });
   };
 }

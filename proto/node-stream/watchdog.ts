@@ -1,4 +1,5 @@
 import type { Cancel, Clock } from "../../lib/clock.ts";
+import { afterAwake } from "../../lib/stalls.ts";
 
 /** A manager asks a node after this much silence and waits as long for the answer: a power cut is noticed within 4 s. */
 const SILENCE_MS_MIN = 2_000;
@@ -12,8 +13,6 @@ const STANDBY_FACTOR = 6;
 /** Long silences end at multiples of this time, so that a manager wakes up once for many nodes. */
 const GROUP_MS = 500;
 const GROUPED_FROM_MS = 5_000;
-/** The wait for an answer is split into this many parts, so that a stall of this process uses up only one. */
-const ANSWER_PARTS = 4;
 
 /** After how much silence a manager with that many streams asks a registered node for an answer. */
 export function silenceMsOf(streams: number): number {
@@ -71,7 +70,9 @@ export class Watchdog {
     this.#isAsking = true;
     if (this.#isStopped) return;
     this.#cancel();
-    this.#await(ANSWER_PARTS);
+    this.#cancel = afterAwake(this.#clock, this.#peer.times().answerMs, () =>
+      this.#peer.onSilent(),
+    );
     this.#peer.ask();
   }
 
@@ -87,12 +88,5 @@ export class Watchdog {
     const leftMs = Math.ceil(dueMs - this.#clock.monotonic());
     if (leftMs > 0) this.#cancel = this.#clock.after(leftMs, () => this.#watch());
     else this.ask();
-  }
-
-  #await(partsLeft: number): void {
-    this.#cancel = this.#clock.after(Math.ceil(this.#peer.times().answerMs / ANSWER_PARTS), () => {
-      if (partsLeft > 1) this.#await(partsLeft - 1);
-      else this.#peer.onSilent();
-    });
   }
 }

@@ -3,10 +3,18 @@ import { once } from "node:events";
 import http from "node:http";
 import net from "node:net";
 import type { Duplex } from "node:stream";
+import { LOCAL } from "../../api/access/person.ts";
+import { JOIN_HEADERS, send } from "../../client/api.ts";
+import { parseEndpoint } from "../../client/transport/endpoint.ts";
+import { openApi } from "../../client/transport/open-api.ts";
+import { sleep, systemClock } from "../../lib/clock.ts";
+import { eventually } from "../fakes/eventually.ts";
 import { abortable } from "../../lib/abort.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { SimClock } from "../fakes/sim-clock.ts";
 import { Rig } from "./rig.ts";
+
+const { signal: NEVER } = new AbortController();
 
 describe("the life cycle of a request", () => {
   let rig: Rig;
@@ -86,6 +94,42 @@ describe("the life cycle of a request", () => {
     await clock.advance(20_000);
     assert.equal((await reply).status, 503);
     assert.match((await reply).message(), /^Timeout was reached before node joined\./);
+  });
+
+  it("waits longer for a join if the client prefers that", async () => {
+    const clock = new SimClock();
+    rig = await Rig.open({ clock });
+    const begun = Promise.withResolvers<void>();
+    rig.node.join = (_, signal) => (begun.resolve(), sleep(clock, 100_000, signal));
+    const api = await openApi(parseEndpoint(`unix://${rig.socketPath}`), NEVER);
+    const body = { ListenAddr: "0.0.0.0", RemoteAddrs: ["10.0.0.1"], JoinToken: "t" };
+    const joined = send(api, "POST /swarm/join", { body, headers: JOIN_HEADERS });
+    await begun.promise;
+    await clock.advance(100_000);
+    await joined;
+  });
+
+  it("refuses a read while a thousand of the same person wait, and the client repeats it", async () => {
+    rig = await Rig.open({ clock: new SimClock() });
+    rig.node.activate();
+    let waiting = 0;
+    rig.control.listNodes = (_, { signal }) => (
+      waiting++,
+      abortable(new Promise(() => {}), signal)
+    );
+    // Connections within the process, which need no file descriptors.
+    const others = Array.from({ length: 1_000 }, () => rig.server.connectAs(LOCAL));
+    for (const one of others) one.write("GET /nodes HTTP/1.1\r\nHost: a\r\n\r\n");
+    await eventually("all wait", () => waiting === others.length);
+    const refusal = await rig.get("/version");
+    assert.deepEqual([refusal.status, refusal.headers["retry-after"]], [429, "1"]);
+    assert.equal((await rig.get("/_ping")).status, 200);
+
+    const api = await openApi(parseEndpoint(`unix://${rig.socketPath}`), NEVER);
+    const repeated = send(api, "GET /version");
+    await sleep(systemClock, 300, NEVER);
+    for (const one of others) one.destroy();
+    assert.ok((await repeated).Version);
   });
 
   it("cancels the work of a client that disconnected", async () => {

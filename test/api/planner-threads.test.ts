@@ -53,7 +53,7 @@ describe("the planner's threads", () => {
     const others = Promise.allSettled(
       Array.from({ length: 256 }, () => read(VALID, callers.signal)),
     );
-    await assert.rejects(read(VALID), { code: "unavailable", message: /busy with 256 other/ });
+    await assert.rejects(read(VALID), { status: 429, message: /busy with 256 other/ });
     callers.abort();
     await others;
     await read(VALID);

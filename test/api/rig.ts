@@ -19,11 +19,11 @@ export class Rig {
   readonly control = new FakeControl();
   readonly node = new FakeSwarmNode();
   readonly #directory: string;
-  readonly #engine: ApiServer;
+  readonly server: ApiServer;
 
   private constructor(directory: string, engine: ApiServer, parts: Pick<Rig, "control" | "node">) {
     this.#directory = directory;
-    this.#engine = engine;
+    this.server = engine;
     this.control = parts.control;
     this.node = parts.node;
   }
@@ -53,7 +53,7 @@ export class Rig {
   }
 
   async close(): Promise<void> {
-    await this.#engine.close();
+    await this.server.close();
     await rm(this.#directory, { recursive: true, force: true });
   }
 

@@ -131,7 +131,7 @@ describe("HTTP transport", () => {
     // A request that came between them would have the last one refused.
     await Promise.all(senders.map((sender) => once(sender, "continue")));
     assert.ok(await isBusy());
-    assert.equal((await rig.post(path, {})).status, 503);
+    assert.equal((await rig.post(path, {})).status, 429);
     assert.equal((await rig.post("/swarm/init", { ListenAddr: "127.0.0.1:4500" })).status, 200);
     for (const sender of senders) sender.destroy();
     await eventually("the bytes are free", async () => !(await isBusy()));

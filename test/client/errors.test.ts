@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { lateError } from "../../api/request-error.ts";
 import { refused } from "../../client/transport/errors.ts";
 
 const body = (message: string): string => JSON.stringify({ message });
@@ -13,6 +14,11 @@ describe("the error for a refused request", () => {
       [error.code, error.details.reason, error.message],
       ["invalid", "node-not-down", "reworded: stop it first, or use --force"],
     );
+  });
+
+  it("names swarm's own command for a join that continues", () => {
+    const late = lateError("POST /swarm/join").message;
+    assert.match(refused(503, body(late)).message, /Use the "swarm info" command/);
   });
 
   it("asks for the upgrade of a swarmd that lacks a route, but not for that of Docker", () => {

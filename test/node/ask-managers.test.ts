@@ -41,6 +41,14 @@ describe("querying the status of managers", () => {
     assert.deepEqual([well?.told?.clockAheadMs, well?.told?.clockErrorMs], [4_990, 50]);
     assert.equal(well?.told?.report.version, "1.2.3");
     assert.deepEqual([silent?.told, silent?.failure], [null, "no answer within 3 s"]);
+
+    const peers = [peer("m3"), { ...peer("m4"), reachable: false }];
+    const widened = askManagers(peers, CALLER, { clock, connect, timeoutFactor: 5 }, signal);
+    await clock.advance(15_000);
+    assert.deepEqual(
+      (await widened).map(({ failure }) => failure),
+      ["no answer within 15 s", "no answer within 3 s"],
+    );
   });
 
   it("only tests the connection on workers", async () => {

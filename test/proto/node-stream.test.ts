@@ -24,6 +24,7 @@ import { Outbox } from "../../proto/node-stream/outbox.ts";
 import { ServedStream } from "../../proto/node-stream/server.ts";
 import { silenceMsOf, standbySilenceMs } from "../../proto/node-stream/watchdog.ts";
 import { SimClock } from "../fakes/sim-clock.ts";
+import { StallingClock } from "../fakes/stalling-clock.ts";
 
 const caller = { nodeId: "n1", role: "worker", clusterId: "c", addr: "" } as const;
 const call = { caller, signal: new AbortController().signal };
@@ -31,8 +32,9 @@ const BEAT = make("HeartbeatRequest");
 const METHODS = Object.entries({ ...ControlService.methods, ...DispatcherService.methods });
 const iterate = <T>(items: AsyncIterable<T>) => items[Symbol.asyncIterator]();
 
-function connect({ assignmentBytes = 1 } = {}) {
-  const clock = new SimClock();
+function connect({ assignmentBytes = 1, timeoutFactor = 1 } = {}) {
+  const time = new SimClock();
+  const clock = new StallingClock(time);
   const state = {
     isCut: false,
     isRevoked: false,
@@ -61,7 +63,7 @@ function connect({ assignmentBytes = 1 } = {}) {
   };
   const served = new ServedStream({
     clock,
-    timeoutFactor: 1,
+    timeoutFactor,
     silenceMs: () => silenceMsOf(1),
     find: (path) => {
       const [name, method] = METHODS.find(([, one]) => one.path === path)!;
@@ -90,12 +92,15 @@ function connect({ assignmentBytes = 1 } = {}) {
     const api = (service: unknown) => (service === NodeStreamService && { open }) as never;
     return { api, close: () => {}, isConnected: true };
   };
-  const api = new NodeConnection({ clock, dial, swarm: { silenceMs: silenceMsOf(0) } }).api(
-    DispatcherService,
-  );
+  const api = new NodeConnection({
+    clock,
+    dial,
+    timeoutFactor,
+    swarm: { silenceMs: silenceMsOf(0) },
+  }).api(DispatcherService);
   const pass = async (ms: number) => {
     for (let passed = 0; passed < ms; passed += 500)
-      await clock.advance(500).then(() => setImmediate());
+      await time.advance(500).then(() => setImmediate());
   };
   const register = async (signal = call.signal) => {
     const messages = iterate(api.session(make("SessionRequest"), { caller, signal }));
@@ -104,7 +109,7 @@ function connect({ assignmentBytes = 1 } = {}) {
     messages.next().catch((error) => (session.error = error.message));
     return session;
   };
-  return { api, state, served, pass, register };
+  return { api, clock, state, served, pass, register };
 }
 
 describe("a node's stream", () => {
@@ -154,6 +159,28 @@ describe("a node's stream", () => {
     assert.equal(session.error, "");
     await pass(500);
     assert.equal(session.error, "the manager does not answer");
+  });
+
+  it("multiplies the node's wait for an answer by the timeout factor", async () => {
+    const { state, pass, register } = connect({ timeoutFactor: 5 });
+    const session = await register();
+    state.isCut = true;
+    await pass(17_500);
+    assert.equal(session.error, "");
+    await pass(500);
+    assert.equal(session.error, "the manager does not answer");
+  });
+
+  it("does not count its own stall against the other end", async () => {
+    const { clock, state, pass, register } = connect();
+    const session = await register();
+    state.isCut = true;
+    await pass(3_000);
+    clock.stall(20_000);
+    await pass(20_500);
+    assert.deepEqual([state.disconnects, session.error], [0, ""]);
+    await pass(2_500);
+    assert.deepEqual([state.disconnects, session.error], [1, "the manager does not answer"]);
   });
 
   it("is patient without a session, and in large swarms", async () => {

@@ -6,9 +6,10 @@ import { NS_PER_MS } from "../../lib/units.ts";
 import { linked, onAbort } from "../../lib/abort.ts";
 import { AutoResetEvent } from "../../lib/auto-reset-event.ts";
 import { readClocks, sleep } from "../../lib/clock.ts";
-import { deadline } from "../../lib/deadline.ts";
+import { realDeadline } from "../../lib/deadline.ts";
 import { isSwarmError, SwarmError, unavailable } from "../../lib/errors.ts";
 import { Scope } from "../../lib/scope.ts";
+import { afterAwake } from "../../lib/stalls.ts";
 import type { Call, Caller } from "../../proto/call.ts";
 import { codec } from "../../proto/codec.ts";
 import {
@@ -39,8 +40,8 @@ import type { TaskSet } from "./task-set.ts";
 const CONNECT_TIMEOUT_MS = 5_000;
 /** How long a registration may queue at a busy leader. Giving up would waste the TLS handshake. */
 const ADMISSION_TIMEOUT_MS = 60_000;
-/** Timeout for a manager's response. The node's stream detects a dead manager sooner. */
-const RPC_TIMEOUT_MS = 20_000;
+/** The longest pause before a report is repeated for which the leader had no room. */
+const REPORT_AGAIN_MS = 5_000;
 /** Delay of a heartbeat that is sent early because clients have begun to wait for a task, milliseconds. */
 const AWAITED_PAUSE_MS = 100;
 /** Delay before the assignments are requested again, in case they are still inconsistent. */
@@ -83,7 +84,11 @@ export interface SessionModules extends BaseModules {
   readonly onClock?: (observations: readonly Observation[]) => void;
 }
 
-/** One registration with the leader. Sends heartbeats, statuses and logs and receives assignments until it breaks. */
+/**
+ * One registration with the leader. Sends heartbeats, statuses and logs and receives assignments until it breaks.
+ * Its calls have no time limits, because the node's stream detects a dead manager. A leader that is only slow must keep the
+ * session: it would count the node as absent, and get all of its reports again.
+ */
 export class Session {
   readonly #dispatcher: DispatcherApi;
   readonly #connection: AgentConnection;
@@ -120,8 +125,8 @@ export class Session {
     using link = linked(signal);
     const late = new SwarmError("deadline", "the manager did not register the node in time");
     const giveUp = (): void => link.abort(late);
-    let cancel = clock.after(CONNECT_TIMEOUT_MS, () => {
-      if (this.#connection.isConnected) cancel = clock.after(ADMISSION_TIMEOUT_MS, giveUp);
+    let cancel = afterAwake(clock, CONNECT_TIMEOUT_MS, () => {
+      if (this.#connection.isConnected) cancel = afterAwake(clock, ADMISSION_TIMEOUT_MS, giveUp);
       else giveUp();
     });
     try {
@@ -158,18 +163,18 @@ export class Session {
       const { awaitedServiceIds } = network;
       const request = { sessionId: this.#id, awaitedServiceIds, ...this.#digests, ...load.take() };
       const sent = readClocks(clock);
-      const { periodNs, standbySpreadMs, time, cloneAddrs, ...asked } = await this.#within(
-        RPC_TIMEOUT_MS,
-        signal,
-        (call) => this.#dispatcher.heartbeat({ ...request, clockOffset: clocks.offset }, call),
-      );
+      const { periodNs, standbySpreadMs, time, cloneAddrs, ...asked } =
+        await this.#dispatcher.heartbeat(
+          { ...request, clockOffset: clocks.offset },
+          this.#call(signal),
+        );
       const tookMs = clock.monotonic() - sent.monotonicMs;
       const skew = clocks.measure(time, { sentAtMs: sent.nowMs, tookMs });
       if (skew) this.#modules.onClock?.(skew);
       onSpread(standbySpreadMs);
       this.#modules.onClones?.(cloneAddrs);
       scope.run((inner) => load.measure(asked, inner));
-      using pause = deadline(clock, periodNs / NS_PER_MS, signal);
+      using pause = realDeadline(clock, periodNs / NS_PER_MS, signal);
       try {
         await network.untilAwaited(awaitedServiceIds, pause.signal);
         await sleep(clock, AWAITED_PAUSE_MS, signal);
@@ -206,7 +211,7 @@ export class Session {
   #reports(signal: AbortSignal): Promise<void> {
     const { reporter } = this.#modules;
     return reporter.run(async (updates) => {
-      const { holdProgressMs } = await this.#within(RPC_TIMEOUT_MS, signal, (call) =>
+      const { holdProgressMs } = await this.#untilTaken(signal, (call) =>
         this.#dispatcher.updateTaskStatus({ sessionId: this.#id, updates }, call),
       );
       reporter.holdProgress(holdProgressMs);
@@ -216,7 +221,7 @@ export class Session {
   #volumes(signal: AbortSignal): Promise<void> {
     return this.#modules.volumes.report(async (ids) => {
       const updates = ids.map((id) => ({ id, unpublished: true }));
-      await this.#within(RPC_TIMEOUT_MS, signal, (call) =>
+      await this.#untilTaken(signal, (call) =>
         this.#dispatcher.updateVolumeStatus({ sessionId: this.#id, updates }, call),
       );
     }, signal);
@@ -254,7 +259,7 @@ export class Session {
   }
 
   #sendDescription(description: NodeDescription, signal: AbortSignal): Promise<void> {
-    return this.#within(RPC_TIMEOUT_MS, signal, async (call) => {
+    return this.#untilTaken(signal, async (call) => {
       // With a session id the call only updates the description, and ends without a message.
       const request = { description, sessionId: this.#id, claim: null };
       for await (const _ of this.#dispatcher.session(request, call)) return;
@@ -277,10 +282,17 @@ export class Session {
     await runAccessListener(options, modules, signal);
   }
 
-  async #within<T>(ms: number, signal: AbortSignal, work: (call: Call) => Promise<T>): Promise<T> {
-    const late = new SwarmError("deadline", `the manager did not answer within ${ms} ms`);
-    using link = deadline(this.#modules.clock, ms, signal, late);
-
-    return await work(this.#call(link.signal));
+  /** Repeats a report while the leader's queue is full. */
+  async #untilTaken<T>(signal: AbortSignal, report: (call: Call) => Promise<T>): Promise<T> {
+    const { clock, random, log } = this.#modules;
+    for (;;) {
+      try {
+        return await report(this.#call(signal));
+      } catch (error) {
+        if (!isSwarmError(error, "exhausted")) throw error;
+        log.warn({ reason: error.message }, "the leader has no room for a report; trying again");
+      }
+      await sleep(clock, random.float() * REPORT_AGAIN_MS, signal);
+    }
   }
 }

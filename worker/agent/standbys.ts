@@ -3,6 +3,7 @@ import type { BaseModules } from "../../lib/base-modules.ts";
 import { sleep } from "../../lib/clock.ts";
 import { isSwarmError } from "../../lib/errors.ts";
 import type { Scope } from "../../lib/scope.ts";
+import { afterAwake } from "../../lib/stalls.ts";
 import type { Caller } from "../../proto/call.ts";
 import { StandbyService } from "../../proto/generated.ts";
 import type { AgentConnection } from "./session.ts";
@@ -74,7 +75,7 @@ export class Standbys {
     const { clock, caller, connect, onLeader } = this.#modules;
     const { link } = standby;
     const connection = connect(addr);
-    const cancel = clock.after(ANSWER_MS_MAX, () => link.abort());
+    const cancel = afterAwake(clock, ANSWER_MS_MAX, () => link.abort());
     try {
       const call = { caller, signal: link.signal };
       for await (const { term } of connection.api(StandbyService).watchLeadership({}, call)) {

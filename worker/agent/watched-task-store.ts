@@ -1,5 +1,6 @@
 import { sleep, type Clock } from "../../lib/clock.ts";
 import { messageOf, unavailable } from "../../lib/errors.ts";
+import { afterAwake } from "../../lib/stalls.ts";
 import type { TaskChange, TaskStore } from "./task-store.ts";
 
 /** Interval between attempts to write to a disk that could not be written, milliseconds. */
@@ -56,7 +57,7 @@ export class WatchedTaskStore implements TaskStore {
   /** A timer alone: each step of each task is saved, and an abort signal with its reason costs more than the write. */
   #inTime(saving: Promise<void>): Promise<void> {
     return new Promise((resolve, reject) => {
-      const cancel = this.#clock.after(SAVE_TIMEOUT_MS, () => {
+      const cancel = afterAwake(this.#clock, SAVE_TIMEOUT_MS, () => {
         const cause = `the disk has not answered for ${SAVE_TIMEOUT_MS / 1_000} s`;
         reject(unavailable(cause));
       });

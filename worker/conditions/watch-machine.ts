@@ -5,6 +5,7 @@ import { BoundedMap } from "../../lib/bounded-map.ts";
 import { sleep, type Clock } from "../../lib/clock.ts";
 import { isErrnoException } from "../../lib/errno.ts";
 import { messageOf } from "../../lib/errors.ts";
+import { afterAwake } from "../../lib/stalls.ts";
 import { textOf } from "../runtime/proc.ts";
 import type { Observation } from "./damper.ts";
 import type { NodeConditions } from "./node-conditions.ts";
@@ -92,7 +93,7 @@ export async function watchMachine(
   let checks = 0;
   const look = async (path: string, isOptional: boolean): Promise<readonly Observation[]> => {
     // The call is still awaited: every further hanging call would occupy a thread.
-    const cancel = clock.after(DISK_TIMEOUT_MS, () => {
+    const cancel = afterAwake(clock, DISK_TIMEOUT_MS, () => {
       const hung = { reason: "disk-failing", subject: path, detail: "it does not answer" } as const;
       conditions.observe("machine", [...before, hung]);
     });

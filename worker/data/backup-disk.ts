@@ -9,6 +9,7 @@ import { systemClock } from "../../lib/clock.ts";
 import * as durable from "../../lib/durable-file.ts";
 import { unavailable } from "../../lib/errors.ts";
 import { Limit } from "../../lib/limit.ts";
+import { awakeTime } from "../../lib/stalls.ts";
 
 const THREADS = 2;
 /** When all threads have been taken for this long, further calls fail instead of piling up. */
@@ -17,16 +18,16 @@ const HUNG_MS = 60_000;
 /** One for the process, like its threads. */
 const threads = new Limit(THREADS);
 const { signal: NEVER } = new AbortController();
-/** The calls that run, with the monotonic times of their starts. */
+/** The calls that run, with the awake times of their starts. */
 const running = new Set<{ readonly sinceMs: number }>();
 
 /** Runs `call`, which must have at most one request to the disk under way, and must not call this function. */
 export async function onDisk<T>(call: () => Promise<T>): Promise<T> {
-  const hung = [...running].filter(({ sinceMs }) => systemClock.monotonic() - sinceMs > HUNG_MS);
+  const hung = [...running].filter(({ sinceMs }) => awakeTime(systemClock) - sinceMs > HUNG_MS);
   if (hung.length === THREADS)
     throw unavailable("the disk of its backup directory has not answered for a minute: check it");
   return await threads.run(async () => {
-    const entry = { sinceMs: systemClock.monotonic() };
+    const entry = { sinceMs: awakeTime(systemClock) };
     running.add(entry);
     return await call().finally(() => running.delete(entry));
   }, NEVER);

@@ -4,7 +4,7 @@ import { copyFile, mkdir, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { BaseModules } from "../../lib/base-modules.ts";
 import { sleep } from "../../lib/clock.ts";
-import { deadline } from "../../lib/deadline.ts";
+import { realDeadline } from "../../lib/deadline.ts";
 import { replaceFile } from "../../lib/durable-file.ts";
 import { tryOr } from "../../lib/errno.ts";
 import { invalid, messageOf, SwarmError } from "../../lib/errors.ts";
@@ -133,7 +133,7 @@ export class Freezes {
         if (works) cloner = one;
       }
       await copying?.onPrepared();
-      using limit = deadline(clock, work.limitNs / NS_PER_MS, signal, tooLong(work));
+      using limit = realDeadline(clock, work.limitNs / NS_PER_MS, signal, tooLong(work));
       const pause = await this.#modules.pause(work, limit.signal);
       try {
         const isCloned =

@@ -1,5 +1,6 @@
 import type { Clock } from "../../../lib/clock.ts";
 import { Histogram, SHORT_SECONDS, type HistogramCounts } from "../../../lib/histogram.ts";
+import { awakeTime } from "../../../lib/stalls.ts";
 import type { Message } from "../../core/message.ts";
 import type { Entry, HardState, SnapshotMeta } from "../../core/types.ts";
 import type { LogStore, SnapshotPoint } from "../log/log-store.ts";
@@ -7,7 +8,7 @@ import type { Defer } from "./port.ts";
 
 export interface AppendModules {
   readonly store: LogStore;
-  readonly clock: Pick<Clock, "monotonic">;
+  readonly clock: Pick<Clock, "monotonic" | "stalls">;
   readonly defer: Defer;
 }
 
@@ -61,7 +62,7 @@ export function mergeAppends(queue: readonly Message[]): MergedAppend {
  */
 export class AppendWorker {
   readonly #store: LogStore;
-  readonly #clock: Pick<Clock, "monotonic">;
+  readonly #clock: Pick<Clock, "monotonic" | "stalls">;
   readonly #defer: Defer;
   readonly #hooks: AppendHooks;
   /** Messages, interleaved with callbacks that wait until the messages before them are durable. */
@@ -85,7 +86,7 @@ export class AppendWorker {
     return this.#times.read();
   }
 
-  /** Whether a write has been in progress since `since` (monotonic ms) or longer. */
+  /** Whether a write has been in progress since `since` (awake time) or longer. */
   stalledSince(since: number): boolean {
     return this.#busySince !== undefined && this.#busySince <= since;
   }
@@ -178,7 +179,7 @@ export class AppendWorker {
     const hardState = this.#pendingHardState;
     this.#pendingHardState = null;
     const began = this.#clock.monotonic();
-    this.#busySince = began;
+    this.#busySince = awakeTime(this.#clock);
     await this.#store.write({
       entries,
       hardState,

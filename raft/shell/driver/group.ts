@@ -1,5 +1,6 @@
 import type { Clock } from "../../../lib/clock.ts";
 import { hostPortText, splitHostPort } from "../../../lib/host-port.ts";
+import { awakeTime } from "../../../lib/stalls.ts";
 import { decodeConfChange } from "../../core/conf-change-codec.ts";
 import type { RaftCore } from "../../core/raft-core.ts";
 import type { Entry, Id } from "../../core/types.ts";
@@ -76,7 +77,7 @@ export class Group {
   }
 
   contacted(id: Id): void {
-    this.#contacts.set(id, this.#modules.clock.monotonic());
+    this.#contacts.set(id, awakeTime(this.#modules.clock));
   }
 
   /** Whether a member is reachable and has sent a message recently. */
@@ -84,7 +85,7 @@ export class Group {
     if (id === this.#selfId) return true;
     const { transport, clock, awayMs } = this.#modules;
     const contact = this.#contacts.get(id) ?? Number.NEGATIVE_INFINITY;
-    return transport.isReachable(id) && clock.monotonic() - contact <= awayMs;
+    return transport.isReachable(id) && awakeTime(clock) - contact <= awayMs;
   }
 
   /** Records the addresses that a peer reports for itself. */

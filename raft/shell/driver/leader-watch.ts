@@ -1,4 +1,5 @@
 import type { BaseModules } from "../../../lib/base-modules.ts";
+import { awakeTime } from "../../../lib/stalls.ts";
 import type { RaftCore } from "../../core/raft-core.ts";
 import type { Id, Status } from "../../core/types.ts";
 import type { AppendWorker } from "./append-worker.ts";
@@ -66,11 +67,11 @@ export class LeaderWatch {
   constructor(stallMs: number, modules: LeaderWatchModules) {
     this.#modules = modules;
     this.#stallMs = stallMs;
-    this.#hostSeen = modules.clock.monotonic();
+    this.#hostSeen = awakeTime(modules.clock);
   }
 
   hostSeen(): void {
-    this.#hostSeen = this.#modules.clock.monotonic();
+    this.#hostSeen = awakeTime(this.#modules.clock);
   }
 
   /**
@@ -129,7 +130,7 @@ export class LeaderWatch {
     }
     if (status.role !== "leader") return;
     const { core, clock, log, append, space, changes, group } = this.#modules;
-    const now = clock.monotonic();
+    const now = awakeTime(clock);
     const silent = now - this.#hostSeen > HOST_SILENCE_MS;
     const stalled = append.stalledSince(now - this.#stallMs);
     if (!silent && !stalled && !space.low) return;

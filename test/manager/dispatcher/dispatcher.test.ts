@@ -87,6 +87,23 @@ const report = (sessionId: string, taskId: string, state: TaskState, err = "") =
     updates: [{ taskId, status: make("TaskStatus", { state, err }) }],
   });
 
+describe("a leader that commits slowly", () => {
+  it("expects no heartbeat from a node before it has told it of its session", async () => {
+    const clock = new SimClock();
+    const { store, raft, dispatcher, stop } = await open({}, clock);
+    raft.hold();
+    const connecting = connect(dispatcher, "n1");
+    await clock.advance(50_000);
+    raft.release();
+    await connecting;
+    await clock.advance(14_000);
+    assert.equal(store.view.node.get("n1")?.status?.state, NodeState.READY);
+    await clock.advance(2_000);
+    assert.equal(store.view.node.get("n1")?.status?.message, "heartbeat failure");
+    await stop();
+  });
+});
+
 describe("a node from before the baseline", () => {
   const older = make("NodeDescription", { hostname: "db1", features: ["data", "sites"] });
   let clock: SimClock;

@@ -30,6 +30,7 @@ import { LocalRaft } from "../../fakes/local-raft.ts";
 import { aNode, aService, aTask } from "../../fakes/objects.ts";
 import { NFS, taskWith } from "../stop-rule/cluster.ts";
 import { SimClock } from "../../fakes/sim-clock.ts";
+import { StallingClock } from "../../fakes/stalling-clock.ts";
 
 const HOUR_MS = 3_600_000;
 const NODES = 500;
@@ -40,6 +41,8 @@ const READY = make("NodeStatus", { state: NodeState.READY, addr: ADDR });
 /** A store that survives its leaders, in virtual time. */
 class Cluster {
   readonly clock = new SimClock();
+  /** The leader's view of the clock. */
+  readonly thread = new StallingClock(this.clock);
   readonly random = new SeededRandom("health");
   readonly store = new Store({ clock: this.clock, random: this.random });
   readonly raft = new LocalRaft(this.store);
@@ -65,8 +68,9 @@ class Cluster {
     const clock: Clock = {
       now: () => this.clock.now(),
       monotonic: () => this.clock.monotonic(),
+      stalls: () => this.thread.stalls(),
       turn: () => this.clock.turn(),
-      after: (ms, fire) => this.clock.after(ms + this.lagMs, fire),
+      after: (ms, fire) => this.thread.after(ms + this.lagMs, fire),
     };
     const modules = { clock, random, store, raft, log: silentLog };
     const all = { ...DISPATCHER_TIMES, ...times };
@@ -180,6 +184,35 @@ describe("node health across leaders", () => {
     assert.equal(cluster.status("n0")?.state, NodeState.DISCONNECTED);
     await cluster.clock.advance(300);
     assert.equal(cluster.status("n0")?.state, NodeState.DOWN);
+  });
+
+  it("waits for the nodes that gave up on a stalled leader, and finds a dead one", async () => {
+    const many = Array.from({ length: 5_000 }, (_, at) => `many${at}`);
+    for (let from = 0; from < many.length; from += 1_000)
+      await cluster.store.update((tx) => {
+        for (const id of many.slice(from, from + 1_000))
+          tx.create("node", aNode(id, { status: READY, description }));
+      });
+    const health = await cluster.nextLeader();
+    for (const id of many) await health.ready(id, description, ADDR);
+    await cluster.clock.advance(5_000);
+    cluster.thread.stall(40_000);
+    await cluster.clock.advance(40_000);
+    // Too few for the brake, and they return too slowly to count as a crowd.
+    const gone = many.slice(0, 1_000);
+    for (const id of gone) health.disconnected(id);
+    cluster.commits = 0;
+    for (let from = 1; from < gone.length; from += 100) {
+      await cluster.clock.advance(8_000);
+      for (const id of gone.slice(from, from + 100)) await health.ready(id, description, ADDR);
+    }
+    assert.deepEqual([cluster.states(), cluster.commits], [{ READY: many.length }, 0]);
+    await cluster.clock.advance(60_000);
+    assert.deepEqual(cluster.states(), { READY: many.length - 1, DOWN: 1 });
+
+    health.disconnected("many1");
+    await cluster.clock.advance(3_200);
+    assert.equal(cluster.status("many1")?.state, NodeState.DOWN, "the leader is idle again");
   });
 
   it("evaluates thousands of absent nodes at a longer interval", async () => {
@@ -457,11 +490,10 @@ describe("node health under one leader", () => {
   });
 
   it("counts neither a stall of the leader nor time in which registrations wait", async () => {
-    cluster.lagMs = 10_000;
     health.disconnected("n0");
+    cluster.thread.stall(60_000);
     await pass(60_000);
     assert.equal(cluster.status("n0")?.state, NodeState.READY);
-    cluster.lagMs = 0;
     cluster.isQueued = true;
     await pass(60_000);
     assert.equal(cluster.status("n0")?.state, NodeState.DISCONNECTED);

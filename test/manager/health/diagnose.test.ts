@@ -111,6 +111,20 @@ describe("the checks of nodes and managers", () => {
     assert.match(diagnose({ ...WELL, managers: five }).Passed.join(), /2 more may fail/);
   });
 
+  it("warn of the quorum, and do not blame its port, if this manager's own report is late", () => {
+    const late = { ...silent("m1"), RaftReachable: true };
+    const nodes = [{ ...node("m1"), ManagerStatus: { Leader: true } }, node("m2"), node("m3")];
+    const { codes, text } = found({ nodes, managers: [late, manager("m2"), silent("m3")] });
+    assert.match(text, /one more manager failure loses quorum: 2 of 3 managers are up/);
+    assert.deepEqual(
+      codes.filter((code) => code.startsWith("manager-")),
+      ["manager-unreachable host-m3"],
+    );
+    const health = diagnose({ ...WELL, nodes, managers: [late, manager("m2"), manager("m3")] });
+    assert.deepEqual(health.Findings, []);
+    assert.match(JSON.stringify(health), /disk of manager host-m1 \(no answer\)/);
+  });
+
   it("name the nodes that the next election may cut off, and then promise no spare manager", () => {
     const managers = [
       manager("m1"),

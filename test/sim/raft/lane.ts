@@ -1,4 +1,5 @@
 import type { Cancel, Clock } from "../../../lib/clock.ts";
+import { RECENT_MAX_MS, type Stalls } from "../../../lib/stalls.ts";
 import type { Scheduler } from "../scheduler.ts";
 
 /** The state that a thread of a simulated process shares with the process. */
@@ -19,6 +20,8 @@ export class Lane {
   readonly #process: Process;
   readonly #kind: string;
   #stoppedUntil = 0;
+  /** The length of all pauses, and of the latest, if it runs to its end. */
+  #stoppedUs = { total: 0, latest: 0 };
 
   constructor(process: Process, kind: string) {
     this.#process = process;
@@ -36,12 +39,25 @@ export class Lane {
 
   /** Pauses the thread until `until`, global µs; then all due events happen. */
   stop(until: number): void {
-    this.#stoppedUntil = Math.max(this.#stoppedUntil, until);
+    const addedUs = until - Math.max(this.#stoppedUntil, this.now);
+    if (addedUs <= 0) return;
+    this.#stoppedUs = { total: this.#stoppedUs.total + addedUs, latest: until - this.now };
+    this.#stoppedUntil = until;
   }
 
   /** Ends a pause. */
   resume(): void {
-    this.#stoppedUntil = 0;
+    this.#stoppedUs.total -= Math.max(0, this.#stoppedUntil - this.now);
+    this.#stoppedUntil = Math.min(this.#stoppedUntil, this.now);
+  }
+
+  /** Its pauses, as `Clock.stalls` reports them. They are known here, so no timer has to find them. */
+  stalls(localMs: number): Stalls {
+    const { total, latest } = this.#stoppedUs;
+    const sinceUs = this.now - this.#stoppedUntil;
+    const totalMs = (total + Math.min(0, sinceUs)) / 1000;
+    const recentMs = Math.max(0, Math.min(latest / 1000, RECENT_MAX_MS) - Math.abs(sinceUs) / 1000);
+    return { totalMs, awakeMs: localMs - totalMs, recentMs };
   }
 
   /** Runs `run` in this thread after `delay` µs. */
@@ -118,6 +134,7 @@ export class SimClock {
         };
       },
       turn: () => lane.sleep(0, "turn"),
+      stalls: () => lane.stalls(this.now),
     };
   }
 }

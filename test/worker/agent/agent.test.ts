@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { unknownNodeError } from "../../../ca/removed-node.ts";
 import { cancelled } from "../../../lib/abort.ts";
-import { systemClock, type Clock } from "../../../lib/clock.ts";
+import { sleep, systemClock, type Clock } from "../../../lib/clock.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import { openLog, silentLog } from "../../../lib/log.ts";
 import { SeededRandom } from "../../../lib/random.ts";
@@ -15,6 +15,9 @@ import { openWorker } from "../../../worker/worker.ts";
 import { FakeDispatcher, Feed } from "../../fakes/dispatcher.ts";
 import { eventually } from "../../fakes/eventually.ts";
 import { FakeRuntime } from "../../fakes/runtime.ts";
+import { TaskState } from "../../../proto/generated.ts";
+import { aService, aTask } from "../../fakes/objects.ts";
+import { SimClock } from "../../fakes/sim-clock.ts";
 
 const CALLER = { nodeId: "node1", role: "worker", clusterId: "cluster1", addr: "" } as const;
 /** Only timers without a delay fire. */
@@ -53,6 +56,26 @@ async function startAgent(modules: Partial<Modules> & Pick<Modules, "connect">) 
 }
 
 describe("an agent", () => {
+  it("keeps its session while the leader has no room for its reports, or takes minutes for them", async () => {
+    const time = new SimClock();
+    const leader = new FakeDispatcher();
+    leader.heartbeatMs = 5_000;
+    const take = leader.updateTaskStatus.bind(leader);
+    let calls = 0;
+    leader.updateTaskStatus = async (request) => {
+      if (++calls === 1) throw new SwarmError("exhausted", "100000 task reports are waiting");
+      if (calls === 2) await sleep(time, 120_000, new AbortController().signal);
+      return take(request);
+    };
+    leader.assign(aTask("t1", aService("web"), { nodeId: CALLER.nodeId }));
+    await using _ = await startAgent({ clock: time, connect: (addr) => leader.connect(addr) });
+    await eventually("the task is reported", async () => {
+      await time.advance(10_000);
+      return leader.state("t1") === TaskState.RUNNING;
+    });
+    assert.deepEqual([leader.sessions, leader.dialled.length], [1, 1]);
+  });
+
   it("reconnects as soon as it has a new certificate, if the managers rejected the old one", async () => {
     const leader = new FakeDispatcher();
     leader.refuse = () => new SwarmError("unauthenticated", "the certificate has expired");

@@ -5,10 +5,11 @@ import { connect, createServer, type Server, type TLSSocket } from "node:tls";
 import { nodeIdOf } from "../../../ca/identity.ts";
 import { abortable, onAbort } from "../../../lib/abort.ts";
 import type { Cancel, Clock } from "../../../lib/clock.ts";
-import { deadline } from "../../../lib/deadline.ts";
+import { deadline, realDeadline } from "../../../lib/deadline.ts";
 import { isErrnoException } from "../../../lib/errno.ts";
 import { unavailable } from "../../../lib/errors.ts";
 import { splitHostPort } from "../../../lib/host-port.ts";
+import { afterAwake } from "../../../lib/stalls.ts";
 import type { DirectWork } from "../../../proto/generated.ts";
 import { secureContextOf, type TlsMaterial } from "../../../proto/node-tls.ts";
 
@@ -78,7 +79,7 @@ export class TransferPort {
   ): Promise<{ readonly port: number; readonly socket: Promise<TLSSocket> }> {
     const { clock, tls } = this.#modules;
     const text = `the sender did not connect within ${GRANT_LIFETIME_MS / 1_000} s`;
-    const life = deadline(clock, GRANT_LIFETIME_MS, signal, unavailable(text));
+    const life = realDeadline(clock, GRANT_LIFETIME_MS, signal, unavailable(text));
     const listening = (this.#server ??= this.#listen());
     const socket = new Promise<TLSSocket>((resolve, reject) => {
       const accept = (accepted: TLSSocket): void => {
@@ -151,7 +152,7 @@ export class TransferPort {
 
   #limit(socket: Socket): void {
     const origin = originOf(socket);
-    const cancel = this.#modules.clock.after(CONNECT_TIMEOUT_MS, () => socket.destroy());
+    const cancel = afterAwake(this.#modules.clock, CONNECT_TIMEOUT_MS, () => socket.destroy());
     this.#timeouts.set(origin, cancel);
     socket.once("close", () => {
       cancel();

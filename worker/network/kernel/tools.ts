@@ -3,6 +3,7 @@ import type { Clock } from "../../../lib/clock.ts";
 import { unavailable } from "../../../lib/errors.ts";
 import { SerialQueue } from "../../../lib/serial-queue.ts";
 import { spawn } from "../../../lib/spawn.ts";
+import { afterAwake } from "../../../lib/stalls.ts";
 
 const TOOL_TIMEOUT_MS = 10_000;
 const WAITING_MAX = 10_000;
@@ -81,7 +82,7 @@ export class Tools {
       };
     });
     let isKilled = false;
-    const cancel = this.#clock.after(TOOL_TIMEOUT_MS, () => {
+    const cancel = afterAwake(this.#clock, TOOL_TIMEOUT_MS, () => {
       isKilled = true;
       this.#kill(shell);
     });

@@ -4,6 +4,7 @@ import type { PortModules, PortOptions, PortServer } from "./port-server.ts";
 import { hasProxyHeader, proxyHeader } from "./proxy-header.ts";
 import { dialUpstream, relay } from "./relay.ts";
 import { placeOf } from "./rotation.ts";
+import { afterAwake } from "../../../lib/stalls.ts";
 
 /** Timeout for connecting to a task's node, milliseconds; allows for one lost packet. */
 const CONNECT_LIMIT_MS = 2_000;
@@ -131,7 +132,7 @@ export class TcpPort implements PortServer {
       relay(client, upstream);
     };
     const abandon = dialUpstream(client, target, { onConnect, onError }, this.#modules.upstream);
-    const cancel = clock.after(CONNECT_LIMIT_MS, onError);
+    const cancel = afterAwake(clock, CONNECT_LIMIT_MS, onError);
     client.once("close", giveUp);
   }
 }

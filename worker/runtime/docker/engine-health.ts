@@ -5,6 +5,7 @@ import { every, sleep, type Cancel, type Clock } from "../../../lib/clock.ts";
 import { deadline } from "../../../lib/deadline.ts";
 import { isSwarmError, messageOf, type SwarmError } from "../../../lib/errors.ts";
 import { Scope } from "../../../lib/scope.ts";
+import { awakeTime } from "../../../lib/stalls.ts";
 import type { Observation } from "../../conditions/damper.ts";
 import type { RuntimeHealth } from "../runtime.ts";
 import { engineCall } from "./engine-client.ts";
@@ -19,7 +20,7 @@ const DOUBT_PERIOD_MS = 500;
 
 /** An engine that has closed its connections is down after this time. */
 export const DOWN_MS = 2_000;
-/** Otherwise it counts as hung after this many unanswered pings. One is too few: this process may have stalled. */
+/** Otherwise it counts as hung after this many unanswered pings. */
 const HUNG_PINGS = 2;
 
 /** Unlike a ping, `info` needs containerd. It is slow on a machine with many images. */
@@ -148,7 +149,7 @@ export class EngineHealth implements RuntimeHealth {
   async #ping(signal: AbortSignal): Promise<void> {
     const { docker, clock } = this.#modules;
     signal.throwIfAborted();
-    this.#silentSince ??= clock.monotonic();
+    this.#silentSince ??= awakeTime(clock);
     this.#judge();
     using limit = deadline(clock, PING_TIMEOUT_MS, signal);
     try {
@@ -197,7 +198,7 @@ export class EngineHealth implements RuntimeHealth {
 
   #diagnosis(): Observation | undefined {
     const { clock, events } = this.#modules;
-    const silentMs = clock.monotonic() - (this.#silentSince ?? Infinity);
+    const silentMs = awakeTime(clock) - (this.#silentSince ?? Infinity);
     // With socket activation, systemd accepts the connections of an engine that is down.
     const hasClosed = this.#refusal !== "" || (events.connections > 0 && !events.connected);
     const wasDown = this.#trouble?.reason === "engine-down";

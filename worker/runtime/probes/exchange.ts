@@ -2,6 +2,7 @@ import type { Socket } from "node:net";
 import { onAbort } from "../../../lib/abort.ts";
 import type { Clock } from "../../../lib/clock.ts";
 import { isErrnoException } from "../../../lib/errno.ts";
+import { afterAwake } from "../../../lib/stalls.ts";
 import type { ProbePlan, ProbeResult } from "./verdict.ts";
 
 const HOST = "127.0.0.1";
@@ -9,8 +10,6 @@ const HOST = "127.0.0.1";
 const RESPONSE_BYTES_MAX = 16 << 10;
 /** The final status, after any informational responses. */
 const STATUS = /^(?:HTTP\/1\.1 1[^\r]*\r\n(?:[^\r]+\r\n)*\r\n)*HTTP\/1\.[01] ([2-5]\d\d)\s/;
-/** A timeout that fires this late means that swarmd was stalled, and the answer may be waiting. */
-const LATE_MS = 50;
 
 const failed = (reason: string): ProbeResult => ({ kind: "failed", reason });
 
@@ -51,16 +50,8 @@ export function exchange(
       otherwise ??= result;
       socket.destroy();
     };
-    let stalls = 0;
-    let dueMs = clock.monotonic() + timeoutMs;
-    const expire = (): void => {
-      const now = clock.monotonic();
-      if (now - dueMs <= LATE_MS) return end(failed(`no answer within ${timeoutMs / 1_000}s`));
-      if (stalls++ > 0) return end({ kind: "unknown", reason: "swarmd is overloaded" });
-      dueMs = now + timeoutMs;
-      cancel = clock.after(timeoutMs, expire);
-    };
-    let cancel = clock.after(timeoutMs, expire);
+    const expire = (): void => end(failed(`no answer within ${timeoutMs / 1_000}s`));
+    const cancel = afterAwake(clock, timeoutMs, expire);
     socket.on("error", (error) => {
       if (isErrnoException(error, "ECONNREFUSED")) end(REFUSED);
       else if (isErrnoException(error, "ECONNRESET", "EPIPE", "ETIMEDOUT"))

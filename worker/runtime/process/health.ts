@@ -7,6 +7,7 @@ import { quoteCheck } from "../check-output.ts";
 import type { CommandLine } from "./sandbox.ts";
 import { DEFAULTS } from "../../../contract/defaults.ts";
 import { spawn } from "../../../lib/spawn.ts";
+import { afterAwake } from "../../../lib/stalls.ts";
 
 /** Maximum characters kept of a check's output; the rest is discarded. */
 const OUTPUT_CHARS_MAX = 1_024;
@@ -91,7 +92,7 @@ export function probe(
       isLate = true;
       kill();
     };
-    const releases = [clock.after(timeoutMs, late), onAbort(signal, kill)];
+    const releases = [afterAwake(clock, timeoutMs, late), onAbort(signal, kill)];
     const done = (ok: boolean, how: string): void => {
       for (const release of releases) release();
       child.stdout.destroy();

@@ -22,7 +22,6 @@ import { LocalRaft } from "../../../fakes/local-raft.ts";
 import { anOverlay, anOverlayNode, anOverlayTask, on } from "../../../fakes/overlays.ts";
 import { settle, SimClock } from "../../../fakes/sim-clock.ts";
 
-const EXPIRY_MS = 3_600_000;
 const GONE = new SwarmError("aborted", "the connection broke");
 
 const callFrom = (nodeId: string, signal = new AbortController().signal): Call => ({
@@ -100,7 +99,7 @@ class Stage {
   }
 
   connect(nodeId: string, agent = new Agent()): Agent {
-    const session = this.sessions.open(nodeId, EXPIRY_MS);
+    const session = this.sessions.open(nodeId);
     // Ending a session ends its streams.
     agent.run(this.maps, session).catch((error: unknown) => {
       if (!isSwarmError(error)) throw error;
@@ -132,7 +131,7 @@ class Stage {
 describe("network maps of a leader", () => {
   it("report a task as known once every node has acknowledged it", async () => {
     const stage = await Stage.open(["n1", "n2"]);
-    const asker = stage.sessions.open("n1", EXPIRY_MS);
+    const asker = stage.sessions.open("n1");
     void new Agent().run(stage.maps, asker).catch(() => {});
     const n2 = stage.connect("n2");
     n2.isSlow = true;
@@ -147,7 +146,7 @@ describe("network maps of a leader", () => {
 
   it("wait for a slow node once, and name it until it has caught up", async () => {
     const stage = await Stage.open(["n1", "n2"]);
-    const asker = stage.sessions.open("n1", EXPIRY_MS);
+    const asker = stage.sessions.open("n1");
     void new Agent().run(stage.maps, asker).catch(() => {});
     const n2 = stage.connect("n2");
     n2.isSlow = true;
@@ -169,7 +168,7 @@ describe("network maps of a leader", () => {
 
   it("do not wait for a node that is lost", async () => {
     const stage = await Stage.open(["n1", "n2"]);
-    const asker = stage.sessions.open("n1", EXPIRY_MS);
+    const asker = stage.sessions.open("n1");
     void new Agent().run(stage.maps, asker).catch(() => {});
     const n2 = stage.connect("n2");
     n2.isSlow = true;
@@ -204,7 +203,7 @@ describe("network maps of a leader", () => {
   it("wait for nodes that have not connected to a new leader yet", async () => {
     const stage = await Stage.open(["n1", "n2"]);
     await stage.changeLeader();
-    const asker = stage.sessions.open("n1", EXPIRY_MS);
+    const asker = stage.sessions.open("n1");
     void new Agent().run(stage.maps, asker).catch(() => {});
     const asked = stage.settle(asker.id);
     await stage.clock.advance(100);
@@ -230,7 +229,7 @@ describe("network maps of a leader", () => {
 
   it("reject requests for another node's task or session", async () => {
     const stage = await Stage.open(["n1", "n2"]);
-    const { id: sessionId } = stage.sessions.open("n2", EXPIRY_MS);
+    const { id: sessionId } = stage.sessions.open("n2");
     const request = { sessionId, taskId: "t0", version: 0 };
     await assert.rejects(stage.maps.settle(request, callFrom("n2")), (e) =>
       isSwarmError(e, "denied"),

@@ -2,6 +2,7 @@ import type { ChildProcessWithoutNullStreams } from "node:child_process";
 import type { Cancel, Clock } from "../../../../lib/clock.ts";
 import { unavailable } from "../../../../lib/errors.ts";
 import { spawn } from "../../../../lib/spawn.ts";
+import { afterAwake } from "../../../../lib/stalls.ts";
 import { TOOL_ENV, type Tools } from "../tools.ts";
 
 /** Longest line for the interactive `nft`, characters; it parses long lines slowly. */
@@ -90,7 +91,7 @@ export class NftShell {
           child.kill("SIGKILL");
           reject(unavailable(reason));
         };
-        cancel = this.#clock.after(ANSWER_MS, () =>
+        cancel = afterAwake(this.#clock, ANSWER_MS, () =>
           fail(`nft did not answer within ${ANSWER_MS / 1000} s`),
         );
         this.#onOutput = () => {

@@ -4,6 +4,7 @@ import { loginAdvice } from "../../../../contract/registry-login.ts";
 import { linked, onAbort } from "../../../../lib/abort.ts";
 import { every, type Clock } from "../../../../lib/clock.ts";
 import { SwarmError } from "../../../../lib/errors.ts";
+import { awakeTime } from "../../../../lib/stalls.ts";
 import { authOf } from "../../../../model/registry-logins.ts";
 import { Interruption } from "../../../../proto/generated.ts";
 import { interrupted } from "../../interruption.ts";
@@ -59,12 +60,12 @@ export async function pullImage(
   using link = linked(signal);
   /** The last line of each layer. With the containerd image store, the engine repeats it while nothing happens. */
   const layers = new Map<string, string>();
-  let ownAtMs = clock.monotonic();
+  let ownAtMs = awakeTime(clock);
   const onLine = ({ id = "", status = "", progressDetail }: Progress): void => {
     const line = `${status} ${progressDetail?.current ?? ""}`;
     if (layers.get(id) === line) return;
     layers.set(id, line);
-    activity.atMs = ownAtMs = clock.monotonic();
+    activity.atMs = ownAtMs = awakeTime(clock);
   };
   const disarm = every(clock, CHECK_PERIOD_MS, () => {
     const has = (status: RegExp): boolean => [...layers.values()].some((one) => status.test(one));
@@ -72,7 +73,7 @@ export async function pullImage(
       ? Math.max(ownAtMs, activity.atMs)
       : ownAtMs;
     const limitMs = has(/^Extracting/) ? UNPACK_LIMIT_MS : STALL_LIMIT_MS;
-    if (clock.monotonic() - sinceMs >= limitMs)
+    if (awakeTime(clock) - sinceMs >= limitMs)
       link.abort(interrupted(Interruption.STALLED, `no progress for ${limitMs / 1_000} s`));
   });
   try {
