@@ -485,7 +485,7 @@ export function swarmdCommand(
     .addOption(
       new Option(
         "--timeout-factor <number>",
-        "on a manager, wait this many times longer for a slow node or leader",
+        "wait this many times longer for a slow node or manager",
       )
         .env("SKEP_TIMEOUT_FACTOR")
         .argParser(timeoutFactor)

@@ -145,7 +145,7 @@ export class Connection {
     const { network } = this.#modules;
     for (const [side, broken] of [
       [this.client, () => this.#breakClient()],
-      [this.server!, () => this.#breakServer()],
+      [this.server!, () => this.#hangUp()],
     ] as const) {
       const delay = KEEPALIVE.min + network.random.int(KEEPALIVE.max - KEEPALIVE.min);
       side.lane.after(delay, ["keepalive"], () => {
@@ -171,6 +171,12 @@ export class Connection {
     });
     if (isClient) this.#clientBroken = true;
     else this.#serverBroken = true;
+  }
+
+  /** Closes the connection on the server's side. The client learns of that when it is reached again. */
+  #hangUp(): void {
+    if (!this.#clientBroken) this.#down.send("hang up", () => this.#breakClient());
+    this.#breakServer();
   }
 
   #breakClient(): void {

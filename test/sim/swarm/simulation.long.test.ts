@@ -3,6 +3,7 @@ import type { SwarmFault } from "./nemesis.ts";
 import { simulateSwarm, type SwarmResult } from "./simulation.ts";
 
 const REFUSING_RUNS = 12;
+const GRACE_RUNS_MAX = 30;
 
 const report = ({ violation, trace, objects }: SwarmResult): string =>
   [...trace, ...objects, violation?.stack ?? ""].join("\n");
@@ -34,23 +35,19 @@ describe("a simulated swarm", () => {
         lasts: seconds * 1e6,
         draws: [0, 0, at, 1, 0, 0, 1],
       }));
-    const givenUp = async (seconds: number): Promise<number> => {
-      let count = 0;
-      for (const seed of ["short-1", "short-2", "short-3"]) {
-        const plan = {
-          faultMs: 200_000,
-          thinkMs: 4_000,
-          loss: false,
-          removals: false,
-        };
-        const result = await simulateSwarm({ seed, plan, faults: script(seconds) });
-        assert.equal(result.violation, null, report(result));
-        count += result.givenUp;
-      }
-      return count;
+    const givenUp = async (seconds: number, run: number): Promise<number> => {
+      const plan = { faultMs: 200_000, thinkMs: 4_000, loss: false, removals: false };
+      const result = await simulateSwarm({ seed: `short-${run}`, plan, faults: script(seconds) });
+      assert.equal(result.violation, null, report(result));
+      return result.givenUp;
     };
-    assert.equal(await givenUp(15), 0);
-    assert.ok((await givenUp(35)) > 0, "longer faults do cost tasks");
+    // Only some seeds put a stateful task on a node that fails.
+    for (let run = 1; ; run++) {
+      assert.ok(run <= GRACE_RUNS_MAX, "longer faults do cost tasks");
+      if ((await givenUp(35, run)) === 0) continue;
+      for (const one of [run, run + 1, run + 2]) assert.equal(await givenUp(15, one), 0);
+      return;
+    }
   }).timeout(900_000);
 
   it("is deterministic for one seed, and differs for another", async () => {
