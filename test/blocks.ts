@@ -17,7 +17,7 @@ export function blocksIn(file: string = process.env[BLOCK_LOG] ?? ""): () => num
 }
 
 /** The longest block of all daemons. If there are none, that of the harness, which includes its own preparations. */
-export interface LongestBlock {
+interface LongestBlock {
   readonly of: "swarmd" | "harness";
   readonly ms: number;
 }
