@@ -79,8 +79,11 @@ export class RaftHost implements RaftNode {
     return Promise.race([this.#board.first(), this.#closed]);
   }
 
-  propose(data: Uint8Array, signal?: AbortSignal, isUrgent = false): Promise<Proposed> {
+  propose(bytes: Uint8Array, signal?: AbortSignal, isUrgent = false): Promise<Proposed> {
     const began = this.#modules.clock.monotonic();
+    // A small Buffer is a view of Node's pool. All of the pool would be copied to the driver's thread and back, and
+    // stay in memory with the entry.
+    const data = bytes.length < bytes.buffer.byteLength ? new Uint8Array(bytes) : bytes;
     const proposed = this.#proposals.start(
       (id) => this.#post({ kind: "propose", id, data, isUrgent }),
       signal,

@@ -13,7 +13,16 @@ describe("a Raft group with each member in its own thread", () => {
   let group: RaftGroup;
   const threads = new Map<number, RaftThread>();
   const lines: string[] = [];
+  /** The size of the memory behind each applied entry, by its text. */
+  const memory = new Map<string, number[]>();
   const open: OpenRaft = async (options, modules, signal) => {
+    const { stateMachine } = modules;
+    const apply = stateMachine.apply.bind(stateMachine);
+    stateMachine.apply = (entries) => {
+      for (const { data } of entries)
+        memory.getOrInsert(Buffer.from(data).toString(), []).push(data.buffer.byteLength);
+      apply(entries);
+    };
     const { host, thread } = await openThread(options, modules, signal);
     threads.set(host.id, thread);
     return host;
@@ -47,6 +56,14 @@ describe("a Raft group with each member in its own thread", () => {
     assert.equal(total(commit), total(before.commit) + 1);
     assert.ok(total(logWrite) > total(before.logWrite));
     assert.ok(commit.sum > before.commit.sum && logWrite.sum > before.logWrite.sum);
+  });
+
+  it("keeps only the bytes of a proposal that is part of a larger buffer", async () => {
+    const { node } = await group.leader();
+    await node.propose(Buffer.from("only a part of it").subarray(7, 11));
+    lines.push("part");
+    await group.agree(lines);
+    assert.deepEqual(memory.get("part"), [4, 4, 4]);
   });
 
   it("does not open a state directory that is in use", async () => {
