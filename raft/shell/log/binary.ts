@@ -4,7 +4,7 @@ export const UINT53_BYTES = 8;
 
 /** Writes a non-negative safe integer as 8 bytes, big-endian, so that byte order equals numeric order. */
 export function writeUint53(target: DataView, offset: number, value: number): void {
-  assert(Number.isSafeInteger(value) && value >= 0, `a stored number is a safe integer: ${value}`);
+  assert(Number.isSafeInteger(value) && value >= 0, "a stored number is a safe integer");
   target.setUint32(offset, Math.floor(value / 2 ** 32));
   target.setUint32(offset + 4, value >>> 0);
 }

@@ -1,4 +1,4 @@
-import { createHash } from "node:crypto";
+import { hash } from "node:crypto";
 import { newerFormat } from "../../../lib/file-format.ts";
 import type { Entry } from "../../core/types.ts";
 import { plainBytes, readUint53, sameBytes, UINT53_BYTES, viewOf, writeUint53 } from "./binary.ts";
@@ -31,7 +31,7 @@ export interface LogRecord {
 }
 
 export function checksum(bytes: Uint8Array): Uint8Array {
-  return createHash("sha256").update(bytes).digest().subarray(0, CHAIN_BYTES);
+  return hash("sha256", bytes, "buffer").subarray(0, CHAIN_BYTES);
 }
 
 function encodeBody(entries: readonly Entry[]): Uint8Array {

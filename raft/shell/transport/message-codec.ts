@@ -144,7 +144,7 @@ function readEntry(source: Cursor, end: number): Entry {
     else if (tag === tagOf(4, LENGTH)) {
       const stop = readEnd(source, end);
       // Copied, because entries outlive their frame and a slice would keep the whole frame in memory.
-      data = Uint8Array.from(source.bytes.subarray(source.at, stop));
+      data = new Uint8Array(source.bytes.subarray(source.at, stop));
       source.at = stop;
     } else skip(source, tag % 8, end);
   }

@@ -50,6 +50,8 @@ export class PeerServer {
       "grpc.max_send_message_length": RECEIVE_BYTES_MAX,
       "grpc.keepalive_time_ms": 5000,
       "grpc.keepalive_timeout_ms": options.pingTimeoutMs,
+      // Channelz creates a date for each frame, and its counters are not used.
+      "grpc.enable_channelz": 0,
     });
     const { methods } = RaftTransportService;
     const exchange = { ...methods["exchange"], requestDeserialize: decodeRequest };
