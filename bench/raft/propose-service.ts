@@ -4,8 +4,11 @@ import { toStatus } from "../../proto/rpc-error.ts";
 import { isSwarmError, messageOf, SwarmError } from "../../lib/errors.ts";
 import type { RaftNode } from "../../raft/index.ts";
 
-/** Path of the only method: the request is the entry, the response is empty. */
+/** The request is the entry, and the response is empty. */
 export const PROPOSE_PATH = "/skep.bench.Propose/Propose";
+
+/** The same call, answered at once and without a proposal. */
+export const DISCARD_PATH = "/skep.bench.Propose/Discard";
 
 const same = (bytes: Buffer): Buffer => bytes;
 const EMPTY = Buffer.alloc(0);
@@ -16,7 +19,8 @@ export async function serveProposals(
   node: RaftNode,
   tls: TlsMaterial,
 ): Promise<Server> {
-  const server = new Server();
+  // Without channelz, like the servers of swarmd.
+  const server = new Server({ "grpc.enable_channelz": 0 });
   const propose = {
     path: PROPOSE_PATH,
     requestStream: false,
@@ -27,8 +31,9 @@ export async function serveProposals(
     responseDeserialize: same,
   };
   server.addService(
-    { propose },
+    { propose, discard: { ...propose, path: DISCARD_PATH } },
     {
+      discard: (_: unknown, done: sendUnaryData<Buffer>) => done(null, EMPTY),
       propose: (call: ServerUnaryCall<Buffer, Buffer>, done: sendUnaryData<Buffer>) => {
         node.propose(call.request).then(
           () => done(null, EMPTY),

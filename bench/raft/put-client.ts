@@ -31,6 +31,7 @@ export class PutClient {
       "grpc.ssl_target_name_override": serverName,
       "grpc.use_local_subchannel_pool": 1,
       "grpc.enable_retries": 0,
+      "grpc.enable_channelz": 0,
       "grpc.initial_reconnect_backoff_ms": 100,
       "grpc.min_reconnect_backoff_ms": 100,
       "grpc.max_reconnect_backoff_ms": 200,

@@ -1,9 +1,13 @@
+import { join } from "node:path";
+import { Journal } from "../../raft/shell/log/journal.ts";
 import { cpuSeconds } from "../cpu-time.ts";
 import { closedLoop, type LoadResult } from "../load.ts";
 import { resultOf, type CaseResult } from "../report.ts";
 import { isWanted, type BenchModules, type BenchOptions } from "../suite.ts";
 import type { Cluster } from "./cluster.ts";
-import type { SkepCluster } from "./skep-cluster.ts";
+import { DISCARD_PATH } from "./propose-service.ts";
+import type { PutClient } from "./put-client.ts";
+import { ENTRY_BYTES, type SkepCluster } from "./skep-cluster.ts";
 
 const IN_FLIGHT = [1, 16, 64, 256];
 
@@ -13,6 +17,15 @@ const LOAD_MS = 1500;
 const ATTEMPTS_MAX = 3;
 
 const MICROSECONDS = 1e6;
+
+const ENTRY = Buffer.alloc(ENTRY_BYTES);
+
+const JOURNAL_SIZES = { size: 1024 * 1024, overflow: 0 };
+
+type Call = (client: PutClient, caller: number) => Promise<unknown>;
+
+const put: Call = (client, caller) => client.put(caller);
+const discard: Call = (client) => client.call(DISCARD_PATH, ENTRY);
 
 /** The result of a load, and its cost. */
 interface Costed extends LoadResult {
@@ -49,14 +62,43 @@ export async function throughputCases(
     if (!isWanted(options, name)) continue;
     const ours: Costed[] = [];
     const peer: Costed[] = [];
+    const bare: number[] = [];
     for (let round = 0; round < options.rounds; round++) {
       ours.push(await remoteLoad(skep, inFlight, modules));
       if (etcd) peer.push(await remoteLoad(etcd, inFlight, modules));
+      bare.push((await remoteLoad(skep, inFlight, modules, discard)).rate);
     }
-    results.push(...casesOf(name, ours, peer));
+    results.push(
+      ...casesOf(name, ours, peer),
+      resultOf({
+        case: `${name}/floor`,
+        unit: "calls/s",
+        better: "higher",
+        ours: bare,
+        peer: peer.map(({ rate }) => rate),
+      }),
+    );
     modules.say(`${name}: ${summary(ours)}; peer: ${summary(peer)}`);
   }
+  if (isWanted(options, "commit/sync")) {
+    const ours = await rounds(options, () => syncedWriteMs(modules));
+    results.push(resultOf({ case: "commit/sync", unit: "ms", better: "lower", ours }));
+  }
   return results;
+}
+
+/** The median time to write and sync one entry. */
+async function syncedWriteMs({ directory, clock }: BenchModules): Promise<number> {
+  const { journal } = Journal.open(join(directory, "journal"), JOURNAL_SIZES, clock);
+  try {
+    const { p50 } = await closedLoop({ inFlight: 1, ms: LOAD_MS }, clock, () => {
+      if (!journal.fits(ENTRY.length)) journal.rewind();
+      return journal.append(ENTRY);
+    });
+    return p50;
+  } finally {
+    journal.close();
+  }
 }
 
 /** Warm-up rounds of each load. */
@@ -98,11 +140,12 @@ async function remoteLoad(
   cluster: Cluster,
   inFlight: number,
   { clock }: BenchModules,
+  call: Call = put,
 ): Promise<Costed> {
   return costed(cluster, async () => {
     const client = cluster.clients[await cluster.leader()];
     if (!client) throw new Error("the leader has no client");
-    return closedLoop({ inFlight, ms: LOAD_MS }, clock, (caller) => client.put(caller));
+    return closedLoop({ inFlight, ms: LOAD_MS }, clock, (caller) => call(client, caller));
   });
 }
 
