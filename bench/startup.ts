@@ -16,7 +16,14 @@ const RUNS = 10;
 
 /** CPU seconds by case. */
 type Round = Readonly<Record<(typeof CASES)[number], number>>;
-const CASES = ["daemon/cpu", "init/cpu", "help/cpu", "node-ls/cpu"] as const;
+const CASES = [
+  "daemon/cpu",
+  "init/cpu",
+  "empty/cpu",
+  "help/cpu",
+  "node-ls/cpu",
+  "service-ls/cpu",
+] as const;
 
 async function cpuOfCommand(command: readonly string[], signal: AbortSignal): Promise<number> {
   const before = cpuSecondsOfEnded();
@@ -37,8 +44,14 @@ async function measure(start: StartDaemon, client: string, signal: AbortSignal):
   return {
     "daemon/cpu": started,
     "init/cpu": swarm.cpu() - started,
+    // The floor: Node.js without a program, beside the least that `docker` does.
+    "empty/cpu": await cpuOfCommand(
+      client === SWARM ? ["node", "--", "/dev/null"] : [client, "--version"],
+      signal,
+    ),
     "help/cpu": await cpuOfCommand([client, "--help"], signal),
     "node-ls/cpu": await cpuOfCommand([client, "-H", host, "node", "ls"], signal),
+    "service-ls/cpu": await cpuOfCommand([client, "-H", host, "service", "ls"], signal),
   };
 }
 

@@ -7,6 +7,7 @@ import { promisify } from "node:util";
 import { build, type BuildOptions, type Metafile } from "esbuild";
 import { SWARMD_NODE_FLAGS } from "../contract/node-flags.ts";
 import { buildMetadata } from "./build-metadata.ts";
+import { cachedLoader } from "./code-cache.ts";
 import { lineMapOf } from "./line-map.ts";
 import { noticesOf } from "./notices.ts";
 import { commandStarter, noDebugger, type Command } from "./starter.ts";
@@ -28,6 +29,8 @@ const DEMO = ["tools/demo/main.ts", "tools/demo/counter.ts", "tools/demo/replica
 
 /** The page of `swarm dashboard`, which browsers load. What only terminals need is apart from the rest. */
 const PAGE = ["dashboard/main.tsx", "dashboard/main.css", "dashboard/terminal.css"];
+
+const BUNDLE = "main.bundle.js";
 
 const FOR_NODE: BuildOptions = {
   platform: "node",
@@ -54,11 +57,13 @@ async function bundle(folder: string, options: BuildOptions): Promise<Metafile> 
 async function buildProgram(
   folder: string,
   command: Command,
-  helpers: readonly string[] = [],
+  helpers: readonly string[],
+  options: BuildOptions = {},
 ): Promise<Metafile> {
   const entries = helpers.map((file) => [path.basename(file, ".ts"), file]);
   const metafile = await bundle(folder, {
     ...FOR_NODE,
+    ...options,
     entryPoints: { "main.bundle": `${folder}/main.ts`, ...Object.fromEntries(entries) },
     // In one ES module, all packages would be loaded at the start.
     format: "cjs",
@@ -89,21 +94,37 @@ async function buildProgram(
     const map = path.join(ROOT, file);
     fs.writeFileSync(map, lineMapOf(fs.readFileSync(map, "utf8")));
   }
-  const main = commandStarter("./main.bundle.js", command);
+  const main = commandStarter(command);
   fs.writeFileSync(path.join(DIST, folder, "main.js"), main, { mode: 0o755 });
   fs.writeFileSync(path.join(DIST, folder, "package.json"), '{ "type": "commonjs" }\n');
   return metafile;
 }
 
+async function runNode(...args: readonly string[]): Promise<void> {
+  await promisify(execFile)(process.execPath, args, { cwd: ROOT });
+}
+
+async function buildSwarm(): Promise<Metafile> {
+  const command = { name: "swarm", flags: [], loader: cachedLoader(BUNDLE) };
+  const metafile = await buildProgram("cli", command, [], {
+    // Cached code cannot use the loader for ES modules, which is also slow to start.
+    supported: { "dynamic-import": false },
+  });
+  await runNode("tools/code-cache.ts", path.join(DIST, "cli", BUNDLE));
+  // The users of the npm package have other versions of Node.js.
+  fs.writeFileSync(path.join(DIST, "cli/.npmignore"), "*.cache\n");
+  return metafile;
+}
+
 fs.rmSync(DIST, { recursive: true, force: true });
-const declarations = promisify(execFile)(process.execPath, [
-  path.join(ROOT, "node_modules/typescript/bin/tsc"),
-  "--project",
-  path.join(ROOT, "client"),
-]);
+const declarations = runNode("node_modules/typescript/bin/tsc", "--project", "client");
 const metafiles = await Promise.all([
-  buildProgram("node", { name: "swarmd", flags: SWARMD_NODE_FLAGS }, HELPERS),
-  buildProgram("cli", { name: "swarm", flags: [] }),
+  buildProgram(
+    "node",
+    { name: "swarmd", flags: SWARMD_NODE_FLAGS, loader: `require("./${BUNDLE}");` },
+    HELPERS,
+  ),
+  buildSwarm(),
   bundle("client", { ...FOR_NODE, entryPoints: ["client/index.ts"] }),
   bundle("demo", {
     ...FOR_NODE,

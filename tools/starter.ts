@@ -9,6 +9,8 @@ export interface Command {
   readonly name: string;
   /** Flags of Node.js. */
   readonly flags: readonly string[];
+  /** The statements that run the program's bundle. */
+  readonly loader: string;
 }
 
 /**
@@ -40,10 +42,10 @@ function interpreterLines(flags: readonly string[]): string {
 }
 
 /**
- * The text of an executable file that runs `module`. It first checks the version of Node.js, because an older one would report
- * syntax errors in `module`. Node.js 10 can parse it.
+ * The text of an executable file that runs a program. It first checks the version of Node.js, because an older one would report
+ * syntax errors in the bundle. Node.js 10 can parse it.
  */
-export function commandStarter(module: string, { name, flags }: Command): string {
+export function commandStarter({ name, flags, loader }: Command): string {
   return `${interpreterLines(flags)}
 ${noDebugger("require")}
 if (parseInt(process.versions.node) < ${NODE_OLDEST}) {
@@ -51,6 +53,6 @@ if (parseInt(process.versions.node) < ${NODE_OLDEST}) {
     process.versions.node + ": see https://nodejs.org");
   process.exit(1);
 }
-require(${JSON.stringify(module)});
+${loader}
 `;
 }

@@ -57,6 +57,9 @@ export function makeBundle(root: string, runtime: Runtime, directory: string): B
   // tar-stream depends on add-ons for the Bare runtime, which Node.js never loads.
   for (const unused of fs.globSync("node_modules/bare-*", { cwd: directory }))
     fs.rmSync(path.join(directory, unused), { recursive: true });
+  // The runtime may be another Node.js than that of the build.
+  const swarm = path.join(directory, "dist/cli/main.bundle.js");
+  runTool(runtime.program, [path.join(import.meta.dirname, "../code-cache.ts"), swarm]);
   fs.mkdirSync(path.join(directory, BUNDLE_BIN));
   for (const [name, main] of Object.entries(bin)) {
     const launcher = path.join(directory, BUNDLE_BIN, name);
