@@ -32,6 +32,7 @@ import { stacksSuite } from "./stacks.ts";
 import { deploymentsSuite } from "./deployments.ts";
 import { startupSuite } from "./startup.ts";
 import { storeSuite } from "./store/suite.ts";
+import { sweepSuite } from "./sweep/suite.ts";
 import { toTable, type Report, failedCases } from "./report.ts";
 import { schedulerSuite } from "./scheduler.ts";
 import { tracesSuite } from "./traces.ts";
@@ -48,6 +49,7 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["metrics", metricsSuite],
   ["health", healthSuite],
   ["writes", writesSuite],
+  ["sweep", sweepSuite],
   ["cluster", clusterSuite],
   ["failover", failoverSuite],
   ["processes", processesSuite],

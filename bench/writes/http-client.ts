@@ -3,20 +3,26 @@ import { Agent, request } from "node:http";
 /** A client for Docker's API over a unix socket, with persistent connections. */
 export class HttpClient {
   readonly #agent: Agent;
-  readonly #socketPath: string;
+  readonly socketPath: string;
 
   constructor(socketPath: string, connections: number) {
-    this.#socketPath = socketPath;
+    this.socketPath = socketPath;
     this.#agent = new Agent({ keepAlive: true, maxSockets: connections });
   }
 
   /** Returns the JSON of the response; undefined without a body. Rejects for a status of 400 or above. */
-  call(
+  async call(...args: Parameters<HttpClient["read"]>): Promise<unknown> {
+    const answer = (await this.read(...args)).toString();
+    return answer.startsWith("{") || answer.startsWith("[") ? JSON.parse(answer) : undefined;
+  }
+
+  /** Like {@link call}, but returns the body as it is. */
+  read(
     method: "GET" | "POST" | "DELETE",
     path: string,
     body?: unknown,
     version = "1.41",
-  ): Promise<unknown> {
+  ): Promise<Buffer> {
     const text = body === undefined ? "" : JSON.stringify(body);
     const headers = {
       "content-type": "application/json",
@@ -25,7 +31,7 @@ export class HttpClient {
     return new Promise((resolve, reject) => {
       const call = request(
         {
-          socketPath: this.#socketPath,
+          socketPath: this.socketPath,
           agent: this.#agent,
           method,
           path: `/v${version}${path}`,
@@ -36,15 +42,10 @@ export class HttpClient {
           response.on("data", (chunk: Buffer) => chunks.push(chunk));
           response.on("error", reject);
           response.on("end", () => {
-            const answer = Buffer.concat(chunks).toString();
+            const answer = Buffer.concat(chunks);
             const status = response.statusCode ?? 0;
-            if (status >= 400) reject(new Error(`${method} ${path}: ${status} ${answer}`));
-            else
-              resolve(
-                answer === "" || (!answer.startsWith("{") && !answer.startsWith("["))
-                  ? undefined
-                  : JSON.parse(answer),
-              );
+            if (status >= 400) reject(new Error(`${method} ${path}: ${status} ${answer.toString()}`));
+            else resolve(answer);
           });
         },
       );

@@ -1,0 +1,130 @@
+import { sleep } from "../../lib/clock.ts";
+import { startPings } from "../parsers/blocks.ts";
+import { median, resultOf, type CaseResult } from "../report.ts";
+import { isWanted, type BenchModules, type BenchOptions } from "../suite.ts";
+import { until } from "../waiting.ts";
+import type { HttpClient } from "../writes/http-client.ts";
+
+/** A read is repeated for this long, and at least this often. */
+const READ_MS = 50;
+const READS_MIN = 3;
+/** A daemon is at rest when it uses less than this share of a core. Docker's scheduler begins 50 ms after a change. */
+const REST_SHARE = 0.1;
+const REST_MS = 80;
+
+/** The manager of either system. */
+export interface Target {
+  readonly client: HttpClient;
+  readonly socketPath: string;
+  /** The version of Docker's API for requests. */
+  readonly version: string;
+  /** The path of the command that speaks to it. */
+  readonly program: string;
+  /** An image that its engine has. */
+  readonly image: string;
+  /** The id of the daemon's process. */
+  readonly pid: number;
+  /** CPU seconds used so far by the daemon, with its engine if it has one. */
+  cpu(): number;
+}
+
+/** Prepares the operation number `n`, and returns the part of it that is timed. */
+export type Operation = (target: Target, n: number) => Timed | Promise<Timed>;
+export type Timed = () => Promise<unknown>;
+
+/** Operations by name, which run in their order. */
+export interface Series {
+  readonly operations: Readonly<Record<string, Operation>>;
+  /** For changes: how often each runs. Together they leave the swarm as it was, so all run if one is wanted. */
+  readonly changes?: number;
+}
+
+/** One round of an operation: its median time, and the daemon's CPU time for each. In milliseconds. */
+interface Sample {
+  readonly ms: number;
+  readonly cpu: number;
+}
+
+/** Waits until the daemon has finished what the requests have caused. */
+export async function atRest(target: Target, { clock, signal }: BenchModules): Promise<void> {
+  const rests = async (): Promise<true | undefined> => {
+    const before = target.cpu();
+    await sleep(clock, REST_MS, signal);
+    return (target.cpu() - before) * 1000 > REST_MS * REST_SHARE ? undefined : true;
+  };
+  await until("the daemon is at rest", rests, signal, undefined, 0);
+}
+
+async function sample(
+  operation: Operation,
+  target: Target,
+  changes: number | undefined,
+  modules: BenchModules,
+): Promise<Sample> {
+  const { clock, signal } = modules;
+  const times: number[] = [];
+  const [cpu, began] = [target.cpu(), clock.monotonic()];
+  while (times.length < (changes ?? READS_MIN) || (!changes && clock.monotonic() < began + READ_MS)) {
+    signal.throwIfAborted();
+    const timed = await operation(target, times.length);
+    const from = clock.monotonic();
+    await timed();
+    times.push(clock.monotonic() - from);
+  }
+  if (changes) await atRest(target, modules);
+  return { ms: median(times) ?? NaN, cpu: ((target.cpu() - cpu) * 1000) / times.length };
+}
+
+/** Measures the wanted operations on Skep and on its peer in turn. The names of the cases begin with `prefix`. */
+export async function measure(
+  prefix: string,
+  all: readonly Series[],
+  { ours, peer }: { readonly ours: Target; readonly peer?: Target },
+  options: BenchOptions,
+  modules: BenchModules,
+): Promise<readonly CaseResult[]> {
+  const wants = (name: string): boolean => isWanted(options, `${prefix}/${name}`);
+  const steps = all.flatMap(({ operations, changes }) =>
+    Object.entries(operations)
+      .filter(([name]) => (changes ? Object.keys(operations).some(wants) : wants(name)))
+      .map(([name, operation]) => ({
+        name,
+        run: (target: Target) => sample(operation, target, changes, modules),
+        own: [] as Sample[],
+        other: [] as Sample[],
+      })),
+  );
+  if (steps.length === 0) return [];
+  // The first round warms up and is not timed, so pings disturb no figure. With cold code, blocks are longest.
+  let block = { name: "", ms: 0 };
+  {
+    await using pings = startPings({ socketPath: ours.socketPath, process: ours });
+    await pings.longest();
+    for (const { name, run } of steps) {
+      await run(ours);
+      const ms = await pings.longest();
+      if (ms > block.ms) block = { name, ms };
+    }
+  }
+  modules.say(`${prefix}: the longest block is that of ${block.name}`);
+  if (peer) for (const { run } of steps) await run(peer);
+  for (let round = 0; round < options.rounds; round++)
+    for (const { run, own, other } of steps) {
+      own.push(await run(ours));
+      if (peer) other.push(await run(peer));
+    }
+  const shape = { unit: "ms", better: "lower" } as const;
+  const cases = steps
+    .filter(({ name }) => wants(name))
+    .flatMap(({ name, own, other }) =>
+      (["ms", "cpu"] as const).map((key) =>
+        resultOf({
+          ...shape,
+          case: `${prefix}/${name}${key === "cpu" ? "/cpu" : ""}`,
+          ours: own.map((one) => one[key]),
+          peer: other.map((one) => one[key]),
+        }),
+      ),
+    );
+  return [...cases, resultOf({ ...shape, case: `${prefix}/block`, ours: [block.ms] })];
+}
