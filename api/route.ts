@@ -5,19 +5,18 @@ import type { ApiRequest } from "./api-request.ts";
 import { pageNotFound } from "./api-version.ts";
 import type { RouteInput } from "./route-input.ts";
 
-/** A value that is converted to JSON only once, when it is first sent. */
+/** The JSON of a value of type `T`, which is made only when it is sent. */
 export class JsonText<T = unknown> {
-  #value: T | undefined;
-  #text: string | undefined;
+  /** Lets the compiler compare `T` with the type of the route. */
+  declare readonly value?: T;
+  readonly #make: () => string;
 
-  constructor(value: T) {
-    this.#value = value;
+  constructor(make: () => string) {
+    this.#make = make;
   }
 
   get text(): string {
-    this.#text ??= JSON.stringify(this.#value);
-    this.#value = undefined;
-    return this.#text;
+    return this.#make();
   }
 }
 

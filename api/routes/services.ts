@@ -10,15 +10,17 @@ import {
   type ListServicesResponse,
   type Service,
   type ServiceSpec,
+  type ServiceTaskCounts,
   type UpdateServiceRequest,
 } from "../../proto/generated.ts";
 import { checkHostPorts } from "../access/host-ports.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { commonFilter, parseFilters } from "../filters.ts";
+import { keptJson } from "../json-texts.ts";
 import { strictFlag, versionOf } from "../query.ts";
 import { randomName } from "../random-name.ts";
 import { badRequest } from "../request-error.ts";
-import { empty, json, list, param, type Handlers, type ReplyTo } from "../route.ts";
+import { empty, json, list, param, type Handlers, type JsonText, type ReplyTo } from "../route.ts";
 import { plainJson, some, type Docker } from "../translate/common.ts";
 import { withSwarmNetworks } from "../local/swarm-networks.ts";
 import { readServiceSpec, specJsonWithoutPorts } from "../translate/service-spec.ts";
@@ -67,17 +69,29 @@ export async function findService(
   return service;
 }
 
+async function countsOf(
+  request: ApiRequest,
+  services: readonly Service[],
+): Promise<ReadonlyMap<string, ServiceTaskCounts>> {
+  const serviceIds = services.map(({ id }) => id);
+  const { statuses } = await request.control().listServiceStatuses({ serviceIds }, request.call);
+  return new Map(statuses.map((status) => [status.serviceId, status]));
+}
+
 export async function withCounts(
   request: ApiRequest,
   services: readonly Service[],
   backups: ListServicesResponse["backups"],
 ): Promise<Docker.Service[]> {
-  const serviceIds = services.map(({ id }) => id);
-  const { statuses } = await request.control().listServiceStatuses({ serviceIds }, request.call);
-  const counts = new Map(statuses.map((status) => [status.serviceId, status]));
+  const counts = await countsOf(request, services);
   return services.map((service) =>
     serviceJson(service, counts.get(service.id), backups[service.id]),
   );
+}
+
+function listed(...args: Parameters<typeof serviceJson>): JsonText<Docker.Service> {
+  const [service, ...others] = args;
+  return keptJson(service, JSON.stringify(others), () => serviceJson(...args));
 }
 
 async function listAll(request: ApiRequest): Promise<ReplyTo<"GET /services">> {
@@ -89,10 +103,10 @@ async function listAll(request: ApiRequest): Promise<ReplyTo<"GET /services">> {
     { filter, page: null, consistency },
     call,
   );
-  if (status) return list(services, (slice) => withCounts(request, slice, backups));
-  return list(services, (slice) =>
-    slice.map((service) => serviceJson(service, undefined, backups[service.id])),
-  );
+  return list(services, async (slice) => {
+    const counts = status ? await countsOf(request, slice) : undefined;
+    return slice.map((service) => listed(service, counts?.get(service.id), backups[service.id]));
+  });
 }
 
 async function inspect(request: ApiRequest): Promise<ReplyTo<"GET /services/:id">> {

@@ -1,13 +1,13 @@
 import { assert } from "../../lib/assert.ts";
-import { BoundedMap } from "../../lib/bounded-map.ts";
 import { TROUBLED_FILTER, UP_TO_DATE_FILTER } from "../../contract/api/extensions.ts";
 import { ID_LENGTH } from "../../lib/ids.ts";
 import { make } from "../../proto/codec.ts";
 import type { ListFilter, Network, Task } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { commonFilter, enumFilter, parseFilters } from "../filters.ts";
+import { keptJson } from "../json-texts.ts";
 import { pageOf } from "../query.ts";
-import { json, JsonText, list, param, type Handlers, type ReplyTo } from "../route.ts";
+import { json, list, param, type Handlers, type JsonText, type ReplyTo } from "../route.ts";
 import type { Docker } from "../translate/common.ts";
 import { taskJson } from "../translate/task.ts";
 import { TASK_STATES } from "../translate/task-states.ts";
@@ -27,23 +27,15 @@ const FILTER_KEYS = [
   TROUBLED_FILTER,
 ];
 
-/** Number of tasks whose JSON is cached; this takes some megabytes. */
-const TEXTS_MAX = 1_024;
+/** The JSON of a longer list would only displace itself from the cache. */
+const KEPT_TASKS_MAX = 10_000;
 
-/** A client that watches a service lists its tasks repeatedly, and most of them have not changed. */
-const texts = new BoundedMap<Task, JsonText<Docker.Task>>(TEXTS_MAX);
-
-/** A task in a list. A task object never changes, but its networks may, so tasks with networks are not cached. */
-function listed(
-  task: Task,
-  networks: ReadonlyMap<string, Network>,
-): Docker.Task | JsonText<Docker.Task> {
-  if (task.networks.length > 0) return taskJson(task, networks);
-  const known = texts.get(task);
-  if (known) return known;
-  const text = new JsonText(taskJson(task, networks));
-  texts.set(task, text);
-  return text;
+/** A task in a list. It shows its networks, which may change without it. */
+function listed(task: Task, networks: ReadonlyMap<string, Network>): JsonText<Docker.Task> {
+  const versions = task.networks.map(
+    ({ networkId }) => networks.get(networkId)?.meta?.version?.index,
+  );
+  return keptJson(task, versions.join(), () => taskJson(task, networks));
 }
 
 /** Services and nodes can be given by id, name or id prefix. Throws 404 for an unknown one. */
@@ -97,7 +89,8 @@ async function listAll(request: ApiRequest): Promise<ReplyTo<"GET /tasks">> {
   const page = pageOf(request.query);
   const { tasks } = await control.listTasks({ filter, page, consistency }, call);
   const networks = await networksOf(request, tasks);
-  return list(tasks, (slice) => slice.map((task) => listed(task, networks)));
+  const show = tasks.length > KEPT_TASKS_MAX ? taskJson : listed;
+  return list(tasks, (slice) => slice.map((task) => show(task, networks)));
 }
 
 async function inspect(request: ApiRequest): Promise<ReplyTo<"GET /tasks/:id">> {

@@ -31,7 +31,9 @@ export function plainJson(json: object): Json {
 /** Milliseconds as RFC 3339 without trailing zeros, as Go prints times; 0 is Go's zero time. */
 export function timeText(ms: number): string {
   if (ms === 0) return "0001-01-01T00:00:00Z";
-  return new Date(ms).toISOString().replace(/\.?0*Z$/, "Z");
+  const text = new Date(ms).toISOString();
+  // Searching for the zeros takes longer than the rest, and nine times in ten there are none.
+  return text.endsWith("0Z") ? text.replace(/\.?0*Z$/, "Z") : text;
 }
 
 /** Standard base64; undefined (omitted) when empty. */

@@ -35,6 +35,10 @@ import { timeText } from "./common.ts";
 const CHARS_MAX = 512 << 10;
 
 const TABLES = { ServiceSpec: SERVICE_OPTIONS, ClusterSpec: SWARM_OPTIONS };
+const ROWS = {
+  ServiceSpec: Object.entries(SERVICE_OPTIONS),
+  ClusterSpec: Object.entries(SWARM_OPTIONS),
+};
 
 type SpecName = keyof typeof TABLES;
 
@@ -78,7 +82,7 @@ export function withOptions<K extends SpecName>(name: K, spec: Messages[K]): Mes
     ),
   );
   let result: unknown = { ...spec, annotations: { ...spec.annotations, labels: own } };
-  for (const [label, { field, type, needs, falseNeeds }] of Object.entries(TABLES[name])) {
+  for (const [label, { field, type, needs, falseNeeds }] of ROWS[name]) {
     if (!labels[label]) continue;
     try {
       const value = type.parse(labels[label]);
@@ -106,7 +110,7 @@ export function withOptions<K extends SpecName>(name: K, spec: Messages[K]): Mes
 /** The labels of `spec` as clients see them: the user's own, then the options that are set. */
 export function labelsJson<K extends SpecName>(name: K, spec: Messages[K] | null): Labels {
   const labels = { ...spec?.annotations?.labels };
-  for (const [label, option] of Object.entries(TABLES[name])) {
+  for (const [label, option] of ROWS[name]) {
     const value = optionValue(spec, option);
     const text = value ? option.type.format(value) : "";
     if (text !== "") labels[label] = text;

@@ -5,6 +5,9 @@ import { OverlayEncryption, type Cluster, type RootCa } from "../../proto/genera
 import { base64, metaJson, type Docker } from "./common.ts";
 import { swarmSpecJson } from "./swarm-spec.ts";
 
+/** The latest root. Parsing it takes longer than the rest of a request. */
+let parsed: { readonly pem: string; readonly issuer: ReturnType<typeof issuerNamesOf> } | undefined;
+
 /**
  * The TLS information that nodes should report; `{}` when there is no root yet. During a root rotation, nodes
  * already trust the next root and get certificates from it. Clients consider a node with other values outdated.
@@ -12,7 +15,9 @@ import { swarmSpecJson } from "./swarm-spec.ts";
 function tlsInfoJson(rootCa: RootCa | null): Docker.TlsInfo {
   if (!rootCa?.caCert) return {};
   const next = rootCa.rootRotation?.caCert ?? "";
-  const issuer = issuerNamesOf(new X509Certificate(next || rootCa.caCert));
+  const pem = next || rootCa.caCert;
+  if (parsed?.pem !== pem) parsed = { pem, issuer: issuerNamesOf(new X509Certificate(pem)) };
+  const { issuer } = parsed;
   return {
     TrustRoot: rootCa.caCert + next,
     CertIssuerSubject: base64(issuer.name),

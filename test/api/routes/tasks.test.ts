@@ -39,6 +39,33 @@ describe("/tasks", () => {
     ]);
   });
 
+  it("lists the present state of a task's network, although the task has not changed", async () => {
+    const id = "n".repeat(25);
+    const put = (name: string, index: number): unknown =>
+      rig.control.putNetwork(
+        make("Network", {
+          id,
+          meta: make("Meta", { version: { index } }),
+          spec: make("NetworkSpec", { annotations: { name, labels: {} } }),
+        }),
+      );
+    put("before", 1);
+    rig.control.putTask(web, { networks: [make("NetworkAttachment", { networkId: id })] });
+    assert.match((await rig.get("/tasks")).text, /"Name":"before"/);
+    put("after", 2);
+    assert.match((await rig.get("/tasks")).text, /"Name":"after"/);
+  });
+
+  it("counts a service's tasks anew for each list, although the service has not changed", async () => {
+    const running = async (query: string): Promise<string | undefined> =>
+      /"RunningTasks":(\d+)/.exec((await rig.get(`/services?${query}`)).text)?.[1];
+    assert.equal(await running("status=true"), "0");
+    const status = make("TaskStatus", { state: TaskState.RUNNING });
+    rig.control.putTask(web, { desiredState: TaskState.RUNNING, status });
+    assert.equal(await running("status=true"), "1");
+    assert.equal(await running(""), undefined);
+  });
+
   it("prints a running task exactly as Docker does", async () => {
     const network = rig.control.putNetwork(
       make("Network", {
