@@ -31,6 +31,10 @@ export const GLANCE_AGAIN_MS = 250;
 /** Timeout of swarmd's own calls to an engine that answers pings. Measuring or pruning volumes takes minutes. */
 const CALL_MS = 30 * 60_000;
 
+/** How long a connection waits for another read, and how many do. */
+const IDLE_MS = 5_000;
+const IDLE_CONNECTIONS_MAX = 4;
+
 const NEVER = new AbortController().signal;
 
 /** Headers that apply to a single connection (RFC 9110 §7.6.1), or that Node has already handled. */
@@ -38,7 +42,7 @@ const HOP_HEADERS = new Set(["connection", "keep-alive", "transfer-encoding", "e
 
 /**
  * Keeps the engine from closing the connection right after its answer: Node may still be sending the request, and
- * would report a broken pipe instead of the answer. We close the connection.
+ * would report a broken pipe instead of the answer. We close the connection, or keep it.
  */
 const KEEP_ALIVE = "keep-alive";
 
@@ -49,13 +53,18 @@ function forwardable(raw: readonly string[]): string[] {
   return kept;
 }
 
-/** The container engine behind a unix socket. Every request opens a new connection. */
+/** The container engine behind a unix socket. Only swarmd's own reads share connections, because they can be repeated. */
 export class LocalEngine implements Passthrough {
   readonly #host: string;
   readonly #path: string;
   readonly #log: Logger;
   readonly #clock: Clock;
   readonly #watch: EngineWatch;
+  readonly #agent = new http.Agent({
+    keepAlive: true,
+    timeout: IDLE_MS,
+    maxFreeSockets: IDLE_CONNECTIONS_MAX,
+  });
   /** Whether the last {@link glance} got no answer in time. */
   #wasLate = false;
   #version: ApiVersion | undefined;
@@ -122,8 +131,10 @@ export class LocalEngine implements Passthrough {
   async #read(path: string): Promise<LocalReply> {
     using limit = deadline(this.#clock, GLANCE_MS, NEVER);
     try {
-      const upstream = this.#open({ method: "GET", path });
-      return await readReply(await this.#response(upstream, path, limit.signal));
+      const response = await this.#send({ method: "GET", path }, (upstream) =>
+        this.#response(upstream, path, limit.signal),
+      );
+      return await readReply(response);
     } finally {
       this.#wasLate = limit.signal.aborted;
     }
@@ -210,10 +221,27 @@ export class LocalEngine implements Passthrough {
 
   async #exchange(call: LocalCall, signal: AbortSignal): Promise<IncomingMessage> {
     await this.#watch.refuseHung(signal);
-    return this.#watched(this.#open(call), call.path, signal);
+    return this.#send(call, (upstream) => this.#watched(upstream, call.path, signal));
   }
 
-  #open({ method, path, body, headers }: LocalCall): http.ClientRequest {
+  async #send(
+    call: LocalCall,
+    response: (upstream: http.ClientRequest) => Promise<IncomingMessage>,
+  ): Promise<IncomingMessage> {
+    const upstream = this.#open(call, call.method === "GET" && this.#agent);
+    try {
+      return await response(upstream);
+    } catch (error) {
+      // The engine may have closed the idle connection just then.
+      if (!upstream.reusedSocket || !isErrnoException(error, "ECONNRESET", "EPIPE")) throw error;
+      return response(this.#open(call));
+    }
+  }
+
+  #open(
+    { method, path, body, headers }: LocalCall,
+    agent: http.Agent | false = false,
+  ): http.ClientRequest {
     const text = typeof body === "string" ? body : body && JSON.stringify(body);
     const type: http.OutgoingHttpHeaders = text ? { "Content-Type": "application/json" } : {};
     const upstream = http.request({
@@ -221,7 +249,7 @@ export class LocalEngine implements Passthrough {
       method,
       path: this.#target(path),
       headers: { Host: "docker", Connection: KEEP_ALIVE, ...type, ...headers },
-      agent: false,
+      agent,
     });
     return upstream.end(text);
   }

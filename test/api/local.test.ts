@@ -47,6 +47,21 @@ describe("a container engine behind the HTTP API", () => {
     await engine.close();
   });
 
+  it("gets reads on one connection, and each change on a new one", async () => {
+    engine.used.clear();
+    for (let n = 0; n < 3; n++) await rig.get("/networks");
+    assert.equal(engine.used.size, 1);
+    await rig.post("/networks/create", { Name: "lan", ConfigOnly: true });
+    assert.equal(engine.used.size, 2);
+  });
+
+  it("gets a read again if it has closed the connection meanwhile", async () => {
+    const before = await rig.get("/networks");
+    engine.dropsUsed = true;
+    const after = await rig.get("/networks");
+    assert.deepEqual([after.status, after.text], [200, before.text]);
+  });
+
   it("creates a config-only network in the engine, whatever its driver", async () => {
     await rig.post("/networks/create", { Name: "lan", Driver: "overlay", ConfigOnly: true });
     assert.match(

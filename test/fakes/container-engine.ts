@@ -33,8 +33,14 @@ export class FakeContainerEngine {
   readonly replies: Record<string, unknown> = {};
   /** Whether it leaves new requests unanswered. */
   isHung = false;
+  /** Whether it closes a connection at its second request, as an engine does that has just ended an idle one. */
+  dropsUsed = false;
+  /** The connections that have had a request. */
+  readonly used = new Set<unknown>();
   readonly #directory: string;
   readonly #server = http.createServer((request, response) => {
+    if (this.dropsUsed && this.used.has(request.socket)) return void request.socket.destroy();
+    this.used.add(request.socket);
     this.logins.push(...(request.headersDistinct["x-registry-auth"] ?? []));
     void this.#answer(request, response);
   });
