@@ -6,7 +6,7 @@ const QUEUE_BYTES_MAX = 1 << 20;
 /** Cost counted for a line besides its bytes, so that empty lines are not free. */
 const LINE_OVERHEAD_BYTES = 64;
 /** Lines and warnings sent as one message. */
-const BATCH_MAX = 512;
+export const BATCH_MAX = 512;
 
 export interface LineBatch {
   readonly lines: readonly LogMessage[];

@@ -14,7 +14,7 @@ import type {
 } from "../../proto/generated.ts";
 import type { TaskRunner } from "../agent/task-runner.ts";
 import { NO_ATTRS, type LogRead } from "../runtime/runtime.ts";
-import { LineQueue } from "./line-queue.ts";
+import { BATCH_MAX, LineQueue } from "./line-queue.ts";
 import { LineRate } from "./line-rate.ts";
 
 /** Counted for each line, so that empty lines are not free. */
@@ -100,6 +100,8 @@ export async function* publishTasks(
       if (!batch) break;
       const messages = withoutRepeats(batch.lines);
       yield make("PublishLogsMessage", { subscriptionId, messages, warning: batch.warning });
+      // Otherwise this loop would keep pace with the readers, and send a message for every few lines.
+      if (batch.lines.length < BATCH_MAX) await clock.turn();
     }
     yield make("PublishLogsMessage", { subscriptionId, close: true });
   } finally {

@@ -66,6 +66,14 @@ describe("publishing logs", () => {
     );
   });
 
+  it("sends a stored log in few messages", async () => {
+    hold("t1");
+    for (let i = 0; i < 1_000; i++) machine.print("t1", `o${i}`);
+    await publish();
+    assert.equal(texts().length, 1_000);
+    assert.ok(published.length <= 5, `${published.length} messages`);
+  });
+
   it("returns only the requested stream and number of lines", async () => {
     hold("t1");
     for (let i = 0; i < 5; i++) machine.print("t1", `o${i}`);
