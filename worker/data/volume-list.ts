@@ -26,14 +26,38 @@ type Measures = Pick<NodeVolume, "sizeBytes" | "changedAtMs">;
 
 const UNMEASURED: Measures = { sizeBytes: -1, changedAtMs: 0 };
 
+const DU = ["du", "-skx", "--time", "--time-style=+%s", "--"];
+/**
+ * Prints a line with the two numbers of du for each argument. A shell starts a program for a tenth of what it costs swarmd.
+ * A single du would count a file with hard links in several volumes only for the first.
+ */
+const DU_EACH = `for path; do
+  line=$(${DU.join(" ")} "$path") || [ $? = ${DU_INCOMPLETE} ] || exit 2
+  echo "\${line%%[!0-9\t]*}"
+done`;
+/** Volumes that one shell measures. Their lines fit into the output that is kept of a program. */
+const BATCH_MAX = 50;
+
+/** The size of each volume, and the time of its latest change. */
+async function measureEach(
+  volumes: readonly StoredVolume[],
+  signal: AbortSignal,
+): Promise<readonly Measures[]> {
+  const all = volumes.map(({ source, path }) => source ?? path);
+  const paths = all.filter((path) => path !== "");
+  const command = [...(paths.length === 1 ? DU : ["sh", "-c", DU_EACH, "sh"]), ...paths];
+  const output = paths.length > 0 ? await runTool(command, signal, [0, DU_INCOMPLETE]) : "";
+  const lines = output.split("\n");
+  return all.map((path) => {
+    const found = path !== "" && /^(\d+)\t(\d+)\t/.exec(lines.shift() ?? "");
+    if (!found) return UNMEASURED;
+    return { sizeBytes: Number(found[1]) * 1024, changedAtMs: Number(found[2]) * 1000 };
+  });
+}
+
 /** The size of a volume, and the time of its latest change. */
 export async function measure(volume: StoredVolume, signal: AbortSignal): Promise<Measures> {
-  const path = volume.source ?? volume.path;
-  if (path === "") return UNMEASURED;
-  const command = ["du", "-skx", "--time", "--time-style=+%s", "--", path];
-  const found = /^(\d+)\t(\d+)\t/.exec(await runTool(command, signal, [0, DU_INCOMPLETE]));
-  if (!found) return UNMEASURED;
-  return { sizeBytes: Number(found[1]) * 1024, changedAtMs: Number(found[2]) * 1000 };
+  return (await measureEach([volume], signal))[0] ?? UNMEASURED;
 }
 
 async function contentOf(
@@ -56,23 +80,29 @@ export async function listVolumes(
   signal: AbortSignal,
 ): Promise<readonly NodeVolume[]> {
   const all: NodeVolume[] = [];
-  for (const store of stores)
-    for (const found of await listSettled(name, { store, signal }))
-      all.push(
-        make("NodeVolume", {
-          volume: { runtime: store.runtime, name: found.name },
-          ...(withSizes ? await measure(found, signal) : UNMEASURED),
-          labels: found.labels,
-          isLocal: found.path !== "",
-          isMounted: found.isMounted,
-          hasStoppedContainer: found.hasStoppedContainer ?? false,
-          ...(await contentOf(found, random)),
-          generations: await generationsOf(found.path),
-          isRemote: found.isRemote || bindsShare(found),
-          bindsDirectory: Boolean(found.boundDir),
-          ...found.mount,
-        }),
-      );
+  for (const store of stores) {
+    const stored = await listSettled(name, { store, signal });
+    for (let from = 0; from < stored.length; from += BATCH_MAX) {
+      const batch = stored.slice(from, from + BATCH_MAX);
+      const measures = withSizes ? await measureEach(batch, signal) : [];
+      for (const [at, found] of batch.entries())
+        all.push(
+          make("NodeVolume", {
+            volume: { runtime: store.runtime, name: found.name },
+            ...(measures[at] ?? UNMEASURED),
+            labels: found.labels,
+            isLocal: found.path !== "",
+            isMounted: found.isMounted,
+            hasStoppedContainer: found.hasStoppedContainer ?? false,
+            ...(await contentOf(found, random)),
+            generations: await generationsOf(found.path),
+            isRemote: found.isRemote || bindsShare(found),
+            bindsDirectory: Boolean(found.boundDir),
+            ...found.mount,
+          }),
+        );
+    }
+  }
   return all;
 }
 

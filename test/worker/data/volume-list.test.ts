@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { randomBytes } from "node:crypto";
 import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
@@ -51,6 +52,33 @@ describe("a volume whose record 0.5.0 wrote without labels", () => {
     assert.deepEqual(
       listed.map(({ volume, labels }) => [volume?.name, labels]),
       [["data", {}]],
+    );
+  });
+});
+
+describe("the sizes of listed volumes", () => {
+  it("are each volume's own, also for a file that two have, and for odd paths", async () => {
+    const root = fs.mkdtempSync(path.join(os.tmpdir(), "volume list\n1\t2\t$x-"));
+    using _ = { [Symbol.dispose]: () => fs.rmSync(root, { recursive: true }) };
+    const volumes = new Volumes(root);
+    for (let n = 10; n < 70; n++) {
+      fs.mkdirSync(path.join(root, `v${n}/_data`), { recursive: true });
+      fs.writeFileSync(path.join(root, `v${n}/volume.json`), '{"options":{}}');
+    }
+    const fileIn = (name: string): string => path.join(root, name, "_data/file");
+    fs.writeFileSync(fileIn("v11"), randomBytes(1 << 20), { flush: true });
+    for (const name of ["v12", "v65"]) fs.linkSync(fileIn("v11"), fileIn(name));
+    const { signal } = new AbortController();
+    const listed = await listVolumes(
+      { name: "", withSizes: true },
+      [volumes],
+      systemRandom,
+      signal,
+    );
+    assert.equal(listed.filter(({ changedAtMs }) => changedAtMs > 1e12).length, 60);
+    assert.deepEqual(
+      listed.filter(({ sizeBytes }) => sizeBytes >= 1 << 20).map(({ volume }) => volume?.name),
+      ["v11", "v12", "v65"],
     );
   });
 });
