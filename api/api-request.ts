@@ -16,6 +16,7 @@ import type { EventLog } from "./event-log.ts";
 import type { Examinations } from "./health/examination.ts";
 import { readFilters } from "./filters.ts";
 import { JsonObject } from "./json-object.ts";
+import type { JsonTexts } from "./json-texts.ts";
 import type { ApiModules } from "./modules.ts";
 import { notManager } from "./not-manager.ts";
 import { badRequest } from "./request-error.ts";
@@ -43,6 +44,7 @@ export interface Shared {
   readonly events: EventLog;
   readonly planner: Planner;
   readonly examiner: Examinations;
+  readonly texts: JsonTexts;
 }
 
 /** Maximum recorded length of {@link Received.verb}, characters. */
@@ -67,6 +69,7 @@ export class ApiRequest {
   readonly events: EventLog;
   readonly planner: Planner;
   readonly examiner: Examinations;
+  readonly texts: JsonTexts;
   readonly verb: string;
   readonly person: Person;
   readonly held: Received["held"];
@@ -77,7 +80,7 @@ export class ApiRequest {
   constructor(
     received: Received,
     modules: ApiModules,
-    { events, planner, examiner }: Shared,
+    { events, planner, examiner, texts }: Shared,
     signal: AbortSignal,
   ) {
     refuseHidden(received.body);
@@ -90,6 +93,7 @@ export class ApiRequest {
     this.events = events;
     this.planner = planner;
     this.examiner = examiner;
+    this.texts = texts;
     this.#signal = signal;
     this.verb = received.verb.slice(0, VERB_CHARS_MAX);
     this.person = received.person;

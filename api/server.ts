@@ -32,6 +32,7 @@ import {
 import { EventLog } from "./event-log.ts";
 import { Examiner } from "./health/examiner.ts";
 import { JsonObject } from "./json-object.ts";
+import { JsonTexts } from "./json-texts.ts";
 import { HEADER_BYTES_MAX, openListener, type Listener, type TlsOptions } from "./listener.ts";
 import { passOn } from "./local/ask-local.ts";
 import { SilentEngineError } from "./local/engine-watch.ts";
@@ -103,6 +104,7 @@ export class ApiServer {
   readonly #modules: ApiModules;
   readonly #events: EventLog;
   readonly #planner: PlannerThreads;
+  readonly #texts: JsonTexts;
   readonly #authorizer: Authorizer;
   readonly #upgrades: Upgrades;
   readonly #listeners: Listener[] = [];
@@ -122,6 +124,7 @@ export class ApiServer {
     this.#modules = modules;
     this.#authorizer = new Authorizer(access, modules);
     this.#planner = new PlannerThreads(modules.clock);
+    this.#texts = new JsonTexts(modules.clock);
     this.#events = new EventLog(modules.clock);
     this.examiner = new Examiner(modules.clock, (received, signal) =>
       this.#received(received, signal),
@@ -203,6 +206,7 @@ export class ApiServer {
       for (const socket of this.#upgraded) socket.destroy();
     });
     await Promise.all(servers.map(closed));
+    this.#texts.clear();
     cancel();
   }
 
@@ -211,6 +215,7 @@ export class ApiServer {
       events: this.#events,
       planner: this.#planner,
       examiner: this.examiner,
+      texts: this.#texts,
     };
     return new ApiRequest(received, this.#modules, shared, signal);
   }

@@ -16,7 +16,6 @@ import {
 import { checkHostPorts } from "../access/host-ports.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { commonFilter, parseFilters } from "../filters.ts";
-import { keptJson } from "../json-texts.ts";
 import { strictFlag, versionOf } from "../query.ts";
 import { randomName } from "../random-name.ts";
 import { badRequest } from "../request-error.ts";
@@ -89,9 +88,12 @@ export async function withCounts(
   );
 }
 
-function listed(...args: Parameters<typeof serviceJson>): JsonText<Docker.Service> {
+function listed(
+  { texts }: ApiRequest,
+  ...args: Parameters<typeof serviceJson>
+): JsonText<Docker.Service> {
   const [service, ...others] = args;
-  return keptJson(service, JSON.stringify(others), () => serviceJson(...args));
+  return texts.of(service, JSON.stringify(others), () => serviceJson(...args));
 }
 
 async function listAll(request: ApiRequest): Promise<ReplyTo<"GET /services">> {
@@ -105,7 +107,9 @@ async function listAll(request: ApiRequest): Promise<ReplyTo<"GET /services">> {
   );
   return list(services, async (slice) => {
     const counts = status ? await countsOf(request, slice) : undefined;
-    return slice.map((service) => listed(service, counts?.get(service.id), backups[service.id]));
+    return slice.map((service) =>
+      listed(request, service, counts?.get(service.id), backups[service.id]),
+    );
   });
 }
 

@@ -5,7 +5,6 @@ import { make } from "../../proto/codec.ts";
 import type { ListFilter, Network, Task } from "../../proto/generated.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { commonFilter, enumFilter, parseFilters } from "../filters.ts";
-import { keptJson } from "../json-texts.ts";
 import { pageOf } from "../query.ts";
 import { json, list, param, type Handlers, type JsonText, type ReplyTo } from "../route.ts";
 import type { Docker } from "../translate/common.ts";
@@ -31,11 +30,15 @@ const FILTER_KEYS = [
 const KEPT_TASKS_MAX = 10_000;
 
 /** A task in a list. It shows its networks, which may change without it. */
-function listed(task: Task, networks: ReadonlyMap<string, Network>): JsonText<Docker.Task> {
+function listed(
+  { texts }: ApiRequest,
+  task: Task,
+  networks: ReadonlyMap<string, Network>,
+): JsonText<Docker.Task> {
   const versions = task.networks.map(
     ({ networkId }) => networks.get(networkId)?.meta?.version?.index,
   );
-  return keptJson(task, versions.join(), () => taskJson(task, networks));
+  return texts.of(task, versions.join(), () => taskJson(task, networks));
 }
 
 /** Services and nodes can be given by id, name or id prefix. Throws 404 for an unknown one. */
@@ -89,8 +92,10 @@ async function listAll(request: ApiRequest): Promise<ReplyTo<"GET /tasks">> {
   const page = pageOf(request.query);
   const { tasks } = await control.listTasks({ filter, page, consistency }, call);
   const networks = await networksOf(request, tasks);
-  const show = tasks.length > KEPT_TASKS_MAX ? taskJson : listed;
-  return list(tasks, (slice) => slice.map((task) => show(task, networks)));
+  const areKept = tasks.length <= KEPT_TASKS_MAX;
+  return list(tasks, (slice) =>
+    slice.map((task) => (areKept ? listed(request, task, networks) : taskJson(task, networks))),
+  );
 }
 
 async function inspect(request: ApiRequest): Promise<ReplyTo<"GET /tasks/:id">> {

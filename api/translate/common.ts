@@ -28,12 +28,23 @@ export function plainJson(json: object): Json {
   return JSON.parse(JSON.stringify(json)) as Json;
 }
 
+const DAY_MS = 86_400_000;
+/** The latest date that was printed. `toISOString` would take a third of the time of a list of secrets. */
+let date = { day: 0, text: "1970-01-01T" };
+
+const twoDigits = (value: number): string => (value < 10 ? `0${value}` : `${value}`);
+
 /** Milliseconds as RFC 3339 without trailing zeros, as Go prints times; 0 is Go's zero time. */
 export function timeText(ms: number): string {
   if (ms === 0) return "0001-01-01T00:00:00Z";
-  const text = new Date(ms).toISOString();
-  // Searching for the zeros takes longer than the rest, and nine times in ten there are none.
-  return text.endsWith("0Z") ? text.replace(/\.?0*Z$/, "Z") : text;
+  const day = Math.floor(Math.trunc(ms) / DAY_MS);
+  if (day !== date.day) date = { day, text: new Date(ms).toISOString().replace(/T.*/, "T") };
+  const ofDay = Math.trunc(ms) - day * DAY_MS;
+  const part = (unit: number): string => twoDigits(Math.floor(ofDay / unit) % 60);
+  let fraction = 1_000 + (ofDay % 1_000);
+  while (fraction % 10 === 0) fraction /= 10;
+  const rest = fraction === 1 ? "" : `.${String(fraction).slice(1)}`;
+  return `${date.text}${part(3_600_000)}:${part(60_000)}:${part(1_000)}${rest}Z`;
 }
 
 /** Standard base64; undefined (omitted) when empty. */

@@ -124,7 +124,7 @@ export function taskExtensionLabels(task: Task): Labels {
   const left = leftVolumesOf(task);
   const { changedFiles = [], setAsideFiles = [] } = task.status?.container ?? {};
   const isRefused = move !== null && moveRefusal?.requestedAtMs === move.requestedAtMs;
-  const labels = Object.entries({
+  const all: Labels = {
     "skep.reason": origin?.reason ?? "",
     [WAITS_FOR_LABEL]: origin?.waitsFor ?? "",
     [AWAITED_NODE_LABEL]: task.nodeId === "" ? task.volumeNodeId : "",
@@ -141,6 +141,9 @@ export function taskExtensionLabels(task: Task): Labels {
     [LEFT_DIRECTORIES_LABEL]: leftDirectoriesOf(task)
       .map(({ hostname }) => hostname)
       .join(","),
-  });
-  return Object.fromEntries(labels.filter(([, text]) => text !== ""));
+  };
+  // Lists do this for every task, and `Object.entries` is much slower.
+  const labels: Record<string, string> = {};
+  for (const label in all) if (all[label]) labels[label] = all[label];
+  return labels;
 }

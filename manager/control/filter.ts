@@ -68,9 +68,11 @@ function labelsOf<K extends Kind>(kind: K, object: Objects[K]): Labels {
 
 /** `key` and `key=` match when the label exists, `key=value` when it has that value. */
 export function hasLabel(labels: Labels, wanted: string): boolean {
-  const [key, value] = splitPair(wanted);
-  const found = Object.hasOwn(labels, key) ? labels[key] : undefined;
-  return found !== undefined && (value === "" || found === value);
+  return hasPair(labels, splitPair(wanted));
+}
+
+function hasPair(labels: Labels, [key, value]: readonly [string, string]): boolean {
+  return Object.hasOwn(labels, key) && (value === "" || labels[key] === value);
 }
 
 const lower = (texts: readonly string[]): string[] => texts.map((text) => text.toLowerCase());
@@ -177,13 +179,13 @@ export function matcher<K extends Kind>(
   const { ids, labels } = filter;
   const wanted = new Set(ids);
   if (wanted.size > 0) tests.push(({ id }) => wanted.has(id));
-  if (labels.length > 0) {
+  for (const label of labels) {
+    const pair = splitPair(label);
+    // A task keeps the labels that it was created with, but changes its owner with its service.
+    const isOfService = kind === "task" && label.startsWith(TEAM_LABEL);
     tests.push((object) => {
-      const own = labelsOf(kind, object);
-      // A task keeps the labels that it was created with, but changes its owner with its service.
-      const service = kind === "task" && store.view.service.get((object as Task).serviceId);
-      const current = service ? labelsOf("service", service) : own;
-      return labels.every((label) => hasLabel(label.startsWith(TEAM_LABEL) ? current : own, label));
+      const service = isOfService && store.view.service.get((object as Task).serviceId);
+      return hasPair(service ? labelsOf("service", service) : labelsOf(kind, object), pair);
     });
   }
   return (object) => tests.every((test) => test(object));

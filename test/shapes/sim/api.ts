@@ -5,6 +5,7 @@ import { LOCAL } from "../../../api/access/person.ts";
 import { ApiRequest, type Shared } from "../../../api/api-request.ts";
 import { Examiner } from "../../../api/health/examiner.ts";
 import { JsonObject } from "../../../api/json-object.ts";
+import { JsonTexts } from "../../../api/json-texts.ts";
 import type { ApiModules } from "../../../api/modules.ts";
 import { errorHeader, RequestError, toHttpError } from "../../../api/request-error.ts";
 import { JsonText, type Reply, type Takeover } from "../../../api/route.ts";
@@ -88,6 +89,8 @@ export function examinerOf(manager: SimManager): Examiner {
 /** The API as a user of the manager's socket has it, without streams of events and logs. */
 export function apiOf(manager: SimManager, signal: AbortSignal): Api {
   const { lane } = manager;
+  // The texts never expire, so an outdated one would be seen.
+  const texts = new JsonTexts({ after: () => () => {} });
   const modules = modulesOf(manager);
   const handle = async (
     { method, path, query = {}, body = {} }: Call,
@@ -110,7 +113,7 @@ export function apiOf(manager: SimManager, signal: AbortSignal): Api {
       person: LOCAL,
     };
     return route
-      .handle(new ApiRequest(received, modules, { planner } as Shared, until))
+      .handle(new ApiRequest(received, modules, { planner, texts } as Shared, until))
       .catch(throwAsReceived);
   };
   const request = async (call: Call): Promise<unknown> =>
