@@ -7,7 +7,7 @@ import { resultOf, type CaseResult } from "../report.ts";
 import { isWanted, type BenchModules, type BenchOptions } from "../suite.ts";
 import type { HttpClient } from "../writes/http-client.ts";
 import { skepDaemons } from "../writes/skep-daemon.ts";
-import { Swarm } from "../writes/swarm.ts";
+import { Swarm, type Daemon } from "../writes/swarm.ts";
 import { REQUESTS, type Requests } from "./requests.ts";
 
 /** How long the controllers are watched after a request. */
@@ -42,10 +42,7 @@ async function play(
 export function startPings({
   socketPath,
   process: { pid },
-}: {
-  readonly socketPath: string;
-  readonly process: { readonly pid?: number | undefined };
-}): AsyncDisposable & { readonly longest: () => Promise<number> } {
+}: Daemon): AsyncDisposable & { readonly longest: () => Promise<number> } {
   const entry = new URL("./ping-thread.ts", import.meta.url);
   const worker = new Worker(entry, { execArgv: [], workerData: { socketPath, pid } });
   return {

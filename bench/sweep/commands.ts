@@ -40,6 +40,7 @@ export async function commandsIn(directory: string, image: string): Promise<read
   await writeFile(secret, "password");
   return [
     {
+      count: 1,
       operations: {
         "nodes/list": command("node ls"),
         "services/list": command("service ls"),
@@ -55,7 +56,8 @@ export async function commandsIn(directory: string, image: string): Promise<read
       },
     },
     {
-      changes: 1,
+      changes: true,
+      count: 1,
       operations: {
         "services/create": command(
           `service create --detach --no-resolve-image --name new --constraint ${NOWHERE} IMAGE`,
@@ -66,14 +68,16 @@ export async function commandsIn(directory: string, image: string): Promise<read
       },
     },
     {
-      changes: 1,
+      changes: true,
+      count: 1,
       operations: {
         "secrets/create": command("secret create new", secret),
         "secrets/remove": command("secret rm new"),
       },
     },
     {
-      changes: 1,
+      changes: true,
+      count: 1,
       operations: {
         "stacks/deploy": await deploy("1"),
         "stacks/unchanged": await deploy("1"),

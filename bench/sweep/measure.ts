@@ -1,13 +1,11 @@
 import { sleep } from "../../lib/clock.ts";
-import { startPings } from "../parsers/blocks.ts";
 import { median, resultOf, type CaseResult } from "../report.ts";
 import { isWanted, type BenchModules, type BenchOptions } from "../suite.ts";
 import { until } from "../waiting.ts";
 import type { HttpClient } from "../writes/http-client.ts";
 
-/** A read is repeated for this long, and at least this often. */
+/** A read is repeated for at least this long. */
 const READ_MS = 50;
-const READS_MIN = 3;
 /** A daemon is at rest when it uses less than this share of a core. Docker's scheduler begins 50 ms after a change. */
 const REST_SHARE = 0.1;
 const REST_MS = 80;
@@ -22,8 +20,6 @@ export interface Target {
   readonly program: string;
   /** An image that its engine has. */
   readonly image: string;
-  /** The id of the daemon's process. */
-  readonly pid: number;
   /** CPU seconds used so far by the daemon, with its engine if it has one. */
   cpu(): number;
 }
@@ -35,8 +31,10 @@ export type Timed = () => Promise<unknown>;
 /** Operations by name, which run in their order. */
 export interface Series {
   readonly operations: Readonly<Record<string, Operation>>;
-  /** For changes: how often each runs. Together they leave the swarm as it was, so all run if one is wanted. */
-  readonly changes?: number;
+  /** How often each runs in a round; a read, at least. */
+  readonly count: number;
+  /** Whether they change the swarm. Together they leave it as it was, so all run if one is wanted. */
+  readonly changes?: boolean;
 }
 
 /** One round of an operation: its median time, and the daemon's CPU time for each. In milliseconds. */
@@ -58,13 +56,13 @@ export async function atRest(target: Target, { clock, signal }: BenchModules): P
 async function sample(
   operation: Operation,
   target: Target,
-  changes: number | undefined,
+  { count, changes }: Series,
   modules: BenchModules,
 ): Promise<Sample> {
   const { clock, signal } = modules;
   const times: number[] = [];
   const [cpu, began] = [target.cpu(), clock.monotonic()];
-  while (times.length < (changes ?? READS_MIN) || (!changes && clock.monotonic() < began + READ_MS)) {
+  while (times.length < count || (!changes && clock.monotonic() < began + READ_MS)) {
     signal.throwIfAborted();
     const timed = await operation(target, times.length);
     const from = clock.monotonic();
@@ -84,37 +82,28 @@ export async function measure(
   modules: BenchModules,
 ): Promise<readonly CaseResult[]> {
   const wants = (name: string): boolean => isWanted(options, `${prefix}/${name}`);
-  const steps = all.flatMap(({ operations, changes }) =>
-    Object.entries(operations)
-      .filter(([name]) => (changes ? Object.keys(operations).some(wants) : wants(name)))
+  const steps = all.flatMap((series) =>
+    Object.entries(series.operations)
+      .filter(([name]) =>
+        series.changes ? Object.keys(series.operations).some(wants) : wants(name),
+      )
       .map(([name, operation]) => ({
         name,
-        run: (target: Target) => sample(operation, target, changes, modules),
+        run: (target: Target) => sample(operation, target, series, modules),
         own: [] as Sample[],
         other: [] as Sample[],
       })),
   );
   if (steps.length === 0) return [];
-  // The first round warms up and is not timed, so pings disturb no figure. With cold code, blocks are longest.
-  let block = { name: "", ms: 0 };
-  {
-    await using pings = startPings({ socketPath: ours.socketPath, process: ours });
-    await pings.longest();
-    for (const { name, run } of steps) {
-      await run(ours);
-      const ms = await pings.longest();
-      if (ms > block.ms) block = { name, ms };
-    }
-  }
-  modules.say(`${prefix}: the longest block is that of ${block.name}`);
-  if (peer) for (const { run } of steps) await run(peer);
+  // The first round only warms up, because daemons run for long.
+  for (const target of peer ? [ours, peer] : [ours]) for (const { run } of steps) await run(target);
   for (let round = 0; round < options.rounds; round++)
     for (const { run, own, other } of steps) {
       own.push(await run(ours));
       if (peer) other.push(await run(peer));
     }
   const shape = { unit: "ms", better: "lower" } as const;
-  const cases = steps
+  return steps
     .filter(({ name }) => wants(name))
     .flatMap(({ name, own, other }) =>
       (["ms", "cpu"] as const).map((key) =>
@@ -126,5 +115,4 @@ export async function measure(
         }),
       ),
     );
-  return [...cases, resultOf({ ...shape, case: `${prefix}/block`, ours: [block.ms] })];
 }

@@ -32,7 +32,8 @@ const FIRST_VIEW = [
 const firstView: Operation =
   ({ client }) =>
   async () => {
-    for (const paths of FIRST_VIEW) await Promise.all(paths.map((path) => client.read("GET", path)));
+    for (const paths of FIRST_VIEW)
+      await Promise.all(paths.map((path) => client.read("GET", path)));
   };
 
 /** `status` and `doctor` exit with 1 for a warning, and a single node without off-site backups has some. */
@@ -67,6 +68,7 @@ async function seriesIn(directory: string): Promise<readonly Series[]> {
   };
   return [
     {
+      count: 1,
       operations: {
         dashboard: firstView,
         status: withWarnings(command("status")),
@@ -80,7 +82,8 @@ async function seriesIn(directory: string): Promise<readonly Series[]> {
       },
     },
     {
-      changes: 1,
+      changes: true,
+      count: 1,
       operations: {
         up: await inProject("1", "up --detach"),
         "up-unchanged": await inProject("1", "up --detach"),
@@ -101,7 +104,7 @@ export async function projectCases(
   await using swarm = await Swarm.form(skepDaemons(directory, loopback(1)), 0, signal);
   const { socketPath } = await swarm.add("Manager");
   const { client, pids } = swarm;
-  const daemon = { client, socketPath, pid: pids[0] ?? 0, cpu: () => cpuSeconds(pids) };
+  const daemon = { client, socketPath, cpu: () => cpuSeconds(pids) };
   const ours: Target = { ...daemon, version: "1.41", program: SWARM, image: "process" };
   const project = {
     Files: [{ Path: "compose.json", Data: Buffer.from(projectFile("1")).toString("base64") }],

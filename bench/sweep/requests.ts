@@ -2,10 +2,19 @@
 import type { Operation, Series, Target, Timed } from "./measure.ts";
 import { call, fileSpec, filtered, serviceSpec, STACK_LABEL, TALKER } from "./objects.ts";
 
+/** The cases for which swarmd asks its engine, the same program that answers them alone on the other side. */
+export const WITH_ENGINE: RegExp = /^api\/\w+\/(?:version|info|logs|networks|volumes|containers)\b/;
+
+const READS = 5;
 const CHANGES = 15;
 
 const request =
-  ({ client, version }: Target, method: "GET" | "POST" | "DELETE", path: string, body?: object): Timed =>
+  (
+    { client, version }: Target,
+    method: "GET" | "POST" | "DELETE",
+    path: string,
+    body?: object,
+  ): Timed =>
   () =>
     client.read(method, path, body, version);
 
@@ -50,7 +59,8 @@ function lifeOf(
   between: Readonly<Record<string, Operation>> = {},
 ): Series {
   return {
-    changes: CHANGES,
+    changes: true,
+    count: CHANGES,
     operations: {
       [`${kind}/create`]: (target, n) =>
         request(target, "POST", `/${kind}/create`, spec(target, `new${n}`)),
@@ -65,6 +75,7 @@ const OF_STACK = { label: [`${STACK_LABEL}=stack1`] };
 
 export const REQUESTS: readonly Series[] = [
   {
+    count: READS,
     operations: {
       ping: get("/_ping"),
       version: get("/version"),

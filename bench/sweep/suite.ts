@@ -1,4 +1,4 @@
-import { BenchImage, describeEngine, hasEngines, processesOn } from "../containers/engine.ts";
+import { BenchImage, describeEngine, hasEngines } from "../containers/engine.ts";
 import { Side } from "../containers/side.ts";
 import { isInstalled } from "../installed.ts";
 import { BenchNetwork } from "../network.ts";
@@ -9,16 +9,16 @@ import { commandsIn } from "./commands.ts";
 import { measure, type Target } from "./measure.ts";
 import { addFirst, EMPTY, grow, SIZES } from "./objects.ts";
 import { projectCases } from "./projects.ts";
-import { REQUESTS } from "./requests.ts";
+import { REQUESTS, WITH_ENGINE } from "./requests.ts";
 import { summaryOf } from "./summary.ts";
 
 /** The ways to reach Skep. Docker is reached through its API in the first, and with `docker` in the others. */
 const WAYS = ["api", "docker", "swarm"] as const;
 
-async function targetOf(side: Side, pid: number | undefined): Promise<Target> {
+async function targetOf(side: Side): Promise<Target> {
   const { client } = side.swarm;
   const { ApiVersion: version } = await side.engine.docker.version();
-  const daemon = { client, socketPath: client.socketPath, pid: pid ?? 0, cpu: () => side.cpu() };
+  const daemon = { client, socketPath: client.socketPath, cpu: () => side.cpu() };
   return { ...daemon, version, program: "docker", image: side.image.id };
 }
 
@@ -42,8 +42,8 @@ async function besideDocker(
   };
   await using skep = await form("skep", 0);
   await using docker = await form("docker", 1);
-  const ours = await targetOf(skep, skep.pidsOf("swarmd")[0]);
-  const peer = await targetOf(docker, processesOn(docker.engine, ["dockerd"]).at(-1));
+  const ours = await targetOf(skep);
+  const peer = await targetOf(docker);
   await Promise.all([ours, peer].map((target) => addFirst(target, modules)));
   const commands = await commandsIn(modules.directory, image.id);
   const results = new Map<string, CaseResult[]>();
@@ -59,7 +59,12 @@ async function besideDocker(
       results.getOrInsert(way, []).push(...found);
     }
   }
-  return [...results].flatMap(([way, cases]) => [...cases, ...summaryOf(way, cases)]);
+  const own = results.get("api")?.filter((one) => !WITH_ENGINE.test(one.case)) ?? [];
+  return [
+    ...[...results.values()].flat(),
+    ...[...results].flatMap(([way, cases]) => summaryOf(way, cases)),
+    ...summaryOf("api/without-engine", own),
+  ];
 }
 
 /** Everyday operations beside Docker's swarm mode, and those that only Skep has. */

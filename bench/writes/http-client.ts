@@ -44,7 +44,8 @@ export class HttpClient {
           response.on("end", () => {
             const answer = Buffer.concat(chunks);
             const status = response.statusCode ?? 0;
-            if (status >= 400) reject(new Error(`${method} ${path}: ${status} ${answer.toString()}`));
+            if (status >= 400)
+              reject(new Error(`${method} ${path}: ${status} ${answer.toString()}`));
             else resolve(answer);
           });
         },
