@@ -1,5 +1,19 @@
 import type { Cancel, Clock } from "../lib/clock.ts";
-import { JsonText } from "./route.ts";
+
+/** The JSON of a value of type `T`, which is made only when it is sent. */
+export class JsonText<T = unknown> {
+  /** Lets the compiler compare `T` with the type of the route. */
+  declare readonly value?: T;
+  readonly #make: () => string;
+
+  constructor(make: () => string) {
+    this.#make = make;
+  }
+
+  get text(): string {
+    return this.#make();
+  }
+}
 
 /** All texts are dropped when they reach this length together, or this long after the first, so an idle manager has none. */
 const CHARS_MAX = 16 << 20;

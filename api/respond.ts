@@ -4,8 +4,9 @@ import { setImmediate } from "node:timers/promises";
 import { STATUS_CODES, type ServerResponse } from "node:http";
 import { unreachable } from "../lib/assert.ts";
 import { hiddenReply } from "./access/hidden-replies.ts";
+import { JsonText } from "./json-texts.ts";
 import { errorHeader, GRPC_PREFIX, toHttpError } from "./request-error.ts";
-import { JsonText, type OwnReply, type Reply } from "./route.ts";
+import type { OwnReply, Reply } from "./route.ts";
 
 type Headers = Readonly<Record<string, string | number>>;
 

@@ -3,22 +3,8 @@ import type { OwnRouteKey, ResponseOf, RouteKey } from "../contract/routes/table
 import { turnQueue } from "../lib/clock.ts";
 import type { ApiRequest } from "./api-request.ts";
 import { pageNotFound } from "./api-version.ts";
+import type { JsonText } from "./json-texts.ts";
 import type { RouteInput } from "./route-input.ts";
-
-/** The JSON of a value of type `T`, which is made only when it is sent. */
-export class JsonText<T = unknown> {
-  /** Lets the compiler compare `T` with the type of the route. */
-  declare readonly value?: T;
-  readonly #make: () => string;
-
-  constructor(make: () => string) {
-    this.#make = make;
-  }
-
-  get text(): string {
-    return this.#make();
-  }
-}
 
 /** What the elements of a list of type `T` may be. */
 type Slice<T> = readonly (T extends readonly (infer Item)[] ? Item | JsonText<Item> : unknown)[];

@@ -2,9 +2,10 @@
 import type { OwnRouteKey } from "../../contract/routes/table.ts";
 import { unreachable } from "../../lib/assert.ts";
 import { filterValues } from "../filters.ts";
+import { JsonText } from "../json-texts.ts";
 import { rewriteJson } from "../local/rewrite-json.ts";
 import { forbidden } from "../request-error.ts";
-import { JsonText, type OwnReply } from "../route.ts";
+import type { OwnReply } from "../route.ts";
 import { isPlainLabel, withoutValues } from "./hidden-values.ts";
 import { hasRole, type Person } from "./person.ts";
 

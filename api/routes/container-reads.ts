@@ -44,9 +44,10 @@ function onOverlays(container: LocalContainer, parts: readonly OverlayPart[]): L
   };
 }
 
+const isMember = ({ modules }: ApiRequest): boolean => modules.node.localState().state === "active";
+
 function partsHere(request: ApiRequest): Promise<readonly OverlayPart[]> {
-  const isMember = request.modules.node.localState().state === "active";
-  return isMember ? overlayParts(request) : Promise.resolve([]);
+  return isMember(request) ? overlayParts(request) : Promise.resolve([]);
 }
 
 function changed<T>(reply: LocalReply, change: (body: T) => unknown): Reply<never> {
@@ -63,14 +64,21 @@ function readIsTask(query: URLSearchParams): boolean | undefined {
 }
 
 async function list(request: ApiRequest): Promise<ReplyTo<"GET /containers/json">> {
-  const parts = await partsHere(request);
   const isTask = readIsTask(request.query);
-  if (parts.length === 0 && isTask === undefined) return { kind: "local" };
+  if (!isMember(request) && isTask === undefined) return { kind: "local" };
   const asked = filterValues(request.query, "network");
-  const names = asked.flatMap((ref) => partsOf(parts, ref)).map(({ localName }) => localName);
   const known = isTask === undefined ? request.query : withFilter(request.query, "is-task", []);
-  const query = names.length > 0 ? withFilter(known, "network", [...asked, ...names]) : known;
-  const reply = await requireLocal(request, { method: "GET", path: "/containers/json" }, query);
+  const read = (parts: readonly OverlayPart[]): Promise<LocalReply> => {
+    const names = asked.flatMap((ref) => partsOf(parts, ref)).map(({ localName }) => localName);
+    const query = names.length > 0 ? withFilter(known, "network", [...asked, ...names]) : known;
+    return requireLocal(request, { method: "GET", path: "/containers/json" }, query);
+  };
+  const finding = partsHere(request);
+  // Only a filter by network has to wait for the overlays.
+  const [parts, reply] = await Promise.all([
+    finding,
+    asked.length > 0 ? finding.then(read) : read([]),
+  ]);
   return changed(reply, (all: readonly LocalContainer[] | null) =>
     (all ?? [])
       .filter(({ Labels }) => isTask === undefined || isTask === TASK_ID_LABEL in (Labels ?? {}))

@@ -16,10 +16,11 @@ import {
 import { checkHostPorts } from "../access/host-ports.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { commonFilter, parseFilters } from "../filters.ts";
+import type { JsonText } from "../json-texts.ts";
 import { strictFlag, versionOf } from "../query.ts";
 import { randomName } from "../random-name.ts";
 import { badRequest } from "../request-error.ts";
-import { empty, json, list, param, type Handlers, type JsonText, type ReplyTo } from "../route.ts";
+import { empty, json, list, param, type Handlers, type ReplyTo } from "../route.ts";
 import { plainJson, some, type Docker } from "../translate/common.ts";
 import { withSwarmNetworks } from "../local/swarm-networks.ts";
 import { readServiceSpec, specJsonWithoutPorts } from "../translate/service-spec.ts";

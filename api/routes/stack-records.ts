@@ -7,7 +7,7 @@ import { hasRole } from "../access/person.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { JsonObject } from "../json-object.ts";
 import { badRequest } from "../request-error.ts";
-import { json, type Handlers } from "../route.ts";
+import { json, list, type Handlers } from "../route.ts";
 import { readServiceWrite } from "../stacks/writes.ts";
 import { some } from "../translate/common.ts";
 import { readStackSpec, stackRecordJson, stackSummaryJson } from "../translate/stack-record.ts";
@@ -21,7 +21,8 @@ export function readRecords(request: ApiRequest, name = ""): Promise<ListStacksR
 export const stackRecordRoutes = {
   "GET /skep/v1/stacks": async (request) => {
     const { stacks } = await readRecords(request);
-    return json(stacks.map((one) => stackSummaryJson(one, hasRole(request.person, "operator"))));
+    const isOperator = hasRole(request.person, "operator");
+    return list(stacks, (slice) => slice.map((one) => stackSummaryJson(one, isOperator)));
   },
 
   "GET /skep/v1/stacks/:name": async (request, { name }) => {

@@ -87,3 +87,22 @@ export async function listObjects<K extends Kind>(
   }
   return collected.take();
 }
+
+/** Objects between two turns of the event loop, if much has to be looked up about each. */
+const DESCRIBED_OBJECTS = 50;
+
+/** Describes `items` slice by slice, each on the state of its own moment. */
+export async function describeInSlices<T, R>(
+  { clock, store }: { readonly clock: Clock; readonly store: Pick<Store, "view"> },
+  items: readonly T[],
+  describe: (slice: readonly T[], view: StoreView) => readonly R[],
+  signal: AbortSignal,
+): Promise<readonly R[]> {
+  const all: R[] = [];
+  for (let from = 0; from < items.length; from += DESCRIBED_OBJECTS) {
+    if (from > 0) await clock.turn();
+    signal.throwIfAborted();
+    all.push(...describe(items.slice(from, from + DESCRIBED_OBJECTS), store.view));
+  }
+  return all;
+}

@@ -7,6 +7,7 @@ import { rolloutsOf } from "../../model/rollout.ts";
 import type { Call } from "../../proto/call.ts";
 import {
   SteerUpdateRequestAction,
+  type BackupCoverage,
   type ControlApi,
   type Service,
   type ServiceSpec,
@@ -23,7 +24,7 @@ import { withServiceDefaults } from "./defaults.ts";
 import { hasLabel } from "./filter.ts";
 import { addressWarnings } from "./fixed-addresses.ts";
 import { checkHiddenVolumes } from "./hidden-volumes.ts";
-import { listObjects } from "./list.ts";
+import { describeInSlices, listObjects } from "./list.ts";
 import { redactService } from "./redact.ts";
 import { withRevision } from "./revisions.ts";
 import { withStepRetried } from "./retry-step.ts";
@@ -60,13 +61,17 @@ const getService: Rpc<"getService"> = async (modules, request, call) => {
 const listServices: Rpc<"listServices"> = async (modules, request, call) => {
   const view = await readView(modules, request.consistency, call);
   const { items, next } = await listObjects(modules, view, "service", request, redactService);
-  const coverage = new Coverage(modules.store.view);
-  const backups = items.flatMap((service) => {
-    const own = coverage.of(service, modules.clock.now(), Boolean(call.caller.team));
-    return own ? [[service.id, own] as const] : [];
-  });
-  const services = items.map((service) => coverage.withPresentStatus(service));
-  return { services, next, backups: Object.fromEntries(backups) };
+  const backups: Record<string, BackupCoverage> = {};
+  const withBackups = (slice: readonly Service[], present: StoreView): readonly Service[] => {
+    const coverage = new Coverage(present);
+    return slice.map((service) => {
+      const own = coverage.of(service, modules.clock.now(), Boolean(call.caller.team));
+      if (own) backups[service.id] = own;
+      return coverage.withPresentStatus(service);
+    });
+  };
+  const services = await describeInSlices(modules, items, withBackups, call.signal);
+  return { services, next, backups };
 };
 
 const listRollouts: Rpc<"listRollouts"> = async (modules, request, call) => {

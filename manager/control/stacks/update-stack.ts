@@ -40,6 +40,7 @@ import { flatMapSteps, type Steps } from "../../store/steps.ts";
 import type { Change, StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
 import { checkVersion, readView, type ControlModules, type Rpc } from "../context.ts";
+import { describeInSlices } from "../list.ts";
 import { formerTeamWarnings, splitOwnerWarnings } from "../data-access.ts";
 import { dataNotices } from "../data-notices.ts";
 import { forecastTasks, quotaMessage } from "../explain.ts";
@@ -69,14 +70,22 @@ export const listStacks: Rpc<"listStacks"> = async (
   call,
 ) => {
   const view = await readView(modules, consistency, call);
-  const all = name === "" ? [...view.stack.all()] : [view.stack.get(name) ?? []].flat();
-  const nowMs = modules.clock.now();
-  return {
-    stacks: all
-      .filter((stack) => isWithin(label, stack))
-      .map((stack) => withoutOutdated(view, withReleaseStates(view, stack, nowMs), nowMs)),
-    handovers: handoverTexts(view, name, (receiver) => isWithin(label, receiver)),
-  };
+  const names = name === "" ? [...view.stack.all()].map(({ id }) => id) : [name];
+  const handovers = handoverTexts(view, name, (receiver) => isWithin(label, receiver));
+  const stacks = await describeInSlices(
+    modules,
+    names,
+    (slice, present) =>
+      slice
+        .flatMap((id) => present.stack.get(id) ?? [])
+        .filter((stack) => isWithin(label, stack))
+        .map((stack) => {
+          const nowMs = modules.clock.now();
+          return withoutOutdated(present, withReleaseStates(present, stack, nowMs), nowMs);
+        }),
+    call.signal,
+  );
+  return { stacks, handovers };
 };
 
 /** Collects what is wrong with each write, so that a user sees all mistakes at once. As an error, it drops the transaction. */

@@ -448,6 +448,16 @@ describe("control: services", () => {
     });
   });
 
+  it("lists more services than one slice has, each once and oldest first", async () => {
+    const ids: string[] = [];
+    for (let n = 0; n < 101; n++) ids.push((await create(`web${n}`)).id);
+    const { services } = await harness.api.listServices(make("ListServicesRequest"), harness.call);
+    assert.deepEqual(
+      services.map(({ id }) => id),
+      ids,
+    );
+  });
+
   describe("ports", () => {
     it("on the routing mesh belong to one service", async () => {
       await ingress();
