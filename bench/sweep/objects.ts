@@ -1,10 +1,11 @@
 /** The objects that both swarms are filled with. */
+import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { PROGRAM } from "../containers/tasks.ts";
 import type { BenchModules } from "../suite.ts";
 import { until } from "../waiting.ts";
 import { atRest, type Target } from "./measure.ts";
 
-export interface Size {
+interface Size {
   readonly services: number;
   readonly secrets: number;
   readonly configs: number;
@@ -26,7 +27,6 @@ const POLL_MS = 500;
 
 /** Tasks with this constraint stay pending, so that no figure is that of starting containers. */
 export const NOWHERE = "node.hostname==none";
-export const STACK_LABEL = "com.docker.stack.namespace";
 /** The only service that runs. */
 export const TALKER = "talker";
 

@@ -1,6 +1,7 @@
 /** Everyday requests to Docker's API. Each is timed until its last byte, without parsing the reply. */
+import { STACK_LABEL } from "../../contract/api/labels.ts";
 import type { Operation, Series, Target, Timed } from "./measure.ts";
-import { call, fileSpec, filtered, serviceSpec, STACK_LABEL, TALKER } from "./objects.ts";
+import { call, fileSpec, filtered, serviceSpec, TALKER } from "./objects.ts";
 
 /** The cases for which swarmd asks its engine, the same program that answers them alone on the other side. */
 export const WITH_ENGINE: RegExp = /^api\/\w+\/(?:version|info|logs|networks|volumes|containers)\b/;
