@@ -10,9 +10,9 @@ export interface Schedule {
 /** Time zone of schedules without one. It does not depend on the manager's location. */
 const DEFAULT_TIME_ZONE = "UTC";
 
-const ANSWERS_MAX = 4_096;
-/** Lists, health checks and the backup schedule ask the same for each service again and again, and time zones make it slow. */
-const answers = new BoundedMap<string, number>(ANSWERS_MAX);
+/** The leader asks about the backup of every service again and again, and an answer takes a tenth of a millisecond. */
+const KNOWN_MAX = 10_000;
+const known = new BoundedMap<string, number>(KNOWN_MAX);
 
 /**
  * The first time after `afterMs` at which `schedule` runs, in milliseconds since the epoch; Infinity if there is
@@ -20,11 +20,11 @@ const answers = new BoundedMap<string, number>(ANSWERS_MAX);
  */
 export function nextRunAt(schedule: Schedule, afterMs: number): number {
   const timezone = schedule.timeZone || DEFAULT_TIME_ZONE;
-  const key = JSON.stringify([schedule.cron, timezone, afterMs]);
-  const known = answers.get(key);
-  if (known !== undefined) return known;
+  const key = `${afterMs} ${timezone}\n${schedule.cron}`;
+  const knownMs = known.get(key);
+  if (knownMs !== undefined) return knownMs;
   const next = new Cron(schedule.cron, { timezone, paused: true }).nextRun(new Date(afterMs));
-  const nextMs = next?.getTime() ?? Infinity;
-  answers.set(key, nextMs);
-  return nextMs;
+  const atMs = next?.getTime() ?? Infinity;
+  known.set(key, atMs);
+  return atMs;
 }
