@@ -3,23 +3,8 @@ import type { OwnRouteKey, ResponseOf, RouteKey } from "../contract/routes/table
 import { turnQueue } from "../lib/clock.ts";
 import type { ApiRequest } from "./api-request.ts";
 import { pageNotFound } from "./api-version.ts";
+import type { JsonText } from "./json-texts.ts";
 import type { RouteInput } from "./route-input.ts";
-
-/** A value that is converted to JSON only once, when it is first sent. */
-export class JsonText<T = unknown> {
-  #value: T | undefined;
-  #text: string | undefined;
-
-  constructor(value: T) {
-    this.#value = value;
-  }
-
-  get text(): string {
-    this.#text ??= JSON.stringify(this.#value);
-    this.#value = undefined;
-    return this.#text;
-  }
-}
 
 /** What the elements of a list of type `T` may be. */
 type Slice<T> = readonly (T extends readonly (infer Item)[] ? Item | JsonText<Item> : unknown)[];

@@ -35,6 +35,7 @@ import { startupSuite } from "./startup.ts";
 import { storeSuite } from "./store/suite.ts";
 import { resultOf, toTable, type Report, failedCases } from "./report.ts";
 import { schedulerSuite } from "./scheduler.ts";
+import { sweepSuite } from "./sweep/suite.ts";
 import { tracesSuite } from "./traces.ts";
 import { writesSuite } from "./writes/suite.ts";
 import type { Suite } from "./suite.ts";
@@ -49,6 +50,7 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["metrics", metricsSuite],
   ["health", healthSuite],
   ["writes", writesSuite],
+  ["sweep", sweepSuite],
   ["cluster", clusterSuite],
   ["failover", failoverSuite],
   ["processes", processesSuite],
