@@ -32,11 +32,11 @@ export const TAKES_CPU: Readonly<Record<string, string>> = {
 };
 const STORES: readonly string[] = ["classic", "containerd", "mixed"];
 
-function upTo(most: number): (value: string) => number {
+function upTo(most: number, least = 0): (value: string) => number {
   return (value) => {
     const parsed = Number(value);
-    if (!Number.isInteger(parsed) || parsed < 0 || parsed > most)
-      throw new InvalidArgumentError(`use a whole number from 0 to ${most}.`);
+    if (!Number.isInteger(parsed) || parsed < least || parsed > most)
+      throw new InvalidArgumentError(`use a whole number from ${least} to ${most}.`);
     return parsed;
   };
 }
@@ -76,6 +76,11 @@ export function parseCommandLine(argv: readonly string[], names: readonly string
     )
     .addOption(
       new Option("--tasks <n>", "cluster: their tasks").argParser(upTo(TASKS_MAX)).default(30_000),
+    )
+    .addOption(
+      new Option("--replicas <n>", "cluster: of each service")
+        .argParser(upTo(TASKS_MAX, 1))
+        .default(15_000),
     )
     .addOption(new Option("--minutes <n>", "cluster: of churn").argParser(count).default(0))
     .addOption(new Option("--profile <dir>", "cluster: write CPU profiles there").default(""))

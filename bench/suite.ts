@@ -14,6 +14,8 @@ export interface BenchOptions {
   /** Size of the swarm in the suite `cluster`. */
   readonly nodes: number;
   readonly tasks: number;
+  /** The most tasks of one service there. */
+  readonly replicas: number;
   /** Duration of its case `churn`; 0 skips it. */
   readonly minutes: number;
   /** Directory for CPU profiles of that suite; empty for none. */

@@ -1,19 +1,15 @@
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { mkdtemp, rm } from "node:fs/promises";
 import { reservePort } from "../../test/fakes/reserve-port.ts";
 import { end, start } from "../child.ts";
 import { buildProgram, type Program } from "../program.ts";
 import { inspectableAt } from "./inspector.ts";
-import type { HollowCounts, JoinOrder } from "./protocol.ts";
+import { NO_COUNTS, type HollowCounts, type HollowReport, type JoinOrder } from "./protocol.ts";
 
-/** The nodes share the event loop of their process, which must answer the leader's pings in time. */
-const NODES_PER_PROCESS_MAX = 1_500;
+/** Each has three connections, and a process may usually not open more than some thousand files. */
+const NODES_PER_PROCESS_MAX = 2_500;
 
 const NODE_FLAGS = ["--max-old-space-size=6000", "--max-semi-space-size=64", "--no-warnings"];
-
-/** Real nodes do not take CPU time from the managers, so the hollow ones run at a lower priority. */
-const NICENESS = "10";
 
 /** One process of hollow nodes. */
 export interface Group {
@@ -26,17 +22,14 @@ export interface Group {
 export class HollowNodes implements AsyncDisposable {
   readonly groups: Group[] = [];
   readonly #program: Program;
-  readonly #directory: string;
+  #lateMs = 0;
 
-  private constructor(program: Program, directory: string) {
+  private constructor(program: Program) {
     this.#program = program;
-    this.#directory = directory;
   }
 
   static async build(): Promise<HollowNodes> {
-    const program = await buildProgram("bench/cluster/hollow-main.ts");
-    // In memory: each node syncs its files, and they would all wait for one disk.
-    return new HollowNodes(program, await mkdtemp("/dev/shm/skep-hollow-"));
+    return new HollowNodes(await buildProgram("bench/cluster/hollow-main.ts"));
   }
 
   /** Starts that many nodes, and returns before they have joined. */
@@ -50,7 +43,7 @@ export class HollowNodes implements AsyncDisposable {
     );
     for (const share of [...shares, last]) {
       const { process } = await this.#addGroup();
-      process.send({ ...order, indexes: share, directory: this.#directory } satisfies JoinOrder);
+      process.send({ ...order, indexes: share } satisfies JoinOrder);
     }
   }
 
@@ -69,6 +62,13 @@ export class HollowNodes implements AsyncDisposable {
     return this.groups.map(({ process }) => process.pid ?? 0);
   }
 
+  /** The longest time since the last call for which a process has kept its nodes waiting, in ms. */
+  takeDelay(): number {
+    const ms = this.#lateMs;
+    this.#lateMs = 0;
+    return ms;
+  }
+
   /** Kills a tenth of the nodes. */
   async killTenth(): Promise<void> {
     const group = this.groups.pop();
@@ -78,18 +78,20 @@ export class HollowNodes implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all(this.groups.map(({ process }) => end(process, "SIGKILL")));
     await this.#program.remove();
-    await rm(this.#directory, { recursive: true });
   }
 
   async #addGroup(): Promise<Group> {
     const inspectPort = await reservePort();
-    const node = [process.execPath, ...NODE_FLAGS, inspectableAt(inspectPort), this.#program.entry];
+    const args = [...NODE_FLAGS, inspectableAt(inspectPort), this.#program.entry];
     const group: Group = {
-      process: start({ command: "nice", args: ["-n", NICENESS, ...node], ipc: true }),
+      process: start({ command: process.execPath, args, ipc: true }),
       inspectPort,
-      counts: { nodes: 0, connected: 0, sessions: 0, started: 0, stopped: 0 },
+      counts: NO_COUNTS,
     };
-    group.process.on("message", (counts: HollowCounts) => (group.counts = counts));
+    group.process.on("message", ({ counts, lateMs }: HollowReport) => {
+      group.counts = counts;
+      this.#lateMs = Math.max(this.#lateMs, lateMs);
+    });
     this.groups.push(group);
     await once(group.process, "message");
     return group;

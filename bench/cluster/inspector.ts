@@ -3,6 +3,8 @@ import { WebSocket } from "ws";
 import { until } from "../waiting.ts";
 
 const LISTEN_WAIT_MS = 15_000;
+/** A block may be overstated by this much. */
+const BLOCK_LOOK_MS = 5;
 
 interface Reply {
   readonly id?: number;
@@ -54,6 +56,22 @@ export class Inspector implements Disposable {
     return JSON.stringify(profile);
   }
 
+  /** Starts a timer in the process that notes how much CPU time its main thread uses between two rounds of the event loop. */
+  async watchBlocks(): Promise<void> {
+    await this.#evaluate(`{
+      const cpuMs = () => { const { user, system } = process.threadCpuUsage(); return (user + system) / 1000; };
+      let longest = 0, before = cpuMs();
+      const look = () => { const now = cpuMs(); longest = Math.max(longest, now - before); before = now; };
+      const timer = setInterval(look, ${BLOCK_LOOK_MS});
+      globalThis.endBlockWatch = () => (clearInterval(timer), longest);
+    }`);
+  }
+
+  /** Ends that timer. Returns the longest block, in ms. */
+  async longestBlock(): Promise<number> {
+    return (await this.#evaluate("endBlockWatch()")) as number;
+  }
+
   /** Megabytes of the heap that are in use after a full garbage collection. */
   async liveHeapMb(): Promise<number> {
     await this.#post("HeapProfiler.collectGarbage");
@@ -63,6 +81,15 @@ export class Inspector implements Disposable {
 
   [Symbol.dispose](): void {
     this.#socket.terminate();
+  }
+
+  async #evaluate(expression: string): Promise<unknown> {
+    const { result, exceptionDetails } = (await this.#post("Runtime.evaluate", { expression })) as {
+      result: { value: unknown; description: string };
+      exceptionDetails?: object;
+    };
+    if (exceptionDetails) throw new Error(result.description);
+    return result.value;
   }
 
   #post(method: string, params: object = {}): Promise<unknown> {

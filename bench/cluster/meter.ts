@@ -1,11 +1,13 @@
 import { writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { sleep } from "../../lib/clock.ts";
 import { cpuSeconds, mainThreadSeconds } from "../cpu-time.ts";
 import { resultOf, type CaseResult } from "../report.ts";
 import type { BenchModules, BenchOptions } from "../suite.ts";
+import { watchDown } from "./down-nodes.ts";
 import type { HollowNodes } from "./hollow-nodes.ts";
 import { Inspector } from "./inspector.ts";
-import type { Managers } from "./managers.ts";
+import type { Manager, Managers } from "./managers.ts";
 
 /** The swarm under test. */
 export interface Cluster {
@@ -26,12 +28,35 @@ export interface Usage {
   readonly nodes: number;
 }
 
-/** Starts CPU profiles of the managers and of one process of nodes. Returns a function that writes them. */
+/** What a step of the swarm's life has cost, and what went wrong in it. */
+export interface Step extends Usage {
+  /** The most CPU time that the leader's main thread used in one round of its event loop. */
+  readonly blockMs: number;
+  /** See {@link HollowNodes.takeDelay}. */
+  readonly nodesDelayMs: number;
+  /** Nodes declared down, although none has failed. */
+  readonly down: number;
+  /** Tasks started beyond those that were asked for. */
+  readonly replaced: number;
+}
+
+interface StepOptions {
+  readonly name: string;
+  /** The tasks that the step asks for. @default 0 */
+  readonly starts?: number;
+  /** The managers that may lead at its end. */
+  readonly candidates: readonly Manager[];
+  /** How long its effects are watched afterwards. @default 0 */
+  readonly aftermathMs?: number;
+}
+
+/** Starts CPU profiles of `managers` and of one process of nodes. Returns a function that writes them. */
 async function profile(
-  { managers, hollow, options, modules }: Cluster,
+  { hollow, options, modules }: Cluster,
   name: string,
+  managers: readonly Manager[],
 ): Promise<() => Promise<void>> {
-  const subjects = options.profile === "" ? [] : [...managers.all, ...hollow.groups.slice(0, 1)];
+  const subjects = options.profile === "" ? [] : [...managers, ...hollow.groups.slice(0, 1)];
   const profiled = await Promise.all(
     subjects.map(async (subject) => {
       const inspector = await Inspector.of(subject.inspectPort, modules.signal);
@@ -54,8 +79,47 @@ export async function measure(
   name: string,
   work: () => Promise<void>,
 ): Promise<Usage> {
+  const writeProfiles = await profile(cluster, name, [await cluster.managers.leader()]);
+  const usage = await usageOf(cluster, name, work);
+  await writeProfiles();
+  return usage;
+}
+
+/** Like {@link measure}, and watches the leader and the nodes. */
+export async function measureStep(
+  cluster: Cluster,
+  { name, starts = 0, candidates, aftermathMs = 0 }: StepOptions,
+  work: () => Promise<void>,
+): Promise<Step> {
   const { managers, hollow, modules } = cluster;
-  const writeProfiles = await profile(cluster, name);
+  using watches = new DisposableStack();
+  const writeProfiles = await profile(cluster, name, candidates);
+  const down = watches.use(watchDown(candidates[0] as Manager, modules.say));
+  const inspectors = new Map<Manager, Inspector>();
+  for (const candidate of candidates) {
+    const inspector = watches.use(await Inspector.of(candidate.inspectPort, modules.signal));
+    inspectors.set(candidate, inspector);
+    await inspector.watchBlocks();
+  }
+  const goal = hollow.count("started") + starts;
+  hollow.takeDelay();
+  const usage = await usageOf(cluster, name, work);
+  await sleep(modules.clock, aftermathMs, modules.signal);
+  const blocks = new Map<Manager, number>();
+  for (const [one, inspector] of inspectors) blocks.set(one, await inspector.longestBlock());
+  const step = {
+    ...usage,
+    blockMs: blocks.get(await managers.leader()) ?? NaN,
+    nodesDelayMs: hollow.takeDelay(),
+    down: down.ids.size,
+    replaced: hollow.count("started") - goal,
+  };
+  await writeProfiles();
+  return step;
+}
+
+async function usageOf(cluster: Cluster, name: string, work: () => Promise<void>): Promise<Usage> {
+  const { managers, hollow, modules } = cluster;
   const read = (pid: number) => ({ cpu: cpuSeconds([pid]), main: mainThreadSeconds(pid) });
   const pids = (): readonly number[] => [
     ...managers.all.map(({ process }) => process.pid ?? 0),
@@ -71,7 +135,6 @@ export async function measure(
       (sum, pid = 0) => sum + (after.get(pid)?.[key] ?? 0) - (before.get(pid)?.[key] ?? 0),
       0,
     );
-  await writeProfiles();
   const leader = await managers.leader();
   const others = managers.all.filter((one) => one !== leader).map(({ process }) => process.pid);
   const usage = {
@@ -94,6 +157,16 @@ export function figure(
   better: CaseResult["better"] = "lower",
 ): CaseResult {
   return resultOf({ case: name, unit, better, ours: [value] });
+}
+
+export function stepResults(name: string, step: Step): readonly CaseResult[] {
+  return [
+    figure(`${name}/down`, step.down, "nodes"),
+    figure(`${name}/replaced`, step.replaced, "tasks"),
+    figure(`${name}/block`, step.blockMs, "CPU ms"),
+    figure(`${name}/nodes-delay`, step.nodesDelayMs, "ms"),
+    ...usageResults(name, step),
+  ];
 }
 
 /** The duration of a case, and its CPU cost on each side. */

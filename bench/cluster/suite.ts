@@ -4,10 +4,10 @@ import { residentMb } from "../resident.ts";
 import { wantsAny, type BenchModules, type BenchOptions } from "../suite.ts";
 import { isBuilt } from "../writes/skep-daemon.ts";
 import { churn } from "./churn.ts";
-import { freezeLeader, killLeader, loseNodes, restartManagers, watchDown } from "./failures.ts";
+import { freezeLeader, killLeader, loseNodes, restartManagers } from "./failures.ts";
 import { HollowNodes } from "./hollow-nodes.ts";
 import { Managers } from "./managers.ts";
-import { figure, measure, usageResults, type Cluster } from "./meter.ts";
+import { figure, measure, measureStep, stepResults, type Cluster } from "./meter.ts";
 import { command, download, EVERYDAY, probing, WRITE } from "./probes.ts";
 import { specOf, untilCounted, untilRunning, untilTold } from "./services.ts";
 
@@ -16,7 +16,8 @@ const SETTLE_MS = 30_000;
 const IDLE_MS = 30_000;
 /** Replicas of each service that has an overlay of its own. */
 const OVERLAY_REPLICAS = 50;
-const MAIN_SERVICE = "large";
+/** The first of the services, which `update` changes. */
+const MAIN_SERVICE = "large-0";
 
 type Case = (cluster: Cluster) => Promise<readonly CaseResult[]>;
 
@@ -27,13 +28,14 @@ async function join(cluster: Cluster): Promise<readonly CaseResult[]> {
     JoinTokens: { Worker: string };
   };
   const addrs = [...new Set([leader, ...managers.all].map(({ addr }) => addr))];
-  await hollow.start(options.nodes, { token: JoinTokens.Worker, managers: addrs });
-  const usage = await measure(cluster, "join", () =>
-    untilCounted(cluster, "all nodes have joined", () => hollow.count("nodes") === options.nodes),
-  );
+  const step = await measureStep(cluster, { name: "join", candidates: [leader] }, async () => {
+    await hollow.start(options.nodes, { token: JoinTokens.Worker, managers: addrs });
+    const isDone = (): boolean => hollow.count("nodes") === options.nodes;
+    await untilCounted(cluster, "all nodes have joined", isDone);
+  });
   return [
-    figure("join", (usage.main * 1000) / options.nodes, "ms of main thread a node"),
-    ...usageResults("join", usage),
+    figure("join", (step.main * 1000) / options.nodes, "ms of main thread a node"),
+    ...stepResults("join", step),
   ];
 }
 
@@ -56,26 +58,33 @@ async function starting(
   work: () => Promise<void>,
 ): Promise<readonly CaseResult[]> {
   const leader = await cluster.managers.leader();
-  using down = watchDown(leader, cluster.modules.say);
   let latencies: readonly CaseResult[] = [];
-  const usage = await measure(cluster, name, async () => {
-    latencies = await probing({ name, probes: EVERYDAY }, leader, cluster.modules, work);
-  });
+  const step = await measureStep(
+    cluster,
+    { name, starts: tasks, candidates: [leader] },
+    async () => {
+      latencies = await probing({ name, probes: EVERYDAY }, leader, cluster.modules, work);
+    },
+  );
   return [
-    figure(name, tasks / usage.main, "tasks a second of main thread", "higher"),
-    figure(`${name}/down`, down.ids.size, "nodes"),
-    ...usageResults(name, usage),
+    figure(name, tasks / step.main, "tasks a second of main thread", "higher"),
+    ...stepResults(name, step),
     ...latencies,
     figure(`${name}/memory`, residentMb(leader.process.pid ?? 0), "MB"),
   ];
 }
 
 async function create(cluster: Cluster): Promise<readonly CaseResult[]> {
-  const { tasks } = cluster.options;
+  const { tasks, replicas } = cluster.options;
   const leader = await cluster.managers.leader();
   return starting(cluster, { name: "create", tasks }, async () => {
-    const spec = specOf({ name: MAIN_SERVICE, replicas: tasks });
-    await leader.client.call("POST", "/services/create", spec);
+    for (let i = 0; i * replicas < tasks; i++) {
+      const spec = specOf({
+        name: `large-${i}`,
+        replicas: Math.min(replicas, tasks - i * replicas),
+      });
+      await leader.client.call("POST", "/services/create", spec);
+    }
     await untilRunning(cluster, leader, tasks);
   });
 }
@@ -92,10 +101,15 @@ async function lists(cluster: Cluster): Promise<readonly CaseResult[]> {
   const results: CaseResult[] = [];
   for (const [name, ask] of Object.entries(requests)) {
     const probes = { write: WRITE };
-    const { seconds, main } = await measure(cluster, name.replace("/", "-"), async () => {
+    const options = { name: name.replace("/", "-"), candidates: [leader] };
+    const { seconds, main, blockMs } = await measureStep(cluster, options, async () => {
       results.push(...(await probing({ name, probes }, leader, cluster.modules, ask)));
     });
-    results.push(figure(name, seconds, "s"), figure(`${name}/cpu/main`, main, "CPU s"));
+    results.push(
+      figure(name, seconds, "s"),
+      figure(`${name}/cpu/main`, main, "CPU s"),
+      figure(`${name}/block`, blockMs, "CPU ms"),
+    );
   }
   return results;
 }
@@ -108,10 +122,11 @@ async function update(cluster: Cluster): Promise<readonly CaseResult[]> {
       Version: { Index: number };
       UpdateStatus?: { State: string };
     };
-  const goal = hollow.count("started") + options.tasks;
-  return starting(cluster, { name: "update", tasks: options.tasks }, async () => {
+  const replicas = Math.min(options.tasks, options.replicas);
+  const goal = hollow.count("started") + replicas;
+  return starting(cluster, { name: "update", tasks: replicas }, async () => {
     const path = `/services/${MAIN_SERVICE}/update?version=${(await inspect()).Version.Index}`;
-    const spec = specOf({ name: MAIN_SERVICE, replicas: options.tasks, revision: 1 });
+    const spec = specOf({ name: MAIN_SERVICE, replicas, revision: 1 });
     await client.call("POST", path, spec);
     await untilCounted(cluster, "all tasks are replaced", () => hollow.count("started") >= goal);
     const isComplete = async (): Promise<boolean> =>
