@@ -1,4 +1,5 @@
 import { Scope } from "../../lib/scope.ts";
+import { isOnNode } from "../../model/task-state.ts";
 import { ChangeKind, type Volume } from "../../proto/generated.ts";
 import { decidedBy } from "../store/asker.ts";
 import { runController, type Controller, type WithStore } from "../store/controller.ts";
@@ -7,7 +8,6 @@ import type { StoreEvent, StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { callDriver, retryWaitMs, type DriverCallsModules } from "./driver-calls.ts";
 import { planVolume, settled, type DriverCall, type VolumeContext } from "./plan-volume.ts";
-import { VolumeUsers } from "./volume-users.ts";
 
 const VOLUMES_PER_TRANSACTION_MAX = 200;
 const CALLS_MAX = 32;
@@ -24,6 +24,12 @@ interface Failed {
 const keyOf = (volumeId: string, call: DriverCall): string =>
   "nodeId" in call ? `${volumeId}/${call.nodeId}` : volumeId;
 
+/** Ids of the nodes with tasks that use the volume. */
+function usersOf(view: StoreView, { id }: Volume): ReadonlySet<string> {
+  const tasks = [...view.task.by("volume", id)].filter((task) => task.nodeId && isOnNode(task));
+  return new Set(tasks.map(({ nodeId }) => nodeId));
+}
+
 /**
  * Manages the life cycle of cluster volumes through their CSI drivers. All state is in the store, so that the next
  * leader continues where this one stopped. For each volume and node, only one call is in progress at a time.
@@ -36,7 +42,6 @@ class Volumes implements Controller {
   readonly #dirty = new Set<string>();
   readonly #running = new Set<string>();
   readonly #failed = new Map<string, Failed>();
-  #users: VolumeUsers | undefined;
   #wake: () => void = () => {};
 
   constructor(modules: VolumesModules, calls: Scope) {
@@ -50,13 +55,15 @@ class Volumes implements Controller {
   }
 
   init(view: StoreView, wake: () => void): void {
-    this.#users = new VolumeUsers(view);
     this.#wake = wake;
     this.#markAll(view);
   }
 
   mark(event: StoreEvent): void {
-    for (const id of this.#users?.follow(event) ?? []) this.#dirty.add(id);
+    if (event.kind === "task") {
+      for (const { id } of event.object.volumes) this.#dirty.add(id);
+      for (const { id } of event.old?.volumes ?? []) this.#dirty.add(id);
+    }
     if (event.kind === "volume") this.#dirty.add(event.object.id);
     if (event.kind !== "node") return;
     const isMoved = event.old?.description?.csiInfo !== event.object.description?.csiInfo;
@@ -110,7 +117,7 @@ class Volumes implements Controller {
   #context(volume: Volume, view: StoreView): VolumeContext {
     const driver = volume.spec?.driver?.name ?? "";
     return {
-      users: this.#users?.of(volume.id) ?? new Set(),
+      users: usersOf(view, volume),
       isMember: (nodeId) => view.node.get(nodeId) !== undefined,
       isHeld: this.#isHeld(volume.id),
       csiNodeId: (nodeId) =>

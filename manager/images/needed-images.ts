@@ -1,22 +1,23 @@
 import { isBuildTag, isCopyTag, listedName, splitTag } from "../../contract/api/image.ts";
 import { shortId } from "../../lib/ids.ts";
 import { codec } from "../../proto/codec.ts";
-import type { NodeImage, TaskSpec } from "../../proto/generated.ts";
+import type { NodeImage, Service } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import { imagesOf } from "../../model/containers.ts";
 
-/** The images of all services, of what they can be rolled back to, and of all tasks. */
+/** Every node asks regularly, and decoding revisions is expensive. */
+const known = new WeakMap<Service, readonly string[]>();
+
+/** The images of a service, and of what it can be rolled back to. */
+function referencesOf({ spec, previousSpec, revisions }: Service): readonly string[] {
+  const earlier = revisions.map((revision) => codec("ServiceSpec").decode(revision.spec));
+  return [...new Set([spec, previousSpec, ...earlier].flatMap((one) => imagesOf(one?.task)))];
+}
+
 function referencesIn(view: StoreView): readonly string[] {
-  const references = new Set<string>();
-  const add = (spec: TaskSpec | null | undefined): void => {
-    for (const image of imagesOf(spec)) references.add(image);
-  };
-  for (const { spec, previousSpec, revisions } of view.service.all()) {
-    add(spec?.task);
-    add(previousSpec?.task);
-    for (const revision of revisions) add(codec("ServiceSpec").decode(revision.spec).task);
-  }
-  for (const task of view.task.all()) add(task.spec);
+  const references = new Set(view.task.keys("image"));
+  for (const service of view.service.all())
+    for (const image of known.getOrInsertComputed(service, referencesOf)) references.add(image);
   return [...references];
 }
 

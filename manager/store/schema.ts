@@ -1,6 +1,7 @@
 import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { serverKeysOf } from "../../contract/database-files.ts";
 import { blocksAround } from "../../lib/subnet.ts";
+import { imagesOf } from "../../model/containers.ts";
 import { portKey } from "../../model/endpoint.ts";
 import { labelOf, nameOf, ownerOf } from "../../model/owner.ts";
 import { databasesOf, databasesOfTask } from "../../model/data/database-servers.ts";
@@ -419,6 +420,12 @@ export const SCHEMAS = {
         keysOf: (task: Task) => (task.serviceId ? [slotKey(task)] : NONE),
         isSame: (a: Task, b: Task) =>
           a.slot === b.slot && isSameService(a, b) && (a.slot !== 0 || a.nodeId === b.nodeId),
+      },
+      image: { keysOf: (task: Task) => imagesOf(task.spec), isSame: isSameSpec },
+      /** By the ids of their cluster volumes. */
+      volume: {
+        keysOf: ({ volumes }: Task) => (volumes.length === 0 ? NONE : volumes.map(({ id }) => id)),
+        isSame: (a: Task, b: Task) => a.volumes === b.volumes,
       },
       secret: { keysOf: (task: Task) => secretIds(task.spec), isSame: isSameSpec },
       config: { keysOf: (task: Task) => configIds(task.spec), isSame: isSameSpec },

@@ -95,7 +95,6 @@ export class Store implements StateMachine {
   #heldBack: Unstorable = new Map();
   /** The end of {@link WIND_DOWN_MS}, monotonic. Every manager tracks it, because any may become leader next. */
   #windDownEnd = -Infinity;
-  #digests: { readonly version: number; readonly all: readonly StateDigest[] } | undefined;
 
   constructor({ clock, random, recorder, baseline = BASELINE_FIELDS }: StoreModules) {
     this.baseline = baseline;
@@ -129,13 +128,7 @@ export class Store implements StateMachine {
 
   /** Checksums of the state at the latest versions, newest first. */
   digests(): readonly StateDigest[] {
-    const version = this.#version;
-    if (this.#digests?.version !== version)
-      this.#digests = {
-        version,
-        all: digestsOf(this.view, version, this.#history.latest(DIGESTS_MAX)),
-      };
-    return this.#digests.all;
+    return digestsOf(this.#tables.digest, this.#version, this.#history.latest(DIGESTS_MAX));
   }
 
   /**

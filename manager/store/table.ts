@@ -7,7 +7,10 @@ import type { IndexRule, Schema } from "./schema.ts";
 
 export interface Identified {
   readonly id: string;
-  readonly meta: { readonly version: { readonly index: number } | null } | null;
+  readonly meta: {
+    readonly version: { readonly index: number } | null;
+    readonly updatedAtMs?: number;
+  } | null;
 }
 
 /** Read access to the objects of one kind. Valid until the next `await`, see {@link StoreView}. */
@@ -18,6 +21,8 @@ export interface TableView<T, Index extends string = string> {
   all(): Iterable<T>;
   /** Objects under `key` of a secondary index, in the order in which they were added to it. */
   by(index: Index, key: string): Found<T>;
+  /** The keys of a secondary index that have objects. */
+  keys(index: Index): Iterable<string>;
   /** Objects with that name, without regard to case. Objects without a name are only found by id. */
   named(name: string): Found<T>;
   /**
@@ -42,6 +47,17 @@ export function versionOf(object: Identified): number {
   return object.meta?.version?.index ?? 0;
 }
 
+const FNV_OFFSET = 0x811c9dc5;
+const FNV_PRIME = 0x01000193;
+
+/** Managers that have applied the same entries agree on when each object was last written. So the content is not read. */
+export function hashOf({ id, meta }: Identified): number {
+  let hash = FNV_OFFSET;
+  for (let at = 0; at < id.length; at++) hash = Math.imul(hash ^ id.charCodeAt(at), FNV_PRIME);
+  hash = Math.imul(hash ^ (meta?.version?.index ?? 0), FNV_PRIME);
+  return Math.imul(hash ^ (meta?.updatedAtMs ?? 0), FNV_PRIME);
+}
+
 /** The objects of one kind, with their indexes. Only the state machine writes to it. */
 export class Table<T extends Identified> implements TableView<T> {
   readonly #kind: string;
@@ -51,6 +67,7 @@ export class Table<T extends Identified> implements TableView<T> {
   /** The index of names and the secondary indexes. */
   readonly #all: readonly Index<T>[];
   readonly #names: Index<T>;
+  #checksum = 0;
 
   constructor(kind: string, schema: Schema<T>) {
     this.#kind = kind;
@@ -71,6 +88,11 @@ export class Table<T extends Identified> implements TableView<T> {
     return this.#byId.size;
   }
 
+  /** The sum of {@link hashOf} over all objects, modulo 2³². */
+  get checksum(): number {
+    return this.#checksum;
+  }
+
   get(id: string): T | undefined {
     return this.#byId.get(id)?.object;
   }
@@ -80,7 +102,13 @@ export class Table<T extends Identified> implements TableView<T> {
   }
 
   by(index: string, key: string): Found<T> {
-    return this.#indexes.get(index)?.sets.get(key) ?? EMPTY;
+    const sets = this.#indexes.get(index)?.sets;
+    // Many indexes are empty in most swarms, and hashing a key that was just put together takes longer than the rest.
+    return (sets?.size ? sets.get(key) : undefined) ?? EMPTY;
+  }
+
+  keys(index: string): Iterable<string> {
+    return this.#indexes.get(index)?.sets.keys() ?? NONE;
   }
 
   named(name: string): Found<T> {
@@ -134,6 +162,7 @@ export class Table<T extends Identified> implements TableView<T> {
   add(object: T): void {
     const row = { object };
     this.#byId.set(object.id, row);
+    this.#checksum = (this.#checksum + hashOf(object)) | 0;
     for (const { keysOf, sets } of this.#all) for (const key of keysOf(object)) add(sets, key, row);
   }
 
@@ -141,6 +170,7 @@ export class Table<T extends Identified> implements TableView<T> {
   replace(row: Row<T>, object: T): void {
     const old = row.object;
     row.object = object;
+    this.#checksum = (this.#checksum - hashOf(old) + hashOf(object)) | 0;
     for (const index of this.#all) if (!index.isSame(old, object)) reindex(index, row, old);
   }
 
@@ -151,6 +181,7 @@ export class Table<T extends Identified> implements TableView<T> {
     for (const { keysOf, sets } of this.#all)
       for (const key of keysOf(row.object)) deleteFrom(sets, key, row);
     this.#byId.delete(id);
+    this.#checksum = (this.#checksum - hashOf(row.object)) | 0;
     return row.object;
   }
 }

@@ -112,6 +112,11 @@ export class Tables {
     };
   }
 
+  /** See {@link Table.checksum}. */
+  get digest(): number {
+    return Object.values(this.#tables).reduce((sum, { checksum }) => (sum + checksum) >>> 0, 0);
+  }
+
   /**
    * Applies all of `changes` or none. Stored objects get the version and time of `at`.
    * @returns the events, or why the transaction is refused

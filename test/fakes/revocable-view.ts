@@ -80,6 +80,11 @@ class RevocableTable implements TableView<Identified> {
     return new RevocableFound(this.#table.by(index, key), this.#check);
   }
 
+  keys(index: string): Iterable<string> {
+    this.#check();
+    return eachChecked(this.#table.keys(index), this.#check);
+  }
+
   named(name: string): Found<Identified> {
     this.#check();
     return new RevocableFound(this.#table.named(name), this.#check);

@@ -10,32 +10,45 @@ import type { Transaction } from "../../store/transaction.ts";
 /** The changed services by id; null for one that is removed. */
 export type EndState = ReadonlyMap<string, Service | null>;
 
-/** Indexes `changed` once. The function gives `stored` with those changes, except for the one of `selfId`. */
+/** Indexes `changed` at most once. The function gives `stored` with those changes, except for the one of `selfId`. */
 function overlay<T extends Identified>(
   kind: Kind,
   stored: TableView<T>,
   changed: ReadonlyMap<string, T | null>,
 ): (selfId?: string) => TableView<T> {
-  const written = new Table(nounOf(kind), SCHEMAS[kind] as unknown as Schema<T>);
-  for (const object of changed.values()) if (object) written.add(object);
+  const schema = SCHEMAS[kind] as unknown as Schema<T>;
+  const objects = [...changed.values()].filter((object) => object !== null);
+  const tables = new Map<string, TableView<T>>();
+  // Few indexes are asked for, and filling all of them for a large stack would block the event loop.
+  const written = (index = ""): TableView<T> =>
+    tables.getOrInsertComputed(index, () => {
+      const rule = schema.indexes[index];
+      const table = new Table(nounOf(kind), { ...schema, indexes: rule ? { [index]: rule } : {} });
+      for (const object of objects) table.add(object);
+      return table;
+    });
   const growthBy = (id: string): number =>
     changed.has(id) ? (changed.get(id) ? 1 : 0) - (stored.get(id) ? 1 : 0) : 0;
   const size = changed.keys().reduce((sum, id) => sum + growthBy(id), stored.size);
   return (selfId) => {
     const isChanged = (id: string): boolean => id !== selfId && changed.has(id);
-    const merged = (list: (table: TableView<T>) => Iterable<T>): T[] => [
+    const merged = (list: (table: TableView<T>) => Iterable<T>, index?: string): T[] => [
       ...[...list(stored)].filter(({ id }) => !isChanged(id)),
-      ...[...list(written)].filter(({ id }) => id !== selfId),
+      ...[...list(written(index))].filter(({ id }) => id !== selfId),
     ];
     let all: readonly T[] | undefined;
     const table: TableView<T> = {
       size: size - growthBy(selfId ?? ""),
-      get: (id) => (isChanged(id) ? written : stored).get(id),
+      get: (id) => (isChanged(id) ? (changed.get(id) ?? undefined) : stored.get(id)),
       all: () => (all ??= merged((one) => one.all())),
-      by: (index, key) => new Set(merged((one) => one.by(index, key))),
+      by: (index, key) => new Set(merged((one) => one.by(index, key), index)),
+      keys: (index) =>
+        [...new Set([...stored.keys(index), ...written(index).keys(index)])].filter(
+          (key) => table.by(index, key).size > 0,
+        ),
       named: (name) => new Set(merged((one) => one.named(name))),
       resolve: (ref) =>
-        table.get(ref) ?? (written.named(ref).size > 0 ? written : stored).resolve(ref),
+        table.get(ref) ?? (written().named(ref).size > 0 ? written() : stored).resolve(ref),
     };
     return table;
   };

@@ -61,12 +61,9 @@ function mayBeRejected(task: Task, service: Service | undefined, view: StoreView
 /** The tasks that use `volume` while it is drained, marked as REJECTED. */
 export function planEnforceVolume(view: StoreView, volume: Volume, now: number): readonly Task[] {
   if (volume.spec?.availability !== NodeAvailability.DRAIN) return [];
-  const rejected: Task[] = [];
-  for (const task of view.task.all()) {
-    if (isHeld(task) && task.volumes.some(({ id }) => id === volume.id))
-      rejected.push(rejectedTask(task, now, VOLUME_MESSAGE, VOLUME_REASON));
-  }
-  return rejected;
+  return [...view.task.by("volume", volume.id)]
+    .filter(isHeld)
+    .map((task) => rejectedTask(task, now, VOLUME_MESSAGE, VOLUME_REASON));
 }
 
 /** Whether the task occupies its node and can be evicted from it. */

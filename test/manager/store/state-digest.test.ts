@@ -61,6 +61,19 @@ describe("the comparison of the managers' states", () => {
     assert.equal(agreementAmong(odd, [odd, answerOf(await storeAfter(...STEPS))]), "outvoted");
   });
 
+  it("is not changed by the part of a refused transaction that was undone", async () => {
+    const store = await storeAfter("a", "b");
+    const [before] = store.digests();
+    const refused = store.update((tx) => {
+      const [a, b] = tx.view.config.all();
+      tx.remove("config", b!);
+      tx.update("config", { ...a! });
+      tx.create("config", { ...a!, id: "twin" });
+    });
+    await assert.rejects(refused, /already exists/);
+    assert.equal(store.digests()[0]?.digest, before?.digest);
+  });
+
   it("survives a snapshot", async () => {
     const [source, copy] = [await storeAfter(...STEPS), await storeAfter("a")];
     await copy.restore(source.version, source.snapshot());
