@@ -146,6 +146,8 @@ export class Leader implements StandbyApi {
       const term = this.#term;
       yield { term };
       while (term === this.#term) await this.#termChanged.wait(signal);
+      // Every node waits here, and registers as soon as it is told.
+      await this.#modules.clock.turn();
     }
   }
 
@@ -246,9 +248,16 @@ export class Leader implements StandbyApi {
     this.#serving = { dispatcher, autoscaler, logs, taskAccess, schedulers, work };
     const isSite = (name: string): boolean => store.view.service.by("site", name).size > 0;
     const callName = nameCaller(modules.web, modules.clock, isSite);
+    // These loops begin with a slice of all tasks, so each starts in a turn of its own.
+    const inTurn =
+      (loop: LeaderLoop): LeaderLoop =>
+      async (inner) => {
+        await modules.clock.turn();
+        await loop(inner);
+      };
     const loops: Record<string, LeaderLoop> = {
       conversions: (inner) => converter.run(inner),
-      allocator: (inner) => runAllocator(modules, inner),
+      allocator: inTurn((inner) => runAllocator(modules, inner)),
       scheduler: (inner) => runScheduler({ ...modules, placements: schedulers.placements }, inner),
       externalSchedulers: (inner) => schedulers.run(inner),
       rebalancer: (inner) => runRebalancer(modules, inner),
@@ -259,7 +268,7 @@ export class Leader implements StandbyApi {
       taskAccess: (inner) => taskAccess.run(inner),
       leases: (inner) => runController(data.leases, modules, inner),
       detachedRuns: (inner) => runController(new DetachedRuns(store, modules), modules, inner),
-      volumeRecords: (inner) => runController(records, modules, inner),
+      volumeRecords: inTurn((inner) => runController(records, modules, inner)),
       dataOperations: (inner) => operations.run(inner),
       volumeBackups: (inner) => runSchedule(dueBackups, operations, data, inner),
       backupKeepers: (inner) => runKeeperSearch(data, inner),
@@ -285,7 +294,7 @@ export class Leader implements StandbyApi {
       signer: (inner) => runSigner({ ...modules, store: new ReplicatedCaStore(store) }, inner),
     };
     for (const [name, run] of Object.entries(ORCHESTRATORS))
-      loops[name] = (inner) => run(modules, inner);
+      loops[name] = inTurn((inner) => run(modules, inner));
     this.#announce(term);
     try {
       await runLeadership(loops, modules, signal);

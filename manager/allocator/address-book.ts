@@ -84,6 +84,7 @@ export class AddressBook {
   /** Nodes that tasks with addresses were assigned to or have left. */
   readonly moved = new Set<string>();
 
+  /** The book without the tasks, which may be too many for one step: see {@link readTask}. */
   static of(view: StoreView): AddressBook {
     const book = new AddressBook();
     for (const network of view.network.all()) book.putNetwork(network);
@@ -93,15 +94,18 @@ export class AddressBook {
       book.keepFixed(service.id, service);
     }
     for (const { id } of view.handover.all()) book.put(holdingNow(`service/${id}`, view));
-    for (const task of view.task.all()) {
-      if (task.networks.length === 0) continue;
-      book.put(holdingOfTask(task));
-      // Tasks are ordered by age, so the search for free addresses continues after the newest task's, even if it
-      // has ended.
-      for (const { networkId, cidr } of addressesOf(task.networks))
-        book.network(networkId)?.continueAfter(cidr);
-    }
     return book;
+  }
+
+  /**
+   * Records the addresses of a stored task. Tasks are read oldest first, so the search for free addresses continues after the
+   * newest task's, even if it has ended.
+   */
+  readTask(task: Task): void {
+    if (task.networks.length === 0) return;
+    this.put(holdingOfTask(task));
+    for (const { networkId, cidr } of addressesOf(task.networks))
+      this.network(networkId)?.continueAfter(cidr);
   }
 
   /** The addresses of a network; undefined while it has no subnet. */

@@ -1,4 +1,5 @@
 import { isSwarmError } from "../../lib/errors.ts";
+import { inSlices } from "../../lib/in-slices.ts";
 import { stateOf } from "../../model/task-state.ts";
 import {
   ChangeKind,
@@ -60,6 +61,7 @@ class Allocator implements Controller {
   readonly #tasks = new Set<string>();
   readonly #waiting = new WaitingTasks();
   #reclaimAtMs = 0;
+  #hasReadTasks = false;
 
   constructor(modules: WithStore<"clock" | "log">) {
     this.#modules = modules;
@@ -74,8 +76,6 @@ class Allocator implements Controller {
     for (const network of view.network.all()) this.#markNetwork(network);
     for (const service of view.service.all()) this.#markService(service);
     for (const { id } of view.handover.all()) this.#handoverChanged(id);
-    for (const task of view.task.all())
-      if (this.#isUnallocated(task, view)) this.#tasks.add(task.id);
     this.#reclaimAtMs = this.#modules.clock.monotonic() + RECLAIM_PERIOD_MS;
   }
 
@@ -107,6 +107,12 @@ class Allocator implements Controller {
 
   async act(signal: AbortSignal): Promise<number | undefined> {
     const { clock, store, log } = this.#modules;
+    if (!this.#hasReadTasks) {
+      await inSlices(store.scan("task"), (task) => this.#readTask(task), clock, signal);
+      // Nothing may be allocated from a book that lacks some tasks.
+      signal.throwIfAborted();
+      this.#hasReadTasks = true;
+    }
     if (clock.monotonic() >= this.#reclaimAtMs) this.#reclaim(store.view);
     await this.#subnets.allocate((id) => this.#markWaiting(id), signal);
     const freed = this.#takeFreed();
@@ -118,6 +124,11 @@ class Allocator implements Controller {
     const waitMs = await this.#nodes.allocate(signal);
     this.#scarcity.warn(this.#ledger.book, store.view, log);
     return Math.min(this.#reclaimAtMs - clock.monotonic(), waitMs);
+  }
+
+  #readTask(task: Task): void {
+    this.#ledger.book.readTask(task);
+    if (this.#isUnallocated(task, this.#modules.store.view)) this.#tasks.add(task.id);
   }
 
   #markNetwork(network: Network): void {

@@ -313,6 +313,8 @@ export class Dispatcher implements DispatcherApi {
         if (key !== last) yield message;
         last = key;
         await wakeup.wait();
+        // A change of the cluster or its managers wakes all sessions at once.
+        if (!signal.aborted && !session.signal.aborted) await this.#modules.clock.turn();
       }
     } finally {
       for (const release of releases) release();

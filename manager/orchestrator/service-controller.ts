@@ -71,6 +71,8 @@ export class ServiceController implements Controller {
   readonly #rests = new Map<string, { readonly untilMs: number; isDue: boolean }>();
   readonly #dependents = new Dependents();
   #looksForStrays = false;
+  /** The services that were large at the start, until their tables are filled. */
+  readonly #unread = new Set<string>();
   readonly #tables = new Map<string, SlotTable>();
   readonly #node: NodeLookup;
   readonly #timeline: Timeline;
@@ -92,7 +94,11 @@ export class ServiceController implements Controller {
   }
 
   init(view: StoreView): void {
-    for (const service of view.service.all()) this.#noteService(service, false);
+    for (const service of view.service.all()) {
+      this.#noteService(service, false);
+      if (this.#owns(service) && view.task.by("service", service.id).size >= REST_TASKS_MIN)
+        this.#unread.add(service.id);
+    }
     this.#looksForStrays = this.#mode.endsStrays;
   }
 
@@ -114,6 +120,7 @@ export class ServiceController implements Controller {
   }
 
   async act(signal: AbortSignal): Promise<number | undefined> {
+    await this.#readLargeServices(signal);
     await this.#findStrays(signal);
     const { clock } = this.#modules;
     this.#timeline.observe(readClocks(clock));
@@ -144,6 +151,22 @@ export class ServiceController implements Controller {
     const rest = this.#rests.get(id);
     if (rest) rest.isDue = true;
     else this.#dirty.add(id, true);
+  }
+
+  async #readLargeServices(signal: AbortSignal): Promise<void> {
+    const { store, clock } = this.#modules;
+    for (const id of this.#unread) {
+      this.#unread.delete(id);
+      if (!store.view.service.get(id)) continue;
+      const table = this.#table(id, []);
+      const read = (listed: Task): void => {
+        const task = store.view.task.get(listed.id);
+        if (task) table.read(task);
+      };
+      await inSlices([...store.view.task.by("service", id)], read, clock, signal);
+      // No plan may see a table that lacks some tasks.
+      signal.throwIfAborted();
+    }
   }
 
   /** Marks services that were removed while there was no leader. */

@@ -62,6 +62,15 @@ export class SlotTable implements ServiceSlots {
     this.review(task);
   }
 
+  /** Adds a stored task, unless an event has done so. A large table is filled in slices, between which events are applied. */
+  read(task: Task): void {
+    const slot = this.#slots.get(this.#rule.keyOf(task));
+    const isSame = ({ id }: Task): boolean => id === task.id;
+    if (slot?.wanted.some(isSame) || slot?.past.some(isSame)) return;
+    this.#add(task);
+    this.review(task);
+  }
+
   /** Classifies the slot of `task` again, after a change of the task or its node. */
   review(task: Task): void {
     const slot = this.#slots.get(this.#rule.keyOf(task));

@@ -311,6 +311,7 @@ describe("allocator: the reclaim check", () => {
   it("frees only what no stored object holds", async () => {
     await serve("web", ["back"]);
     const book = AddressBook.of(harness.view);
+    for (const task of harness.view.task.all()) book.readTask(task);
     assert.deepEqual(book.reclaim(harness.view), []);
     const room = book.network("back")?.room ?? 0;
     const addresses = [{ networkId: "back", cidr: "10.0.1.77/24" }];

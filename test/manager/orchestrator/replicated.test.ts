@@ -309,6 +309,19 @@ describe("replicated orchestrator", () => {
     assert.equal(await cluster.converged("web", 1), 3_000);
   });
 
+  it("finds every slot of a large service after a leader change", async () => {
+    await open({ nodes: 10 });
+    await cluster.add(aService("web", { replicas: 2_500 }));
+    await cluster.clock.until(() => cluster.tasks("web").length === 2_500, 60_000);
+    await cluster.stop();
+    await cluster.store.update((tx) => tx.remove("task", cluster.tasks("web")[0]!));
+    cluster.start();
+    await cluster.clock.until(() => cluster.tasks("web").length >= 2_500, 60_000);
+    await cluster.clock.advance(1_000);
+    assert.equal(cluster.tasks("web").length, 2_500);
+    assert.equal(new Set(cluster.tasks("web").map(({ slot }) => slot)).size, 2_500);
+  });
+
   it("creates 10,000 tasks in batches", async function () {
     await open({ nodes: 10 });
     let largest = 0;

@@ -86,13 +86,14 @@ const someSteps: fc.Arbitrary<readonly Step[]> = fc.array(
   { maxLength: 40 },
 );
 
-/** The table after the steps, with the tasks and nodes at that time. */
-function follow(steps: readonly Step[]) {
+/** The table after the steps, with the tasks and nodes at that time. It is made after the `unseen` first ones. */
+function follow(steps: readonly Step[], unseen = 0) {
   const nodes = new Map<string, Node>(["node1", "node2"].map((id) => [id, aNode(id)]));
   const tasks = new Map<string, Task>();
   const node = (id: string): Node | undefined => nodes.get(id);
-  const table = new SlotTable([], BY_NUMBER, node);
-  for (const step of steps) {
+  let table = new SlotTable([], BY_NUMBER, node);
+  for (const [at, step] of steps.entries()) {
+    if (at === unseen) table = new SlotTable([], BY_NUMBER, node);
     if ("nodeId" in step) {
       nodes.set(step.nodeId, aNode(step.nodeId, step.isDown ? { status: down } : {}));
       for (const task of tasks.values()) if (task.nodeId === step.nodeId) table.review(task);
@@ -133,6 +134,20 @@ describe("slot table", () => {
         const { table, tasks, node } = follow(steps);
         const fresh = new SlotTable(tasks, BY_NUMBER, node);
         assert.deepEqual(notes(table), notes(fresh));
+      }),
+    );
+  });
+
+  it("is the same if events come before it has read the stored tasks", async () => {
+    await fc.assert(
+      fc.property(someSteps, fc.nat(40), (steps, unseen) => {
+        const { table, tasks, node } = follow(steps, unseen);
+        for (const task of tasks) table.read(task);
+        const ids = (of: SlotTable) =>
+          of.all.flatMap(({ wanted, past }) => [...wanted, ...past].map(({ id }) => id)).toSorted();
+        const fresh = new SlotTable(tasks, BY_NUMBER, node);
+        assert.deepEqual(notes(table), notes(fresh));
+        assert.deepEqual(ids(table), ids(fresh));
       }),
     );
   });
