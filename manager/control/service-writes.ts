@@ -16,7 +16,7 @@ import {
   type UpdateServiceRequest,
 } from "../../proto/generated.ts";
 import { askerOf } from "../store/asker.ts";
-import { chargeQuota } from "../store/quota.ts";
+import { chargeQuota, type Usages } from "../store/quota.ts";
 import { proxyOf } from "../sites/site-lookup.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
@@ -56,6 +56,8 @@ interface Writer {
   readonly view: StoreView;
   /** @default the checks search all services of `view` */
   readonly survey?: Survey;
+  /** Those of `view`. @default they are added up */
+  readonly usages?: Usages;
 }
 
 /** A service without a mode has one replica, as everywhere in Docker's API. */
@@ -146,7 +148,7 @@ export function updateDraft(
 
 /** Checks a draft, and adds it to the transaction. */
 export function writeDraft(tx: Transaction, draft: Draft, writer: Writer): Service {
-  const { modules, call, view, survey } = writer;
+  const { modules, call, view, survey, usages } = writer;
   const { stored, isRollback } = draft;
   const timeMs = modules.clock.now();
   const wanted = withScheduleNoted(draft.service, stored, timeMs);
@@ -165,14 +167,14 @@ export function writeDraft(tx: Transaction, draft: Draft, writer: Writer): Servi
       traceparent,
       imported: checkImported(wanted.imported, spec, view),
     };
-    chargeQuota(tx, spec, null, view);
+    chargeQuota(tx, spec, null, view, usages);
     tx.create("service", withDataAccess(tx, service, call.caller));
     return service;
   }
   const revisions = withRevision(stored, spec, { timeMs, askedBy: askerOf(call) }, view);
   const next: Service = { ...wanted, spec, revisions, traceparent };
   const service = draft.retry ? withStepRetried(tx, next) : next;
-  if (!isRollback) chargeQuota(tx, spec, stored.spec, view);
+  if (!isRollback) chargeQuota(tx, spec, stored.spec, view, usages);
   tx.update("service", withDataAccess(tx, service, call.caller, { stored, isRollback }));
   return service;
 }

@@ -14,6 +14,10 @@ const LOOK_MS: Readonly<Record<string, number>> = {
 };
 /** A final state is left out of the store until all managers know its field. */
 const STORE_AGAIN_MS = 60_000;
+/** A look reads the whole stack. The next one comes no sooner than this many times its duration, however often the stack changes. */
+const REST_PER_LOOK = 50;
+/** A stall during a look must not delay the next one for long. */
+const REST_MS_MAX = 10_000;
 
 /** Stores the state of a release once it is final, so that a later crash for another reason does not change it. */
 export class ReleaseRecorder implements Controller {
@@ -22,6 +26,8 @@ export class ReleaseRecorder implements Controller {
   readonly #modules: WithStore<"clock" | "log">;
   /** When each stack is looked at next, monotonic. */
   readonly #dueAtMs = new Map<string, number>();
+  /** For the stacks with an open release: the earliest time of the next look. */
+  readonly #restsUntilMs = new Map<string, number>();
 
   constructor(modules: WithStore<"clock" | "log">) {
     this.#modules = modules;
@@ -38,7 +44,7 @@ export class ReleaseRecorder implements Controller {
   }
 
   retry(name: string): void {
-    this.#dueAtMs.set(name, 0);
+    this.#dueAtMs.set(name, this.#restsUntilMs.get(name) ?? 0);
   }
 
   async act(signal: AbortSignal): Promise<number | undefined> {
@@ -60,11 +66,16 @@ export class ReleaseRecorder implements Controller {
   #finished(view: StoreView, name: string): Stack | undefined {
     const { clock } = this.#modules;
     const stack = view.stack.get(name);
+    const beganMs = clock.monotonic();
     const open = stack && openRelease(view, stack, clock.now());
+    this.#restsUntilMs.delete(name);
     if (!open) return undefined;
+    const restMs = Math.min(REST_MS_MAX, (clock.monotonic() - beganMs) * REST_PER_LOOK);
+    this.#restsUntilMs.set(name, beganMs + restMs);
     const { release, isFinal } = open;
     const lookMs = isFinal ? STORE_AGAIN_MS : LOOK_MS[release.state];
-    if (lookMs && !this.#dueAtMs.has(name)) this.#dueAtMs.set(name, clock.monotonic() + lookMs);
+    if (lookMs && !this.#dueAtMs.has(name))
+      this.#dueAtMs.set(name, clock.monotonic() + Math.max(lookMs, restMs));
     return isFinal ? { ...stack, releases: stack.releases.with(-1, release) } : undefined;
   }
 }

@@ -67,15 +67,39 @@ export function limitedTeam(view: StoreView, spec: ServiceSpec | null): Team | u
   return team?.spec?.quota.length ? team : undefined;
 }
 
+/** By team, the {@link usageOf} one state. */
+export type Usages = Map<string, Readonly<Amounts>>;
+
+/**
+ * The usage of `spec`'s team while that one service still has the spec `stored`. Each service of a deployment is checked
+ * against such a state, and adding up all others for each would take quadratic time.
+ * @param atEnd the state with `spec`, and its usages
+ */
+export function usagesBefore(
+  atEnd: { readonly view: StoreView; readonly usages: Usages },
+  spec: ServiceSpec | null,
+  stored: ServiceSpec | null,
+): Usages {
+  const { view, usages } = atEnd;
+  if (!limitedTeam(view, spec)) return new Map();
+  const team = ownerOf(spec);
+  const used = { ...usages.getOrInsertComputed(team, () => usageOf(view, team)) };
+  const before = chargeOf(ownerOf(stored) === team ? stored : null, view.node.size);
+  const after = chargeOf(spec, view.node.size);
+  for (const resource of QUOTA_RESOURCES) used[resource] += before[resource] - after[resource];
+  // A maximum cannot be undone. The service's own makes each of its increases count.
+  return new Map([[team, { ...used, priority: before.priority }]]);
+}
+
 /**
  * What replacing `stored` by `spec` does to the quota of its team.
- * @param usages by team, shared by calls on the same state
+ * @param usages shared by calls on the same state
  */
 export function quotaChanges(
   view: StoreView,
   spec: ServiceSpec | null,
   stored: ServiceSpec | null,
-  usages: Map<string, Readonly<Amounts>> = new Map(),
+  usages: Usages = new Map(),
 ): readonly QuotaChange[] {
   const quota = limitedTeam(view, spec)?.spec?.quota;
   if (!quota) return [];
@@ -98,8 +122,9 @@ export function planQuota(
   view: StoreView,
   spec: ServiceSpec | null,
   stored: ServiceSpec | null,
+  usages?: Usages,
 ): readonly QuotaChange[] {
-  const changes = quotaChanges(view, spec, stored);
+  const changes = quotaChanges(view, spec, stored, usages);
   const charged = ownerOf(stored) === ownerOf(spec) ? stored : null;
   const before = chargeOf(charged, view.node.size);
   const after = chargeOf(spec, view.node.size);
@@ -127,8 +152,9 @@ export function chargeQuota(
   spec: ServiceSpec | null,
   stored: ServiceSpec | null,
   view: StoreView = tx.view,
+  usages?: Usages,
 ): void {
   const team = limitedTeam(view, spec);
-  if (team && planQuota(view, spec, stored).some(({ Added }) => Added > 0))
+  if (team && planQuota(view, spec, stored, usages).some(({ Added }) => Added > 0))
     tx.update("team", { ...team, charges: team.charges + 1 });
 }

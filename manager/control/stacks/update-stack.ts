@@ -33,7 +33,7 @@ import { handoverTexts } from "./handover-texts.ts";
 import { beginHandovers } from "./handovers.ts";
 import { checkServiceWrites } from "../../store/service-guards.ts";
 import { withReleaseStates } from "../../../model/release-state.ts";
-import { quotaChanges, type Amounts } from "../../store/quota.ts";
+import { quotaChanges, usagesBefore, type Usages } from "../../store/quota.ts";
 import { leavesData } from "../../store/stack-data.ts";
 import { versionOf } from "../../store/table.ts";
 import { flatMapSteps, type Steps } from "../../store/steps.ts";
@@ -160,7 +160,7 @@ function checkSteps(name: string, steps: readonly Step[]): void {
 /** Refuses with the amount that the whole deployment needs. Each write is checked too, but would name only its own. */
 function checkTotalQuota(view: StoreView, drafts: readonly Draft[]): void {
   if (drafts.some(({ isRollback }) => isRollback)) return;
-  const usages = new Map<string, Readonly<Amounts>>();
+  const usages: Usages = new Map();
   const changes = drafts.flatMap(({ service, stored }) =>
     quotaChanges(view, service.spec, stored?.spec ?? null, usages),
   );
@@ -262,9 +262,11 @@ function* writeServices(
     atEnd(),
     drafts.map(({ service }) => nameOf(service)),
   );
+  const whole = { view: atEnd(), usages: new Map() };
   const written = yield* flatMapSteps(drafts, (draft) =>
     refusals.attempt("service", nameOf(draft.service), () => {
-      const writer = { modules, call, view: atEnd(draft.service.id), survey };
+      const usages = usagesBefore(whole, draft.service.spec, draft.stored?.spec ?? null);
+      const writer = { modules, call, view: atEnd(draft.service.id), survey, usages };
       if (!draft.stored) checkNewName(writer.view, draft.service.spec);
       return writeDraft(tx, draft, writer);
     }),
@@ -369,7 +371,7 @@ export const getStackOutcome: Rpc<"getStackOutcome"> = async (modules, request, 
       return built;
     }, call),
   );
-  const usages = new Map<string, Readonly<Amounts>>();
+  const usages: Usages = new Map();
   const forecasts: [string, PlanServiceResponse][] = [];
   for (const change of request.withForecasts && done.refusals.length === 0 ? changes : []) {
     if (change.kind !== "service" || change.action === "remove") continue;

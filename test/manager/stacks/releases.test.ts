@@ -76,6 +76,25 @@ describe("the state of a stack's releases", function () {
     assert.match(await rig.swarm("stack rollback app"), /returns to release 1,/);
   });
 
+  it("is not judged again at each change of a stack that takes long to judge", async () => {
+    const { store } = rig.cluster;
+    let [nowMs, looks] = [0, 0];
+    // Each look reads the time of day once, and takes 100 ms.
+    const now = () => (looks++, (nowMs += 100), 0);
+    const clock = { ...systemClock, monotonic: () => nowMs, now };
+    const recorder = new ReleaseRecorder({ store, clock, log: silentLog });
+    const { signal } = new AbortController();
+    const change = async () => {
+      recorder.retry("app");
+      await recorder.act(signal);
+      return looks;
+    };
+    assert.deepEqual([await change(), await change(), await change()], [1, 1, 1]);
+    nowMs += 5_000;
+    await recorder.act(signal);
+    assert.equal(looks, 2);
+  });
+
   it("says that the earlier one serves after a release has rolled itself back", async () => {
     await rig.deploy(web(9), 1);
     assert.equal(await states(), "done*,rolled-back");
