@@ -1,5 +1,5 @@
 import { wasJustRecorded } from "../../model/data/volume-use.ts";
-import { hasEnded } from "../../model/task-state.ts";
+import { hasEnded, isOnNode } from "../../model/task-state.ts";
 import { ChangeKind, type Task } from "../../proto/generated.ts";
 import { runController, type Controller, type WithStore } from "../store/controller.ts";
 import type { Isolation } from "../store/isolation.ts";
@@ -112,8 +112,12 @@ class TaskReaper implements Controller {
   /** Whether a change may make tasks removable. The first task of a slot does not. */
   #mayFree(task: Task, old: Task | undefined): boolean {
     if (hasEnded(task) && (!old || !hasEnded(old) || wasJustRecorded(old, task))) return true;
-    if (old) return old.desiredState !== task.desiredState;
-    return this.#modules.store.view.task.by("slot", slotKey(task)).size > 1;
+    const { view } = this.#modules.store;
+    if (!old) return view.task.by("slot", slotKey(task)).size > 1;
+    // A task on a node stays until the node reports its end.
+    return (
+      old.desiredState !== task.desiredState && !(isOnNode(task) && view.node.get(task.nodeId))
+    );
   }
 
   #another(view: StoreView, key: string): Task | undefined {

@@ -154,6 +154,7 @@ export class Locator {
   readonly #joined = new Map<string, VolumeCopy | undefined>();
 
   #sharedData: readonly string[] | undefined;
+  #imageOwner: string | undefined;
 
   constructor(service: Service, lookup: VolumeLookup) {
     this.#service = service;
@@ -242,10 +243,12 @@ export class Locator {
   /** A copy with the replica's name may belong to another stack, whose name begins like this one's. */
   #imageCopies(slot: number): readonly VolumeCopy[] {
     const service = this.#service;
-    const owner = imageOwnerOf(service);
+    const owner = (this.#imageOwner ??= imageOwnerOf(service));
+    const copies = owner === "" ? [] : [...this.#lookup.imageCopies(`${owner}.${slot}`)];
+    if (copies.length === 0) return copies;
     const replica = { service: nameOf(service), slot };
     const owners = ["", labelOf(service.spec, STACK_LABEL), replica.service];
-    return [...(owner === "" ? [] : this.#lookup.imageCopies(`${owner}.${slot}`))].filter(
+    return copies.filter(
       (copy) =>
         (owners.includes(copy.owner) || claimOf(copy, replica)) &&
         !isAtDisposablePath(copy, service),
@@ -259,7 +262,8 @@ export class Locator {
     named: readonly VolumeLocation[],
   ): readonly string[] {
     const copies = this.#imageCopies(slot);
-    const last = copies.length > 0 ? lastStarted(tasks) : undefined;
+    if (copies.length === 0) return [];
+    const last = lastStarted(tasks);
     if (last && unrecordedImageVolumes(last).length > 0) return [];
     const written = last ? writtenImageVolumesOf(last, this.#lookup.node) : [];
     const homes = named.flatMap(({ own, isDisposable }) =>
