@@ -51,6 +51,9 @@ export class ReleaseRecorder implements Controller {
     const { store, clock } = this.#modules;
     const nowMs = clock.monotonic();
     for (const [name] of [...this.#dueAtMs].filter(([, atMs]) => atMs <= nowMs)) {
+      // A look must not add to the commit of a deployment, nor to the looks at other stacks.
+      await clock.turn();
+      signal.throwIfAborted();
       this.#dueAtMs.delete(name);
       if (!this.isolation.attempt(name, () => this.#finished(store.view, name))) continue;
       await store.update((tx) => {
