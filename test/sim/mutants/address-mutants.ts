@@ -31,7 +31,7 @@ const ADDRESS: readonly Mutant[] = [
   ),
   managerMutant(
     ["address-forgotten", "a new leader does not know which addresses tasks have"],
-    ["allocator/address-book.ts", "      book.put(holdingOfTask(task));\n", ""],
+    ["allocator/address-book.ts", "    this.put(holdingOfTask(task));\n", ""],
   ),
   managerMutant(
     ["address-virtual-stays", "a service whose names lead to its tasks has a virtual address"],
