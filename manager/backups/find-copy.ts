@@ -1,5 +1,5 @@
 /** Finds the copy of a volume that a backup or restore refers to. */
-import { invalid, SwarmError, unavailable } from "../../lib/errors.ts";
+import { invalid, isSwarmError, SwarmError, unavailable } from "../../lib/errors.ts";
 import { shellWord } from "../../lib/words.ts";
 import { hasRegistered } from "../../model/task-state.ts";
 import { isCurrent, roleOf, type Role } from "../../model/data/copy-state.ts";
@@ -112,13 +112,19 @@ export async function findCopy(
   return { found: found?.volume ? { ...found, volume: found.volume } : undefined, recorded };
 }
 
-/** Like {@link findCopy}, with its size, for a volume that must exist. */
+/** Like {@link findCopy}, for a volume that must exist. Its size is -1 if its node takes too long to measure it. */
 export async function existingCopy(
   request: Request,
   modules: DataModules,
   signal: AbortSignal,
 ): Promise<FoundVolume> {
-  const { found, recorded } = await findCopy(request, modules, true, signal);
+  const { found, recorded } = await findCopy(request, modules, true, signal).catch(
+    (error: unknown) => {
+      if (signal.aborted || !isSwarmError(error, "unavailable")) throw error;
+      // The size only lets a backup fail early. The node that stores it also checks its room while it writes.
+      return findCopy(request, modules, false, signal);
+    },
+  );
   if (found) return found;
   const node = recorded?.hostname ?? request.node;
   const where = node === "" ? "no node has a" : `node ${node} has no`;
