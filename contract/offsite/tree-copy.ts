@@ -20,7 +20,7 @@ import type { Repository } from "./repository.ts";
 export const TREE_FILES = { data: "data", heads: "headers.gz" } as const;
 /** A million files need about a fifth of this. */
 export const HEADS_BYTES_MAX: number = 512 << 20;
-const LINES_AT_ONCE = 1_000;
+const CHARS_AT_ONCE = 64 << 10;
 /** Above the longest header that is written, with all its characters escaped. */
 const LINE_CHARS_MAX = 8 << 20;
 const SIZE = [124, 136] as const;
@@ -56,15 +56,18 @@ function expanded(head: string): Buffer {
 }
 
 /** Lines of JSON, compressed. */
-export function encodeHeads(heads: readonly Head[]): AsyncIterable<Buffer> {
-  function* batches(): Iterable<string> {
-    for (let at = 0; at < heads.length; at += LINES_AT_ONCE)
-      yield heads
-        .slice(at, at + LINES_AT_ONCE)
-        .map((one) => `${JSON.stringify(one)}\n`)
-        .join("");
+export function encodeHeads(heads: AsyncIterable<Head> | Iterable<Head>): AsyncIterable<Buffer> {
+  async function* batches(): AsyncIterable<string> {
+    let text = "";
+    for await (const one of heads) {
+      text += `${JSON.stringify(one)}\n`;
+      if (text.length < CHARS_AT_ONCE) continue;
+      yield text;
+      text = "";
+    }
+    yield text;
   }
-  return pipeline(Readable.from(batches()), createGzip(), () => {});
+  return pipeline(Readable.from(batches(), { highWaterMark: 1 }), createGzip(), () => {});
 }
 
 export async function* decodeHeads(list: Buffer): AsyncIterable<Head> {

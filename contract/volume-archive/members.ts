@@ -31,6 +31,7 @@ const HASH = "blake2b512";
 const SUM_BYTES = 24;
 const HARD_LINK = "1";
 const ZEROS = Buffer.alloc(1 << 20);
+const ZEROS_PER_TURN = 64 << 10;
 /** The keeper's own policy sets this attribute. */
 const LABEL = "SCHILY.xattr.security.selinux";
 
@@ -79,7 +80,7 @@ async function* hashSparse(
       hash.update(zeros);
       position += zeros.length;
       // A hole may have terabytes.
-      if (zeros.length === ZEROS.length) await systemClock.turn();
+      if (zeros.length >= ZEROS_PER_TURN) await systemClock.turn();
     }
     yield* hashBytes(reader, length, hash);
     position += length;

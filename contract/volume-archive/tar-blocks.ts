@@ -1,4 +1,5 @@
 /** The structure of tar archives (POSIX.1-2001 pax, ustar, and GNU's), as far as is needed to find damage. */
+import { systemClock } from "../../lib/clock.ts";
 import { invalid, type SwarmError } from "../../lib/errors.ts";
 
 export const BLOCK_BYTES = 512;
@@ -6,6 +7,9 @@ export const BLOCK_BYTES = 512;
 export const END = Buffer.alloc(2 * BLOCK_BYTES);
 /** Largest extended header: it holds the names, attributes and ACLs of one file. */
 const PAX_BYTES_MAX = 16 << 20;
+
+/** A pipe or a connection can deliver thousands of empty files in one round of the event loop. */
+const HEADERS_PER_TURN = 256;
 
 /** Fields of a header, as start and end. */
 const NAME = [0, 100] as const;
@@ -148,6 +152,7 @@ export class TarReader {
   readonly #source: AsyncIterator<Uint8Array>;
   #held: Buffer = Buffer.alloc(0);
   #position = 0;
+  #headers = 0;
   /** The files, directories and links that have been read. */
   entries = 0;
 
@@ -225,6 +230,7 @@ export class TarReader {
 
   /** Undefined at the end of the archive. */
   async header(): Promise<Buffer | undefined> {
+    if (++this.#headers % HEADERS_PER_TURN === 0) await systemClock.turn();
     const at = this.#position;
     const header = await this.take(BLOCK_BYTES);
     if (isZero(header)) {

@@ -4,6 +4,7 @@
  */
 import { createReadStream } from "node:fs";
 import fs from "node:fs/promises";
+import { joined } from "../../contract/volume-archive/archive.ts";
 import { CHUNK_BYTES } from "../../lib/chunks.ts";
 import { systemClock } from "../../lib/clock.ts";
 import * as durable from "../../lib/durable-file.ts";
@@ -92,6 +93,22 @@ export async function existing<T>(
   const found: T[] = [];
   for (const item of items) if (await exists(pathOf(item))) found.push(item);
   return found;
+}
+
+/** Writes a private file, and takes no thread while it waits for a chunk. Returns the size. */
+export async function writeChunks(
+  path: string,
+  chunks: AsyncIterable<Uint8Array>,
+): Promise<number> {
+  let bytes = 0;
+  await writeFile(path, "", { mode: 0o600 });
+  for await (const chunk of joined(chunks)) {
+    await onDisk(() =>
+      fs.appendFile(path, chunk, { flag: fs.constants.O_WRONLY | fs.constants.O_APPEND }),
+    );
+    bytes += chunk.length;
+  }
+  return bytes;
 }
 
 export async function* chunksIn(path: string): AsyncIterable<Buffer> {

@@ -8,7 +8,8 @@ import { invalid, SwarmError } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { systemRandom } from "../../lib/random.ts";
 import { activityOf } from "./activity.ts";
-import { nameOf, parentOf, pathIn } from "./trees/listing.ts";
+import { nameOf, pathIn } from "./trees/listing.ts";
+import { parentOf } from "./trees/path-order.ts";
 
 /** Leaves room for the volume's own path and for one more name. */
 const PATH_BYTES_MAX = 3_000;

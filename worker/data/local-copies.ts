@@ -6,26 +6,30 @@ import { SwarmError } from "../../lib/errors.ts";
 import type { Cloner } from "../runtime/freezes.ts";
 import { inodeReserveOf, reserveOf } from "./backup-directory.ts";
 import { PARTIAL, VANISHED } from "./rsync.ts";
+import { KeyTable } from "./trees/key-table.ts";
 import { inBatches, isDirectory, pathIn, type Entry } from "./trees/listing.ts";
 import { mirrorConfined } from "./trees/named-files.ts";
-import { bytesOf, distinct } from "./trees/plan.ts";
+import { without } from "./trees/path-order.ts";
 import { mustHaveTools } from "./trees/probe.ts";
 import { markOf, scan, scanVolume } from "./trees/scan.ts";
+import { filtered, Spool, type List } from "./trees/spool.ts";
+import { distinct, Totals } from "./trees/totals.ts";
 
-async function mustHaveRoom(files: readonly Entry[], dir: string): Promise<void> {
+async function mustHaveRoom(files: List<Entry>, dir: string): Promise<void> {
+  let names = 0;
+  const { bytes } = await Totals.of(distinct(filtered(files, () => ++names > 0)));
   const { bavail, bsize, blocks, ffree, files: inodes } = await statfs(dir);
-  const hasBytes = bavail * bsize >= bytesOf(distinct(files)) + reserveOf(blocks * bsize, true);
-  if (hasBytes && (inodes === 0 || ffree >= files.length + inodeReserveOf(inodes))) return;
+  const hasBytes = bavail * bsize >= bytes + reserveOf(blocks * bsize, true);
+  if (hasBytes && (inodes === 0 || ffree >= names + inodeReserveOf(inodes))) return;
   throw new SwarmError("exhausted", `${dir} has no room for a copy of the volume`);
 }
 
+const stampOf = ({ path, stamp }: Entry): string => `${path}\0${stamp}`;
+
 export class LocalCopies implements Cloner {
   readonly #clock: Clock;
-  /** By volume: its files' stamps from before the first copy, by their paths. */
-  readonly #ahead = new Map<
-    string,
-    { readonly mark: string; readonly stamps: ReadonlyMap<string, string> }
-  >();
+  /** By volume: the paths and stamps of its files from before the first copy. */
+  readonly #ahead = new Map<string, { readonly mark: string; readonly stamps: KeyTable }>();
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -34,27 +38,29 @@ export class LocalCopies implements Cloner {
   async prepare(from: string, into: string, signal: AbortSignal): Promise<void> {
     await mustHaveTools(signal);
     const mark = await markOf(from, this.#clock, signal);
-    const files = await scanVolume(from, mark, this.#clock, signal);
+    await using spool = new Spool(signal);
+    const { files, totals } = await scanVolume(from, mark, this.#clock, spool);
     await mustHaveRoom(files, into);
-    await mirrorConfined(files, { from, to: join(into, "data") }, signal, [0, VANISHED, PARTIAL]);
-    this.#ahead.set(from, { mark, stamps: new Map(files.map(({ path, stamp }) => [path, stamp])) });
+    await mirrorConfined(totals, { from, to: join(into, "data") }, signal, [0, VANISHED, PARTIAL]);
+    const stamps = new KeyTable();
+    for await (const file of files) if (file.stamp !== "") stamps.set(stampOf(file));
+    this.#ahead.set(from, { mark, stamps });
   }
 
   /** rsync compares only sizes and times, so each file that lacks a lasting stamp is first removed from the copy. */
   async clone(from: string, to: string, signal: AbortSignal): Promise<void> {
     const { mark = "", stamps } = this.#ahead.get(from) ?? {};
-    const files = await scanVolume(from, mark, this.#clock, signal);
-    const isSame = ({ path, stamp }: Entry): boolean => stamp !== "" && stamps?.get(path) === stamp;
-    const same = new Set(files.filter(isSame).map(({ path }) => path));
+    await using spool = new Spool(signal);
+    const { files, totals } = await scanVolume(from, mark, this.#clock, spool);
+    const isSame = (file: Entry): boolean => stamps?.has(stampOf(file)) ?? false;
     // The paths come from the copy, so none leads through a link in it.
-    const outdated = (await scan(to, signal)).filter(
-      (one) => !isDirectory(one) && !same.has(one.path),
-    );
+    const copied = filtered((await scan(to, spool)).files, (one) => !isDirectory(one));
+    const outdated = without(copied, filtered(files, isSame));
     await inBatches(outdated, ({ path }) => rm(pathIn(to, path)), signal);
     await mustHaveRoom(
-      files.filter(({ path }) => !same.has(path)),
+      filtered(files, (file) => !isSame(file)),
       dirname(to),
     );
-    await mirrorConfined(files, { from, to }, signal, [0]);
+    await mirrorConfined(totals, { from, to }, signal, [0]);
   }
 }

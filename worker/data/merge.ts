@@ -11,6 +11,7 @@ import { messageOf, SwarmError } from "../../lib/errors.ts";
 import { ExistingFiles } from "../../proto/generated.ts";
 import { orElse } from "./backup-directory.ts";
 import { nameOf, pathIn } from "./trees/listing.ts";
+import { Spool } from "./trees/spool.ts";
 
 /** Linux's flag that refers to a file without opening it, which for a device or a pipe would have effects. */
 const O_PATH = 0o10000000;
@@ -46,6 +47,15 @@ async function haveSameContent(a: Buffer, b: string, signal: AbortSignal): Promi
   }
 }
 
+/** Each character is one byte. */
+async function* namesIn(directory: Buffer): AsyncIterable<string> {
+  // Node's types lack this encoding. With any other, it would look up the kind of a file under a wrong name.
+  for await (const { name } of await fs.opendir(directory, {
+    encoding: "buffer" as BufferEncoding,
+  }))
+    yield Buffer.from(name).toString("latin1");
+}
+
 /** Fails if `to` is taken. Only an empty directory can be replaced, and only by a directory. */
 async function give(from: Buffer, to: Buffer, stats: Stats): Promise<void> {
   if (stats.isDirectory()) return fs.rename(from, to);
@@ -79,7 +89,9 @@ class Walk {
   }
 
   async merge(path: string, directory: FileHandle): Promise<void> {
-    for (const name of await fs.readdir(pathIn(this.#how.from, path), "latin1")) {
+    await using spool = new Spool(this.#how.signal);
+    // All names first, because the files are then moved out of the directory.
+    for await (const name of await spool.sort(namesIn(pathIn(this.#how.from, path)), String)) {
       this.#how.signal.throwIfAborted();
       await this.#mergeEntry(path === "" ? name : `${path}/${name}`, name, directory);
     }

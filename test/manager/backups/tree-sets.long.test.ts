@@ -2,7 +2,9 @@ import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
 import { Readable } from "node:stream";
+import { gunzipSync, gzipSync } from "node:zlib";
 import { systemClock } from "../../../lib/clock.ts";
+import { SwarmError } from "../../../lib/errors.ts";
 import { Limit } from "../../../lib/limit.ts";
 import { systemRandom } from "../../../lib/random.ts";
 import { removeBackup } from "../../../manager/backups/catalog.ts";
@@ -14,6 +16,7 @@ import { copyConfined } from "../../../worker/data/trees/named-files.ts";
 import { scan } from "../../../worker/data/trees/scan.ts";
 import { framed } from "../../../worker/data/trees/listing.ts";
 import { RELEASED, sendVolume } from "../../../worker/data/trees/send.ts";
+import { Spool } from "../../../worker/data/trees/spool.ts";
 import { skipWhere } from "../../skip-where.ts";
 import { pictureOf, TreeWorld } from "./tree-world.ts";
 import { assertMentions } from "../../assert-error.ts";
@@ -90,6 +93,46 @@ describe("incremental sets", function () {
     assert.equal(world.warnings(), "");
   });
 
+  it("compare lists that are too long for one step, with hard links and renames all over them", async () => {
+    await open("m1");
+    world.sh(String.raw`
+      name=$(printf 'x%.0s' {1..240}); deep=$name/$name/$name/$name/$name
+      for top in a a.b $'a\xff' a-; do mkdir -p $top/$deep; (cd $top/$deep; for n in {1..200}; do echo $top $n >$n; done); done
+      cp -al a linked`);
+    const before = pictureOf(world.volume);
+    const first = await world.save();
+    world.sh("mv a.b 0; cp -a a- a-copy; find linked -name '1*' -delete");
+    const second = await world.save();
+    assert.deepEqual([second.isIncremental, world.warnings()], [true, ""]);
+    assert.ok(second.addedBytes < 1_500, `${second.addedBytes}`);
+    await world.mustRestore(second);
+    await world.mustRestore(first, before);
+  });
+
+  it("whose index is in the order of find, as 0.6.0 has written it, are read and shared", async () => {
+    await open("m1");
+    world.sh("mkdir a z; echo 1 >a/f; echo 2 >a.b; ln a/f z/link");
+    const first = await world.save();
+    const index = world.dataOf(first, "../index.gz");
+    const lines = gunzipSync(fs.readFileSync(index)).toString().split(/^/m);
+    fs.writeFileSync(index, gzipSync([0, 5, 6, 4, 3, 1, 2].map((at) => lines[at]).join("")));
+    await world.mustRestore(first);
+    assert.equal(inode(await world.save(), "a.b"), inode(first, "a.b"));
+    assert.equal(world.warnings(), "");
+  });
+
+  it("are made of a volume that takes too long to measure", async () => {
+    await open("m1");
+    let measured = 0;
+    world.onWork = (_, work) => {
+      if (work.kind !== "listVolumes" || !work.listVolumes.withSizes) return;
+      measured++;
+      throw new SwarmError("deadline", "no answer within 120 s");
+    };
+    await world.mustRestore(await world.save());
+    assert.equal(measured, 1);
+  });
+
   for (const when of ["between sets", "between the passes"])
     it(`miss no change that keeps sizes and times, ${when}`, async () => {
       await open("m1");
@@ -124,7 +167,8 @@ describe("incremental sets", function () {
     const { signal } = new AbortController();
     const [outside, to, list] = [world.path("outside"), world.path("stage"), world.path("list")];
     world.sh(`mkdir d ${outside}; echo own >d/f; echo foreign >${outside}/f`);
-    const files = await scan(world.volume, signal);
+    await using spool = new Spool(signal);
+    const { files } = await scan(world.volume, spool);
     world.sh(`rm -r d; ln -s ${outside} d`);
     await copyConfined(files, { from: world.volume, to, list }, signal);
     assert.equal(world.sh("find . -type f", to), "./rows\n");

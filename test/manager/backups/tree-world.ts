@@ -21,7 +21,11 @@ const never = new AbortController().signal;
 export function pictureOf(dir: string): string {
   const options = `--format=posix --pax-option=exthdr.name=%f,delete=atime,delete=ctime --sort=name --numeric-owner --xattrs --xattrs-include='*'`;
   const script = `find . -printf '%p %y %m %U %G %T@ %l\\n' | LC_ALL=C sort; tar -c ${options} . | sha256sum`;
-  return execFileSync("bash", ["-c", script], { cwd: dir, encoding: "latin1" });
+  return execFileSync("bash", ["-c", script], {
+    cwd: dir,
+    encoding: "latin1",
+    maxBuffer: 16 << 20,
+  });
 }
 
 export class TreeWorld extends BackupWorld {

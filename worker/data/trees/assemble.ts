@@ -1,15 +1,18 @@
 /** Builds a tree from the previous set and the passes of a draft. No file is changed: each is linked, or else copied. */
 import { join } from "node:path";
 import { invalid, SwarmError } from "../../../lib/errors.ts";
-import { groupBy } from "../../../lib/group-by.ts";
 import { activityOf } from "../activity.ts";
 import { link, lstat, mkdir } from "../backup-disk.ts";
 import { syncDisk } from "../tool.ts";
 import type { Draft, DraftState } from "./draft.ts";
-import { inBatches, isDirectory, nameOf, pathIn, type Entry } from "./listing.ts";
+import { KeyTable } from "./key-table.ts";
+import { inBatches, isDirectory, nameOf, pathIn, resultsOf, type Entry } from "./listing.ts";
 import { copyNamed } from "./named-files.ts";
-import { bytesOf, distinct, type Held } from "./plan.ts";
+import { Cursor } from "./path-order.ts";
+import type { Held } from "./plan.ts";
+import { filtered, firstIn, picked, type List, type Spool, type Spooled } from "./spool.ts";
 import { sumsOf } from "./sums.ts";
+import { distinct, Totals } from "./totals.ts";
 
 /** Below the limits of ext4 (65,000) and Btrfs. A file that would get more links is copied. */
 const LINKS_MAX = 30_000;
@@ -20,50 +23,70 @@ export interface Assembly {
   /** The new directory for the files. */
   readonly data: string;
   readonly mustHaveRoom: (bytes: number, count: number) => Promise<void>;
-  readonly signal: AbortSignal;
+  readonly spool: Spool;
+}
+
+const originOf = ({ at, path }: Held): string => at ?? path;
+
+const copyOf = (file: Held, round: number, { dir }: Draft): Buffer =>
+  pathIn(join(dir, `copies-${round}`), originOf(file));
+
+/** Copies the files, and links those that have one name into the tree. Returns the round that has copied each group of hard links. */
+async function copyFiles(files: Spooled<Held>, assembly: Assembly): Promise<KeyTable> {
+  const { draft, state, data, spool } = assembly;
+  const rounds = new KeyTable();
+  // Each round has each origin once.
+  for (let left = files, round = 0; left.length > 0; round++) {
+    const pass = (await firstIn(left))?.pass ?? 0;
+    const origins = new KeyTable();
+    const isNow = new Uint8Array(left.length);
+    const now = await spool.keep(
+      filtered(left, (file, rank) => {
+        isNow[rank] = Number(file.pass === pass && origins.set(originOf(file)));
+        return isNow[rank] === 1;
+      }),
+    );
+    const ends = { from: draft.rootOf(pass, state), to: join(draft.dir, `copies-${round}`) };
+    const named = picked(now, (file) => ({ ...file, path: originOf(file) }));
+    await copyNamed(named, { ...ends, list: join(draft.dir, "to-copy") }, spool.signal);
+    for await (const file of now)
+      if (file.group === "") await link(copyOf(file, round, draft), pathIn(data, file.path));
+      else rounds.set(file.group, round);
+    left = await spool.keep(filtered(left, (_, rank) => isNow[rank] === 0));
+  }
+  return rounds;
 }
 
 /** Links the files into their directories. Returns the size of those that no earlier set has. */
-async function linkFiles(files: readonly Held[], assembly: Assembly): Promise<number> {
-  const { draft, state, data, mustHaveRoom, signal } = assembly;
-  const groups = groupBy(
-    files.filter(({ group }) => group !== ""),
-    ({ group }) => group,
-  );
-  const taken = new Set<bigint>();
-  const crowded: Held[] = [];
+async function linkFiles(files: List<Held>, assembly: Assembly): Promise<number> {
+  const { draft, state, data, mustHaveRoom, spool } = assembly;
+  const linked = await spool.keep(filtered(files, ({ group }) => group !== ""));
+  const names = new KeyTable();
+  for await (const { group } of linked) names.set(group, (names.get(group) ?? 0) + 1);
+  const taken = new KeyTable();
   let addedBytes = 0;
-  const linkAll = async (file: Held, from: Buffer): Promise<void> => {
-    for (const { path } of groups.get(file.group) ?? [file]) await link(from, pathIn(data, path));
+  const crowdedOrLinked = async (file: Held): Promise<Held | undefined> => {
+    const from = draft.placeOf(file, state);
+    const { ino, nlink } = await lstat(from, { bigint: true });
+    const links = Number(nlink) + (names.get(file.group) ?? 1);
+    // Two files that are separate in the volume must not become links of each other.
+    if (links > LINKS_MAX || !taken.set(`${ino}`)) return file;
+    if (file.pass > 0 && nlink === 1n) addedBytes += file.usedBytes;
+    if (file.group === "") await link(from, pathIn(data, file.path));
+    return undefined;
   };
-  await inBatches(
-    distinct(files),
-    async (file) => {
-      const from = draft.placeOf(file, state);
-      const { ino, nlink } = await lstat(from, { bigint: true });
-      const links = Number(nlink) + (groups.get(file.group)?.length ?? 1);
-      // Two files that are separate in the volume must not become links of each other.
-      if (taken.has(ino) || links > LINKS_MAX) return void crowded.push(file);
-      taken.add(ino);
-      if (file.pass > 0 && nlink === 1n) addedBytes += file.usedBytes;
-      await linkAll(file, from);
-    },
-    signal,
-  );
-  await mustHaveRoom(bytesOf(crowded), crowded.length);
-  // Each round has each origin once.
-  for (let left = crowded, round = 0; left.length > 0; round++) {
-    const pass = left[0]?.pass ?? 0;
-    const now = new Map(
-      left.filter((one) => one.pass === pass).map((one) => [one.at ?? one.path, one]),
-    );
-    const to = join(draft.dir, `copies-${round}`);
-    const origins = [...now].map(([path, file]) => ({ ...file, path }));
-    await copyNamed(origins, { from: draft.rootOf(pass, state), to }, signal);
-    for (const [path, file] of now) await linkAll(file, pathIn(to, path));
-    left = left.filter((one) => now.get(one.at ?? one.path) !== one);
-  }
-  return crowded.reduce((sum, { usedBytes }) => sum + usedBytes, addedBytes);
+  const crowded = await spool.keep(resultsOf(distinct(files), crowdedOrLinked, spool.signal));
+  const copied = await Totals.of(crowded);
+  await mustHaveRoom(copied.bytes, copied.count);
+  const rounds = await copyFiles(crowded, assembly);
+  // The hard links of one file all have the same origin.
+  const linkName = (file: Held): Promise<void> => {
+    const round = rounds.get(file.group);
+    const from = round === undefined ? draft.placeOf(file, state) : copyOf(file, round, draft);
+    return link(from, pathIn(data, file.path));
+  };
+  await inBatches(linked, linkName, spool.signal);
+  return addedBytes + copied.usedBytes;
 }
 
 /**
@@ -72,40 +95,41 @@ async function linkFiles(files: readonly Held[], assembly: Assembly): Promise<nu
  */
 export async function assemble(
   assembly: Assembly,
-): Promise<{ readonly index: readonly Entry[]; readonly addedBytes: number }> {
-  const { draft, state, data, mustHaveRoom, signal } = assembly;
-  const held = await draft.held();
-  const directories = held.filter(isDirectory);
-  await mustHaveRoom(bytesOf(directories), directories.length);
-  for (const { path } of directories) {
+): Promise<{ readonly index: Spooled<Entry>; readonly addedBytes: number }> {
+  const { draft, state, data, mustHaveRoom, spool } = assembly;
+  const { signal } = spool;
+  const held = await draft.held(spool);
+  const directories = await spool.keep(filtered(held, isDirectory));
+  await mustHaveRoom((await Totals.of(directories)).bytes, directories.length);
+  for await (const { path } of directories) {
     await mkdir(pathIn(data, path), { mode: 0o700 });
     activityOf(signal)?.step();
   }
   const addedBytes = await linkFiles(
-    held.filter((one) => !isDirectory(one)),
+    filtered(held, (one) => !isDirectory(one)),
     assembly,
   );
   // The directories get their owners, attributes and times last. A later pass has the newer ones.
   for (let pass = 1; pass <= state.passes; pass++) {
-    const own = directories.filter((one) => one.pass === pass);
-    if (own.length > 0) await copyNamed(own, { from: draft.rootOf(pass, state), to: data }, signal);
+    const own = filtered(directories, (one) => one.pass === pass);
+    const ends = { from: draft.rootOf(pass, state), to: data, list: join(draft.dir, "to-copy") };
+    if (await firstIn(own)) await copyNamed(own, ends, signal);
   }
-  const [sums] = await Promise.all([
-    sumsOf(
-      data,
-      held.filter(({ pass }) => pass > 0),
-      draft.dir,
-      signal,
-    ),
+  const fetched = filtered(held, ({ pass }) => pass > 0);
+  const [read] = await Promise.all([
+    sumsOf(data, fetched, draft.dir, spool),
     syncDisk(data, signal),
   ]);
-  const index = held.map(({ pass, ...entry }) => {
-    const sum = pass === 0 ? entry.sum : sums.get(entry.path);
-    const name = (): string => nameOf(entry.path);
-    if (!sum) throw new SwarmError("aborted", `${name()} cannot be read back: check the disk`);
-    if (entry.sum && entry.sum !== sum)
-      throw invalid(`the backup that was copied is damaged: ${name()} differs from its checksum`);
-    return { ...entry, at: undefined, sum };
-  });
-  return { index, addedBytes };
+  async function* entries(): AsyncIterable<Entry> {
+    const sums = new Cursor(read);
+    for await (const { pass, at: _, ...entry } of held) {
+      const sum = pass === 0 ? entry.sum : (await sums.find(entry.path))?.sum;
+      const name = (): string => nameOf(entry.path);
+      if (!sum) throw new SwarmError("aborted", `${name()} cannot be read back: check the disk`);
+      if (entry.sum && entry.sum !== sum)
+        throw invalid(`the backup that was copied is damaged: ${name()} differs from its checksum`);
+      yield { ...entry, sum };
+    }
+  }
+  return { index: await spool.keep(entries()), addedBytes };
 }

@@ -10,17 +10,17 @@ import { every, type Clock } from "../../../lib/clock.ts";
 import { isErrnoException } from "../../../lib/errno.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import type { AccessOutput, TreePass } from "../../../proto/generated.ts";
-import { link, mkdir, readFile, rm, writeFile } from "../backup-disk.ts";
+import { link, mkdir, readFile, writeChunks, writeFile } from "../backup-disk.ts";
 import { dataOf } from "../data-outputs.ts";
 import { PARTIAL, pull, VANISHED } from "../rsync.ts";
-import { removeAll } from "../tool.ts";
+import { removeAll, runTool } from "../tool.ts";
+import { KeyTable } from "./key-table.ts";
 import {
   framed,
   inBatches,
   looksSame,
-  mustBeTree,
   nameOf,
-  parentOf,
+  offeredIn,
   pathIn,
   readList,
   restOf,
@@ -28,13 +28,16 @@ import {
   writeList,
   type Entry,
 } from "./listing.ts";
-import { ListRoom } from "./list-room.ts";
-import { listFor, optionsFor } from "./named-files.ts";
-import { bytesOf, heldAfter, planPass, type Held } from "./plan.ts";
+import { optionsFor } from "./named-files.ts";
+import { Cursor, parentOf } from "./path-order.ts";
+import { heldAfter, planPass, type Held, type Wanted } from "./plan.ts";
 import { scan } from "./scan.ts";
+import { filtered, picked, Spool, type List, type Spooled } from "./spool.ts";
+import { Totals } from "./totals.ts";
 
 /** How often free space is checked while rsync writes. The reserve lasts for longer. */
 const LOOK_EVERY_MS = 100;
+const END_OF_NAME = Buffer.of(0);
 
 interface Shortfall {
   /** Whether rsync could not copy everything. */
@@ -43,8 +46,29 @@ interface Shortfall {
   readonly failure: string;
 }
 
-/** One for the process, like its heap. */
-const LISTS = new ListRoom();
+/** Sums over the wanted files of a pass. */
+async function needsOf(
+  wanted: List<Wanted>,
+): Promise<Record<"all" | "added" | "restless", Totals>> {
+  const needs = { all: new Totals(), added: new Totals(), restless: new Totals() };
+  for await (const { entry, old } of wanted) {
+    needs.all.add(entry);
+    // Files that look as before will most likely be linked. If not, the watch on the free space ends the pass.
+    if (old && looksSame(old, entry)) continue;
+    needs.added.add(entry);
+    // Files that keep changing will be fetched once more.
+    if (old && !entry.stamp) needs.restless.add(entry);
+  }
+  return needs;
+}
+
+/** The name of the first wanted file that has not arrived; empty if all have. */
+async function firstMissed(wanted: List<Wanted>, arrived: List<Entry>): Promise<string> {
+  const cursor = new Cursor(arrived);
+  for await (const { entry } of wanted)
+    if (!(await cursor.find(entry.path))) return nameOf(entry.path);
+  return "";
+}
 
 export interface DraftModules {
   readonly clock: Clock;
@@ -78,12 +102,12 @@ export class Draft {
     }
   }
 
-  held(): Promise<readonly Held[]> {
-    return readList(join(this.dir, "held"));
+  held(spool: Spool): Promise<Spooled<Held>> {
+    return readList(join(this.dir, "held"), spool);
   }
 
   /** Not synced: after a crash, the leader begins another draft. */
-  async save(state: DraftState, held: readonly Held[]): Promise<void> {
+  async save(state: DraftState, held: List<Held> | readonly []): Promise<void> {
     await writeList(join(this.dir, "held"), held);
     await writeFile(join(this.dir, "state"), JSON.stringify(state));
   }
@@ -105,60 +129,43 @@ export class Draft {
     const state = await this.state();
     const pass = state.passes + 1;
     const reader = new ByteReader(input);
-    const { clock } = this.#modules;
-    // A replica may be waiting for the last pass.
-    using room = LISTS.share(!isLast);
-    const listing = await unframed<Entry>(reader, room.add);
-    mustBeTree(listing);
-    const held = new Map((await this.held()).map((one) => [one.path, one]));
-    // Each of these steps may take a second, and a keeper may be the leader.
-    await clock.turn();
-    const plan = planPass(listing, held, pass === 1);
-    await clock.turn();
+    await using spool = new Spool(signal);
+    // First, since the sender is still scanning.
+    const held = await this.held(spool);
+    const listing = await offeredIn(unframed<Entry>(reader), spool);
+    const plan = await planPass(listing, held, pass === 1, spool);
     const { wanted } = plan;
-    // Files that look as before will most likely be linked. If not, the watch on the free space ends the pass.
-    const isNew = (entry: Entry): boolean => {
-      const old = held.get(entry.path);
-      return !old || !looksSame(old, entry);
-    };
-    const added = wanted.filter(isNew);
-    await this.#modules.mustHaveRoom(bytesOf(added), added.length);
-    const chosen = new Set(wanted);
-    yield* dataOf(framed(listing.flatMap((entry, at) => (chosen.has(entry) ? at : []))));
+    const { all, added, restless } = await needsOf(wanted);
+    await this.#modules.mustHaveRoom(added.bytes, added.count);
+    yield* dataOf(framed(picked(wanted, ({ position }) => position)));
     const root = this.rootOf(pass, state);
     await mkdir(root, { mode: 0o700 });
-    const older = wanted.flatMap(({ path, type }) => {
-      const old = held.get(path);
-      return type === "f" && old?.type === "f" ? old : [];
-    });
-    const basis = await this.#basisOf(older, state, signal);
+    const older = picked(wanted, ({ entry, old }) =>
+      entry.type === "f" && old?.type === "f" ? old : undefined,
+    );
+    const basis = held.length > 0 ? await this.#basisOf(older, state, signal) : undefined;
+    const entries = picked(wanted, ({ entry }) => entry);
     const { failure, isPartial } =
-      wanted.length === 0
+      all.count === 0
         ? { failure: "", isPartial: false }
-        : yield* this.#fetch(wanted, root, basis, restOf(reader), signal);
+        : yield* this.#fetch(entries, root, basis, restOf(reader), signal);
     if (isLast && failure !== "")
       throw new SwarmError("aborted", `rsync could not copy everything: ${failure}`);
     // A stamp counts only if a later pass can confirm it. A stored set does not change.
-    const keepsStamps = !isPartial && (!isLast || listing[0]?.sum !== undefined);
-    const arrived = new Map((await scan(root, signal)).map((one) => [one.path, one]));
-    await clock.turn();
-    const result = heldAfter(listing, plan, {
-      arrived,
-      held,
-      pass,
-      keepsStamps,
-      keepsOlder: isPartial,
-    });
-    await clock.turn();
-    await this.#dropOutdated(held.values(), result.held, state, signal);
-    // Files that keep changing will be fetched once more. No replica is stopped if they would not fit.
-    const restless = wanted.filter((one) => !one.stamp && held.has(one.path) && isNew(one));
-    if (!isLast) await this.#modules.mustHaveRoom(bytesOf(restless), restless.length);
+    const keepsStamps = !isPartial && (!isLast || plan.isOfSet);
+    const { files: arrived } = await scan(root, spool);
+    const result = await heldAfter(
+      plan,
+      { arrived, pass, keepsStamps, keepsOlder: isPartial },
+      spool,
+    );
+    if (pass > 1) await this.#dropOutdated(held, result.held, state, signal);
+    // No replica is stopped if the last pass would not fit.
+    if (!isLast) await this.#modules.mustHaveRoom(restless.bytes, restless.count);
     await this.save({ ...state, passes: pass, isComplete: isLast }, result.held);
     const { changed, vanished } = result;
-    const missed = isLast && isPartial ? wanted.find(({ path }) => !arrived.has(path)) : undefined;
-    const lack = missed ? nameOf(missed.path) : "";
-    return { wantedBytes: bytesOf(wanted), changed, vanished, failure: failure || lack };
+    const lack = isLast && isPartial ? await firstMissed(wanted, arrived) : "";
+    return { wantedBytes: all.bytes, changed, vanished, failure: failure || lack };
   }
 
   /**
@@ -166,14 +173,17 @@ export class Draft {
    * its content and metadata are the same, and otherwise fetches only the blocks that differ.
    */
   async #basisOf(
-    older: readonly Held[],
+    older: List<Held>,
     state: DraftState,
     signal: AbortSignal,
   ): Promise<string | undefined> {
-    if (older.length === 0) return undefined;
     const basis = join(this.dir, "basis");
-    const parents = [...new Set(older.map(({ path }) => parentOf(path)))];
+    let last: string | undefined;
+    const parents = picked(older, ({ path }) =>
+      parentOf(path) === last ? undefined : (last = parentOf(path)),
+    );
     await inBatches(parents, (one) => mkdir(pathIn(basis, one), { recursive: true }), signal);
+    if (last === undefined) return undefined;
     await inBatches(
       older,
       (old) =>
@@ -186,15 +196,14 @@ export class Draft {
   }
 
   async *#fetch(
-    wanted: readonly Entry[],
+    wanted: List<Entry>,
     root: string,
     basis: string | undefined,
     input: Readable,
     signal: AbortSignal,
   ): AsyncGenerator<AccessOutput, Shortfall> {
     const { clock, mustHaveRoom } = this.#modules;
-    const list = join(this.dir, "wanted");
-    await writeFile(list, listFor(wanted));
+    const options = await optionsFor(wanted, join(this.dir, "wanted"));
     const compare = basis ? ["--checksum", `--link-dest=${basis}`] : [];
     using run = linked(signal);
     let looking: Promise<void> | undefined;
@@ -208,9 +217,7 @@ export class Draft {
     const onFault = (line: string): void => void (failure ||= line);
     const stopLooking = every(clock, LOOK_EVERY_MS, look);
     try {
-      const tool = yield* dataOf(
-        pull(root, [...optionsFor(wanted, list), ...compare], input, run.signal, onFault),
-      );
+      const tool = yield* dataOf(pull(root, [...options, ...compare], input, run.signal, onFault));
       const isPartial = (await tool.ended([0, VANISHED, PARTIAL])) === PARTIAL;
       return { isPartial, failure: isPartial ? failure : "" };
     } finally {
@@ -222,19 +229,22 @@ export class Draft {
 
   /** Frees the room of files that an earlier pass has fetched in vain. */
   async #dropOutdated(
-    before: Iterable<Held>,
-    now: readonly Held[],
+    before: List<Held>,
+    now: List<Held>,
     state: DraftState,
     signal: AbortSignal,
   ): Promise<void> {
     const keyOf = ({ pass, at, path }: Held): string => `${pass}/${at ?? path}`;
-    const needed = new Set(now.filter(({ pass }) => pass > 0).map(keyOf));
+    const needed = new KeyTable();
+    for await (const one of now)
+      if (one.pass > 0 && one.pass <= state.passes) needed.set(keyOf(one));
     // A directory that is still needed must keep its mtime.
     const isNeeded = (old: Held): boolean =>
       needed.has(keyOf(old)) || needed.has(`${old.pass}/${parentOf(old.at ?? old.path)}`);
-    const outdated = [...before].filter(
-      (old) => old.pass > 0 && old.type === "f" && !isNeeded(old),
-    );
-    await inBatches(outdated, (old) => rm(this.placeOf(old, state), { force: true }), signal);
+    const outdated = filtered(before, (old) => old.pass > 0 && old.type === "f" && !isNeeded(old));
+    const list = join(this.dir, "outdated");
+    const names = picked(outdated, (old) => Buffer.concat([this.placeOf(old, state), END_OF_NAME]));
+    if ((await writeChunks(list, names)) > 0)
+      await runTool(["xargs", "--null", `--arg-file=${list}`, "rm", "-f", "--"], signal);
   }
 }

@@ -5,16 +5,21 @@ import type { ByteReader } from "../../../lib/byte-reader.ts";
 import { CHUNK_BYTES } from "../../../lib/chunks.ts";
 import { invalid, SwarmError } from "../../../lib/errors.ts";
 import { activityOf } from "../activity.ts";
-import { chunksIn, writeFile } from "../backup-disk.ts";
+import { chunksIn, writeChunks } from "../backup-disk.ts";
+import { Ancestors, sortByPath, sortKey, type Placed } from "./path-order.ts";
+import { batchesOf, picked, type List, type Sequence, type Spool, type Spooled } from "./spool.ts";
 
-/** Lists are held in memory, at about 1 kB for each entry. */
+/** rsync and tar take about 100 bytes of memory for each entry, and a node of 0.6.0 reads no longer list. */
 const ENTRIES_MAX = 1_000_000;
 /** The system's limit of 4,096 bytes must leave room for the backup directory. */
 const PATH_BYTES_MAX = 3_000;
 /** Of all paths of a list together. */
 const PATHS_BYTES_MAX = 200_000_000;
 const LINE_CHARS_MAX = 32 << 10;
-const LINES_AT_ONCE = 1_000;
+const LINES_AT_ONCE = 250;
+/** How much of a list is decompressed in one step. */
+const TEXT_BYTES = 64 << 10;
+const NAMES_AT_ONCE = 1_000;
 const LENGTH_BYTES = 4;
 const CALLS_AT_ONCE = 32;
 /** An empty name, `.` or `..`, or a character that is not a byte. */
@@ -37,9 +42,13 @@ export interface Entry {
   readonly sum?: string | undefined;
 }
 
-export const isDirectory = ({ type }: Pick<Entry, "type">): boolean => type === "d";
+export interface Offered {
+  readonly entry: Entry;
+  /** In the sender's list, which may be in any order. The keeper asks for a file by it. */
+  readonly position: number;
+}
 
-export const parentOf = (path: string): string => path.slice(0, Math.max(0, path.lastIndexOf("/")));
+export const isDirectory = ({ type }: Pick<Entry, "type">): boolean => type === "d";
 
 export function pathIn(root: string, path: string): Buffer {
   return Buffer.concat([Buffer.from(`${root}/`), Buffer.from(path, "latin1")]);
@@ -68,64 +77,54 @@ export function mustFit(count: number, path: string, pathsBytes: number): void {
 }
 
 /** Invariant: each path occurs once, after its parent, which is a directory. So none leads out, or through a link. */
-export function mustBeTree(entries: readonly Entry[]): void {
-  const types = new Map<string, string>();
-  for (const { path, type, size, usedBytes } of entries) {
+export async function mustBeTree(sorted: List<Entry>): Promise<void> {
+  const ancestors = new Ancestors();
+  let last: string | undefined;
+  for await (const { path, type, size, usedBytes, group } of sorted) {
     const isPlaced =
-      types.size === 0
+      last === undefined
         ? path === "" && type === "d"
-        : !WRONG_PATH.test(path) && !path.includes("\0") && types.get(parentOf(path)) === "d";
-    if (!isPlaced || types.has(path) || !(size >= usedBytes && usedBytes >= 0))
+        : !WRONG_PATH.test(path) && !path.includes("\0") && path !== last && ancestors.reach(path);
+    if (!isPlaced || !(size >= usedBytes && usedBytes >= 0) || (type === "d" && group !== ""))
       throw invalid(`the list of files is wrong at ${nameOf(path)}`);
-    types.set(path, type);
+    if (type === "d") ancestors.enter(path);
+    last = path;
   }
-  if (types.size === 0) throw invalid("the list of files is empty");
+  if (last === undefined) throw invalid("the list of files is empty");
 }
 
-function encoded(values: Iterable<unknown>): AsyncIterable<Buffer> {
-  function* batches(): Iterable<string> {
-    let lines: string[] = [];
-    for (const value of values) {
-      if (lines.push(`${JSON.stringify(value)}\n`) < LINES_AT_ONCE) continue;
-      yield lines.join("");
-      lines = [];
-    }
-    yield lines.join("");
-  }
-  return pipeline(Readable.from(batches()), createGzip({ level: 1 }), () => {});
+function encoded(values: Sequence<unknown>): AsyncIterable<Buffer> {
+  const texts = picked(batchesOf(values, LINES_AT_ONCE), (batch) =>
+    batch.map((value) => `${JSON.stringify(value)}\n`).join(""),
+  );
+  return pipeline(Readable.from(texts, { highWaterMark: 1 }), createGzip({ level: 1 }), () => {});
 }
 
-async function decoded<T>(
-  chunks: AsyncIterable<Uint8Array>,
-  onValue?: (value: T) => void,
-): Promise<T[]> {
-  const values: T[] = [];
-  const text = pipeline(Readable.from(chunks), createGunzip({ chunkSize: CHUNK_BYTES }), () => {});
-  let rest = "";
+async function* decoded<T>(chunks: AsyncIterable<Uint8Array>): AsyncIterable<T> {
+  const input = Readable.from(chunks, { highWaterMark: 1 });
+  const text = pipeline(input, createGunzip({ chunkSize: TEXT_BYTES }), () => {});
+  let [rest, count] = ["", 0];
   for await (const chunk of text.setEncoding("utf8") as AsyncIterable<string>) {
     const lines = (rest + chunk).split("\n");
     rest = lines.pop() ?? "";
-    for (const line of lines) {
-      const value = JSON.parse(line) as T;
-      onValue?.(value);
-      values.push(value);
-    }
-    if (rest.length > LINE_CHARS_MAX || values.length > ENTRIES_MAX)
+    count += lines.length;
+    if (rest.length > LINE_CHARS_MAX || count > ENTRIES_MAX)
       throw invalid("the list of files is too long");
+    for (const line of lines) yield JSON.parse(line) as T;
   }
-  return values;
 }
 
-export function writeList(path: string, values: Iterable<unknown>): Promise<void> {
-  return writeFile(path, encoded(values), { mode: 0o600 });
+export async function writeList(path: string, values: List<unknown> | readonly []): Promise<void> {
+  await writeChunks(path, encoded(values));
 }
 
-export function readList<T>(path: string): Promise<readonly T[]> {
-  return decoded(chunksIn(path));
+/** Sorts it, because 0.6.0 has stored lists in the order of `find`. */
+export function readList<T extends Placed>(path: string, spool: Spool): Promise<Spooled<T>> {
+  return sortByPath(decoded<T>(chunksIn(path)), spool);
 }
 
 /** A list for a connection that carries more afterwards: parts with their lengths, and then an empty one. */
-export async function* framed(values: Iterable<unknown>): AsyncIterable<Uint8Array> {
+export async function* framed(values: Sequence<unknown>): AsyncIterable<Uint8Array> {
   for await (const chunk of encoded(values))
     for (let at = 0; at < chunk.length; at += CHUNK_BYTES / 2) {
       const part = chunk.subarray(at, at + CHUNK_BYTES / 2);
@@ -136,10 +135,7 @@ export async function* framed(values: Iterable<unknown>): AsyncIterable<Uint8Arr
   yield Buffer.alloc(LENGTH_BYTES);
 }
 
-export function unframed<T>(
-  reader: ByteReader,
-  onValue?: (value: T) => void,
-): Promise<readonly T[]> {
+export function unframed<T>(reader: ByteReader): AsyncIterable<T> {
   async function* parts(): AsyncIterable<Uint8Array> {
     for (;;) {
       const header = await reader.take(LENGTH_BYTES);
@@ -149,7 +145,25 @@ export function unframed<T>(
       yield await reader.take(length);
     }
   }
-  return decoded(parts(), onValue);
+  return decoded(parts());
+}
+
+/** The sender's list, sorted. Throws `invalid` unless it is a tree. */
+export async function offeredIn(
+  values: AsyncIterable<Entry>,
+  spool: Spool,
+): Promise<Spooled<Offered>> {
+  // Other fields would pass for the keeper's own.
+  const own = picked(
+    values,
+    ({ path, type, size, usedBytes, mtime, group, stamp, sum }, position) => ({
+      entry: { path, type, size, usedBytes, mtime, group, stamp, sum },
+      position,
+    }),
+  );
+  const listing = await spool.sort(own, ({ entry }) => sortKey(entry.path));
+  await mustBeTree(picked(listing, ({ entry }) => entry));
+  return listing;
 }
 
 /** What follows the lists. If the connection fails, the signal of the work ends the program that reads this. */
@@ -158,20 +172,32 @@ export function restOf(reader: ByteReader): Readable {
 }
 
 /** Names for tar and rsync. With `./` in front, none is taken for an option or a comment. */
-export function namesOf(paths: readonly string[]): Buffer {
-  return Buffer.from(paths.map((path) => `./${path}\0`).join(""), "latin1");
+export function namesOf(files: Sequence<Placed>): AsyncIterable<Buffer> {
+  return picked(batchesOf(files, NAMES_AT_ONCE), (batch) =>
+    Buffer.from(batch.map(({ path }) => `./${path}\0`).join(""), "latin1"),
+  );
 }
 
-/** Runs a short call on the file system for each item, a few at a time. */
-export async function inBatches<T>(
-  items: readonly T[],
-  call: (item: T) => Promise<unknown>,
+/** Runs a short call on the file system for each item, a few at a time. Yields the results that are not undefined. */
+export async function* resultsOf<T, R>(
+  items: List<T>,
+  call: (item: T) => Promise<R | undefined>,
   signal: AbortSignal,
-): Promise<void> {
-  for (let at = 0; at < items.length; at += CALLS_AT_ONCE) {
-    const results = await Promise.allSettled(items.slice(at, at + CALLS_AT_ONCE).map(call));
-    for (const result of results) if (result.status === "rejected") throw result.reason;
+): AsyncIterable<R> {
+  for await (const batch of batchesOf(items, CALLS_AT_ONCE)) {
+    for (const result of await Promise.allSettled(batch.map(call)))
+      if (result.status === "rejected") throw result.reason;
+      else if (result.value !== undefined) yield result.value;
     activityOf(signal)?.step();
     signal.throwIfAborted();
   }
+}
+
+/** Like {@link resultsOf}, without results. */
+export async function inBatches<T>(
+  items: List<T>,
+  call: (item: T) => Promise<unknown>,
+  signal: AbortSignal,
+): Promise<void> {
+  for await (const _ of resultsOf(items, call, signal));
 }

@@ -5,8 +5,11 @@ import { linked } from "../../../lib/abort.ts";
 import { newId } from "../../../lib/ids.ts";
 import { systemRandom } from "../../../lib/random.ts";
 import { pull, send } from "../rsync.ts";
-import { startTool } from "../tool.ts";
+import { writeChunks } from "../backup-disk.ts";
+import { runTool } from "../tool.ts";
 import { namesOf, type Entry } from "./listing.ts";
+import { picked, type List } from "./spool.ts";
+import { Totals } from "./totals.ts";
 
 /** rsync would copy all entries of `.`. It copies just the root for any name below it, even for one that is missing. */
 const BELOW_ROOT = `.skep-${newId(systemRandom)}`;
@@ -17,33 +20,34 @@ const EXACT = "--archive --no-recursive --xattrs --xattrs --acls --numeric-ids -
 const LISTED = "--from0 --ignore-missing-args --trust-sender";
 
 /** Looking for holes is slow, and makes some where the original has none. */
-function sparseFor(files: readonly Entry[]): readonly string[] {
-  const hasHoles = files.some(({ type, size, usedBytes }) => type === "f" && usedBytes < size);
+function sparseFor({ hasHoles }: Totals): readonly string[] {
   return hasHoles ? ["--sparse"] : [];
 }
 
-/** @param list the file with the {@link listFor} the files */
-export function optionsFor(files: readonly Entry[], list: string): readonly string[] {
-  return [...EXACT.split(" "), ...LISTED.split(" "), ...sparseFor(files), `--files-from=${list}`];
-}
-
-export function listFor(files: readonly Entry[]): Buffer {
-  return namesOf(files.map(({ path }) => path || BELOW_ROOT));
+/** Writes the names of `files` to the file `list`, and returns the options with which rsync copies them. */
+export async function optionsFor(
+  files: List<Entry>,
+  list: string,
+  write: (path: string, chunks: AsyncIterable<Buffer>) => Promise<unknown> = writeChunks,
+): Promise<readonly string[]> {
+  const totals = new Totals();
+  const named = picked(files, (file) => (totals.add(file), { path: file.path || BELOW_ROOT }));
+  await write(list, namesOf(named));
+  return [...EXACT.split(" "), ...LISTED.split(" "), ...sparseFor(totals), `--files-from=${list}`];
 }
 
 /** Like {@link copyNamed}, for a directory that tasks can change: {@link send} lets no link lead out of it. Writes the file `list`. */
 export async function copyConfined(
-  files: readonly Entry[],
+  files: List<Entry>,
   { from, to, list }: { readonly from: string; readonly to: string; readonly list: string },
   signal: AbortSignal,
 ): Promise<void> {
-  await writeFile(list, listFor(files));
-  await pullConfined({ from, to }, optionsFor(files, list), signal, [0]);
+  await pullConfined({ from, to }, await optionsFor(files, list, writeFile), signal, [0]);
 }
 
 /** Like {@link copyConfined}, but makes `to` equal to all of `from`. Succeeds with the exit codes in `good`. */
 export function mirrorConfined(
-  files: readonly Entry[],
+  files: Totals,
   ends: { readonly from: string; readonly to: string },
   signal: AbortSignal,
   good: readonly number[],
@@ -77,12 +81,9 @@ async function pullConfined(
 
 /** Copies `files` and the directories above them, on this node. It would follow links above them, so no task may reach `from`. */
 export async function copyNamed(
-  files: readonly Entry[],
-  { from, to }: { readonly from: string; readonly to: string },
+  files: List<Entry>,
+  { from, to, list }: { readonly from: string; readonly to: string; readonly list: string },
   signal: AbortSignal,
 ): Promise<void> {
-  const command = ["rsync", ...optionsFor(files, "-"), `${from}/`, `${to}/`];
-  const tool = startTool(command, signal, { keepsOutput: true });
-  tool.child.stdin?.end(listFor(files));
-  await tool.ended();
+  await runTool(["rsync", ...(await optionsFor(files, list)), `${from}/`, `${to}/`], signal);
 }

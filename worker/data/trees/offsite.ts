@@ -1,4 +1,5 @@
 /** Copies a tree that this node keeps to the off-site repository. Only what has changed since the parent snapshot is read. */
+import { createHash } from "node:crypto";
 import { join } from "node:path";
 import {
   decodeHeads,
@@ -15,11 +16,13 @@ import { failedPrecondition, invalid, isSwarmError, SwarmError } from "../../../
 import { Restic } from "../../../programs/restic.ts";
 import { make } from "../../../proto/codec.ts";
 import type { AccessOutput, OffsiteTreeWork } from "../../../proto/generated.ts";
-import { exists, mkdtemp, readFile, rename, stat, writeFile } from "../backup-disk.ts";
+import { exists, mkdtemp, rename, writeChunks } from "../backup-disk.ts";
 import { removeAll } from "../tool.ts";
 import { nameOf, type Entry } from "./listing.ts";
-import { contentBytes, obstacleIn, planOffsite, type OffsitePlan } from "./offsite-plan.ts";
+import { contentOf, obstacleIn, planOffsite, type OffsitePlan } from "./offsite-plan.ts";
+import { Cursor, sortByPath, without } from "./path-order.ts";
 import { scan } from "./scan.ts";
+import { picked, Spool, type List } from "./spool.ts";
 import { damageOf, type Damage, type StoredTree } from "./stored-tree.ts";
 import { readMembers } from "./sums.ts";
 
@@ -27,14 +30,13 @@ import { readMembers } from "./sums.ts";
 const HEAD_BYTES_MAX = 256 << 10;
 const ODD_ATTRIBUTE = / SCHILY\.xattr\.[^=]*%3D/;
 
-/** All headers of a set are in memory, and those of its parent too. This is enough for about half a million files. */
+/** A restore has all headers of a set in memory, compressed. This is enough for about half a million files. */
 const HEADS_CHARS_MAX = 200 << 20;
-
-type Heads = ReadonlyMap<string, Head>;
 
 interface Job {
   readonly tree: StoredTree;
-  readonly index: readonly Entry[];
+  readonly index: List<Entry>;
+  readonly spool: Spool;
   readonly work: OffsiteTreeWork;
   readonly restic: Restic;
   readonly scratch: string;
@@ -44,55 +46,69 @@ interface Job {
   readonly signal: AbortSignal;
 }
 
-async function mustBeIntact(job: Job, files: readonly Entry[]): Promise<void> {
-  const damage = await job.tree.check(job.index, files, job.scratch, job.signal);
+async function mustBeIntact(job: Job, files: List<Entry>): Promise<void> {
+  const damage = await job.tree.check(job.index, files, job.scratch, job.spool);
   if (damage) throw await job.noteDamage(damage);
 }
 
-/** The headers of fresh files are verified as they are read. The others are the parent's, so later damage here cannot reach them. */
-async function headsOf(job: Job, plan: OffsitePlan, parent: Heads): Promise<readonly Head[]> {
-  const planned = new Map(plan.files.map((file) => [file.path, file]));
-  const read = new Map<string, Head>();
-  const fresh = new Set(plan.fresh.map(({ path }) => path));
-  const inherited = plan.files.filter(({ path }) => !fresh.has(path));
-  let chars = inherited.reduce((sum, { path }) => sum + (parent.get(path)?.head.length ?? 0), 0);
+/** The headers of those fresh files that are as the index says. */
+async function* freshHeads(job: Job, plan: OffsitePlan): AsyncIterable<Head> {
+  const planned = new Cursor(plan.files);
   for await (const member of readMembers(job.tree.data, plan.fresh, job.scratch, job.signal)) {
-    const file = planned.get(member.path);
+    const file = await planned.find(member.path);
     if (!file || file.linksTo !== ("linksTo" in member ? member.linksTo : undefined)) continue;
     if ("sum" in member && member.sum !== file.sum) continue;
     const head = squeezed(member.head);
-    if ((chars += head.length) > HEADS_CHARS_MAX)
-      throw new SwarmError("unimplemented", "the list of its files is too long");
     const bytes = member.head.reduce((sum, block) => sum + block.length, 0);
     if (bytes > HEAD_BYTES_MAX || ODD_ATTRIBUTE.test(head))
       throw new SwarmError(
         "unimplemented",
         `${nameOf(file.path)} has too many holes, or attributes that restic cannot give back`,
       );
-    read.set(file.path, { ...file, head, parts: member.parts });
+    yield { ...file, head, parts: member.parts };
   }
-  const damage = damageOf(plan.fresh.filter(({ path }) => !read.has(path)));
-  if (damage) throw await job.noteDamage(damage);
-  return plan.files.map((file) => {
-    const { head = "", parts } = read.get(file.path) ?? parent.get(file.path) ?? {};
-    return { ...file, head, parts };
+}
+
+function tooLong(): SwarmError {
+  return new SwarmError("unimplemented", "the list of its files is too long");
+}
+
+/** Passes `heads` on while they are within the limit. */
+function limited(heads: AsyncIterable<Head>): AsyncIterable<Head> {
+  let chars = 0;
+  return picked(heads, (one) => {
+    if ((chars += one.head.length) > HEADS_CHARS_MAX) throw tooLong();
+    return one;
   });
+}
+
+/** The headers of fresh files are verified as they are read. The others are the parent's, so later damage here cannot reach them. */
+async function* headsOf(job: Job, plan: OffsitePlan, parent: List<Head>): AsyncIterable<Head> {
+  const read = await job.spool.keep(limited(freshHeads(job, plan)));
+  const damage = await damageOf(await job.spool.keep(without(plan.fresh, read)));
+  if (damage) throw await job.noteDamage(damage);
+  const [fresh, inherited] = [new Cursor(read), new Cursor(parent)];
+  for await (const file of plan.files) {
+    const { head = "", parts } =
+      (await fresh.find(file.path)) ?? (await inherited.find(file.path)) ?? {};
+    yield { ...file, head, parts };
+  }
 }
 
 /** Returns the ID of the snapshot. */
 async function save(job: Job, parentId: string): Promise<string> {
-  const { tree, index, work, restic, scratch, signal } = job;
-  const parent = new Map<string, Head>();
-  if (parentId !== "")
-    for await (const one of decodeHeads(await readHeads(restic, parentId, signal)))
-      parent.set(one.path, one);
-  const inodes = new Map((await scan(tree.data, signal)).map(({ path, inode }) => [path, inode]));
-  const plan = planOffsite(index, inodes, parent);
+  const { tree, index, work, restic, scratch, spool, signal } = job;
+  const inParent = parentId === "" ? [] : decodeHeads(await readHeads(restic, parentId, signal));
+  const parent = await sortByPath<Head>(inParent, spool);
+  const plan = await planOffsite(index, (await scan(tree.data, spool)).files, parent, spool);
   const draft = join(scratch, TREE_FILES.heads);
-  await writeFile(draft, encodeHeads(await headsOf(job, plan, parent)), { mode: 0o600 });
-  if ((await stat(draft)).size > HEADS_BYTES_MAX)
-    throw new SwarmError("unimplemented", "the list of its files is too long");
-  const list = await readFile(draft);
+  const written = createHash("sha256");
+  const list = picked(
+    encodeHeads(limited(headsOf(job, plan, parent))),
+    (chunk) => (written.update(chunk), chunk),
+  );
+  const listBytes = await writeChunks(draft, list);
+  if (listBytes > HEADS_BYTES_MAX) throw tooLong();
   await rename(draft, join(tree.dir, TREE_FILES.heads));
   const source = { cwd: tree.dir, names: Object.values(TREE_FILES), parentId };
   const saved = await restic.saveFiles(
@@ -103,13 +119,16 @@ async function save(job: Job, parentId: string): Promise<string> {
   );
   // restic has read the fresh files by itself, perhaps hours after they were verified.
   await mustBeIntact(job, plan.fresh);
-  const files = index.filter(({ type }) => type === "f").length + 1;
-  const bytes = contentBytes(index) + list.length;
+  const content = await contentOf(index);
+  const [files, bytes] = [content.count + 1, content.size + listBytes];
   if (saved.files !== files || saved.bytes !== bytes)
     throw failedPrecondition(
       `restic has saved ${saved.files} files with ${saved.bytes} bytes, instead of ${files} with ${bytes}`,
     );
-  if (!list.equals(await readHeads(restic, saved.id, signal)))
+  const stored = createHash("sha256");
+  for await (const chunk of restic.read({ id: saved.id, file: TREE_FILES.heads }, signal))
+    stored.update(chunk);
+  if (!stored.digest().equals(written.digest()))
     throw failedPrecondition("restic has saved another list of files than it was given");
   return saved.id;
 }
@@ -128,8 +147,9 @@ async function copyTree(
   if (!work.spec) throw invalid("the request names no repository");
   const damage = await damageNoted();
   if (damage !== "") throw invalid(`backup ${tree.id} is damaged: ${damage}`);
-  const index = await tree.index();
-  const obstacle = obstacleIn(index);
+  await using spool = new Spool(signal);
+  const index = await tree.index(spool);
+  const obstacle = await obstacleIn(index);
   if (obstacle !== "") throw new SwarmError("unimplemented", obstacle);
   const restic = new Restic(work.spec);
   await restic.open(signal);
@@ -137,9 +157,9 @@ async function copyTree(
     throw failedPrecondition("the repository's address leads to another place than on the leader");
   // What a kill leaves of this goes with the set.
   const scratch = await mkdtemp(join(tree.dir, "offsite-"));
-  const job = { tree, index, work, restic, scratch, noteDamage, onProgress, signal };
+  const job = { tree, index, spool, work, restic, scratch, noteDamage, onProgress, signal };
   try {
-    await mustBeIntact(job, []);
+    await mustBeIntact(job, await spool.keep([]));
     return await save(job, work.parentId).catch(async (error: unknown) => {
       const isFinal = signal.aborted || !isSwarmError(error) || error.code === "unimplemented";
       if (isFinal || work.parentId === "" || (await damageNoted()) !== "") throw error;

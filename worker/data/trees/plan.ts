@@ -1,8 +1,8 @@
-/** Decides which files a pass has to fetch. Changes nothing. */
-import { isDirectory, looksSame, parentOf, type Entry } from "./listing.ts";
-
-/** What a file takes besides its content: its inode, its name, and the rest of its last block. */
-const OVERHEAD_BYTES = 4_096;
+/** Decides which files a pass has to fetch. Changes nothing. All lists are sorted by path. */
+import { KeyTable } from "./key-table.ts";
+import { isDirectory, looksSame, type Entry, type Offered } from "./listing.ts";
+import { Ancestors, Cursor, firstLinks, parentOf, sortByPath, sortKey } from "./path-order.ts";
+import { filtered, firstIn, picked, type List, type Spool, type Spooled } from "./spool.ts";
 
 /** A file of the volume that the keeper has. It is in the previous set, or in the directory of the pass that fetched it. */
 export interface Held extends Entry {
@@ -12,112 +12,196 @@ export interface Held extends Entry {
   readonly at?: string | undefined;
 }
 
+export interface Wanted extends Offered {
+  /** What the keeper has at that path before the pass. */
+  readonly old: Held | undefined;
+}
+
+/** What a pass does with an entry of the sender's list. A further hard link of a file may be neither kept nor wanted. */
+interface Step extends Wanted {
+  /** The file that makes it unnecessary to fetch this one. */
+  readonly kept: Held | undefined;
+  /** True also for the directories above a file that is not kept. Of the hard links of one file, only the first is wanted. */
+  readonly isWanted: boolean;
+}
+
 export interface Plan {
-  /** The entries that need not be fetched. */
-  readonly kept: readonly Held[];
-  /** The others, with the directories above them. Of the hard links of one file, only the first. */
-  readonly wanted: readonly Entry[];
+  readonly steps: List<Step>;
+  readonly wanted: List<Wanted>;
+  /** Whether the sender's files are those of a stored set, and so recognised by their checksums instead of stamps. */
+  readonly isOfSet: boolean;
 }
 
-export function bytesOf(files: readonly Entry[]): number {
-  return files.reduce((sum, { usedBytes }) => sum + usedBytes + OVERHEAD_BYTES, 0);
+type Key = "stamp" | "sum";
+
+function isSame(one: Held | undefined, entry: Entry, key: Key): one is Held {
+  return Boolean(one && entry[key] && one[key] === entry[key] && looksSame(one, entry));
 }
 
-/** The first of each group of hard links, and all other files. */
-export function distinct<T extends Entry>(files: readonly T[]): readonly T[] {
-  const groups = new Set<string>();
-  return files.filter(({ group }) => group === "" || (!groups.has(group) && groups.add(group)));
+function keptAs(entry: Entry, { sum, pass, path, at = path }: Held): Held {
+  return { ...entry, sum, pass, at: at === entry.path ? undefined : at };
+}
+
+/** The held files that some of `lacking` are under another path. Each serves once: a further use would be a copy on the keeper, which is slower than to fetch the file. */
+async function renamedAmong(
+  lacking: List<Entry>,
+  held: Spooled<Held>,
+  key: Key,
+  spool: Spool,
+): Promise<List<Held>> {
+  const sought = new KeyTable();
+  const keyOf = (one: Entry): string => JSON.stringify(one[key]);
+  const seekers = await spool.sort(
+    picked(lacking, (entry) => (entry[key] ? (sought.set(keyOf(entry)), entry) : undefined)),
+    (entry) => keyOf(entry) + sortKey(entry.path),
+  );
+  if (seekers.length === 0) return spool.keep([]);
+  const candidates = picked(held, (one) => (one[key] && sought.has(keyOf(one)) ? one : undefined));
+  const sources = (await spool.sort(candidates, keyOf))[Symbol.asyncIterator]();
+  async function* matches(): AsyncIterable<Held> {
+    let source = await sources.next();
+    let used = "";
+    for await (const entry of seekers) {
+      while (!source.done && keyOf(source.value) < keyOf(entry)) source = await sources.next();
+      if (source.done) return;
+      if (used === keyOf(entry) || !isSame(source.value, entry, key)) continue;
+      used = keyOf(entry);
+      yield keptAs(entry, source.value);
+    }
+  }
+  return await sortByPath(matches(), spool);
 }
 
 /**
- * @param listing the sender's files. Those of a stored set are recognised by their checksums, and others by their stamps
  * @param followsRenames whether a file is also recognised under another path. Only for what the previous set has: that a
  * pass has fetched the file that was scanned is confirmed by finding the same stamp at the same path again
  */
-export function planPass(
-  listing: readonly Entry[],
-  held: ReadonlyMap<string, Held>,
+export async function planPass(
+  listing: Spooled<Offered>,
+  held: Spooled<Held>,
   followsRenames: boolean,
-): Plan {
-  const key = listing[0]?.sum === undefined ? "stamp" : "sum";
-  const movable = followsRenames ? [...held.values()] : [];
-  const byKey = new Map(movable.map((one) => [one[key], one]));
-  const kept = new Map<string, Held>();
-  const lacking: Entry[] = [];
-  for (const entry of listing) {
-    const same = [held.get(entry.path), byKey.get(entry[key])].find(
-      (one) => one && entry[key] && one[key] === entry[key] && looksSame(one, entry),
-    );
-    if (!same) lacking.push(entry);
-    else {
-      // Each further use would be a copy of its own on the keeper, which is slower than to fetch the file.
-      if (same.path !== entry.path) byKey.delete(entry[key]);
-      const at = same.at ?? same.path;
-      const place = { pass: same.pass, at: at === entry.path ? undefined : at };
-      kept.set(entry.path, { ...entry, sum: same.sum, ...place });
-    }
+  spool: Spool,
+): Promise<Plan> {
+  const isOfSet = (await firstIn(listing))?.entry.sum !== undefined;
+  const key = isOfSet ? "sum" : "stamp";
+  async function* lacking(): AsyncIterable<Entry> {
+    const olds = new Cursor(held);
+    for await (const { entry } of listing)
+      if (entry[key] && !isDirectory(entry) && !isSame(await olds.find(entry.path), entry, key))
+        yield entry;
   }
-  for (const { path } of lacking) for (let up = parentOf(path); kept.delete(up);) up = parentOf(up);
-  const keptGroups = new Set([...kept.values()].map(({ group }) => group));
-  const isWanted = ({ path, group }: Entry): boolean =>
-    !kept.has(path) && (group === "" || !keptGroups.has(group));
-  return { kept: [...kept.values()], wanted: distinct(listing.filter(isWanted)) };
+  const mayMove = followsRenames && held.length > 0;
+  const renamed = mayMove ? await renamedAmong(lacking(), held, key, spool) : undefined;
+  /** By rank: the directories above a file that is not kept, and the entries to fetch. */
+  const [isAbove, isFetched] = [new Uint8Array(listing.length), new Uint8Array(listing.length)];
+  const steps: List<Step> = {
+    async *[Symbol.asyncIterator]() {
+      const [olds, moves] = [new Cursor(held), renamed && new Cursor(renamed)];
+      let rank = 0;
+      for await (const { entry, position } of listing) {
+        const old = await olds.find(entry.path);
+        const source = isSame(old, entry, key) ? old : moves && (await moves.find(entry.path));
+        const kept = isAbove[rank] ? undefined : source;
+        yield { entry, position, old, kept, isWanted: isFetched[rank++] === 1 };
+      }
+    },
+  };
+  // The groups of hard links that are kept, and later also those that are wanted.
+  const groups = new KeyTable();
+  const above: { readonly path: string; readonly rank: number }[] = [];
+  // Whether these are wanted depends on entries that follow them.
+  const open = await spool.keep(
+    picked(steps, ({ entry, position, old, kept }, rank) => {
+      const parent = parentOf(entry.path);
+      while (above.length > 0 && above.at(-1)?.path !== parent) above.pop();
+      if (!kept) for (const one of above) isAbove[one.rank] = 1;
+      else if (entry.group !== "") groups.set(entry.group);
+      if (isDirectory(entry)) above.push({ path: entry.path, rank });
+      return kept && !isDirectory(entry)
+        ? undefined
+        : { entry, position, old, rank, isKept: Boolean(kept) };
+    }),
+  );
+  for await (const { entry, rank, isKept } of open)
+    if ((!isKept || isAbove[rank]) && (entry.group === "" || groups.set(entry.group)))
+      isFetched[rank] = 1;
+  const wanted = filtered(open, ({ rank }) => isFetched[rank] === 1);
+  return { steps, wanted, isOfSet };
 }
 
 /** Directories cannot be shared, so each set fetches its own. */
-export function heldOf(index: readonly Entry[], isTrusted: boolean): readonly Held[] {
+export function heldOf(index: List<Entry>, isTrusted: boolean): List<Held> {
   const doubt = isTrusted ? {} : { stamp: "", sum: undefined };
-  return index.flatMap((entry) => (isDirectory(entry) ? [] : { ...entry, ...doubt, pass: 0 }));
+  return picked(index, (entry) =>
+    isDirectory(entry) ? undefined : { ...entry, ...doubt, pass: 0 },
+  );
 }
 
 export interface Fetched {
   /** What is in the directory of the pass. */
-  readonly arrived: ReadonlyMap<string, Entry>;
-  /** From before the pass. */
-  readonly held: ReadonlyMap<string, Held>;
+  readonly arrived: List<Entry>;
   readonly pass: number;
   readonly keepsStamps: boolean;
   /** Whether a file that has not arrived may still exist, so that its older version stays. @default false */
   readonly keepsOlder?: boolean;
 }
 
-/** What the keeper has of `listing` after a pass, in the same order. Like the listing, it is a tree. */
-export function heldAfter(
-  listing: readonly Entry[],
-  { kept, wanted }: Plan,
-  { arrived, held, pass, keepsStamps, keepsOlder }: Fetched,
-): { readonly held: readonly Held[]; readonly changed: number; readonly vanished: number } {
-  const byPath = new Map(kept.map((one) => [one.path, one]));
-  let changed = 0;
-  for (const entry of wanted) {
-    const file = arrived.get(entry.path);
-    const old = held.get(entry.path);
-    if (file && isDirectory(file) === isDirectory(entry)) {
-      const isSame = looksSame(file, entry);
-      const { type, size, mtime } = file;
-      const stamp = isSame && keepsStamps ? entry.stamp : "";
-      const usedBytes = isSame ? Math.min(size, entry.usedBytes) : file.usedBytes;
-      byPath.set(entry.path, { ...entry, type, size, usedBytes, mtime, stamp, pass });
-      changed += Number(!isSame);
-    } else if (old && isDirectory(old) && isDirectory(entry)) {
-      // It was renamed after the scan. The files that were in it then must not be lost.
-      byPath.set(entry.path, { ...old, stamp: "" });
-      changed++;
-    } else if (keepsOlder && !file && old?.type === "f" && entry.type === "f") {
-      // A file of a damaged set has no checksum, and must not be shared unread.
-      if (old.pass === 0 && !old.sum) continue;
-      byPath.set(entry.path, { ...old, group: entry.group, stamp: "" });
-      changed++;
+/** What the keeper has for a wanted entry, of which `file` has arrived. */
+function outcomeOf(
+  { entry, old }: Step,
+  file: Entry | undefined,
+  { pass, keepsStamps, keepsOlder }: Fetched,
+): { readonly own: Held; readonly hasChanged: boolean } | undefined {
+  if (file && isDirectory(file) === isDirectory(entry)) {
+    const hasChanged = !looksSame(file, entry);
+    const { type, size, mtime } = file;
+    const stamp = !hasChanged && keepsStamps ? entry.stamp : "";
+    const usedBytes = hasChanged ? file.usedBytes : Math.min(size, entry.usedBytes);
+    return { own: { ...entry, type, size, usedBytes, mtime, stamp, pass }, hasChanged };
+  }
+  // It was renamed after the scan. The files that were in it then must not be lost.
+  if (old && isDirectory(old) && isDirectory(entry))
+    return { own: { ...old, stamp: "" }, hasChanged: true };
+  if (!keepsOlder || file || old?.type !== "f" || entry.type !== "f") return undefined;
+  // A file of a damaged set has no checksum, and must not be shared unread.
+  if (old.pass === 0 && !old.sum) return undefined;
+  return { own: { ...old, group: entry.group, stamp: "" }, hasChanged: true };
+}
+
+/** What the keeper has of the sender's list after a pass. Like that list, it is a tree. */
+export async function heldAfter(
+  { steps }: Plan,
+  fetched: Fetched,
+  spool: Spool,
+): Promise<{ readonly held: Spooled<Held>; readonly changed: number; readonly vanished: number }> {
+  let [changed, linked] = [0, 0];
+  async function* outcomes(): AsyncIterable<
+    Pick<Entry, "path" | "group"> & { own?: Held | undefined }
+  > {
+    const arrived = new Cursor(fetched.arrived);
+    for await (const step of steps) {
+      const { path, group } = step.entry;
+      const outcome = step.isWanted
+        ? outcomeOf(step, await arrived.find(path), fetched)
+        : undefined;
+      changed += Number(outcome?.hasChanged ?? false);
+      linked += Number(group !== "");
+      yield { path, group, own: step.kept ? keptAs(step.entry, step.kept) : outcome?.own };
     }
   }
-  const byGroup = new Map(distinct([...byPath.values()]).map((one) => [one.group, one]));
-  const directories = new Set([""]);
-  const all = listing.flatMap((entry): Held | readonly Held[] => {
-    const { path, group } = entry;
-    const first = group === "" ? byPath.get(path) : byGroup.get(group);
-    if (!first || !directories.has(parentOf(path))) return [];
-    if (isDirectory(first)) directories.add(path);
-    return first.path === path ? first : { ...first, path, at: first.at ?? first.path };
-  });
-  return { held: all, changed, vanished: listing.length - all.length };
+  const all = await spool.keep(outcomes());
+  // All names of a file get it from the same place.
+  const links = linked > 0 ? await firstLinks(all, spool, ({ own }) => Number(!own)) : undefined;
+  async function* tree(): AsyncIterable<Held> {
+    const firsts = links && new Cursor(links);
+    const ancestors = new Ancestors();
+    for await (const { path, group, own } of all) {
+      const first = group === "" ? own : (await firsts?.find(path))?.first.own;
+      if (!first || !ancestors.reach(path)) continue;
+      if (isDirectory(first)) ancestors.enter(path);
+      yield first.path === path ? first : { ...first, path, at: first.at ?? first.path };
+    }
+  }
+  const held = await spool.keep(tree());
+  return { held, changed, vanished: all.length - held.length };
 }

@@ -9,6 +9,7 @@ import { link, lstat, mkdir, symlink, writeFile } from "../backup-disk.ts";
 import { unpack } from "../tar.ts";
 import { runTool } from "../tool.ts";
 import { pathIn } from "./listing.ts";
+import { firstIn, Spool } from "./spool.ts";
 import { sumsOf } from "./sums.ts";
 
 /** A file with all that a directory may fail to keep: an owner, nanoseconds, an attribute and an odd name. */
@@ -41,7 +42,9 @@ async function lackOf(dir: string, signal: AbortSignal): Promise<string> {
   const file = tarMember("file", "0", Buffer.from("probe"));
   const archive = [paxMember(new Map(records)), file, END];
   await unpack(dir, Readable.from(archive), signal);
-  const sum = (await sumsOf(dir, [{ path: NAME }], dir, signal)).get(NAME);
+  await using spool = new Spool(signal);
+  const files = await spool.keep([{ path: NAME, group: "" }]);
+  const sum = (await firstIn(await sumsOf(dir, files, dir, spool)))?.sum;
   for await (const member of membersOf(Readable.from(archive)))
     if (member && "sum" in member && member.sum !== sum)
       return "owners, modes, exact times or extended attributes";

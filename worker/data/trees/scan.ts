@@ -10,6 +10,9 @@ import { failedPrecondition, SwarmError } from "../../../lib/errors.ts";
 import { sha256Hex } from "../../../lib/sha256.ts";
 import { startTool, syncDisk } from "../tool.ts";
 import { mustFit, type Entry } from "./listing.ts";
+import { sortByPath } from "./path-order.ts";
+import { firstIn, picked, type List, type Spool } from "./spool.ts";
+import { Totals } from "./totals.ts";
 
 /** ext4, XFS and Btrfs (statfs(2)). They update the ctime when a clean page of a mapping is written. */
 const EXACT_FILE_SYSTEMS = new Set([0xef53, 0x58465342, 0x9123683e]);
@@ -27,8 +30,12 @@ const INCOMPLETE = 1;
 export interface Found extends Entry {
   readonly device: string;
   readonly inode: string;
-  readonly links: number;
   readonly ctime: string;
+}
+
+export interface Scan<T extends Entry = Found> {
+  readonly files: List<T>;
+  readonly totals: Totals;
 }
 
 /** Directories vanish while their task runs. */
@@ -36,9 +43,9 @@ function hasOnlyVanished(message: string): boolean {
   return /^find: .*: No such file or directory$/.test(message);
 }
 
-/** All below `root` except sockets, which tar leaves out too. Follows no link below it, and stamps nothing. */
-export async function scan(root: string, signal: AbortSignal): Promise<readonly Found[]> {
-  const { found, failure } = await scanReadable(root, signal);
+/** All below `root` except sockets, which tar leaves out too, sorted by path. Follows no link below it, and stamps nothing. */
+export async function scan(root: string, spool: Spool): Promise<Scan> {
+  const { failure, ...found } = await scanReadable(root, spool);
   if (failure === "") return found;
   throw failedPrecondition(`find failed: ${failure}`);
 }
@@ -46,12 +53,12 @@ export async function scan(root: string, signal: AbortSignal): Promise<readonly 
 /** Like {@link scan}, but leaves out what cannot be read, and returns the first such `failure`. */
 export async function scanReadable(
   root: string,
-  signal: AbortSignal,
-): Promise<{ readonly found: readonly Found[]; readonly failure: string }> {
-  using link = linked(signal);
+  spool: Spool,
+): Promise<Scan & { readonly failure: string }> {
+  using link = linked(spool.signal);
   const tests = ["-ignore_readdir_race", "!", "-type", "s"];
   const tool = startTool(["find", `${root}/`, ...tests, "-printf", FIELDS], link.signal);
-  const found: Found[] = [];
+  const totals = new Totals();
   let rest = "";
   let pathsBytes = 0;
   let failure = "";
@@ -60,7 +67,7 @@ export async function scanReadable(
   lines.on("line", (line) => {
     if (!hasOnlyVanished(line)) failure ||= line;
   });
-  try {
+  async function* entries(): AsyncIterable<Found> {
     const output = (tool.child.stdout as Readable).setEncoding("latin1");
     for await (const chunk of output as AsyncIterable<string>) {
       const records = (rest + chunk).split("\0");
@@ -68,13 +75,18 @@ export async function scanReadable(
       for (const record of records) {
         const entry = parsed(record);
         pathsBytes += entry.path.length;
-        mustFit(found.push(entry), entry.path, pathsBytes);
+        totals.add(entry);
+        mustFit(totals.count, entry.path, pathsBytes);
+        yield entry;
       }
     }
+  }
+  try {
+    const files = await sortByPath(entries(), spool);
     const code = await tool.ended([0, INCOMPLETE]);
-    const isExplained = found.length > 0 && (code === 0 || tool.messages() !== "");
+    const isExplained = files.length > 0 && (code === 0 || tool.messages() !== "");
     if (!isExplained) failure ||= tool.messages() || "it has given no reason";
-    return { found, failure: isExplained && code === 0 ? "" : failure };
+    return { files, totals, failure: isExplained && code === 0 ? "" : failure };
   } finally {
     link.abort();
   }
@@ -96,8 +108,18 @@ function parsed(record: string): Found {
   const usedBytes = Math.min(Number(size), Number(blocks) * BLOCK_BYTES);
   // The number of an inode may be used again during a scan, but not with the same times.
   const group = type !== "d" && Number(links) > 1 ? `${device}:${inode}:${ctime}:${mtime}` : "";
-  const entry = { path, type, size: Number(size), usedBytes, mtime, group, stamp: "" };
-  return Object.assign(entry, { device, inode, links: Number(links), ctime });
+  return {
+    path,
+    type,
+    size: Number(size),
+    usedBytes,
+    mtime,
+    group,
+    stamp: "",
+    device,
+    inode,
+    ctime,
+  };
 }
 
 /** The clock that sets the times of files. */
@@ -123,9 +145,8 @@ export function settledBeforeMs(mark: string, nowMs: number, monotonicMs: number
   return Math.min(markMs, nowMs - (monotonicMs - monotonicThenMs)) - WRITE_MS_MAX;
 }
 
-function mustBeDense(files: readonly Entry[]): void {
-  const data = files.reduce((sum, { usedBytes }) => sum + usedBytes, 0);
-  const holes = files.reduce((sum, { size }) => sum + size, 0) - data;
+function mustBeDense({ size, usedBytes: data }: Totals): void {
+  const holes = size - data;
   if (holes > Math.max(HOLES_MAX.bytes, data * HOLES_MAX.timesData))
     throw new SwarmError("unimplemented", "the volume's files are mostly holes");
 }
@@ -135,20 +156,25 @@ export async function scanVolume(
   path: string,
   mark: string,
   clock: Clock,
-  signal: AbortSignal,
-): Promise<readonly Entry[]> {
-  const found = await scan(path, signal);
-  mustBeDense(found);
+  spool: Spool,
+): Promise<Scan<Entry>> {
+  const { files: found, totals } = await scan(path, spool);
+  mustBeDense(totals);
+  const root = await firstIn(found);
   const isExact = EXACT_FILE_SYSTEMS.has((await statfs(path)).type);
   const beforeMs = settledBeforeMs(mark, await kernelTimeMs(), clock.monotonic());
   // A power cut can keep a write and lose its ctime, and a disk can go back to a snapshot. So stamps last for one boot.
   const boot = isExact ? await readFile("/proc/sys/kernel/random/boot_id", "utf8") : "";
-  const scope = sha256Hex(`${boot} ${found[0]?.device}`).slice(0, 12);
-  return found.map(({ path, type, size, usedBytes, mtime, group, device, inode, ctime }) => {
-    // With whole seconds, a clock that was set back could give the same ctime again.
-    const isSettled = Number(ctime) * 1_000 < beforeMs && !/\.0+$/.test(ctime);
-    const isStamped = isExact && isSettled && device === found[0]?.device;
-    const stamp = isStamped ? `${scope}:${inode}:${ctime}` : "";
-    return { path, type, size, usedBytes, mtime, group, stamp };
-  });
+  const scope = sha256Hex(`${boot} ${root?.device}`).slice(0, 12);
+  const files = picked(
+    found,
+    ({ path, type, size, usedBytes, mtime, group, device, inode, ctime }) => {
+      // With whole seconds, a clock that was set back could give the same ctime again.
+      const isSettled = Number(ctime) * 1_000 < beforeMs && !/\.0+$/.test(ctime);
+      const isStamped = isExact && isSettled && device === root?.device;
+      const stamp = isStamped ? `${scope}:${inode}:${ctime}` : "";
+      return { path, type, size, usedBytes, mtime, group, stamp };
+    },
+  );
+  return { files, totals };
 }

@@ -13,8 +13,10 @@ import { send } from "../rsync.ts";
 import { removeAll } from "../tool.ts";
 import { framed, looksSame, restOf, unframed, type Entry } from "./listing.ts";
 import { copyConfined } from "./named-files.ts";
-import { bytesOf } from "./plan.ts";
-import { scan, scanVolume } from "./scan.ts";
+import { Cursor } from "./path-order.ts";
+import { scan, scanVolume, type Scan } from "./scan.ts";
+import { filtered, Spool, type List, type Spooled } from "./spool.ts";
+import { Totals } from "./totals.ts";
 
 /** Less is sent about as fast as it is copied aside. */
 const STAGED_BYTES_MIN = 8 << 20;
@@ -43,42 +45,49 @@ function unreadable(message: string): never {
   throw new SwarmError("unimplemented", `rsync cannot copy everything: ${message}`);
 }
 
-/** Sends `entries`, and returns those that the receiver asks for, by their positions. */
+/** Sends `entries`, and returns those that the receiver asks for by their positions; undefined if it asks for none. */
 async function* offer(
-  entries: readonly Entry[],
+  entries: List<Entry>,
+  count: number,
   reader: ByteReader,
-): AsyncGenerator<AccessOutput, readonly Entry[]> {
+): AsyncGenerator<AccessOutput, List<Entry> | undefined> {
   yield* dataOf(framed(entries));
-  return (await unframed<number>(reader)).flatMap((at) => entries[at] ?? []);
+  const isWanted = new Uint8Array(count);
+  for await (const at of unframed<number>(reader)) isWanted[Number(at)] = 1;
+  return isWanted.includes(1) ? filtered(entries, (_, at) => isWanted[at] === 1) : undefined;
 }
 
 /** A clone has new inodes. A stamp that the original still has shows that it was the same when it was cloned. */
 async function scanClone(
   clone: string,
-  originals: readonly Entry[],
-  signal: AbortSignal,
-): Promise<readonly Entry[]> {
-  const byPath = new Map(originals.map((entry) => [entry.path, entry]));
-  return (await scan(clone, signal)).map((entry) => {
-    const { path, type, size, usedBytes, mtime, group } = entry;
-    const original = byPath.get(path);
-    const stamp = original && looksSame(original, entry) ? original.stamp : "";
-    return { path, type, size, usedBytes, mtime, group, stamp };
-  });
+  originals: List<Entry>,
+  spool: Spool,
+): Promise<Scan<Entry>> {
+  const { files, totals } = await scan(clone, spool);
+  async function* stamped(): AsyncGenerator<Entry> {
+    const cursor = new Cursor(originals);
+    for await (const entry of files) {
+      const { path, type, size, usedBytes, mtime, group } = entry;
+      const original = await cursor.find(path);
+      const stamp = original && looksSame(original, entry) ? original.stamp : "";
+      yield { path, type, size, usedBytes, mtime, group, stamp };
+    }
+  }
+  return { files: { [Symbol.asyncIterator]: stamped }, totals };
 }
 
 /** Returns false if that does not pay, or does not work. The files are then sent from where they are. */
 async function copyAside(
-  files: readonly Entry[],
+  files: List<Entry>,
   from: string,
   stage: string,
   signal: AbortSignal,
 ): Promise<boolean> {
-  const bytes = bytesOf(files);
+  const { bytes, count } = await Totals.of(files);
   const { bavail, bsize, blocks, ffree, files: inodes } = await statfs(dirname(stage));
   if (bytes < STAGED_BYTES_MIN || bavail * bsize < bytes + reserveOf(blocks * bsize, true))
     return false;
-  if (inodes > 0 && ffree < files.length + inodeReserveOf(inodes)) return false;
+  if (inodes > 0 && ffree < count + inodeReserveOf(inodes)) return false;
   try {
     await mkdir(stage, { mode: 0o700 });
     await copyConfined(files, { from, to: join(stage, "data"), list: join(stage, "list") }, signal);
@@ -94,12 +103,12 @@ async function copyAside(
 async function* sendStaged(
   data: string,
   input: Readable,
-  signal: AbortSignal,
+  spool: Spool,
 ): AsyncIterable<AccessOutput> {
-  const count = async (): Promise<number> => (await scan(data, signal)).length;
+  const count = async (): Promise<number> => (await scan(data, spool)).totals.count;
   const staged = await count();
   yield RELEASED;
-  yield* dataOf(send(data, input, signal, unreadable));
+  yield* dataOf(send(data, input, spool.signal, unreadable));
   if ((await count()) !== staged)
     throw new SwarmError("aborted", `files were removed from ${data} during the backup: try again`);
 }
@@ -116,14 +125,13 @@ export async function* sendVolume(
     // A swarmd that was killed may have left one.
     if (own) await removeAll(own, signal);
     const reader = new ByteReader(input);
-    const originals = await scanVolume(path, mark, clock, signal);
-    const wanted = yield* offer(
-      clone ? await scanClone(clone, originals, signal) : originals,
-      reader,
-    );
-    if (wanted.length === 0) return yield RELEASED;
+    await using spool = new Spool(signal);
+    const originals = await scanVolume(path, mark, clock, spool);
+    const { files, totals } = clone ? await scanClone(clone, originals.files, spool) : originals;
+    const wanted = yield* offer(files, totals.count, reader);
+    if (!wanted) return yield RELEASED;
     if (mayStage && !clone && own && (await copyAside(wanted, path, own, signal)))
-      return yield* sendStaged(join(own, "data"), restOf(reader), signal);
+      return yield* sendStaged(join(own, "data"), restOf(reader), spool);
     yield* dataOf(send(clone ?? path, restOf(reader), signal, unreadable));
     yield RELEASED;
   } finally {
@@ -134,11 +142,11 @@ export async function* sendVolume(
 /** Sends a stored set, whose `index` has checksums. */
 export async function* sendStored(
   path: string,
-  index: readonly Entry[],
+  index: Spooled<Entry>,
   input: AsyncIterable<Uint8Array>,
   signal: AbortSignal,
 ): AsyncIterable<AccessOutput> {
   const reader = new ByteReader(input);
-  const wanted = yield* offer(index, reader);
-  if (wanted.length > 0) yield* dataOf(send(path, restOf(reader), signal));
+  const wanted = yield* offer(index, index.length, reader);
+  if (wanted) yield* dataOf(send(path, restOf(reader), signal));
 }

@@ -7,24 +7,18 @@ import { isSelected, isWithin } from "../../../contract/volume-archive/selection
 import { membersOf, type Member } from "../../../contract/volume-archive/members.ts";
 import { parseBackupId } from "../../../contract/backup-id.ts";
 import { isErrnoException } from "../../../lib/errno.ts";
-import { invalid, messageOf, SwarmError } from "../../../lib/errors.ts";
+import { invalid, isSwarmError, messageOf, SwarmError } from "../../../lib/errors.ts";
 import { newerFormat } from "../../../lib/file-format.ts";
 import type { StoredBackup } from "../../../proto/generated.ts";
 import { backupFrom, readFacts } from "../backup-directory.ts";
-import { exists, lstat, mkdtemp, rm, writeFile } from "../backup-disk.ts";
+import { exists, lstat, mkdtemp, rm, writeChunks } from "../backup-disk.ts";
 import { pack } from "../tar.ts";
 import type { DamageMarks } from "./damage-marks.ts";
-import {
-  looksSame,
-  mustBeTree,
-  nameOf,
-  namesOf,
-  parentOf,
-  pathIn,
-  readList,
-  type Entry,
-} from "./listing.ts";
+import { KeyTable } from "./key-table.ts";
+import { looksSame, mustBeTree, nameOf, namesOf, pathIn, readList, type Entry } from "./listing.ts";
+import { Cursor, parentOf, sortByPath, without, type Placed } from "./path-order.ts";
 import { scanReadable } from "./scan.ts";
+import { filtered, firstIn, picked, Spool, type List, type Spooled } from "./spool.ts";
 import { sumsOf, UNREADABLE_IS_MISSING } from "./sums.ts";
 
 export const TREE_FORMAT = 1;
@@ -33,37 +27,57 @@ const REREAD = { share: 1 / 30, bytesMin: 64 << 20, bytesMax: 32 * 2 ** 30 };
 /** Opening a file takes as long as reading this much. */
 const OPEN_BYTES = 16 << 10;
 /** Stands for the inode of a file that cannot be examined, as on a failing disk. */
-export const UNREADABLE_INODE = -1n;
+export const UNREADABLE_INODE = "unreadable";
 
 export interface Damage {
   readonly text: string;
   /** The entries whose files differ from the index. */
-  readonly entries: readonly Entry[];
+  readonly entries: List<Entry>;
 }
 
-export function damageOf(
-  entries: readonly Entry[],
-  strays: readonly string[] = [],
-): Damage | undefined {
-  const [first, ...more] = [...entries.map(({ path }) => path), ...strays];
-  if (first === undefined) return undefined;
-  const others = more.length > 0 ? ` and ${more.length} more` : "";
+/** The files that the index does not have. */
+interface Strays {
+  count: number;
+  first?: string;
+}
+
+export async function damageOf(
+  entries: Spooled<Entry>,
+  strays: Strays = { count: 0 },
+): Promise<Damage | undefined> {
+  const count = entries.length + strays.count;
+  if (count === 0) return undefined;
+  const first = (await firstIn(entries))?.path ?? strays.first ?? "";
+  const others = count > 1 ? ` and ${count - 1} more` : "";
   return {
     entries,
     text: `${nameOf(first)}${others} differ${others ? "" : "s"} from what was stored`,
   };
 }
 
-/** The files from `start` on, in a circle, that make up one share. */
-export function shareOf(index: readonly Entry[], start: number): readonly Entry[] {
-  const total = index.reduce((sum, { size }) => sum + size + OPEN_BYTES, 0);
-  let left = Math.min(REREAD.bytesMax, Math.max(REREAD.bytesMin, total * REREAD.share));
-  const at = start % index.length;
-  return [...index.slice(at), ...index.slice(0, at)].filter(({ size }) => {
-    const isIn = left > 0;
-    left -= size + OPEN_BYTES;
-    return isIn;
-  });
+/** The files from `start` on, in a circle, that make up one share. They keep the order of the index. */
+export async function shareOf(
+  index: Spooled<Entry>,
+  start: number,
+  spool: Spool,
+): Promise<Spooled<Entry>> {
+  const from = start % index.length;
+  let [total, before, rank] = [0, 0, 0];
+  for await (const { size } of index) {
+    if (rank++ === from) before = total;
+    total += size + OPEN_BYTES;
+  }
+  const bytes = Math.min(REREAD.bytesMax, Math.max(REREAD.bytesMin, total * REREAD.share));
+  // The bytes between the start and each file.
+  let offset = total - before;
+  return await spool.keep(
+    filtered(index, ({ size }, at) => {
+      if (at === from) offset = 0;
+      const isIn = offset < bytes;
+      offset += size + OPEN_BYTES;
+      return isIn;
+    }),
+  );
 }
 
 export class StoredTree {
@@ -96,15 +110,16 @@ export class StoredTree {
   }
 
   /** @throws SwarmError `invalid` if it is damaged, which is then noted */
-  async index(): Promise<readonly Entry[]> {
+  async index(spool: Spool): Promise<Spooled<Entry>> {
     const { format } = await this.facts();
     if (format > TREE_FORMAT) throw newerFormat(`backup ${this.id}`, format, TREE_FORMAT);
     try {
-      const index = await readList<Entry>(join(this.dir, "index.gz"));
-      mustBeTree(index);
+      const index = await readList<Entry>(join(this.dir, "index.gz"), spool);
+      await mustBeTree(index);
       return index;
     } catch (error) {
       // These say nothing about the file.
+      if (spool.signal.aborted || isSwarmError(error, "unavailable")) throw error;
       if (isErrnoException(error, "EMFILE", "ENFILE", "ENOMEM", "EACCES")) throw error;
       throw await this.noteDamage(`its index cannot be read (${messageOf(error)})`);
     }
@@ -118,44 +133,51 @@ export class StoredTree {
     return invalid(`backup ${this.id} is damaged: ${text}`);
   }
 
-  /** The inodes of those of `entries` that exist. */
-  async inodesOf(entries: readonly Entry[]): Promise<ReadonlyMap<bigint, Entry>> {
-    const inodes = new Map<bigint, Entry>();
-    for (const entry of entries)
-      try {
-        inodes.set((await lstat(pathIn(this.data, entry.path), { bigint: true })).ino, entry);
-      } catch (error) {
-        if (!isErrnoException(error, "ENOENT", "ENOTDIR")) inodes.set(UNREADABLE_INODE, entry);
-      }
-    return inodes;
+  /** Those of `entries` that exist, with their inodes. */
+  async *inodesOf(entries: List<Entry>): AsyncIterable<Placed & { readonly inode: string }> {
+    for await (const { path } of entries) {
+      const inode = await lstat(pathIn(this.data, path), { bigint: true }).then(
+        ({ ino }) => `${ino}`,
+        (error: unknown) => (isErrnoException(error, "ENOENT", "ENOTDIR") ? "" : UNREADABLE_INODE),
+      );
+      if (inode !== "") yield { path, inode };
+    }
   }
 
   /** Compares the kinds, sizes and times of all files with the index, and the checksums of `share`. */
   async check(
-    index: readonly Entry[],
-    share: readonly Entry[],
+    index: List<Entry>,
+    share: List<Entry>,
     scratch: string,
-    signal: AbortSignal,
+    spool: Spool,
   ): Promise<Damage | undefined> {
-    const { found } = await scanReadable(this.data, signal);
-    const byPath = new Map(found.map((entry) => [entry.path, entry]));
-    const bad = new Set(
-      index.filter((entry) => {
-        const file = byPath.get(entry.path);
-        byPath.delete(entry.path);
-        return !file || !looksSame(entry, file);
-      }),
-    );
+    const { files, totals } = await scanReadable(this.data, spool);
+    const strays: Strays = { count: totals.count };
+    async function* unlike(): AsyncIterable<Entry> {
+      const found = new Cursor(files);
+      for await (const entry of index) {
+        const file = await found.find(entry.path);
+        if (file) strays.count--;
+        if (!file || !looksSame(entry, file)) yield entry;
+      }
+    }
+    const changed = await spool.keep(unlike());
+    if (strays.count > 0) strays.first = (await firstIn(without(files, index)))?.path ?? "";
     // A file that the scan has found is not below a link.
-    const read = share.filter((entry) => !bad.has(entry));
-    const sums = await sumsOf(this.data, read, scratch, signal);
-    for (const entry of read) if (sums.get(entry.path) !== entry.sum) bad.add(entry);
-    return damageOf([...bad], [...byPath.keys()]);
+    const read = without(share, changed);
+    const sums = new Cursor(await sumsOf(this.data, read, scratch, spool));
+    async function* bad(): AsyncIterable<Entry> {
+      yield* changed;
+      for await (const entry of read)
+        if ((await sums.find(entry.path))?.sum !== entry.sum) yield entry;
+    }
+    return await damageOf(await sortByPath(bad(), spool), strays);
   }
 
   /** A line of JSON for each file at or below `chosen`, and in the directories above it. */
-  async *listing(chosen: string): AsyncIterable<Uint8Array> {
-    for (const { path, type, size, usedBytes, mtime } of await this.index())
+  async *listing(chosen: string, signal: AbortSignal): AsyncIterable<Uint8Array> {
+    await using spool = new Spool(signal);
+    for await (const { path, type, size, usedBytes, mtime } of await this.index(spool))
       if (isWithin(path, chosen) || isWithin(chosen, parentOf(path)))
         yield Buffer.from(`${JSON.stringify({ path, type, size, usedBytes, mtime })}\n`);
   }
@@ -169,20 +191,24 @@ export class StoredTree {
     signal: AbortSignal,
     chosen = "",
   ): AsyncIterable<Uint8Array> {
+    await using spool = new Spool(signal);
+    const all = await this.index(spool);
     // Names come only from the index, so none leads through a link.
-    const index = (await this.index()).filter(({ path }) => isSelected(path, chosen));
-    if (!(await exists(this.data))) await onDamage({ text: "its files are missing", entries: [] });
+    const index =
+      chosen === "" ? all : await spool.keep(filtered(all, ({ path }) => isSelected(path, chosen)));
+    if (!(await exists(this.data)))
+      await onDamage({ text: "its files are missing", entries: await spool.keep([]) });
     const { dataId, damage } = await this.facts();
     const origin = { volume: parseBackupId(this.id)?.volume ?? "", dataId };
     using link = linked(signal);
     const scratch = chosen === "" ? undefined : await mkdtemp(join(tmpdir(), "skep-files-"));
     try {
       const list = scratch && join(scratch, "names");
-      if (list) await writeFile(list, namesOf(index.map(({ path }) => path)));
+      if (list) await writeChunks(list, namesOf(index));
       const members = list ? ["--no-recursion", "--null", "--no-unquote", "-T", list] : ["."];
       // A file seems to change when another set links it. The checksums decide.
       const tar = pack(this.data, () => {}, link.signal, [UNREADABLE_IS_MISSING, ...members]);
-      yield* withManifest(verifying(tar, index, onDamage), origin);
+      yield* withManifest(verifying(tar, index, onDamage, spool), origin);
       // All of it is sound, so the fault has passed.
       if (chosen === "" && damage !== "") await this.#marks.clear(this.dir);
     } finally {
@@ -192,26 +218,29 @@ export class StoredTree {
   }
 }
 
-/** Passes `tar` on, and fails at its end unless it has exactly the files of `index`. */
+/** Passes `tar` on, and fails at its end unless it has exactly the files of `index`. Both are sorted by path. */
 async function* verifying(
   tar: AsyncIterable<Uint8Array>,
-  index: readonly Entry[],
+  index: Spooled<Entry>,
   onDamage: (damage: Damage) => Promise<never>,
+  spool: Spool,
 ): AsyncIterable<Uint8Array> {
-  const byPath = new Map(index.map((entry) => [entry.path, entry]));
-  const good = new Set<Entry>();
-  const groups = new Set<string>();
-  const strays: string[] = [];
-  const isGood = (member: Member, entry: Entry): boolean => {
-    if ("sum" in member) return member.sum === entry.sum && !groups.has(entry.group);
-    const target = byPath.get(member.linksTo);
-    return entry.group !== "" && target?.group === entry.group && good.has(target);
+  const entries = new Cursor(picked(index, (entry, rank) => ({ path: entry.path, entry, rank })));
+  const good = new Uint8Array(index.length);
+  // The groups of hard links that have begun, and each with its first name if that file is sound.
+  const [groups, firstNames] = [new KeyTable(), new KeyTable()];
+  const strays: Strays = { count: 0 };
+  const isGood = (member: Member, { path, group, sum }: Entry): boolean => {
+    const isFirst = group === "" || groups.set(group);
+    if (!("sum" in member)) return firstNames.has(`${group}\0${member.linksTo}`);
+    if (member.sum !== sum || !isFirst) return false;
+    if (group !== "") firstNames.set(`${group}\0${path}`);
+    return true;
   };
-  const see = (member: Member): void => {
-    const entry = byPath.get(member.path);
-    if (!entry) return void strays.push(member.path);
-    if (isGood(member, entry)) good.add(entry);
-    if (entry.group !== "") groups.add(entry.group);
+  const see = async (member: Member): Promise<void> => {
+    const found = await entries.find(member.path);
+    if (found) good[found.rank] = Number(isGood(member, found.entry));
+    else if (strays.count++ === 0) strays.first = member.path;
   };
   const read: Uint8Array[] = [];
   async function* noted(): AsyncIterable<Uint8Array> {
@@ -221,11 +250,12 @@ async function* verifying(
     }
   }
   for await (const member of membersOf(noted())) {
-    if (member) see(member);
+    if (member) await see(member);
     yield* read.splice(0);
   }
   yield* read;
-  const bad = index.filter((entry) => !good.has(entry));
-  const damage = damageOf(bad, strays);
+  if (!good.includes(0) && strays.count === 0) return;
+  const bad = await spool.keep(filtered(index, (_, rank) => good[rank] === 0));
+  const damage = await damageOf(bad, strays);
   if (damage) await onDamage(damage);
 }

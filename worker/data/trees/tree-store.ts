@@ -30,12 +30,16 @@ import { removeAll } from "../tool.ts";
 import { assemble } from "./assemble.ts";
 import { DamageMarks } from "./damage-marks.ts";
 import { Draft, type DraftModules } from "./draft.ts";
+import { KeyTable } from "./key-table.ts";
 import { nameOf, writeList, type Entry } from "./listing.ts";
 import { offsiteOutputs } from "./offsite.ts";
-import { distinct, heldOf, type Held } from "./plan.ts";
+import { Cursor, without } from "./path-order.ts";
+import { heldOf, type Held } from "./plan.ts";
 import { mustHaveTools, mustHoldTrees } from "./probe.ts";
 import { sendStored } from "./send.ts";
+import { filtered, firstIn, Spool, type List, type Spooled } from "./spool.ts";
 import { shareOf, StoredTree, TREE_FORMAT, UNREADABLE_INODE, type Damage } from "./stored-tree.ts";
+import { distinct, Totals } from "./totals.ts";
 
 /** An archive has about this much for each file besides its content. */
 const HEADER_BYTES = 1_536;
@@ -92,7 +96,7 @@ export class TreeStore {
   async *read(id: string, signal: AbortSignal, chosen = ""): AsyncIterable<Uint8Array> {
     const tree = await this.open(id);
     const onDamage = async (damage: Damage): Promise<never> => {
-      throw await this.#noteDamage(tree, damage);
+      throw await this.#noteDamage(tree, damage, signal);
     };
     yield* tree.archive(onDamage, signal, chosen);
   }
@@ -134,16 +138,18 @@ export class TreeStore {
       case Step.SEND_TREE: {
         await mustHaveTools(signal);
         const tree = await this.open(backup.id);
-        return yield* sendStored(tree.data, await tree.index(), input, signal);
+        await using spool = new Spool(signal);
+        return yield* sendStored(tree.data, await tree.index(spool), input, signal);
       }
       case Step.LIST_FILES:
-        return yield* dataOf(joined((await this.open(backup.id)).listing(work.path)));
+        return yield* dataOf(joined((await this.open(backup.id)).listing(work.path, signal)));
       case Step.READ_FILES:
         return yield* dataOf(this.read(backup.id, signal, work.path));
       case Step.COPY_TREE_OFFSITE: {
         const tree = await this.open(backup.id);
         const offsite = work.offsite ?? make("OffsiteTreeWork");
-        const noteDamage = (damage: Damage): Promise<SwarmError> => this.#noteDamage(tree, damage);
+        const noteDamage = (damage: Damage): Promise<SwarmError> =>
+          this.#noteDamage(tree, damage, signal);
         return yield* offsiteOutputs(tree, offsite, noteDamage, signal);
       }
       default:
@@ -172,8 +178,9 @@ export class TreeStore {
     await mustHoldTrees(join(draft.dir, "probe"), signal);
     const state = { previous: "", rereadFrom: 0, passes: 0, isComplete: false };
     const previous = await this.#latestLike(backup);
-    const basis = previous && (await this.#check(previous, draft, signal));
-    if (!basis) return draft.save(state, []);
+    await using spool = new Spool(signal);
+    const basis = previous && (await this.#check(previous, draft, spool));
+    if (!basis) return await draft.save(state, []);
     await draft.save(
       { ...state, previous: previous.data, rereadFrom: basis.rereadFrom },
       basis.held,
@@ -202,33 +209,41 @@ export class TreeStore {
   async #check(
     tree: StoredTree,
     draft: Draft,
-    signal: AbortSignal,
-  ): Promise<{ readonly held: readonly Held[]; readonly rereadFrom: number } | undefined> {
-    const index = await tree.index().catch(withoutIndex);
-    if (index.length === 0) return undefined;
+    spool: Spool,
+  ): Promise<{ readonly held: List<Held>; readonly rereadFrom: number } | undefined> {
+    const index = await indexIfAny(tree, spool);
+    if (!index) return undefined;
     const facts = await tree.facts();
-    const share = shareOf(index, facts.rereadFrom);
-    const damage = await tree.check(index, share, draft.dir, signal);
-    if (damage) await this.#noteDamage(tree, damage);
-    const bad = new Set(damage?.entries);
+    const share = await shareOf(index, facts.rereadFrom, spool);
+    const damage = await tree.check(index, share, draft.dir, spool);
+    if (damage) await this.#noteDamage(tree, damage, spool.signal);
     const held = heldOf(
-      index.filter((entry) => !bad.has(entry)),
+      damage ? without(index, damage.entries) : index,
       !damage && facts.damage === "",
     );
     return { held, rereadFrom: (facts.rereadFrom + share.length) % index.length };
   }
 
   /** Notes it in all sets that share a damaged file. Returns the error to report. */
-  async #noteDamage(tree: StoredTree, { text, entries }: Damage): Promise<SwarmError> {
+  async #noteDamage(
+    tree: StoredTree,
+    { text, entries }: Damage,
+    signal: AbortSignal,
+  ): Promise<SwarmError> {
     // First, because a failing disk may end the search.
     const error = await tree.noteDamage(text);
-    const inodes = await tree.inodesOf(entries);
-    const isBad = (inode: bigint): boolean => inode === UNREADABLE_INODE || inodes.has(inode);
-    const sums = new Set(entries.map(({ sum }) => sum));
-    const others = inodes.size === 0 ? [] : await this.#beside(join(tree.dir, "../../.."), tree.id);
+    const [inodes, sums] = [new KeyTable(), new KeyTable()];
+    for await (const { inode } of tree.inodesOf(entries)) inodes.set(inode);
+    for await (const { sum = "" } of entries) sums.set(sum);
+    const others = inodes.isEmpty ? [] : await this.#beside(join(tree.dir, "../../.."), tree.id);
     for (const other of others.filter(({ id }) => id !== tree.id)) {
-      const alike = (await other.index().catch(withoutIndex)).filter(({ sum }) => sums.has(sum));
-      const [, shared] = [...(await other.inodesOf(alike))].find(([ino]) => isBad(ino)) ?? [];
+      await using spool = new Spool(signal);
+      const index = await indexIfAny(other, spool);
+      if (!index) continue;
+      const alike = other.inodesOf(filtered(index, ({ sum = "" }) => sums.has(sum)));
+      const shared = await firstIn(
+        filtered(alike, ({ inode }) => inode === UNREADABLE_INODE || inodes.has(inode)),
+      );
       if (shared) await other.noteDamage(`${nameOf(shared.path)} differs from what was stored`);
     }
     return error;
@@ -241,9 +256,11 @@ export class TreeStore {
     await mkdir(built, { mode: 0o700 });
     const { mustHaveRoom } = this.#modules;
     const data = join(built, "data");
-    const { index, addedBytes } = await assemble({ draft, state, data, mustHaveRoom, signal });
+    await using spool = new Spool(signal);
+    const { index, addedBytes } = await assemble({ draft, state, data, mustHaveRoom, spool });
     await writeList(join(built, "index.gz"), index);
-    const sizeBytes = distinct(index).reduce((sum, one) => sum + one.usedBytes + HEADER_BYTES, 0);
+    const { usedBytes, count } = await Totals.of(distinct(index));
+    const sizeBytes = usedBytes + count * HEADER_BYTES;
     const own = { sizeBytes, addedBytes, rereadFrom: state.rereadFrom };
     const facts = { version: TREE_FORMAT, ...factsOf(backup), ...own };
     await replaceFile(join(built, "set.json"), `${JSON.stringify(facts)}\n`);
@@ -251,23 +268,28 @@ export class TreeStore {
     await mkdir(dirname(target.dir), { recursive: true, mode: 0o700 });
     // The name is the commit, so all else is on disk before it.
     for (const path of [join(built, "index.gz"), built]) await syncPath(path);
-    if (await exists(target.dir)) await mustBeSame(target, index);
+    if (await exists(target.dir)) await mustBeSame(target, index, spool);
     else await rename(built, target.dir);
     for (const up of ["..", "../..", "../../.."]) await syncPath(join(target.dir, up));
     await removeAll(draft.dir, signal);
   }
 }
 
-/** For a set whose index is damaged or too new, or that was removed meanwhile. */
-function withoutIndex(error: unknown): readonly Entry[] {
-  if (isSwarmError(error)) return [];
-  throw error;
+/** Undefined for a set whose index is damaged or too new, or that was removed meanwhile. */
+async function indexIfAny(tree: StoredTree, spool: Spool): Promise<Spooled<Entry> | undefined> {
+  try {
+    return await tree.index(spool);
+  } catch (error) {
+    if (isSwarmError(error) && !spool.signal.aborted) return undefined;
+    throw error;
+  }
 }
 
 /** Nodes may share a directory, so another node may have just written the same backup. */
-async function mustBeSame(tree: StoredTree, index: readonly Entry[]): Promise<void> {
-  const textOf = (entries: readonly Entry[]): string =>
-    entries.map(({ path, sum }) => `${path}\0${sum}`).join("\0");
-  if (textOf(await tree.index()) !== textOf(index))
-    throw new SwarmError("exists", `there is another backup ${tree.id} already`);
+async function mustBeSame(tree: StoredTree, index: Spooled<Entry>, spool: Spool): Promise<void> {
+  const stored = await tree.index(spool);
+  const cursor = new Cursor(stored);
+  let isSame = stored.length === index.length;
+  for await (const { path, sum } of index) isSame &&= (await cursor.find(path))?.sum === sum;
+  if (!isSame) throw new SwarmError("exists", `there is another backup ${tree.id} already`);
 }

@@ -1,9 +1,13 @@
 import assert from "node:assert/strict";
-import { ListRoom } from "../../../../worker/data/trees/list-room.ts";
-import { mustBeTree, mustFit, type Entry } from "../../../../worker/data/trees/listing.ts";
-import { heldAfter, planPass, type Held } from "../../../../worker/data/trees/plan.ts";
+import { Readable } from "node:stream";
+import * as fc from "fast-check";
+import { mustFit, offeredIn, type Entry } from "../../../../worker/data/trees/listing.ts";
+import { parentOf, sortByPath } from "../../../../worker/data/trees/path-order.ts";
+import { heldAfter, planPass, type Held, type Plan } from "../../../../worker/data/trees/plan.ts";
 import { settledBeforeMs } from "../../../../worker/data/trees/scan.ts";
+import { Spool } from "../../../../worker/data/trees/spool.ts";
 import { shareOf } from "../../../../worker/data/trees/stored-tree.ts";
+import * as model from "./plan-model.ts";
 
 const entry = (path: string, more: Partial<Entry> = {}): Entry => ({
   path,
@@ -17,40 +21,126 @@ const entry = (path: string, more: Partial<Entry> = {}): Entry => ({
 });
 const directory = (path: string): Entry => entry(path, { type: "d" });
 const byPath = <T extends Entry>(all: readonly T[]) => new Map(all.map((one) => [one.path, one]));
-const fetched = (all: readonly Entry[]) => byPath(all.map((one): Held => ({ ...one, pass: 1 })));
+const fetched = (all: readonly Entry[]) => all.map((one): Held => ({ ...one, pass: 1 }));
 const paths = (all: readonly Entry[]) => all.map(({ path }) => path);
+
+const asStored = (value: unknown): unknown => JSON.parse(JSON.stringify(value));
+
+/** A tree over a few names, so that two of them have much in common. */
+const trees = fc
+  .array(
+    fc.record({
+      names: fc.array(fc.constantFrom("a", "a.b", "\xff"), { minLength: 1, maxLength: 3 }),
+      inode: fc.nat(7),
+      mtime: fc.constantFrom("1.5", "1.5", "2.5"),
+      isStamped: fc.constantFrom(true, true, false),
+    }),
+    { maxLength: 12 },
+  )
+  .map((files) => {
+    const all = byPath([directory("")]);
+    for (const { names, inode, mtime, isStamped } of files) {
+      const path = names.join("/");
+      for (let depth = 1; depth < names.length; depth++) {
+        const above = names.slice(0, depth).join("/");
+        if (all.get(parentOf(above))?.type === "d") all.getOrInsert(above, directory(above));
+      }
+      const own = { mtime, stamp: isStamped ? `${inode}` : "", group: inode < 3 ? `${inode}` : "" };
+      if (all.get(parentOf(path))?.type === "d") all.getOrInsert(path, entry(path, own));
+    }
+    return [...all.values()];
+  });
 
 describe("the lists of an incremental set", () => {
   const tree = [directory(""), directory("d"), entry("d/f"), entry("link", { type: "l" })];
+  let spool: Spool;
+  beforeEach(() => {
+    spool = new Spool(new AbortController().signal, {
+      blockChars: 400,
+      pageBytes: 400,
+      runChars: 600,
+      memoryBytes: 1 << 20,
+    });
+  });
+  afterEach(() => spool[Symbol.asyncDispose]());
+  const offered = (all: readonly Entry[]) => offeredIn(Readable.from(all), spool);
+  const sorted = async <T extends Entry>(all: readonly T[]) =>
+    Array.fromAsync(await sortByPath(all, spool));
+  const planOf = async (
+    listing: readonly Entry[],
+    held: readonly Held[],
+    followsRenames: boolean,
+  ) => planPass(await offered(listing), await sortByPath(held, spool), followsRenames, spool);
+  const wantedBy = ({ wanted }: Plan) => Array.fromAsync(wanted, (step) => step.entry.path);
 
   it("have a bound on the bytes of their paths", () => {
     mustFit(1, "f", 200_000_000);
     assert.throws(() => mustFit(1, "f", 200_000_001), { code: "unimplemented" });
   });
 
-  it("are refused if they are large, can wait, and do not fit beside others", () => {
-    const room = new ListRoom(100_000);
-    const take = (count: number, mayRefuse = true) => {
-      const share = room.share(mayRefuse);
-      for (let at = 0; at < count; at++) share.add({ path: "" });
-      return share;
-    };
-    const shares = [take(150), take(5), take(50, false)];
-    assert.throws(() => take(50), { code: "unavailable" });
-    for (const share of shares) share[Symbol.dispose]();
-    take(50);
-    take(50);
-    assert.throws(() => take(10), { code: "unavailable" });
+  it("give the results of the model, in whatever order they are sent", () =>
+    fc.assert(
+      fc.asyncProperty(
+        fc.record({ listing: trees, before: trees, other: trees, lost: fc.nat(12) }),
+        fc.record({ isFirst: fc.boolean(), keepsStamps: fc.boolean(), keepsOlder: fc.boolean() }),
+        async ({ listing, before, other, lost }, { isFirst, ...how }) => {
+          // Of several held files with one stamp, any may serve a renamed file.
+          const isOnly = (one: Entry) => before.find(({ stamp }) => stamp === one.stamp) === one;
+          const held = isFirst
+            ? before
+                .filter((one) => one.type !== "d" && isOnly(one))
+                .map((one) => ({ ...one, pass: 0, sum: one.path }))
+            : fetched(before);
+          const inOrder = await sorted(listing);
+          const expected = model.planPass(inOrder, byPath(held), isFirst);
+          const plan = await planOf(listing, held, isFirst);
+          const positions = await Array.fromAsync(plan.wanted, ({ position }) => position);
+          assert.deepEqual(
+            positions.map((at) => listing[at]?.path),
+            paths(expected.wanted),
+          );
+          const arrived = expected.wanted
+            .map((one, at) => (at % 3 === 2 ? (byPath(other).get(one.path) ?? one) : one))
+            .toSpliced(lost, 1);
+          const pass = { ...how, pass: isFirst ? 1 : 2 };
+          const result = await heldAfter(
+            plan,
+            { ...pass, arrived: await spool.keep(arrived) },
+            spool,
+          );
+          assert.deepEqual(
+            { ...result, held: await Array.fromAsync(result.held) },
+            asStored(
+              model.heldAfter(inOrder, expected, {
+                ...pass,
+                arrived: byPath(arrived),
+                held: byPath(held),
+              }),
+            ),
+          );
+        },
+      ),
+      { numRuns: 300 },
+    ));
+
+  it("do not let the sender say where the keeper has a file", async () => {
+    const [, file] = await Array.fromAsync(
+      await offered([directory(""), { ...entry("f"), at: "../x" } as Entry]),
+    );
+    assert.deepEqual(file?.entry, entry("f"));
   });
 
-  it("use a held file for only one renamed file, and fetch its equals", () => {
+  it("use a held file for only one renamed file, and fetch its equals", async () => {
     const stored = (path: string): Entry => entry(path, { sum: "equal" });
     const listing = [{ ...directory(""), sum: "root" }, ...["a", "b", "c"].map(stored)];
-    assert.deepEqual(paths(planPass(listing, fetched([stored("a")]), true).wanted), ["", "c"]);
+    assert.deepEqual(await wantedBy(await planOf(listing, fetched([stored("a")]), true)), [
+      "",
+      "c",
+    ]);
   });
 
-  it("are refused if a path leads out, or through a link", () => {
-    mustBeTree(tree);
+  it("are refused if a path leads out, or through a link", async () => {
+    await offered(tree);
     for (const path of [
       "..",
       "d/..",
@@ -63,26 +153,30 @@ describe("the lists of an incremental set", () => {
       "d\0",
       "\u012f",
     ])
-      assert.throws(() => mustBeTree([...tree, entry(path)]), { code: "invalid" }, path);
+      await assert.rejects(offered([...tree, entry(path)]), { code: "invalid" }, path);
   });
 
-  it("want a file without a stamp again, with its directories", () => {
+  it("want a file without a stamp again, with its directories", async () => {
     const listing = tree.with(2, entry("d/f", { stamp: "" }));
-    assert.deepEqual(planPass(tree, fetched(tree), false).wanted, []);
-    assert.deepEqual(paths(planPass(listing, fetched(listing), false).wanted), ["", "d", "d/f"]);
+    assert.deepEqual(await wantedBy(await planOf(tree, fetched(tree), false)), []);
+    assert.deepEqual(await wantedBy(await planOf(listing, fetched(listing), false)), [
+      "",
+      "d",
+      "d/f",
+    ]);
   });
 
-  it("do not trust a fetched file under another path, since it may have been another file", () => {
+  it("do not trust a fetched file under another path, since it may have been another file", async () => {
     const listing = tree.with(2, entry("d/g", { stamp: "of d/f" }));
-    assert.ok(paths(planPass(listing, fetched(tree), false).wanted).includes("d/g"));
+    assert.ok((await wantedBy(await planOf(listing, fetched(tree), false))).includes("d/g"));
   });
 
-  it("drop the stamp of a file that has changed on its way, and count what has vanished", () => {
-    const arrived = byPath(tree.slice(0, 3).with(2, entry("d/f", { mtime: "2.5" })));
-    const pass = { arrived, held: new Map(), pass: 1, keepsStamps: true };
-    const { held, changed, vanished } = heldAfter(tree, { kept: [], wanted: tree }, pass);
+  it("drop the stamp of a file that has changed on its way, and count what has vanished", async () => {
+    const arrived = await spool.keep(tree.slice(0, 3).with(2, entry("d/f", { mtime: "2.5" })));
+    const pass = { arrived, pass: 1, keepsStamps: true };
+    const { held, changed, vanished } = await heldAfter(await planOf(tree, [], true), pass, spool);
     assert.deepEqual(
-      [held.map(({ stamp }) => stamp), changed, vanished],
+      [await Array.fromAsync(held, ({ stamp }) => stamp), changed, vanished],
       [["of ", "of d", ""], 1, 1],
     );
   });
@@ -93,13 +187,15 @@ describe("the lists of an incremental set", () => {
     assert.ok(!(0 < settledBeforeMs("", 160_000, 60_000)));
   });
 
-  it("are read again whole within thirty backups", () => {
-    const index = Array.from({ length: 100 }, (_, at) => entry(`${at}`, { size: 2 ** 30 }));
-    const read = new Set<Entry>();
+  it("are read again whole within thirty backups", async () => {
+    const index = await spool.keep(
+      Array.from({ length: 100 }, (_, at) => entry(`${at}`, { size: 2 ** 30 })),
+    );
+    const read = new Set<string>();
     for (let count = 0, from = 97; count < 30; count++) {
-      const share = shareOf(index, from);
+      const share = await shareOf(index, from, spool);
       assert.equal(share.length, 4);
-      for (const one of share) read.add(one);
+      for await (const { path } of share) read.add(path);
       from += share.length;
     }
     assert.equal(read.size, index.length);

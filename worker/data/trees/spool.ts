@@ -1,0 +1,306 @@
+/**
+ * Keeps and sorts long lists outside the heap, as compressed blocks of JSON lines in a file without a name. The event loop
+ * gets a turn after each block that is read or written, so no loop over such a list blocks it.
+ */
+import { open, unlink, type FileHandle } from "node:fs/promises";
+import { join } from "node:path";
+import { constants, zstdCompressSync, zstdDecompressSync } from "node:zlib";
+import { systemClock } from "../../../lib/clock.ts";
+import { messageOf, unavailable } from "../../../lib/errors.ts";
+import { newId } from "../../../lib/ids.ts";
+import { systemRandom } from "../../../lib/random.ts";
+import { activityOf } from "../activity.ts";
+
+/** Not `/tmp`, which is often in memory. */
+const DIRECTORY = process.env["TMPDIR"] || "/var/tmp";
+const COMPRESSION = {
+  params: { [constants.ZSTD_c_compressionLevel]: 1, [constants.ZSTD_c_checksumFlag]: 1 },
+};
+
+export interface SpoolLimits {
+  readonly blockChars: number;
+  /** The compressed blocks that are written or read in one call. */
+  readonly pageBytes: number;
+  /** How much is sorted in one step. */
+  readonly runChars: number;
+  /** The blocks that stay in memory, so that the lists of a small volume need no file. */
+  readonly memoryBytes: number;
+}
+
+const LIMITS: SpoolLimits = {
+  blockChars: 48 << 10,
+  pageBytes: 64 << 10,
+  runChars: 1 << 20,
+  memoryBytes: 1 << 20,
+};
+
+/** Can be read any number of times, and left at any point. */
+export type List<T> = AsyncIterable<T>;
+
+export interface Spooled<T> extends List<T> {
+  readonly length: number;
+}
+
+export type Sequence<T> = AsyncIterable<T> | Iterable<T>;
+
+/** Some blocks in the file, with their sizes. */
+interface Extent {
+  readonly file: FileHandle;
+  readonly at: number;
+  readonly sizes: readonly number[];
+}
+
+type Page = readonly Buffer[] | Extent;
+
+/** The stored part of a list. Its latest blocks wait until they fill a page. */
+interface Blocks {
+  readonly pages: Page[];
+  waiting: Buffer[];
+}
+
+const sumOf = (sizes: readonly number[]): number => sizes.reduce((sum, size) => sum + size, 0);
+
+/** A sorted part of a list, while it is merged with others. */
+interface Run<T> {
+  readonly rest: AsyncIterator<T>;
+  value: T;
+  key: string;
+}
+
+/** Moves the first run of a binary heap to its place. */
+function siftDown<T>(heap: Run<T>[]): void {
+  const run = heap[0] as Run<T>;
+  let at = 0;
+  for (let child = 1; child < heap.length; child = 2 * at + 1) {
+    let least = heap[child] as Run<T>;
+    const right = heap[child + 1];
+    if (right && right.key < least.key) [least, child] = [right, child + 1];
+    if (run.key <= least.key) break;
+    heap[at] = least;
+    at = child;
+  }
+  heap[at] = run;
+}
+
+function byKey(a: { readonly key: string }, b: { readonly key: string }): number {
+  return a.key < b.key ? -1 : Number(a.key !== b.key);
+}
+
+async function* merged<T>(runs: readonly List<T>[], keyOf: (value: T) => string): AsyncIterable<T> {
+  const heap: Run<T>[] = [];
+  for (const run of runs) {
+    const rest = run[Symbol.asyncIterator]();
+    const { done, value } = await rest.next();
+    if (!done) heap.push({ rest, value, key: keyOf(value) });
+  }
+  heap.sort(byKey);
+  for (let least; (least = heap[0]);) {
+    yield least.value;
+    const { done, value } = await least.rest.next();
+    if (done) {
+      const last = heap.pop() as Run<T>;
+      if (last === least) return;
+      heap[0] = last;
+    } else {
+      least.value = value;
+      least.key = keyOf(value);
+    }
+    siftDown(heap);
+  }
+}
+
+/** The lists of one piece of work. They can be read until it is disposed, or `signal` aborts. */
+export class Spool implements AsyncDisposable {
+  readonly signal: AbortSignal;
+  readonly #limits: SpoolLimits;
+  #file: Promise<FileHandle> | undefined;
+  #bytes = 0;
+
+  constructor(signal: AbortSignal, limits: SpoolLimits = LIMITS) {
+    this.signal = signal;
+    this.#limits = limits;
+  }
+
+  async keep<T>(values: Sequence<T>): Promise<Spooled<T>> {
+    const blocks: Blocks = { pages: [], waiting: [] };
+    let [text, length] = ["", 0];
+    for await (const value of values) {
+      length++;
+      text += `${JSON.stringify(value)}\n`;
+      if (text.length < this.#limits.blockChars) continue;
+      await this.#add(blocks, text);
+      text = "";
+    }
+    return this.#listOf(blocks, text, length);
+  }
+
+  /** A merge sort. Values with equal keys come in any order. */
+  async sort<T>(values: Sequence<T>, keyOf: (value: T) => string): Promise<Spooled<T>> {
+    const runs: Blocks[] = [];
+    let run: Blocks = { pages: [], waiting: [] };
+    let unsorted: { readonly key: string; readonly line: string }[] = [];
+    let [chars, length, lastKey] = [0, 0, ""];
+    const textOf = (rows: typeof unsorted): string => rows.map(({ line }) => line).join("");
+    const storeRun = async (): Promise<void> => {
+      const rows = unsorted.sort(byKey);
+      [unsorted, chars] = [[], 0];
+      // Input that is in order gives a single run, and needs no merge.
+      if ((rows[0]?.key ?? lastKey) < lastKey) {
+        await this.#endPage(run);
+        runs.push(run);
+        run = { pages: [], waiting: [] };
+      }
+      lastKey = rows.at(-1)?.key ?? lastKey;
+      for (let from = 0, to = 0; from < rows.length; from = to) {
+        for (let taken = 0; to < rows.length && taken < this.#limits.blockChars; to++)
+          taken += rows[to]?.line.length ?? 0;
+        await this.#add(run, textOf(rows.slice(from, to)));
+      }
+    };
+    for await (const value of values) {
+      const line = `${JSON.stringify(value)}\n`;
+      unsorted.push({ key: keyOf(value), line });
+      length++;
+      chars += line.length;
+      if (chars >= this.#limits.runChars) await storeRun();
+    }
+    if (length === unsorted.length && chars < this.#limits.blockChars)
+      return this.#listOf(run, textOf(unsorted.sort(byKey)), length);
+    await storeRun();
+    if (runs.length === 0) return this.#listOf(run, "", length);
+    const lists = [...runs, run].map((blocks) => this.#listOf<T>(blocks, "", 0));
+    return await this.keep(merged(lists, keyOf));
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    const opened = this.#file;
+    // Work that is still under way must not open another file.
+    this.#file = Promise.reject(new Error("the spool is closed"));
+    await Promise.allSettled([this.#file, opened?.then((file) => file.close())]);
+  }
+
+  #listOf<T>({ pages, waiting }: Blocks, tail: string, length: number): Spooled<T> {
+    // Not a generator, which takes several times as long for each value.
+    const iterate = (): AsyncIterator<T> => {
+      const texts = this.#textsOf([...pages, waiting], tail);
+      let [text, at] = ["", 0];
+      const next = async (): Promise<IteratorResult<T>> => {
+        while (at === text.length) {
+          const block = await texts.next();
+          if (block.done) return block;
+          [text, at] = [block.value, 0];
+        }
+        const from = at;
+        at = text.indexOf("\n", from) + 1;
+        return { done: false, value: JSON.parse(text.slice(from, at)) as T };
+      };
+      return { next };
+    };
+    return { length, [Symbol.asyncIterator]: iterate };
+  }
+
+  async #turn(): Promise<void> {
+    await systemClock.turn();
+    activityOf(this.signal)?.step();
+    this.signal.throwIfAborted();
+  }
+
+  async #add(blocks: Blocks, text: string): Promise<void> {
+    await this.#turn();
+    // A copy, because the result is a part of a larger buffer.
+    blocks.waiting.push(Buffer.from(zstdCompressSync(text, COMPRESSION)));
+    if (sumOf(blocks.waiting.map(({ length }) => length)) >= this.#limits.pageBytes)
+      await this.#endPage(blocks);
+  }
+
+  async #endPage(blocks: Blocks): Promise<void> {
+    const { waiting } = blocks;
+    if (waiting.length === 0) return;
+    const [at, sizes] = [this.#bytes, waiting.map(({ length }) => length)];
+    this.#bytes += sumOf(sizes);
+    let page: Page = waiting;
+    if (this.#bytes > this.#limits.memoryBytes)
+      try {
+        const file = await (this.#file ??= namelessFile());
+        const { bytesWritten } = await file.writev(waiting, at);
+        if (bytesWritten === sumOf(sizes)) page = { file, at, sizes };
+      } catch {
+        // A full or read-only disk must not prevent a restore. In memory, a list takes about 50 bytes for each file.
+      }
+    blocks.pages.push(page);
+    blocks.waiting = [];
+  }
+
+  async *#textsOf(pages: readonly Page[], tail: string): AsyncGenerator<string, undefined> {
+    for (const page of pages)
+      for (const block of "file" in page ? await blocksIn(page) : page) {
+        await this.#turn();
+        yield textIn(block);
+      }
+    yield tail;
+  }
+}
+
+function unreadable(cause: unknown): never {
+  const text = `a temporary list of files cannot be read (${messageOf(cause)}): check the disk of ${DIRECTORY}`;
+  throw unavailable(text, { cause });
+}
+
+async function blocksIn({ file, at, sizes }: Extent): Promise<readonly Buffer[]> {
+  const blocks = sizes.map((size) => Buffer.alloc(size));
+  const { bytesRead } = await file.readv(blocks, at).catch(unreadable);
+  return bytesRead === sumOf(sizes) ? blocks : unreadable(new Error("it is cut off"));
+}
+
+function textIn(block: Buffer): string {
+  try {
+    const text = zstdDecompressSync(block).toString();
+    if (text.endsWith("\n")) return text;
+    throw new Error("a block is incomplete");
+  } catch (cause) {
+    return unreadable(cause);
+  }
+}
+
+async function namelessFile(): Promise<FileHandle> {
+  const path = join(DIRECTORY, `skep-lists-${newId(systemRandom)}`);
+  const file = await open(path, "wx+", 0o600);
+  await unlink(path).catch(() => {});
+  return file;
+}
+
+/** A view of `list` with the results of `change` that are not undefined. `rank` counts the values of `list`. */
+export function picked<T, R>(
+  list: List<T>,
+  change: (value: T, rank: number) => R | undefined,
+): List<R> {
+  return {
+    async *[Symbol.asyncIterator]() {
+      let rank = 0;
+      for await (const value of list) {
+        const result = change(value, rank++);
+        if (result !== undefined) yield result;
+      }
+    },
+  };
+}
+
+export function filtered<T>(list: List<T>, test: (value: T, rank: number) => boolean): List<T> {
+  return picked(list, (value, rank) => (test(value, rank) ? value : undefined));
+}
+
+export async function firstIn<T>(list: List<T>): Promise<T | undefined> {
+  for await (const value of list) return value;
+  return undefined;
+}
+
+/** `values` in arrays of `size`, except for the last. */
+export async function* batchesOf<T>(values: Sequence<T>, size: number): AsyncIterable<T[]> {
+  let batch: T[] = [];
+  for await (const value of values) {
+    if (batch.push(value) < size) continue;
+    yield batch;
+    batch = [];
+  }
+  if (batch.length > 0) yield batch;
+}
