@@ -15,6 +15,7 @@ import { footprintSuite } from "./footprint.ts";
 import { httpsSuite } from "./https.ts";
 import { parseCommandLine } from "./options.ts";
 import { healthSuite } from "./health.ts";
+import { manyFilesSuite } from "./many-files.ts";
 import { metricsSuite } from "./metrics.ts";
 import { networksSuite } from "./networks/suite.ts";
 import { tunnelSuite } from "./networks/tunnel.ts";
@@ -56,6 +57,7 @@ const SUITES: ReadonlyMap<string, Suite> = new Map([
   ["nomad", nomadSuite],
   ["data", dataSuite],
   ["sets", setsSuite],
+  ["many-files", manyFilesSuite],
   ["networks", networksSuite],
   ["tunnel", tunnelSuite],
   ["https", httpsSuite],

@@ -16,12 +16,14 @@ export interface CommandLine extends BenchOptions {
 const RUNS_MAX = 1000;
 const NODES_MAX = 10_000;
 const TASKS_MAX = 1_000_000;
+const FILES_MAX = 10_000_000;
 const MEGABYTES_MAX = 10_000;
 /** Some releases lack these suites, which need only their swarmd. */
 export const TAKES_CHECKOUT: readonly string[] = [
   "deployments",
   "failover",
   "sets",
+  "many-files",
   "footprint",
   "health",
 ];
@@ -82,7 +84,7 @@ export function parseCommandLine(argv: readonly string[], names: readonly string
     .addOption(
       new Option(
         "--checkout <dir>",
-        "failover, sets, footprint, health: measure its swarmd",
+        "failover, sets, many-files, footprint, health: measure its swarmd",
       ).default(""),
     )
     .addOption(
@@ -99,6 +101,11 @@ export function parseCommandLine(argv: readonly string[], names: readonly string
       new Option("--percent <n>", "sets: of 10 GB in files, and of a database of 2 GB")
         .argParser(upTo(100))
         .default(100),
+    )
+    .addOption(
+      new Option("--files <n>", "many-files: in the volume")
+        .argParser(upTo(FILES_MAX))
+        .default(100_000),
     )
     .addOption(
       new Option("--against <commits>", "alternate with their builds, and compare with the best")

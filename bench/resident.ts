@@ -1,5 +1,5 @@
-import { readdirSync, readFileSync } from "node:fs";
-import { textOf } from "../worker/runtime/proc.ts";
+import { readFileSync } from "node:fs";
+import { processTree, textOf } from "../worker/runtime/proc.ts";
 
 /** Resident memory of a process, in megabytes. */
 export function residentMb(pid: number): number {
@@ -12,18 +12,14 @@ export function residentMbIn(directory: string): number {
   return Number(/^VmRSS:\s+(\d+) kB/m.exec(status)?.[1]) / 1024;
 }
 
-function withDescendants(pid: number): readonly number[] {
-  const children = readdirSync(`/proc/${pid}/task`).flatMap((thread) =>
-    textOf(`/proc/${pid}/task/${thread}/children`).split(" ").filter(Boolean),
-  );
-  return [pid, ...children.map(Number).flatMap(withDescendants)];
-}
-
 /** Memory of processes and their descendants in megabytes. Shared pages count in proportion (PSS). */
 export function treeMb(pids: readonly number[]): number {
   const kbOf = (pid: number): number =>
     Number(/^Pss:\s+(\d+) kB/m.exec(textOf(`/proc/${pid}/smaps_rollup`))?.[1] ?? 0);
   return (
-    [...new Set(pids.flatMap(withDescendants))].reduce((sum, pid) => sum + kbOf(pid), 0) / 1024
+    [...new Set(pids.flatMap(processTree).map(({ pid }) => pid))].reduce(
+      (sum, pid) => sum + kbOf(pid),
+      0,
+    ) / 1024
   );
 }

@@ -25,6 +25,8 @@ export interface BenchOptions {
   readonly megabytes: readonly number[];
   /** Size of the volumes in the suite `sets`. */
   readonly percent: number;
+  /** The files and directories in the volume of the suite `many-files`. */
+  readonly files: number;
 }
 
 /** The environment of a suite. */
