@@ -315,7 +315,7 @@ function availabilityObstacle(ctx: RuleContext, stop: Stop): Wait | undefined {
   if (!isAvailable(task)) return undefined;
   const isFull = down !== undefined && down.size >= updateOptions(service).parallelism;
   // Slots that the update itself has taken down come back in a moment, so that wait needs no explanation.
-  const absent = isFull ? [...down.values()].find(Boolean) : undefined;
+  const absent = isFull ? down.values().find(Boolean) : undefined;
   if (isFull) return absent ? wait("stay-available", absent) : wait("turn", "it is not its turn");
   // An update that has waited for a replica's node goes on only when that node has had time to report on it.
   const waitedFor = down && stop.successor?.origin?.waitsFor;
