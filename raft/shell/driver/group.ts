@@ -1,6 +1,5 @@
 import type { Clock } from "../../../lib/clock.ts";
 import { hostPortText, splitHostPort } from "../../../lib/host-port.ts";
-import { awakeTime } from "../../../lib/stalls.ts";
 import { decodeConfChange } from "../../core/conf-change-codec.ts";
 import type { RaftCore } from "../../core/raft-core.ts";
 import type { Entry, Id } from "../../core/types.ts";
@@ -77,15 +76,18 @@ export class Group {
   }
 
   contacted(id: Id): void {
-    this.#contacts.set(id, awakeTime(this.#modules.clock));
+    this.#contacts.set(id, this.#modules.clock.monotonic());
   }
 
-  /** Whether a member is reachable and has sent a message recently. */
+  /**
+   * Whether a member is reachable and has sent a message recently. A removal relies on that for the quorum, so stalls of this node
+   * count too: the member may have failed during one.
+   */
   isAlive(id: Id): boolean {
     if (id === this.#selfId) return true;
     const { transport, clock, awayMs } = this.#modules;
     const contact = this.#contacts.get(id) ?? Number.NEGATIVE_INFINITY;
-    return transport.isReachable(id) && awakeTime(clock) - contact <= awayMs;
+    return transport.isReachable(id) && clock.monotonic() - contact <= awayMs;
   }
 
   /** Records the addresses that a peer reports for itself. */
