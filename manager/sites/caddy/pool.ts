@@ -55,6 +55,8 @@ export function poolOf(route: Route): readonly object[] {
     { match: [failedWith("^dial ")], handle: [sameTask] },
     { match: [{ not: [failedWith("^no upstreams available$")] }], handle: [FAILURE] },
   ];
+  // A subroute also catches the errors of the handlers after it, so other requests must not enter this one.
+  const pool = { handler: "subroute", routes: [{ handle: [kept] }], errors: { routes: errors } };
   const match = [{ ...REPEATABLE, not: [hasFile(unpooledFileOf(route))] }];
-  return [{ handler: "subroute", routes: [{ match, handle: [kept] }], errors: { routes: errors } }];
+  return [{ handler: "subroute", routes: [{ match, handle: [pool] }] }];
 }

@@ -155,6 +155,19 @@ describe("the connections that real Caddy keeps", function () {
     assert.equal(await early, FIRST);
   });
 
+  it("have no part in a POST that no task accepts, which would wait twice and lose its body", async () => {
+    // The pool's own wait now leads to a task that listens, which shows whether a request gets there.
+    const { kill, visit, receiversOf } = await site((config) =>
+      impatient(config).replace(
+        "{http.reverse_proxy.upstream.hostport}",
+        `${FIRST}:{http.reverse_proxy.upstream.port}`,
+      ),
+    );
+    kill(VIRTUAL);
+    assert.equal(await visit("/", { method: "POST" }), 503);
+    assert.deepEqual(receiversOf("/"), []);
+  });
+
   /** The overlay would pass a repetition on that address to another task. */
   async function assertUnpooled({ visit, gotten }: Awaited<ReturnType<typeof site>>) {
     for (let turn = 0; turn < 3; turn++) assert.equal(await visit(), VIRTUAL);
