@@ -299,9 +299,14 @@ function serviceOn(
   const given = endpoint?.virtualIps.find(({ networkId }) => networkId === network.id);
   const ports = network.ingress ? meshPorts(service, view) : NO_PORTS;
   if (!wanted && !given && ports.length === 0) return null;
+  // The proxy looks tasks up by the id of their service, so no team may choose a name on its network. That includes a service that
+  // has lost its last site, until the allocator has released its address.
+  const isNameless = wanted
+    ? isForSites(spec?.task, network)
+    : [...view.proxy.all()].some(({ networkId }) => networkId === network.id);
   return {
     serviceId: id,
-    name: isForSites(spec?.task, network) ? id : (spec?.annotations?.name ?? ""),
+    name: isNameless ? id : (spec?.annotations?.name ?? ""),
     aliases: wanted?.aliases ?? [],
     ...virtualAddresses(given),
     ports,

@@ -81,3 +81,26 @@ describe("the names of a task on a map", () => {
     assert.deepEqual([now.serves, now.stopped, now.containerId], [false, true, SHORT_ID]);
   });
 });
+
+describe("the name of a service that has left a network, but still has its address there", () => {
+  it("is its id on the proxy's network, where another name could attract the requests for other services", async () => {
+    const store = new Store({ clock: systemClock, random: new SeededRandom("names") });
+    store.attach(new LocalRaft(store));
+    const networkIds = ["sites", "front"];
+    await store.update((tx) => {
+      const virtualIps = networkIds.map((networkId, at) => {
+        tx.create("network", anOverlay(networkId, at + 1));
+        return make("VirtualIp", { networkId, addr: `10.${at + 1}.0.9/24` });
+      });
+      tx.create("proxy", make("Proxy", { id: "proxy", networkId: "sites" }));
+      const spec = make("ServiceSpec", { annotations: make("Annotations", { name: "web" }) });
+      const endpoint = make("Endpoint", { virtualIps });
+      tx.create("service", make("Service", { id: "s1", spec, endpoint }));
+    });
+    const names = networkIds.map((networkId) => {
+      const found = itemOf("service", "s1", networkItem(networkId, store.view)!, store.view);
+      return found?.item === "service" && found.service.name;
+    });
+    assert.deepEqual(names, ["s1", "web"]);
+  });
+});
