@@ -3,7 +3,7 @@ import type { Api } from "../../client/api.ts";
 import { runIntent } from "../../client/stack/intents.ts";
 import type { IntentRequest } from "../../contract/api/intent-types.ts";
 import type { Service } from "../../contract/api/service-types.ts";
-import { deadline } from "../../lib/deadline.ts";
+import { realDeadline } from "../../lib/deadline.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
 import type { Context } from "../context.ts";
 import { workOf } from "../work.ts";
@@ -25,7 +25,7 @@ export async function changeState(
     `not all services run after ${waitTimeout} seconds. The managers go on starting them. Next: swarm compose ps`,
   );
   using limit = waitTimeout
-    ? deadline(context.clock, waitTimeout * 1_000, context.signal, late)
+    ? realDeadline(context.clock, waitTimeout * 1_000, context.signal, late)
     : undefined;
   const work = { ...workOf(api, context), signal: limit?.signal ?? context.signal };
   await runIntent(

@@ -3,7 +3,7 @@ import { isJobSpec } from "../../contract/views/mode.ts";
 import { waitForStack, type ServiceProgress } from "../../client/stack/watch.ts";
 import { releaseText } from "../../contract/views/rollout.ts";
 import { byName } from "../../lib/by-name.ts";
-import { deadline } from "../../lib/deadline.ts";
+import { realDeadline } from "../../lib/deadline.ts";
 import { failedPrecondition, onCode } from "../../lib/errors.ts";
 import type { Deployed } from "../../contract/api/stack-types.ts";
 import { withShortNames } from "../compose/short-hints.ts";
@@ -69,7 +69,7 @@ export async function watchStack(
     `not all services run after ${limitSeconds} seconds, and the deployment goes on. Next: swarm compose ps`,
   );
   using limit = limitSeconds
-    ? deadline(context.clock, limitSeconds * 1_000, context.signal, late)
+    ? realDeadline(context.clock, limitSeconds * 1_000, context.signal, late)
     : undefined;
   const work = { ...workOf(api, context), signal: limit?.signal ?? context.signal };
   try {

@@ -1,5 +1,5 @@
 import { NS_PER_MS } from "../../../lib/units.ts";
-import { deadline } from "../../../lib/deadline.ts";
+import { realDeadline } from "../../../lib/deadline.ts";
 import type { Node } from "../../../contract/api/types.ts";
 import { invalid } from "../../../lib/errors.ts";
 import { send, type Api } from "../../../client/api.ts";
@@ -56,7 +56,7 @@ async function runDrain(
   });
   const isQuiet = flags.quiet === true;
   if (flags.deadline !== undefined) {
-    using limit = deadline(context.clock, flags.deadline / NS_PER_MS, context.signal);
+    using limit = realDeadline(context.clock, flags.deadline / NS_PER_MS, context.signal);
     await watchDrain(api, nodes, { ...context, signal: limit.signal }, isQuiet);
   } else if (flags.wait) await watchDrain(api, nodes, context, isQuiet);
   else return;

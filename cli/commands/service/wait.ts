@@ -1,5 +1,5 @@
 import { NS_PER_MS } from "../../../lib/units.ts";
-import { deadline } from "../../../lib/deadline.ts";
+import { realDeadline } from "../../../lib/deadline.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import { readService } from "../../../client/calls/services.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
@@ -28,7 +28,7 @@ export function addServiceWait(command: SwarmCommand, context: Context): void {
         "deadline",
         "timed out before every service converged. To see what is missing: swarm ps",
       );
-      using limit = deadline(context.clock, timeout / NS_PER_MS, context.signal, late);
+      using limit = realDeadline(context.clock, timeout / NS_PER_MS, context.signal, late);
       const limited = { ...context, signal: limit.signal };
       await waitForAll(names, flags, command, limited);
     });

@@ -4,7 +4,7 @@ import type Docker from "dockerode";
 import type { ContainerInspectInfo } from "dockerode";
 import { onAbort } from "../../../lib/abort.ts";
 import { sleep } from "../../../lib/clock.ts";
-import { deadline } from "../../../lib/deadline.ts";
+import { realDeadline } from "../../../lib/deadline.ts";
 import { replaceFileSync } from "../../../lib/durable-file.ts";
 import { tryOr } from "../../../lib/errno.ts";
 import { failedPrecondition, isSwarmError, messageOf } from "../../../lib/errors.ts";
@@ -95,7 +95,7 @@ export class Hooks {
     const hooks = containerSpec(this.#task)[phase === "post_start" ? "postStart" : "preStop"];
     if (hooks.length === 0) return;
     const late = `the ${phase} hooks did not end within ${limitMs / 1_000} s`;
-    using limit = deadline(clock, limitMs, signal, failedPrecondition(late));
+    using limit = realDeadline(clock, limitMs, signal, failedPrecondition(late));
     for (const [at, hook] of hooks.entries()) {
       const path = fileDir.notePath(keyOf(this.#task), `${phase}-${at}`);
       const failure = await this.#run(hook, path, state.StartedAt, limit.signal);
