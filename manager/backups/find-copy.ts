@@ -1,5 +1,5 @@
 /** Finds the copy of a volume that a backup or restore refers to. */
-import { invalid, isSwarmError, SwarmError, unavailable } from "../../lib/errors.ts";
+import { invalid, SwarmError, unavailable } from "../../lib/errors.ts";
 import { shellWord } from "../../lib/words.ts";
 import { hasRegistered } from "../../model/task-state.ts";
 import { isCurrent, roleOf, type Role } from "../../model/data/copy-state.ts";
@@ -13,6 +13,8 @@ import { isVisible } from "../volumes/team-scope.ts";
 const RUNTIMES = ["docker", "process"];
 /** Maximum number of copies named in an error; the rest are counted. */
 const NAMED_MAX = 10;
+/** Measuring takes as long as a scan of the volume, so only a lack of progress should end it. */
+const MEASURE_MS_MAX = 86_400_000;
 const ROLE_TEXTS: Readonly<Record<Role, string>> = {
   unclaimed: "unused",
   "in-use": "in use",
@@ -74,7 +76,8 @@ export async function findCopy(
 ): Promise<{ readonly found: FoundVolume | undefined; readonly recorded: VolumeCopy | undefined }> {
   const { name = "", runtime = "" } = volume ?? {};
   if (name === "") throw invalid("name a volume");
-  const { volumes, unasked } = await listVolumes(modules, { name, node, withSizes }, signal);
+  const query = { name, node, withSizes, sizesWaitMs: MEASURE_MS_MAX };
+  const { volumes, unasked } = await listVolumes(modules, query, signal);
   const { view } = modules.store;
   const runtimes = runtime === "" ? RUNTIMES : [runtime];
   const nodeId = node === "" ? "" : view.node.resolve(node).id;
@@ -112,19 +115,16 @@ export async function findCopy(
   return { found: found?.volume ? { ...found, volume: found.volume } : undefined, recorded };
 }
 
-/** Like {@link findCopy}, for a volume that must exist. Its size is -1 if its node takes too long to measure it. */
+/**
+ * Like {@link findCopy}, with its size, for a volume that must exist. The share of a disk for default backups depends on that size.
+ * @param modules with a stall watch, which ends the measuring if it hangs
+ */
 export async function existingCopy(
   request: Request,
   modules: DataModules,
   signal: AbortSignal,
 ): Promise<FoundVolume> {
-  const { found, recorded } = await findCopy(request, modules, true, signal).catch(
-    (error: unknown) => {
-      if (signal.aborted || !isSwarmError(error, "unavailable")) throw error;
-      // The size only lets a backup fail early. The node that stores it also checks its room while it writes.
-      return findCopy(request, modules, false, signal);
-    },
-  );
+  const { found, recorded } = await findCopy(request, modules, true, signal);
   if (found) return found;
   const node = recorded?.hostname ?? request.node;
   const where = node === "" ? "no node has a" : `node ${node} has no`;

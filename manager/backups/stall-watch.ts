@@ -16,9 +16,10 @@ interface Session {
   readonly stall: (reason: SwarmError) => void;
 }
 
-/** Commands and listings of volumes have their own time limits. */
+/** Commands, and listings of volumes without their sizes, have their own time limits. */
 function isWatched(ask: AccessRequest): boolean {
-  return ask.kind === "direct" || (ask.kind === "nodeWork" && ask.nodeWork.kind !== "listVolumes");
+  if (ask.kind !== "nodeWork") return ask.kind === "direct";
+  return ask.nodeWork.kind !== "listVolumes" || ask.nodeWork.listVolumes.withSizes;
 }
 
 class StallWatch {

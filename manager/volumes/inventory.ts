@@ -12,7 +12,10 @@ import { visibleVolumes } from "./team-scope.ts";
 const SIZES_WAIT_MS = 120_000;
 
 /** Which volumes are listed. An empty name or node stands for all. */
-export type VolumeQuery = Pick<ListVolumesWork, "name" | "node" | "withSizes">;
+export interface VolumeQuery extends Pick<ListVolumesWork, "name" | "node" | "withSizes"> {
+  /** @default SIZES_WAIT_MS */
+  readonly sizesWaitMs?: number;
+}
 
 function nodesOf(view: StoreView, ref: string): readonly Node[] {
   return ref === "" ? [...view.node.all()] : [view.node.resolve(ref)];
@@ -21,12 +24,12 @@ function nodesOf(view: StoreView, ref: string): readonly Node[] {
 /** The volumes as the nodes list them, without their records. */
 export function askForVolumes(
   modules: DataModules,
-  { name, node, withSizes }: VolumeQuery,
+  { name, node, withSizes, sizesWaitMs = SIZES_WAIT_MS }: VolumeQuery,
   signal: AbortSignal,
   onAnswer?: (nodeId: string, answer: Inventory) => Promise<void>,
 ): Promise<Inventory> {
   const work = listVolumesWork({ name, withSizes });
-  const waitMs = withSizes ? SIZES_WAIT_MS : LIST_WAIT_MS;
+  const waitMs = withSizes ? sizesWaitMs : LIST_WAIT_MS;
   return askAll(modules, nodesOf(modules.store.view, node), { work, waitMs, onAnswer }, signal);
 }
 

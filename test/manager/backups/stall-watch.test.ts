@@ -1,7 +1,9 @@
 import assert from "node:assert/strict";
 import { sleep } from "../../../lib/clock.ts";
+import { existingCopy } from "../../../manager/backups/find-copy.ts";
 import { withStallWatch } from "../../../manager/backups/stall-watch.ts";
 import { NodeCalls, volumeWork } from "../../../manager/node-work/node-calls.ts";
+import { make } from "../../../proto/codec.ts";
 import { errorWith } from "../../assert-error.ts";
 import { BackupWorld } from "./backup-world.ts";
 
@@ -43,6 +45,39 @@ describe("the watch on the progress of a backup", () => {
       true,
       true,
     ]);
+  });
+
+  /** Looks for a volume on w1, which takes ten minutes to measure it. */
+  async function measure(isActive: boolean): Promise<void> {
+    const volume = { runtime: "process", name: "data" };
+    const nodes = new NodeCalls(world.store, async function* (_, ask, __, signal) {
+      assert.ok(ask.kind === "nodeWork" && ask.nodeWork.kind === "listVolumes");
+      const { withSizes } = ask.nodeWork.listVolumes;
+      for (let left = withSizes ? 20 : 0; left > 0; left--) {
+        await sleep(world.clock, 30_000, signal);
+        if (isActive) yield { kind: "active", active: true };
+      }
+      const volumes = [make("NodeVolume", { volume, sizeBytes: withSizes ? 5_000 : -1 })];
+      yield { kind: "inventory", inventory: make("Inventory", { volumes }) };
+    });
+    const client = world.client();
+    const modules = withStallWatch({ ...world.modules, nodes }, client);
+    existingCopy({ volume, node: "w1" }, modules, client.signal).then(
+      ({ sizeBytes }) => outcomes.push(sizeBytes),
+      (error) => outcomes.push(error),
+    );
+    await world.clock.advance(601_000);
+  }
+
+  it("waits for the size of a volume while its node measures it", async () => {
+    await measure(true);
+    assert.deepEqual(outcomes, [5_000]);
+  });
+
+  it("does not go on without the size if the measuring hangs", async () => {
+    await measure(false);
+    const isStall = errorWith({ code: "unavailable", mentions: ["no progress"] });
+    assert.deepEqual(outcomes.map(isStall), [true]);
   });
 
   it("does not take the silence of a node of 0.6.0 for a hang", async () => {

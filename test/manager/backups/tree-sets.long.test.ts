@@ -4,7 +4,6 @@ import path from "node:path";
 import { Readable } from "node:stream";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { systemClock } from "../../../lib/clock.ts";
-import { SwarmError } from "../../../lib/errors.ts";
 import { Limit } from "../../../lib/limit.ts";
 import { systemRandom } from "../../../lib/random.ts";
 import { removeBackup } from "../../../manager/backups/catalog.ts";
@@ -119,18 +118,6 @@ describe("incremental sets", function () {
     await world.mustRestore(first);
     assert.equal(inode(await world.save(), "a.b"), inode(first, "a.b"));
     assert.equal(world.warnings(), "");
-  });
-
-  it("are made of a volume that takes too long to measure", async () => {
-    await open("m1");
-    let measured = 0;
-    world.onWork = (_, work) => {
-      if (work.kind !== "listVolumes" || !work.listVolumes.withSizes) return;
-      measured++;
-      throw new SwarmError("deadline", "no answer within 120 s");
-    };
-    await world.mustRestore(await world.save());
-    assert.equal(measured, 1);
   });
 
   for (const when of ["between sets", "between the passes"])
