@@ -106,16 +106,23 @@ export class LocalConnection {
   ): AsyncIterable<unknown> {
     const iterator = items[Symbol.asyncIterator]();
     let isOpen = true;
+    const leave = (): void => {
+      // Not awaited: the source ends by itself once it has noticed the signal.
+      if (isOpen) void this.#leave(iterator, path);
+      isOpen = false;
+    };
+    // The reader may never ask for another item, and the source must still release what it holds.
+    const release = onAbort(signal, leave);
     try {
       for (;;) {
         const { done, value } = await abortable(iterator.next(), signal);
-        isOpen = !done;
+        isOpen &&= !done;
         if (done) return;
         yield value;
       }
     } finally {
-      // Not awaited: the source ends by itself once it has noticed the signal.
-      if (isOpen) void this.#leave(iterator, path);
+      release();
+      leave();
     }
   }
 

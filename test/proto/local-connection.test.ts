@@ -105,6 +105,30 @@ describe("local connection", () => {
     await assert.rejects(given, (error) => error === reason);
   });
 
+  it("ends the requests of an aborted call, even if the service reads no further", async () => {
+    async function* endless() {
+      try {
+        for (;;) yield make("PublishLogsMessage");
+      } finally {
+        ended = true;
+      }
+    }
+    const begun = Promise.withResolvers<AsyncIterator<unknown>>();
+    publish = async (requests) => {
+      const iterator = requests[Symbol.asyncIterator]();
+      await iterator.next();
+      begun.resolve(iterator);
+      return never;
+    };
+    const given = api().publishLogs(endless(), call());
+    const rest = await begun.promise;
+    own.abort(cancelled("enough"));
+    await assert.rejects(given, withCode("cancelled"));
+    await eventually("the requests have ended", () => ended);
+    // The service must not take the stream for complete.
+    await assert.rejects(rest.next(), withCode("cancelled"));
+  });
+
   it("ends every call on close or server stop, even one that waits for input", async () => {
     async function* silent() {
       await never;
