@@ -2,14 +2,16 @@
  * Keeps and sorts long lists outside the heap, as compressed blocks of JSON lines in a file without a name. The event loop
  * gets a turn after each block that is read or written, so no loop over such a list blocks it.
  */
-import { open, unlink, type FileHandle } from "node:fs/promises";
+import fs, { type FileHandle } from "node:fs/promises";
 import { join } from "node:path";
 import { constants, zstdCompressSync, zstdDecompressSync } from "node:zlib";
+import { onAbort } from "../../../lib/abort.ts";
 import { systemClock } from "../../../lib/clock.ts";
 import { messageOf, unavailable } from "../../../lib/errors.ts";
 import { newId } from "../../../lib/ids.ts";
 import { systemRandom } from "../../../lib/random.ts";
 import { activityOf } from "../activity.ts";
+import { reserveOf } from "../backup-directory.ts";
 
 /** Not `/tmp`, which is often in memory. */
 const DIRECTORY = process.env["TMPDIR"] || "/var/tmp";
@@ -115,6 +117,7 @@ export class Spool implements AsyncDisposable {
   readonly #limits: SpoolLimits;
   #file: Promise<FileHandle> | undefined;
   #bytes = 0;
+  #stopWatching: (() => void) | undefined;
 
   constructor(signal: AbortSignal, limits: SpoolLimits = LIMITS) {
     this.signal = signal;
@@ -173,6 +176,7 @@ export class Spool implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    this.#stopWatching?.();
     const opened = this.#file;
     // Work that is still under way must not open another file.
     this.#file = Promise.reject(new Error("the spool is closed"));
@@ -213,15 +217,23 @@ export class Spool implements AsyncDisposable {
       await this.#endPage(blocks);
   }
 
+  #open(): Promise<FileHandle> {
+    this.signal.throwIfAborted();
+    if (this.#file) return this.#file;
+    // An aborted generator may never dispose its spool, and Node.js ends the process when it collects an open file.
+    this.#stopWatching = onAbort(this.signal, () => void this[Symbol.asyncDispose]());
+    return (this.#file = namelessFile());
+  }
+
   async #endPage(blocks: Blocks): Promise<void> {
     const { waiting } = blocks;
     if (waiting.length === 0) return;
     const [at, sizes] = [this.#bytes, waiting.map(({ length }) => length)];
     this.#bytes += sumOf(sizes);
     let page: Page = waiting;
-    if (this.#bytes > this.#limits.memoryBytes)
+    if (this.#bytes > this.#limits.memoryBytes && (await hasRoom()))
       try {
-        const file = await (this.#file ??= namelessFile());
+        const file = await this.#open();
         const { bytesWritten } = await file.writev(waiting, at);
         if (bytesWritten === sumOf(sizes)) page = { file, at, sizes };
       } catch {
@@ -233,7 +245,7 @@ export class Spool implements AsyncDisposable {
 
   async *#textsOf(pages: readonly Page[], tail: string): AsyncGenerator<string, undefined> {
     for (const page of pages)
-      for (const block of "file" in page ? await blocksIn(page) : page) {
+      for (const block of "file" in page ? await blocksIn(page, this.signal) : page) {
         await this.#turn();
         yield textIn(block);
       }
@@ -246,7 +258,11 @@ function unreadable(cause: unknown): never {
   throw unavailable(text, { cause });
 }
 
-async function blocksIn({ file, at, sizes }: Extent): Promise<readonly Buffer[]> {
+async function blocksIn(
+  { file, at, sizes }: Extent,
+  signal: AbortSignal,
+): Promise<readonly Buffer[]> {
+  signal.throwIfAborted();
   const blocks = sizes.map((size) => Buffer.alloc(size));
   const { bytesRead } = await file.readv(blocks, at).catch(unreadable);
   return bytesRead === sumOf(sizes) ? blocks : unreadable(new Error("it is cut off"));
@@ -262,11 +278,25 @@ function textIn(block: Buffer): string {
   }
 }
 
+/** The Raft log and the tasks may be on the same disk, so lists must not fill it. */
+function hasRoom(): Promise<boolean> {
+  return fs.statfs(DIRECTORY).then(
+    ({ bavail, bsize, blocks }) => bavail * bsize > reserveOf(blocks * bsize, false),
+    () => false,
+  );
+}
+
 async function namelessFile(): Promise<FileHandle> {
   const path = join(DIRECTORY, `skep-lists-${newId(systemRandom)}`);
-  const file = await open(path, "wx+", 0o600);
-  await unlink(path).catch(() => {});
-  return file;
+  const file = await fs.open(path, "wx+", 0o600);
+  try {
+    await fs.unlink(path);
+    return file;
+  } catch (error) {
+    // With a name, the file would keep the names of a volume's files after the work.
+    await file.close();
+    throw error;
+  }
 }
 
 /** A view of `list` with the results of `change` that are not undefined. `rank` counts the values of `list`. */

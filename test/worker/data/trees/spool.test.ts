@@ -5,6 +5,7 @@ import * as fc from "fast-check";
 import { KeyTable } from "../../../../worker/data/trees/key-table.ts";
 import { Cursor, sortByPath } from "../../../../worker/data/trees/path-order.ts";
 import { Spool } from "../../../../worker/data/trees/spool.ts";
+import { eventually } from "../../../fakes/eventually.ts";
 
 const { signal } = new AbortController();
 const TINY = { blockChars: 20, pageBytes: 60, runChars: 50, memoryBytes: 100 };
@@ -42,6 +43,33 @@ describe("a spool", () => {
     await using spool = new Spool(signal, TINY);
     assert.deepEqual(await Array.fromAsync(await spool.sort(numbers, String)), numbers.toSorted());
     assert.ok(write.mock.callCount() > 0);
+  });
+
+  it("leaves the last free space of the disk to others", async () => {
+    const write = mock.method(await fileHandles(), "writev");
+    mock.method(fs, "statfs", async () => ({ bsize: 4_096, blocks: 1_000_000, bavail: 1_000 }));
+    await using spool = new Spool(signal, TINY);
+    assert.deepEqual(await Array.fromAsync(await spool.keep(numbers)), numbers);
+    assert.equal(write.mock.callCount(), 0);
+  });
+
+  it("writes nothing to a file that keeps its name", async () => {
+    const write = mock.method(await fileHandles(), "writev");
+    const unlink = mock.method(fs, "unlink", () => Promise.reject(new Error("refused")));
+    await using spool = new Spool(signal, TINY);
+    assert.deepEqual(await Array.fromAsync(await spool.keep(numbers)), numbers);
+    await fs.rm(unlink.mock.calls[0]?.arguments[0] ?? assert.fail("there was no file"));
+    assert.equal(write.mock.callCount(), 0);
+  });
+
+  it("closes its file when its signal aborts, even if it is never disposed", async () => {
+    const write = mock.method(await fileHandles(), "writev");
+    const work = new AbortController();
+    const list = await new Spool(work.signal, TINY).keep(numbers);
+    const file = write.mock.calls[0]?.this as fs.FileHandle;
+    work.abort(new Error("cancelled"));
+    await eventually("the file is closed", () => file.fd === -1);
+    await assert.rejects(Array.fromAsync(list), /cancelled/);
   });
 
   it("fails rather than give a part of a list, if its file is damaged or closed", async () => {
