@@ -9,9 +9,8 @@ import { PARTIAL, VANISHED } from "./rsync.ts";
 import { KeyTable } from "./trees/key-table.ts";
 import { inBatches, isDirectory, pathIn, type Entry } from "./trees/listing.ts";
 import { mirrorConfined } from "./trees/named-files.ts";
-import { without } from "./trees/path-order.ts";
 import { mustHaveTools } from "./trees/probe.ts";
-import { markOf, scan, scanVolume } from "./trees/scan.ts";
+import { markOf, scanFor, scanVolume } from "./trees/scan.ts";
 import { filtered, Spool, type List } from "./trees/spool.ts";
 import { distinct, Totals } from "./trees/totals.ts";
 
@@ -39,7 +38,7 @@ export class LocalCopies implements Cloner {
     await mustHaveTools(signal);
     const mark = await markOf(from, this.#clock, signal);
     await using spool = new Spool(signal);
-    const { files, totals } = await scanVolume(from, mark, this.#clock, spool);
+    const { files, totals } = await scanVolume(from, mark, this.#clock, spool, "any");
     await mustHaveRoom(files, into);
     await mirrorConfined(totals, { from, to: join(into, "data") }, signal, [0, VANISHED, PARTIAL]);
     const stamps = new KeyTable();
@@ -51,16 +50,18 @@ export class LocalCopies implements Cloner {
   async clone(from: string, to: string, signal: AbortSignal): Promise<void> {
     const { mark = "", stamps } = this.#ahead.get(from) ?? {};
     await using spool = new Spool(signal);
-    const { files, totals } = await scanVolume(from, mark, this.#clock, spool);
-    const isSame = (file: Entry): boolean => stamps?.has(stampOf(file)) ?? false;
+    const { files, totals } = await scanVolume(from, mark, this.#clock, spool, "any");
+    const same = new KeyTable();
+    async function* changes(): AsyncIterable<Entry> {
+      for await (const file of files)
+        if (stamps?.has(stampOf(file))) same.set(file.path);
+        else yield file;
+    }
+    const changed = await spool.keep(changes());
     // The paths come from the copy, so none leads through a link in it.
-    const copied = filtered((await scan(to, spool)).files, (one) => !isDirectory(one));
-    const outdated = without(copied, filtered(files, isSame));
+    const outdated = await scanFor(to, spool, (one) => !isDirectory(one) && !same.has(one.path));
     await inBatches(outdated, ({ path }) => rm(pathIn(to, path)), signal);
-    await mustHaveRoom(
-      filtered(files, (file) => !isSame(file)),
-      dirname(to),
-    );
+    await mustHaveRoom(changed, dirname(to));
     await mirrorConfined(totals, { from, to }, signal, [0]);
   }
 }

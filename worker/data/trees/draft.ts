@@ -23,6 +23,7 @@ import {
   offeredIn,
   pathIn,
   readList,
+  readListAsStored,
   restOf,
   unframed,
   writeList,
@@ -130,9 +131,9 @@ export class Draft {
     const pass = state.passes + 1;
     const reader = new ByteReader(input);
     await using spool = new Spool(signal);
-    // First, since the sender is still scanning.
-    const held = await this.held(spool);
-    const listing = await offeredIn(unframed<Entry>(reader), spool);
+    // First, since the sender is still scanning. It was saved in order. In a draft of 0.6.0, a file that is out of order is fetched again.
+    const held = await readListAsStored<Held>(join(this.dir, "held"), spool);
+    const listing = await offeredIn(unframed(reader), spool);
     const plan = await planPass(listing, held, pass === 1, spool);
     const { wanted } = plan;
     const { all, added, restless } = await needsOf(wanted);

@@ -6,8 +6,16 @@ import { CHUNK_BYTES } from "../../../lib/chunks.ts";
 import { invalid, SwarmError } from "../../../lib/errors.ts";
 import { activityOf } from "../activity.ts";
 import { chunksIn, writeChunks } from "../backup-disk.ts";
-import { Ancestors, sortByPath, sortKey, type Placed } from "./path-order.ts";
-import { batchesOf, picked, type List, type Sequence, type Spool, type Spooled } from "./spool.ts";
+import { Ancestors, precedes, sortByPath, sortKey, type Placed } from "./path-order.ts";
+import {
+  batchesOf,
+  lineOf,
+  picked,
+  type List,
+  type Sequence,
+  type Spool,
+  type Spooled,
+} from "./spool.ts";
 
 /** rsync and tar take about 100 bytes of memory for each entry, and a node of 0.6.0 reads no longer list. */
 const ENTRIES_MAX = 1_000_000;
@@ -48,6 +56,12 @@ export interface Offered {
   readonly position: number;
 }
 
+export interface Listing extends List<Offered> {
+  readonly length: number;
+}
+
+type Lines = AsyncIterable<readonly string[]>;
+
 export const isDirectory = ({ type }: Pick<Entry, "type">): boolean => type === "d";
 
 export function pathIn(root: string, path: string): Buffer {
@@ -76,31 +90,48 @@ export function mustFit(count: number, path: string, pathsBytes: number): void {
     );
 }
 
-/** Invariant: each path occurs once, after its parent, which is a directory. So none leads out, or through a link. */
-export async function mustBeTree(sorted: List<Entry>): Promise<void> {
+/**
+ * Returns a test for the entries of a list, one after the other. If all pass, the list is sorted, and each path occurs once,
+ * after its parent, which is a directory. So none leads out, or through a link.
+ */
+function treeTest(): (entry: Entry) => boolean {
   const ancestors = new Ancestors();
   let last: string | undefined;
-  for await (const { path, type, size, usedBytes, group } of sorted) {
+  return ({ path, type, size, usedBytes, group }) => {
     const isPlaced =
       last === undefined
         ? path === "" && type === "d"
-        : !WRONG_PATH.test(path) && !path.includes("\0") && path !== last && ancestors.reach(path);
-    if (!isPlaced || !(size >= usedBytes && usedBytes >= 0) || (type === "d" && group !== ""))
-      throw invalid(`the list of files is wrong at ${nameOf(path)}`);
+        : !WRONG_PATH.test(path) &&
+          !path.includes("\0") &&
+          precedes(last, path) &&
+          ancestors.reach(path);
     if (type === "d") ancestors.enter(path);
     last = path;
-  }
-  if (last === undefined) throw invalid("the list of files is empty");
+    return isPlaced && size >= usedBytes && usedBytes >= 0 && (type !== "d" || group === "");
+  };
 }
 
-function encoded(values: Sequence<unknown>): AsyncIterable<Buffer> {
-  const texts = picked(batchesOf(values, LINES_AT_ONCE), (batch) =>
-    batch.map((value) => `${JSON.stringify(value)}\n`).join(""),
-  );
+/** Throws `invalid` unless the list has entries, and all pass the {@link treeTest}. */
+export async function mustBeTree(sorted: List<Entry>): Promise<void> {
+  const fits = treeTest();
+  let isEmpty = true;
+  for await (const entry of sorted) {
+    if (!fits(entry)) throw invalid(`the list of files is wrong at ${nameOf(entry.path)}`);
+    isEmpty = false;
+  }
+  if (isEmpty) throw invalid("the list of files is empty");
+}
+
+function encoded(values: Sequence<unknown> | Spooled<unknown>): AsyncIterable<Buffer> {
+  const texts =
+    "texts" in values
+      ? values.texts
+      : picked(batchesOf(values, LINES_AT_ONCE), (batch) => batch.map(lineOf).join(""));
   return pipeline(Readable.from(texts, { highWaterMark: 1 }), createGzip({ level: 1 }), () => {});
 }
 
-async function* decoded<T>(chunks: AsyncIterable<Uint8Array>): AsyncIterable<T> {
+/** The lines of a compressed list, without their ends, some at a time. */
+async function* linesOf(chunks: AsyncIterable<Uint8Array>): Lines {
   const input = Readable.from(chunks, { highWaterMark: 1 });
   const text = pipeline(input, createGunzip({ chunkSize: TEXT_BYTES }), () => {});
   let [rest, count] = ["", 0];
@@ -110,17 +141,28 @@ async function* decoded<T>(chunks: AsyncIterable<Uint8Array>): AsyncIterable<T> 
     count += lines.length;
     if (rest.length > LINE_CHARS_MAX || count > ENTRIES_MAX)
       throw invalid("the list of files is too long");
-    for (const line of lines) yield JSON.parse(line) as T;
+    if (lines.length > 0) yield lines;
   }
+}
+
+const textOf = (lines: readonly string[]): string => `${lines.join("\n")}\n`;
+
+export async function* decoded<T>(list: Lines): AsyncIterable<T> {
+  for await (const lines of list) for (const line of lines) yield JSON.parse(line) as T;
 }
 
 export async function writeList(path: string, values: List<unknown> | readonly []): Promise<void> {
   await writeChunks(path, encoded(values));
 }
 
+/** In the stored order, and without parsing it. */
+export function readListAsStored<T>(path: string, spool: Spool): Promise<Spooled<T>> {
+  return spool.keepTexts(picked(linesOf(chunksIn(path)), textOf));
+}
+
 /** Sorts it, because 0.6.0 has stored lists in the order of `find`. */
 export function readList<T extends Placed>(path: string, spool: Spool): Promise<Spooled<T>> {
-  return sortByPath(decoded<T>(chunksIn(path)), spool);
+  return sortByPath(decoded<T>(linesOf(chunksIn(path))), spool);
 }
 
 /** A list for a connection that carries more afterwards: parts with their lengths, and then an empty one. */
@@ -135,7 +177,7 @@ export async function* framed(values: Sequence<unknown>): AsyncIterable<Uint8Arr
   yield Buffer.alloc(LENGTH_BYTES);
 }
 
-export function unframed<T>(reader: ByteReader): AsyncIterable<T> {
+export function unframed(reader: ByteReader): Lines {
   async function* parts(): AsyncIterable<Uint8Array> {
     for (;;) {
       const header = await reader.take(LENGTH_BYTES);
@@ -145,22 +187,29 @@ export function unframed<T>(reader: ByteReader): AsyncIterable<T> {
       yield await reader.take(length);
     }
   }
-  return decoded(parts());
+  return linesOf(parts());
 }
 
 /** The sender's list, sorted. Throws `invalid` unless it is a tree. */
-export async function offeredIn(
-  values: AsyncIterable<Entry>,
-  spool: Spool,
-): Promise<Spooled<Offered>> {
+export async function offeredIn(list: Lines, spool: Spool): Promise<Listing> {
+  const fits = treeTest();
+  let isSortedTree = true;
+  const sent = await spool.keepTexts<Entry>(
+    picked(list, (lines) => {
+      isSortedTree &&= lines.every((line) => fits(JSON.parse(line) as Entry));
+      return textOf(lines);
+    }),
+  );
   // Other fields would pass for the keeper's own.
   const own = picked(
-    values,
+    sent,
     ({ path, type, size, usedBytes, mtime, group, stamp, sum }, position) => ({
       entry: { path, type, size, usedBytes, mtime, group, stamp, sum },
       position,
     }),
   );
+  // A replica may be waiting, so only a list in another order, as from 0.6.0, is sorted and checked again.
+  if (isSortedTree && sent.length > 0) return { ...own, length: sent.length };
   const listing = await spool.sort(own, ({ entry }) => sortKey(entry.path));
   await mustBeTree(picked(listing, ({ entry }) => entry));
   return listing;

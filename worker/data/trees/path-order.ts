@@ -12,7 +12,7 @@ export const sortKey = (path: string): string => path.replaceAll("/", "\0");
 const SLASH = 0x2f;
 
 /** Like a comparison of the {@link sortKey}s, in a fraction of the time. */
-function precedes(a: string, b: string): boolean {
+export function precedes(a: string, b: string): boolean {
   for (let at = 0; at < a.length && at < b.length; at++) {
     const mine = a.charCodeAt(at);
     const theirs = b.charCodeAt(at);

@@ -1,6 +1,6 @@
 /** Decides which files a pass has to fetch. Changes nothing. All lists are sorted by path. */
 import { KeyTable } from "./key-table.ts";
-import { isDirectory, looksSame, type Entry, type Offered } from "./listing.ts";
+import { isDirectory, looksSame, type Entry, type Listing, type Offered } from "./listing.ts";
 import { Ancestors, Cursor, firstLinks, parentOf, sortByPath, sortKey } from "./path-order.ts";
 import { filtered, firstIn, picked, type List, type Spool, type Spooled } from "./spool.ts";
 
@@ -77,7 +77,7 @@ async function renamedAmong(
  * pass has fetched the file that was scanned is confirmed by finding the same stamp at the same path again
  */
 export async function planPass(
-  listing: Spooled<Offered>,
+  listing: Listing,
   held: Spooled<Held>,
   followsRenames: boolean,
   spool: Spool,

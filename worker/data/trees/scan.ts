@@ -11,7 +11,7 @@ import { sha256Hex } from "../../../lib/sha256.ts";
 import { startTool, syncDisk } from "../tool.ts";
 import { mustFit, type Entry } from "./listing.ts";
 import { sortByPath } from "./path-order.ts";
-import { firstIn, picked, type List, type Spool } from "./spool.ts";
+import { filtered, picked, type List, type Spool, type Spooled } from "./spool.ts";
 import { Totals } from "./totals.ts";
 
 /** ext4, XFS and Btrfs (statfs(2)). They update the ctime when a clean page of a mapping is written. */
@@ -34,8 +34,12 @@ export interface Found extends Entry {
 }
 
 export interface Scan<T extends Entry = Found> {
-  readonly files: List<T>;
+  readonly files: Spooled<T>;
   readonly totals: Totals;
+}
+
+interface Attempt<T extends Entry> extends Scan<T> {
+  readonly failure: string;
 }
 
 /** Directories vanish while their task runs. */
@@ -45,16 +49,34 @@ function hasOnlyVanished(message: string): boolean {
 
 /** All below `root` except sockets, which tar leaves out too, sorted by path. Follows no link below it, and stamps nothing. */
 export async function scan(root: string, spool: Spool): Promise<Scan> {
-  const { failure, ...found } = await scanReadable(root, spool);
+  return whole(await scanReadable(root, spool));
+}
+
+function whole<T extends Entry>({ failure, ...found }: Attempt<T>): Scan<T> {
   if (failure === "") return found;
   throw failedPrecondition(`find failed: ${failure}`);
 }
 
 /** Like {@link scan}, but leaves out what cannot be read, and returns the first such `failure`. */
-export async function scanReadable(
+export function scanReadable(root: string, spool: Spool): Promise<Attempt<Found>> {
+  return scanAs(root, spool, (found) => sortByPath(found, spool));
+}
+
+/** Like {@link scan}, but in the order of find, and keeps only the files that pass `test`. */
+export async function scanFor(
   root: string,
   spool: Spool,
-): Promise<Scan & { readonly failure: string }> {
+  test: (file: Found) => boolean,
+): Promise<List<Found>> {
+  return whole(await scanAs(root, spool, (found) => spool.keep(filtered(found, test)))).files;
+}
+
+/** `keep` gets the files in the order of find, and so the root first. */
+async function scanAs<T extends Entry>(
+  root: string,
+  spool: Spool,
+  keep: (found: AsyncIterable<Found>) => Promise<Spooled<T>>,
+): Promise<Attempt<T>> {
   using link = linked(spool.signal);
   const tests = ["-ignore_readdir_race", "!", "-type", "s"];
   const tool = startTool(["find", `${root}/`, ...tests, "-printf", FIELDS], link.signal);
@@ -79,12 +101,13 @@ export async function scanReadable(
         mustFit(totals.count, entry.path, pathsBytes);
         yield entry;
       }
+      await spool.turn();
     }
   }
   try {
-    const files = await sortByPath(entries(), spool);
+    const files = await keep(entries());
     const code = await tool.ended([0, INCOMPLETE]);
-    const isExplained = files.length > 0 && (code === 0 || tool.messages() !== "");
+    const isExplained = totals.count > 0 && (code === 0 || tool.messages() !== "");
     if (!isExplained) failure ||= tool.messages() || "it has given no reason";
     return { files, totals, failure: isExplained && code === 0 ? "" : failure };
   } finally {
@@ -151,30 +174,54 @@ function mustBeDense({ size, usedBytes: data }: Totals): void {
     throw new SwarmError("unimplemented", "the volume's files are mostly holes");
 }
 
-/** The files of a volume, with stamps for those that were at rest before `mark`. */
+/** The files of a volume, with stamps for those that were at rest before `mark`. Sorted by path, unless any order will do. */
 export async function scanVolume(
   path: string,
   mark: string,
   clock: Clock,
   spool: Spool,
+  order: "by-path" | "any" = "by-path",
 ): Promise<Scan<Entry>> {
-  const { files: found, totals } = await scan(path, spool);
-  mustBeDense(totals);
-  const root = await firstIn(found);
   const isExact = EXACT_FILE_SYSTEMS.has((await statfs(path)).type);
-  const beforeMs = settledBeforeMs(mark, await kernelTimeMs(), clock.monotonic());
+  const limitMs = async (): Promise<number> =>
+    settledBeforeMs(mark, await kernelTimeMs(), clock.monotonic());
+  const beforeMs = await limitMs();
   // A power cut can keep a write and lose its ctime, and a disk can go back to a snapshot. So stamps last for one boot.
   const boot = isExact ? await readFile("/proc/sys/kernel/random/boot_id", "utf8") : "";
-  const scope = sha256Hex(`${boot} ${root?.device}`).slice(0, 12);
-  const files = picked(
-    found,
-    ({ path, type, size, usedBytes, mtime, group, device, inode, ctime }) => {
-      // With whole seconds, a clock that was set back could give the same ctime again.
-      const isSettled = Number(ctime) * 1_000 < beforeMs && !/\.0+$/.test(ctime);
-      const isStamped = isExact && isSettled && device === root?.device;
-      const stamp = isStamped ? `${scope}:${inode}:${ctime}` : "";
-      return { path, type, size, usedBytes, mtime, group, stamp };
-    },
+  let root: { readonly device: string; readonly scope: string } | undefined;
+  let latestMs = -Infinity;
+  const stamped = ({
+    path,
+    type,
+    size,
+    usedBytes,
+    mtime,
+    group,
+    device,
+    inode,
+    ctime,
+  }: Found): Entry => {
+    root ??= { device, scope: sha256Hex(`${boot} ${device}`).slice(0, 12) };
+    const ctimeMs = Number(ctime) * 1_000;
+    // With whole seconds, a clock that was set back could give the same ctime again.
+    const isSettled = ctimeMs < beforeMs && !/\.0+$/.test(ctime);
+    const isStamped = isExact && isSettled && device === root.device;
+    if (isStamped) latestMs = Math.max(latestMs, ctimeMs);
+    const stamp = isStamped ? `${root.scope}:${inode}:${ctime}` : "";
+    return { path, type, size, usedBytes, mtime, group, stamp };
+  };
+  const keep = (all: AsyncIterable<Found>): Promise<Spooled<Entry>> =>
+    order === "any" ? spool.keep(picked(all, stamped)) : sortByPath(picked(all, stamped), spool);
+  const found = whole(await scanAs(path, spool, keep));
+  const { totals } = found;
+  mustBeDense(totals);
+  // The clock may have been set back during the scan.
+  const afterMs = await limitMs();
+  if (latestMs < afterMs) return found;
+  const files = await spool.keep(
+    picked(found.files, (file) =>
+      Number(file.stamp.split(":")[2]) * 1_000 < afterMs ? file : { ...file, stamp: "" },
+    ),
   );
   return { files, totals };
 }

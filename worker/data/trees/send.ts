@@ -11,11 +11,11 @@ import { inodeReserveOf, reserveOf } from "../backup-directory.ts";
 import { dataOf } from "../data-outputs.ts";
 import { send } from "../rsync.ts";
 import { removeAll } from "../tool.ts";
-import { framed, looksSame, restOf, unframed, type Entry } from "./listing.ts";
+import { decoded, framed, looksSame, restOf, unframed, type Entry } from "./listing.ts";
 import { copyConfined } from "./named-files.ts";
 import { Cursor } from "./path-order.ts";
 import { scan, scanVolume, type Scan } from "./scan.ts";
-import { filtered, Spool, type List, type Spooled } from "./spool.ts";
+import { Spool, type List, type Spooled } from "./spool.ts";
 import { Totals } from "./totals.ts";
 
 /** Less is sent about as fast as it is copied aside. */
@@ -47,14 +47,13 @@ function unreadable(message: string): never {
 
 /** Sends `entries`, and returns those that the receiver asks for by their positions; undefined if it asks for none. */
 async function* offer(
-  entries: List<Entry>,
-  count: number,
+  entries: Spooled<Entry>,
   reader: ByteReader,
 ): AsyncGenerator<AccessOutput, List<Entry> | undefined> {
   yield* dataOf(framed(entries));
-  const isWanted = new Uint8Array(count);
-  for await (const at of unframed<number>(reader)) isWanted[Number(at)] = 1;
-  return isWanted.includes(1) ? filtered(entries, (_, at) => isWanted[at] === 1) : undefined;
+  const isWanted = new Uint8Array(entries.length);
+  for await (const at of decoded<number>(unframed(reader))) isWanted[Number(at)] = 1;
+  return isWanted.includes(1) ? entries.atRanks((at) => isWanted[at] === 1) : undefined;
 }
 
 /** A clone has new inodes. A stamp that the original still has shows that it was the same when it was cloned. */
@@ -73,7 +72,7 @@ async function scanClone(
       yield { path, type, size, usedBytes, mtime, group, stamp };
     }
   }
-  return { files: { [Symbol.asyncIterator]: stamped }, totals };
+  return { files: await spool.keep(stamped()), totals };
 }
 
 /** Returns false if that does not pay, or does not work. The files are then sent from where they are. */
@@ -127,8 +126,8 @@ export async function* sendVolume(
     const reader = new ByteReader(input);
     await using spool = new Spool(signal);
     const originals = await scanVolume(path, mark, clock, spool);
-    const { files, totals } = clone ? await scanClone(clone, originals.files, spool) : originals;
-    const wanted = yield* offer(files, totals.count, reader);
+    const { files } = clone ? await scanClone(clone, originals.files, spool) : originals;
+    const wanted = yield* offer(files, reader);
     if (!wanted) return yield RELEASED;
     if (mayStage && !clone && own && (await copyAside(wanted, path, own, signal)))
       return yield* sendStaged(join(own, "data"), restOf(reader), spool);
@@ -147,6 +146,6 @@ export async function* sendStored(
   signal: AbortSignal,
 ): AsyncIterable<AccessOutput> {
   const reader = new ByteReader(input);
-  const wanted = yield* offer(index, index.length, reader);
+  const wanted = yield* offer(index, reader);
   if (wanted) yield* dataOf(send(path, restOf(reader), signal));
 }

@@ -39,6 +39,10 @@ export type List<T> = AsyncIterable<T>;
 
 export interface Spooled<T> extends List<T> {
   readonly length: number;
+  /** The values as they are kept: blocks of whole JSON lines. */
+  readonly texts: List<string>;
+  /** A view of the values whose ranks pass `test`. The others are not parsed. */
+  atRanks(test: (rank: number) => boolean): List<T>;
 }
 
 export type Sequence<T> = AsyncIterable<T> | Iterable<T>;
@@ -60,19 +64,54 @@ interface Blocks {
 
 const sumOf = (sizes: readonly number[]): number => sizes.reduce((sum, size) => sum + size, 0);
 
+export const lineOf = (value: unknown): string => `${JSON.stringify(value)}\n`;
+
+/** A view of `texts` with the results of `read` for the lines whose ranks pass `test`. */
+function linesIn<T>(
+  texts: List<string>,
+  read: (line: string) => T,
+  test: (rank: number) => boolean = () => true,
+): List<T> {
+  // Not a generator, which takes several times as long for each value.
+  const iterate = (): AsyncIterator<T> => {
+    const blocks = texts[Symbol.asyncIterator]();
+    let [text, at, rank] = ["", 0, 0];
+    const next = async (): Promise<IteratorResult<T>> => {
+      for (;;) {
+        while (at === text.length) {
+          const block = await blocks.next();
+          if (block.done) return block;
+          [text, at] = [block.value, 0];
+        }
+        const from = at;
+        at = text.indexOf("\n", from) + 1;
+        if (test(rank++)) return { done: false, value: read(text.slice(from, at)) };
+      }
+    };
+    return { next };
+  };
+  return { [Symbol.asyncIterator]: iterate };
+}
+
+/** A value while it is sorted. */
+interface Row {
+  readonly key: string;
+  readonly line: string;
+}
+
 /** A sorted part of a list, while it is merged with others. */
-interface Run<T> {
-  readonly rest: AsyncIterator<T>;
-  value: T;
+interface Run {
+  readonly rest: AsyncIterator<Row>;
+  line: string;
   key: string;
 }
 
 /** Moves the first run of a binary heap to its place. */
-function siftDown<T>(heap: Run<T>[]): void {
-  const run = heap[0] as Run<T>;
+function siftDown(heap: Run[]): void {
+  const run = heap[0] as Run;
   let at = 0;
   for (let child = 1; child < heap.length; child = 2 * at + 1) {
-    let least = heap[child] as Run<T>;
+    let least = heap[child] as Run;
     const right = heap[child + 1];
     if (right && right.key < least.key) [least, child] = [right, child + 1];
     if (run.key <= least.key) break;
@@ -86,27 +125,34 @@ function byKey(a: { readonly key: string }, b: { readonly key: string }): number
   return a.key < b.key ? -1 : Number(a.key !== b.key);
 }
 
-async function* merged<T>(runs: readonly List<T>[], keyOf: (value: T) => string): AsyncIterable<T> {
-  const heap: Run<T>[] = [];
+/** The lines of all `runs` in order, in texts of about `chars`. */
+async function* merged(runs: readonly List<Row>[], chars: number): AsyncIterable<string> {
+  const heap: Run[] = [];
   for (const run of runs) {
     const rest = run[Symbol.asyncIterator]();
     const { done, value } = await rest.next();
-    if (!done) heap.push({ rest, value, key: keyOf(value) });
+    if (!done) heap.push({ rest, line: value.line, key: value.key });
   }
   heap.sort(byKey);
+  let text = "";
   for (let least; (least = heap[0]);) {
-    yield least.value;
+    text += least.line;
+    if (text.length >= chars) {
+      yield text;
+      text = "";
+    }
     const { done, value } = await least.rest.next();
     if (done) {
-      const last = heap.pop() as Run<T>;
-      if (last === least) return;
+      const last = heap.pop() as Run;
+      if (last === least) break;
       heap[0] = last;
     } else {
-      least.value = value;
-      least.key = keyOf(value);
+      least.line = value.line;
+      least.key = value.key;
     }
     siftDown(heap);
   }
+  yield text;
 }
 
 /** The lists of one piece of work. They can be read until it is disposed, or `signal` aborts. */
@@ -126,7 +172,21 @@ export class Spool implements AsyncDisposable {
     let [text, length] = ["", 0];
     for await (const value of values) {
       length++;
-      text += `${JSON.stringify(value)}\n`;
+      text += lineOf(value);
+      if (text.length < this.#limits.blockChars) continue;
+      await this.#add(blocks, text);
+      text = "";
+    }
+    return this.#listOf(blocks, text, length);
+  }
+
+  /** Like {@link keep}, for values that are encoded already. Each of `texts` has whole lines, and about the size of a block at most. */
+  async keepTexts<T>(texts: AsyncIterable<string>): Promise<Spooled<T>> {
+    const blocks: Blocks = { pages: [], waiting: [] };
+    let [text, length] = ["", 0];
+    for await (const lines of texts) {
+      for (let at = 0; (at = lines.indexOf("\n", at) + 1) > 0;) length++;
+      text += lines;
       if (text.length < this.#limits.blockChars) continue;
       await this.#add(blocks, text);
       text = "";
@@ -138,7 +198,7 @@ export class Spool implements AsyncDisposable {
   async sort<T>(values: Sequence<T>, keyOf: (value: T) => string): Promise<Spooled<T>> {
     const runs: Blocks[] = [];
     let run: Blocks = { pages: [], waiting: [] };
-    let unsorted: { readonly key: string; readonly line: string }[] = [];
+    let unsorted: Row[] = [];
     let [chars, length, lastKey] = [0, 0, ""];
     const textOf = (rows: typeof unsorted): string => rows.map(({ line }) => line).join("");
     const storeRun = async (): Promise<void> => {
@@ -158,7 +218,7 @@ export class Spool implements AsyncDisposable {
       }
     };
     for await (const value of values) {
-      const line = `${JSON.stringify(value)}\n`;
+      const line = lineOf(value);
       unsorted.push({ key: keyOf(value), line });
       length++;
       chars += line.length;
@@ -168,8 +228,9 @@ export class Spool implements AsyncDisposable {
       return this.#listOf(run, textOf(unsorted.sort(byKey)), length);
     await storeRun();
     if (runs.length === 0) return this.#listOf(run, "", length);
-    const lists = [...runs, run].map((blocks) => this.#listOf<T>(blocks, "", 0));
-    return await this.keep(merged(lists, keyOf));
+    const rowOf = (line: string): Row => ({ key: keyOf(JSON.parse(line) as T), line });
+    const lists = [...runs, run].map((blocks) => linesIn(this.#listOf(blocks, "", 0).texts, rowOf));
+    return await this.keepTexts(merged(lists, this.#limits.blockChars));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
@@ -180,33 +241,21 @@ export class Spool implements AsyncDisposable {
   }
 
   #listOf<T>({ pages, waiting }: Blocks, tail: string, length: number): Spooled<T> {
-    // Not a generator, which takes several times as long for each value.
-    const iterate = (): AsyncIterator<T> => {
-      const texts = this.#textsOf([...pages, waiting], tail);
-      let [text, at] = ["", 0];
-      const next = async (): Promise<IteratorResult<T>> => {
-        while (at === text.length) {
-          const block = await texts.next();
-          if (block.done) return block;
-          [text, at] = [block.value, 0];
-        }
-        const from = at;
-        at = text.indexOf("\n", from) + 1;
-        return { done: false, value: JSON.parse(text.slice(from, at)) as T };
-      };
-      return { next };
-    };
-    return { length, [Symbol.asyncIterator]: iterate };
+    const texts = { [Symbol.asyncIterator]: () => this.#textsOf([...pages, waiting], tail) };
+    const read = (line: string): T => JSON.parse(line) as T;
+    const atRanks = (test: (rank: number) => boolean): List<T> => linesIn(texts, read, test);
+    return { ...linesIn(texts, read), length, texts, atRanks };
   }
 
-  async #turn(): Promise<void> {
+  /** Lets other work run, and throws if `signal` has aborted. */
+  async turn(): Promise<void> {
     await systemClock.turn();
     activityOf(this.signal)?.step();
     this.signal.throwIfAborted();
   }
 
   async #add(blocks: Blocks, text: string): Promise<void> {
-    await this.#turn();
+    await this.turn();
     // A copy, because the result is a part of a larger buffer.
     blocks.waiting.push(Buffer.from(zstdCompressSync(text, COMPRESSION)));
     if (sumOf(blocks.waiting.map(({ length }) => length)) >= this.#limits.pageBytes)
@@ -234,7 +283,7 @@ export class Spool implements AsyncDisposable {
   async *#textsOf(pages: readonly Page[], tail: string): AsyncGenerator<string, undefined> {
     for (const page of pages)
       for (const block of "file" in page ? await blocksIn(page) : page) {
-        await this.#turn();
+        await this.turn();
         yield textIn(block);
       }
     yield tail;

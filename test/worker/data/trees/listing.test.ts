@@ -63,7 +63,8 @@ describe("the lists of an incremental set", () => {
     });
   });
   afterEach(() => spool[Symbol.asyncDispose]());
-  const offered = (all: readonly Entry[]) => offeredIn(Readable.from(all), spool);
+  const offered = (all: readonly Entry[]) =>
+    offeredIn(Readable.from(all.map((one) => [JSON.stringify(one)])), spool);
   const sorted = async <T extends Entry>(all: readonly T[]) =>
     Array.fromAsync(await sortByPath(all, spool));
   const planOf = async (
@@ -82,8 +83,14 @@ describe("the lists of an incremental set", () => {
     fc.assert(
       fc.asyncProperty(
         fc.record({ listing: trees, before: trees, other: trees, lost: fc.nat(12) }),
-        fc.record({ isFirst: fc.boolean(), keepsStamps: fc.boolean(), keepsOlder: fc.boolean() }),
-        async ({ listing, before, other, lost }, { isFirst, ...how }) => {
+        fc.record({
+          isFirst: fc.boolean(),
+          isSorted: fc.boolean(),
+          keepsStamps: fc.boolean(),
+          keepsOlder: fc.boolean(),
+        }),
+        async ({ listing: any, before, other, lost }, { isFirst, isSorted, ...how }) => {
+          const listing = isSorted ? await sorted(any) : any;
           // Of several held files with one stamp, any may serve a renamed file.
           const isOnly = (one: Entry) => before.find(({ stamp }) => stamp === one.stamp) === one;
           const held = isFirst
@@ -127,7 +134,7 @@ describe("the lists of an incremental set", () => {
     const [, file] = await Array.fromAsync(
       await offered([directory(""), { ...entry("f"), at: "../x" } as Entry]),
     );
-    assert.deepEqual(file?.entry, entry("f"));
+    assert.deepEqual(asStored(file?.entry), entry("f"));
   });
 
   it("use a held file for only one renamed file, and fetch its equals", async () => {
@@ -153,7 +160,9 @@ describe("the lists of an incremental set", () => {
       "d\0",
       "\u012f",
     ])
-      await assert.rejects(offered([...tree, entry(path)]), { code: "invalid" }, path);
+      for (const list of [[...tree, entry(path)], await sorted([...tree, entry(path)])])
+        await assert.rejects(offered(list), { code: "invalid" }, path);
+    await assert.rejects(offered([]), { code: "invalid" });
   });
 
   it("want a file without a stamp again, with its directories", async () => {

@@ -30,6 +30,12 @@ describe("a spool", () => {
           const sorted = await spool.sort(kept, String);
           assert.deepEqual(await Array.fromAsync(sorted), values.toSorted());
           assert.deepEqual(await Array.fromAsync(kept), values);
+          const copy = await spool.keepTexts(sorted.texts);
+          assert.equal(copy.length, values.length);
+          assert.deepEqual(
+            await Array.fromAsync(copy.atRanks((rank) => rank % 3 === 1)),
+            values.toSorted().filter((_, rank) => rank % 3 === 1),
+          );
           assert.deepEqual([kept.length, sorted.length], [values.length, values.length]);
         },
       ),
