@@ -88,7 +88,9 @@ export async function manyFilesSuite(
       { signal },
     );
   await command(SERVICE, "--label=skep.backup.schedule=0 0 29 2 *", "--", "sleep", "infinity");
-  stack.defer(async () => void (await command("service rm photos").catch(() => {})));
+  stack.defer(async () => {
+    await command("service rm photos").catch(() => {});
+  });
   say(`writing ${files} files`);
   fill(join(directory, "skep1/runtime/processes/volumes/photos/_data"), files);
   const watches = [

@@ -107,7 +107,12 @@ async function addNode(index: number, ca: NodeCaApi, order: JoinOrder): Promise<
       volumes: { report: () => Promise.resolve() },
       describe: () => Promise.resolve(description),
       connect: (addr) =>
-        new NodeConnection({ clock, swarm, dial: () => new HollowTransport(addr, context) }),
+        new NodeConnection({
+          clock,
+          swarm,
+          timeoutFactor: 1,
+          dial: () => new HollowTransport(addr, context),
+        }),
       onNews: () => ignore,
       onTlsUpdate: () => ignore,
       onManagers: ignore,
