@@ -50,6 +50,9 @@ export const systemClock: Clock = {
   stalls: () => (stallMeter ??= startStallMeter()).read(performance.now()),
 };
 
+// A copy with other timers must not get the stalls of real time: `afterAwake` could start its timer again without end.
+Object.defineProperty(systemClock, "stalls", { enumerable: false });
+
 let stallMeter: StallMeter | undefined;
 
 function startStallMeter(): StallMeter {
