@@ -1,6 +1,7 @@
 import { unableToEncrypt } from "../model/node-encryption.ts";
 import { isLost } from "../model/task-state.ts";
-import { OverlayEncryption, type Cluster } from "../proto/generated.ts";
+import { NodeRole, OverlayEncryption, type Cluster, type Node } from "../proto/generated.ts";
+import { unstorable } from "../proto/storable.ts";
 import { decidedBy } from "./store/asker.ts";
 import { runController, type Controller, type WithStore } from "./store/controller.ts";
 import type { StoreView } from "./store/tables.ts";
@@ -10,6 +11,12 @@ const FIELD = "Cluster.1500";
 
 /** Several times the interval at which nodes describe themselves, so that each has reported its plain peers. */
 export const ALL_ENCRYPTED_MS = 60_000;
+
+/** A manager that is not in the Raft group counts too: it could not join again once the field is in use. */
+function isOldManager({ role, spec, description }: Node): boolean {
+  const isManager = role === NodeRole.MANAGER || spec?.desiredRole === NodeRole.MANAGER;
+  return isManager && unstorable(description?.storable ?? "").includes(FIELD);
+}
 
 /** Whether forbidding plain text would cut nobody off. A node that is down has to reach the others when it returns. */
 function isAllEncrypted({ spec }: Cluster, view: StoreView): boolean {
@@ -37,7 +44,7 @@ class EncryptionSwitch implements Controller {
     const [cluster] = store.view.cluster.all();
     if (cluster?.overlayEncryption === OverlayEncryption.OFF) {
       // A manager of 0.6.0 may lead again. It would send the nodes back to plain text, and needs its keys for ESP.
-      if (!store.heldBack().has(FIELD))
+      if (![...store.view.node.all()].some(isOldManager))
         await this.#raise(OverlayEncryption.SWITCHING, () => true, signal);
       return undefined;
     }

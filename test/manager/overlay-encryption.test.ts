@@ -78,6 +78,14 @@ describe("an upgraded swarm's encryption", () => {
     assert.deepEqual(cluster().networkBootstrapKeys, []);
   });
 
+  it("waits for an older manager that has yet to join the Raft group again", async () => {
+    await put({ ...oldManager(), id: "m3" });
+    await put(aKeyedNode("m2"));
+    assert.equal(await after(ALL_ENCRYPTED_MS), OFF);
+    await put(aKeyedNode("m3"));
+    assert.equal(await after(0), SWITCHING);
+  });
+
   it("is required after a minute without plain text, which a break starts again", async () => {
     await put(aKeyedNode("m2"));
     await after(0);
