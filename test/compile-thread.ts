@@ -1,4 +1,4 @@
-// Runs once before all tests: compiles the threads of swarmd. Loading their sources would take most of the time of a test.
+// Runs once before all tests: compiles the threads and the data process of swarmd. Loading their sources would take most of the time of a test.
 import { mkdtemp, rm, symlink } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -10,6 +10,7 @@ const ROOT = join(import.meta.dirname, "..");
 const THREADS = {
   SKEP_TEST_RAFT_THREAD: "raft/shell/thread/worker.ts",
   SKEP_TEST_PLANNER_THREAD: "api/stacks/planner-entry.ts",
+  SKEP_TEST_DATA_PROCESS: "worker/data/process/data-entry.ts",
 };
 
 /** Bundled CommonJS packages need `require`. */

@@ -268,7 +268,7 @@ describe("the source tree", () => {
       /-thread\.ts$/,
       // The build injects it.
       /^lib\/map-uncaught\.ts$/,
-      /\/(?:launch|fabric|socket|planner)-entry\.ts$/,
+      /\/(?:launch|fabric|socket|planner|data)-entry\.ts$/,
       /^tools\/demo\/(?:counter|replica)\.ts$/,
       // In-memory versions of what is on disk, for simulations.
       /\/memory-[\w-]+\.ts$/,

@@ -20,6 +20,7 @@ const HELPERS = [
   "api/stacks/planner-entry.ts",
   "node/socket-entry.ts",
   "raft/shell/thread/worker.ts",
+  "worker/data/process/data-entry.ts",
   "worker/network/fabric/fabric-entry.ts",
   "worker/runtime/process/launch-entry.ts",
 ];

@@ -26,6 +26,7 @@ const PROCESSES = [
   ["cli/main.js", "cli/main.ts", "hostname()"],
   ["node/main.js", "node/main.ts", '"uncaughtException"'],
   ["node/launch-entry.js", "worker/runtime/process/launch-entry.ts", '"disconnect"'],
+  ["node/data-entry.js", "worker/data/process/data-entry.ts", '"disconnect"'],
   ["node/fabric-entry.js", "worker/network/fabric/fabric-entry.ts", "parseArgs({"],
 ] as const;
 const THREADS = [

@@ -1,6 +1,6 @@
 /**
  * The calls on a backup directory, which may be on a file server that hangs. A call that hangs keeps one of the four threads
- * that Node.js has for all files, including the Raft log. So these calls get only two, and none of them is synchronous.
+ * that Node.js has for all files, including the Raft log or the lists of the data process. So these calls get only two, and none of them is synchronous.
  */
 import { createReadStream } from "node:fs";
 import fs from "node:fs/promises";

@@ -36,7 +36,9 @@ import {
   syncPath,
 } from "./backup-disk.ts";
 import { draftPrefixOf, removeLeftovers, UNFINISHED } from "./backup-drafts.ts";
-import { TreeStore } from "./trees/tree-store.ts";
+import { inDataProcess } from "./process/data-process.ts";
+import { DamageMarks } from "./trees/damage-marks.ts";
+import { TreeStore, type Keeper, type TreeDirs } from "./trees/tree-store.ts";
 
 const ARCHIVES = "volumes";
 const INDEX = "volume-index";
@@ -76,6 +78,8 @@ export class BackupFiles implements BackupStore {
   /** Backups from before `--backup-dir` was set remain readable. */
   readonly #dirs: readonly string[];
   readonly #modules: ProvedFileModules;
+  readonly #treeDirs: TreeDirs;
+  readonly #keeper: Keeper;
   readonly #trees: TreeStore;
 
   constructor({ stateDir, chosenDir }: BackupFilesOptions, modules: ProvedFileModules) {
@@ -89,7 +93,9 @@ export class BackupFiles implements BackupStore {
       await this.mustHaveRoom(bytes);
       await this.#mustHaveInodes(count);
     };
-    this.#trees = new TreeStore(stateDir, this.dir, this.#dirs, { ...modules, mustHaveRoom });
+    this.#treeDirs = { dir: this.dir, dirs: this.#dirs };
+    this.#keeper = { mustHaveRoom, marks: new DamageMarks(stateDir) };
+    this.#trees = new TreeStore(this.#treeDirs, { ...modules, ...this.#keeper });
   }
 
   async list(service: string): Promise<readonly StoredBackup[]> {
@@ -231,7 +237,7 @@ export class BackupFiles implements BackupStore {
 
   async *read(id: string, signal: AbortSignal): AsyncIterable<Uint8Array> {
     const [dir] = await existing(this.#dirs, (one) => archiveIn(one, checked(id)));
-    if (dir === undefined) return yield* this.#trees.read(id, signal);
+    if (dir === undefined) return yield* this.#readTree(id, signal);
     const { sha256 } = await describe(dir, id);
     const hash = createHash("sha256");
     for await (const chunk of chunksIn(archiveIn(dir, id))) {
@@ -240,6 +246,12 @@ export class BackupFiles implements BackupStore {
     }
     if (sha256 !== "" && sha256 !== hash.digest("hex"))
       throw invalid(`backup ${id} is damaged: its checksum has changed`);
+  }
+
+  async *#readTree(id: string, signal: AbortSignal): AsyncIterable<Uint8Array> {
+    const modules = { keeper: this.#keeper, clock: this.#modules.clock, signal };
+    for await (const output of inDataProcess("readTree", [this.#treeDirs, id], modules))
+      if (output.kind === "stdout") yield output.stdout;
   }
 
   async remove(id: string, signal?: AbortSignal): Promise<void> {
@@ -255,7 +267,8 @@ export class BackupFiles implements BackupStore {
     input: AsyncIterable<Uint8Array>,
     signal: AbortSignal,
   ): AsyncIterable<AccessOutput> {
-    return this.#trees.step(work, input, signal);
+    const modules = { input, keeper: this.#keeper, clock: this.#modules.clock, signal };
+    return inDataProcess("treeStep", [this.#treeDirs, work], modules);
   }
 
   /** Nodes may share a directory, so another node may have just written the same backup. */

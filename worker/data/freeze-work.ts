@@ -1,11 +1,41 @@
+import { join } from "node:path";
 import type { Readable } from "node:stream";
+import { linked, onAbort, type Linked } from "../../lib/abort.ts";
 import type { Clock } from "../../lib/clock.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
 import { make } from "../../proto/codec.ts";
 import type { AccessOutput, FreezeWork } from "../../proto/generated.ts";
-import type { Freezes } from "../runtime/freezes.ts";
+import type { Cloner, Freezes } from "../runtime/freezes.ts";
 import type { StoredVolume, VolumeStore } from "../runtime/node-data.ts";
-import { LocalCopies } from "./local-copies.ts";
+import { inDataProcess } from "./process/data-process.ts";
+
+/** Runs the two steps of `copyInSteps`. A copy that is never completed ends with the signal of its first step. */
+class LocalCopies implements Cloner {
+  readonly #clock: Clock;
+  /** By the paths of the volume and its copy. */
+  readonly #prepared = new Map<string, { steps: AsyncIterator<unknown>; link: Linked }>();
+
+  constructor(clock: Clock) {
+    this.#clock = clock;
+  }
+
+  async prepare(from: string, into: string, signal: AbortSignal): Promise<void> {
+    const link = linked(signal);
+    const modules = { clock: this.#clock, signal: link.signal };
+    const steps = inDataProcess("copyInSteps", [from, into], modules);
+    await steps.next();
+    this.#prepared.set([from, join(into, "data")].join("\0"), { steps, link });
+  }
+
+  async clone(from: string, to: string, signal: AbortSignal): Promise<void> {
+    const key = [from, to].join("\0");
+    const { steps, link } = this.#prepared.get(key) ?? {};
+    if (!steps || !link) throw failedPrecondition(`no copy of ${from} was prepared`);
+    this.#prepared.delete(key);
+    const release = onAbort(signal, () => link.abort(signal.reason));
+    await steps.next().finally(release);
+  }
+}
 
 /** Throws `failed-precondition` for a runtime that cannot pause its tasks. */
 export function freezesOf(store: VolumeStore | undefined): Freezes {

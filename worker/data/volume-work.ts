@@ -26,13 +26,13 @@ import { freezesOf } from "./freeze-work.ts";
 import { FILLED, prepareNote } from "./generation.ts";
 import { DU_INCOMPLETE, measure } from "./volume-list.ts";
 import { hasEntries, settleSwap, swapData } from "../runtime/volume-swap.ts";
-import { merge } from "./merge.ts";
+import { inDataProcess } from "./process/data-process.ts";
 import { copyLocally, receive, send } from "./rsync.ts";
 import { pack, unpack } from "./tar.ts";
 import { runTool, syncDisk } from "./tool.ts";
 import { mustHaveTools } from "./trees/probe.ts";
 import { markOf } from "./trees/scan.ts";
-import { RELEASED, sendVolume } from "./trees/send.ts";
+import { isRelease } from "./trees/send.ts";
 import { isImageVolume } from "../../contract/image-volume.ts";
 import { takeOverSource } from "../runtime/volume-source.ts";
 
@@ -90,7 +90,7 @@ export class VolumeStep {
       case Step.PUT_BACK:
         return yield await this.#putBack();
       case Step.MERGE:
-        return yield await this.#merge();
+        return yield* this.#merge();
       case Step.DISCARD:
         return await this.#store.remove(this.#incoming, this.#signal);
       case Step.REMOVE:
@@ -205,7 +205,7 @@ export class VolumeStep {
     let isReleased = false;
     try {
       for await (const output of read(frozen, link.signal)) {
-        if (output === RELEASED) {
+        if (isRelease(output)) {
           await frozen?.verify();
           release?.();
           isReleased = true;
@@ -243,24 +243,26 @@ export class VolumeStep {
     // Skep does not write to a directory that a volume binds, or beside it.
     const stage = found?.path === path ? join(dirname(path), "skep-stage") : undefined;
     const source = { path, clone: frozen?.clone, stage, mayStage, mark };
-    yield* sendVolume(source, input, this.#clock, signal);
+    yield* inDataProcess("sendVolume", [source], { input, clock: this.#clock, signal });
   }
 
   async #sync(path: string): Promise<void> {
     await syncDisk(path, this.#signal);
   }
 
-  async #merge(): Promise<AccessOutput> {
+  async *#merge(): AsyncIterable<AccessOutput> {
     const from = await this.#pathOf(this.#incoming);
     const to = await this.#source();
     // Flush first: after a power failure, no name in the volume may have a partial file.
     await this.#sync(from);
     const suffix = replacedName("", this.#clock.now());
     const { existing } = this.#work;
-    const message = await merge({ from, to, existing, suffix, signal: this.#signal });
+    const modules = { clock: this.#clock, signal: this.#signal };
+    const summary = await Array.fromAsync(
+      inDataProcess("merge", [{ from, to, existing, suffix }], modules),
+    );
     await this.#sync(to);
-    const progress = make("WorkProgress", { step: "files-restored", message });
-    return { kind: "progress", progress };
+    yield* summary;
   }
 
   /** Commits data that an earlier commit has replaced. The directory is renamed, so nothing is copied. */

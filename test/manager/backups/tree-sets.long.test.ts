@@ -14,7 +14,7 @@ import { BackupFiles } from "../../../worker/data/backup-files.ts";
 import { copyConfined } from "../../../worker/data/trees/named-files.ts";
 import { scan } from "../../../worker/data/trees/scan.ts";
 import { framed } from "../../../worker/data/trees/listing.ts";
-import { RELEASED, sendVolume } from "../../../worker/data/trees/send.ts";
+import { isRelease, sendVolume } from "../../../worker/data/trees/send.ts";
 import { Spool } from "../../../worker/data/trees/spool.ts";
 import { skipWhere } from "../../skip-where.ts";
 import { pictureOf, TreeWorld } from "./tree-world.ts";
@@ -194,7 +194,7 @@ describe("incremental sets", function () {
     const pass = (wanted: readonly number[]) =>
       sendVolume(source, Readable.from(framed(wanted)), world.clock, signal);
     for await (const output of pass([0, 1, 2]))
-      if (output === RELEASED) {
+      if (isRelease(output)) {
         for await (const _ of pass([]));
         assert.deepEqual(fs.readdirSync(path.join(stage, "data")).toSorted(), ["big", "rows"]);
         return;

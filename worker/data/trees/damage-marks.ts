@@ -14,6 +14,8 @@ const WITHOUT_DETAILS = "damage was found while its disk could not be written";
 
 const markIn = (dir: string): string => join(dir, "damage");
 
+export type Marks = Pick<DamageMarks, "read" | "set" | "retry" | "clear">;
+
 export class DamageMarks {
   readonly #stateDir: string;
   /** By the tree's directory, so there is at most one for each tree. */

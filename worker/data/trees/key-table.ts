@@ -4,7 +4,7 @@ import { hash } from "node:crypto";
 const KEY_WORDS = 4;
 /** A slot has a key, and its value plus one. So zero marks a free slot. */
 const SLOT_WORDS = KEY_WORDS + 1;
-/** Each shard grows by itself, so that growing never takes long. */
+/** Each shard grows by itself, so that the table never needs its old and its new size at once. */
 const SHARDS = 64;
 const SLOTS_MIN = 8;
 const LOAD_MAX = 0.8;

@@ -101,7 +101,6 @@ async function scanAs<T extends Entry>(
         mustFit(totals.count, entry.path, pathsBytes);
         yield entry;
       }
-      await spool.turn();
     }
   }
   try {

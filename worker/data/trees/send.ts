@@ -25,10 +25,15 @@ const STAGED_BYTES_MIN = 8 << 20;
 const stagesInUse = new Set<string>();
 
 /** The volume is no longer read. */
-export const RELEASED: AccessOutput = {
+const RELEASED: AccessOutput = {
   kind: "progress",
   progress: make("WorkProgress", { step: "released" }),
 };
+
+/** Whether `output` is {@link RELEASED}, or a copy of it from the data process. */
+export function isRelease(output: AccessOutput): boolean {
+  return output.kind === "progress" && output.progress.step === "released";
+}
 
 export interface TreeSource {
   readonly path: string;
@@ -114,7 +119,7 @@ async function* sendStaged(
 
 export async function* sendVolume(
   { path, clone, stage, mayStage, mark }: TreeSource,
-  input: Readable,
+  input: AsyncIterable<Uint8Array>,
   clock: Clock,
   signal: AbortSignal,
 ): AsyncIterable<AccessOutput> {

@@ -1,6 +1,6 @@
 /**
  * Keeps and sorts long lists outside the heap, as compressed blocks of JSON lines in a file without a name. The event loop
- * gets a turn after each block that is read or written, so no loop over such a list blocks it.
+ * gets a turn after each block that is read or written, so the data process notices an abort, and serves its other jobs.
  */
 import fs, { type FileHandle } from "node:fs/promises";
 import { join } from "node:path";
@@ -252,14 +252,14 @@ export class Spool implements AsyncDisposable {
   }
 
   /** Lets other work run, and throws if `signal` has aborted. */
-  async turn(): Promise<void> {
+  async #turn(): Promise<void> {
     await systemClock.turn();
     activityOf(this.signal)?.step();
     this.signal.throwIfAborted();
   }
 
   async #add(blocks: Blocks, text: string): Promise<void> {
-    await this.turn();
+    await this.#turn();
     // A copy, because the result is a part of a larger buffer.
     blocks.waiting.push(Buffer.from(zstdCompressSync(text, COMPRESSION)));
     if (sumOf(blocks.waiting.map(({ length }) => length)) >= this.#limits.pageBytes)
@@ -295,7 +295,7 @@ export class Spool implements AsyncDisposable {
   async *#textsOf(pages: readonly Page[], tail: string): AsyncGenerator<string, undefined> {
     for (const page of pages)
       for (const block of "file" in page ? await blocksIn(page, this.signal) : page) {
-        await this.turn();
+        await this.#turn();
         yield textIn(block);
       }
     yield tail;

@@ -13,7 +13,7 @@ import type { StoredBackup } from "../../../proto/generated.ts";
 import { backupFrom, readFacts } from "../backup-directory.ts";
 import { exists, lstat, mkdtemp, rm, writeChunks } from "../backup-disk.ts";
 import { pack } from "../tar.ts";
-import type { DamageMarks } from "./damage-marks.ts";
+import type { Marks } from "./damage-marks.ts";
 import { KeyTable } from "./key-table.ts";
 import { looksSame, mustBeTree, nameOf, namesOf, pathIn, readList, type Entry } from "./listing.ts";
 import { Cursor, parentOf, sortByPath, without, type Placed } from "./path-order.ts";
@@ -84,9 +84,9 @@ export class StoredTree {
   readonly id: string;
   readonly dir: string;
   readonly data: string;
-  readonly #marks: DamageMarks;
+  readonly #marks: Marks;
 
-  constructor(id: string, dir: string, marks: DamageMarks) {
+  constructor(id: string, dir: string, marks: Marks) {
     this.#marks = marks;
     this.id = id;
     this.dir = dir;

@@ -28,7 +28,7 @@ import { draftPrefixOf, removeLeftovers, UNFINISHED } from "../backup-drafts.ts"
 import { dataOf } from "../data-outputs.ts";
 import { removeAll } from "../tool.ts";
 import { assemble } from "./assemble.ts";
-import { DamageMarks } from "./damage-marks.ts";
+import type { Marks } from "./damage-marks.ts";
 import { Draft, type DraftModules } from "./draft.ts";
 import { KeyTable } from "./key-table.ts";
 import { nameOf, writeList, type Entry } from "./listing.ts";
@@ -44,7 +44,19 @@ import { distinct, Totals } from "./totals.ts";
 /** An archive has about this much for each file besides its content. */
 const HEADER_BYTES = 1_536;
 
-export interface TreeModules extends DraftModules {
+export interface TreeDirs {
+  /** The backup directory to which new sets go. */
+  readonly dir: string;
+  /** All that may have sets. */
+  readonly dirs: readonly string[];
+}
+
+/** What swarmd does for the data process. A mark that no disk takes must outlast that process. */
+export interface Keeper extends Pick<DraftModules, "mustHaveRoom"> {
+  readonly marks: Marks;
+}
+
+export interface TreeModules extends DraftModules, Keeper {
   readonly random: Random;
 }
 
@@ -57,15 +69,16 @@ async function isPrivate(root: string): Promise<boolean> {
   return found.isDirectory() && found.uid === process.getuid?.() && (found.mode & 0o077) === 0;
 }
 
+/** `read` and `step` go through all files of a set, so only the data process calls them. */
 export class TreeStore {
   /** Where new sets go. */
   readonly #root: string;
   readonly #roots: readonly string[];
   readonly #modules: TreeModules;
-  readonly #marks: DamageMarks;
+  readonly #marks: Marks;
 
-  constructor(stateDir: string, dir: string, dirs: readonly string[], modules: TreeModules) {
-    this.#marks = new DamageMarks(stateDir);
+  constructor({ dir, dirs }: TreeDirs, modules: TreeModules) {
+    this.#marks = modules.marks;
     this.#root = rootIn(dir);
     this.#roots = dirs.map(rootIn);
     this.#modules = modules;

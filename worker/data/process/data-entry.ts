@@ -1,0 +1,80 @@
+/** The data process (data-process.ts). It ends when its channel to swarmd closes. */
+import { abortable, cancelled, linked, type Linked } from "../../../lib/abort.ts";
+import { systemClock } from "../../../lib/clock.ts";
+import type { AccessOutput } from "../../../proto/generated.ts";
+import { withActivity } from "../activity.ts";
+import type { Keeper } from "../trees/tree-store.ts";
+import { machineMs, type JobRequest, type ProcessCalls, type SwarmdCalls } from "./calls.ts";
+import { Channel, type Message } from "./channel.ts";
+import { JOBS, type JobContext } from "./jobs.ts";
+
+interface Job {
+  readonly outputs: AsyncIterator<AccessOutput>;
+  readonly link: Linked;
+}
+
+const jobs = new Map<number, Job>();
+const swarmd: Channel<ProcessCalls, SwarmdCalls> = new Channel(
+  { start, next, stop },
+  // A failure to send is followed by `disconnect`.
+  (message) => process.send?.(message, () => {}),
+);
+
+async function* inputOf(id: number, signal: AbortSignal): AsyncIterable<Uint8Array> {
+  for (let chunk; (chunk = await abortable(swarmd.call("input", id), signal));) yield chunk;
+}
+
+function keeperOf(id: number): Keeper {
+  return {
+    mustHaveRoom: (bytes, count) => swarmd.call("mustHaveRoom", id, bytes, count),
+    marks: {
+      read: async (dir) => (await swarmd.call("marks", id, "read", dir, "")) as string,
+      set: async (dir, text) => void (await swarmd.call("marks", id, "set", dir, text)),
+      retry: async (dir) => void (await swarmd.call("marks", id, "retry", dir, "")),
+      clear: async (dir) => void (await swarmd.call("marks", id, "clear", dir, "")),
+    },
+  };
+}
+
+function start(id: number, { name, args, searchPath, originMs }: JobRequest): void {
+  if (searchPath !== undefined) process.env["PATH"] = searchPath;
+  const link = linked(new AbortController().signal);
+  const { signal } = link;
+  const clock = { ...systemClock, monotonic: () => machineMs() - originMs };
+  const context: JobContext = { input: inputOf(id, signal), clock, keeper: keeperOf(id), signal };
+  const outputs: AsyncIterable<AccessOutput> = Reflect.apply(JOBS[name], null, [context, ...args]);
+  jobs.set(id, { outputs: withActivity(outputs, clock, signal)[Symbol.asyncIterator](), link });
+}
+
+async function next(id: number): Promise<AccessOutput | undefined> {
+  for (let job; (job = jobs.get(id));) {
+    const { done, value } = await job.outputs.next();
+    // The end of a job that was stopped must not pass for its success.
+    job.link.signal.throwIfAborted();
+    if (done) return undefined;
+    if (value.kind !== "active") return value;
+    await swarmd.call("noteActivity", id);
+  }
+  throw cancelled("stopped");
+}
+
+async function stop(id: number): Promise<void> {
+  const job = jobs.get(id);
+  job?.link.abort();
+  try {
+    await job?.outputs.return?.();
+  } finally {
+    jobs.delete(id);
+  }
+}
+
+process.on("message", (message: Message) => swarmd.receive(message));
+process.on("disconnect", () => {
+  if (jobs.size === 0) process.exit(0);
+  // This kills the programs of the jobs. Cleaning up is left to the next swarmd, whose work it could disturb.
+  for (const { link } of jobs.values()) link.abort();
+  // An exit would wait for calls on a disk that hangs.
+  process.kill(process.pid, "SIGKILL");
+});
+// swarmd may have ended while this process started.
+if (!process.connected) process.exit(0);

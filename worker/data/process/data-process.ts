@@ -1,0 +1,165 @@
+/**
+ * The data process is a child of swarmd that runs the jobs in jobs.ts, which take minutes of CPU time for a million files. It has
+ * its own heap and its own threads for files, and returns its memory when it ends. All jobs share it, so many small volumes
+ * need only one start, and no paused replica waits for one.
+ */
+import type { ChildProcess } from "node:child_process";
+import { setTimeout as nodeSetTimeout } from "node:timers";
+import { fileURLToPath } from "node:url";
+import { SWARMD_NODE_FLAGS } from "../../../contract/node-flags.ts";
+import { cancelled, onAbort } from "../../../lib/abort.ts";
+import type { Clock } from "../../../lib/clock.ts";
+import { SwarmError } from "../../../lib/errors.ts";
+import { nodeCommand } from "../../../lib/node-command.ts";
+import { spawn } from "../../../lib/spawn.ts";
+import type { AccessOutput } from "../../../proto/generated.ts";
+import { activityOf } from "../activity.ts";
+import type { Keeper } from "../trees/tree-store.ts";
+import { machineMs, type ArgumentsOf, type JobName } from "./calls.ts";
+import type { ProcessCalls, SwarmdCalls } from "./calls.ts";
+import { Channel, type Message } from "./channel.ts";
+
+/** How long the process waits for another job. Stopping a replica between two passes usually takes less. */
+const IDLE_MS = 30_000;
+
+export interface JobModules {
+  /** @default none */
+  readonly input?: AsyncIterable<Uint8Array>;
+  /** Needed by the jobs on stored sets. */
+  readonly keeper?: Keeper;
+  readonly clock: Clock;
+  readonly signal: AbortSignal;
+}
+
+interface Job extends Pick<JobModules, "signal"> {
+  readonly input: AsyncIterator<Uint8Array> | undefined;
+  readonly keeper: Keeper | undefined;
+}
+
+function startChild(): ChildProcess {
+  const entry = import.meta.url.endsWith(".js") ? "./data-entry.js" : "./data-source.mjs";
+  const path = fileURLToPath(new URL(entry, import.meta.url));
+  const [node, ...args] = nodeCommand(...SWARMD_NODE_FLAGS, path);
+  return spawn(node, args, {
+    stdio: ["ignore", "ignore", "inherit", "ipc"],
+    serialization: "advanced",
+    // A signal to the group of swarmd must not end it before it has ended its programs.
+    detached: true,
+  });
+}
+
+class DataProcess {
+  readonly #child = startChild();
+  readonly #channel: Channel<SwarmdCalls, ProcessCalls>;
+  readonly #jobs = new Map<number, Job>();
+  #lastId = 0;
+  #idleTimer: NodeJS.Timeout | undefined;
+
+  constructor() {
+    const child = this.#child;
+    this.#channel = new Channel(this.#answers(), (message) => {
+      // A failure to send is followed by `exit` or `error`.
+      if (this.isUsable) child.send(message, () => {});
+    });
+    child.on("message", (message: Message) => this.#channel.receive(message));
+    child.on("error", (error) => this.#onEnd(error.message));
+    child.on("exit", (code, signal) => this.#onEnd(signal ?? `exit code ${code}`));
+  }
+
+  get isUsable(): boolean {
+    return this.#child.pid !== undefined && this.#child.connected;
+  }
+
+  async *run(
+    name: JobName,
+    args: readonly unknown[],
+    { input, keeper, clock, signal }: JobModules,
+  ): AsyncIterable<AccessOutput> {
+    const id = ++this.#lastId;
+    clearTimeout(this.#idleTimer);
+    this.#jobs.set(id, { input: input?.[Symbol.asyncIterator](), keeper, signal });
+    // In this order, a delay between the two readings only gives fewer stamps (`settledBeforeMs`).
+    const originMs = machineMs() - clock.monotonic();
+    const searchPath = process.env["PATH"];
+    const started = this.#call("start", id, { name, args, searchPath, originMs });
+    let stopped: Promise<void> | undefined;
+    const stop = (): Promise<void> => (stopped ??= this.#stop(id));
+    // Nobody may continue this generator after an abort.
+    const release = onAbort(signal, () => void stop());
+    try {
+      await started;
+      for (let output; (output = await this.#call("next", id));) yield output;
+    } catch (error) {
+      signal.throwIfAborted();
+      throw error;
+    } finally {
+      release();
+      await stop();
+    }
+  }
+
+  /** The process keeps swarmd from ending only while swarmd waits for it. */
+  async #call<K extends keyof ProcessCalls>(
+    name: K,
+    ...args: Parameters<ProcessCalls[K]>
+  ): Promise<Awaited<ReturnType<ProcessCalls[K]>>> {
+    const handles = [this.#child, this.#child.channel];
+    for (const handle of handles) handle?.ref();
+    try {
+      return await this.#channel.call(name, ...args);
+    } finally {
+      if (!this.#channel.isWaiting) for (const handle of handles) handle?.unref();
+    }
+  }
+
+  async #stop(id: number): Promise<void> {
+    // The job has its result already. What it fails to remove, the next one does.
+    await this.#call("stop", id).catch(() => {});
+    this.#jobs.delete(id);
+    if (this.#jobs.size > 0) return;
+    const end = (): void => void (this.isUsable && this.#child.disconnect());
+    this.#idleTimer = nodeSetTimeout(end, IDLE_MS).unref();
+  }
+
+  #answers(): SwarmdCalls {
+    const keeperOf = (id: number): Keeper => this.#jobOf(id).keeper ?? gone();
+    return {
+      input: async (id) => {
+        const next = await this.#jobOf(id).input?.next();
+        return next?.done ? undefined : next?.value;
+      },
+      noteActivity: (id) => activityOf(this.#jobOf(id).signal)?.step(),
+      mustHaveRoom: (id, bytes, count) => keeperOf(id).mustHaveRoom(bytes, count),
+      marks: (id, method, dir, text) => keeperOf(id).marks[method](dir, text),
+    };
+  }
+
+  #jobOf(id: number): Job {
+    return this.#jobs.get(id) ?? gone();
+  }
+
+  #onEnd(cause: string): void {
+    const text = `the process that works on its volumes and backups has ended (${cause}): check the node's free memory and the log of swarmd, and try again`;
+    this.#channel.close(new SwarmError("aborted", text));
+  }
+}
+
+function gone(): never {
+  throw cancelled("the job has ended");
+}
+
+let current: DataProcess | undefined;
+
+/**
+ * Runs a job as if it were a generator of this process: it advances only while its next output is awaited.
+ * @throws SwarmError `aborted` if the data process ends meanwhile. The next job starts another
+ */
+export async function* inDataProcess<K extends JobName>(
+  name: K,
+  args: ArgumentsOf<K>,
+  modules: JobModules,
+): AsyncGenerator<AccessOutput, undefined> {
+  modules.signal.throwIfAborted();
+  if (!current?.isUsable) current = new DataProcess();
+  yield* current.run(name, args, modules);
+}
