@@ -33,7 +33,7 @@ import { optionsFor } from "./named-files.ts";
 import { Cursor, parentOf } from "./path-order.ts";
 import { heldAfter, planPass, type Held, type Wanted } from "./plan.ts";
 import { scan } from "./scan.ts";
-import { filtered, picked, Spool, type List, type Spooled } from "./spool.ts";
+import { filtered, mapped, picked, Spool, type List, type Spooled } from "./spool.ts";
 import { Totals } from "./totals.ts";
 
 /** How often free space is checked while rsync writes. The reserve lasts for longer. */
@@ -180,7 +180,7 @@ export class Draft {
   ): Promise<string | undefined> {
     const basis = join(this.dir, "basis");
     let last: string | undefined;
-    const parents = picked(older, ({ path }) =>
+    const parents = mapped(older, ({ path }) =>
       parentOf(path) === last ? undefined : (last = parentOf(path)),
     );
     await inBatches(parents, (one) => mkdir(pathIn(basis, one), { recursive: true }), signal);

@@ -10,6 +10,7 @@ import { Ancestors, precedes, sortByPath, sortKey, type Placed } from "./path-or
 import {
   batchesOf,
   lineOf,
+  mapped,
   picked,
   type List,
   type Sequence,
@@ -126,7 +127,7 @@ function encoded(values: Sequence<unknown> | Spooled<unknown>): AsyncIterable<Bu
   const texts =
     "texts" in values
       ? values.texts
-      : picked(batchesOf(values, LINES_AT_ONCE), (batch) => batch.map(lineOf).join(""));
+      : mapped(batchesOf(values, LINES_AT_ONCE), (batch) => batch.map(lineOf).join(""));
   return pipeline(Readable.from(texts, { highWaterMark: 1 }), createGzip({ level: 1 }), () => {});
 }
 
@@ -157,7 +158,7 @@ export async function writeList(path: string, values: List<unknown> | readonly [
 
 /** In the stored order, and without parsing it. */
 export function readListAsStored<T>(path: string, spool: Spool): Promise<Spooled<T>> {
-  return spool.keepTexts(picked(linesOf(chunksIn(path)), textOf));
+  return spool.keepTexts(mapped(linesOf(chunksIn(path)), textOf));
 }
 
 /** Sorts it, because 0.6.0 has stored lists in the order of `find`. */
@@ -195,7 +196,7 @@ export async function offeredIn(list: Lines, spool: Spool): Promise<Listing> {
   const fits = treeTest();
   let isSortedTree = true;
   const sent = await spool.keepTexts<Entry>(
-    picked(list, (lines) => {
+    mapped(list, (lines) => {
       isSortedTree &&= lines.every((line) => fits(JSON.parse(line) as Entry));
       return textOf(lines);
     }),
@@ -222,14 +223,14 @@ export function restOf(reader: ByteReader): Readable {
 
 /** Names for tar and rsync. With `./` in front, none is taken for an option or a comment. */
 export function namesOf(files: Sequence<Placed>): AsyncIterable<Buffer> {
-  return picked(batchesOf(files, NAMES_AT_ONCE), (batch) =>
+  return mapped(batchesOf(files, NAMES_AT_ONCE), (batch) =>
     Buffer.from(batch.map(({ path }) => `./${path}\0`).join(""), "latin1"),
   );
 }
 
 /** Runs a short call on the file system for each item, a few at a time. Yields the results that are not undefined. */
 export async function* resultsOf<T, R>(
-  items: List<T>,
+  items: AsyncIterable<T>,
   call: (item: T) => Promise<R | undefined>,
   signal: AbortSignal,
 ): AsyncIterable<R> {
@@ -244,7 +245,7 @@ export async function* resultsOf<T, R>(
 
 /** Like {@link resultsOf}, without results. */
 export async function inBatches<T>(
-  items: List<T>,
+  items: AsyncIterable<T>,
   call: (item: T) => Promise<unknown>,
   signal: AbortSignal,
 ): Promise<void> {

@@ -4,7 +4,7 @@ import type { Detection } from "../../../programs/restic.ts";
 import { KeyTable } from "./key-table.ts";
 import { looksSame, nameOf, type Entry } from "./listing.ts";
 import { Cursor, firstLinks, type Placed } from "./path-order.ts";
-import { filtered, firstIn, picked, type List, type Spool, type Spooled } from "./spool.ts";
+import { filtered, firstIn, mapped, picked, type List, type Spool, type Spooled } from "./spool.ts";
 import { distinct, Totals } from "./totals.ts";
 
 /** restic reads holes, and each name of a file. The limit is `bytes`, and `times` the size on disk. */
@@ -82,7 +82,7 @@ export async function planOffsite(
   // By the first name of each file.
   const freshFiles = new KeyTable();
   const rows = await spool.keep(
-    picked(compared(), ({ entry, file, old }) => {
+    mapped(compared(), ({ entry, file, old }) => {
       const isRead = detection === "none" || (detection === "inodes" && old?.inode !== file.inode);
       if (isRead || old?.sum !== file.sum || old.linksTo !== file.linksTo)
         freshFiles.set(file.linksTo ?? file.path);

@@ -22,7 +22,7 @@ import { nameOf, type Entry } from "./listing.ts";
 import { contentOf, obstacleIn, planOffsite, type OffsitePlan } from "./offsite-plan.ts";
 import { Cursor, sortByPath, without } from "./path-order.ts";
 import { scan } from "./scan.ts";
-import { picked, Spool, type List } from "./spool.ts";
+import { mapped, Spool, type List } from "./spool.ts";
 import { damageOf, type Damage, type StoredTree } from "./stored-tree.ts";
 import { readMembers } from "./sums.ts";
 
@@ -76,7 +76,7 @@ function tooLong(): SwarmError {
 /** Passes `heads` on while they are within the limit. */
 function limited(heads: AsyncIterable<Head>): AsyncIterable<Head> {
   let chars = 0;
-  return picked(heads, (one) => {
+  return mapped(heads, (one) => {
     if ((chars += one.head.length) > HEADS_CHARS_MAX) throw tooLong();
     return one;
   });
@@ -103,7 +103,7 @@ async function save(job: Job, parentId: string): Promise<string> {
   const plan = await planOffsite(index, (await scan(tree.data, spool)).files, parent, spool);
   const draft = join(scratch, TREE_FILES.heads);
   const written = createHash("sha256");
-  const list = picked(
+  const list = mapped(
     encodeHeads(limited(headsOf(job, plan, parent))),
     (chunk) => (written.update(chunk), chunk),
   );

@@ -1,6 +1,6 @@
 /** Lists of files are sorted as tar and restic walk: depth first, by the bytes of the names. So they are compared by reading them side by side. */
 import { SwarmError } from "../../../lib/errors.ts";
-import { picked, type List, type Sequence, type Spool, type Spooled } from "./spool.ts";
+import { listFrom, mapped, picked, type List, type Sequence, type Spool, type Spooled } from "./spool.ts";
 
 export interface Placed {
   readonly path: string;
@@ -60,12 +60,10 @@ export class Cursor<T extends Placed> {
 
 /** A view of the sorted `list` without the paths that `others` has. */
 export function without<T extends Placed>(list: List<T>, others: List<Placed>): List<T> {
-  return {
-    async *[Symbol.asyncIterator]() {
-      const cursor = new Cursor(others);
-      for await (const one of list) if (!(await cursor.find(one.path))) yield one;
-    },
-  };
+  return listFrom(async function* () {
+    const cursor = new Cursor(others);
+    for await (const one of list) if (!(await cursor.find(one.path))) yield one;
+  });
 }
 
 /** The directories that lead to the present place in a sorted list. The root is always among them. */
@@ -102,7 +100,7 @@ export async function firstLinks<T extends Placed & { readonly group: string }>(
   rankOf?: (file: T) => number,
 ): Promise<Spooled<Placed & { readonly first: T }>> {
   let first: T | undefined;
-  const links = picked(await sortLinks(files, spool, rankOf), (file) => {
+  const links = mapped(await sortLinks(files, spool, rankOf), (file) => {
     if (first?.group !== file.group) first = file;
     return { path: file.path, first };
   });

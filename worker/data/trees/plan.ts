@@ -2,7 +2,7 @@
 import { KeyTable } from "./key-table.ts";
 import { isDirectory, looksSame, type Entry, type Listing, type Offered } from "./listing.ts";
 import { Ancestors, Cursor, firstLinks, parentOf, sortByPath, sortKey } from "./path-order.ts";
-import { filtered, firstIn, picked, type List, type Spool, type Spooled } from "./spool.ts";
+import { filtered, firstIn, listFrom, mapped, picked, type List, type Spool, type Spooled } from "./spool.ts";
 
 /** A file of the volume that the keeper has. It is in the previous set, or in the directory of the pass that fetched it. */
 export interface Held extends Entry {
@@ -15,6 +15,18 @@ export interface Held extends Entry {
 export interface Wanted extends Offered {
   /** What the keeper has at that path before the pass. */
   readonly old: Held | undefined;
+}
+
+interface Match extends Wanted {
+  /** The keeper's file that is known to be the same as the entry, at this or another path. */
+  readonly same: Held | undefined;
+}
+
+/** The flags are by rank in the sender's sorted list. */
+interface Choice extends Pick<Plan, "wanted"> {
+  /** The directories above an entry that the keeper lacks. */
+  readonly isAbove: Uint8Array;
+  readonly isFetched: Uint8Array;
 }
 
 /** What a pass does with an entry of the sender's list. A further hard link of a file may be neither kept nor wanted. */
@@ -44,7 +56,7 @@ function keptAs(entry: Entry, { sum, pass, path, at = path }: Held): Held {
 
 /** The held files that some of `lacking` are under another path. Each serves once: a further use would be a copy on the keeper, which is slower than to fetch the file. */
 async function renamedAmong(
-  lacking: List<Entry>,
+  lacking: AsyncIterable<Entry>,
   held: Spooled<Held>,
   key: Key,
   spool: Spool,
@@ -52,7 +64,7 @@ async function renamedAmong(
   const sought = new KeyTable();
   const keyOf = (one: Entry): string => JSON.stringify(one[key]);
   const seekers = await spool.sort(
-    picked(lacking, (entry) => (entry[key] ? (sought.set(keyOf(entry)), entry) : undefined)),
+    mapped(lacking, (entry) => (entry[key] ? (sought.set(keyOf(entry)), entry) : undefined)),
     (entry) => keyOf(entry) + sortKey(entry.path),
   );
   if (seekers.length === 0) return spool.keep([]);
@@ -70,6 +82,31 @@ async function renamedAmong(
     }
   }
   return await sortByPath(matches(), spool);
+}
+
+/** Chooses the entries to fetch among the `count` matches. */
+async function choose(matches: List<Match>, count: number, spool: Spool): Promise<Choice> {
+  const [isAbove, isFetched] = [new Uint8Array(count), new Uint8Array(count)];
+  // The groups of hard links that are kept, and later also those that are wanted.
+  const groups = new KeyTable();
+  const above: { readonly path: string; readonly rank: number }[] = [];
+  // Whether these are wanted depends on entries that follow them.
+  const open = await spool.keep(
+    mapped(matches, ({ entry, position, old, same }, rank) => {
+      const parent = parentOf(entry.path);
+      while (above.length > 0 && above.at(-1)?.path !== parent) above.pop();
+      if (!same) for (const one of above) isAbove[one.rank] = 1;
+      else if (entry.group !== "") groups.set(entry.group);
+      if (isDirectory(entry)) above.push({ path: entry.path, rank });
+      return same && !isDirectory(entry)
+        ? undefined
+        : { entry, position, old, rank, isLacking: !same };
+    }),
+  );
+  for await (const { entry, rank, isLacking } of open)
+    if ((isLacking || isAbove[rank]) && (entry.group === "" || groups.set(entry.group)))
+      isFetched[rank] = 1;
+  return { isAbove, isFetched, wanted: filtered(open, ({ rank }) => isFetched[rank] === 1) };
 }
 
 /**
@@ -92,40 +129,19 @@ export async function planPass(
   }
   const mayMove = followsRenames && held.length > 0;
   const renamed = mayMove ? await renamedAmong(lacking(), held, key, spool) : undefined;
-  /** By rank: the directories above a file that is not kept, and the entries to fetch. */
-  const [isAbove, isFetched] = [new Uint8Array(listing.length), new Uint8Array(listing.length)];
-  const steps: List<Step> = {
-    async *[Symbol.asyncIterator]() {
-      const [olds, moves] = [new Cursor(held), renamed && new Cursor(renamed)];
-      let rank = 0;
-      for await (const { entry, position } of listing) {
-        const old = await olds.find(entry.path);
-        const source = isSame(old, entry, key) ? old : moves && (await moves.find(entry.path));
-        const kept = isAbove[rank] ? undefined : source;
-        yield { entry, position, old, kept, isWanted: isFetched[rank++] === 1 };
-      }
-    },
-  };
-  // The groups of hard links that are kept, and later also those that are wanted.
-  const groups = new KeyTable();
-  const above: { readonly path: string; readonly rank: number }[] = [];
-  // Whether these are wanted depends on entries that follow them.
-  const open = await spool.keep(
-    picked(steps, ({ entry, position, old, kept }, rank) => {
-      const parent = parentOf(entry.path);
-      while (above.length > 0 && above.at(-1)?.path !== parent) above.pop();
-      if (!kept) for (const one of above) isAbove[one.rank] = 1;
-      else if (entry.group !== "") groups.set(entry.group);
-      if (isDirectory(entry)) above.push({ path: entry.path, rank });
-      return kept && !isDirectory(entry)
-        ? undefined
-        : { entry, position, old, rank, isKept: Boolean(kept) };
-    }),
-  );
-  for await (const { entry, rank, isKept } of open)
-    if ((!isKept || isAbove[rank]) && (entry.group === "" || groups.set(entry.group)))
-      isFetched[rank] = 1;
-  const wanted = filtered(open, ({ rank }) => isFetched[rank] === 1);
+  const matches = listFrom(async function* (): AsyncIterable<Match> {
+    const [olds, moves] = [new Cursor(held), renamed && new Cursor(renamed)];
+    for await (const { entry, position } of listing) {
+      const old = await olds.find(entry.path);
+      const same = isSame(old, entry, key) ? old : moves && (await moves.find(entry.path));
+      yield { entry, position, old, same };
+    }
+  });
+  const { isAbove, isFetched, wanted } = await choose(matches, listing.length, spool);
+  const steps = picked(matches, ({ entry, position, old, same }, rank) => {
+    const kept = isAbove[rank] ? undefined : same;
+    return { entry, position, old, kept, isWanted: isFetched[rank] === 1 };
+  });
   return { steps, wanted, isOfSet };
 }
 

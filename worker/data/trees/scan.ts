@@ -11,7 +11,7 @@ import { sha256Hex } from "../../../lib/sha256.ts";
 import { startTool, syncDisk } from "../tool.ts";
 import { mustFit, type Entry } from "./listing.ts";
 import { sortByPath } from "./path-order.ts";
-import { filtered, picked, type List, type Spool, type Spooled } from "./spool.ts";
+import { mapped, type List, type Spool, type Spooled } from "./spool.ts";
 import { Totals } from "./totals.ts";
 
 /** ext4, XFS and Btrfs (statfs(2)). They update the ctime when a clean page of a mapping is written. */
@@ -68,7 +68,9 @@ export async function scanFor(
   spool: Spool,
   test: (file: Found) => boolean,
 ): Promise<List<Found>> {
-  return whole(await scanAs(root, spool, (found) => spool.keep(filtered(found, test)))).files;
+  const keep = (found: AsyncIterable<Found>): Promise<Spooled<Found>> =>
+    spool.keep(mapped(found, (file) => (test(file) ? file : undefined)));
+  return whole(await scanAs(root, spool, keep)).files;
 }
 
 /** `keep` gets the files in the order of find, and so the root first. */
@@ -210,7 +212,7 @@ export async function scanVolume(
     return { path, type, size, usedBytes, mtime, group, stamp };
   };
   const keep = (all: AsyncIterable<Found>): Promise<Spooled<Entry>> =>
-    order === "any" ? spool.keep(picked(all, stamped)) : sortByPath(picked(all, stamped), spool);
+    order === "any" ? spool.keep(mapped(all, stamped)) : sortByPath(mapped(all, stamped), spool);
   const found = whole(await scanAs(path, spool, keep));
   const { totals } = found;
   mustBeDense(totals);
@@ -218,7 +220,7 @@ export async function scanVolume(
   const afterMs = await limitMs();
   if (latestMs < afterMs) return found;
   const files = await spool.keep(
-    picked(found.files, (file) =>
+    mapped(found.files, (file) =>
       Number(file.stamp.split(":")[2]) * 1_000 < afterMs ? file : { ...file, stamp: "" },
     ),
   );

@@ -37,7 +37,15 @@ const LIMITS: SpoolLimits = {
 };
 
 /** Can be read any number of times, and left at any point. */
-export type List<T> = AsyncIterable<T>;
+export interface List<T> extends AsyncIterable<T> {
+  /** Keeps a generator, which would seem empty the second time, from passing for a list. */
+  readonly isRepeatable: true;
+}
+
+/** A list that calls `read` whenever it is read. */
+export function listFrom<T>(read: () => AsyncIterable<T>): List<T> {
+  return { isRepeatable: true, [Symbol.asyncIterator]: () => read()[Symbol.asyncIterator]() };
+}
 
 export interface Spooled<T> extends List<T> {
   readonly length: number;
@@ -92,7 +100,7 @@ function linesIn<T>(
     };
     return { next };
   };
-  return { [Symbol.asyncIterator]: iterate };
+  return { isRepeatable: true, [Symbol.asyncIterator]: iterate };
 }
 
 /** A value while it is sorted. */
@@ -245,7 +253,7 @@ export class Spool implements AsyncDisposable {
   }
 
   #listOf<T>({ pages, waiting }: Blocks, tail: string, length: number): Spooled<T> {
-    const texts = { [Symbol.asyncIterator]: () => this.#textsOf([...pages, waiting], tail) };
+    const texts = listFrom(() => this.#textsOf([...pages, waiting], tail));
     const read = (line: string): T => JSON.parse(line) as T;
     const atRanks = (test: (rank: number) => boolean): List<T> => linesIn(texts, read, test);
     return { ...linesIn(texts, read), length, texts, atRanks };
@@ -348,28 +356,32 @@ async function namelessFile(): Promise<FileHandle> {
   }
 }
 
-/** A view of `list` with the results of `change` that are not undefined. `rank` counts the values of `list`. */
+/** Yields the results of `change` that are not undefined. `rank` counts `values`. */
+export async function* mapped<T, R>(
+  values: AsyncIterable<T>,
+  change: (value: T, rank: number) => R | undefined,
+): AsyncIterable<R> {
+  let rank = 0;
+  for await (const value of values) {
+    const result = change(value, rank++);
+    if (result !== undefined) yield result;
+  }
+}
+
+/** Like {@link mapped}, as a view of `list`. `change` runs again at each reading. */
 export function picked<T, R>(
   list: List<T>,
   change: (value: T, rank: number) => R | undefined,
 ): List<R> {
-  return {
-    async *[Symbol.asyncIterator]() {
-      let rank = 0;
-      for await (const value of list) {
-        const result = change(value, rank++);
-        if (result !== undefined) yield result;
-      }
-    },
-  };
+  return listFrom(() => mapped(list, change));
 }
 
 export function filtered<T>(list: List<T>, test: (value: T, rank: number) => boolean): List<T> {
   return picked(list, (value, rank) => (test(value, rank) ? value : undefined));
 }
 
-export async function firstIn<T>(list: List<T>): Promise<T | undefined> {
-  for await (const value of list) return value;
+export async function firstIn<T>(values: AsyncIterable<T>): Promise<T | undefined> {
+  for await (const value of values) return value;
   return undefined;
 }
 

@@ -1,6 +1,6 @@
 import { KeyTable } from "./key-table.ts";
 import type { Entry } from "./listing.ts";
-import { filtered, type List } from "./spool.ts";
+import { filtered, listFrom, type List } from "./spool.ts";
 
 /** What a file takes besides its content: its inode, its name, and the rest of its last block. */
 const OVERHEAD_BYTES = 4_096;
@@ -33,12 +33,8 @@ export class Totals {
 
 /** The first of each group of hard links, and all other files. */
 export function distinct<T extends Entry>(files: List<T>): List<T> {
-  return {
-    [Symbol.asyncIterator]() {
-      const groups = new KeyTable();
-      return filtered(files, ({ group }) => group === "" || groups.set(group))[
-        Symbol.asyncIterator
-      ]();
-    },
-  };
+  return listFrom(() => {
+    const groups = new KeyTable();
+    return filtered(files, ({ group }) => group === "" || groups.set(group));
+  });
 }

@@ -37,7 +37,7 @@ import { Cursor, without } from "./path-order.ts";
 import { heldOf, type Held } from "./plan.ts";
 import { mustHaveTools, mustHoldTrees } from "./probe.ts";
 import { sendStored } from "./send.ts";
-import { filtered, firstIn, Spool, type List, type Spooled } from "./spool.ts";
+import { filtered, firstIn, mapped, Spool, type List, type Spooled } from "./spool.ts";
 import { shareOf, StoredTree, TREE_FORMAT, UNREADABLE_INODE, type Damage } from "./stored-tree.ts";
 import { distinct, Totals } from "./totals.ts";
 
@@ -255,9 +255,9 @@ export class TreeStore {
       if (!index) continue;
       const alike = other.inodesOf(filtered(index, ({ sum = "" }) => sums.has(sum)));
       const shared = await firstIn(
-        filtered(alike, ({ inode }) => inode === UNREADABLE_INODE || inodes.has(inode)),
+        mapped(alike, ({ path, inode }) => (inode === UNREADABLE_INODE || inodes.has(inode) ? path : undefined)),
       );
-      if (shared) await other.noteDamage(`${nameOf(shared.path)} differs from what was stored`);
+      if (shared !== undefined) await other.noteDamage(`${nameOf(shared)} differs from what was stored`);
     }
     return error;
   }
