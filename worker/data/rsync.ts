@@ -42,7 +42,7 @@ function configOf(path: string): string {
 
 /** The messages about files that were rewritten, replaced or removed while they were read. ENODATA is the early end of a file. */
 const FROM_CHANGES =
-  /^$|: (No data available|No such file or directory|Not a directory|Is a directory|Too many levels of symbolic links) \(\d+\)$|failed verification -- update|file has vanished: |^rsync (error|warning): some files/;
+  /^$|: (No data available|No such file or directory|Not a directory|Is a directory|Too many levels of symbolic links) \(\d+\)$|failed verification -- update|(file|directory) has vanished: |^rsync (error|warning): some files/;
 
 /** Calls `onFault` for each message that a change of files does not explain. The tool itself keeps only the last ones. */
 function watchMessages({ child }: Tool, onFault: (line: string) => void): void {

@@ -1,5 +1,6 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
+import { createServer } from "node:net";
 import path from "node:path";
 import { Readable } from "node:stream";
 import { gunzipSync, gzipSync } from "node:zlib";
@@ -9,7 +10,7 @@ import { systemRandom } from "../../../lib/random.ts";
 import { removeBackup } from "../../../manager/backups/catalog.ts";
 import { withdrawFrom } from "../../../manager/backups/withdrawals.ts";
 import { make } from "../../../proto/codec.ts";
-import { NodeRole, type StoredBackup } from "../../../proto/generated.ts";
+import { NodeRole, VolumeWorkStep, type StoredBackup } from "../../../proto/generated.ts";
 import { BackupFiles } from "../../../worker/data/backup-files.ts";
 import { copyConfined } from "../../../worker/data/trees/named-files.ts";
 import { scan } from "../../../worker/data/trees/scan.ts";
@@ -106,6 +107,39 @@ describe("incremental sets", function () {
     assert.ok(second.addedBytes < 1_500, `${second.addedBytes}`);
     await world.mustRestore(second);
     await world.mustRestore(first, before);
+  });
+
+  it("let rsync walk a volume whose many files are all wanted, and take only those of the list", async function () {
+    this.timeout(300_000);
+    await open("m1");
+    world.sh(String.raw`
+      mkdir many gone moved swapped; touch many/{1..10000} gone/f moved/f swapped/f $'\xff\n'; ln -s /etc out
+      mkfifo pipe; truncate -s 3M holes; chown 7:8 many .; chmod 751 .; touch -d @1000.5 many`);
+    await using _ = createServer().listen(path.join(world.volume, "socket"));
+    let hasChanged = false;
+    const nodes = world.modules.nodes.through(
+      (open) =>
+        async function* (nodeId, ask, ...rest) {
+          const work = ask.kind === "nodeWork" ? ask.nodeWork : undefined;
+          const isPass = work?.kind === "volume" && work.volume.step === VolumeWorkStep.SEND_TREE;
+          for await (const output of open(nodeId, ask, ...rest)) {
+            // The list has been made, and rsync has not begun.
+            if (isPass && !hasChanged)
+              world.sh("rm -r gone swapped; ln -s /etc swapped; mv moved new; echo x >late");
+            hasChanged ||= isPass;
+            yield output;
+          }
+        },
+    );
+    world.modules = { ...world.modules, nodes };
+    world.beforeLastPass = () => {
+      const pass = world.path("m1/backups/volume-trees/.unfinished", drafts()[0]!, "pass-1");
+      world.sh("test -f late", pass);
+      world.sh("rm late socket");
+    };
+    const set = await world.save();
+    assert.deepEqual([set.isIncremental, world.warnings()], [true, ""]);
+    await world.mustRestore(set);
   });
 
   it("whose index is in the order of find, as 0.6.0 has written it, are read and shared", async () => {

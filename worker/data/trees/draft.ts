@@ -29,7 +29,7 @@ import {
   writeList,
   type Entry,
 } from "./listing.ts";
-import { optionsFor } from "./named-files.ts";
+import { optionsFor, optionsForAll } from "./named-files.ts";
 import { Cursor, parentOf } from "./path-order.ts";
 import { heldAfter, planPass, type Held, type Wanted } from "./plan.ts";
 import { scan } from "./scan.ts";
@@ -38,6 +38,8 @@ import { Totals } from "./totals.ts";
 
 /** How often free space is checked while rsync writes. The reserve lasts for longer. */
 const LOOK_EVERY_MS = 100;
+/** rsync is given longer lists of names only if it must not copy everything. Each name takes it almost 200 bytes of memory. */
+const NAMES_MAX = 10_000;
 const END_OF_NAME = Buffer.of(0);
 
 interface Shortfall {
@@ -146,10 +148,13 @@ export class Draft {
     );
     const basis = held.length > 0 ? await this.#basisOf(older, state, signal) : undefined;
     const entries = picked(wanted, ({ entry }) => entry);
+    // Files that are newer than the list arrive too. Only wanted files are taken from a pass.
+    const isWhole = all.count === listing.length && all.count > NAMES_MAX;
+    const options = isWhole ? optionsForAll(all) : await optionsFor(entries, join(this.dir, "wanted"));
     const { failure, isPartial } =
       all.count === 0
         ? { failure: "", isPartial: false }
-        : yield* this.#fetch(entries, root, basis, restOf(reader), signal);
+        : yield* this.#fetch(options, root, basis, restOf(reader), signal);
     if (isLast && failure !== "")
       throw new SwarmError("aborted", `rsync could not copy everything: ${failure}`);
     // A stamp counts only if a later pass can confirm it. A stored set does not change.
@@ -197,14 +202,13 @@ export class Draft {
   }
 
   async *#fetch(
-    wanted: List<Entry>,
+    options: readonly string[],
     root: string,
     basis: string | undefined,
     input: Readable,
     signal: AbortSignal,
   ): AsyncGenerator<AccessOutput, Shortfall> {
     const { clock, mustHaveRoom } = this.#modules;
-    const options = await optionsFor(wanted, join(this.dir, "wanted"));
     const compare = basis ? ["--checksum", `--link-dest=${basis}`] : [];
     using run = linked(signal);
     let looking: Promise<void> | undefined;

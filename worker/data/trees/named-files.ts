@@ -36,6 +36,14 @@ export async function optionsFor(
   return [...EXACT.split(" "), ...LISTED.split(" "), ...sparseFor(totals), `--files-from=${list}`];
 }
 
+/**
+ * The options with which rsync copies a whole directory that has `files`, and whatever else it finds there. It then keeps only a
+ * few directories' names in memory, instead of all that it is given.
+ */
+export function optionsForAll(files: Totals): readonly string[] {
+  return [...EXACT.split(" "), "--recursive", ...sparseFor(files)];
+}
+
 /** Like {@link copyNamed}, for a directory that tasks can change: {@link send} lets no link lead out of it. Writes the file `list`. */
 export async function copyConfined(
   files: List<Entry>,
@@ -52,8 +60,8 @@ export function mirrorConfined(
   signal: AbortSignal,
   good: readonly number[],
 ): Promise<void> {
-  const whole = ["--recursive", "--hard-links", "--delete", "--whole-file"];
-  return pullConfined(ends, [...EXACT.split(" "), ...whole, ...sparseFor(files)], signal, good);
+  const mirror = ["--hard-links", "--delete", "--whole-file"];
+  return pullConfined(ends, [...optionsForAll(files), ...mirror], signal, good);
 }
 
 async function pullConfined(
