@@ -150,7 +150,9 @@ export class Draft {
     const entries = picked(wanted, ({ entry }) => entry);
     // Files that are newer than the list arrive too. Only wanted files are taken from a pass.
     const isWhole = all.count === listing.length && all.count > NAMES_MAX;
-    const options = isWhole ? optionsForAll(all) : await optionsFor(entries, join(this.dir, "wanted"));
+    const options = isWhole
+      ? optionsForAll(all)
+      : await optionsFor(entries, join(this.dir, "wanted"));
     const { failure, isPartial } =
       all.count === 0
         ? { failure: "", isPartial: false }

@@ -1,6 +1,14 @@
 /** Lists of files are sorted as tar and restic walk: depth first, by the bytes of the names. So they are compared by reading them side by side. */
 import { SwarmError } from "../../../lib/errors.ts";
-import { listFrom, mapped, picked, type List, type Sequence, type Spool, type Spooled } from "./spool.ts";
+import {
+  listFrom,
+  mapped,
+  picked,
+  type List,
+  type Sequence,
+  type Spool,
+  type Spooled,
+} from "./spool.ts";
 
 export interface Placed {
   readonly path: string;

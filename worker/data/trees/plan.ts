@@ -2,7 +2,16 @@
 import { KeyTable } from "./key-table.ts";
 import { isDirectory, looksSame, type Entry, type Listing, type Offered } from "./listing.ts";
 import { Ancestors, Cursor, firstLinks, parentOf, sortByPath, sortKey } from "./path-order.ts";
-import { filtered, firstIn, listFrom, mapped, picked, type List, type Spool, type Spooled } from "./spool.ts";
+import {
+  filtered,
+  firstIn,
+  listFrom,
+  mapped,
+  picked,
+  type List,
+  type Spool,
+  type Spooled,
+} from "./spool.ts";
 
 /** A file of the volume that the keeper has. It is in the previous set, or in the directory of the pass that fetched it. */
 export interface Held extends Entry {

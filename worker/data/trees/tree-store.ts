@@ -255,9 +255,12 @@ export class TreeStore {
       if (!index) continue;
       const alike = other.inodesOf(filtered(index, ({ sum = "" }) => sums.has(sum)));
       const shared = await firstIn(
-        mapped(alike, ({ path, inode }) => (inode === UNREADABLE_INODE || inodes.has(inode) ? path : undefined)),
+        mapped(alike, ({ path, inode }) =>
+          inode === UNREADABLE_INODE || inodes.has(inode) ? path : undefined,
+        ),
       );
-      if (shared !== undefined) await other.noteDamage(`${nameOf(shared)} differs from what was stored`);
+      if (shared !== undefined)
+        await other.noteDamage(`${nameOf(shared)} differs from what was stored`);
     }
     return error;
   }
