@@ -1,3 +1,4 @@
+import { PREDEFINED_NETWORKS } from "../../contract/api/host-access.ts";
 import { TASK_ID_LABEL } from "../../contract/api/labels.ts";
 import type { ApiRequest } from "../api-request.ts";
 import { filterValues, withFilter } from "../filters.ts";
@@ -50,9 +51,20 @@ function partsHere(request: ApiRequest): Promise<readonly OverlayPart[]> {
   return isMember(request) ? overlayParts(request) : Promise.resolve([]);
 }
 
-function changed<T>(reply: LocalReply, change: (body: T) => unknown): Reply<never> {
+/** Like {@link partsHere}, but does not ask the engine if the containers in `reply` are only on its predefined networks. */
+function partsFor(request: ApiRequest, { body }: LocalReply): Promise<readonly OverlayPart[]> {
+  const containers = [body ?? []].flat() as readonly LocalContainer[];
+  const names = containers.flatMap(({ NetworkSettings: settings }) =>
+    Object.keys(settings?.Networks ?? {}),
+  );
+  const hasOthers = names.some((name) => !PREDEFINED_NETWORKS.includes(name));
+  return hasOthers ? partsHere(request) : Promise.resolve([]);
+}
+
+/** Without `change`, the reply has the engine's text. */
+function changed<T>(reply: LocalReply, change?: (body: T) => unknown): Reply<never> {
   if (reply.status !== 200 || !reply.text) return passOn(reply);
-  const text = `${rewriteJson(reply.text, change)}\n`;
+  const text = change ? `${rewriteJson(reply.text, change)}\n` : reply.text;
   return { kind: "text", text, headers: { "Content-Type": "application/json" } };
 }
 
@@ -68,17 +80,12 @@ async function list(request: ApiRequest): Promise<ReplyTo<"GET /containers/json"
   if (!isMember(request) && isTask === undefined) return { kind: "local" };
   const asked = filterValues(request.query, "network");
   const known = isTask === undefined ? request.query : withFilter(request.query, "is-task", []);
-  const read = (parts: readonly OverlayPart[]): Promise<LocalReply> => {
-    const names = asked.flatMap((ref) => partsOf(parts, ref)).map(({ localName }) => localName);
-    const query = names.length > 0 ? withFilter(known, "network", [...asked, ...names]) : known;
-    return requireLocal(request, { method: "GET", path: "/containers/json" }, query);
-  };
-  const finding = partsHere(request);
-  // Only a filter by network has to wait for the overlays.
-  const [parts, reply] = await Promise.all([
-    finding,
-    asked.length > 0 ? finding.then(read) : read([]),
-  ]);
+  const filtering = asked.length > 0 ? await partsHere(request) : undefined;
+  const names = asked.flatMap((ref) => partsOf(filtering ?? [], ref)).map((one) => one.localName);
+  const query = names.length > 0 ? withFilter(known, "network", [...asked, ...names]) : known;
+  const reply = await requireLocal(request, { method: "GET", path: "/containers/json" }, query);
+  const parts = filtering ?? (await partsFor(request, reply));
+  if (parts.length === 0 && isTask === undefined) return changed(reply);
   return changed(reply, (all: readonly LocalContainer[] | null) =>
     (all ?? [])
       .filter(({ Labels }) => isTask === undefined || isTask === TASK_ID_LABEL in (Labels ?? {}))
@@ -87,9 +94,9 @@ async function list(request: ApiRequest): Promise<ReplyTo<"GET /containers/json"
 }
 
 async function inspect(request: ApiRequest): Promise<ReplyTo<"GET /containers/:id/json">> {
-  const parts = await partsHere(request);
   const path = `/containers/${encodeURIComponent(param(request, "id"))}/json`;
   const reply = await requireLocal(request, { method: "GET", path });
+  const parts = await partsFor(request, reply);
   return changed(reply, (one: LocalContainer & Configured) => onOverlays(redacted(one), parts));
 }
 

@@ -52,6 +52,15 @@ describe("overlays and the engine networks that implement them", () => {
     assert.ok(lastSeen("/containers/json").endsWith(sent), lastSeen("/containers/json"));
   });
 
+  it("are not looked up for containers that are only on predefined networks", async () => {
+    const plain = container("host", "n2");
+    engine.replies["/containers/json"] = [plain];
+    engine.replies["/containers/c1/json"] = plain;
+    assert.deepEqual((await rig.get("/containers/json")).json(), [plain]);
+    assert.deepEqual((await rig.get("/containers/c1/json")).json(), plain);
+    assert.equal(lastSeen("/networks"), "");
+  });
+
   it("do not break the is-task filter", async () => {
     engine.replies["/containers/json"] = [
       { Id: "plain", Labels: null },
@@ -175,6 +184,17 @@ describe("overlays and the engine networks that implement them", () => {
     ];
     const told: unknown[] = [];
     rig.control.removeNetwork = ({ running }) => Promise.resolve(told.push(running));
+    await rig.request("DELETE", "/networks/open");
+    assert.deepEqual(
+      [told.splice(0), lastSeen("/networks")],
+      [[null], ""],
+      "no container has a task",
+    );
+    const spec = make("TaskSpec", { runtime: "attachment", attachment: make("AttachmentSpec") });
+    rig.control.tasks.rows.set(
+      "a1",
+      make("Task", { id: "a1", nodeId: rig.node.state.nodeId, spec }),
+    );
     await rig.request("DELETE", "/networks/open");
     await rig.post("/networks/prune");
     const running = { nodeId: rig.node.state.nodeId, containerIds: ["committed", "plain"] };

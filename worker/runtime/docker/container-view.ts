@@ -105,10 +105,14 @@ export class ContainerView {
     this.#seen = null;
   }
 
+  /** The cached container; null if anything may have happened to it since. */
+  get cached(): ContainerInspectInfo | null {
+    return this.#unsubscribe && this.#modules.events.connected ? this.#seen : null;
+  }
+
   /** The container, from the cache if nothing has happened to it since; null if there is none. */
   async look(signal: AbortSignal): Promise<ContainerInspectInfo | null> {
-    const { events } = this.#modules;
-    if (this.#seen && this.#unsubscribe && events.connected) return this.#seen;
+    if (this.cached) return this.cached;
     const changes = this.#changes;
     const found = await this.find(signal);
     if (changes === this.#changes) this.#seen = found;

@@ -228,7 +228,9 @@ export class TaskContainer {
   ): AsyncIterable<LogLine> {
     const { docker, lastOutput } = this.#modules;
     const mayStart = read.follow && read.endedAtMs === undefined;
-    let found = mayStart ? await this.#started("", signal) : await this.view.find(signal);
+    let found = mayStart
+      ? await this.#started("", signal)
+      : (this.view.cached ?? (await this.view.find(signal)));
     if (!found) return yield* lastOutput?.read(keyOf(this.#task), read) ?? [];
     for (let rest = read; found;) {
       let last = "";
