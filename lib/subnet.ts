@@ -42,8 +42,9 @@ export function parseAddress(text: string): number | undefined {
 
 /** Parses `10.0.1.0/24`. The address may be any one within the subnet. Undefined if it is not IPv4. */
 export function parseSubnet(cidr: string): Subnet | undefined {
-  if (!ipaddr.IPv4.isValidCIDRFourPartDecimal(cidr)) return undefined;
-  return subnetAround(parseAddress(cidr)!, Number(cidr.slice(cidr.indexOf("/") + 1)));
+  const address = parseAddress(cidr);
+  const bits = Number(/^[\d.]+\/(\d+)$/.exec(cidr)?.[1]);
+  return address !== undefined && bits <= ADDRESS_BITS ? subnetAround(address, bits) : undefined;
 }
 
 /** Formats an address as `10.0.1.5`. */
@@ -96,6 +97,12 @@ export function isAddressIn(address: string, blocks: readonly string[]): boolean
  * one of them is in the other's list.
  */
 export function blocksAround(cidr: string): readonly string[] {
+  // The store computes this for each change of a network, and ipaddr.js would parse the address again for each block.
+  const subnet = parseSubnet(cidr);
+  if (subnet)
+    return Array.from({ length: subnet.bits + 1 }, (_, bits) =>
+      subnetText(subnetAround(subnet.first, bits)),
+    );
   if (!ipaddr.isValidCIDR(cidr)) return [];
   const [address, length] = ipaddr.parseCIDR(cidr);
   const family = address.kind() === "ipv4" ? ipaddr.IPv4 : ipaddr.IPv6;

@@ -8,6 +8,7 @@ import {
   ipv6At,
   ipv6Number,
   parseAddress,
+  parseSubnet,
 } from "../../lib/subnet.ts";
 
 describe("an IPv4 address", () => {
@@ -53,6 +54,40 @@ describe("an address of an IPv6 block", () => {
 });
 
 describe("a block", () => {
+  it("is parsed as ipaddr.js does, whose results the stored leases have", async () => {
+    const odd = [
+      "",
+      "00",
+      "01",
+      "024",
+      "0x1",
+      "33",
+      "256",
+      "1000",
+      "-1",
+      "1/8",
+      "1.1",
+      "8 ",
+      "8\n",
+    ];
+    const part = fc.oneof({ arbitrary: fc.nat(32), weight: 8 }, fc.constantFrom(...odd));
+    await fc.assert(
+      fc.property(fc.array(part, { minLength: 4, maxLength: 4 }), part, (octets, length) => {
+        const address = octets.join(".");
+        const cidr = `${address}/${length}`;
+        const isValid = ipaddr.IPv4.isValidCIDRFourPartDecimal(cidr);
+        assert.equal(parseSubnet(cidr) !== undefined, isValid, cidr);
+        if (!isValid) return;
+        const around = Array.from(
+          { length: Number(length) + 1 },
+          (_, bits) =>
+            `${ipaddr.IPv4.networkAddressFromCIDR(`${address}/${bits}`).toString()}/${bits}`,
+        );
+        assert.deepEqual(blocksAround(cidr), around);
+      }),
+    );
+  });
+
   it("is written like the smallest of the blocks around it", async () => {
     await fc.assert(
       fc.property(fc.oneof(fc.ipV4(), fc.ipV6()), fc.nat(130), (address, bits) => {
