@@ -30,9 +30,19 @@ export interface Rounds {
 
 const DIGITS = 4;
 
-/** The median; null without values. */
+/** The median, which for an even count is the mean of the two values in the middle; null without values. */
 export function median(values: readonly number[]): number | null {
-  return percentile(values, 50);
+  const sorted = values.toSorted((a, b) => a - b);
+  const middle = (sorted.length - 1) / 2;
+  const [low, high] = [sorted[Math.floor(middle)], sorted[Math.ceil(middle)]];
+  return low === undefined || high === undefined ? null : (low + high) / 2;
+}
+
+/** Like {@link median}, but with the geometric mean, so that neither system gains: 0.5 and 2 give 1. */
+function medianRatio(ratios: readonly number[]): number | null {
+  if (ratios.length % 2 === 1) return median(ratios);
+  const logarithm = median(ratios.map(Math.log));
+  return logarithm === null ? null : Math.exp(logarithm);
 }
 
 /** The value at or below which `percent` of the values are; null without values. */
@@ -60,7 +70,7 @@ export function resultOf({ ours, peer = [], better, ...rest }: Rounds): CaseResu
     better,
     ours: rounded(median(ours)),
     peer: rounded(median(peer)),
-    ratio: rounded(median(ratios)),
+    ratio: rounded(medianRatio(ratios)),
   };
 }
 

@@ -4,8 +4,8 @@ import { isWanted, type BenchModules, type BenchOptions } from "../suite.ts";
 import { until } from "../waiting.ts";
 import type { HttpClient } from "../writes/http-client.ts";
 
-/** A read is repeated for at least this long. */
-const READ_MS = 50;
+/** A read is repeated for at least this long, on both systems together. */
+const READ_MS = 150;
 /** A daemon is at rest when it uses less than this share of a core. Docker's scheduler begins 50 ms after a change. */
 const REST_SHARE = 0.1;
 const REST_MS = 80;
@@ -53,24 +53,42 @@ export async function atRest(target: Target, { clock, signal }: BenchModules): P
   await until("the daemon is at rest", rests, signal, undefined, 0);
 }
 
+/** One round of an operation on each of `targets`, which take turns after each request. So all get equally many. */
 async function sample(
   operation: Operation,
-  target: Target,
+  targets: readonly Target[],
   { count, changes }: Series,
   modules: BenchModules,
-): Promise<Sample> {
+): Promise<readonly Sample[]> {
   const { clock, signal } = modules;
-  const times: number[] = [];
-  const [cpu, began] = [target.cpu(), clock.monotonic()];
-  while (times.length < count || (!changes && clock.monotonic() < began + READ_MS)) {
-    signal.throwIfAborted();
-    const timed = await operation(target, times.length);
-    const from = clock.monotonic();
-    await timed();
-    times.push(clock.monotonic() - from);
-  }
-  if (changes) await atRest(target, modules);
-  return { ms: median(times) ?? NaN, cpu: ((target.cpu() - cpu) * 1000) / times.length };
+  const runs = targets.map((target) => ({ target, cpu: target.cpu(), times: [] as number[] }));
+  const end = clock.monotonic() + (changes ? 0 : READ_MS);
+  for (let n = 0; n < count || clock.monotonic() < end; n++)
+    for (const { target, times } of runs) {
+      signal.throwIfAborted();
+      const timed = await operation(target, n);
+      const from = clock.monotonic();
+      await timed();
+      times.push(clock.monotonic() - from);
+    }
+  if (changes) for (const target of targets) await atRest(target, modules);
+  return runs.map(({ target, cpu, times }) => ({
+    ms: median(times) ?? NaN,
+    cpu: ((target.cpu() - cpu) * 1000) / times.length,
+  }));
+}
+
+/** Each system makes its changes in one series. In turns, each would finish its controllers' work during the other's request, untimed. */
+async function roundOf(
+  operation: Operation,
+  targets: readonly Target[],
+  series: Series,
+  modules: BenchModules,
+): Promise<readonly Sample[]> {
+  const samples: Sample[] = [];
+  for (const group of series.changes ? targets.map((one) => [one]) : [targets])
+    samples.push(...(await sample(operation, group, series, modules)));
+  return samples;
 }
 
 /** Measures the wanted operations on Skep and on its peer in turn. The names of the cases begin with `prefix`. */
@@ -89,29 +107,25 @@ export async function measure(
       )
       .map(([name, operation]) => ({
         name,
-        run: (target: Target) => sample(operation, target, series, modules),
-        own: [] as Sample[],
-        other: [] as Sample[],
+        run: () => roundOf(operation, peer ? [ours, peer] : [ours], series, modules),
+        rounds: [] as (readonly Sample[])[],
       })),
   );
   if (steps.length === 0) return [];
   // The first round only warms up, because daemons run for long.
-  for (const target of peer ? [ours, peer] : [ours]) for (const { run } of steps) await run(target);
+  for (const { run } of steps) await run();
   for (let round = 0; round < options.rounds; round++)
-    for (const { run, own, other } of steps) {
-      own.push(await run(ours));
-      if (peer) other.push(await run(peer));
-    }
+    for (const { run, rounds } of steps) rounds.push(await run());
   const shape = { unit: "ms", better: "lower" } as const;
   return steps
     .filter(({ name }) => wants(name))
-    .flatMap(({ name, own, other }) =>
+    .flatMap(({ name, rounds }) =>
       (["ms", "cpu"] as const).map((key) =>
         resultOf({
           ...shape,
           case: `${prefix}/${name}${key === "cpu" ? "/cpu" : ""}`,
-          ours: own.map((one) => one[key]),
-          peer: other.map((one) => one[key]),
+          ours: rounds.flatMap(([own]) => own?.[key] ?? []),
+          peer: rounds.flatMap(([, other]) => other?.[key] ?? []),
         }),
       ),
     );

@@ -6,8 +6,8 @@ import { call, fileSpec, filtered, serviceSpec, TALKER } from "./objects.ts";
 /** The cases for which swarmd asks its engine, the same program that answers them alone on the other side. */
 export const WITH_ENGINE: RegExp = /^api\/\w+\/(?:version|info|logs|networks|volumes|containers)\b/;
 
-const READS = 5;
-const CHANGES = 15;
+const READS = 7;
+const CHANGES = 21;
 
 const request =
   (

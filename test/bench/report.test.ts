@@ -32,6 +32,11 @@ describe("a benchmark's report", () => {
     assert.deepEqual([result.ours, result.peer, result.ratio], [60, 30, 2]);
   });
 
+  it("favours neither system in an even number of rounds", () => {
+    const result = resultOf({ case: "c", unit: "x", better: "lower", ours: [1, 4], peer: [2, 2] });
+    assert.deepEqual([result.ours, result.peer, result.ratio], [2.5, 2, 1]);
+  });
+
   it("compares each case with the build that is best in it", () => {
     const runs = (values: Record<string, number>) => [
       Object.entries(values).map(([name, value]) =>
