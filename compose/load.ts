@@ -1,13 +1,13 @@
 import type { Mount, ServiceSpec } from "../contract/api/service-types.ts";
 import { wrongDnsName } from "../contract/api/object-rules.ts";
-import { SwarmError, invalid } from "../lib/errors.ts";
+import { SwarmError } from "../lib/errors.ts";
 import { linesOf } from "../lib/text-file.ts";
 import { Budget } from "./budget.ts";
 import { buildReader, type Build } from "./build.ts";
 import { inferredIn, otherNamesIn, withComposeDefaults } from "./compose-mode.ts";
 import type { Value } from "./document.ts";
 import { awaitedIn, findCircle, restartingDependencies } from "./dependencies.ts";
-import { type StackInputs, keptProject } from "./inputs.ts";
+import type { StackInputs } from "./inputs.ts";
 import type { KeyFacts } from "./keys/index.ts";
 import { withoutResets } from "./merge.ts";
 import { withFixedAddresses, withKeptAddresses } from "./fixed-addresses.ts";
@@ -323,28 +323,6 @@ function readStack(
       ...placesOf(root, "config", configs.values()),
     ]),
   };
-}
-
-/**
- * All services of a project, if the `writable` files at these paths are volumes. Only the swarm knows which have one already.
- * @throws SwarmError `invalid` if a service cannot have such a volume
- */
-export function withVolumes(
-  { name, compose, inputs }: Stack,
-  paths: ReadonlySet<string>,
-): Relocated {
-  if (!compose?.source || !inputs?.Paths) throw invalid(`stack ${name} has no writable files`);
-  const { source } = compose;
-  const problems = new Problems();
-  const directory = inputs.Directory;
-  const project = keptProject(inputs.Paths, directory, () => []);
-  // The stack has the contents of the files already. Here it matters only whether a file is empty.
-  const readFile = (path: string): Uint8Array =>
-    new Uint8Array(project.filesIn(path, [])[0]?.Size === "empty" ? 0 : 1);
-  const context = { ...source, stack: name, directory, project, readFile, problems };
-  const relocated = relocatePaths(source.services, context, paths);
-  problems.throwErrors();
-  return { ...relocated, services: withComposeDefaults(relocated.services, name) };
 }
 
 /** The mounts of a service that is not deployed, whose errors therefore do not matter. */

@@ -7,7 +7,6 @@ import {
   counted,
   fieldOf,
   listOf,
-  readDocuments,
   type Entry,
   type Mapping,
   type Value,
@@ -18,6 +17,8 @@ import { Expander } from "./interpolate.ts";
 import { merge, settled } from "./merge.ts";
 import { Problems, type Place } from "./problems.ts";
 import type { Project } from "./project-paths.ts";
+import { readDocuments } from "./read-documents.ts";
+import { projectName } from "./project-name.ts";
 
 /** A file as it was read. The path is used in messages and to resolve the file's relative paths. */
 export interface ComposeFile {
@@ -77,10 +78,6 @@ const NAME_VARIABLE = "COMPOSE_PROJECT_NAME";
 const PROFILES_VARIABLE = "COMPOSE_PROFILES";
 /** Longest chain of services that extend each other. */
 const EXTENDS_MAX = 100;
-
-/** `name` as Compose spells it in the names of volumes. */
-export const projectName = (name: string): string =>
-  name.toLowerCase().replaceAll(/^[^a-z\d]+|[^\w-]/g, "");
 
 function servicesOf(tree: Mapping | undefined): ReadonlyMap<string, Entry> {
   const services = tree?.entries.get("services")?.value;

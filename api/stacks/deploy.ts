@@ -116,7 +116,9 @@ async function answer(request: ApiRequest, asked: StackCall): Promise<Reply> {
   const { planner, call } = request;
   for (let attempt = 1; ; attempt++) {
     const edited = asked.body.Base ? await readSnapshot(request, asked.name) : undefined;
-    const { packed, names } = await planner.call("readDeployment", [asked, edited], call.signal);
+    const { packed, names } = await (asked.body.Project === "" || edited
+      ? planner.call("readDeployment", [asked, edited], call.signal)
+      : planner.call("readProject", [asked], call.signal));
     // A small body can expand to a large project.
     using _project = planner.hold(packed.byteLength);
     const findings = await gather(request, asked, packed, names);

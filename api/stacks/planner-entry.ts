@@ -5,10 +5,12 @@ import { isSwarmError } from "../../lib/errors.ts";
 import { PLANNER } from "./planner-calls.ts";
 import type { PlannerCall, PlannerReply } from "./planner-threads.ts";
 
-function answer(call: PlannerCall): PlannerReply {
+async function answer(call: PlannerCall): Promise<PlannerReply> {
   const { name, args } = call;
+  const run =
+    name === "readDeployment" ? (await import("./parsing-calls.ts")).PARSER[name] : PLANNER[name];
   try {
-    return { result: Reflect.apply(PLANNER[name], undefined, args) };
+    return { result: Reflect.apply(run, undefined, args) };
   } catch (error) {
     if (error instanceof ProblemsError) return { problems: error.problems };
     // A bug ends the thread with its error.
@@ -17,4 +19,7 @@ function answer(call: PlannerCall): PlannerReply {
   }
 }
 
-parentPort?.on("message", (call: PlannerCall) => parentPort?.postMessage(answer(call)));
+parentPort?.on(
+  "message",
+  (call: PlannerCall) => void answer(call).then((reply) => parentPort?.postMessage(reply)),
+);

@@ -8,6 +8,7 @@ import type { Cancel, Clock } from "../../lib/clock.ts";
 import { invalid, SwarmError } from "../../lib/errors.ts";
 import { Limit } from "../../lib/limit.ts";
 import { tooBusy } from "../request-error.ts";
+import type { PARSER } from "./parsing-calls.ts";
 import type { PLANNER } from "./planner-calls.ts";
 
 /** Calls that a manager runs at once, and those that wait for their turn. */
@@ -22,7 +23,7 @@ const CALL_MS_MAX = 120_000;
 /** How long a thread waits for another call. Starting one takes longer than planning a small stack. */
 const IDLE_MS = 30_000;
 
-type Calls = typeof PLANNER;
+type Calls = typeof PLANNER & typeof PARSER;
 
 export interface Planner {
   /** Runs a function of the planner, and throws its refusal. */

@@ -2,11 +2,9 @@
 import type { Decoded } from "../route-input.ts";
 import { registryAt } from "../../contract/api/image.ts";
 import type { RegistryLogin, StackRequest } from "../../contract/api/stack-types.ts";
-import { checkServiceCount, type StackSnapshot } from "../../contract/stack-changes.ts";
+import { checkServiceCount } from "../../contract/stack-changes.ts";
 import { invalid } from "../../lib/errors.ts";
 import { dataWishes } from "../../manager/stacks/planner/answers.ts";
-import { readEdit } from "./read-edit.ts";
-import { readStack } from "./read-stack.ts";
 import type { Deployment } from "../../manager/stacks/planner/deployment.ts";
 
 export interface StackCall {
@@ -25,18 +23,16 @@ function loginsIn({ RegistryAuths }: Decoded<StackRequest>): ReadonlyMap<string,
 }
 
 /**
- * @param snapshot has the kept files, if the request is an edit of them
+ * @param read reads the project, the files or the edit in the request
  * @throws SwarmError `invalid` with the errors in the files; `exhausted` if they have too many services
  */
 export function readDeployment(
   { name, body, isPlan }: StackCall,
-  snapshot: StackSnapshot | undefined,
+  read: () => Pick<Deployment, "stack"> & Partial<Pick<Deployment, "edit">>,
 ): Deployment {
-  if (!snapshot && (body.Revert || body.Unset)) throw invalid("Revert and Unset need Base");
+  if (!body.Base && (body.Revert || body.Unset)) throw invalid("Revert and Unset need Base");
   if (body.OneOff && !body.Local) throw invalid("OneOff needs Local");
-  const { stack, edit } = snapshot
-    ? readEdit(snapshot, body)
-    : { stack: readStack(name, body), edit: undefined };
+  const { stack, edit } = read();
   // An edit writes only the services that it changes.
   if (!edit?.base) checkServiceCount(name, stack.services.length);
   const { data, shared = [] } = dataWishes(Object.entries(body.Data));

@@ -7,7 +7,7 @@ import type { Labels } from "../../contract/api/base-types.ts";
 import { loadStack, type Stack } from "../../compose/load.ts";
 import type { StackRequest } from "../../contract/api/stack-types.ts";
 import type { Decoded } from "../route-input.ts";
-import { unpackProject } from "./unpack-project.ts";
+import { projectIn } from "./unpack-project.ts";
 import { invalid } from "../../lib/errors.ts";
 
 /** Size of the files that one request makes a manager read. */
@@ -28,14 +28,6 @@ export function variablesOf(
   const pasted = readDotEnv(DotEnv, DOT_ENV, (name) => given.get(name), problems, earlier);
   problems.throwErrors();
   return Object.fromEntries([...pasted, ...given]);
-}
-
-function projectIn(name: string, body: Decoded<StackRequest>): Stack {
-  const { Files, ComposeFiles, Directory, DotEnv, Variables, Profiles, Base } = body;
-  const others = [Files, ComposeFiles, Directory, DotEnv, Object.keys(Variables), Profiles, Base];
-  if (body.AllowPrivileged || others.some(({ length }) => length > 0))
-    throw invalid("a Project has been parsed, so it goes without Files, their inputs and Base");
-  return unpackProject(name, body.Project);
 }
 
 /** The stack in a request. Its files and variables come from the request and from `fallback`, never from this machine. */

@@ -1,12 +1,13 @@
 import { basename, dirname, join, resolve } from "node:path";
 import { ifFound } from "../../client/api.ts";
-import { readFilesWith } from "../../client/stack/load.ts";
-import { loadStack, type LoadOptions, type Stack } from "../../compose/load.ts";
-import { loadOutline, type Outline } from "../../compose/outline.ts";
+import { readFilesWith } from "../../client/stack/read-files.ts";
+import type { LoadOptions, Stack } from "../../compose/load.ts";
+import type { Outline } from "../../compose/outline.ts";
 import { readDotEnv } from "../../compose/dot-env.ts";
 import { Problems, problemText } from "../../compose/problems.ts";
 import { FILE_NAMES } from "../../compose/file-names.ts";
-import { projectName, type ComposeFile } from "../../compose/source-files.ts";
+import type { ComposeFile } from "../../compose/source-files.ts";
+import { projectName } from "../../compose/project-name.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { textOf } from "../../lib/text-file.ts";
 import type { Context } from "../context.ts";
@@ -47,6 +48,8 @@ export async function readStack(
     remembered = new Set(),
   }: { unnamed?: string; remembered?: ReadonlySet<string> } = {},
 ): Promise<Stack> {
+  // The parser is slow to load, and most stack commands read no file.
+  const { loadStack } = await import("../../compose/load.ts");
   const load = (compose: boolean): Promise<Stack> =>
     loadFiles(loadStack, name, { ...source, compose }, context, unnamed);
   let isCompose = source.compose ?? remembered.has(name);
@@ -62,7 +65,12 @@ export async function readStack(
 }
 
 /** Reads only the name and the services of a project. */
-export function readOutline(name: string, source: StackSource, context: Context): Promise<Outline> {
+export async function readOutline(
+  name: string,
+  source: StackSource,
+  context: Context,
+): Promise<Outline> {
+  const { loadOutline } = await import("../../compose/outline.ts");
   return loadFiles(loadOutline, name, { ...source, compose: true }, context, "");
 }
 

@@ -1,15 +1,5 @@
-import { dirname, join, resolve } from "node:path";
-import { loadStack, type LoadOptions, type Stack } from "../../compose/load.ts";
-import type { ComposeFile } from "../../compose/source-files.ts";
-import { ifFound } from "../api.ts";
-
-/** Reads a file; `-` is standard input. Throws `not-found` if there is none. */
-export type ReadFile = (path: string) => Promise<Uint8Array>;
-
-type Options = Omit<LoadOptions, "directory" | "readFile"> & {
-  /** What paths in the files are relative to. @default the folder of the first file */
-  readonly directory?: string | undefined;
-};
+import { loadStack, type Stack } from "../../compose/load.ts";
+import { readFilesWith, type ReadFile, type ReadOptions } from "./read-files.ts";
 
 /**
  * Reads a stack from Compose files, with everything that they refer to. Paths in them are relative to the first one.
@@ -17,42 +7,8 @@ type Options = Omit<LoadOptions, "directory" | "readFile"> & {
  */
 export function readStackFiles(
   paths: readonly string[],
-  options: Options,
+  options: ReadOptions,
   readFile: ReadFile,
 ): Promise<Stack> {
   return readFilesWith(loadStack, paths, options, readFile);
-}
-
-/** Gives `load` the Compose files, and every other file that it asks for. */
-export async function readFilesWith<T>(
-  load: (files: readonly ComposeFile[], options: LoadOptions) => T,
-  paths: readonly string[],
-  options: Options,
-  readFile: ReadFile,
-): Promise<T> {
-  const sources = await Promise.all(
-    paths.map(async (path): Promise<ComposeFile> => ({
-      path: path === "-" ? "standard input" : path,
-      bytes: await readFile(path),
-    })),
-  );
-  const [first = "-"] = paths;
-  const directory = resolve(options.directory ?? (first === "-" ? "." : dirname(first)));
-  const known = new Map<string, Uint8Array | undefined>();
-  // The loader is synchronous, so it runs until all files that it asks for have been read.
-  for (let asked = new Set([join(directory, ".env"), ...(options.envFiles ?? [])]); ;) {
-    for (const path of asked) known.set(path, await ifFound(readFile(path)));
-    const missing = new Set<string>();
-    const lookUp = (path: string): Uint8Array | undefined => {
-      if (!known.has(path)) missing.add(path);
-      return known.get(path);
-    };
-    try {
-      const loaded = load(sources, { ...options, directory, readFile: lookUp });
-      if (missing.size === 0) return loaded;
-    } catch (error) {
-      if (missing.size === 0) throw error;
-    }
-    asked = missing;
-  }
 }

@@ -1,7 +1,8 @@
 import assert from "node:assert/strict";
 import { gzipSync } from "node:zlib";
 import { unpackProject } from "../../api/stacks/unpack-project.ts";
-import { loadStack, withVolumes, type Stack } from "../../compose/load.ts";
+import { loadStack, type Stack } from "../../compose/load.ts";
+import { withVolumes } from "../../compose/with-volumes.ts";
 import { projectJson, readProject } from "../../compose/project-json.ts";
 
 const FILE = `services:

@@ -10,6 +10,7 @@ import type { ApiModules } from "../../../api/modules.ts";
 import { errorHeader, RequestError, toHttpError } from "../../../api/request-error.ts";
 import type { Reply, Takeover } from "../../../api/route.ts";
 import { findRoute } from "../../../api/router.ts";
+import { PARSER } from "../../../api/stacks/parsing-calls.ts";
 import { PLANNER } from "../../../api/stacks/planner-calls.ts";
 import type { Planner } from "../../../api/stacks/planner-threads.ts";
 import type { Api, Call } from "../../../client/api.ts";
@@ -25,7 +26,8 @@ import { MANAGER } from "./node.ts";
 
 /** A thread would leave virtual time too. */
 const planner: Planner = {
-  call: async (name, args) => Reflect.apply(PLANNER[name], undefined, args) as never,
+  call: async (name, args) =>
+    Reflect.apply({ ...PLANNER, ...PARSER }[name], undefined, args) as never,
   hold: () => new DisposableStack(),
 };
 
