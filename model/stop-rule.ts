@@ -62,8 +62,8 @@ export interface Stop {
   readonly isOutOfTime?: boolean;
   /** How many other tasks must be available, instead of the service's own limit. */
   readonly minimum?: number;
-  /** For an update: the other slots that are down, each with the cause. That is empty if it is the update itself. @default none */
-  readonly down?: ReadonlyMap<unknown, string>;
+  /** For an update: how many other slots are down, and why, unless it is for the update itself. @default none */
+  readonly down?: { readonly size: number; readonly causes: ReadonlyMap<unknown, string> };
 }
 
 export interface Start {
@@ -315,7 +315,7 @@ function availabilityObstacle(ctx: RuleContext, stop: Stop): Wait | undefined {
   if (!isAvailable(task)) return undefined;
   const isFull = down !== undefined && down.size >= updateOptions(service).parallelism;
   // Slots that the update itself has taken down come back in a moment, so that wait needs no explanation.
-  const absent = isFull ? down.values().find(Boolean) : undefined;
+  const [absent] = isFull ? down.causes.values() : [];
   if (isFull) return absent ? wait("stay-available", absent) : wait("turn", "it is not its turn");
   // An update that has waited for a replica's node goes on only when that node has had time to report on it.
   const waitedFor = down && stop.successor?.origin?.waitsFor;

@@ -55,10 +55,11 @@ export function replacementNotes(
       : "";
     return [`Each old task stops when its successor is ready.${both}`, ...watches];
   }
-  const down = new Map<unknown, string>();
+  const causes = new Map<unknown, string>();
   for (const { id, nodeId } of outdated)
     if (nodeId !== "" && isSilent(ctx.node(nodeId)))
-      down.set(id, `the replica on node ${hostnameOf(nodeId, ctx.node)} is missing`);
+      causes.set(id, `the replica on node ${hostnameOf(nodeId, ctx.node)} is missing`);
+  const down = { size: causes.size, causes };
   const verdict = decide(ctx, { kind: "stop", cause: "update", task, down });
   const waits = verdict.isAllowed ? [] : [`The update would wait, because ${verdict.reason}.`];
   return ["Each old task stops when its successor is prepared.", ...watches, ...waits];

@@ -131,7 +131,7 @@ const IN_APPLICATIONS: readonly Bug[] = [
         RULE,
         "  if (!isAvailable(task)) return undefined;",
         `  if (!isAvailable(task)) return undefined;
-  if (down) return [...down.values()].includes("") ? wait("turn", "") : undefined;`,
+  if (down) return down.size > down.causes.size ? wait("turn", "") : undefined;`,
       ],
     ),
   },

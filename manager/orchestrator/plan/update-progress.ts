@@ -41,7 +41,7 @@ export interface UpdateProgress {
   readonly begun: number;
   /** Slots whose outdated task has yet to stop for its successor, each with whether it counts as busy. */
   readonly preparing: ReadonlyMap<Slot, boolean>;
-  /** See `Stop.down`. */
+  /** Slots that are down, each with the cause. That is empty if it is the update itself. */
   readonly down: ReadonlyMap<Slot, string>;
   readonly failures: readonly UpdateFailure[];
   /** See {@link Trial}. */

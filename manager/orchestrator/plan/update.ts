@@ -298,7 +298,9 @@ function isAnyPrepared(ctx: ServiceContext, { others }: SortedSlots): boolean {
 
 /** Stops the outdated tasks whose successors are prepared, as far as the rule allows. */
 function stopPredecessors(ctx: ServiceContext, progress: UpdateProgress, draft: Draft): void {
-  const down = new Map(progress.down);
+  const downSlots = new Set(progress.down.keys());
+  // Kept apart, because a search of all slots for each of thousands of stops would block the event loop.
+  const causes = new Map(progress.down.entries().filter(([, cause]) => cause !== ""));
   for (const slot of [...progress.preparing.keys()].sort((a, b) => a.slot - b.slot)) {
     const old = draft.full ? undefined : predecessorIn(slot);
     // The order may have changed since the slot began. Unmarked, the task would stop for a successor without a node.
@@ -306,10 +308,13 @@ function stopPredecessors(ctx: ServiceContext, progress: UpdateProgress, draft: 
     const task = predecessorIn(slot);
     if (!task || draft.full) continue;
     const successor = slot.wanted.find((other) => other !== task);
-    const ownReason = down.get(slot);
-    down.delete(slot);
+    const wasDown = downSlots.delete(slot);
+    const ownCause = causes.get(slot);
+    causes.delete(slot);
+    const down = { size: downSlots.size, causes };
     const isStopped = stop(ctx, slot, { cause: "update", task, successor, down }, draft);
-    if (isStopped || ownReason !== undefined) down.set(slot, ownReason ?? "");
+    if (isStopped || wasDown) downSlots.add(slot);
+    if (ownCause) causes.set(slot, ownCause);
   }
 }
 
