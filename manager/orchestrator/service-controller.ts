@@ -163,7 +163,13 @@ export class ServiceController implements Controller {
         const task = store.view.task.get(listed.id);
         if (task) table.read(task);
       };
-      await inSlices([...store.view.task.by("service", id)], read, clock, signal);
+      try {
+        await inSlices([...store.view.task.by("service", id)], read, clock, signal);
+      } catch (error) {
+        if (!this.isolation.mayContain(error)) throw error;
+        // The service's plan reads the tasks again, and is set aside if that fails too.
+        this.#tables.delete(id);
+      }
       // No plan may see a table that lacks some tasks.
       signal.throwIfAborted();
     }

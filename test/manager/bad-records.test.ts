@@ -64,6 +64,29 @@ describe("a bad record", () => {
     assert.deepEqual(shown(), []);
   });
 
+  it("of a large service does not keep a new leader's orchestrator from the other services", async () => {
+    await open(supervised(runReplicated));
+    await harness.stop();
+    const large = aService("bad", { replicas: 2_001 });
+    const status = make("TaskStatus", { state: TaskState.RUNNING });
+    await harness.add(large, aService("a", { replicas: 2 }));
+    await harness.store.update((tx) => {
+      for (let slot = 1; slot <= 2_000; slot++)
+        tx.create("task", aTask(`t${slot}`, large, { slot, nodeId: "node1", status }));
+    });
+    const repair = spoil(harness.store.view.task.get("t1000"), "preemption");
+    harness.start();
+    await harness.clock.until(() => shown().length > 0, 60_000);
+    assert.equal(harness.tasks("a").length, 2);
+    assert.deepEqual(shown(), ["replicated orchestrator service bad"]);
+    repair();
+    await harness.clock.until(
+      () => harness.tasks("bad").some(({ slot }) => slot === 2_001),
+      11_000,
+    );
+    assert.equal(harness.tasks("bad").length, 2_001);
+  });
+
   it("does not keep the scheduler from the other services", async () => {
     await open(runScheduler, true);
     await harness.stop();
