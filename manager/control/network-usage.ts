@@ -73,12 +73,9 @@ function usageOf(network: Network, held: readonly number[]): readonly SubnetUsag
 
 /**
  * The usage of every overlay's subnets, and of the pools that they come from.
- * @param held every address in use. @default read now, from all tasks at once
+ * @param held every address in use
  */
-export function addressUsage(
-  view: StoreView,
-  held: HeldAddresses = heldAddresses(view, view.task.all()),
-): GetAddressUsageResponse {
+export function addressUsage(view: StoreView, held: HeldAddresses): GetAddressUsageResponse {
   const all = [...view.network.all()];
   const networks = all.flatMap((network) => {
     const subnets = usageOf(network, held.on(network.id));

@@ -1,5 +1,6 @@
 import { failedPrecondition, invalid, SwarmError } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
+import { inSlices } from "../../lib/in-slices.ts";
 import { parseSubnet } from "../../lib/subnet.ts";
 import { nameOf } from "../../model/owner.ts";
 import { make } from "../../proto/codec.ts";
@@ -18,7 +19,7 @@ import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
 import { readView, bindCalls, type ControlModules, type Rpc } from "./context.ts";
 import { listObjects } from "./list.ts";
-import { addressUsage, networkUsage } from "./network-usage.ts";
+import { addressUsage, HeldAddresses, networkUsage } from "./network-usage.ts";
 import { usersOf } from "./service-update.ts";
 import {
   checkConfigFrom,
@@ -40,6 +41,17 @@ const listNetworks: Rpc<"listNetworks"> = async (modules, request, call) => {
   const view = await readView(modules, request.consistency, call);
   const { items, next } = await listObjects(modules, view, "network", request);
   return { networks: items, next };
+};
+
+const getAddressUsage: Rpc<"getAddressUsage"> = async (modules, { consistency }, call) => {
+  const { store, clock } = modules;
+  const view = await readView(modules, consistency, call);
+  const held = new HeldAddresses();
+  held.addOthers(view);
+  // Copied, so that an address which passes to another task between two slices is not counted twice.
+  await inSlices([...view.task.all()], (task) => held.addTask(task), clock, call.signal);
+  call.signal.throwIfAborted();
+  return addressUsage(store.view, held);
 };
 
 /** Refuses subnets that overlap with those of another network or with addresses in use on a node. */
@@ -198,8 +210,7 @@ export function networkApi(modules: ControlModules) {
       createNetwork,
       updateNetwork,
       removeNetwork,
+      getAddressUsage,
     }),
-    getAddressUsage: async ({ consistency }, call) =>
-      addressUsage(await readView(modules, consistency, call)),
   } satisfies Partial<ControlApi>;
 }

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { systemClock } from "../../../lib/clock.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import {
   PublishMode,
@@ -8,6 +9,7 @@ import {
   type IpamConfig,
   type NetworkSpec,
   type Service,
+  type Task,
 } from "../../../proto/generated.ts";
 import { MTU_OPTION } from "../../../model/overlay.ts";
 import { aNode, aService, aTask } from "../../fakes/objects.ts";
@@ -46,6 +48,36 @@ describe("control: networks", () => {
         }),
       },
     });
+
+  it("counts the addresses of many tasks in slices, as of one moment", async () => {
+    const ipam = make("IpamOptions", { configs: [make("IpamConfig", { subnet: "10.1.0.0/16" })] });
+    const spec = make("NetworkSpec", {
+      annotations: make("Annotations", { name: "wide" }),
+      driver: make("Driver", { name: "overlay" }),
+    });
+    const holder = (id: string, n: number): Task => {
+      const addresses = [`10.1.${1 + (n >> 8)}.${n & 255}/16`];
+      const networks = [make("NetworkAttachment", { networkId: "wide", addresses })];
+      return aTask(id, aService("web"), { slot: n + 1, networks });
+    };
+    let turns = 0;
+    const turn = async (): Promise<void> => {
+      if (turns++ > 0) return;
+      await harness.store.update((tx) => {
+        tx.remove("task", harness.stored("task", "t0"));
+        tx.create("task", holder("successor", 0));
+      });
+    };
+    harness = new ControlHarness({ clock: { ...systemClock, turn } });
+    await harness.put("network", make("Network", { id: "wide", spec, ipam }));
+    await harness.store.update((tx) => {
+      for (let n = 0; n < 2_500; n++) tx.create("task", holder(`t${n}`, n));
+    });
+    const request = make("GetAddressUsageRequest");
+    const { networks } = await harness.api.getAddressUsage(request, harness.call);
+    assert.ok(turns > 0);
+    assert.equal(networks[0]?.subnets[0]?.inUse, 2_500);
+  });
 
   it("have unique names and are found by name", async () => {
     const id = await create("back");
