@@ -438,7 +438,8 @@ export class Member {
     const { timeoutFactor } = this.#modules.options;
     const times = { nodeGraceMs, timeoutFactor };
     const start = { saved: this.#saved, managers, bootstrap, unlockKey, peerHosts, ...times };
-    // Loaded on demand: the manager is more than half of the program.
+    // Loaded on demand, and in a turn of its own: the manager is more than half of the program.
+    await this.#modules.clock.turn();
     const { ManagerRole: Role } = await import("./manager-role.ts");
     const parts = {
       tls: this.tls,
