@@ -71,7 +71,10 @@ export async function manyFilesSuite(
   const { directory, say, signal } = modules;
   const namespace = `skep-many-files-${process.pid}`;
   await using stack = new AsyncDisposableStack();
-  await run("mount", ["-t", "tmpfs", "-o", "size=16g,nr_inodes=0,mode=700", "tmpfs", directory]);
+  // The file system hides its own file, and goes with it at once.
+  const disk = join(directory, "disk");
+  await run("mkfs.ext4", ["-q", "-m0", "-N", `${5 * files + 10_000}`, disk, "40G"]);
+  await run("mount", ["-o", "loop", disk, directory]);
   stack.defer(() => run("umount", ["--lazy", directory]));
   await run("ip", ["netns", "add", namespace]);
   stack.defer(() => run("ip", ["netns", "delete", namespace]));
