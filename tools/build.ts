@@ -4,7 +4,7 @@ import { execFile } from "node:child_process";
 import fs from "node:fs";
 import path from "node:path";
 import { promisify } from "node:util";
-import { build, type BuildOptions, type Metafile } from "esbuild";
+import { build, type BuildOptions, type Metafile, type Plugin } from "esbuild";
 import { SWARMD_NODE_FLAGS } from "../contract/node-flags.ts";
 import { buildMetadata } from "./build-metadata.ts";
 import { cachedLoader } from "./code-cache.ts";
@@ -33,7 +33,18 @@ const PAGE = ["dashboard/main.tsx", "dashboard/main.css", "dashboard/terminal.cs
 
 const BUNDLE = "main.bundle.js";
 
+/** The descriptor is JSON in a string, and indented for diffs. That is a third of it, in each program and thread. */
+const COMPACT_DESCRIPTOR: Plugin = {
+  name: "compact-descriptor",
+  setup: ({ onLoad }) =>
+    onLoad({ filter: /[\\/]proto[\\/]descriptor\.ts$/ }, ({ path: file }) => ({
+      contents: fs.readFileSync(file, "utf8").replaceAll(/^ +|(?<=":) /gm, ""),
+      loader: "ts",
+    })),
+};
+
 const FOR_NODE: BuildOptions = {
+  plugins: [COMPACT_DESCRIPTOR],
   platform: "node",
   target: "node26",
   packages: "external",
