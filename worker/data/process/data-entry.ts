@@ -29,9 +29,15 @@ function keeperOf(id: number): Keeper {
     mustHaveRoom: (bytes, count) => swarmd.call("mustHaveRoom", id, bytes, count),
     marks: {
       read: async (dir) => (await swarmd.call("marks", id, "read", dir, "")) as string,
-      set: async (dir, text) => void (await swarmd.call("marks", id, "set", dir, text)),
-      retry: async (dir) => void (await swarmd.call("marks", id, "retry", dir, "")),
-      clear: async (dir) => void (await swarmd.call("marks", id, "clear", dir, "")),
+      set: async (dir, text) => {
+        await swarmd.call("marks", id, "set", dir, text);
+      },
+      retry: async (dir) => {
+        await swarmd.call("marks", id, "retry", dir, "");
+      },
+      clear: async (dir) => {
+        await swarmd.call("marks", id, "clear", dir, "");
+      },
     },
   };
 }

@@ -117,7 +117,9 @@ class DataProcess {
     await this.#call("stop", id).catch(() => {});
     this.#jobs.delete(id);
     if (this.#jobs.size > 0) return;
-    const end = (): void => void (this.isUsable && this.#child.disconnect());
+    const end = (): void => {
+      if (this.isUsable) this.#child.disconnect();
+    };
     this.#idleTimer = nodeSetTimeout(end, IDLE_MS).unref();
   }
 

@@ -13,7 +13,7 @@ describe("the scan of a volume", () => {
     fs.writeFileSync(join(dir.path, "file"), "");
     await using spool = new Spool(new AbortController().signal);
     // By this mark and a monotonic time of 0, the files are at rest.
-    const mark = `${Date.now() + 60_000} 60000`;
+    const mark = `${systemClock.now() + 60_000} 60000`;
     const stamped = async (...monotonicMs: number[]): Promise<boolean[]> => {
       const clock = { ...systemClock, monotonic: () => monotonicMs.shift() ?? Number.NaN };
       const { files } = await scanVolume(dir.path, mark, clock, spool);
