@@ -54,10 +54,12 @@ function partsHere(request: ApiRequest): Promise<readonly OverlayPart[]> {
 /** Like {@link partsHere}, but does not ask the engine if the containers in `reply` are only on its predefined networks. */
 function partsFor(request: ApiRequest, { body }: LocalReply): Promise<readonly OverlayPart[]> {
   const containers = [body ?? []].flat() as readonly LocalContainer[];
-  const names = containers.flatMap(({ NetworkSettings: settings }) =>
-    Object.keys(settings?.Networks ?? {}),
-  );
-  const hasOthers = names.some((name) => !PREDEFINED_NETWORKS.includes(name));
+  // The mode still names a network from which the container was disconnected.
+  const names = containers.flatMap(({ HostConfig: host, NetworkSettings: settings }) => [
+    host?.NetworkMode || "default",
+    ...Object.keys(settings?.Networks ?? {}),
+  ]);
+  const hasOthers = names.some((name) => name !== "default" && !PREDEFINED_NETWORKS.includes(name));
   return hasOthers ? partsHere(request) : Promise.resolve([]);
 }
 

@@ -61,6 +61,17 @@ describe("overlays and the engine networks that implement them", () => {
     assert.equal(lastSeen("/networks"), "");
   });
 
+  it("have the swarm's name as the mode of a container that has left them", async () => {
+    const left = (NetworkMode: string): object => ({
+      HostConfig: { NetworkMode },
+      NetworkSettings: { Networks: {} },
+    });
+    engine.replies["/containers/json"] = [left("open.2")];
+    engine.replies["/containers/c1/json"] = left("open.2");
+    assert.deepEqual((await rig.get("/containers/json")).json(), [left("open")]);
+    assert.deepEqual((await rig.get("/containers/c1/json")).json(), left("open"));
+  });
+
   it("do not break the is-task filter", async () => {
     engine.replies["/containers/json"] = [
       { Id: "plain", Labels: null },
