@@ -24,7 +24,8 @@ export async function mochaGlobalSetup(): Promise<void> {
   if (Object.keys(THREADS).every((name) => name in process.env)) return;
   const { build } = await import("esbuild");
   dir = await mkdtemp(join(tmpdir(), "skep-thread-"));
-  await symlink(join(ROOT, "node_modules"), join(dir, "node_modules"));
+  for (const name of ["node_modules", "package.json"])
+    await symlink(join(ROOT, name), join(dir, name));
   await build({
     entryPoints: THREADS,
     absWorkingDir: ROOT,

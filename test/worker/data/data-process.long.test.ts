@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
+import { execFile, spawn } from "node:child_process";
 import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
 import { Readable } from "node:stream";
+import { promisify } from "node:util";
 import { ByteReader } from "../../../lib/byte-reader.ts";
 import { systemClock, type Clock } from "../../../lib/clock.ts";
 import { isErrnoException } from "../../../lib/errno.ts";
@@ -105,6 +106,17 @@ describe("the data process", () => {
     });
     const { find, data } = await started().finally(() => swarmd.kill("SIGKILL"));
     await eventually("both have ended", () => hasEnded(find) && hasEnded(data));
+  });
+
+  it("refuses the jobs of a swarmd whose package has been replaced", async () => {
+    const script = `globalThis.BUILD_METADATA = "earlier";
+      const { inDataProcess } = await import(${JSON.stringify(DATA_PROCESS)});
+      const modules = { clock: { monotonic: () => 0 }, signal: new AbortController().signal };
+      const outputs = inDataProcess("sendVolume", [${JSON.stringify(sourceOf())}], modules);
+      console.log(await outputs.next().catch((error) => error.code + ": " + error.message));`;
+    const args = ["--input-type=module", "--eval", script];
+    const { stdout } = await promisify(execFile)(process.execPath, args);
+    assert.match(stdout, /^failed-precondition: .* swarmd \S+\+earlier still runs: restart it/);
   });
 
   it("passes errors on with their codes", async () => {

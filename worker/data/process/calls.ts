@@ -9,6 +9,8 @@ export type ArgumentsOf<K extends JobName> =
   Parameters<(typeof JOBS)[K]> extends [JobContext, ...infer Rest] ? Rest : never;
 
 export interface JobRequest {
+  /** The build of swarmd. The process refuses jobs of another, whose arguments and outputs may have other meanings. */
+  readonly version: string;
   readonly name: JobName;
   readonly args: readonly unknown[];
   /** Where swarmd looks for programs. */
@@ -21,7 +23,7 @@ export interface ProcessCalls {
   readonly start: (id: number, request: JobRequest) => void;
   /** Lets the job run until its next output; undefined at its end. */
   readonly next: (id: number) => Promise<AccessOutput | undefined>;
-  /** Aborts the job unless it has ended, and waits until it has cleaned up. */
+  /** Aborts the job unless it has ended, and waits until it has cleaned up. The wait may end sooner if that takes more than 5 s. */
   readonly stop: (id: number) => Promise<void>;
 }
 

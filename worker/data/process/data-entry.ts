@@ -1,6 +1,8 @@
 /** The data process (data-process.ts). It ends when its channel to swarmd closes. */
 import { abortable, cancelled, linked, type Linked } from "../../../lib/abort.ts";
 import { systemClock } from "../../../lib/clock.ts";
+import { failedPrecondition } from "../../../lib/errors.ts";
+import { buildVersion } from "../../../lib/version.ts";
 import type { AccessOutput } from "../../../proto/generated.ts";
 import { withActivity } from "../activity.ts";
 import type { Keeper } from "../trees/tree-store.ts";
@@ -12,6 +14,8 @@ interface Job {
   readonly outputs: AsyncIterator<AccessOutput>;
   readonly link: Linked;
 }
+
+const VERSION = buildVersion();
 
 const jobs = new Map<number, Job>();
 const swarmd: Channel<ProcessCalls, SwarmdCalls> = new Channel(
@@ -36,7 +40,11 @@ function keeperOf(id: number): Keeper {
   };
 }
 
-function start(id: number, { name, args, searchPath, originMs }: JobRequest): void {
+function start(id: number, { version, name, args, searchPath, originMs }: JobRequest): void {
+  if (version !== VERSION)
+    throw failedPrecondition(
+      `Skep ${VERSION} is installed, but swarmd ${version} still runs: restart it, as with "swarm install --upgrade"`,
+    );
   if (searchPath !== undefined) process.env["PATH"] = searchPath;
   const link = linked(new AbortController().signal);
   const { signal } = link;

@@ -12,6 +12,7 @@ import type { Clock } from "../../../lib/clock.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import { nodeCommand } from "../../../lib/node-command.ts";
 import { spawn } from "../../../lib/spawn.ts";
+import { buildVersion } from "../../../lib/version.ts";
 import type { AccessOutput } from "../../../proto/generated.ts";
 import { activityOf } from "../activity.ts";
 import type { Keeper } from "../trees/tree-store.ts";
@@ -21,6 +22,8 @@ import { Channel, type Message } from "./channel.ts";
 
 /** How long the process waits for another job. Stopping a replica between two passes usually takes less. */
 const IDLE_MS = 30_000;
+/** Read at the start, because an upgrade replaces the package's files while swarmd runs. */
+const VERSION = buildVersion();
 
 export interface JobModules {
   /** @default none */
@@ -81,7 +84,7 @@ class DataProcess {
     // In this order, a delay between the two readings only gives fewer stamps (`settledBeforeMs`).
     const originMs = machineMs() - clock.monotonic();
     const searchPath = process.env["PATH"];
-    const started = this.#call("start", id, { name, args, searchPath, originMs });
+    const started = this.#call("start", id, { version: VERSION, name, args, searchPath, originMs });
     let stopped: Promise<void> | undefined;
     const stop = (): Promise<void> => (stopped ??= this.#stop(id));
     // Nobody may continue this generator after an abort.

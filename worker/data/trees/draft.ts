@@ -38,7 +38,7 @@ import { Totals } from "./totals.ts";
 
 /** How often free space is checked while rsync writes. The reserve lasts for longer. */
 const LOOK_EVERY_MS = 100;
-/** rsync is given longer lists of names only if it must not copy everything. Each name takes it almost 200 bytes of memory. */
+/** If a pass wants all files, and more than this, rsync walks the volume itself. It would keep almost 200 bytes for each name in a list. */
 const NAMES_MAX = 10_000;
 const END_OF_NAME = Buffer.of(0);
 
