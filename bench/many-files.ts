@@ -68,7 +68,9 @@ export async function manyFilesSuite(
   { files }: BenchOptions,
   modules: BenchModules,
 ): Promise<readonly CaseResult[]> {
-  const { directory, say, signal } = modules;
+  const { say, signal } = modules;
+  const directory = join(modules.directory, "nodes");
+  mkdirSync(directory);
   const namespace = `skep-many-files-${process.pid}`;
   await using stack = new AsyncDisposableStack();
   // The file system hides its own file, and goes with it at once.
