@@ -36,8 +36,8 @@ const BUNDLE = "main.bundle.js";
 /** The descriptor is JSON in a string, and indented for diffs. That is a third of it, in each program and thread. */
 const COMPACT_DESCRIPTOR: Plugin = {
   name: "compact-descriptor",
-  setup: ({ onLoad }) =>
-    onLoad({ filter: /[\\/]proto[\\/]descriptor\.ts$/ }, ({ path: file }) => ({
+  setup: (bundler) =>
+    bundler.onLoad({ filter: /[\\/]proto[\\/]descriptor\.ts$/ }, ({ path: file }) => ({
       contents: fs.readFileSync(file, "utf8").replaceAll(/^ +|(?<=":) /gm, ""),
       loader: "ts",
     })),
