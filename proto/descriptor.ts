@@ -6548,6 +6548,15 @@ export const descriptor = JSON.parse(`{
          "type": "string",
          "id": 1600
         },
+        "writtenMountTargets": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1670
+        },
+        "needsAllImageVolumes": {
+         "type": "bool",
+         "id": 1671
+        },
         "volumeUse": {
          "type": "VolumeUse",
          "id": 240

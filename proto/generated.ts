@@ -3152,6 +3152,10 @@ export interface Task {
   readonly imageVolumeUse: ImageVolumeUse;
   /** The volumes that its replica has had from its images. The node refuses the task if it would start without files that are in them. Not stored either. */
   readonly neededImageVolumes: readonly string[];
+  /** The targets of its mounts that its replica has written to. The node refuses the task if a new volume of its image would hide files there. Not stored either. */
+  readonly writtenMountTargets: readonly string[];
+  /** Whether all image volumes of its replica on the node are needed, because its predecessor has not reported them. Not stored either. */
+  readonly needsAllImageVolumes: boolean;
   /** How much of the task's life cycle its volume records include. Written only by manager/volumes, with those records. */
   readonly volumeUse: VolumeUse;
   /** Why no node may take it. Written only by the orchestrator, when it creates the task. */

@@ -11,7 +11,7 @@ import {
 import { versionOf } from "../store/table.ts";
 import type { StoreView } from "../store/tables.ts";
 import { tasksInSlot, volumeLookupOf } from "../store/volume-lookup.ts";
-import { neededImageVolumes } from "./needed-image-volumes.ts";
+import { neededFiles } from "./needed-image-volumes.ts";
 import { VolumeAssignments } from "./volume-assignments.ts";
 import { nativeNetworksOf } from "../../model/native-network.ts";
 import { STACK_LABEL } from "../../contract/api/labels.ts";
@@ -81,8 +81,7 @@ function withImageVolumeUse(task: Task, view: StoreView): Task {
   const imageVolumeUse = imageVolumeUseOf(service, cluster, stack);
   if (stateOf(task) >= TaskState.RUNNING) return { ...task, imageVolumeUse };
   const context = { service, cluster, volumes: volumeLookupOf(view) };
-  const needed = neededImageVolumes(task, tasksInSlot(view, task), context);
-  return { ...task, imageVolumeUse, neededImageVolumes: needed };
+  return { ...task, imageVolumeUse, ...neededFiles(task, tasksInSlot(view, task), context) };
 }
 
 function asSent(stored: Task, view: StoreView): Task {

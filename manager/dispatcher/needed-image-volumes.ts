@@ -1,53 +1,100 @@
-/** Which image volumes a task must get. The leader tells the node, which cannot know what a user has left behind on purpose. */
-import { containersOf } from "../../model/containers.ts";
+/** Which files a task's image must not hide. The leader tells the node, which cannot know what a user has left behind on purpose. */
+import { containersOf, imagesOf } from "../../model/containers.ts";
 import { lastStarted } from "../../model/data/image-data.ts";
 import {
   imageReplicaOf,
   imageVolumesOf,
   mayMountImageVolume,
 } from "../../model/data/image-volumes.ts";
+import { replicaOfTask } from "../../model/data/volume-copies.ts";
+import { nodeScopeOf, volumeAt } from "../../model/data/volume-mounts.ts";
 import { hasWaitPolicy, type DataContext } from "../../model/data/volume-policy.ts";
 import { hasStarted } from "../../model/data/volume-use.ts";
-import { UpdateStatusState, type Task } from "../../proto/generated.ts";
+import { hasEnded } from "../../model/task-state.ts";
+import { MountType, UpdateStatusState, type Mount, type Task } from "../../proto/generated.ts";
 
-/** Whether the slot's history has a task that has run with the same images. */
-function haveImagesRun(task: Task, tasks: readonly Task[]): boolean {
-  const imagesOf = ({ spec }: Task): string =>
-    containersOf(spec)
-      .map(({ image }) => image)
-      .join();
-  return tasks.some((one) => hasStarted(one) && imagesOf(one) === imagesOf(task));
+type Context = Pick<DataContext, "service" | "cluster" | "volumes">;
+type Needs = Pick<Task, "neededImageVolumes" | "writtenMountTargets" | "needsAllImageVolumes">;
+
+const NOTHING: Needs = {
+  neededImageVolumes: [],
+  writtenMountTargets: [],
+  needsAllImageVolumes: false,
+};
+
+function haveSameImages(a: Task, b: Task): boolean {
+  return imagesOf(a.spec).join() === imagesOf(b.spec).join();
+}
+
+function mountsOf({ spec }: Task): readonly Mount[] {
+  return containersOf(spec).flatMap(({ mounts }) => mounts);
+}
+
+/** The targets of the named volumes that the task's replica has used on its node, also in a service that was removed since. */
+function claimedTargets(task: Task, { volumes }: Context): readonly string[] {
+  const named = mountsOf(task).filter(({ type }) => type === MountType.VOLUME);
+  if (named.length === 0) return [];
+  const node = nodeScopeOf(volumes.node(task.nodeId));
+  const claimed = [...volumes.claimedBy(replicaOfTask(task))]
+    .filter(({ nodeId }) => nodeId === task.nodeId)
+    .map(({ name }) => name);
+  return named
+    .filter(({ source }) => claimed.includes(volumeAt(source, task, node).name))
+    .map(({ target }) => target);
 }
 
 /**
- * The volumes that the task's replica has had from its images. Only the node sees what the next image declares, so it refuses a
- * task that would start without their files. Empty ones are included, because the predecessor may fill them when it stops.
+ * The targets of the mounts that both tasks have, if the image can have other volumes in `task` than in `last`. That is not
+ * so in a restart, whose predecessor may have run on release 0.6.0, which reports no image volumes.
+ */
+function commonTargets(task: Task, last: Task): readonly string[] {
+  const [now, before] = [mountsOf(task), mountsOf(last)];
+  const common = before.filter(({ source, target }) =>
+    now.some((one) => one.source === source && one.target === target),
+  );
+  if (common.length === before.length && haveSameImages(task, last)) return [];
+  return common.map(({ target }) => target);
+}
+
+/**
+ * The volumes that the task's replica has had from its images, and the mounts that it has written to. Only the node sees what the
+ * next image declares, so it refuses a task that would start without their files. Empty volumes are included, because the
+ * predecessor may fill them when it stops.
  *
  * A user has said that the replica may go on without a volume by opting out, or by a rollback. Removing a mount without a source
  * does not say so, because that also happens when a deployment replaces a spec that was changed by hand.
  * Once a task has run without it, it is no longer needed. If no task of the slot has run, every volume on the node counts.
  * @param tasks those of the slot
  */
-export function neededImageVolumes(
-  task: Task,
-  tasks: readonly Task[],
-  { service, cluster, volumes }: Pick<DataContext, "service" | "cluster" | "volumes">,
-): readonly string[] {
-  if (!hasWaitPolicy(service.spec, cluster)) return [];
+export function neededFiles(task: Task, tasks: readonly Task[], context: Context): Needs {
+  const { service, cluster, volumes } = context;
+  if (!hasWaitPolicy(service.spec, cluster)) return NOTHING;
   const recorded = [...volumes.imageCopies(imageReplicaOf(task))]
     .filter(({ nodeId }) => nodeId === task.nodeId)
     .map(({ name }) => name);
   // A task whose container has never run has reported no volumes.
   const last = lastStarted(tasks.filter(({ status }) => status?.container));
   // This holds in a rollback too, since the earlier spec may never have run either.
-  if (!last) return recorded;
+  if (!last)
+    return {
+      neededImageVolumes: recorded,
+      writtenMountTargets: claimedTargets(task, context),
+      // The node may have started a predecessor while it was cut off.
+      needsAllImageVolumes: tasks.some(
+        (one) => one.id !== task.id && one.nodeId === task.nodeId && !hasEnded(one),
+      ),
+    };
   const state = service.updateStatus?.state;
   const isRollback =
     state === UpdateStatusState.ROLLBACK_STARTED || state === UpdateStatusState.ROLLBACK_PAUSED;
   // `service rollback --to` can also name the revision of an update that was rejected.
-  if (isRollback && haveImagesRun(task, tasks)) return [];
+  if (isRollback && tasks.some((one) => hasStarted(one) && haveSameImages(one, task)))
+    return NOTHING;
   // The status of a task is ahead of the records.
-  return [...new Set([...imageVolumesOf(last), ...recorded])].filter((name) =>
-    mayMountImageVolume(last, name),
-  );
+  const names = [...new Set([...imageVolumesOf(last), ...recorded])];
+  return {
+    neededImageVolumes: names.filter((name) => mayMountImageVolume(last, name)),
+    writtenMountTargets: commonTargets(task, last),
+    needsAllImageVolumes: false,
+  };
 }

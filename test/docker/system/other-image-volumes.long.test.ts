@@ -109,6 +109,50 @@ networks: { bridge: { external: true } }
     assert.equal(await rowsOf("back"), "row");
   });
 
+  for (const type of ["volume", "bind"])
+    it(`fails if a new volume would hide files in a ${type} mount, and goes on as its error says`, async () => {
+      const name = `inner-${type}`;
+      const source = type === "bind" ? fs.mkdtempSync(join(engine().dir, "bind-")) : name;
+      const create = (tag: number): string =>
+        `service create --name ${name} --no-resolve-image --stop-grace-period 0s --update-monitor 1ms --mount type=${type},source=${source},target=/db db:${tag} sleep 900`;
+      await swarm(create(18));
+      await swarm(`service exec ${name} sh -c 'mkdir /db/data'`);
+      await write(name);
+      const before = await containers();
+      const { code, out, err } = await attempt(
+        `service update --no-resolve-image --image db:17 ${name}`,
+      );
+      assert.notEqual(code, 0);
+      assert.deepEqual(await containers(), before);
+      const [, keep] =
+        /would hide .*? swarm (service update \S+ --mount-add \S+)\./.exec(out + err) ??
+        assert.fail(out + err);
+      await swarm(keep!);
+      assert.equal(await rowsOf(name), "row");
+      if (type === "bind") return;
+      await swarm(`service rm ${name}`);
+      await swarm(create(17).replace("create", "create -d"));
+      await until("its task is rejected", async () => {
+        const tasks = await swarm(`service ps --no-trunc ${name}`);
+        return tasks.includes("would hide") || undefined;
+      });
+      await swarm(`service rm ${name}`);
+    });
+
+  it("accepts a volume that has covered files of a mount from the start", async () => {
+    await swarm(
+      "service create --name filler --no-resolve-image --stop-grace-period 0s --mount source=code,target=/db db:18 sh -c 'mkdir /db/data; echo row >/db/data/rows; sleep 900'",
+    );
+    await swarm(
+      "service create --name covers --no-resolve-image --stop-grace-period 0s --update-monitor 1ms --mount source=code,target=/db db:17 sleep 900",
+    );
+    await engine().docker.getImage("db:17").tag({ repo: "db", tag: "17.1" });
+    await swarm("service update --no-resolve-image --image db:17.1 covers");
+    for (const count of [0, 1]) await swarm(`service scale covers=${count}`);
+    assert.equal(await rowsOf("covers"), "");
+    await swarm("service rm covers filler");
+  });
+
   it("fails in a project, also after it was taken down", async () => {
     await swarm(up(17));
     await write("shop_db");

@@ -304,6 +304,28 @@ describe("volumes that only an image declares", function () {
       assert.equal(await rowsOf(next(ADD_ROW, { image, mounts: tmpfs })), 1);
     });
 
+    it("are looked up on the node if the predecessor has not reported them", async () => {
+      await rowsOf(taskOf(ADD_ROW));
+      const task = taskOf(ADD_ROW, { image: "db:moved" }, { needsAllImageVolumes: true });
+      await assert.rejects(prepare(task), /no volume at \/data,/);
+    });
+
+    it("refuse the start if the predecessor has filled a mount below a new one when it stopped", async () => {
+      const script =
+        "trap 'mkdir /data/db; touch /data/db/dump; exit' TERM; echo ready; while sleep 0.1; do :; done";
+      const mounts = [volumeAt("/data", { source: service })];
+      const first = await keepRunning(taskOf(script, { mounts }));
+      const task = taskOf(
+        "true",
+        { image: "db:inner", mounts },
+        { writtenMountTargets: ["/data"] },
+      );
+      const second = runtime.controller(task, noFiles);
+      await second.prepare(signal);
+      await first.shutdown(signal);
+      await assert.rejects(second.start(signal), /new volume at \/data\/db, which would hide/);
+    });
+
     it("refuse nothing while they are empty", async () => {
       await (await run(taskOf("true"))).wait(signal);
       assert.equal(await rowsOf(next("echo ran", { image: "db:moved" })), 1);

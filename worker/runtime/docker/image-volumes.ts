@@ -1,4 +1,5 @@
 import { existsSync } from "node:fs";
+import { join } from "node:path";
 import type {
   ContainerCreateOptions,
   ContainerInfo,
@@ -30,10 +31,11 @@ import {
   otherTargets,
   type AnonymousVolume,
 } from "./anonymous-mounts.ts";
+import { containerSpec } from "./container-config.ts";
 import type { ContainerView } from "./container-view.ts";
 import type { DockerModules } from "./docker-modules.ts";
 import { engineCall } from "./engine-client.ts";
-import { mustGetFiles, type WrittenVolume } from "./needed-volumes.ts";
+import { mustGetFiles, type WrittenMount } from "./needed-volumes.ts";
 import { EngineVolumeStore } from "./volume-store.ts";
 
 type Modules = Pick<DockerModules, "docker" | "clock" | "log" | "startingVolumes">;
@@ -48,6 +50,7 @@ export interface ContainerRole {
 /** A named volume that has the files of one of the container's anonymous mounts, or will get them. */
 interface Mounted {
   readonly name: string;
+  readonly target: string;
   /** Its data directory. */
   readonly path: string;
   /** The data directory of the anonymous volume that the container has in its place; empty if it has the named one. */
@@ -115,12 +118,7 @@ export class ImageVolumes {
       isPlainAnonymous(mount) && isMountable(mount.Target) && this.#holdsData(mount.Target);
     if (image) {
       const paths = ofImage.map(({ Target }) => Target);
-      const added = paths.filter(
-        (one) => !this.#task.neededImageVolumes.includes(this.#nameAt(one)),
-      );
-      const targets = [...taken, ...paths];
-      const sources = own.map(({ Source }) => Source);
-      await mustGetFiles(this.#task, await this.#needed(signal), { targets, sources, added });
+      await this.#mustGetFiles(own, [...taken, ...paths], paths, signal);
     }
     const Mounts: MountSettings[] = [];
     const mounted: Mounted[] = [];
@@ -206,11 +204,14 @@ export class ImageVolumes {
 
   /**
    * Removes the volumes of the deleted container that it has never filled, since many images declare one in vain. One that was
-   * emptied stays: its record may still show files, and the managers would take its removal for a loss.
+   * emptied stays: its record may still show files, and the managers would take its removal for a loss. So does one inside
+   * another mount: a later task would take it for a new volume, and be refused for the files that it has always covered.
    */
   async removeUnused(signal: AbortSignal): Promise<void> {
     const { docker, log } = this.#modules;
-    for (const { name, path } of this.#mounted ?? []) {
+    const outer = containerSpec(this.#task).mounts.map(({ target }) => `${cleaned(target)}/`);
+    for (const { name, target, path } of this.#mounted ?? []) {
+      if (outer.some((one) => target.startsWith(one))) continue;
       if (this.#used.has(name) || (await sourceOf(path)) !== "") continue;
       // The engine refuses while any other container has the volume. The last one to go removes it.
       const remove = () => engineCall(() => docker.getVolume(name).remove(), signal);
@@ -237,36 +238,87 @@ export class ImageVolumes {
     return anonymousVolumesOf(found).filter(({ target }) => this.#holdsData(target));
   }
 
-  /** This container's share of `Task.neededImageVolumes`. The managers decide about a volume that the node lacks. */
-  async #needed(signal: AbortSignal): Promise<readonly WrittenVolume[]> {
-    const volumes: WrittenVolume[] = [];
-    for (const name of this.#task.neededImageVolumes) {
+  async #neededNames(signal: AbortSignal): Promise<readonly string[]> {
+    if (!this.#task.needsAllImageVolumes) return this.#task.neededImageVolumes;
+    const filters = { name: [`${this.#replica}.`], label: [IMAGE_PATH_LABEL] };
+    const found = await engineCall(() => this.#modules.docker.listVolumes({ filters }), signal);
+    return (found.Volumes ?? []).map(({ Name }) => Name);
+  }
+
+  /** This container's share of the image volumes `names`. The managers decide about a volume that the node lacks. */
+  async #writtenVolumes(names: readonly string[], signal: AbortSignal): Promise<WrittenMount[]> {
+    const volumes: WrittenMount[] = [];
+    for (const name of names) {
       const found = await this.#inspect(name, signal);
       const target = found?.Labels?.[IMAGE_PATH_LABEL] ?? "";
       if (!found || name !== this.#nameAt(target) || !this.#holdsData(target)) continue;
       const source = await sourceOf(found.Mountpoint);
-      volumes.push({ name, target, path: existsSync(source) ? source : found.Mountpoint });
+      const path = existsSync(source) ? source : found.Mountpoint;
+      volumes.push({ type: "image", source: name, target, path });
     }
     return volumes;
+  }
+
+  /** This container's share of `Task.writtenMountTargets`. */
+  async #writtenMounts(
+    own: readonly MountSettings[],
+    signal: AbortSignal,
+  ): Promise<WrittenMount[]> {
+    const targets = this.#task.writtenMountTargets.map(cleaned);
+    const mounts: WrittenMount[] = [];
+    for (const { Type: type, Source: source, Target, ReadOnly, VolumeOptions } of own) {
+      const target = cleaned(Target);
+      if (ReadOnly || !source || !targets.includes(target)) continue;
+      if (type === "bind") mounts.push({ type, source, target, path: source });
+      if (type !== "volume") continue;
+      const subpath = VolumeOptions?.Subpath ?? "";
+      const root = await this.#pathOf(source, signal);
+      if (root !== "") mounts.push({ type, source, subpath, target, path: join(root, subpath) });
+    }
+    return mounts;
+  }
+
+  /**
+   * @param own the mounts of the spec
+   * @param declared those of `targets` that only the image declares
+   */
+  async #mustGetFiles(
+    own: readonly MountSettings[],
+    targets: readonly string[],
+    declared: readonly string[],
+    signal: AbortSignal,
+  ): Promise<void> {
+    const names = await this.#neededNames(signal);
+    const added = declared.filter((one) => !names.includes(this.#nameAt(one)));
+    const written = await this.#writtenVolumes(names, signal);
+    if (added.length > 0) written.push(...(await this.#writtenMounts(own, signal)));
+    const sources = own.map(({ Source }) => Source);
+    await mustGetFiles(this.#task, written, { targets, sources, added });
   }
 
   /** The predecessor may have saved its first files when it stopped, after this container was created. */
   async #mustGetSavedFiles(mounted: readonly string[], signal: AbortSignal): Promise<void> {
     if (this.#keeping === "anonymous") return;
-    if (this.#task.neededImageVolumes.every((name) => mounted.includes(name))) return;
+    const { neededImageVolumes: needed, writtenMountTargets, needsAllImageVolumes } = this.#task;
+    const hasWritten = needed.length + writtenMountTargets.length > 0;
+    const mayHide = hasWritten && mounted.some((name) => !needed.includes(name));
+    const mayLack = needsAllImageVolumes || needed.some((name) => !mounted.includes(name));
+    if (!mayHide && !mayLack) return;
     const { Mounts = [], HostConfig } = (await this.#view.find(signal)) ?? {};
-    await mustGetFiles(this.#task, await this.#needed(signal), {
-      targets: [...otherTargets(HostConfig), ...Mounts.map((one) => cleaned(one.Destination))],
-      sources: Mounts.flatMap(({ Name }) => Name ?? []),
-      added: [],
-    });
+    const targets = Mounts.map(({ Destination }) => cleaned(Destination));
+    const ofSpec = containerSpec(this.#task).mounts.map(({ target }) => cleaned(target));
+    const declared = targets.filter(
+      (target) => !ofSpec.includes(target) && mounted.includes(this.#nameAt(target)),
+    );
+    const all = [...otherTargets(HostConfig), ...targets];
+    await this.#mustGetFiles(HostConfig?.Mounts ?? [], all, declared, signal);
   }
 
   async #prepare(mount: MountSettings, signal: AbortSignal): Promise<Mounted> {
     const target = cleaned(mount.Target);
     const path = await this.#claim(target, signal, this.#labelsOf(mount));
     await this.#inherit(target, path, signal);
-    return { name: this.#nameAt(target), path, source: "" };
+    return { name: this.#nameAt(target), target, path, source: "" };
   }
 
   /** With its labels, the engine creates the volume again if it has just been removed as unused. */
@@ -312,8 +364,10 @@ export class ImageVolumes {
     const found = await this.#view.find(signal);
     if (!found) return [];
     const mounted = found.Mounts.flatMap(
-      ({ Name: name, Destination, Source: path }): Mounted | [] =>
-        name === this.#nameAt(cleaned(Destination)) ? { name, path, source: "" } : [],
+      ({ Name: name, Destination, Source: path }): Mounted | [] => {
+        const target = cleaned(Destination);
+        return name === this.#nameAt(target) ? { name, target, path, source: "" } : [];
+      },
     );
     const hasRun = found.State.Status !== "created";
     const anonymous = this.#anonymousOf(found);
@@ -324,7 +378,8 @@ export class ImageVolumes {
       const name = this.#nameAt(one.target);
       if (isKept && this.#mayAdopt) await this.#adopt(one, found, signal);
       const path = await this.#pathOf(name, signal);
-      if ((await sourceOf(path)) === one.path) mounted.push({ name, path, source: one.path });
+      if ((await sourceOf(path)) === one.path)
+        mounted.push({ name, target: one.target, path, source: one.path });
       else if (isKept) unadopted.push(one);
     }
     this.#mayAdopt = false;

@@ -9,9 +9,14 @@ import type { Task } from "../../../proto/generated.ts";
 import { NEVER_RAN } from "../interruption.ts";
 import { isKnownEmpty } from "../volume-swap.ts";
 
-export interface WrittenVolume {
-  readonly name: string;
-  /** The path at which an earlier image has declared it. */
+/** A volume or a directory of the node in which the replica may have files. */
+export interface WrittenMount {
+  readonly type: "image" | "volume" | "bind";
+  /** The volume's name, or the directory. */
+  readonly source: string;
+  /** The directory within the volume that is mounted. @default all of it */
+  readonly subpath?: string | undefined;
+  /** The path at which the replica has had it. */
   readonly target: string;
   /** The directory with its files. */
   readonly path: string;
@@ -27,7 +32,7 @@ interface ContainerMounts {
 }
 
 /** Whether a mount at `inner` would hide files of the volume. A link is not followed, since it may lead to any path of the node. */
-async function hasFilesBelow({ target, path }: WrittenVolume, inner: string): Promise<boolean> {
+async function hasFilesBelow({ target, path }: WrittenMount, inner: string): Promise<boolean> {
   if (!inner.startsWith(`${target}/`)) return false;
   const rest = inner.slice(target.length);
   const resolved = (one: string): Promise<string> => realpath(one).catch(() => "");
@@ -35,41 +40,56 @@ async function hasFilesBelow({ target, path }: WrittenVolume, inner: string): Pr
   return (await resolved(join(path, rest))) === directory && !(await isKnownEmpty(directory));
 }
 
-/** @throws SwarmError `failed-precondition` if the container would not see files that are in one of `volumes` */
+/** The value of `--mount-add` that shows the files below `inner` again. */
+function innerMount({ type, source, subpath = "", target }: WrittenMount, inner: string): string {
+  const rest = inner.slice(target.length + 1);
+  return type === "bind"
+    ? `type=bind,source=${join(source, rest)},target=${inner}`
+    : `type=volume,source=${source},volume-subpath=${join(subpath, rest)},target=${inner}`;
+}
+
+/** @throws SwarmError `failed-precondition` if the container would not see files that are in one of `written` */
 export async function mustGetFiles(
   { serviceAnnotations }: Task,
-  volumes: readonly WrittenVolume[],
+  written: readonly WrittenMount[],
   { targets, sources, added }: ContainerMounts,
 ): Promise<void> {
   const update = `swarm service update ${shellWord(serviceAnnotations?.name ?? "")}`;
   // The next deployment of a stack would undo a mount that is not in its files.
   const isInStack = Boolean(serviceAnnotations?.labels[STACK_LABEL]);
-  const refusal = (cause: string, name: string, path: string, mount: string): Error => {
-    const keep = isInStack
-      ? `add ${path} to the service's volumes in its Compose file, and deploy it again`
-      : `${update} --mount-add ${shellWord(mount)}`;
-    return failedPrecondition(
-      `${cause}. To go on with them at that path: ${keep}. ` +
-        `To start without them, update with the label ${OPT_OUT}. Then remove the label, and the volume: swarm volume rm --force ${name}`,
-      { details: NEVER_RAN },
-    );
-  };
-  for (const volume of volumes) {
-    const { name, target, path } = volume;
-    if (!targets.includes(target) && !sources.includes(name) && !(await isKnownEmpty(path)))
+  const earlier = targets.filter((target) => !added.includes(target));
+  for (const one of written) {
+    const { source, target, path } = one;
+    const isOfImage = one.type === "image";
+    const refusal = (cause: string, at: string, mount: string): Error => {
+      const entry = isOfImage ? at : `a mount of that directory at ${at}`;
+      const keep = isInStack
+        ? `add ${entry} to the service's volumes in its Compose file, and deploy it again`
+        : `${update} --mount-add ${shellWord(mount)}`;
+      const volume = isOfImage ? `, and the volume: swarm volume rm --force ${source}` : "";
+      return failedPrecondition(
+        `${cause}. To go on with them at that path: ${keep}. ` +
+          `To start without them, update with the label ${OPT_OUT}. Then remove the label${volume}`,
+        { details: NEVER_RAN },
+      );
+    };
+    if (!targets.includes(target) && !sources.includes(source) && !(await isKnownEmpty(path)))
       throw refusal(
-        `the image declares no volume at ${target}, where the replica has files in ${name}`,
-        name,
+        `the image declares no volume at ${target}, where the replica has files in ${source}`,
         target,
         `type=volume,target=${target}`,
       );
-    for (const inner of added)
-      if (await hasFilesBelow(volume, inner))
+    for (const inner of added) {
+      // A mount between the two hid these files before.
+      const isCovered = earlier.some(
+        (other) => other.startsWith(`${target}/`) && inner.startsWith(`${other}/`),
+      );
+      if (!isCovered && (await hasFilesBelow(one, inner)))
         throw refusal(
-          `the image declares a new volume at ${inner}, which would hide the replica's files there in ${name}`,
-          name,
+          `the image declares a new volume at ${inner}, which would hide the replica's files there in ${source}`,
           inner,
-          `type=volume,source=${name},volume-subpath=${inner.slice(target.length + 1)},target=${inner}`,
+          innerMount(one, inner),
         );
+    }
   }
 }
