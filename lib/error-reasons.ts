@@ -56,6 +56,8 @@ export type ErrorReason =
   /** A fixed limit on a count, a size or a depth, which no smaller request avoids. */
   | "limit-exceeded"
   | "locked"
+  /** With `name`, a service that does not exist, and for which the tasks of a start or restart would wait. */
+  | "missing-dependency"
   /** A required field, option or flag is not given. */
   | "missing-field"
   /** With `kind`. */

@@ -71,13 +71,48 @@ function secondServer(
   });
 }
 
+/** Whether the write starts or restarts the service, or runs the job again. */
+function startsAgain(service: Service, stored: Service): boolean {
+  if (service.spec?.stopped) return false;
+  const runOf = ({ jobStatus }: Service): number => indexOf(jobStatus?.jobIteration ?? null);
+  const isForced = (service.spec?.task?.forceUpdate ?? 0) > (stored.spec?.task?.forceUpdate ?? 0);
+  return service.starts !== stored.starts || isForced || runOf(service) !== runOf(stored);
+}
+
+/** A start or restart of a service whose dependency does not exist, for which its tasks would wait for ever. */
+function missingDependency(view: StoreView, changes: Changes): SwarmError | undefined {
+  let written: ReadonlySet<string> | undefined;
+  const exists = (name: string): boolean => {
+    written ??= new Set(
+      changes.values().flatMap((one) => (one ? [nameOf(one).toLowerCase()] : [])),
+    );
+    const stored = [...view.service.named(name)];
+    return written.has(name.toLowerCase()) || stored.some(({ id }) => !changes.has(id));
+  };
+  for (const [id, service] of changes) {
+    const stored = view.service.get(id);
+    if (!stored || !service?.spec?.dependsOn.length || !startsAgain(service, stored)) continue;
+    const missing = service.spec.dependsOn.find(({ serviceName }) => !exists(serviceName));
+    if (missing)
+      return failedPrecondition(
+        `${nameOf(service)} is missing dependency ${missing.serviceName}, which is not deployed. Next: swarm up`,
+        { details: { reason: "missing-dependency", name: missing.serviceName } },
+      );
+  }
+  return undefined;
+}
+
 /** Why the services must not be changed like this; undefined if they may. */
 export function refusalOfServices(
   view: StoreView,
   changes: Changes,
   { isRollback = false, plannedStack }: WriteKind,
 ): SwarmError | undefined {
-  return lostProtection(view, changes, plannedStack) ?? secondServer(view, changes, isRollback);
+  return (
+    lostProtection(view, changes, plannedStack) ??
+    secondServer(view, changes, isRollback) ??
+    missingDependency(view, changes)
+  );
 }
 
 function changesIn({ changes }: Transaction): Changes {
@@ -92,7 +127,8 @@ function changesIn({ changes }: Transaction): Changes {
 
 /**
  * Checks the state that the transaction leaves, so it comes after the last write of a service.
- * @throws SwarmError `failed-precondition` if a site would lose its protection, or a database would get a second server
+ * @throws SwarmError `failed-precondition` if a site would lose its protection, a database would get a second server, or a service
+ * would start without a dependency
  */
 export function checkServiceWrites(tx: Transaction, kind: WriteKind = {}): void {
   const refusal = refusalOfServices(tx.view, changesIn(tx), kind);

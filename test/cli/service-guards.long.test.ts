@@ -215,7 +215,20 @@ describe("the leader's guards", function () {
     "a run": [atLimit, "compose -f ROOT/shop/compose.yaml run web"],
   };
 
+  const withoutDependency = (isStopped: boolean) => async () => {
+    await up("  cache: { image: web }\n  web: { image: web, depends_on: [cache] }\n");
+    if (isStopped) await rig.swarm("stop shop_web");
+    await rig.swarm("service rm shop_cache");
+  };
+  const DEPENDENCIES: Record<string, Way> = {
+    "a start": [withoutDependency(true), "start shop_web"],
+    "a start through Docker's route": [withoutDependency(true), () => update("web", startedSpec)],
+    "a restart": [withoutDependency(false), "restart shop_web"],
+    "a forced update": [withoutDependency(false), "service update -d --force shop_web"],
+  };
+
   for (const [reason, ways] of [
+    ["missing-dependency", DEPENDENCIES],
     ["second-writer", SERVERS],
     ["site-protects", SITES],
     ["quota-exceeded", QUOTAS],

@@ -163,17 +163,11 @@ function withGoals(
   const dependencies = services.flatMap(({ spec }) => spec?.dependsOn ?? []);
   const needs = groupBy(dependencies, ({ serviceName }) => serviceName.toLowerCase());
   return services.map((service) => {
-    const { intent, spec } = service;
+    const { intent } = service;
     const asked = new Set(needs.get(nameOf(service).toLowerCase())?.map((one) => one.condition));
     const least = mustRun || asked.has(Condition.HEALTHY) ? "running" : "started";
     const goal = asked.has(Condition.COMPLETED) ? "completed" : least;
     const isRestart = intent.action === "restart";
-    const missing = spec?.dependsOn.find((one) => view.service.named(one.serviceName).size === 0);
-    // Its tasks would wait for ever.
-    if (missing && (isRestart || spec?.stopped))
-      throw failedPrecondition(
-        `${nameOf(service)} is missing dependency ${missing.serviceName}, which is not deployed. Next: swarm up`,
-      );
     const action = isRestart || needsStart(view, service) ? intent.action : "wait";
     return {
       ...service,

@@ -3,11 +3,10 @@ import { withTask } from "../../../contract/api/extra-containers.ts";
 import { SCHEDULE_LABEL } from "../../../contract/api/labels.ts";
 import type { Service } from "../../../contract/api/service-types.ts";
 import type { StackSnapshot } from "../../../contract/stack-changes.ts";
-import { neededBy } from "../../../contract/views/dependencies.ts";
 import { isJobSpec, scaled } from "../../../contract/views/mode.ts";
 import { serviceChanges } from "../../../contract/views/service-changes.ts";
 import { hasEnded, isOfThisRun, isUpdating } from "../../../contract/views/lifecycle.ts";
-import { isStopped, startedSpec, wantsNoTasks } from "../../../contract/views/stopped.ts";
+import { startedSpec, wantsNoTasks } from "../../../contract/views/stopped.ts";
 import { nameOf } from "../../../contract/views/storage.ts";
 import { serviceName } from "../../../contract/views/swarm.ts";
 import type { Task } from "../../../contract/api/types.ts";
@@ -23,7 +22,7 @@ function hasExited(service: Service, tasks: readonly Task[]): boolean {
   return !wantsNoTasks(Spec) && run.length > 0 && run.every(hasEnded);
 }
 
-/** @throws SwarmError `failed-precondition` if one is gone, or would wait for a service that does not exist */
+/** @throws SwarmError `failed-precondition` if one is gone */
 export function notRecreated(
   { stack, noRecreate }: Deployment,
   { Services, Tasks, NetworkNames }: StackSnapshot,
@@ -47,11 +46,6 @@ export function notRecreated(
     const changes = serviceChanges(service.Spec, spec, NetworkNames);
     const runsAgain =
       noRecreate.Starts && count !== 0 && hasExited(service, tasks.get(service.ID) ?? []);
-    const missing = neededBy(spec).find((one) => unselected.has(one) && !live.has(one));
-    if (missing && (runsAgain || isStopped(service.Spec) !== isStopped(spec)))
-      throw failedPrecondition(
-        `${name} is missing dependency ${missing}, which is not deployed. Next: swarm up`,
-      );
     // Each write runs a job again. Another service gets new tasks only if its spec differs.
     const ForceUpdate = (spec.TaskTemplate.ForceUpdate ?? 0) + 1;
     return {
