@@ -81,18 +81,33 @@ function tokenAt(body: string, at: number, spaced: boolean): Token | undefined {
 }
 
 const ESCAPES: Readonly<Record<string, string>> = {
-  n: "\n",
-  t: "\t",
-  r: "\r",
+  a: "\u0007",
   b: "\b",
   f: "\f",
+  n: "\n",
+  r: "\r",
+  t: "\t",
+  v: "\v",
 };
 
-/** The value of a string literal, quoted or raw. */
+/** A run of byte escapes, which together may be one UTF-8 character; a code point; or any other escape. */
+const ESCAPE =
+  /((?:\\x[\da-fA-F]{2}|\\[0-3][0-7]{2})+)|\\(u[\da-fA-F]{4}|U00(?:0[\da-fA-F]|10)[\da-fA-F]{4})|\\(.)/g;
+
+function decodeBytes(escapes: string): string {
+  const bytes = Uint8Array.from(escapes.split("\\").slice(1), (digits) =>
+    digits.startsWith("x") ? Number.parseInt(digits.slice(1), 16) : Number.parseInt(digits, 8),
+  );
+  return new TextDecoder("utf-8", { ignoreBOM: true }).decode(bytes);
+}
+
+/** The value of a string literal, quoted or raw, with Go's escapes. Any other escaped character stands for itself. */
 export function unquote(literal: string): string {
   const text = literal.slice(1, -1);
   if (literal.startsWith("`")) return text;
-  return text.replace(/\\(?:u([\da-fA-F]{4})|(.))/g, (_, code?: string, letter = "") =>
-    code ? String.fromCharCode(Number.parseInt(code, 16)) : (ESCAPES[letter] ?? letter),
-  );
+  return text.replaceAll(ESCAPE, (_, bytes?: string, code?: string, letter: string = "") => {
+    if (bytes) return decodeBytes(bytes);
+    if (code) return String.fromCodePoint(Number.parseInt(code.slice(1), 16));
+    return ESCAPES[letter] ?? letter;
+  });
 }

@@ -13,6 +13,9 @@ const DATA = {
 /** Template → what Go's text/template with docker's functions prints. */
 const CASES: readonly (readonly [string, string])[] = [
   ["plain", "plain"],
+  [String.raw`{{"\033[31m\x1b[0m\a\v"}}`, "\u001B[31m\u001B[0m\u0007\v"],
+  [String.raw`{{"\xc3\xa4\303\244\u00e4\U0001F600"}}`, "äää😀"],
+  [String.raw`{{"\\033\""}}`, String.raw`\033"`],
   ["{{.ID}}: {{.Name}}", "abc: web"],
   ["{{ .Spec.Replicas }}", "3"],
   ["{{.Spec.Labels}}", "map[a:1 b:2]"],
