@@ -63,15 +63,10 @@ const VALUES = {
   no_cache_filter: "no-cache-filter",
 } as const;
 const SWITCHES = { no_cache: "no-cache", pull: "pull" } as const;
-const UNSUPPORTED = [
-  "dockerfile_inline",
-  "entitlements",
-  "isolation",
-  "privileged",
-  "provenance",
-  "sbom",
-  "ulimits",
-];
+const UNSUPPORTED = ["dockerfile_inline", "entitlements", "isolation", "privileged", "ulimits"];
+
+/** Nodes get images without attestations, so these fields can only be switched off. */
+const ATTESTATIONS = ["provenance", "sbom"];
 
 /** The values of the options for one flag. */
 export function optionValues({ options }: Pick<Build, "options">, flag: string): readonly string[] {
@@ -196,6 +191,8 @@ function readBuild(
   const advice = "use docker compose build and swarm image push";
   for (const field of UNSUPPORTED.filter((name) => build.value(name)))
     build.error(field, `--build does not support it: ${advice}`);
+  for (const field of ATTESTATIONS.filter((name) => !/^(?:false)?$/i.test(build.text(name) ?? "")))
+    build.error(field, `--build does not support it, unless it is false: ${advice}`);
   build.finish();
   const lists = { ...(bases.length > 0 && { bases }), ...(secrets.length > 0 && { secrets }) };
   return withArguments({ ...common, ...lists, context: directory, options }, pairs);

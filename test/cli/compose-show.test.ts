@@ -255,6 +255,26 @@ describe("swarm compose: the commands that show a project", function () {
       await rig.compose("wait crash", 9, { clock: HASTY });
     });
 
+    it("build accepts only false for --provenance and --sbom", async () => {
+      await rig.compose("build --provenance=false --sbom=false");
+      assert.match(await rig.compose("build --sbom=true", 125), /without attestations/);
+    });
+
+    it("wait --down-project removes the project, and still exits with the status", async () => {
+      rig.project(
+        `${PROJECT}\n  tests: { image: tests, deploy: { restart_policy: { condition: none } } }`,
+      );
+      await rig.deploy("tests");
+      await settled("tests", /running/);
+      await end(tasksOf("tests")[0]!, 3);
+      await rig.compose("wait --down-project tests", 3, { clock: HASTY });
+      const left = [...rig.cluster.store.view.service.all()];
+      assert.deepEqual(
+        left.map(({ spec }) => spec?.annotations?.name),
+        ["skep-proxy"],
+      );
+    });
+
     it("logs -f follows a service that starts later, prints each line once, and ends with the last task", async () => {
       rig.project(
         `${PROJECT}\n  late: { image: "late:1", deploy: { restart_policy: { condition: none } } }`,

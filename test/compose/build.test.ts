@@ -85,6 +85,15 @@ secrets: { a: { environment: A }, c: { environment: A }, b: { environment: UNSET
     );
   });
 
+  it("accepts attestations that are switched off", () => {
+    const off = load("{ build: { context: ., provenance: false, sbom: 'false' } }");
+    assert.deepEqual(off.builds, load("{ build: { context: . } }").builds);
+    assert.throws(
+      () => load("{ build: { provenance: mode=max } }"),
+      /provenance.*unless it is false/,
+    );
+  });
+
   it("rejects unsupported build options", () => {
     assert.throws(() => load("{ build: { sbom: true } }"), /sbom.*does not support/);
     assert.throws(() => load("{ build: { secrets: [a] } }"), /define a under the top-level/);

@@ -344,6 +344,9 @@ swarm compose kill
   cli/compose-stop.long: --remove-orphans --signal
 swarm compose build
   cli/compose-images.long: --build-arg --builder --memory=-m --no-cache --progress --pull --push --quiet=-q --ssh --with-dependencies
+  cli/compose-show: --provenance --sbom
+swarm compose wait
+  cli/compose-show: --down-project
 swarm compose pull
   cli/compose-images.long: --ignore-buildable --ignore-pull-failures --include-deps --policy --quiet=-q
 swarm compose

@@ -1,3 +1,4 @@
+import type { Option } from "commander";
 import { withArguments, type Build } from "../../../compose/build.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
 import type { SwarmCommand } from "../../command.ts";
@@ -5,7 +6,7 @@ import { selectImages } from "../../compose/selected-images.ts";
 import { quietly } from "../../compose/quietly.ts";
 import type { Context } from "../../context.ts";
 import { ownEngine, pushToRegistry } from "../../data/own-docker.ts";
-import { boolFlag, choiceFlag, listFlag, textFlag } from "../../flags/option.ts";
+import { boolFlag, choiceFlag, listFlag, textFlag, valueFlag } from "../../flags/option.ts";
 import { refusedFlags } from "../../flags/refused.ts";
 import { projectTag } from "../../stack/built-images.ts";
 import { makeImages } from "../../stack/make-images.ts";
@@ -78,9 +79,16 @@ export async function buildServices(
   await quietly(flags, context, make, "err");
 }
 
+/** Only `false` is accepted, which is what Skep's builds do anyway. */
+function attestationFlag(name: string): Option {
+  return valueFlag(name, "false", "Only false: nodes get images without attestations", (text) => {
+    if (text === "false") return false;
+    throw new Error("nodes get images without attestations. Use docker compose build --push");
+  });
+}
+
 /** `swarm compose build`: gives the swarm new images, and changes no service. */
 export function addComposeBuild(command: SwarmCommand, context: Context): void {
-  const attestation = "nodes get images without attestations. Use docker compose build --push";
   command
     .argument("[SERVICE...]")
     .addOptions(
@@ -89,16 +97,16 @@ export function addComposeBuild(command: SwarmCommand, context: Context): void {
       textFlag("m,memory", "Limit the memory of the build. BuildKit does not support it", "bytes"),
       boolFlag("no-cache", "Do not use the cache of earlier builds"),
       choiceFlag("progress", "Type of the builder's output", ["auto", "tty", "plain", "quiet"]),
+      attestationFlag("provenance"),
       boolFlag("pull", "Look for newer versions of the base images"),
       boolFlag("push", "Also push the images that the files name to their registries"),
       boolFlag("q,quiet", "Show the builder's output only if it fails"),
+      attestationFlag("sbom"),
       textFlag("ssh", 'SSH agent or keys for the build, such as "default"'),
       boolFlag("with-dependencies", "Also build the services that the named ones depend on"),
       ...refusedFlags({
         "--check": "it builds nothing for the swarm. Use docker compose build --check",
         "--print": "it builds nothing for the swarm. Use docker compose build --print",
-        "--provenance <value>": attestation,
-        "--sbom <value>": attestation,
       }),
     )
     .action((keys: readonly string[], flags: Flags) =>

@@ -52,7 +52,7 @@ function noteStaying(staying: readonly ProjectService[], { err }: Context): void
     );
 }
 
-async function takeDown(
+export async function takeDown(
   command: SwarmCommand,
   keys: readonly string[],
   flags: Flags,

@@ -17,11 +17,11 @@ import { openProject, servicesNamed } from "../../compose/project.ts";
 import type { Context } from "../../context.ts";
 import { QuietExit } from "../../exit.ts";
 import { boolFlag, choiceFlag, textFlag, uintFlag } from "../../flags/option.ts";
-import { refusedFlags } from "../../flags/refused.ts";
 import { addressText, publishersOf } from "../../render/container-rows.ts";
 import { familiarImage } from "../../render/image.ts";
 import { renderListing, type Listing, type ListOptions } from "../../render/listing.ts";
 import { renderTable } from "../../render/table.ts";
+import { takeDown } from "./down.ts";
 
 const POLL_MS = 500;
 
@@ -172,7 +172,7 @@ export function addComposeVolumes(command: SwarmCommand, context: Context): void
 }
 
 export function addComposeWait(command: SwarmCommand, context: Context): void {
-  command.addOptions(...refusedFlags({ "--down-project": "run swarm down after this command" }));
+  command.addOptions(boolFlag("down-project", "Then run swarm down, which keeps the volumes"));
   command.actionOnNames("SERVICE", async (keys) => {
     const project = await openProject(command, context, keys);
     const services = servicesNamed(project, keys);
@@ -202,6 +202,8 @@ export function addComposeWait(command: SwarmCommand, context: Context): void {
       for (const { id, exitCode } of containers)
         context.out.write(`container "${id}" exited with status code ${exitCode}\n`);
       const status = containers.findLast(({ exitCode }) => exitCode !== 0)?.exitCode;
+      if (command.opts<{ downProject?: boolean }>().downProject)
+        await takeDown(command, [], {}, { ...context, out: context.err });
       if (status) throw new QuietExit(status);
       return;
     }
