@@ -4,6 +4,16 @@ const ROWS_UNKNOWN = 24;
 
 export const COLUMNS_UNKNOWN = 80;
 
+/** The signals that users send to programs. Those of job control are missing, because they concern this process. */
+const FORWARDED_SIGNALS = [
+  "SIGHUP",
+  "SIGQUIT",
+  "SIGUSR1",
+  "SIGUSR2",
+  "SIGALRM",
+  "SIGWINCH",
+] as const;
+
 /** Whether `stream` is a terminal that can redraw and colour text. */
 export function isScreen(
   { isTTY }: { readonly isTTY?: boolean },
@@ -54,6 +64,12 @@ export function processTerminal(defaults: Readonly<Record<"SIGINT" | "SIGTERM", 
     onContinue: (listener) => {
       process.on("SIGCONT", listener);
       return () => process.off("SIGCONT", listener);
+    },
+    onSignal: (listener) => {
+      for (const name of FORWARDED_SIGNALS) process.on(name, listener);
+      return () => {
+        for (const name of FORWARDED_SIGNALS) process.off(name, listener);
+      };
     },
     onInterrupt: (listener) => {
       taken = listener;

@@ -60,7 +60,7 @@ export function addRun(command: SwarmCommand, context: Context): void {
       if (!flags.withVolumes) await warnOfVolumes(api, service, context);
       const socket = await startRun(api, asked, terminal.size(), client);
       try {
-        await attach(socket, run, context);
+        await attach(socket, { ...run, isOneOff: true }, context);
       } finally {
         await warnOfDroppedInput(flags, context);
       }

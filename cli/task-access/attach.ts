@@ -1,10 +1,10 @@
 import type { Duplex } from "node:stream";
-import { runExec, type ExecMode } from "../../client/calls/exec.ts";
+import { runExec, type SessionMode } from "../../client/calls/exec.ts";
 import type { Context } from "../context.ts";
 import { QuietExit } from "../exit.ts";
 
 /** Connects the user to a command, and ends with its exit status. */
-export async function attach(socket: Duplex, mode: ExecMode, context: Context): Promise<void> {
+export async function attach(socket: Duplex, mode: SessionMode, context: Context): Promise<void> {
   context.out.relay?.();
   context.err.relay?.();
   const code = await runExec(socket, mode, context.terminal, context.signal);

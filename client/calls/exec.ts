@@ -20,6 +20,11 @@ export interface ExecMode {
   readonly tty: boolean;
 }
 
+export interface SessionMode extends ExecMode {
+  /** A command with a task of its own also gets the signals that would end the client of an exec. @default false */
+  readonly isOneOff?: boolean;
+}
+
 export interface ExecTerminal {
   readonly input: Readable;
   readonly isInputTTY: boolean;
@@ -32,6 +37,8 @@ export interface ExecTerminal {
   onResize(listener: () => void): () => void;
   /** Replaces the handling of SIGINT and SIGTERM, which is to end the command. Returns a function that restores it. */
   onInterrupt(listener: (signal: NodeJS.Signals) => void): () => void;
+  /** The same for the other signals that users send to programs, such as SIGHUP and SIGUSR1. @default none are caught */
+  onSignal?(listener: (signal: NodeJS.Signals) => void): () => void;
 }
 
 export interface Command extends ExecMode {
@@ -202,19 +209,22 @@ function sendSize(socket: Duplex, terminal: ExecTerminal): void {
  */
 export async function runExec(
   socket: Duplex,
-  mode: ExecMode,
+  mode: SessionMode,
   terminal: ExecTerminal,
   signal: AbortSignal,
 ): Promise<number> {
   using link = linked(signal);
   let interrupts = 0;
+  const forward = (name: NodeJS.Signals): void =>
+    void socket.write(encodeFrame(EXEC_FRAMES.signal, Buffer.from(name)));
   const releases = [
     onAbort(signal, () => socket.destroy()),
     terminal.onInterrupt((name) => {
       if (interrupts++ > 0) socket.destroy();
-      else socket.write(encodeFrame(EXEC_FRAMES.signal, Buffer.from(name)));
+      else forward(name);
     }),
   ];
+  if (mode.isOneOff && terminal.onSignal) releases.push(terminal.onSignal(forward));
   if (mode.tty) {
     if (terminal.isInputTTY) terminal.setRaw(true);
     releases.push(terminal.onResize(() => sendSize(socket, terminal)));

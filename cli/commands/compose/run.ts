@@ -177,7 +177,7 @@ async function run(
     detached: flags.detach ? { removesFailed: flags.rm ?? false } : undefined,
   };
   const socket = await startSpecRun(project.api, request, context.terminal.size(), context.client);
-  await attach(socket, asked, context);
+  await attach(socket, { ...asked, isOneOff: true }, context);
 }
 
 export function addComposeRun(command: SwarmCommand, context: Context): void {
