@@ -5,6 +5,7 @@ import { forecastLoss } from "../../../client/calls/node-forecast.ts";
 import { movableReplicas } from "../../../client/views/node-forecast.ts";
 import { nodeName } from "../../../contract/views/swarm.ts";
 import type { NodeLoss } from "../../../contract/api/skep-types.ts";
+import { namesText } from "../../../lib/counted.ts";
 import { failedPrecondition, invalid } from "../../../lib/errors.ts";
 import { NS_PER_MS } from "../../../lib/units.ts";
 import type { SwarmCommand } from "../../command.ts";
@@ -34,6 +35,17 @@ interface RebootFlags extends LoginFlags {
   readonly yes?: boolean;
 }
 
+/** The services with data that have no replica left while one of the nodes reboots. */
+function stoppedDatabases(forecasts: readonly RebootForecast[]): readonly string[] {
+  const stopped = forecasts
+    .flatMap(({ loss }) => loss.Services)
+    .filter(
+      ({ Untouched, Replicas, Volumes }) =>
+        Untouched === 0 && (Replicas?.some(({ Stops }) => Stops) ?? Volumes !== undefined),
+    );
+  return [...new Set(stopped.map(({ Name }) => Name))];
+}
+
 /** The outages have been shown. Data is moved only off a single node: with several, it might go to the next one to reboot. */
 async function askToReboot(
   api: Api,
@@ -41,6 +53,12 @@ async function askToReboot(
   flags: RebootFlags,
   context: Context,
 ): Promise<void> {
+  const databases = stoppedDatabases(forecasts);
+  // Whoever names a node has chosen it, as for a drain.
+  if (flags.all && !flags.yes && !context.terminal.isInputTTY && databases.length > 0)
+    throw failedPrecondition(
+      `no node was rebooted, because services with data would be down: ${namesText(databases)}. To accept that, add --yes`,
+    );
   const [only, other] = forecasts;
   if (!only || forecasts.every(({ outages }) => outages.length === 0)) return;
   if (!other && movableReplicas(only.loss).length > 0) {

@@ -298,10 +298,22 @@ describe("swarm node reboot", () => {
       fate("etcd", { Untouched: 2, Lost: 1, Volumes: ["etcd-1"] }),
     ];
     swarm.forecast = (name) => (name === "m1" ? fates : []);
-    assert.deepEqual((await swarm.reboot("--all")).err.match(/^WARNING: .*/gm), [
+    assert.deepEqual((await swarm.reboot("--all --yes")).err.match(/^WARNING: .*/gm), [
       "WARNING: service sticky is unavailable while m1 reboots",
       "WARNING: service db is unavailable while m1 reboots",
     ]);
+  });
+
+  it("needs --yes with --all in a script if a service with data would be down", async () => {
+    const swarm = three();
+    const Replicas = [{ Slot: 1, Data: ["data"], Stops: true, Waits: true }];
+    swarm.forecast = (name) => (name === "m1" ? [fate("db", { Lost: 1, Replicas })] : []);
+    const refused = await swarm.reboot("--all --run patch");
+    assertMentions(refused.err, "db", "--yes");
+    assert.deepEqual([refused.status, swarm.events], [1, []]);
+    assert.equal((await swarm.reboot("--all --yes")).status, 0);
+    swarm.forecast = () => [fate("etcd", { Untouched: 2, Lost: 1, Replicas })];
+    assert.equal((await swarm.reboot("--all")).status, 0);
   });
 
   it("asks on a terminal before a replica goes down, unless there is --yes", async () => {

@@ -207,7 +207,7 @@ describe("swarm node reboot, on three managers with etcd, PostgreSQL and a web s
   });
 
   it("shows the output of a command that fails, and touches no other machine", async () => {
-    const script = `swarm node reboot --all --run 'echo "it'\\''s $(id -un)" | tee /root/ran; exit 7'`;
+    const script = `swarm node reboot --all --yes --run 'echo "it'\\''s $(id -un)" | tee /root/ran; exit 7'`;
     const { code, out, err } = await machine("laptop").try(script);
     assert.equal(code, 1);
     assert.match(out, /: \| it's root$/m);
@@ -256,7 +256,7 @@ describe("swarm node reboot, on three managers with etcd, PostgreSQL and a web s
   it("continues after a kill, unlocks managers, and reboots its own machine last", async () => {
     const before = await boots();
     await machine("m2").run("swarm update --autolock && swarm unlock-key -q >key");
-    const command = "swarm node reboot --all <key";
+    const command = "swarm node reboot --all --yes <key";
     const killed = await follow("m2", command, (line, kill) => {
       if (line.endsWith(": unlocking")) kill();
     });
@@ -301,7 +301,7 @@ describe("swarm node reboot, on one manager and one worker", function () {
     );
     await using _manager = lab.member("m1").host.allowReboots();
     await using _worker = lab.member("w1").host.allowReboots();
-    const output = await laptop.run(`${swarm} node reboot --all 2>&1`);
+    const output = await laptop.run(`${swarm} node reboot --all --yes 2>&1`);
     assert.match(
       output,
       /db is unavailable while m1 [^]*no quorum while m1 [^]*w1: rebooting[^]*m1: rebooting[^]*back: 2$/,
