@@ -208,6 +208,12 @@ export const CONDITIONS = {
     text: "a process has hung and was restarted",
     ...AT_ONCE,
   },
+  "metrics-unavailable": {
+    type: "Daemon",
+    effect: "none",
+    text: "swarmd cannot open the port for metrics",
+    ...AT_ONCE,
+  },
 } as const satisfies Record<string, ConditionRule>;
 
 export type ConditionReason = keyof typeof CONDITIONS;
@@ -228,3 +234,7 @@ export const CUT_OFF_MESSAGE = "it reaches another manager, but not the leader";
 
 /** The status message of a node that has said that it leaves. It never returns under its ID. */
 export const LEFT_MESSAGE = "the node has left the swarm";
+
+/** Status messages in Docker's words. Texts for people use `absenceText`. */
+export const NEW_LEADER_MESSAGE = `Node moved to "unknown" state due to leadership change in cluster`;
+export const NO_HEARTBEAT_MESSAGE = "heartbeat failure";

@@ -7,6 +7,7 @@ import { labelText } from "./labels.ts";
 import { OBJECT, type Listing, type Row } from "./listing.ts";
 import { formatPorts } from "../../client/views/ports.ts";
 import { isStopped } from "../../contract/views/stopped.ts";
+import { updateStateText } from "../../contract/views/state-texts.ts";
 
 export const SERVICE_LISTING: Listing<Service> = {
   table: "{{.ID}}\t{{.Name}}\t{{.Mode}}\t{{.Replicas}}\t{{.Image}}\t{{.Ports}}",
@@ -20,7 +21,7 @@ export const SERVICE_LISTING: Listing<Service> = {
   },
   quiet: "{{.ID}}",
   wide: {
-    UPDATE: ({ UpdateStatus }) => UpdateStatus?.State ?? "",
+    UPDATE: updateStateText,
     CONSTRAINTS: ({ Spec }) => Spec.TaskTemplate.Placement?.Constraints?.join(", ") ?? "",
     LABELS: ({ Spec }) => labelText(plainLabels(Spec)),
   },

@@ -6,6 +6,7 @@ import type { Labels, Node, NodeSpec, SwarmInfo } from "../../contract/api/types
 import { failedPrecondition, messageOf } from "../../lib/errors.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
 import { MANAGER_PORT } from "../../contract/defaults.ts";
+import { absenceText } from "../../contract/views/state-texts.ts";
 import { until, type HostWork } from "./until.ts";
 
 /** Lifetime of the token with which one node joins. */
@@ -46,6 +47,8 @@ export async function enter(
     const { LocalNodeState: state, NodeID, Error: error } = await swarmInfo(api);
     nodeId = NodeID;
     if (state === "active") return true;
+    // A node that was removed from its swarm stays in this state until it is told to leave.
+    if (state === "error" && !isSent) throw failedPrecondition(error || "the node has failed");
     if (state !== "inactive" || isSent) return error || `the node is ${state}`;
     const input = { body: await body(), headers: JOIN_HEADERS };
     await send(api, `POST /swarm/${verb}`, input).catch((cause: unknown) => {
@@ -76,7 +79,7 @@ export async function changeNode(
 
 /** True for a node that is ready in the role of its spec; otherwise what is missing. */
 export function readiness({ Spec, Status, ManagerStatus }: Node): true | string {
-  if (Status.State !== "ready") return `the node is ${Status.State}: ${Status.Message ?? ""}`;
+  if (Status.State !== "ready") return `the node is ${Status.State}: ${absenceText({ Status })}`;
   if (Spec.Role !== "manager") return !ManagerStatus || "the node is still a manager";
   return (
     ManagerStatus?.Reachability === "reachable" ||

@@ -5,6 +5,7 @@ import { diagnosisOf, lost, type NodeDiagnosis } from "../../client/views/networ
 import { nodeName, type Swarm } from "../../contract/views/swarm.ts";
 import { capitalize } from "../../lib/ago.ts";
 import type { Network, Node } from "../../contract/api/types.ts";
+import { absenceText } from "../../contract/views/state-texts.ts";
 import { addressesOf } from "../core/addresses.ts";
 import { isSwarmError, messageOf } from "../../lib/errors.ts";
 import { CREATE_NETWORK, networkActions } from "../actions/objects.ts";
@@ -107,9 +108,13 @@ async function examine(
   signal: AbortSignal,
 ): Promise<NodeDiagnosis> {
   const who = { nodeId: node.ID, name: nodeName(node) };
-  const { State, Message } = node.Status;
+  const { State } = node.Status;
   if (State !== "ready")
-    return lost(who, `node ${who.name} is ${State}`, Message || "it does not answer its manager");
+    return lost(
+      who,
+      `node ${who.name} is ${State}`,
+      absenceText(node) || "it does not answer its manager",
+    );
   try {
     const report = await read("GET /skep/v1/nodes/:id/networks", { id: node.ID }, signal);
     return diagnosisOf(who, report, nameOf, "");

@@ -5,6 +5,7 @@ import { ago } from "../../lib/ago.ts";
 import type { ReleaseStatus, Service } from "../../contract/api/service-types.ts";
 import { isUpdating } from "../../contract/views/lifecycle.ts";
 import { isStopped } from "../../contract/views/stopped.ts";
+import { updateStateText } from "../../contract/views/state-texts.ts";
 import { rolloutActions } from "../actions/service.ts";
 import { Actions, Card } from "../ui/layout.tsx";
 
@@ -65,7 +66,7 @@ export function Rollout(props: {
   const current = running.filter(({ ID }) => !swarm.outdated?.has(ID)).length;
   return (
     <Card
-      title={`Rollout of ${serviceName(service)}: ${State.replaceAll("_", " ")}`}
+      title={`Rollout of ${serviceName(service)}: ${updateStateText(service)}`}
       tools={<Actions of={rolloutActions(service)} />}
     >
       <progress max={Math.max(1, goal)} value={current} aria-label="New tasks that run" />

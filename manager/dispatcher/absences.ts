@@ -1,6 +1,10 @@
 import { isDeepStrictEqual } from "node:util";
 import { DEFAULTS } from "../../contract/defaults.ts";
-import { CUT_OFF_MESSAGE } from "../../contract/node-conditions.ts";
+import {
+  NEW_LEADER_MESSAGE,
+  NO_HEARTBEAT_MESSAGE,
+  CUT_OFF_MESSAGE,
+} from "../../contract/node-conditions.ts";
 import type { Graces } from "../../model/graces.ts";
 import { NodeState, type NodeStatus } from "../../proto/generated.ts";
 import { Brake, type Census } from "./brake.ts";
@@ -36,7 +40,7 @@ export type Cause =
 
 const DOWN_MESSAGES: Readonly<Record<Cause, string>> = {
   connection: "connection lost",
-  heartbeat: "heartbeat failure",
+  heartbeat: NO_HEARTBEAT_MESSAGE,
   "new-leader": "not seen by the new leader",
   admission: "the node was admitted, but has never connected",
   restart: "swarmd was stopped and has not come back",
@@ -53,7 +57,7 @@ const SUSPECTED: StatusVerdict = {
 };
 const UNKNOWN: StatusVerdict = {
   state: NodeState.UNKNOWN,
-  message: `Node moved to "unknown" state due to leadership change in cluster`,
+  message: NEW_LEADER_MESSAGE,
   absence: null,
 };
 const HELD: StatusVerdict = {

@@ -72,6 +72,7 @@ const ADVICE: Readonly<Record<AdvisedReason, Advice>> = {
     level: "warning",
     command: (unit) => `journalctl --unit ${unit} | grep -B 20 'Watchdog request'`,
   },
+  "metrics-unavailable": { level: "warning", command: (port) => `ss -ltnp sport = :${port}` },
   "node-is-clone": { level: "broken", command: () => LEAVE },
 };
 

@@ -18,6 +18,7 @@ import { aboutNode, CLUSTER, on, type Check } from "./check.ts";
 import type { Facts } from "./facts.ts";
 import { probeCommand } from "./manager-checks.ts";
 import { isImageVolume } from "../../contract/image-volume.ts";
+import { absenceText } from "../../contract/views/state-texts.ts";
 
 /** A certificate with less than this fraction of its lifetime left should have been renewed already. */
 const CERTIFICATE_LEFT_MIN = 0.1;
@@ -149,7 +150,7 @@ export const nodesUp: Check = (facts) => {
       Level: "warning",
       Subject,
       Cause: `node ${nodeName(node)} is ${Status.State}`,
-      Evidence: `for ${span}${Status.Message ? `, "${Status.Message}"` : ""}`,
+      Evidence: `for ${span}${Status.Message ? `, ${absenceText(node)}` : ""}`,
       Next: `${rejoinAdvice(node, since, host?.Move)}${nextFor(node, (nameCounts.get(Subject.Name) ?? 0) > 1, facts)}`,
     };
   });

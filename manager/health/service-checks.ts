@@ -39,6 +39,7 @@ import {
 import { neededBy } from "../../contract/views/dependencies.ts";
 import { completedOf, entranceOf } from "../../contract/views/completion.ts";
 import { isStopped, wantsNoTasks } from "../../contract/views/stopped.ts";
+import { updateStateText } from "../../contract/views/state-texts.ts";
 
 /** A service that exits with 0 after a longer time was probably a server. */
 const ONE_SHOT_MS_MAX = 3_600_000;
@@ -319,11 +320,11 @@ function short({ service, name, word, stopped }: Examined, isStarting: boolean):
   const { RunningTasks: running = 0, DesiredTasks: wanted = 0 } = service.ServiceStatus ?? {};
   // Jobs do not run all the time, and a backup or restore stops replicas on purpose.
   if (isJob(service) || running + stopped + completedOf(service) >= wanted) return undefined;
-  const { State } = service.UpdateStatus ?? {};
+  const update = updateStateText(service);
   return {
     Code: "tasks-missing",
     Cause: `service ${name} ${isStarting ? "is starting" : "has too few running tasks"}`,
-    Evidence: `${running} of ${wanted} run${State ? `, its last update is ${State}` : ""}`,
+    Evidence: `${running} of ${wanted} run${update && `, its last update is ${update}`}`,
     Next: `swarm task why ${word}`,
   };
 }
