@@ -1,8 +1,13 @@
 import { sleep } from "../../lib/clock.ts";
 import { failedPrecondition, onCode, SwarmError } from "../../lib/errors.ts";
+import { namesText } from "../../lib/counted.ts";
+import { shellWord } from "../../lib/words.ts";
 import { undoAdvice } from "../../contract/advice.ts";
 import { send, type Api } from "../../client/api.ts";
 import type { Manager } from "../../contract/api/skep-types.ts";
+import type { Task } from "../../contract/api/types.ts";
+import { serviceName, tasksByService } from "../../contract/views/swarm.ts";
+import { listTasks } from "../../client/calls/tasks.ts";
 import { apiOf, type SwarmCommand } from "../command.ts";
 import { confirm } from "../confirm.ts";
 import type { Context } from "../context.ts";
@@ -59,6 +64,40 @@ async function runRecover(
   const replaced = ReplacedStates.at(-1);
   if (replaced !== undefined) context.out.write(undoAdvice(replaced));
   context.out.write(unreachableText(plan, nameOf));
+  const silent = Managers.filter(({ Report }) => !Report).map(({ NodeID }) => NodeID);
+  // The recovery has succeeded, whatever happens to this question.
+  const outage = await outageText(api, silent, nameOf).catch(onCode(""));
+  context.out.write(`${outage}\nNext: swarm status\n`);
+}
+
+/** Says which services have tasks on the `silent` managers, and how to end the wait for those. */
+async function outageText(
+  api: Api,
+  silent: readonly string[],
+  nameOf: (id: string) => string,
+): Promise<string> {
+  const [services, tasks] = await Promise.all([
+    send(api, "GET /services"),
+    listTasks(api, { "desired-state": ["running"] }),
+  ]);
+  const running = tasks.filter(({ Status }) => Status.State === "running");
+  const isLost = ({ NodeID = "" }: Task): boolean => silent.includes(NodeID);
+  const byService = tasksByService(running);
+  const lines = services.flatMap((service) => {
+    const own = byService.get(service.ID) ?? [];
+    const lost = own.filter(isLost).length;
+    const effect = lost === own.length ? "is down" : "is degraded";
+    return lost === 0
+      ? []
+      : `  ${serviceName(service)} ${effect}: ${lost} of ${own.length} running tasks were there\n`;
+  });
+  if (lines.length === 0) return "";
+  const names = silent.filter((id) => running.some(({ NodeID }) => NodeID === id)).map(nameOf);
+  return (
+    `\nIf ${namesText(names)} ${names.length === 1 ? "is" : "are"} off:\n${lines.toSorted().join("")}` +
+    "The new leader waits a minute or more before it replaces those tasks. To end that wait now:\n\n" +
+    `    swarm node evict ${names.map(shellWord).join(" ")}\n`
+  );
 }
 
 /**

@@ -1,4 +1,4 @@
-import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
+import { failedPrecondition, invalid, SwarmError } from "../../lib/errors.ts";
 import { codec, make } from "../../proto/codec.ts";
 import type { Asker, Service, ServiceRevision, ServiceSpec } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
@@ -118,15 +118,32 @@ export function specOfRevision(service: Service, number: number, view: StoreView
   const spec = codec("ServiceSpec").decode(revision.spec);
   const missing = missingObjects(spec, revision, view);
   if (missing.length === 0) return spec;
-  throw failedPrecondition(
-    `service ${name} cannot go back to revision ${number}, which uses removed objects: ${missing.join(", ")}. ` +
-      "Use 'swarm service update' to change the current spec instead",
+  throw failedPrecondition(removedObjectsText(service, `revision ${number}`, missing));
+}
+
+/** Refuses a rollback to the previous spec if that uses objects that were removed, as after the rotation of a secret. */
+export function checkPreviousSpec(service: Service, view: StoreView): void {
+  const { previousSpec, revisions } = service;
+  const networks = Object.fromEntries(revisions.flatMap((one) => Object.entries(one.networks)));
+  const missing = previousSpec ? missingObjects(previousSpec, { networks }, view) : [];
+  if (missing[0] === undefined) return;
+  // The code and the first words are those of swarm mode.
+  const first = missing[0].replace(" ", " not found: ");
+  throw invalid(`${first}: ${removedObjectsText(service, "its previous spec", missing)}`);
+}
+
+function removedObjectsText(service: Service, target: string, missing: readonly string[]): string {
+  const name = service.spec?.annotations?.name ?? service.id;
+  return (
+    `service ${name} cannot go back to ${target}, which uses removed objects: ${missing.join(", ")}. ` +
+    "A new object of the same name does not count. " +
+    `Use 'swarm service update' to change the current spec instead. What has changed: swarm service history ${name}`
   );
 }
 
 function missingObjects(
   { task }: ServiceSpec,
-  { networks }: ServiceRevision,
+  { networks }: Pick<ServiceRevision, "networks">,
   view: StoreView,
 ): readonly string[] {
   return [

@@ -23,7 +23,7 @@ import type { Transaction } from "../store/transaction.ts";
 import { checkVersion, type ControlModules } from "./context.ts";
 import { withDataAccess } from "./data-access.ts";
 import { withStepRetried } from "./retry-step.ts";
-import { specOfRevision, withRevision } from "./revisions.ts";
+import { checkPreviousSpec, specOfRevision, withRevision } from "./revisions.ts";
 import { checkReferences, resolveNetworks, type Survey } from "./service-references.ts";
 import { behindProxy } from "./sites/service-sites.ts";
 import {
@@ -107,7 +107,10 @@ function planned(
   const isUpdate = rollback !== UpdateServiceRequestRollback.PREVIOUS;
   const wanted = isUpdate ? withMode(checkService(request.spec, stored.spec)) : undefined;
   checkVersion(stored, request.version);
-  if (!wanted) return rolledBackService(stored, nowMs);
+  if (!wanted) {
+    checkPreviousSpec(stored, view);
+    return rolledBackService(stored, nowMs);
+  }
   const asked = behindProxy(view, wanted);
   // Otherwise the name of a network would count as a change of the tasks, and end a running update. A stopped service has
   // nothing to monitor, and its deployment should not inherit a paused rollback.

@@ -25,8 +25,9 @@ async function announceEviction(
   context: Context,
 ): Promise<void> {
   const node = await readNode(api, name);
-  // The managers refuse to evict a node that is connected.
-  if (node.Status.State === "ready") return;
+  // The managers refuse to evict a node that is connected. A lost manager is still listed as ready just after a recovery.
+  const isLost = node.Spec.Role === "manager" && node.ManagerStatus?.Reachability !== "reachable";
+  if (node.Status.State === "ready" && !isLost) return;
   const forecast = (): Promise<NodeLoss> => forecastLoss(api, node.ID);
   const announcement = {
     node: nodeName(node),

@@ -1,10 +1,21 @@
 import { failedPrecondition, isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { ifFound, send, type Api } from "../../../client/api.ts";
 import { readNode } from "../../../client/calls/nodes.ts";
-import { currentTask, hasFailed, slotsOf } from "../../../contract/views/swarm.ts";
+import { hasEnded, isPaused } from "../../../contract/views/lifecycle.ts";
+import { absenceText } from "../../../contract/views/state-texts.ts";
+import {
+  currentTask,
+  hasFailed,
+  nodeName,
+  serviceName,
+  slotsOf,
+} from "../../../contract/views/swarm.ts";
 import { createdAt, placeOf } from "../../../contract/views/task-place.ts";
 import { readTask, tasksOf } from "../../../client/calls/tasks.ts";
-import type { Task } from "../../../contract/api/types.ts";
+import type { Service } from "../../../contract/api/service-types.ts";
+import type { TaskVerdicts } from "../../../contract/api/skep-types.ts";
+import type { Node, Task } from "../../../contract/api/types.ts";
+import { shellWord } from "../../../lib/words.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
 import type { Context } from "../../context.ts";
 import { lastOutput } from "../../progress/advice.ts";
@@ -20,18 +31,41 @@ export function addTaskWhy(parent: SwarmCommand, context: Context): void {
     .argument("TASK|SERVICE");
   addAnswerFlags(command).action(async (name: string, flags: AnswerFlags) => {
     const api = await apiOf(command, context);
-    const task = await findTask(api, name);
+    const nodes = await send(api, "GET /nodes");
+    const { task, service } = await findTask(api, name, nodes);
     const verdicts = await send(api, "GET /skep/v1/tasks/:id/why", { id: task.ID });
-    printAnswer(verdicts, flags, whyText, context);
-    if (!flags.format && !flags.output) context.out.write(await failuresText(api, task));
+    if (flags.format || flags.output) return printAnswer(verdicts, flags, whyText, context);
+    const away = awayNodeOf(task, nodes);
+    const pause = service ? pauseText(service) : "";
+    // The nodes that a healthy task would fit on say nothing about a paused update.
+    if (service && pause && isRunning(task) && !away && !task.NotReady)
+      return context.out.write(
+        pause + (await failuresText(api, await tasksOfUpdate(api, service))),
+      );
+    const text = away ? awayText(verdicts, away) : whyText(verdicts);
+    context.out.write(
+      `${pause && `${pause}\n`}${text}${await failuresText(api, await earlierTasks(api, task))}`,
+    );
   });
 }
 
+const isRunning = ({ Status }: Task): boolean => Status.State === "running";
+
+/** The node of a task that has not ended, if it is out of touch. The task's last report then says nothing about now. */
+function awayNodeOf(task: Task, nodes: readonly Node[]): Node | undefined {
+  if (hasEnded(task)) return undefined;
+  return nodes.find(({ ID, Status }) => ID === task.NodeID && Status.State !== "ready");
+}
+
 /** Finds the task. For a service, this is the task that best shows what is wrong. */
-async function findTask(api: Api, name: string): Promise<Task> {
+async function findTask(
+  api: Api,
+  name: string,
+  nodes: readonly Node[],
+): Promise<{ readonly task: Task; readonly service?: Service }> {
   const named = await ifFound(readTask(api, name));
-  if (named) return named;
-  const { ID } = await send(api, "GET /services/:id", { id: name }).catch((error: unknown) => {
+  if (named) return { task: named };
+  const service = await send(api, "GET /services/:id", { id: name }).catch((error: unknown) => {
     if (!isSwarmError(error, "not-found")) throw error;
     throw new SwarmError(
       "not-found",
@@ -39,25 +73,61 @@ async function findTask(api: Api, name: string): Promise<Task> {
       { cause: error },
     );
   });
-  const tasks = slotsOf(await tasksOf(api, ID)).flatMap((slot) => currentTask(slot.tasks) ?? []);
-  const isRunning = ({ Status }: Task): boolean => Status.State === "running";
+  const slots = slotsOf(await tasksOf(api, service.ID));
+  const tasks = slots.flatMap((slot) => currentTask(slot.tasks) ?? []);
   const task =
     tasks.find((one) => !isRunning(one) && Boolean(one.Status.Err)) ??
     tasks.find((one) => !isRunning(one)) ??
+    tasks.find((one) => awayNodeOf(one, nodes)) ??
     tasks.find((one) => one.NotReady) ??
     tasks[0];
-  if (task) return task;
+  if (task) return { task, service };
   throw failedPrecondition(
     `service ${name} has no tasks: is it scaled to 0, or on no node? "swarm service ls" shows it`,
   );
 }
 
-/** Describes the failures and last output in the slot or node of a task that is not running; empty without failures. */
-async function failuresText(api: Api, task: Task): Promise<string> {
-  if (task.Status.State === "running" || !task.ServiceID) return "";
-  const place = placeOf(task);
-  const there = (await tasksOf(api, task.ServiceID)).filter((one) => placeOf(one) === place);
-  const failed = there.filter(hasFailed);
+function awayText({ State, Wait }: TaskVerdicts, node: Node): string {
+  const name = nodeName(node);
+  const reason = absenceText(node);
+  const evict = `Start or reconnect the node. If the machine is off, end the wait for it: swarm node evict ${shellWord(name)}`;
+  const lines = [
+    `unknown: its node ${name} is ${node.Status.State}${reason && ` (${reason})`}`,
+    `The task's last reported state was ${State}.`,
+    ...(Wait ? [`To end the wait: ${Wait.Next}`, ...Wait.Alternatives] : [evict]),
+  ];
+  return lines.map((line) => `${printable(line)}\n`).join("");
+}
+
+/** Why the service's update is paused, and how to go on; empty unless it is. */
+function pauseText(service: Service): string {
+  if (!isPaused(service)) return "";
+  const { State, Message = "" } = service.UpdateStatus ?? {};
+  const name = shellWord(serviceName(service));
+  const isRollback = State === "rollback_paused";
+  const lines = [
+    `The ${isRollback ? "rollback" : "update"} of ${name} is paused (${Message.replace(/^(?:update|rollback) paused:? /, "")})`,
+    ...(isRollback ? [] : [`Go back: swarm service update --abort ${name}`]),
+    `Go on: swarm service update --continue ${name}`,
+  ];
+  return lines.map((line) => `${printable(line)}\n`).join("");
+}
+
+/** The tasks that the service's latest update has created. */
+async function tasksOfUpdate(api: Api, { ID, UpdateStatus }: Service): Promise<readonly Task[]> {
+  const startedMs = Date.parse(UpdateStatus?.StartedAt ?? "");
+  return (await tasksOf(api, ID)).filter((task) => createdAt(task) >= startedMs);
+}
+
+/** The tasks in the slot or on the node of a task that is not running. */
+async function earlierTasks(api: Api, task: Task): Promise<readonly Task[]> {
+  if (isRunning(task) || !task.ServiceID) return [];
+  return (await tasksOf(api, task.ServiceID)).filter((one) => placeOf(one) === placeOf(task));
+}
+
+/** Describes the failures among `tasks`, and the last output; empty without failures. */
+async function failuresText(api: Api, tasks: readonly Task[]): Promise<string> {
+  const failed = tasks.filter(hasFailed);
   const last = failed.toSorted((a, b) => createdAt(a) - createdAt(b)).at(-1);
   if (!last) return "";
   const times = failed.length === 1 ? "once" : `${failed.length} times`;

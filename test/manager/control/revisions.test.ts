@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { isSwarmError } from "../../../lib/errors.ts";
 import { codec, make, type Fields } from "../../../proto/codec.ts";
 import {
+  UpdateServiceRequestRollback,
   UpdateStatusState,
   type ContainerSpec,
   type Service,
@@ -106,6 +107,10 @@ describe("revisions of a service", () => {
     assert.match(
       await refusal(2),
       /^failed-precondition: service web .* revision 2, .* removed objects: secret pw\. /,
+    );
+    await assert.rejects(
+      write({ rollback: UpdateServiceRequestRollback.PREVIOUS }),
+      /previous spec, .* removed objects: secret pw\. .*swarm service update/,
     );
     assert.equal(await refusal(9), "not-found: service web has no revision 9: it has 1 to 3");
   });

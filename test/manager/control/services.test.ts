@@ -418,7 +418,7 @@ describe("control: services", () => {
       await update(service, {});
       const remove = make("RemoveSecretRequest", { ref: "sec" });
       await harness.api.removeSecret(remove, harness.call);
-      await refused(rollback(service), "invalid", "secret not found: sec");
+      await refused(rollback(service), "invalid", /^secret not found: sec: .* cannot go back/);
     });
   });
 
