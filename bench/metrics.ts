@@ -79,7 +79,7 @@ export async function metricsSuite(
   const member = { manager, worker: { measureTasks }, saved: { clusterId: "c1", nodeId: "n1" } };
   const port = await reservePort();
   const node = { member } as unknown as LocalNode;
-  const metrics = await openMetrics(`${HOST}:${port}`, node, { clock });
+  const metrics = await openMetrics({ host: HOST, port }, node, { clock });
   const results: CaseResult[] = [];
   try {
     for (const state of ["running", "waiting"]) {

@@ -89,6 +89,11 @@ export function reportsActivity(description: Capabilities): boolean {
   return capabilityVersionOf(description) >= 2;
 }
 
+/** Whether the node serves metrics when the swarm's setting says so. */
+export function followsMetricsSetting(description: Capabilities): boolean {
+  return capabilityVersionOf(description) >= 2;
+}
+
 /** Undefined for a node without an engine, or one that has not described itself. */
 export function builderOf({ description }: Node): Builder | undefined {
   return BUILDERS.find((builder) => description?.features.includes(builder));

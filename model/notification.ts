@@ -1,5 +1,6 @@
 /** The bodies of notifications. One text has to suit all chat systems: docs/notifications.md has their rules. */
 import type { Notice, Notification } from "../contract/api/notify-types.ts";
+import type { Cluster, Node } from "../proto/generated.ts";
 
 /** Below ntfy's 4,096 bytes for a message, and the 4,000 characters at which Slack splits one. Discord takes 2,000. */
 const TEXT_BYTES_MAX = { usual: 3_500, discord: 1_900 };
@@ -10,9 +11,12 @@ const FINDINGS_BYTES_MAX = 11_000;
 /** Longest line of the text, so that one finding always fits. */
 const LINE_CHARS_MAX = 700;
 
+/** The part of a line that the next step may take. */
+const NEXT_CHARS_MAX = 400;
+
 const SENDER_CHARS_MAX = 64;
 
-export type Sender = Pick<Notification, "ClusterID" | "Manager">;
+export type Sender = Pick<Notification, "ClusterID" | "ClusterName" | "Manager">;
 
 /** Characters that are special in chat messages, and their replacements. */
 const STAND_INS: Readonly<Record<string, string>> = {
@@ -36,7 +40,6 @@ export function inert(text: string): string {
   return text
     .normalize("NFKC")
     .replaceAll(/[\p{C}\s]+/gu, " ")
-    .replaceAll(" && ", "; ")
     .replaceAll(/[@<>&`*~[\]|\\#$]/g, (char) => STAND_INS[char] ?? "")
     // An underscore inside a word is not emphasis, and the names of stack services contain one.
     .replaceAll(/(?<![a-z\d])_|_(?![a-z\d])/gi, "＿")
@@ -61,16 +64,71 @@ function fitting(texts: readonly string[], bytesMax: number): readonly string[] 
   return texts.filter((text, at) => (bytes += bytesOf(text) + 1) <= bytesMax || at === 0);
 }
 
-function lineOf({ State, Level, Cause, Evidence, Next }: Notice): string {
-  const text =
-    State === "resolved"
-      ? `RESOLVED: ${Cause}`
-      : `${Level.toUpperCase()}: ${Cause}${Evidence && `: ${Evidence}`}${Next && `. Next: ${Next}`}`;
-  return clipped(inert(text), LINE_CHARS_MAX);
+/** The programs that the advice of findings begins with. */
+const PROGRAMS =
+  "swarm|swarmd(?= (?:--|raft))|systemctl|journalctl|timedatectl|docker|restic|apt|apt-get|dnf|zypper|ufw|firewall-cmd|" +
+  "nc|ss|ip(?= (?:-|link))|df|du|ps|findmnt|sysctl|nsenter|modprobe|mkdir|mount(?= -)|printf";
+
+/** A command starts the text or follows a colon, and ends with its clause. Its arguments may be in single quotes. */
+const COMMAND = new RegExp(
+  String.raw`(?<=^|: )((?:${PROGRAMS}) (?:[^'"]|'[^']*')+?)(?=$|(?<!\.)\.(?: |$)|, | \(|; (?!(?:${PROGRAMS}|dmesg) ))`,
+);
+
+/** A backtick would end the code, and chat systems act on angle brackets even inside it. */
+const UNQUOTABLE = /[<>`]|[^ -~\p{L}\p{N}]/u;
+
+/** The places in a word at which a mention, an entity or a link would begin. `.tar` and `.json` are no domains. */
+const ACTIVE_PLACES =
+  /(?<=@)(?=\S)|(?<=&)(?=[^\s&])|(?<=\])(?=\()|(?<=[a-z]:)(?=[^\s\d])|(?<=[^\s/]\.)(?=\p{L})(?!(?:tar|json)(?: |$))/giu;
+
+/**
+ * A command as inline code; undefined if it cannot be shown safely. Some chat systems show code as ordinary text, so
+ * mentions and links are broken up with `''`, which a shell ignores both inside and outside of single quotes.
+ */
+function pasteable(command: string): string | undefined {
+  if (UNQUOTABLE.test(command) || command.normalize("NFKC") !== command) return undefined;
+  return `\`${command.replaceAll(ACTIVE_PLACES, "''")}\``;
 }
 
-function titleOf({ ClusterID, Manager }: Sender): string {
-  return `Swarm ${ClusterID.slice(0, 12)}, manager ${clipped(inert(Manager), SENDER_CHARS_MAX)}`;
+/** Inert text of at most `charsMax` characters, with commands that can be pasted. A command is never cut. */
+export function chatText(text: string, charsMax: number): string {
+  let shown = "";
+  for (const [at, part] of text.split(COMMAND).entries()) {
+    const code = at % 2 === 1 ? pasteable(part) : undefined;
+    const next = shown + (code ?? inert(part));
+    if (Array.from(next).length >= charsMax) return code ? `${shown}…` : clipped(next, charsMax);
+    shown = next;
+  }
+  return shown;
+}
+
+function lineOf({ State, Level, Cause, Evidence, Next }: Notice): string {
+  if (State === "resolved") return clipped(inert(`RESOLVED: ${Cause}`), LINE_CHARS_MAX);
+  const next = Next && chatText(`. Next: ${Next}`, NEXT_CHARS_MAX);
+  const problem = `${Level.toUpperCase()}: ${Cause}${Evidence && `: ${Evidence}`}`;
+  // The evidence may quote a task's output, which must not look like Skep's advice.
+  return clipped(inert(problem), LINE_CHARS_MAX - next.length) + next;
+}
+
+function titleOf({ ClusterID, ClusterName, Manager }: Sender): string {
+  const [swarm, manager] = [ClusterName ?? ClusterID.slice(0, 12), Manager].map((name) =>
+    clipped(inert(name), SENDER_CHARS_MAX),
+  );
+  return `Swarm ${swarm}, manager ${manager}`;
+}
+
+/** The swarm and the manager `nodeId`, as its notifications name them. */
+export function senderOf(
+  cluster: Cluster | undefined,
+  node: Node | undefined,
+  nodeId: string,
+): Sender {
+  const ClusterName = cluster?.spec?.displayName;
+  return {
+    ClusterID: cluster?.id ?? "",
+    ...(ClusterName && { ClusterName }),
+    Manager: node?.description?.hostname || nodeId,
+  };
 }
 
 /** The format that the service at a URL needs; empty for Skep's own. The hosts vary, so the path decides. */
@@ -112,5 +170,7 @@ export function notificationOf(
 }
 
 export function testNotification(sender: Sender): Notification {
-  return { text: `${titleOf(sender)}\nTEST: notifications arrive here`, ...sender, Findings: [] };
+  const hint = sender.ClusterName ? "" : ". To name this swarm: `swarm update --name NAME`";
+  const text = `${titleOf(sender)}\nTEST: notifications arrive here${hint}`;
+  return { text, ...sender, Findings: [] };
 }

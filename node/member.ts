@@ -15,6 +15,7 @@ import {
   IssuanceState,
   ManagersService,
   NodeRole,
+  type MetricsConfig,
   type SessionMessage,
 } from "../proto/generated.ts";
 import type { RpcService } from "../proto/method.ts";
@@ -188,6 +189,11 @@ export class Member {
   /** Why the node cannot encrypt, although its swarm requires that; otherwise empty. */
   get lacksEncryption(): string {
     return this.#session?.lacksEncryption ?? "";
+  }
+
+  /** The swarm's setting for metrics, as the leader has last sent it. */
+  get metrics(): MetricsConfig | null {
+    return this.#session?.metrics ?? null;
   }
 
   /** Resolves when the node has registered with the leader for the first time. */

@@ -13,11 +13,14 @@ import type { BaseModules } from "../lib/base-modules.ts";
 import type { Health } from "../contract/api/skep-types.ts";
 import { cancelled } from "../lib/abort.ts";
 import { deadline } from "../lib/deadline.ts";
-import { failedPrecondition, invalid, messageOf } from "../lib/errors.ts";
+import { failedPrecondition, invalid, messageOf, unavailable } from "../lib/errors.ts";
 import { Faults } from "../lib/faults.ts";
+import { isWildcard } from "../lib/host-address.ts";
+import { splitHostPort } from "../lib/host-port.ts";
 import { readInput } from "../lib/read-input.ts";
 import { textOf } from "../lib/text-file.ts";
 import { canSwitchBackupsOff } from "../model/backup-schedule.ts";
+import type { MetricsConfig } from "../proto/generated.ts";
 import { AccessPortKeeper, type ManagerFacts } from "./access-port.ts";
 import {
   BackupSchedule,
@@ -30,7 +33,8 @@ import { Disk } from "./disk.ts";
 import { LateListeners } from "./late-listeners.ts";
 import type { MemberModules } from "./member.ts";
 import { LocalNode } from "./local-node.ts";
-import type { Metrics } from "./metrics/endpoint.ts";
+import type { Metrics, MetricsAddress } from "./metrics/endpoint.ts";
+import { MetricsKeeper } from "./metrics/keeper.ts";
 import { startNotifier } from "./notify/start.ts";
 import type { SwarmdOptions } from "./options.ts";
 import { apiAs } from "./own-api.ts";
@@ -133,6 +137,21 @@ function managerFacts({ member }: LocalNode, hostname: string): ManagerFacts | u
   return { nodeId: saved.nodeId, hostname, listenHost: saved.listen.host, view, members };
 }
 
+/** A manager reads its own store, so that it also serves metrics after a restart without a quorum. */
+function metricsSetting({ member }: LocalNode): MetricsConfig | null {
+  const manager = member?.manager;
+  const [cluster] = manager?.store.view.cluster.all() ?? [];
+  // While the log is replayed, the store shows old settings.
+  if (!cluster || manager?.raft.status().isReplaying) return member?.metrics ?? null;
+  return cluster.spec?.metrics ?? null;
+}
+
+/** The host of the node's `--listen-addr`; undefined for all addresses of both IP versions. */
+function listenHost({ member }: LocalNode): string | undefined {
+  const host = member?.saved.listen.host;
+  return host && !isWildcard(host) ? host : undefined;
+}
+
 /** A swarmd: the local node, its HTTP API, its dashboard and its metrics. */
 export class Swarmd {
   readonly addresses: readonly string[];
@@ -165,6 +184,7 @@ export class Swarmd {
     }
     let opened: ApiServer | undefined;
     let endpoint: Metrics | undefined;
+    let metrics: MetricsKeeper | undefined;
     const late = new LateListeners({ ...modules, onFailure });
     const awaitedListeners = (): readonly AwaitedListener[] => late.awaited;
     let schedule: RunningSchedule | undefined;
@@ -177,6 +197,7 @@ export class Swarmd {
       await stopNotifier?.();
       await late.close();
       await accessPort?.stop();
+      await metrics?.stop();
       dashboard?.close();
       await opened?.close();
       await schedule?.stop();
@@ -247,16 +268,33 @@ export class Swarmd {
         },
       );
       opened = api;
-      if (metricsAddr) {
+      const serveMetrics = async (
+        address: MetricsAddress,
+        allows?: (client: string) => boolean,
+      ): Promise<Metrics> => {
         // Loaded on demand, because it would slow down every start.
         const { openMetrics } = await import("./metrics/endpoint.ts");
         const { clock, tracer } = modules;
         const health = (signal: AbortSignal): Promise<Health> =>
           api.examiner.examine(LOCAL, signal).then((examination) => examination.health);
+        return openMetrics(address, node, { clock, backups, tracer, health, allows });
+      };
+      const own = metricsAddr ? splitHostPort(metricsAddr) : undefined;
+      if (metricsAddr && own)
         await late.open("--metrics-addr", metricsAddr, async () => {
-          endpoint = await openMetrics(metricsAddr, node, { clock, backups, tracer, health });
+          const address = { host: own.host || "127.0.0.1", port: own.port };
+          endpoint = await serveMetrics(address).catch((cause: unknown) => {
+            const text = `cannot serve metrics on ${metricsAddr}: ${messageOf(cause)}; choose another --metrics-addr`;
+            throw unavailable(text, { cause });
+          });
         });
-      }
+      metrics = new MetricsKeeper({
+        ...modules,
+        setting: () => metricsSetting(node),
+        ownPort: own?.port,
+        open: (port, allows) => serveMetrics({ host: listenHost(node), port }, allows),
+        observe: (found) => node.member?.worker?.conditions.observe("metrics", found),
+      });
       const { addresses } = api;
       await openTaskSocket(api, options, { state, log: modules.log });
       stopNotifier = startNotifier(state.join(NOTIFICATIONS_FILE), {

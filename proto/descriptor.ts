@@ -9245,6 +9245,14 @@ export const descriptor = JSON.parse(`{
         "plainOverlays": {
          "type": "bool",
          "id": 1500
+        },
+        "displayName": {
+         "type": "string",
+         "id": 1730
+        },
+        "metrics": {
+         "type": "MetricsConfig",
+         "id": 1731
         }
        }
       },
@@ -9460,6 +9468,19 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "string",
          "id": 6
+        }
+       }
+      },
+      "MetricsConfig": {
+       "fields": {
+        "clients": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1
+        },
+        "port": {
+         "type": "uint32",
+         "id": 2
         }
        }
       },
@@ -12011,6 +12032,10 @@ export const descriptor = JSON.parse(`{
         "lacksEncryption": {
          "type": "string",
          "id": 1500
+        },
+        "metrics": {
+         "type": "MetricsConfig",
+         "id": 1730
         }
        },
        "reserved": [

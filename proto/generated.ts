@@ -4148,6 +4148,10 @@ export interface ClusterSpec {
   readonly startsEmpty: boolean;
   /** Switches WireGuard off, except for overlays with the option `encrypted`. */
   readonly plainOverlays: boolean;
+  /** What notifications call the swarm. The name in `annotations` is always "default", as in swarm mode. */
+  readonly displayName: string;
+  /** Null or without clients = the nodes serve no metrics, except at their own `--metrics-addr`. */
+  readonly metrics: MetricsConfig | null;
 }
 
 export interface SecretSpec {
@@ -4218,6 +4222,14 @@ export interface JoinTokenSpec {
   readonly usesMax: number;
   /** Address ranges (CIDR) that its nodes must come from; empty = any. */
   readonly from: readonly string[];
+}
+
+/** The Prometheus endpoint of every node. */
+export interface MetricsConfig {
+  /** The address ranges that may read it, in CIDR notation. */
+  readonly clients: readonly string[];
+  /** 0 = the default. */
+  readonly port: number;
 }
 
 export interface OffsiteSpec {
@@ -5233,6 +5245,7 @@ export interface SessionMessage {
   readonly bindSources: readonly string[];
   /** Why the node cannot encrypt, although the swarm requires that; otherwise empty. */
   readonly lacksEncryption: string;
+  readonly metrics: MetricsConfig | null;
 }
 
 /** A task's resource usage, for autoscaling. */
@@ -6825,6 +6838,7 @@ export interface Messages {
   CapacityRange: CapacityRange;
   VolumeSpec: VolumeSpec;
   JoinTokenSpec: JoinTokenSpec;
+  MetricsConfig: MetricsConfig;
   OffsiteSpec: OffsiteSpec;
   OffsiteStatus: OffsiteStatus;
   OffsiteDamage: OffsiteDamage;

@@ -34,6 +34,8 @@ export interface Notification {
   /** For people; the field that Slack and Mattermost show. */
   readonly text: string;
   readonly ClusterID: string;
+  /** From `swarm update --name`. Absent if the swarm has no name. */
+  readonly ClusterName?: string;
   /** Host name of the manager that sends it. */
   readonly Manager: string;
   /** The oldest first. Empty in a test. */

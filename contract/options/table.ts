@@ -531,6 +531,25 @@ export const SERVICE_OPTIONS: OptionTable = {
 };
 
 export const SWARM_OPTIONS: OptionTable = {
+  "skep.name": {
+    field: "displayName",
+    type: values.TEXT,
+    flag: "name",
+    help: "Name of the swarm in notifications",
+  },
+  "skep.metrics.allow": {
+    field: "metrics.clients",
+    type: ALLOWED_RANGES,
+    flag: "metrics-allow",
+    help: "Serve Prometheus metrics on every node, to these addresses or ranges only",
+  },
+  "skep.metrics.port": {
+    field: "metrics.port",
+    type: values.count(1, 65_535),
+    flag: "metrics-port",
+    help: "Port of the nodes' metrics, 9323 by default",
+    needs: "skep.metrics.allow",
+  },
   "skep.strategy": {
     field: "taskDefaults.strategy",
     type: STRATEGY,

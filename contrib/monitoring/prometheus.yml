@@ -6,7 +6,7 @@ rule_files:
   - alerts.yml
 
 scrape_configs:
-  # Each swarmd, with "metrics-addr: IP:9323" in /etc/skep/swarmd.yaml. Every manager knows all nodes.
+  # Each swarmd, after "swarm update --metrics-allow ADDRESS". Every manager knows all nodes.
   - job_name: swarmd
     dockerswarm_sd_configs:
       - host: unix:///run/swarm/swarm.sock

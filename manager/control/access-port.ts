@@ -4,21 +4,15 @@ import { normalizePem, parseBundle } from "../../ca/root.ts";
 import { checkServerCertificate, covers } from "../../ca/server-certificate.ts";
 import { invalid } from "../../lib/errors.ts";
 import { isHostName } from "../../lib/host-name.ts";
-import {
-  DYNAMIC_PORT_MAX,
-  DYNAMIC_PORT_MIN,
-  hostPortText,
-  PORT_MAX,
-  type HostPort,
-} from "../../lib/host-port.ts";
+import { hostPortText, PORT_MAX, type HostPort } from "../../lib/host-port.ts";
 import { newId } from "../../lib/ids.ts";
 import { accessAddresses } from "../../model/access.ts";
 import { make } from "../../proto/codec.ts";
-import { PortProtocol, type AccessPort, type ControlApi } from "../../proto/generated.ts";
+import { type AccessPort, type ControlApi } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import { clusterOf } from "./clusters.ts";
 import { readView, type ControlModules } from "./context.ts";
-import { swarmUseOf } from "./own-ports.ts";
+import { serviceUseOf, swarmUseOf } from "./own-ports.ts";
 import { redactCluster } from "./redact.ts";
 
 const NAMES_MAX = 8;
@@ -49,17 +43,6 @@ function checkedChain({ certificate, key, names }: AccessPort, nowMs: number): s
   if (Date.parse(leaf.validTo) <= nowMs)
     throw invalid(`the certificate expired on ${leaf.validTo}`);
   return normalizePem(certificate);
-}
-
-function serviceUseOf(view: StoreView, port: number): string | undefined {
-  if (port >= DYNAMIC_PORT_MIN && port <= DYNAMIC_PORT_MAX)
-    return `ports ${DYNAMIC_PORT_MIN} to ${DYNAMIC_PORT_MAX} are assigned to services`;
-  const service = [...view.service.all()].find(({ spec }) =>
-    spec?.endpoint?.ports.some(
-      (one) => one.publishedPort === port && one.protocol === PortProtocol.TCP,
-    ),
-  );
-  return service && `service ${service.spec?.annotations?.name} publishes it`;
 }
 
 function checked(

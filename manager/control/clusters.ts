@@ -1,5 +1,5 @@
 import { base36 } from "../../lib/ids.ts";
-import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
+import { failedPrecondition, invalid, SwarmError } from "../../lib/errors.ts";
 import type { Random } from "../../lib/random.ts";
 import { closesPortToAll } from "../../contract/host-firewall.ts";
 import { plainPort, wireguardPort } from "../../contract/overlay-encryption.ts";
@@ -23,7 +23,10 @@ import type { StoreView } from "../store/tables.ts";
 import { checkVersion, readView, bindCalls, type ControlModules, type Rpc } from "./context.ts";
 import { redactCluster } from "./redact.ts";
 import { checkCluster } from "./validate/cluster.ts";
+import { followsMetricsSetting } from "../../model/capability.ts";
 import { CLUSTER_NAME } from "../../model/cluster-name.ts";
+import { metricsPort } from "../../model/metrics-port.ts";
+import { metricsPortUseOf } from "./own-ports.ts";
 import { EXTERNAL_CA_REFUSAL } from "../../model/external-ca.ts";
 import { isDeepStrictEqual } from "node:util";
 import { createRoot, type CaModules } from "../../ca/root.ts";
@@ -137,6 +140,27 @@ function checkOverlayPort(before: Cluster, after: Cluster, view: StoreView): voi
     );
 }
 
+/** Refuses to switch metrics on, or to move them, if some node could not serve them. */
+function checkMetrics(
+  before: Cluster,
+  after: Cluster,
+  view: StoreView,
+  { raft }: ControlModules,
+): void {
+  const port = metricsPort(after.spec?.metrics);
+  if (port === undefined || port === metricsPort(before.spec?.metrics)) return;
+  const use = metricsPortUseOf(view, raft.status().members, port);
+  if (use)
+    throw invalid(`metrics cannot use port ${port}: ${use}. Choose another with --metrics-port`);
+  const older = [...view.node.all()].flatMap(({ description }) =>
+    description && !followsMetricsSetting(description) ? description.hostname : [],
+  );
+  if (older.length > 0)
+    throw failedPrecondition(
+      `metrics stay as they are, because an older swarmd runs on ${namesText(older.toSorted(), NODES_NAMED_MAX)}. Upgrade it, then try again`,
+    );
+}
+
 const updateCluster: Rpc<"updateCluster"> = async (modules, request, call) => {
   const { store, random, clock } = modules;
   const before = clusterOf(store.view);
@@ -161,6 +185,7 @@ const updateCluster: Rpc<"updateCluster"> = async (modules, request, call) => {
     };
     checkEncryption(stored, cluster, tx.view);
     checkOverlayPort(stored, cluster, tx.view);
+    checkMetrics(stored, cluster, tx.view, modules);
     tx.update("cluster", cluster);
     return cluster;
   }, call);

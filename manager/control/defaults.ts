@@ -112,5 +112,7 @@ export function withClusterDefaults(spec: ClusterSpec | null): ClusterSpec {
     makesNoBackups: spec.makesNoBackups,
     processAccounts: spec.processAccounts,
     offsiteMinAgeNs: spec.offsiteMinAgeNs,
+    displayName: spec.displayName,
+    metrics: spec.metrics,
   };
 }

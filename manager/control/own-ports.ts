@@ -1,8 +1,9 @@
 import { DEFAULTS } from "../../contract/defaults.ts";
 import { wireguardPort } from "../../contract/overlay-encryption.ts";
 import { invalid } from "../../lib/errors.ts";
-import { splitHostPort } from "../../lib/host-port.ts";
+import { DYNAMIC_PORT_MAX, DYNAMIC_PORT_MIN, splitHostPort } from "../../lib/host-port.ts";
 import { accessAddresses } from "../../model/access.ts";
+import { metricsPort } from "../../model/metrics-port.ts";
 import { PortProtocol, type ServiceSpec } from "../../proto/generated.ts";
 import type { RaftStatus } from "../../raft/index.ts";
 import type { StoreView } from "../store/tables.ts";
@@ -21,6 +22,8 @@ function usesOf(view: StoreView, members: Members): ReadonlyMap<string, string> 
   for (const address of members.flatMap(({ addr, controlAddr }) => [addr, controlAddr]))
     uses.set(keyOf(TCP, splitHostPort(address).port), "nodes reach their managers at it");
   const [cluster] = view.cluster.all();
+  const metrics = metricsPort(cluster?.spec?.metrics);
+  if (metrics) uses.set(keyOf(TCP, metrics), "the nodes serve their metrics at it");
   const vxlanPort = cluster?.vxlanUdpPort || DEFAULTS.dataPathPort;
   uses.set(keyOf(UDP, wireguardPort(vxlanPort)), "encrypted overlay networks use it");
   return uses.set(keyOf(UDP, vxlanPort), "overlay networks use it");
@@ -29,6 +32,34 @@ function usesOf(view: StoreView, members: Members): ReadonlyMap<string, string> 
 /** What the swarm uses a TCP port for, other than as its access port. */
 export function swarmUseOf(view: StoreView, members: Members, port: number): string | undefined {
   return usesOf(view, members).get(keyOf(PortProtocol.TCP, port));
+}
+
+/** Why services keep swarmd from listening on a TCP port, if they do. */
+export function serviceUseOf(view: StoreView, port: number): string | undefined {
+  if (port >= DYNAMIC_PORT_MIN && port <= DYNAMIC_PORT_MAX)
+    return `ports ${DYNAMIC_PORT_MIN} to ${DYNAMIC_PORT_MAX} are assigned to services`;
+  const service = [...view.service.all()].find(({ spec }) =>
+    spec?.endpoint?.ports.some(
+      (one) => one.publishedPort === port && one.protocol === PortProtocol.TCP,
+    ),
+  );
+  return service && `service ${service.spec?.annotations?.name} publishes it`;
+}
+
+/** Why metrics cannot be served at a port. A node's own `--metrics-addr` may have the same one. */
+export function metricsPortUseOf(
+  view: StoreView,
+  members: Members,
+  port: number,
+): string | undefined {
+  const [cluster] = view.cluster.all();
+  const addresses = members.flatMap(({ addr, controlAddr }) => [addr, controlAddr]);
+  const ports = [
+    ...addresses.map((address) => splitHostPort(address).port),
+    DEFAULTS.transferPort,
+    cluster?.accessPort?.port,
+  ];
+  return ports.includes(port) ? "the swarm uses it" : serviceUseOf(view, port);
 }
 
 /**

@@ -2,7 +2,7 @@ import { failedPrecondition, invalid, SwarmError } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { callWebhook } from "../../contract/webhook.ts";
 import { deliveryAfter } from "../../model/delivery.ts";
-import { bodyOf, formatAt, testNotification } from "../../model/notification.ts";
+import { bodyOf, formatAt, senderOf, testNotification } from "../../model/notification.ts";
 import { ownerOf } from "../../model/owner.ts";
 import { isAllowed, targetOf } from "../../model/receiver.ts";
 import { make } from "../../proto/codec.ts";
@@ -106,8 +106,7 @@ const testReceiver: Rpc<"testReceiver"> = async ({ store, clock, raft }, { ref }
   const [cluster] = view.cluster.all();
   const status = raft.status();
   const nodeId = status.members.find((member) => member.id === status.id)?.nodeId ?? "";
-  const Manager = view.node.get(nodeId)?.description?.hostname || nodeId;
-  const message = testNotification({ ClusterID: cluster?.id ?? "", Manager });
+  const message = testNotification(senderOf(cluster, view.node.get(nodeId), nodeId));
   const body = tested.spec?.heartbeat ? undefined : bodyOf(message, tested.spec?.format);
   const { error, remedy = "" } = await callWebhook(targetOf(tested), body, clock, call.signal);
   await store.update((tx) => {

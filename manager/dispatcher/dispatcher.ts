@@ -343,6 +343,7 @@ export class Dispatcher implements DispatcherApi {
       term: raft.status().leading,
       rootCa: cluster?.rootCa ? trustedRoots(cluster.rootCa) : "",
       lacksEncryption: node && mustEncrypt ? lackOfEncryption(node) : "",
+      metrics: cluster?.spec?.metrics ?? null,
       bindSources: (this.#bindSources ??= askedPaths(store.view.service.all())),
     };
   }

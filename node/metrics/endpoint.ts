@@ -4,8 +4,7 @@ import { collectDefaultMetrics, Registry, type Metric } from "prom-client";
 import type { Clock } from "../../lib/clock.ts";
 import { deadline } from "../../lib/deadline.ts";
 import type { Health } from "../../contract/api/skep-types.ts";
-import { messageOf, unavailable } from "../../lib/errors.ts";
-import { splitHostPort } from "../../lib/host-port.ts";
+import { messageOf } from "../../lib/errors.ts";
 import type { BackupSchedule } from "../backup-schedule.ts";
 import type { LocalNode } from "../local-node.ts";
 import type { TraceExporter } from "../traces/exporter.ts";
@@ -25,8 +24,23 @@ import { LoopDelay } from "./loop-delay.ts";
 /** How long a scrape waits for other threads and the Docker Engine. Prometheus gives up after ten seconds. */
 const ANSWER_MS = 5_000;
 
+const CONNECTIONS_MAX = 256;
+
+/** How long the connection of a client that may not read the metrics lasts at most. */
+const STRANGER_MS = 1_000;
+
 /** Values written between two turns of the event loop. */
 const VALUES_PER_SLICE = 1_000;
+
+/** Shared by all endpoints, because the collectors of the process cannot be stopped. */
+const ofProcess = new Registry();
+collectDefaultMetrics({ register: ofProcess });
+
+export interface MetricsAddress {
+  /** Undefined for all addresses of the machine. */
+  readonly host: string | undefined;
+  readonly port: number;
+}
 
 export interface Metrics {
   close(): Promise<void>;
@@ -34,6 +48,8 @@ export interface Metrics {
 
 export interface MetricsModules {
   readonly clock: Clock;
+  /** Whether the client with this IP address may read the metrics. @default every client may */
+  readonly allows?: ((address: string) => boolean) | undefined;
   /** @default the node makes no scheduled backups */
   readonly backups?: Pick<BackupSchedule, "counts"> | undefined;
   /** @default no findings are reported */
@@ -94,17 +110,15 @@ async function textOf(families: readonly Family[], clock: Pick<Clock, "turn">): 
 }
 
 /**
- * Serves `GET /metrics` at `addr` (`ip:port`), unencrypted: bind it to an address that only the collector can
- * reach. The metrics contain counts, and the names of services, networks and tasks.
+ * Serves `GET /metrics` at `address`, unencrypted. The metrics contain counts, and the names of services, networks and tasks.
+ * @throws the error of `listen`
  */
 export async function openMetrics(
-  addr: string,
+  address: MetricsAddress,
   node: Pick<LocalNode, "member">,
   modules: MetricsModules,
 ): Promise<Metrics> {
   const ended = new AbortController();
-  const ofProcess = new Registry();
-  collectDefaultMetrics({ register: ofProcess });
   const loopDelay = new LoopDelay(modules.clock);
   const read = async (): Promise<string> => {
     const delay = histogram(
@@ -118,6 +132,12 @@ export async function openMetrics(
   /** The scrape in progress; concurrent requests share its result. */
   let scrape: Promise<string> | undefined;
   const server = http.createServer((request, response) => {
+    const client = request.socket.remoteAddress ?? "";
+    if (modules.allows?.(client) === false) {
+      const text = `${client.replace(/^::ffff:/, "")} is not in the swarm's --metrics-allow\n`;
+      response.writeHead(403, { connection: "close" }).end(text);
+      return;
+    }
     if (request.method !== "GET" || request.url !== "/metrics") {
       response.writeHead(404).end();
       return;
@@ -134,15 +154,24 @@ export async function openMetrics(
   const close = (): Promise<void> => {
     ended.abort();
     loopDelay.close();
-    return new Promise((resolve) => server.close(() => resolve()));
+    const closed = new Promise<void>((resolve) => server.close(() => resolve()));
+    server.closeAllConnections();
+    return closed;
   };
-  const { host, port } = splitHostPort(addr);
+  // Strangers may reach the port, and must not be able to keep file descriptors for long.
+  server.maxConnections = CONNECTIONS_MAX;
+  server.on("connection", (socket) => {
+    if (modules.allows?.(socket.remoteAddress ?? "") === false)
+      socket.once(
+        "close",
+        modules.clock.after(STRANGER_MS, () => socket.destroy()),
+      );
+  });
   try {
-    await once(server.listen(port, host || "127.0.0.1"), "listening");
-  } catch (cause) {
+    await once(server.listen(address), "listening");
+  } catch (error) {
     await close();
-    const text = `cannot serve metrics on ${addr}: ${messageOf(cause)}; choose another --metrics-addr`;
-    throw unavailable(text, { cause });
+    throw error;
   }
   // A failed accept, as without file descriptors, concerns only that client.
   server.on("error", () => {});

@@ -9,7 +9,7 @@ import {
 import { linked } from "../../lib/abort.ts";
 import { messageOf } from "../../lib/errors.ts";
 import type { Store } from "../../manager/store/store.ts";
-import type { Sender } from "../../model/notification.ts";
+import { senderOf, type Sender } from "../../model/notification.ts";
 import { ownerOf } from "../../model/owner.ts";
 import type { Receiver } from "../../proto/generated.ts";
 import type { RaftStatus } from "../../raft/index.ts";
@@ -36,14 +36,11 @@ interface Leadership {
   readonly outboxes: Map<string, Outbox>;
 }
 
-function senderOf({ store: { view }, raft }: NotifyingManager): Sender {
+function ownSender({ store: { view }, raft }: NotifyingManager): Sender {
   const { id, members } = raft.status();
   const nodeId = members.find((member) => member.id === id)?.nodeId ?? "";
   const [cluster] = view.cluster.all();
-  return {
-    ClusterID: cluster?.id ?? "",
-    Manager: view.node.get(nodeId)?.description?.hostname || nodeId,
-  };
+  return senderOf(cluster, view.node.get(nodeId), nodeId);
 }
 
 /** A team's doctor also shows nodes and shared networks, but its receivers hear only of its own objects. */
@@ -88,7 +85,7 @@ export class Notifier {
     const ofQuorum = leaderId === 0 ? await this.#survey(leaderlessSurvey, signal) : QUORUM_HOLDS;
     const receivers = [...manager.store.view.receiver.all()];
     const webhooks = receivers.filter(({ spec }) => !spec?.heartbeat && ownerOf(spec) === "");
-    const sender = senderOf(manager);
+    const sender = ownSender(manager);
     const steps = this.#outboxesOf(webhooks, this.#own, ({ id }) => this.#file.keeper(id)).map(
       (outbox): readonly [Outbox, Survey] => [outbox, ofQuorum],
     );

@@ -27,6 +27,7 @@ const SAMPLES: Readonly<Record<string, readonly string[]>> = {
   "skep.autoscale": ["min=2,max=9,cpu=70%,cool-down=5m,dry-run,metric=http://m/a,b / 5"],
   "skep.https": ["a.test:80,a.test/api:81"],
   "skep.https.allow": ["192.0.2.0/24,2001:db8::/32"],
+  "skep.metrics.allow": ["192.0.2.0/24,2001:db8::/32"],
   "skep.ready": ["http:80/a?b=c", "http:80"],
   "skep.ready.headers": ["Host: a.example:8,X-B: c d"],
   "skep.live.headers": ["Host: a.example"],

@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
+import { shellWord } from "../../lib/words.ts";
 import type { Notice } from "../../contract/api/notify-types.ts";
-import { bodyOf, inert, notificationOf } from "../../model/notification.ts";
+import { bodyOf, chatText, inert, notificationOf } from "../../model/notification.ts";
 
 const PIECES = [
   ...Array.from("@<>&`*~_[]()|\\#$:.。＠\n\u202E"),
@@ -33,6 +35,52 @@ describe("the body of a notification", () => {
   it("leaves ordinary names and commands as they are", () => {
     const text = "shop_web.1 failed (3 times, 1.5 s): exit 1. Next: swarm logs --tail 20 shop_web";
     assert.equal(inert(text), text);
+  });
+
+  it("shows the commands of advice as code, unchanged", () => {
+    for (const [next, shown] of Object.entries({
+      "on m1: nc -vz 192.168.77.1 2377": "on m1: `nc -vz 192.168.77.1 2377`",
+      "if they have moved: swarm rejoin 10.0.0.1:2377 [fd00::1]:2377":
+        "if they have moved: `swarm rejoin 10.0.0.1:2377 [fd00::1]:2377`",
+      "start it. If it is gone: swarm node demote m2 && swarm node rm m2. Then wait":
+        "start it. If it is gone: `swarm node demote m2 && swarm node rm m2`. Then wait",
+      "du -xh / | sort -h | tail; docker system df -v":
+        "`du -xh / | sort -h | tail; docker system df -v`",
+      "swarm volume choose '/a. b, c' --node NODE, or wait":
+        "`swarm volume choose '/a. b, c' --node NODE`, or wait",
+      "swarm backup volume save db file.tar": "`swarm backup volume save db file.tar`",
+      "swarm volume rm cut…": "swarm volume rm cut...",
+    }))
+      assert.equal(chatText(next, 400), shown);
+  });
+
+  it("keeps mentions and links out of commands, whose arguments a shell still reads as they were", () => {
+    const names = PIECES.flatMap((a) => PIECES.flatMap((b) => PIECES.map((c) => a + b + c)));
+    const pasted = names.flatMap((name) => {
+      const text = chatText(`swarm ${shellWord(name)}`, 400);
+      const [, code] = /^`swarm ([^`]*)`$/.exec(text) ?? [];
+      assert.doesNotMatch(text, /@\w|[<>＠\n\u202E]|&#|\]\(|:\/\/|\w[.。][a-z]/, name);
+      assert.doesNotMatch(text.replaceAll(/`[^`]*`/g, ""), ACTIVE, name);
+      return code === undefined ? [] : [{ name, code }];
+    });
+    assert.ok(pasted.length > names.length / 3);
+    const input = pasted.map(({ code }) => `printf '%s\\n' ${code}`).join("\n");
+    const read = execFileSync("sh", { input, encoding: "utf8" });
+    assert.deepEqual(
+      read.split("\n").slice(0, -1),
+      pasted.map(({ name }) => name),
+    );
+  });
+
+  it("shows a command in a task's output as text", () => {
+    const notice = { ...noticeWith("Next: swarm volume rm db"), Next: "" };
+    assert.doesNotMatch(notificationOf([notice], SENDER).text, /`/);
+  });
+
+  it("keeps the next step of a long finding whole, and names the swarm", () => {
+    const notice = { ...noticeWith("a".repeat(400)), Next: "swarm task why web" };
+    const { text } = notificationOf([notice], { ...SENDER, ClusterName: "shop @here" });
+    assert.match(text, /^Swarm shop \(at\)here, manager m1\n.*…\. Next: `swarm task why web`$/);
   });
 
   it("has the fields that Discord, Gotify and Teams read, with inert text only", () => {

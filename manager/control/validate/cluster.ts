@@ -10,6 +10,7 @@ import {
 import { checkEnum } from "./check.ts";
 import { checkGrace } from "./grace.ts";
 import { checkNumbers } from "./numbers.ts";
+import { blockOf } from "../../../lib/subnet.ts";
 import { CLUSTER_NAME, CLUSTER_NAME_REFUSAL } from "../../../model/cluster-name.ts";
 import { checkSwarmBackup } from "./service.ts";
 
@@ -83,6 +84,10 @@ export function checkCluster(
   const account = spec.processAccounts.find((entry) => !ACCOUNT.test(entry));
   if (account !== undefined)
     throw invalid(`invalid process account "${account}": use ACCOUNT or TEAM:ACCOUNT, except root`);
+  const range = spec.metrics?.clients.find((one) => blockOf(one) !== one);
+  if (range !== undefined) throw invalid(`"${range}" is not a range like 192.0.2.0/24`);
+  if (spec.metrics?.port && spec.metrics.clients.length === 0)
+    throw invalid("a port for metrics needs the addresses that may read them (--metrics-allow)");
   checkNumbers(spec);
   return spec;
 }

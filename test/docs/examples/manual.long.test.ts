@@ -106,8 +106,7 @@ describe("the topics of the manual, on three machines", function () {
   });
 
   it("monitoring.md: a manager serves metrics", async () => {
-    first().write("/etc/skep/swarmd.yaml", example("docs/monitoring.md", "metrics-addr:").rest());
-    const metrics = example("docs/monitoring.md", "swarmd --validate");
+    const metrics = example("docs/monitoring.md", "swarm update --metrics-allow");
     await first().run(metrics.next());
     assertHasExcerpt(await untilPrints(first(), metrics.next(), /"ready"} 3/), metrics.output);
   });

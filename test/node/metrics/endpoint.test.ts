@@ -22,7 +22,7 @@ async function valuesOf(
 ): Promise<ReadonlyMap<string, number>> {
   const port = await reservePort();
   const node = { member } as unknown as LocalNode;
-  const metrics = await openMetrics(`${OWN_ADDRESS}:${port}`, node, {
+  const metrics = await openMetrics({ host: OWN_ADDRESS, port }, node, {
     clock: systemClock,
     ...others,
   });
