@@ -9254,6 +9254,14 @@ export const descriptor = JSON.parse(`{
         "plainOverlays": {
          "type": "bool",
          "id": 1500
+        },
+        "displayName": {
+         "type": "string",
+         "id": 1730
+        },
+        "metrics": {
+         "type": "MetricsConfig",
+         "id": 1731
         }
        }
       },
@@ -9469,6 +9477,19 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "string",
          "id": 6
+        }
+       }
+      },
+      "MetricsConfig": {
+       "fields": {
+        "clients": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1
+        },
+        "port": {
+         "type": "uint32",
+         "id": 2
         }
        }
       },
@@ -12020,6 +12041,10 @@ export const descriptor = JSON.parse(`{
         "lacksEncryption": {
          "type": "string",
          "id": 1500
+        },
+        "metrics": {
+         "type": "MetricsConfig",
+         "id": 1730
         }
        },
        "reserved": [
