@@ -88,6 +88,12 @@ function tellUneven({ builds = [], services }: Stack, { err }: Context): void {
   }
 }
 
+const UNBUILT_ADVICE: Partial<Record<Building, string>> = {
+  missing: "To release new code, add --build",
+  existing: "To release new code, replace --no-build with --build",
+  none: "A plan does not show new code, which swarm up --build would release",
+};
+
 /** Tells a user who deploys that these did not get the code of the folder. */
 function tellUnbuilt(
   what: string,
@@ -96,9 +102,8 @@ function tellUnbuilt(
   context: Context,
 ): void {
   if (names.length === 0 || context.isQuiet) return;
-  if (building !== "missing" && building !== "existing") return;
-  const next = building === "missing" ? "add --build" : "replace --no-build with --build";
-  context.err.write(`${what} ${names.toSorted().join(", ")}. To release new code, ${next}.\n`);
+  const advice = UNBUILT_ADVICE[building];
+  if (advice) context.err.write(`${what} ${names.toSorted().join(", ")}. ${advice}.\n`);
 }
 
 async function findPrebuilt(

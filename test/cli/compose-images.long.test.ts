@@ -170,6 +170,7 @@ describe("the images of a project", function () {
     kept = [{ Image: imageOf((await rig.specs())[0]!), ID: idOf("one"), NodeIDs: ["a"] }];
     source("two");
     assert.match(await compose("up"), /Keeping the image of shop_web/);
+    assert.match(await compose("up --plan"), /shop_web\. A plan does not show new code/);
     [lost, silent] = [idOf("one"), ["a"]];
     assert.match(await compose("up"), /Keeping the image of shop_web/);
     silent = ["b"];
