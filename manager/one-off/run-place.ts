@@ -9,7 +9,7 @@ import { linkedServices } from "../../model/data/linked-services.ts";
 import { newestOf } from "../../model/newest-task.ts";
 import { labelOf, nameOf } from "../../model/owner.ts";
 import { recordedNodeAt } from "../../model/data/slot-directories.ts";
-import { isOnNode, isSchedulable, isWanted } from "../../model/task-state.ts";
+import { hostnameOf, isLost, isOnNode, isSchedulable, isWanted } from "../../model/task-state.ts";
 import { isSharedCopy, storageOf } from "../../model/data/task-storage.ts";
 import { isUsedBy, replicaOfTask } from "../../model/data/volume-copies.ts";
 import { replicaOf, volumesOf } from "../../model/data/volume-mounts.ts";
@@ -85,7 +85,7 @@ function preferredNodeOf(service: Service, view: StoreView): string | undefined 
 
 /**
  * The node for a run of `service`, which need not be stored; undefined if it has no data yet, and any will do.
- * @throws SwarmError `failed-precondition` if its data is on several nodes, or its directories are on one that is away
+ * @throws SwarmError `failed-precondition` if its data is on several nodes, or on one that is away
  */
 export function nodeForRun(service: Service, view: StoreView): string | undefined {
   const { kind, directories } = storageOf(service.spec?.task);
@@ -103,6 +103,10 @@ export function nodeForRun(service: Service, view: StoreView): string | undefine
     throw failedPrecondition(
       `it is not clear which node has the data of ${nameOf(service)}. Next: swarm volume ls`,
       { details: { reason: "unclear-copy" } },
+    );
+  if (nodeId && isLost(view.node.get(nodeId)))
+    throw failedPrecondition(
+      `the data of ${nameOf(service)} is on node ${hostnameOf(nodeId, (id) => view.node.get(id))}, which is down or was removed. Next: swarm doctor`,
     );
   if (nodeId ?? home) return nodeId ?? home;
   const shared = sharedDirectoryOf(service, view);

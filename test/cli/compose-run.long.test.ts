@@ -5,7 +5,7 @@ import { send } from "../../client/api.ts";
 import { invalid } from "../../lib/errors.ts";
 import { auditFields, checkAsk } from "../../manager/task-access/ask.ts";
 import { make } from "../../proto/codec.ts";
-import { TaskState, type ExecAsk, type Task } from "../../proto/generated.ts";
+import { NodeState, TaskState, type ExecAsk, type Task } from "../../proto/generated.ts";
 import { eventually } from "../fakes/eventually.ts";
 import { assertMentions } from "../assert-error.ts";
 import { openComposeRig, type ComposeRig } from "./compose-rig.ts";
@@ -93,6 +93,20 @@ describe("swarm compose run", function () {
     await rig.swarm(`node update --availability pause ${first}`);
     await rig.compose("run --no-deps web");
     assert.deepEqual(task.spec?.placement?.constraints, [`node.id==${second}`]);
+    assert.equal(await rig.names(), "");
+  });
+
+  it("says that the node with the data is down, and creates no task", async () => {
+    const node = [...view().node.all()].at(-1)!;
+    const fields = { runtime: "docker", name: "shop_media", nodeId: node.id, isPresent: true };
+    await rig.cluster.store.update((tx) => {
+      tx.create(
+        "volumeCopy",
+        make("VolumeCopy", { id: `${node.id}/docker/shop_media`, ...fields }),
+      );
+      tx.update("node", { ...node, status: make("NodeStatus", { state: NodeState.DOWN }) });
+    });
+    assert.match(await rig.compose("run --no-deps web", 1), /data of shop_web is on node .* down/);
     assert.equal(await rig.names(), "");
   });
 
