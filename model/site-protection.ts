@@ -22,7 +22,8 @@ type ByUrl = ReadonlyMap<string, readonly Claim[]>;
 const has = (spec: ServiceSpec | null, kind: Kind): boolean => Boolean(spec?.https?.[kind].length);
 const valueOf = (spec: ServiceSpec | null, kind: Kind): string =>
   [spec?.https?.[kind]].flat().join(",");
-const isProtected = (spec: ServiceSpec | null): boolean => KINDS.some((kind) => has(spec, kind));
+export const isProtected = (spec: ServiceSpec | null): boolean =>
+  KINDS.some((kind) => has(spec, kind));
 
 export const urlOf = ({ name, path }: Site): string => name + path;
 
@@ -100,15 +101,25 @@ function optionsOf(
     .join(" ");
 }
 
-function giveAgain(former: Pick<Claim, "spec">, lacking: readonly Kind[]): string {
-  return `Give that again with the site; you can end it afterwards. Write it in the file, or add ${optionsOf(former, "--https-option SERVICE.", "=", lacking)} to swarm up, or ${optionsOf(former, "--https-", " ", lacking)} to swarm service update`;
+/** The name by which `swarm up` knows the service. */
+function keyOf({ spec }: Pick<Claim, "spec">): string {
+  const stack = labelOf(spec, STACK_LABEL);
+  return stack === "" ? "SERVICE" : nameOf({ spec }).slice(stack.length + 1);
+}
+
+function giveAgain(
+  next: Pick<Claim, "spec">,
+  former: Pick<Claim, "spec">,
+  lacking: readonly Kind[],
+): string {
+  return `Give that again with the site; you can end it afterwards. Write it in the file, or add ${optionsOf(former, `--https-option ${keyOf(next)}.`, "=", lacking)} to swarm up, or ${optionsOf(former, "--https-", " ", lacking)} to swarm service update`;
 }
 
 function refusal(site: Claim, above: Claim, kind: Kind): SwarmError {
   const name = nameOf(site);
   return failedPrecondition(
     `${urlOf(site)} of service ${name} would lose the skep.https.${kind} that it inherits from ${urlOf(above)}. ` +
-      `Keep that on ${urlOf(above)}, whichever service has it. Or remove the path first, in its file or with --https SERVICE=. Or give the path its own, which you can end afterwards: swarm service update ${optionsOf(above, "--https-", " ")} ${name}`,
+      `Keep that on ${urlOf(above)}, whichever service has it. Or remove the path first, in its file or with --https ${keyOf(site)}=. Or give the path its own, which you can end afterwards: swarm service update ${optionsOf(above, "--https-", " ")} ${name}`,
     { details: { reason: "site-protects", name } },
   );
 }
@@ -151,7 +162,7 @@ function returnsAlone(
       if (!after.has(urlOf(above)) && !protectorOf(site, after, kind))
         return failedPrecondition(
           `${urlOf(site)} of service ${nameOf(site)} would come back without the skep.https.${kind} that it inherited from ${urlOf(above)}. ` +
-            `Deploy ${nameOf(above)} first or with it. Or give it its own, which you can end afterwards: swarm up ${optionsOf(above, "--https-option SERVICE.", "=")}`,
+            `Deploy ${nameOf(above)} first or with it. Or give it its own, which you can end afterwards: swarm up ${optionsOf(above, `--https-option ${keyOf(site)}.`, "=")}`,
         );
     }
   return undefined;
@@ -179,7 +190,7 @@ function returnsOpen({ service }: Stored, next: Service, changes: Changes): Swar
     if (!site || lacking.length === 0) continue;
     const labels = lacking.map((kind) => `skep.https.${kind}`);
     return failedPrecondition(
-      `${urlOf(site)} of service ${nameOf(next)} would be without the ${labels.join(" and ")} that ${nameOf(former)} had before its rollback. ${giveAgain({ spec }, lacking)}`,
+      `${urlOf(site)} of service ${nameOf(next)} would be without the ${labels.join(" and ")} that ${nameOf(former)} had before its rollback. ${giveAgain(next, { spec }, lacking)}`,
     );
   }
   return undefined;
@@ -223,7 +234,7 @@ function takenOpen(site: Claim, last: FormerClaim, lacking: readonly Kind[]): Sw
   // The caller may not be allowed to read a team's settings.
   const advice =
     ownerOf(last.spec) === ownerOf(site.spec)
-      ? giveAgain(last, lacking)
+      ? giveAgain(site, last, lacking)
       : "Set that with the site; you can end it afterwards";
   return failedPrecondition(
     `${urlOf(site)} of service ${nameOf(site)} would be without the ${labels} ${origin}. ${advice}`,

@@ -1,7 +1,8 @@
-/** Removes the record of a removed stack once none of its volumes and backups is left. */
+/** Removes the record of a removed stack once none of its volumes, backups and protected sites is left. */
 import { parseBackupId } from "../../contract/backup-id.ts";
 import { sleep } from "../../lib/clock.ts";
 import { nameOf } from "../../model/owner.ts";
+import { isProtected } from "../../model/site-protection.ts";
 import type { Stack } from "../../proto/generated.ts";
 import { leavesData } from "../store/stack-data.ts";
 import { versionOf } from "../store/table.ts";
@@ -14,6 +15,9 @@ const LOOK_MS = 6 * 3_600_000;
 
 /** Nothing shows whether a site or a directory of a node is still wanted, so every record stays for this long. */
 export const KEPT_MS_MIN = 30 * 24 * 3_600_000;
+
+/** Of the records that stay only for the password or the ranges of a site, the latest are kept. */
+export const PROTECTING_MAX = 1_000;
 
 function isAbandoned(view: StoreView, stack: Stack, nowMs: number): boolean {
   return (
@@ -34,9 +38,15 @@ export async function forgetStacks(
 ): Promise<void> {
   const { store, clock } = modules;
   isolation.release();
-  const abandoned = [...store.view.stack.all()].filter((one) =>
+  const old = [...store.view.stack.all()].filter((one) =>
     isolation.attempt(one.id, () => isAbandoned(store.view, one, clock.now())),
   );
+  // Without the record, a site that is in the files would come back open.
+  const protecting = old
+    .filter(({ removed }) => removed.some(isProtected))
+    .sort((a, b) => versionOf(b) - versionOf(a));
+  const kept = new Set(protecting.slice(0, PROTECTING_MAX));
+  const abandoned = old.filter((one) => !kept.has(one));
   if (abandoned.length === 0) return;
   const { backups, unasked } = await findBackups(modules, "", signal);
   // A node that does not answer may have backups.

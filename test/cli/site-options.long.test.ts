@@ -341,10 +341,10 @@ describe("the options of a project's sites", function () {
         await rig.up(web() + web("app", "entrypoint: app"), "--https app=shop.test:80", 1),
         await rig.swarm("service update -d --https shop.test:80 shop_web", 1),
       ])
-        assert.match(said, /before its rollback.*SERVICE.password=staff .*allow=10.0.0.0\/8/);
+        assert.match(said, /before its rollback.*(web|app).password=staff .*allow=10.0.0.0\/8/);
       assert.match(
         await rig.up(web(), `${SITE} --https-option web.password=staff`, 1),
-        /add --https-option SERVICE.allow=10.0.0.0\/8 to/,
+        /add --https-option web.allow=10.0.0.0\/8 to/,
       );
       await rig.up(web(), `${SITE} ${LOCK}`);
       await rig.up(web(), "--https web= --https-option web.password= --https-option web.allow=");
@@ -413,6 +413,30 @@ describe("the options of a project's sites", function () {
       await rig.up(web(), "--remove-orphans"),
       /The site shop.test\/a\/admin of shop_admin ends, and shop_web gets its requests.* Its protection ends too/,
     );
+  });
+
+  it("end with a name, and the deployment says that a wildcard gets its requests", async () => {
+    const { chain, key } = await serverCertificate("*.shop.test");
+    const body = { Name: "star", Data: btoa(chain + key) };
+    await send(rig.admin, "POST /secrets/create", { body });
+    const star = "--https 'web=*.shop.test:80' --https-option web.certificate=star";
+    await rig.up(web() + web("admin", "entrypoint: admin"), `${star} --https admin=a.shop.test:80`);
+    assert.match(
+      await rig.up(web(), "--remove-orphans"),
+      /The site a.shop.test of shop_admin ends, and shop_web gets its requests/,
+    );
+  });
+
+  it("are not said to end or to begin for a path that inherits them", async () => {
+    const both = web() + web("admin", "entrypoint: admin");
+    const own = "--https admin=shop.test/admin:80 --https-option admin.password=staff";
+    await rig.up(both, `${SITE} --https-option web.password=staff ${own}`);
+    const said = await rig.up(both, "--https-option admin.password=");
+    assert.match(said, /shop.test\/admin inherits the skep.https.password of shop_web/);
+    assert.doesNotMatch(said, /served without/);
+    const back = await rig.swarm("stack rollback -d --force --yes shop");
+    assert.doesNotMatch(back, /does not have now/);
+    assert.deepEqual(await protection(), ["shop_admin=staff shop_web=staff", ""]);
   });
 
   it("keep a path from returning to a name that nothing protects any more", async () => {

@@ -276,11 +276,27 @@ function protectionRemark(spec: ServiceSpec): string {
     : `. Its protection ends too: give ${labels.join(" and ")} again with the site`;
 }
 
-/** The requests for a path that ends go to the nearest site above it. */
-function successorRemark(site: string, after: ReadonlyMap<string, ServiceSpec>): string {
+type Holders = ReadonlyMap<string, ServiceSpec>;
+
+/** The services of the site and of the sites above it, the nearest first. */
+function holdersAbove(site: string, holders: Holders): readonly ServiceSpec[] {
   const parts = site.split("/");
-  const [above] = parts.flatMap((_, less) => after.get(parts.slice(0, -less - 1).join("/")) ?? []);
-  return above ? `, and ${nameOf(above)} gets its requests` : "";
+  return parts.flatMap(
+    (_, less) => holders.get(parts.slice(0, parts.length - less).join("/")) ?? [],
+  );
+}
+
+/** The service whose `label` protects the site: its own, or the nearest from which it inherits that. */
+function protectorOf(site: string, holders: Holders, label: string): ServiceSpec | undefined {
+  return holdersAbove(site, holders).find((spec) => protectionOf(spec).includes(label));
+}
+
+/** The requests for a site that ends go to the nearest site above it, or to a wildcard if its name has no site left. */
+function successorRemark(site: string, after: Holders): string {
+  const nameIn = (url: string): string => url.replace(/\/.*/, "");
+  const isNameServed = after.keys().some((url) => nameIn(url) === nameIn(site));
+  const [heir] = holdersAbove(isNameServed ? site : site.replace(/^[^.]*/, "*"), after);
+  return heir ? `, and ${nameOf(heir)} gets its requests` : "";
 }
 
 function* siteEffects({ live, removed, wanted, staying }: Change): Iterable<PlanEffect> {
@@ -306,17 +322,21 @@ function* siteEffects({ live, removed, wanted, staying }: Change): Iterable<Plan
   }
 }
 
-/** Deleting a label from the file ends a protection, which a careless merge can do too. */
-function* openedSites({ live, removed, wanted }: Change): Iterable<PlanEffect> {
+/** Deleting a label from the file ends a protection, which a careless merge can do too. A path may then inherit another. */
+function* openedSites({ live, removed, wanted, staying }: Change): Iterable<PlanEffect> {
   const before = holdersOf([...live, ...removed], (spec) => [nameOf(spec)]);
+  const after = holdersOf([...wanted, ...staying], sitesIn);
   for (const spec of wanted) {
     const name = nameOf(spec);
     const ended = protectionOf(before.get(name)).filter((one) => !protectionOf(spec).includes(one));
-    if (ended.length === 0) continue;
-    for (const site of sitesIn(spec)) {
-      const text = `The site ${site} is served without the ${ended.join(" and ")} that ${name} had`;
-      yield effect("site", "keep", "notable")(name, site, text);
-    }
+    for (const site of sitesIn(spec))
+      for (const [above, labels] of Map.groupBy(ended, (one) => protectorOf(site, after, one))) {
+        const what = labels.join(" and ");
+        const text = above
+          ? `The site ${site} inherits the ${what} of ${nameOf(above)}, in place of what ${name} had`
+          : `The site ${site} is served without the ${what} that ${name} had`;
+        yield effect("site", "keep", "notable")(name, site, text);
+      }
   }
 }
 
@@ -327,9 +347,8 @@ export function* closedSites(
 ): Iterable<PlanEffect> {
   const before = holdersOf(live, sitesIn);
   for (const [site, spec] of holdersOf(wanted, sitesIn)) {
-    const holder = before.get(site);
-    const gained = protectionOf(spec).filter((label) => !protectionOf(holder).includes(label));
-    if (!holder || gained.length === 0) continue;
+    const gained = protectionOf(spec).filter((label) => !protectorOf(site, before, label));
+    if (!before.has(site) || gained.length === 0) continue;
     const name = nameOf(spec);
     const flags = gained.map((label) => `--https-${label.slice(HTTPS_LABEL.length + 1)}=`);
     const text = `The site ${site} gets the ${gained.join(" and ")} of ${name}, which it does not have now. To end that afterwards: swarm service update ${flags.join(" ")} ${name}`;
