@@ -173,9 +173,10 @@ export class DataWork {
     try {
       let list: Inventory;
       if (request.recorded || request.troubled) {
-        const recorded = recordedVolumes(modules, request);
-        const volumes = request.troubled ? await this.#sizes.add(recorded, signal) : recorded;
-        list = make("Inventory", { volumes });
+        const volumes = recordedVolumes(modules, request);
+        list = request.troubled
+          ? make("Inventory", { volumes: await this.#sizes.add(volumes, signal) })
+          : withRemovals(modules, make("Inventory", { volumes }));
       } else list = withRemovals(modules, await shownVolumes(modules, request, signal));
       modules.faults?.passed(listingOf(request));
       return list;

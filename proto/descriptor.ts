@@ -3798,6 +3798,11 @@ export const descriptor = JSON.parse(`{
          "type": "string",
          "id": 901
         },
+        "commonShares": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1752
+        },
         "waits": {
          "rule": "repeated",
          "type": "ReplicaWait",
@@ -5446,6 +5451,11 @@ export const descriptor = JSON.parse(`{
         "isDrainForced": {
          "type": "bool",
          "id": 650
+        },
+        "separateDirectories": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1750
         }
        }
       },
@@ -11309,6 +11319,11 @@ export const descriptor = JSON.parse(`{
          "rule": "repeated",
          "type": "string",
          "id": 3
+        },
+        "separateDirectories": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1751
         }
        }
       },

@@ -2103,6 +2103,8 @@ export interface ServiceTaskCounts {
   readonly dividedDirectories: readonly ReplicaDirectory[];
   /** A node on which two replicas in Compose mode run with the same data. */
   readonly sharedNodeId: string;
+  /** Shared storage that several of its replicas write to now. */
+  readonly commonShares: readonly string[];
   /** The first few replicas that wait because of their data. */
   readonly waits: readonly ReplicaWait[];
   /** Whether its replicas wait for their nodes only because of volumes that their image declares. */
@@ -2666,6 +2668,8 @@ export interface Node {
   readonly vxlanUdpPort: number;
   /** Its present drain may take services below their `min_available`. Written only by control. */
   readonly isDrainForced: boolean;
+  /** The paths at which replicas that each have their own directory, as those of a global service, have written on the node. */
+  readonly separateDirectories: readonly string[];
 }
 
 export interface Endpoint {
@@ -4957,6 +4961,8 @@ export interface MovesPlan {
   readonly left: readonly LeftData[];
   /** Only for a drain: the directories whose current data is on the node, even if no service mounts them now. */
   readonly directories: readonly string[];
+  /** Only for a drain: the other directories that no service mounts now, of which several nodes may each have had their own. */
+  readonly separateDirectories: readonly string[];
 }
 
 /** A backup, restore or removal of a volume. */

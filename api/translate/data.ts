@@ -149,7 +149,8 @@ export function dataOperationJson(operation: DataOperation): Json.DataOperation 
   };
 }
 
-export function movesPlanJson({ moves, left, directories }: MovesPlan): Json.MovesPlan {
+export function movesPlanJson(plan: MovesPlan): Json.MovesPlan {
+  const { moves, left, directories, separateDirectories } = plan;
   return {
     Moves: moves.map(({ replicas, volumes, leavesData }) => ({
       Replicas: replicas.map(({ serviceName, slot }) => ({ Service: serviceName, Slot: slot })),
@@ -164,6 +165,7 @@ export function movesPlanJson({ moves, left, directories }: MovesPlan): Json.Mov
       Reason: one.reason,
     })),
     ...(directories.length > 0 && { Directories: directories }),
+    ...(separateDirectories.length > 0 && { SeparateDirectories: separateDirectories }),
   };
 }
 

@@ -183,6 +183,7 @@ function countsJson(counts: ServiceTaskCounts | undefined): Docker.Service["Serv
     Waits: some(counts.waits.map(waitJson)),
     WaitsForImageVolumes: some(counts.waitsForImageVolumes),
     SharedNodeID: counts.sharedNodeId || undefined,
+    CommonShares: some(counts.commonShares),
     Dependencies: some(
       counts.dependencies.map(({ dependency, met }): Docker.DependencyStatus => ({
         Service: dependency?.serviceName ?? "",

@@ -18,10 +18,7 @@ export interface NodeData {
   readonly failure: string;
 }
 
-/**
- * Whether the copy is superseded, but may be the last of its data: it is from before a restore, or a newer copy is lost.
- * The latter shows as `IsProtected`, and only in a list for which the node was asked.
- */
+/** Whether the copy is superseded, but may be the last of its data: it is from before a restore, or a newer copy is lost. */
 function isSetAside({ Name, State, Users, IsProtected, IsEmpty, DeletedAt }: NodeVolume): boolean {
   if (IsEmpty || DeletedAt) return false;
   // It has no record yet. If a service mounts it, it counts as that service's data.
@@ -29,7 +26,12 @@ function isSetAside({ Name, State, Users, IsProtected, IsEmpty, DeletedAt }: Nod
   return State === "superseded" && (isReplacedName(Name) || IsProtected === true);
 }
 
-/** The names of such copies, which no move or drain looks at. Throws if the node does not answer. */
+/** Whether `swarm backup recover` replaces the copy. It leaves out those that no replica would start on. */
+export function isRecoverable(copy: NodeVolume): boolean {
+  return copy.IsProtected === true && !isSetAside(copy);
+}
+
+/** The names of the copies that are set aside, which no move or drain looks at. Throws if the node does not answer. */
 export async function readSetAside(api: Requests, node: string): Promise<readonly string[]> {
   const { Volumes, SkippedNodes } = await listVolumes(api, { node, size: false });
   if (SkippedNodes[0]) throw unavailable(SkippedNodes[0].Reason);

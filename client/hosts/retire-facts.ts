@@ -46,7 +46,8 @@ async function readData(api: Api, { ID, Status }: Node): Promise<RetireFacts["da
       Volumes.some((name) => name.startsWith("/")),
     );
     const outcomes = outageLines({ ...loss, Services });
-    const directories = (await planDrain(api, ID, false)).Directories ?? [];
+    const { Directories = [], SeparateDirectories = [] } = await planDrain(api, ID, false);
+    const directories = [...Directories, ...SeparateDirectories];
     return { ...(await readNodeData(api, ID)), outcomes, directories };
   }
   const plan = await planDrain(api, ID, true);

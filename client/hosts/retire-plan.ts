@@ -1,5 +1,5 @@
 /** What retiring a node takes, and what stands in the way. Pure. */
-import type { LeftData, MovesPlan } from "../../contract/api/data-types.ts";
+import type { LeftData, MovesPlan, NodeVolume } from "../../contract/api/data-types.ts";
 import { nameIn } from "../../contract/api/image.ts";
 import { leftDataText } from "../../contract/left-data.ts";
 import { isReplacedName } from "../../contract/local-volume.ts";
@@ -7,7 +7,7 @@ import { counted, namesText } from "../../lib/counted.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { quorumOf } from "../../lib/quorum.ts";
 import { shellWord } from "../../lib/words.ts";
-import { copyLines } from "../calls/node-data.ts";
+import { copyLines, isRecoverable } from "../calls/node-data.ts";
 import { quorumNow } from "../views/quorum.ts";
 import { nodeName } from "../../contract/views/swarm.ts";
 import { nodeAddress } from "./destinations.ts";
@@ -112,12 +112,14 @@ function setAsideObstacle(Name: string, node: string): RetireObstacle {
 }
 
 /** The directories that no replica on the node mounts, as after `swarm down`. */
-function directoryObstacles({ Left, Directories = [] }: MovesPlan): readonly RetireObstacle[] {
+function directoryObstacles(plan: MovesPlan): readonly RetireObstacle[] {
+  const { Left, Directories = [], SeparateDirectories = [] } = plan;
   const mounted = new Set(Left.flatMap(({ Kind, Name }) => (Kind === "bind" ? Name : [])));
-  return Directories.filter((path) => !mounted.has(path)).map((path) => ({
+  const paths = [...Directories, ...SeparateDirectories].filter((path) => !mounted.has(path));
+  return paths.map((path) => ({
     Subject: "data",
     Cause: `the directory ${path} may have the data of a service that was removed or does not run, and is not copied`,
-    Remedy: chooseAdvice(path),
+    Remedy: Directories.includes(path) ? chooseAdvice(path) : "copy the files that you still need",
     waiver: "--leave-data",
     keys: [`directory ${path}`],
   }));
@@ -132,10 +134,16 @@ function downObstacles(facts: RetireFacts, data: RecordedData): readonly RetireO
     waiver: "--leave-data",
     keys,
   });
-  const volumes = lost(
-    `these volumes cannot be moved: ${copyLines(data.copies).join("; ")}`,
-    `restore them on other nodes: swarm backup recover ${wordFor(facts)}`,
-    data.copies.map(({ Name }) => `volume ${Name}`),
+  const remedyOf = (copy: NodeVolume): string =>
+    isRecoverable(copy)
+      ? `restore them on other nodes: swarm backup recover ${wordFor(facts)}`
+      : "start the machine";
+  const volumes = [...groupBy(data.copies, remedyOf)].map(([remedy, copies]) =>
+    lost(
+      `these volumes cannot be moved: ${copyLines(copies).join("; ")}`,
+      remedy,
+      copies.map(({ Name }) => `volume ${Name}`),
+    ),
   );
   return [
     {
@@ -145,7 +153,7 @@ function downObstacles(facts: RetireFacts, data: RecordedData): readonly RetireO
       waiver: "--gone",
       keys: ["down"],
     },
-    ...(data.copies.length > 0 ? [volumes] : []),
+    ...volumes,
     ...data.directories.map((path) =>
       lost(`the directory ${path} cannot be copied`, "start the machine", [`directory ${path}`]),
     ),

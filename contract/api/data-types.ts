@@ -263,6 +263,8 @@ export interface MovesPlan {
   readonly Left: readonly LeftData[];
   /** For a drain: the bind mounts' directories whose current data is on the node, even if no service mounts them now. Missing if there are none. */
   readonly Directories?: readonly string[];
+  /** For a drain: the other directories that no service mounts now, in which a global or spread service had data for this node. Missing if there are none. */
+  readonly SeparateDirectories?: readonly string[];
 }
 
 /** A file in a set of backups. */

@@ -48,6 +48,8 @@ export interface Service extends Stored {
     }[];
     /** In Compose mode, a node on which two replicas run with the same data. */
     readonly SharedNodeID?: string;
+    /** Shared storage that several replicas write to now. */
+    readonly CommonShares?: readonly string[];
     /** The first few replicas that wait because of their data. */
     readonly Waits?: readonly ReplicaWait[];
     /** Set if only volumes that its image declares make its replicas wait for their nodes. */

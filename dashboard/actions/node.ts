@@ -1,4 +1,4 @@
-import { copyLines, readNodeData } from "../../client/calls/node-data.ts";
+import { copyLines, isRecoverable, readNodeData } from "../../client/calls/node-data.ts";
 import { forecastChange, type NodeChange } from "../../client/calls/node-forecast.ts";
 import { readNode, writeNode } from "../../client/calls/nodes.ts";
 import { readModifyWrite } from "../../client/calls/read-modify-write.ts";
@@ -93,7 +93,7 @@ async function dataOf(node: Node, api: Requests): Promise<readonly string[]> {
   const next = `Afterwards, "${swarmLine("backup recover", nodeName(node))}" restores them on other nodes from their backups.`;
   return [
     ...copyLines(copies).map((line) => `Volume ${line}.`),
-    ...(copies.some(({ IsProtected }) => IsProtected) ? [next] : []),
+    ...(copies.some(isRecoverable) ? [next] : []),
   ];
 }
 

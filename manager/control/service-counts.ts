@@ -9,6 +9,7 @@ import {
 import type { StoreView } from "../store/tables.ts";
 import { unmetDependencies } from "../../model/dependencies.ts";
 import { exclusiveShares, waitsForEviction } from "../../model/stop-rule.ts";
+import { storageAt } from "../../model/data/bind-sources.ts";
 import { storageOf } from "../../model/data/task-storage.ts";
 import { commonSourcesOf, dividedDirectoriesOf } from "../../model/data/shared-data.ts";
 import { volumeLookupOf } from "../store/volume-lookup.ts";
@@ -114,6 +115,7 @@ export function countTasks(
       unguardedShares: unguardedShares(service, view),
       dividedDirectories: dividedDirectoriesOf(service, volumeLookupOf(view)),
       sharedNodeId: sharedNodeOf(service, view),
+      commonShares: commonShares(service, view),
       waits: replicaWaitsOf(view, service, silent),
       waitsForImageVolumes: waitsForImageVolumes(view, service),
     });
@@ -129,6 +131,20 @@ function sharedNodeOf({ id }: Service, view: StoreView): string {
     slots.set(task.nodeId, task.slot);
   }
   return "";
+}
+
+function commonShares({ id }: Service, view: StoreView): readonly string[] {
+  const running = view.task.by("running", id);
+  const [first] = running;
+  if (!first || !storageOf(first.spec).isWritable) return [];
+  const lookup = volumeLookupOf(view);
+  const sharesOf = (task: Task): readonly string[] => storageAt(task, lookup).shared;
+  const shares = sharesOf(first).filter((source) => !source.includes("{{"));
+  if (shares.length === 0) return [];
+  const others = [...running].filter(({ slot, nodeId }) =>
+    slot === 0 ? nodeId !== first.nodeId : slot !== first.slot,
+  );
+  return shares.filter((source) => others.some((task) => sharesOf(task).includes(source)));
 }
 
 /** The running tasks of a service have the same mounts, so one stands for all. */

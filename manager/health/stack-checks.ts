@@ -145,16 +145,22 @@ export const databaseTwins: Check = (facts) => {
   );
   const replicas = entries.flatMap(({ service, source }): readonly KnownFinding[] => {
     const [name, nodeId] = [serviceName(service), service.ServiceStatus?.SharedNodeID];
-    if (!nodeId || !isCompose(service)) return [];
+    const isShare = service.ServiceStatus?.CommonShares?.includes(source);
+    if (!isShare && !(nodeId && isCompose(service))) return [];
+    const place = isShare
+      ? ", which is shared storage"
+      : ` on node ${aboutNode(facts, nodeId ?? "").Name}`;
     return [
       {
         Code: "databases-share-data",
         Level: "warning",
         Subject: aboutService(service),
-        Cause: `replicas of ${name} run two database servers on ${source} on node ${aboutNode(facts, nodeId).Name}`,
+        Cause: `replicas of ${name} run two database servers on ${source}${place}`,
         Evidence:
           "neither sees the other's lock, so they overwrite each other's data. Give it one replica, also in the files and without autoscaling, and check the data",
-        Next: `swarm service scale ${shellWord(`${name}=1`)}`,
+        Next: service.Spec.Mode?.Global
+          ? `swarm stop ${shellWord(name)}`
+          : `swarm service scale ${shellWord(`${name}=1`)}`,
       },
     ];
   });

@@ -11,7 +11,7 @@ import { hostnameOf, isRunning, isWanted, stateOf } from "../../model/task-state
 import { storageOf } from "../../model/data/task-storage.ts";
 import { TaskState, type Service, type Task } from "../../proto/generated.ts";
 import { runController, type Controller, type WithStore } from "../store/controller.ts";
-import { recordDirectory, recordReplicas } from "../store/directory-record.ts";
+import { recordDirectory, recordReplicas, recordSeparate } from "../store/directory-record.ts";
 import type { Isolation } from "../store/isolation.ts";
 import type { StoreEvent, StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
@@ -19,13 +19,10 @@ import { volumeLookupOf } from "../store/volume-lookup.ts";
 import { TRANSACTION_CHANGES_MAX } from "./plan/draft.ts";
 import { WorkQueue } from "./work-queue.ts";
 
-/** The tasks of a global service each have their own directory, and never move. */
 function writesToDirectory(task: Task): boolean {
   const hasRun =
     isRunning(task) || (stateOf(task) === TaskState.COMPLETE && !task.hasOutdatedDirectories);
-  return (
-    hasRun && isWanted(task) && task.slot !== 0 && storageOf(task.spec).writtenPaths.length > 0
-  );
+  return hasRun && isWanted(task) && storageOf(task.spec).writtenPaths.length > 0;
 }
 
 /** Notes where each replica has the directories, if they have them on several nodes. Returns whether they run on several. */
@@ -77,6 +74,12 @@ function record(tx: Transaction, task: Task, isSpread: boolean): void {
       recordDirectory(tx, path, { nodeId, hostname: hostnameOf(nodeId, lookup.node) });
 }
 
+/** The directories that the task has for itself, because its service's replicas are not kept on one node. */
+function separateOf(view: StoreView, task: Task, service: Service): readonly string[] {
+  const lookup = volumeLookupOf(view);
+  return hasOneNode(service, lookup) ? [] : storageAt(task, lookup).directories;
+}
+
 /** Notes where tasks write to directories, for the time when the tasks are gone, or a share is mounted nowhere. */
 class DirectoryRecords implements Controller {
   readonly kinds = ["task", "node"] as const;
@@ -124,15 +127,21 @@ class DirectoryRecords implements Controller {
 
   #plan(tx: Transaction): void {
     const spread = new Map<Service, boolean>();
+    const separate = new Map<string, Set<string>>();
     for (const [id] of this.#dirty) {
-      if (tx.size >= TRANSACTION_CHANGES_MAX) return;
+      if (tx.size + separate.size >= TRANSACTION_CHANGES_MAX) break;
       const task = tx.view.task.get(id);
       const service = tx.view.service.get(task?.serviceId ?? "");
       if (service && !spread.has(service)) spread.set(service, recordDivision(tx, service));
-      if (task && writesToDirectory(task))
-        record(tx, task, Boolean(service && spread.get(service)));
+      if (task && writesToDirectory(task)) {
+        // The tasks of a global service never move, so no successor has to find their data.
+        if (task.slot !== 0) record(tx, task, Boolean(service && spread.get(service)));
+        for (const path of service ? separateOf(tx.view, task, service) : [])
+          separate.getOrInsertComputed(task.nodeId, () => new Set()).add(path);
+      }
       this.#dirty.take(id);
     }
+    for (const [nodeId, paths] of separate) recordSeparate(tx, nodeId, paths);
   }
 }
 

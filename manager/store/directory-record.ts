@@ -11,6 +11,9 @@ const DIRECTORIES_MAX = 10_000;
 /** Further replicas are known only from their tasks. */
 const REPLICAS_MAX = 1_000;
 
+/** Further directories that replicas each have for themselves are not recorded for a node. */
+const SEPARATE_MAX = 1_000;
+
 /** The nodes of the swarm that have, or have had, a network file system at `path`. */
 function mountersOf(
   { node }: StoreView,
@@ -51,6 +54,15 @@ export function recordReplicas(
     )
     .slice(0, REPLICAS_MAX);
   put(tx, path, { replicas });
+}
+
+/** Records that replicas have written to directories of their own on that node. A transaction may do so once for each node. */
+export function recordSeparate(tx: Transaction, nodeId: string, paths: Iterable<string>): void {
+  const node = tx.view.node.get(nodeId);
+  if (!node) return;
+  const all = [...new Set([...node.separateDirectories, ...paths])].slice(0, SEPARATE_MAX);
+  if (all.length > node.separateDirectories.length)
+    tx.update("node", { ...node, separateDirectories: all });
 }
 
 function put(tx: Transaction, id: string, fields: Partial<Directory>): void {

@@ -1,10 +1,12 @@
 import { hasRegistered } from "../../model/task-state.ts";
 import { reportOn } from "../../model/data/bind-sources.ts";
 import { Locator, type ReplicaData } from "../../model/data/locator.ts";
+import { storageOf } from "../../model/data/task-storage.ts";
 import { replicaKey, volumeKey, type VolumeLookup } from "../../model/data/volume-copies.ts";
 import { mayExpandTo, volumeRuntime, volumeSources } from "../../model/data/volume-mounts.ts";
 import {
   BindSourceState,
+  type MovesPlan,
   type Service,
   type Task,
   type VolumeCopy,
@@ -20,12 +22,20 @@ export function copiesOf(view: Tables, volume: VolumeName): readonly VolumeCopy[
   return [...view.volumeCopy.by("volume", volumeKey(volume))];
 }
 
-/** The directories whose current data is on a node. Their records outlive services, so those of a project that is down count too. */
-export function directoriesOn(view: Tables, nodeId: string): readonly string[] {
-  return [...view.directory.all()]
+/** The directories with data on a node. Their records outlive services, so those of a project that is down count too. */
+export function directoriesOn(
+  view: Tables,
+  nodeId: string,
+): Pick<MovesPlan, "directories" | "separateDirectories"> {
+  const directories = [...view.directory.all()]
     .filter(({ node, replicas }) => [node, ...replicas].some((place) => place?.nodeId === nodeId))
     .map(({ id }) => id)
     .toSorted();
+  // While a service mounts a path, its tasks show whether their data may stay behind.
+  const mounted = [...view.service.all()].flatMap(({ spec }) => storageOf(spec?.task).directories);
+  const known = new Set([...directories, ...mounted]);
+  const separate = view.node.get(nodeId)?.separateDirectories ?? [];
+  return { directories, separateDirectories: separate.filter((one) => !known.has(one)).toSorted() };
 }
 
 /** The stored tasks of a slot. Its node matters only for a global service. */

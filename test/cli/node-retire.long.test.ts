@@ -255,6 +255,14 @@ describe("swarm node retire, with real swarmds", () => {
     await running.get("w4")?.stop();
     await until("w4 is away", async () => !/w4 +Ready/.test(await swarm("node ls")));
     assert.match(await swarm("node retire --yes w3", 1), /volume notes is superseded, but/);
+    await running.get("w3")?.stop();
+    await until("w3 is away", async () => !/w3 +Ready/.test(await swarm("node ls")));
+    assert.match(
+      await swarm("node retire --yes --gone w3", 1),
+      /notes \(superseded\): a service may need it\n.*start the machine/,
+    );
+    await start("w3");
+    await until("w3 is back", async () => /w3 +Ready/.test(await swarm("node ls")));
     await start("w4");
     await until("w4 is back", async () => /w4 +Ready/.test(await swarm("node ls")));
     for (const name of ["w3", "w4"]) await swarm(`node retire --yes ${name}`);
@@ -301,7 +309,7 @@ describe("swarm node retire, with real swarmds", () => {
     assert.match(await swarm("node retire --yes --leave-data w1", 1), /Or add --gone/);
     assert.match(
       await swarm("node retire --yes --gone w1", 1),
-      /late.*\n.*swarm backup recover w1/,
+      /late .*no service needs it\n.*start the machine. Or add --leave-data/,
     );
     await swarm("node retire --yes --gone --leave-data w1");
     assert.equal(await nodes(), "m2 manager active");

@@ -251,6 +251,21 @@ describe("the leader's guards", function () {
       assert.equal(Findings.filter(({ Code }) => Code === "databases-share-data").length, 1);
     });
 
+  it("has the doctor name replicas that run servers on one share, also on different nodes", async () => {
+    const mount = `src=rows,dst=${DATA},volume-opt=type=nfs,volume-opt=device=:/rows`;
+    await rig.swarm(
+      `service create --no-resolve-image --name db --replicas 2 --replicas-max-per-node 1 --mount ${mount} postgres:17`,
+    );
+    const found = async () =>
+      (await send(rig.admin, "GET /skep/v1/health")).Findings.filter(
+        ({ Code }) => Code === "databases-share-data",
+      );
+    const [{ Cause = "", Next = "" } = {}] = await found();
+    assert.match(Cause, /replicas of db run two database servers on rows, which is shared storage/);
+    await rig.swarm(Next.replace("swarm ", ""));
+    assert.deepEqual(await found(), []);
+  });
+
   it("lets a job run a client beside the server", async () => {
     await one();
     await rig.swarm(job("replicated-job", "pg_dump app"));

@@ -1,5 +1,10 @@
 import { send, type Api } from "../../../client/api.ts";
-import { copyLines, readNodeData, type NodeData } from "../../../client/calls/node-data.ts";
+import {
+  copyLines,
+  isRecoverable,
+  readNodeData,
+  type NodeData,
+} from "../../../client/calls/node-data.ts";
 import { forecastChange } from "../../../client/calls/node-forecast.ts";
 import { readNode } from "../../../client/calls/nodes.ts";
 import { setsOnlyOn } from "../../../client/views/only-sets.ts";
@@ -63,7 +68,7 @@ async function announceRemoval(
 async function removalNotes(api: Api, node: string, isUp: boolean): Promise<readonly string[]> {
   const { copies } = await readNodeData(api, node);
   const recover = `To restore its volumes from their backups: swarm backup recover ${shellWord(node)}`;
-  return !isUp && copies.some(({ IsProtected }) => IsProtected) ? [recover] : [];
+  return !isUp && copies.some(isRecoverable) ? [recover] : [];
 }
 
 /** Names the sets of which the node has the only copy. A failure to list them does not prevent the removal. */
@@ -101,6 +106,6 @@ function dataNotice(node: string, { copies, rejoinedAs, failure }: NodeData): re
     ...rejoined,
     `These volumes stay on the disk of node ${node}, where the swarm cannot reach them:`,
     ...copyLines(copies).map((line) => `  ${line}`),
-    ...(copies.some(({ IsProtected }) => IsProtected) ? [next] : []),
+    ...(copies.some(isRecoverable) ? [next] : []),
   ];
 }

@@ -186,7 +186,7 @@ function drainOf(modules: DataModules, contents: NodeContents): MovesPlan {
   const used = new Set(residents.flatMap(({ volumes }) => [...volumes.keys()]));
   for (const [key, found] of listed)
     if (!used.has(key)) left.push(...strayOf(modules.store.view, node.id, found));
-  return { moves, left, directories: directoriesOn(modules.store.view, node.id) };
+  return { moves, left, ...directoriesOn(modules.store.view, node.id) };
 }
 
 /** The replicas that a drain without data separates from their volumes. The node is not asked: it may be down. */
@@ -224,7 +224,7 @@ function plainDrainOf({ store: { view } }: DataModules, node: Node): MovesPlan {
     for (const name of storageAt(task, lookup, service.spec?.task).directories)
       left.push(make("LeftData", { kind, name, serviceName, slot: task.slot }));
   }
-  return { moves: [], left, directories: directoriesOn(view, node.id) };
+  return { moves: [], left, ...directoriesOn(view, node.id) };
 }
 
 /** See `PlanMovesWork`. */
@@ -235,7 +235,7 @@ export async function planMoves(
 ): Promise<MovesPlan> {
   if (request.service !== "") {
     const { group } = await planMove(modules, { ...request, overwrite: true }, signal);
-    return { moves: [plannedOf(group)], left: group.left, directories: [] };
+    return make("MovesPlan", { moves: [plannedOf(group)], left: group.left });
   }
   const node = modules.store.view.node.resolve(request.node);
   if (request.withoutData) return plainDrainOf(modules, node);

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import type { NodeVolume } from "../../../contract/api/data-types.ts";
 import type { RetireFacts } from "../../../client/hosts/retire-facts.ts";
 import { dnsObstacles, retireObstacles } from "../../../client/hosts/retire-plan.ts";
 import type { VolumeBackup } from "../../../contract/api/data-types.ts";
@@ -120,6 +121,30 @@ describe("what stands in the way of retiring a node", () => {
     assert.deepEqual(
       found({ data: { setAside: [], Moves: [], Left, Directories: ["/srv/a", "/srv/b"] } }),
       ["--leave-data directory /srv/a", "--leave-data directory /srv/b"],
+    );
+    assert.deepEqual(
+      found({ data: { setAside: [], Moves: [], Left: [], SeparateDirectories: ["/srv/c"] } }),
+      ["--leave-data directory /srv/c"],
+    );
+  });
+
+  it("is each volume of a node that is down, with a recovery only for those that one replaces", () => {
+    const copy = (Name: string, State: string, IsProtected: boolean) =>
+      ({ Name, State, IsProtected, Users: [] }) as unknown as NodeVolume;
+    const copies = [
+      copy("rows", "current", true),
+      copy("old", "superseded", true),
+      copy("unused", "current", false),
+    ];
+    const data = { copies, failure: "", outcomes: [], directories: [] };
+    assert.deepEqual(
+      retireObstacles({ ...EMPTY, data })
+        .filter(({ Subject }) => Subject === "data")
+        .map(({ keys, Remedy }) => [keys.join(), Remedy.includes("swarm backup recover")]),
+      [
+        ["volume rows", true],
+        ["volume old,volume unused", false],
+      ],
     );
   });
 

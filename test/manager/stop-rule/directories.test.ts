@@ -6,6 +6,7 @@ import {
   MAY_CREATE_LABEL,
   STACK_LABEL,
 } from "../../../contract/api/labels.ts";
+import { directoriesOn } from "../../../manager/store/volume-lookup.ts";
 import { obstacleOn } from "../../../manager/volumes/replicas.ts";
 import { leftDirectoriesOf } from "../../../model/data/task-notes.ts";
 import { storageOf } from "../../../model/data/task-storage.ts";
@@ -84,6 +85,24 @@ describe("tasks with bind mounts", () => {
     await cluster.harness.setAvailability("node1", NodeAvailability.ACTIVE);
     await cluster.report("/srv/data", "filled", "filled");
   }
+
+  for (const [what, mode] of [
+    ["global", { mode: "global", global: {} }],
+    ["spread", {}],
+  ] as const)
+    it(`leave a record on each node of a ${what} service, which counts once that is removed`, async () => {
+      cluster = await RuleCluster.open(2, "wait");
+      await cluster.report("/srv/data", "filled", "filled");
+      await cluster.add("db", 2, { task: taskWith([DATA]), ...mode });
+      const { store } = cluster.harness;
+      const named = () => ["node1", "node2"].map((id) => directoriesOn(store.view, id));
+      const each = (separateDirectories: string[]) =>
+        Array(2).fill({ directories: [], separateDirectories });
+      assert.deepEqual(named(), each([]));
+      await store.update((tx) => tx.remove("service", tx.view.service.resolve("db")));
+      await cluster.pass(5);
+      assert.deepEqual(named(), each(["/srv/data"]));
+    });
 
   it("go to the nodes that have their sources, and anywhere if none has", async () => {
     cluster = await RuleCluster.open(3);

@@ -482,7 +482,7 @@ describe("a volume that only the image declares", () => {
     await startEmpty({ savesAtStop: false });
     await cluster.harness.setAvailability("node1", NodeAvailability.PAUSE);
     const plan = await planMoves(make("PlanMovesWork", { node: "node2" }), cluster.modules, signal);
-    assert.deepEqual(plan, { moves: [], left: [], directories: [] });
+    assert.deepEqual(plan, { moves: [], left: [], directories: [], separateDirectories: [] });
     await cluster.harness.setAvailability("node1", NodeAvailability.ACTIVE);
     await drain("node2");
     assert.deepEqual([homeOf(), findings()], ["node1", []]);
