@@ -8,6 +8,7 @@ import { systemClock } from "../lib/clock.ts";
 import { defaultPaths, SYSTEM_SOCKET } from "../contract/default-paths.ts";
 import { invalid, SwarmError } from "../lib/errors.ts";
 import { currentUser } from "../lib/current-user.ts";
+import { programArguments } from "./arguments.ts";
 import type { Context, Output } from "./context.ts";
 import { isScreen, processTerminal, COLUMNS_UNKNOWN } from "./process-terminal.ts";
 import { runProgram } from "./program.ts";
@@ -160,7 +161,7 @@ const context: Context = {
 
 // The status if the process ends before the command has.
 process.exitCode = 1;
-void runProgram(process.argv.slice(2), context).then(({ status }) => {
+void runProgram(programArguments(), context).then(({ status }) => {
   process.exitCode = status;
   // A response that a failed command has left unread would keep the process alive.
   interrupt.abort(cancelled("the command has ended"));

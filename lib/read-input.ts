@@ -1,5 +1,6 @@
 import { createReadStream } from "node:fs";
 import { addAbortSignal, type Readable } from "node:stream";
+import { pathBytes } from "./byte-paths.ts";
 import { invalid } from "./errors.ts";
 import { readWhole } from "./read-whole.ts";
 
@@ -11,7 +12,7 @@ export const INPUT_BYTES_MAX = 16 << 20;
  * @throws SwarmError `invalid` above {@link INPUT_BYTES_MAX}; the errors of the file system; `AbortError`
  */
 export async function readInput(path: string, signal?: AbortSignal): Promise<Buffer> {
-  const input: Readable = path === "-" ? process.stdin : createReadStream(path);
+  const input: Readable = path === "-" ? process.stdin : createReadStream(pathBytes(path));
   return readWhole(signal ? addAbortSignal(signal, input) : input, INPUT_BYTES_MAX, () => {
     const name = path === "-" ? "standard input" : path;
     const text = `${name} is larger than ${INPUT_BYTES_MAX >> 20} MiB: is it the right file?`;

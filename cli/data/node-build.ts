@@ -10,6 +10,7 @@ import { optionValues, type Build } from "../../compose/build.ts";
 import type { NodeImage } from "../../contract/api/data-types.ts";
 import { withDefaultTag } from "../../contract/api/image.ts";
 import { packed, type TarEntry } from "../../contract/volume-archive/tar-entries.ts";
+import { pathBytes, pathText } from "../../lib/byte-paths.ts";
 import { failedPrecondition, isSwarmError, type SwarmError } from "../../lib/errors.ts";
 import { textOf } from "../../lib/text-file.ts";
 import type { Context, Output } from "../context.ts";
@@ -39,8 +40,9 @@ export function* contextPaths(directory: string, dockerfile: string): Iterable<s
       (rule) => rule.includes("**") || rule.split("/").length > path.split("/").length,
     );
   function* below(parent: string): Iterable<string> {
-    for (const entry of readdirSync(join(directory, parent), { withFileTypes: true })) {
-      const path = join(parent, entry.name);
+    const options = { withFileTypes: true, encoding: "buffer" } as const;
+    for (const entry of readdirSync(pathBytes(join(directory, parent)), options)) {
+      const path = join(parent, pathText(entry.name));
       const isIncluded = path === dockerfile || !rules.ignores(path);
       if (isIncluded) yield path;
       // An ignored directory, such as a database's, may be large or unreadable.
@@ -51,15 +53,16 @@ export function* contextPaths(directory: string, dockerfile: string): Iterable<s
   yield* below("");
 }
 
-function* contextEntries(directory: string, dockerfile: string): Iterable<TarEntry> {
+export function* contextEntries(directory: string, dockerfile: string): Iterable<TarEntry> {
   for (const name of contextPaths(directory, dockerfile)) {
     const path = join(directory, name);
-    const stat = lstatSync(path);
+    const stat = lstatSync(pathBytes(path));
     const header = { name, mode: stat.mode & 0o7777, mtime: stat.mtime };
     if (stat.isDirectory()) yield { header: { ...header, type: "directory" } };
-    else if (stat.isSymbolicLink())
-      yield { header: { ...header, type: "symlink", linkname: readlinkSync(path) } };
-    else if (stat.isFile())
+    else if (stat.isSymbolicLink()) {
+      const linkname = pathText(readlinkSync(pathBytes(path), "buffer"));
+      yield { header: { ...header, type: "symlink", linkname } };
+    } else if (stat.isFile())
       yield { header: { ...header, size: stat.size }, content: exactly(path, stat.size) };
   }
 }

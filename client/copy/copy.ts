@@ -2,6 +2,7 @@
 import fs from "node:fs/promises";
 import nodePath, { posix } from "node:path";
 import type { PathInfo } from "../../contract/api/archive-types.ts";
+import { pathBytes, pathText } from "../../lib/byte-paths.ts";
 import { isErrnoException } from "../../lib/errno.ts";
 import { invalid, SwarmError } from "../../lib/errors.ts";
 import { packPath } from "./pack.ts";
@@ -49,7 +50,11 @@ async function inTask(files: TaskFiles, given: string, followsLink: boolean): Pr
   const path = absolute(given);
   const { Type, LinkTarget } = await files.stat(path);
   if (Type !== "link" || !followsLink) return { path, Type };
-  return { path: LinkTarget, Type: (await files.stat(LinkTarget)).Type };
+  const target = await files.stat(LinkTarget);
+  // The engine's answer is JSON, in which it has replaced the other bytes.
+  if (target.Type === "missing" && LinkTarget.includes("\uFFFD"))
+    throw invalid(`${given} is a link to a path that is not UTF-8: name that path instead`);
+  return { path: LinkTarget, Type: target.Type };
 }
 
 async function sourceIn(files: TaskFiles, path: string, followsLink: boolean): Promise<End> {
@@ -58,14 +63,18 @@ async function sourceIn(files: TaskFiles, path: string, followsLink: boolean): P
   throw new SwarmError("not-found", `could not find the file ${path} in the container`);
 }
 
+async function realPath(path: string): Promise<string> {
+  return pathText(await fs.realpath(pathBytes(path), "buffer"));
+}
+
 /** The user has named it, so a link is followed. */
 async function localTarget(given: string): Promise<End> {
-  const path = await fs.realpath(given).catch((error: unknown) => {
+  const path = await realPath(given).catch((error: unknown) => {
     if (isErrnoException(error, "ENOENT")) return undefined;
     throw error;
   });
   if (path === undefined) return { path: given, Type: "missing" };
-  const stat = await fs.stat(path);
+  const stat = await fs.stat(pathBytes(path));
   if (stat.isDirectory() || stat.isFile())
     return { path, Type: stat.isFile() ? "file" : "directory" };
   throw invalid(`${given} is neither a directory nor a regular file. For standard output, use -`);
@@ -99,7 +108,7 @@ export async function copyOut(
     inArchive === "." ? `${posix.resolve(source.path)}/.`.replace("//", "/") : source.path;
   await unpack(files.read(path), {
     name: inArchive,
-    target: nodePath.join(await fs.realpath(directory), name),
+    target: nodePath.join(await realPath(directory), name),
     // The same command would follow a link at its destination the next time, to a place that the task has chosen.
     mayBeLink: end.Type === "directory",
     keepsOwners,
@@ -130,8 +139,8 @@ export async function copyIn(
 ): Promise<void> {
   if (!(await lstatIfThere(from)))
     throw new SwarmError("not-found", `no such file or directory: ${from}`);
-  const path = followsLink ? await fs.realpath(from) : from;
-  const isDirectory = (await fs.lstat(path)).isDirectory();
+  const path = followsLink ? await realPath(from) : from;
+  const isDirectory = (await fs.lstat(pathBytes(path))).isDirectory();
   const end = await inTask(files, to, true);
   const { directory, name } = landingOf({ name: nameOf(from, nodePath), isDirectory }, end, posix);
   const into = end.Type === "directory" ? directory : await mustBeDirectory(files, directory);

@@ -7,6 +7,7 @@ import {
   type TarEntry,
   type TarHeader,
 } from "../../contract/volume-archive/tar-entries.ts";
+import { pathBytes, pathText } from "../../lib/byte-paths.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
 
 /** tar-stream cuts off larger ids, unless they are in an extended header. */
@@ -15,7 +16,7 @@ const ID_END = 8 ** 6;
 /** The content of a file, which fails unless it has `size` bytes. */
 export async function* exactly(path: string, size: number): AsyncIterable<Buffer> {
   let left = size;
-  for await (const chunk of createReadStream(path) as AsyncIterable<Buffer>) {
+  for await (const chunk of createReadStream(pathBytes(path)) as AsyncIterable<Buffer>) {
     left -= chunk.length;
     if (left < 0) break;
     yield chunk;
@@ -24,7 +25,8 @@ export async function* exactly(path: string, size: number): AsyncIterable<Buffer
 }
 
 async function* entriesAt(path: string, name: string): AsyncIterable<TarEntry> {
-  const stat = await lstat(path);
+  const bytes = pathBytes(path);
+  const stat = await lstat(bytes);
   const { mode, uid, gid, mtime, size } = stat;
   const isLarge = uid >= ID_END || gid >= ID_END;
   const pax = isLarge && { pax: { uid: String(uid), gid: String(gid) } };
@@ -34,15 +36,17 @@ async function* entriesAt(path: string, name: string): AsyncIterable<TarEntry> {
       header: { ...header, type: "file", size },
       content: size ? exactly(path, size) : [],
     };
-  if (stat.isSymbolicLink())
-    return yield { header: { ...header, type: "symlink", linkname: await readlink(path) } };
+  if (stat.isSymbolicLink()) {
+    const linkname = pathText(await readlink(bytes, "buffer"));
+    return yield { header: { ...header, type: "symlink", linkname } };
+  }
   if (stat.isFIFO()) return yield { header: { ...header, type: "fifo" } };
   // As in tar and Docker: a socket is nothing without the program that listens on it.
   if (stat.isSocket()) return;
   if (!stat.isDirectory()) throw failedPrecondition(`${path} is a device, which cannot be copied`);
   // With the name `.`, the directory stands for an existing one, which keeps its owner and mode.
   if (name !== ".") yield { header: { ...header, type: "directory" } };
-  for (const child of (await readdir(path)).toSorted())
+  for (const child of (await readdir(bytes, "buffer")).map(pathText).toSorted())
     yield* entriesAt(join(path, child), name === "." ? child : `${name}/${child}`);
 }
 

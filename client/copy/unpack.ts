@@ -12,6 +12,7 @@ import {
   type ReadEntry,
   type TarHeader,
 } from "../../contract/volume-archive/tar-entries.ts";
+import { pathBytes, quotedPath } from "../../lib/byte-paths.ts";
 import { isErrnoException } from "../../lib/errno.ts";
 import { failedPrecondition, invalid, messageOf } from "../../lib/errors.ts";
 
@@ -31,14 +32,14 @@ export interface Unpacking {
   readonly temporary: string;
 }
 
-const shown = (name: string): string => JSON.stringify(name.slice(0, NAME_CHARS_SHOWN));
+const shown = (name: string): string => quotedPath(name.slice(0, NAME_CHARS_SHOWN));
 
 function refuse(name: string, why: string): never {
   throw invalid(`the copy is incomplete: ${shown(name)} ${why}`);
 }
 
 export function lstatIfThere(path: string): Promise<Stats | undefined> {
-  return fs.lstat(path).catch((error: unknown) => {
+  return fs.lstat(pathBytes(path)).catch((error: unknown) => {
     if (isErrnoException(error, "ENOENT", "ENOTDIR")) return undefined;
     throw error;
   });
@@ -69,7 +70,7 @@ class Unpacker {
       await this.#replace(path, header, content);
     else if (type !== "directory") this.#skip(name);
     else if (!there) {
-      await fs.mkdir(path, { mode: 0o700 });
+      await fs.mkdir(pathBytes(path), { mode: 0o700 });
       this.#open.push({ path, header });
     }
   }
@@ -93,7 +94,6 @@ class Unpacker {
     const isOdd = (part: string): boolean => part === ".." || part.includes(sep);
     if (name.startsWith("/") || parts.some(isOdd) || (root !== "." && parts.shift() !== root))
       refuse(name, "is outside of what was asked for");
-    if (/[\0\uFFFD]/.test(name)) refuse(name, "is not a name in UTF-8. Copy to - instead");
     let path = target;
     for (const part of parts) {
       if (!(await lstatIfThere(path))?.isDirectory()) refuse(name, "is not in a real directory");
@@ -111,24 +111,24 @@ class Unpacker {
         name,
         "is a symbolic link. Add -L to copy what it leads to, or copy it into a directory",
       );
-    const fresh = join(dirname(path), temporary);
+    const fresh = pathBytes(join(dirname(path), temporary));
     try {
       if (type === "file") await fs.writeFile(fresh, content, { flag: "wx", mode: 0o600 });
-      else if (type === "symlink") await fs.symlink(linkname, fresh);
+      else if (type === "symlink") await fs.symlink(pathBytes(linkname), fresh);
       else {
         const original = await this.#pathOf(linkname);
         if (!(await lstatIfThere(original))?.isFile()) refuse(name, "is a hard link to no file");
-        await fs.link(original, fresh);
+        await fs.link(pathBytes(original), fresh);
       }
       // The file behind a hard link may have other names, also outside the target.
       if (type !== "link") await this.#setAttributes(fresh, header);
-      await fs.rename(fresh, path);
+      await fs.rename(fresh, pathBytes(path));
     } finally {
       await fs.rm(fresh, { force: true });
     }
   }
 
-  async #setAttributes(path: string, header: TarHeader): Promise<void> {
+  async #setAttributes(path: Buffer, header: TarHeader): Promise<void> {
     const { type, mode = 0, mtime, pax } = header;
     if (type !== "symlink") await fs.chmod(path, mode & PERMISSIONS);
     if (mtime && Number.isFinite(mtime.getTime())) await fs.lutimes(path, mtime, mtime);
@@ -141,7 +141,7 @@ class Unpacker {
     for (let last = this.#open.at(-1); last; last = this.#open.at(-1)) {
       if (next.startsWith(last.path + sep)) return;
       this.#open.pop();
-      await this.#setAttributes(last.path, last.header);
+      await this.#setAttributes(pathBytes(last.path), last.header);
     }
   }
 }

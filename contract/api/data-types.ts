@@ -267,7 +267,7 @@ export interface MovesPlan {
 
 /** A file in a set of backups. */
 export interface SetFile {
-  /** As the container sees it. */
+  /** As the container sees it. A byte that is not UTF-8 is the character U+EF00 plus that byte, here and in requests. */
   readonly Path: string;
   /** A full archive lists the further names of a file as `hardlink`. */
   readonly Type: "file" | "hardlink" | "directory" | "symlink" | "special";

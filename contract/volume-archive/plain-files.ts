@@ -5,6 +5,7 @@
 import { constants } from "node:fs";
 import { posix } from "node:path";
 import { Readable } from "node:stream";
+import { quotedPath } from "../../lib/byte-paths.ts";
 import { invalid, messageOf } from "../../lib/errors.ts";
 import { repack } from "./repack.ts";
 import { damaged } from "./tar-blocks.ts";
@@ -21,7 +22,7 @@ function fits(value: number | undefined, end: number): boolean {
 }
 
 function refuse(name: string, why: string): never {
-  throw invalid(`${JSON.stringify(name.slice(0, 200))} in the archive ${why}`);
+  throw invalid(`${quotedPath(name.slice(0, 200))} in the archive ${why}`);
 }
 
 /** The owner and the time go into an extended header, where tar-stream neither cuts off nor rounds them. */
@@ -53,7 +54,6 @@ export function plainFiles(archive: AsyncIterable<Uint8Array>): AsyncIterable<Ui
   const inside = (name: string): string => {
     const path = posix.normalize(name).replace(/(?<=.)\/$/, "");
     if (/^(?:\/|\.\.(?:\/|$))|\0/.test(path)) refuse(name, "is outside the volume");
-    if (path.includes("\uFFFD")) refuse(name, "has a name that is not UTF-8: ask an admin");
     for (let up = posix.dirname(path); kinds.get(up) !== "directory"; up = posix.dirname(up))
       note(up, "directory");
     return path;

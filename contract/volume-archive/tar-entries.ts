@@ -2,10 +2,12 @@
 import type { Writable } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import tar, { type Header } from "tar-stream";
-import { END, TarReader } from "./tar-blocks.ts";
+import { hasRawBytes, pathBytes, pathText } from "../../lib/byte-paths.ts";
+import { END, paxMember, TarReader, type PaxRecords } from "./tar-blocks.ts";
 
 type Sequence<T> = AsyncIterable<T> | Iterable<T>;
 
+/** Its `name` and `linkname` are written as in lib/byte-paths.ts. */
 export interface TarHeader extends Partial<Omit<Header, "pax">> {
   readonly name: string;
   /** The records of its extended header. */
@@ -35,9 +37,21 @@ function memberOf({ header, content = [] }: TarEntry): AsyncIterable<Buffer> {
   return pack as AsyncIterable<Buffer>;
 }
 
+/** tar-stream writes only UTF-8, so other names get an extended header that it has not made. */
+async function* withRawNames({ header, content }: TarEntry): AsyncIterable<Buffer> {
+  const { name: path, linkname: linkpath, pax } = header;
+  const records = Object.entries({ ...pax, path, ...(linkpath && { linkpath }) });
+  yield paxMember(new Map(records.map(([key, text]) => [key, pathBytes(text)])));
+  const standIn = { name: "PaxHeader", linkname: linkpath && "PaxHeader", pax: null };
+  yield* memberOf({ header: { ...header, ...standIn }, content });
+}
+
 /** An archive, written as it is read. If an entry fails or has the wrong size, it throws and has no end. */
 export async function* packed(entries: Sequence<TarEntry>): AsyncIterable<Buffer> {
-  for await (const entry of entries) yield* memberOf(entry);
+  for await (const entry of entries) {
+    const { name, linkname } = entry.header;
+    yield* hasRawBytes(name + (linkname ?? "")) ? withRawNames(entry) : memberOf(entry);
+  }
   yield END;
 }
 
@@ -45,10 +59,35 @@ export async function* packed(entries: Sequence<TarEntry>): AsyncIterable<Buffer
  * The members of an archive, after a check of its structure. tar-stream accepts an archive without its end, and loses
  * entries after an empty extended header.
  */
-export async function* checked(archive: AsyncIterable<Uint8Array>): AsyncIterable<Buffer> {
+export async function* checked(
+  archive: AsyncIterable<Uint8Array>,
+  rewrite?: (records: PaxRecords) => PaxRecords,
+): AsyncIterable<Buffer> {
   const reader = new TarReader(archive);
-  yield* reader.members(undefined, true);
+  yield* reader.members(rewrite, true);
   await reader.skipRest();
+}
+
+/** tar-stream reads extended headers as UTF-8, whatever encoding it is given. */
+function withNamesAsText(records: PaxRecords): PaxRecords {
+  let result = records;
+  for (const key of ["path", "linkpath"]) {
+    const text = pathText(records.get(key) ?? Buffer.alloc(0));
+    if (hasRawBytes(text)) result = new Map(result).set(key, Buffer.from(text));
+  }
+  return result;
+}
+
+/** Each name is decoded from its bytes, also one from a global header: checks of paths rely on a file having only one text. */
+function withDecodedNames(header: TarHeader): TarHeader {
+  const { name, linkname, pax } = header;
+  const decoded = (read: string, key: string): string =>
+    pathText(pax?.[key] ? pathBytes(read) : Buffer.from(read, "latin1"));
+  return {
+    ...header,
+    name: decoded(name, "path"),
+    linkname: linkname && decoded(linkname, "linkpath"),
+  };
 }
 
 /**
@@ -59,11 +98,12 @@ export async function* entriesOf(
   archive: AsyncIterable<Uint8Array>,
   damaged: (cause: unknown) => Error,
 ): AsyncIterable<ReadEntry> {
-  const extract = tar.extract();
+  // Its types lack this option.
+  const extract = tar.extract({ filenameEncoding: "latin1" } as object);
   let failure: unknown;
   async function* source(): AsyncIterable<Buffer> {
     try {
-      yield* checked(archive);
+      yield* checked(archive, withNamesAsText);
     } catch (error) {
       throw (failure ??= error);
     }
@@ -85,7 +125,7 @@ export async function* entriesOf(
   // Its errors destroy `extract`, where the loop finds them.
   pipeline(source(), extract as unknown as Writable).catch(() => {});
   for await (const body of explained(extract)) {
-    const header = body.header as TarHeader;
+    const header = withDecodedNames(body.header as TarHeader);
     yield { header, content: contentOf(body, header) };
     body.resume();
   }

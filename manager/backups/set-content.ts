@@ -8,6 +8,7 @@ import {
   selectFrom,
   type Listed,
 } from "../../contract/volume-archive/selection.ts";
+import { pathBytes, pathText, quotedPath } from "../../lib/byte-paths.ts";
 import { invalid, SwarmError } from "../../lib/errors.ts";
 import { setOf } from "../../model/backup-sets.ts";
 import type { VolumePath } from "../../model/data/container-paths.ts";
@@ -27,7 +28,7 @@ const TYPES: Readonly<Record<string, SetFile["Type"]>> = {
   l: "symlink",
 };
 
-const textOf = (path: string): string => Buffer.from(path, "latin1").toString();
+const textOf = (path: string): string => pathText(Buffer.from(path, "latin1"));
 
 function sharedStart(a: string, b: string): number {
   let count = 0;
@@ -51,7 +52,7 @@ export class SetContent {
     this.#place = place;
     this.#modules = modules;
     this.#report = report;
-    this.#path = Buffer.from(place.path).toString("latin1");
+    this.#path = pathBytes(place.path).toString("latin1");
   }
 
   /** Throws `not-found` or `invalid` at its end if the path is missing, or the archive is damaged. */
@@ -95,10 +96,10 @@ export class SetContent {
     if (this.#isFound) return;
     const { shown, path } = this.#place;
     const near = this.#near.map((one) =>
-      JSON.stringify(posix.join(shown, posix.relative(`/${path}`, `/${textOf(one)}`))),
+      quotedPath(posix.join(shown, posix.relative(`/${path}`, `/${textOf(one)}`))),
     );
     const hint = near.length > 0 ? ` Nearest: ${near.join(", ")}.` : "";
-    const text = `set ${setOf(this.#file)} has no ${JSON.stringify(shown)}.${hint} For an earlier set, use --at or --set: swarm backup ls`;
+    const text = `set ${setOf(this.#file)} has no ${quotedPath(shown)}.${hint} For an earlier set, use --at or --set: swarm backup ls`;
     throw new SwarmError("not-found", text);
   }
 

@@ -1,6 +1,9 @@
 import assert from "node:assert/strict";
-import { spawn } from "node:child_process";
+import { spawn, spawnSync } from "node:child_process";
 import { once } from "node:events";
+import { mkdtempDisposableSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
 import { FakeDockerApi } from "../fakes/docker-api.ts";
 import { fillSwarm, task } from "./objects.ts";
 import { SWARM } from "../system/swarm-process.ts";
@@ -40,6 +43,14 @@ describe("the swarm program", function () {
     assert.equal(run.status, 0, run.err);
     const body = api.received("POST", "/secrets/create")[0]?.body as { Data: string };
     assert.equal(Buffer.from(body.Data, "base64").toString(), "hunter2");
+  });
+
+  it("keeps the bytes of an argument that is not UTF-8", () => {
+    using dir = mkdtempDisposableSync(join(tmpdir(), "skep-arguments-"));
+    const script = String.raw`name=$(printf 'men\374'); echo 'services: 1' >"$name"; exec "$@" -f "$name"`;
+    const command = [process.execPath, SWARM, "compose", "config"];
+    const { stderr } = spawnSync("sh", ["-c", script, "sh", ...command], { cwd: dir.path });
+    assert.match(stderr.toString(), /^men\uEFFC:1:/m);
   });
 
   it("reads an answer from standard input", async () => {

@@ -78,6 +78,15 @@ describe("copying files between a task and this machine", () => {
     await assert.rejects(fetch("/d", "out/f", tree), /directory to the file/);
   });
 
+  it("does not follow a link whose target the engine has garbled", async () => {
+    const files: TaskFiles = {
+      stat: async (path) => ({ Type: path === "/l" ? "link" : "missing", LinkTarget: "/\uFFFD" }),
+      read: () => assert.fail(),
+      write: () => assert.fail(),
+    };
+    await assert.rejects(copyIn(files, [at("private"), "/l"], OPTIONS), /is not UTF-8/);
+  });
+
   it("writes nothing outside the target, whatever the task sends", async () => {
     const outside = at("private");
     const attempts = [

@@ -1,0 +1,51 @@
+/**
+ * Paths are bytes, but JSON and protobuf carry only Unicode. In a path's text, a byte that is not part of valid UTF-8 is
+ * therefore the private-use character U+EF00 plus that byte. A path that really contains such a character has each of
+ * its three bytes written in that way, so every path has its own text. Any other path's text is its UTF-8.
+ */
+import { isUtf8 } from "node:buffer";
+
+const ESCAPE_BASE = 0xef00;
+const ESCAPE = /([\uEF80-\uEFFF])/;
+const UTF8_LENGTHS = [1, 2, 3, 4];
+
+/** Whether `path` differs from the UTF-8 of its text. Node.js and the Docker Engine would take it for another path. */
+export function hasRawBytes(path: string): boolean {
+  return ESCAPE.test(path);
+}
+
+function plainText(bytes: Buffer): string | undefined {
+  const text = bytes.toString();
+  return isUtf8(bytes) && !hasRawBytes(text) ? text : undefined;
+}
+
+export function pathText(bytes: Buffer): string {
+  let text = plainText(bytes);
+  if (text !== undefined) return text;
+  text = "";
+  for (let at = 0; at < bytes.length;) {
+    const character = UTF8_LENGTHS.values()
+      .map((length) => plainText(bytes.subarray(at, at + length)))
+      .find(Boolean);
+    text += character ?? String.fromCharCode(ESCAPE_BASE + bytes.readUInt8(at));
+    at += character ? Buffer.byteLength(character) : 1;
+  }
+  return text;
+}
+
+/** The inverse of {@link pathText}, for the functions of `node:fs`. */
+export function pathBytes(path: string): Buffer {
+  const bytesOf = (part: string): Buffer =>
+    hasRawBytes(part) ? Buffer.of(part.charCodeAt(0) - ESCAPE_BASE) : Buffer.from(part);
+  return Buffer.concat(path.split(ESCAPE).map(bytesOf));
+}
+
+/** For messages. A path with raw bytes is written as `$'men\xfc'`, which can be pasted into a shell. */
+export function quotedPath(path: string): string {
+  if (!hasRawBytes(path)) return JSON.stringify(path);
+  const escaped = (character: string): string =>
+    pathBytes(character)
+      .toString("hex")
+      .replaceAll(/../g, String.raw`\x$&`);
+  return `$'${path.replaceAll(/[\p{Cc}\uEF80-\uEFFF'\\]/gu, escaped)}'`;
+}
