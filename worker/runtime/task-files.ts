@@ -13,6 +13,7 @@ import {
   writeFileSync,
 } from "node:fs";
 import { dirname, join, normalize } from "node:path";
+import { pathBytes } from "../../lib/byte-paths.ts";
 import { tryOr } from "../../lib/errno.ts";
 import { invalid, SwarmError } from "../../lib/errors.ts";
 import type { ConfigReference, FileTarget, SecretReference } from "../../proto/generated.ts";
@@ -160,15 +161,17 @@ export class TaskFileDir {
       const root = kind === "secret" ? paths.secrets : paths.configs;
       const path = pathBelow(root, target.name);
       this.#makeDir(root, owner);
-      mkdirSync(dirname(path), { recursive: true });
+      mkdirSync(pathBytes(dirname(path)), { recursive: true });
       // Modes are set afterwards, because the umask applies to those of new files.
-      for (let dir = dirname(path); dir !== root; dir = dirname(dir)) chmodSync(dir, 0o755);
-      writeFileSync(path, data, { mode: 0o600, flag: "wx" });
+      for (let dir = dirname(path); dir !== root; dir = dirname(dir))
+        chmodSync(pathBytes(dir), 0o755);
+      const bytes = pathBytes(path);
+      writeFileSync(bytes, data, { mode: 0o600, flag: "wx" });
       if (process.getuid?.() === 0) {
         const { uid, gid } = resolveIdentity(`${target.uid || "0"}:${target.gid || "0"}`);
-        chownSync(path, uid + (shift?.uid ?? 0), gid + (shift?.gid ?? 0));
+        chownSync(bytes, uid + (shift?.uid ?? 0), gid + (shift?.gid ?? 0));
       }
-      chmodSync(path, (target.mode || 0o444) & PERMISSION_BITS);
+      chmodSync(bytes, (target.mode || 0o444) & PERMISSION_BITS);
       return { file, path };
     });
   }

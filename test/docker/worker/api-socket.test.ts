@@ -1,5 +1,5 @@
 import { once } from "node:events";
-import { mkdirSync, mkdtempSync, rmSync, statSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { createServer, type Server } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -90,6 +90,15 @@ describe("a container that mounts the engine's socket", function () {
     await (await found({ readOnly: true })).sees(path, 1);
     const above = make("Mount", { type: MountType.TMPFS, target: "/run" });
     await (await found({ mounts: [above] })).sees(path, 1);
+  });
+
+  it("reaches the swarm API beside a file that is mounted inside a read-only mount", async () => {
+    mkdirSync(join(dir, "conf"));
+    writeFileSync(join(dir, "conf/file"), "");
+    const mounts = ["/conf", "/conf/file"].map((target) =>
+      make("Mount", { type: MountType.BIND, source: dir + target, target, readOnly: true }),
+    );
+    await (await found({ mounts })).sees(path, 1);
   });
 
   it("reaches only the engine if so configured", async () => {

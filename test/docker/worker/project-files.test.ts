@@ -2,9 +2,13 @@ import assert from "node:assert/strict";
 import fs from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { buffer } from "node:stream/consumers";
 import { make, type Fields } from "../../../proto/codec.ts";
 import { MountType, type ContainerSpec } from "../../../proto/generated.ts";
 import type { Runtime, TaskFiles } from "../../../worker/runtime/runtime.ts";
+import { pathText } from "../../../lib/byte-paths.ts";
+import type { TaskFiles as ContainerFiles } from "../../../worker/runtime/task-access.ts";
+import { fileEntry, filesIn, streamOf } from "../../fakes/tar-entries.ts";
 import { containerTask, noFiles } from "../../worker/runtime/tasks.ts";
 import { linesOf } from "../../worker/runtime/wait.ts";
 import { IMAGE } from "../busybox-image.ts";
@@ -77,6 +81,43 @@ describe("the files of a project in a container", function () {
     await run("echo early >>/a; sleep 7; echo late >>/a", late);
     assert.deepEqual((await run("cat /a", late)).lines, ["one", "early", "late"]);
     assert.deepEqual(await run("cat /a", using("two")), { lines: ["one", "more"], changed });
+  });
+
+  /** Runs `use` on the files of a container with the read-only directory `/c`. */
+  async function besideDirectory(
+    spec: Fields<ContainerSpec>,
+    use: (task: ContainerFiles) => Promise<void>,
+  ): Promise<void> {
+    const task = containerTask(`t${++number}`, {
+      image: IMAGE,
+      command: ["sleep", "600"],
+      stopSignal: "SIGKILL",
+      readOnlyDirectories: [target("/c", 0o755)],
+      mounts: [make("Mount", { type: MountType.TMPFS, target: "/c" })],
+      ...spec,
+    });
+    const controller = runtime.controller(task, files);
+    await controller.prepare(signal);
+    await controller.start(signal);
+    await use((await controller.taskAccess().files?.(signal)) ?? assert.fail());
+    await controller.remove(signal);
+  }
+
+  it("copies files beside a read-only directory, also with names that are not UTF-8", async () => {
+    const odd = pathText(Buffer.from("men\xfc", "latin1"));
+    await besideDirectory({ secrets: [secret("a", `/c/${odd}/${odd}`)] }, async (task) => {
+      assert.equal((await task.stat(`/c/${odd}`)).Type, "directory");
+      assert.equal((await filesIn(await buffer(await task.read("/c"))))[`c/${odd}/${odd}`], "a\n");
+      await task.write("/tmp", streamOf([fileEntry(odd, "b")]), false);
+      assert.deepEqual(await filesIn(await buffer(await task.read(`/tmp/${odd}`))), { [odd]: "b" });
+      await assert.rejects(task.write("/c", streamOf([fileEntry("x", "")]), false), /read-only/);
+    });
+  });
+
+  it("gives the engine's reason if it cannot look at a path", async () => {
+    await besideDirectory({ secrets: [secret("a", "/c/a")] }, (task) =>
+      assert.rejects(task.stat("/c/a/below"), /not a directory/),
+    );
   });
 
   it("makes a directory read-only, with its modes and the mounts inside it", async () => {

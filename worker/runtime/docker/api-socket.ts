@@ -44,11 +44,13 @@ function inImage(path: string): string {
  * bind-mounted socket would be lost when swarmd restarts and creates it again. So the container gets the socket's
  * directory, and a link in place of the socket. Where no link can be created (in a read-only container or below another
  * mount), the socket itself is bound, and works until swarmd restarts.
+ * @param mayLink false if the engine has refused to create the links
  */
 export function placeApiSocket(
   { mounts, readOnly, ownEngineSocket }: ContainerSpec,
   scope: TemplateScope,
   api: ApiSocket | null,
+  mayLink: boolean = true,
 ): SocketMounts {
   const names = new Set(api?.names.map(real));
   const isSocket = ({ type, source }: Mount): boolean =>
@@ -61,7 +63,7 @@ export function placeApiSocket(
     if (!isSocket(mount)) return [mount];
     const at = expand(mount.target, scope);
     const isBelow = others.some((other) => inImage(at).startsWith(`${other}/`));
-    if (path !== api.path || readOnly || isBelow) return [{ ...mount, source: path }];
+    if (path !== api.path || !mayLink || readOnly || isBelow) return [{ ...mount, source: path }];
     links.push({ at, to: join(DIR_IN_CONTAINER, basename(path)) });
     return [];
   });

@@ -30,7 +30,7 @@ import {
 } from "./container-networks.ts";
 import type { ContainerView } from "./container-view.ts";
 import type { ControllerContext, DockerModules } from "./docker-modules.ts";
-import { isEngineAnswer } from "./engine-client.ts";
+import { isEngineAnswer, isShortage } from "./engine-client.ts";
 import { fileSecurity, relabel } from "./file-security.ts";
 import { keepingExec, refuseSubpaths, bindSources, toMounts } from "./mounts.ts";
 import { withDirectories } from "./read-only-directories.ts";
@@ -207,7 +207,12 @@ export class ContainerSetup {
     return api ? containerNetworks(this.#task, joined, api.minor) : { ...UNJOINED, joined };
   }
 
-  async #create(networks: ContainerNetworks, signal: AbortSignal): Promise<void> {
+  /** @param mayLink as in {@link placeApiSocket} */
+  async #create(
+    networks: ContainerNetworks,
+    signal: AbortSignal,
+    mayLink: boolean = true,
+  ): Promise<void> {
     const { docker } = this.#modules;
     await refuseSubpaths(containerSpec(this.#task).mounts, docker, signal);
     await refuseUnenforced(this.#task, docker, signal);
@@ -221,7 +226,7 @@ export class ContainerSetup {
       writableSecrets.length > 0
         ? await writableFiles.place(this.#task, written, root, signal)
         : written;
-    const { mounts, links } = this.#mounts();
+    const { mounts, links } = this.#mounts(mayLink);
     const options = toContainer(
       this.#with(await keepingExec(mounts, docker, signal)),
       this.#context.scope,
@@ -234,7 +239,7 @@ export class ContainerSetup {
     const base = directories.length > 0 ? fileDir.notePath(keyOf(this.#task), "directories") : "";
     const built = await withDirectories(
       mounted,
-      { directories, base, shift: root },
+      { directories, files, base, shift: root },
       docker,
       signal,
     );
@@ -259,11 +264,11 @@ export class ContainerSetup {
         await create();
       }
     }
-    const labelled = [...files, ...built.paths.map((path) => ({ path }))];
     if (hasSelinux)
-      await relabel(labelled, await this.#view.inspect(signal), this.#modules.log, signal);
-    await this.#link(links, signal);
-    await this.#connect(networks, signal);
+      await relabel(built.sources, await this.#view.inspect(signal), this.#modules.log, signal);
+    if (await this.#link(links, signal)) return this.#connect(networks, signal);
+    await this.delete(signal);
+    await this.#create(networks, signal, false);
   }
 
   #taskFiles(): readonly TaskFile[] {
@@ -287,11 +292,25 @@ export class ContainerSetup {
     throw failedPrecondition(text, { cause: conflict });
   }
 
-  /** Creates the links in the container; those of an earlier attempt are replaced. */
-  async #link(links: readonly Link[], signal: AbortSignal): Promise<void> {
-    if (links.length === 0) return;
+  /**
+   * Creates the links in the container; those of an earlier attempt are replaced. False if the engine refuses, as some
+   * versions do for every container with a file that is mounted inside a read-only mount.
+   */
+  async #link(links: readonly Link[], signal: AbortSignal): Promise<boolean> {
+    if (links.length === 0) return true;
     const archive = await archiveOf(links);
-    await this.#view.change((container) => container.putArchive(archive, { path: "/" }), signal);
+    try {
+      await this.#view.change((container) => container.putArchive(archive, { path: "/" }), signal);
+      return true;
+    } catch (error) {
+      if (!isSwarmError(error, "internal") || isShortage(error)) throw error;
+      const fields = { taskId: this.#task.id, reason: error.message };
+      this.#modules.log.warn(
+        fields,
+        "task gets a docker socket that works only until swarmd restarts",
+      );
+      return false;
+    }
   }
 
   /** Connects the container to the remaining networks, unless an earlier attempt did. */
@@ -307,10 +326,15 @@ export class ContainerSetup {
   }
 
   /** The task's mounts, with cluster volumes and the engine's socket replaced by their paths on this node. */
-  #mounts(): SocketMounts {
+  #mounts(mayLink: boolean): SocketMounts {
     const container = containerSpec(this.#task);
     const mounts = placeClusterMounts(container.mounts, this.#task, this.#context.files);
-    return placeApiSocket({ ...container, mounts }, this.#context.scope, this.#modules.apiSocket);
+    return placeApiSocket(
+      { ...container, mounts },
+      this.#context.scope,
+      this.#modules.apiSocket,
+      mayLink,
+    );
   }
 
   #with(mounts: readonly Mount[]): Task {

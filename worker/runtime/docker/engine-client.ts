@@ -89,7 +89,8 @@ export function fromEngine(error: unknown): SwarmError {
     });
   const code = CODES[statusCode ?? 500] ?? "internal";
   const message = json?.message ?? messageOf(error).replace(CLIENT_PREFIX, "").trim();
-  return new SwarmError(code, message, { cause: error });
+  const unexplained = `the Docker Engine failed with status ${statusCode ?? "unknown"}, and gave no reason. See its log`;
+  return new SwarmError(code, message || unexplained, { cause: error });
 }
 
 /** Whether a client error is a response from the engine. After any other, the request may have been carried out. */

@@ -22,7 +22,7 @@ type Callback = (error: unknown, result?: unknown) => void;
 /** How long the engine may take for the request. For a stream, that is the time until it begins. */
 export function deadlineOf({ path, method, options }: EngineRequest): number {
   if (/^\/images\/(?:load|.+\/get)\??$/.test(path)) return TRANSFER_MS;
-  if (method === "PUT" && /^\/containers\/.+\/archive\??$/.test(path)) return TRANSFER_MS;
+  if (method === "PUT" && /^\/containers\/.+\/archive(?:\?|$)/.test(path)) return TRANSFER_MS;
   // A stop also waits for the grace period.
   return method === "GET" ? READ_MS : CHANGE_MS + Math.max(0, options?.t ?? 0) * 1_000;
 }
@@ -33,7 +33,7 @@ export function limitRequests(docker: Docker, clock: Clock): void {
   const dial = modem.dial.bind(modem);
   modem.dial = (request, done): void => {
     const ms = deadlineOf(request);
-    const what = `${request.method} ${request.path.replace(/\?$/, "")}`;
+    const what = `${request.method} ${request.path.replace(/\?.*/, "")}`;
     const message = `the Docker Engine has not answered ${what} within ${ms / 1_000} s`;
     const late = interrupted(Interruption.STALLED, message, "deadline");
     const limit = deadline(clock, ms, request.abortSignal ?? new AbortController().signal, late);

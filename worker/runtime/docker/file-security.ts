@@ -46,7 +46,7 @@ function remappedRoot({ DockerRootDir: dir = "" }: SecurityInfo): Identity {
   );
 }
 
-/** Gives files the SELinux label of their container. As in Docker, a failure is only logged: the policy may not be enforced. */
+/** Gives files and whole directories the SELinux label of their container. As in Docker, a failure is only logged: the policy may not be enforced. */
 export async function relabel(
   files: readonly Pick<PlacedFile, "path" | "isWritable">[],
   { MountLabel: label, Id: containerId }: Pick<ContainerInspectInfo, "MountLabel" | "Id">,
@@ -59,7 +59,7 @@ export async function relabel(
     const labelOf = ({ isWritable }: (typeof files)[number]): string =>
       isWritable ? label.replace(/:c\d[^:]*$/, "") : label;
     for (const [one, own] of groupBy(files, labelOf))
-      await runTool(["chcon", "--", one, ...own.map(({ path }) => path)], signal);
+      await runTool(["chcon", "-R", "--", one, ...own.map(({ path }) => path)], signal);
   } catch (error) {
     signal.throwIfAborted();
     const fields = { containerId, reason: messageOf(error) };

@@ -65,7 +65,7 @@ describe("a container's secret", () => {
     await prepare({ SecurityOptions: ["name=seccomp,profile=builtin"] });
     assert.ok(!fs.existsSync(join(dir, "labelled")));
     await prepare({ SecurityOptions: ["name=selinux"] });
-    assert.equal(fs.readFileSync(join(dir, "labelled"), "utf8"), `-- ${LABEL} ${secret()}\n`);
+    assert.equal(fs.readFileSync(join(dir, "labelled"), "utf8"), `-R -- ${LABEL} ${secret()}\n`);
     assert.deepEqual(warnings, []);
   });
 
