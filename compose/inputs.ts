@@ -188,6 +188,8 @@ export class InputRecorder {
       directoriesIn: (path, except) =>
         keptAt(path, ({ Directories = project.directoriesIn?.(path, except) }) => ({ Directories }))
           .Directories,
+      // Only a note depends on them, so they are not recorded.
+      othersIn: (path, except) => project.othersIn?.(path, except) ?? [],
       isLink: (path) =>
         Boolean(project.isLink?.(path) && keptAt(path, () => ({ IsLink: true })).IsLink),
     };

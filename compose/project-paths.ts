@@ -27,6 +27,7 @@ import {
 import { volumeNameOf } from "../contract/directory-volume.ts";
 import { FILE_SUBPATH } from "../contract/file-volume.ts";
 import { isSpread } from "../contract/spread.ts";
+import { quotedPath } from "../lib/byte-paths.ts";
 import type { StackFile } from "./objects.ts";
 import type { Place, Problems } from "./problems.ts";
 import { mountsIn } from "../contract/views/containers.ts";
@@ -58,6 +59,8 @@ export interface Project {
     path: string,
     except: readonly string[],
   ) => readonly ProjectFile[] | undefined;
+  /** The same for the paths that are neither, such as pipes and links that lead nowhere. @default none */
+  readonly othersIn?: (path: string, except: readonly string[]) => readonly string[];
   /** @default no path is a symbolic link */
   readonly isLink?: (path: string) => boolean;
 }
@@ -392,6 +395,12 @@ class Relocation {
         ? `${shown} does not exist, so ${target} is an empty directory`
         : `${shown} is sent along (${files.length} file${files.length === 1 ? "" : "s"}), and is read-only`,
     );
+    const others = project.othersIn?.(source, inner) ?? [];
+    if (others[0] !== undefined)
+      this.notes.add(
+        `${shown} is sent without ${quotedPath(others[0])}${others.length > 1 ? ` and ${others.length - 1} more` : ""}, ` +
+          `because sockets, pipes, devices and links that lead nowhere on this machine cannot be sent: ${TOO_MUCH}`,
+      );
     const sent = files
       .filter(({ Path }) => !data.includes(join(source, Path)))
       .map((file) =>

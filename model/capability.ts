@@ -54,6 +54,11 @@ export function mountsFileVolumes(description: Capabilities): boolean {
   return capabilityVersionOf(description) >= 2;
 }
 
+/** Whether the node gives a task's files names that are not UTF-8 (lib/byte-paths.ts). */
+export function keepsRawFileNames(description: Capabilities): boolean {
+  return capabilityVersionOf(description) >= 2;
+}
+
 /** Whether the node records that a backup is encrypted with the swarm's key. */
 export function keepsSealedSets(description: Capabilities): boolean {
   return capabilityVersionOf(description) >= 2;

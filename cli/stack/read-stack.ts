@@ -1,3 +1,4 @@
+import { existsSync } from "node:fs";
 import { basename, dirname, join, resolve } from "node:path";
 import { ifFound } from "../../client/api.ts";
 import { readFilesWith } from "../../client/stack/read-files.ts";
@@ -8,7 +9,8 @@ import { Problems, problemText } from "../../compose/problems.ts";
 import { FILE_NAMES } from "../../compose/file-names.ts";
 import type { ComposeFile } from "../../compose/source-files.ts";
 import { projectName } from "../../compose/project-name.ts";
-import { SwarmError } from "../../lib/errors.ts";
+import { hasRawBytes } from "../../lib/byte-paths.ts";
+import { invalid, SwarmError } from "../../lib/errors.ts";
 import { textOf } from "../../lib/text-file.ts";
 import type { Context } from "../context.ts";
 import { foldersUpFrom } from "./folders-up.ts";
@@ -86,6 +88,12 @@ function rereading({ readFile }: Context): Context["readFile"] {
   };
 }
 
+/** Node.js has no exact name for such a working directory, and cannot give one to tar or docker. The project's files would seem to be missing. */
+function mustBeUtf8(directory: string): void {
+  if (hasRawBytes(directory) || (directory.includes("\uFFFD") && !existsSync(directory)))
+    throw invalid(`the path of the project's folder is not UTF-8: rename or move ${directory}`);
+}
+
 /** Finds the Compose files, and gives them to `load`. */
 export async function loadFiles<T>(
   load: (files: readonly ComposeFile[], options: LoadOptions) => T,
@@ -109,6 +117,7 @@ export async function loadFiles<T>(
       : await findComposeFiles(compose, { envFile, projectDirectory }, context);
   const [first = "-"] = files;
   const directory = projectDirectory ?? (first === "-" ? "." : dirname(first));
+  mustBeUtf8(resolve(directory));
   const options = {
     stack: name,
     // Compose names a project, and so its volumes, after the folder.

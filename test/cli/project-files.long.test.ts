@@ -33,6 +33,11 @@ describe("the files of a project", function () {
   });
   afterEach(() => rig.close());
 
+  it("says what a read-only directory is sent without", async () => {
+    fs.symlinkSync("/nowhere", join(rig.root, "shop/html/link"));
+    assert.match(await rig.up(WEB), /\.\/html is sent without "link"/);
+  });
+
   /** The stack as release 0.5.0 read it, which knew nothing of directories. */
   function loadAsBefore(text: string, stack = "shop") {
     const { kindOf, filesIn } = PROJECT_FOLDER;

@@ -2,6 +2,7 @@ import { bindSourceFilter, linkedServiceFilter } from "./bind-sources.ts";
 import { conditionFilters } from "./conditions.ts";
 import { constraintFilter } from "./constraints.ts";
 import { deviceFilter } from "./devices.ts";
+import { fileNameFilter } from "./file-names.ts";
 import type { Filter } from "./filter.ts";
 import { hostPortFilter } from "./host-port.ts";
 import { maxReplicasFilter } from "./max-replicas.ts";
@@ -29,6 +30,7 @@ export const FILTERS: readonly Filter[] = [
   resourceFilter,
   pluginFilter,
   runtimeFilter,
+  fileNameFilter,
   constraintFilter,
   platformFilter,
   deviceFilter,

@@ -65,6 +65,17 @@ function refusal(node: Node, task: Task, facts: ClusterFacts = NO_FACTS): string
 
 const missingPlugin = "no suitable node (missing plugin on 1 node)";
 
+describe("the filter of file names", () => {
+  it("keeps only a task with names that are not UTF-8 off a node with 0.6.0", () => {
+    const taskWith = (name: string): Task =>
+      aContainerTask("t1", { readOnlyDirectories: [make("FileTarget", { name })] });
+    const old = described("n1", { capabilityVersion: 0 });
+    assert.equal(refusal(old, taskWith("/menü")), "");
+    assert.match(refusal(old, taskWith("/men\uEFFC")), /need an upgrade of 1 node/);
+    assert.equal(refusal(described("n1", {}), taskWith("/men\uEFFC")), "");
+  });
+});
+
 describe("the filter of sticky volumes", () => {
   it("allows a replica only on the node with its volumes", () => {
     const held = aContainerTask("t", {}, { volumeNodeId: "n1" });
