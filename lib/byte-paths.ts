@@ -3,7 +3,6 @@
  * therefore the private-use character U+EF00 plus that byte. A path that really contains such a character has each of
  * its three bytes written in that way, so every path has its own text. Any other path's text is its UTF-8.
  */
-import { isUtf8 } from "node:buffer";
 
 const ESCAPE_BASE = 0xef00;
 const ESCAPE = /([\uEF80-\uEFFF])/;
@@ -16,7 +15,7 @@ export function hasRawBytes(path: string): boolean {
 
 function plainText(bytes: Buffer): string | undefined {
   const text = bytes.toString();
-  return isUtf8(bytes) && !hasRawBytes(text) ? text : undefined;
+  return bytes.equals(Buffer.from(text)) && !hasRawBytes(text) ? text : undefined;
 }
 
 export function pathText(bytes: Buffer): string {

@@ -47,10 +47,10 @@ describe("the swarm program", function () {
 
   it("keeps the bytes of an argument that is not UTF-8", () => {
     using dir = mkdtempDisposableSync(join(tmpdir(), "skep-arguments-"));
-    const script = String.raw`name=$(printf 'men\374'); echo 'services: 1' >"$name"; exec "$@" -f "$name"`;
-    const command = [process.execPath, SWARM, "compose", "config"];
+    const script = String.raw`name=$(printf 'men\374'); echo 'services: 1' >"$name"; exec "$@" -f "$name" config`;
+    const command = [process.execPath, SWARM, "compose"];
     const { stderr } = spawnSync("sh", ["-c", script, "sh", ...command], { cwd: dir.path });
-    assert.match(stderr.toString(), /^men\uEFFC:1:/m);
+    assert.match(stderr.toString(), / men\uEFFC:1:/);
   });
 
   it("reads an answer from standard input", async () => {

@@ -6,6 +6,7 @@ import { NodeSet } from "../../../manager/scheduler/node-set.ts";
 import { Pipeline } from "../../../manager/scheduler/pipeline.ts";
 import { Placer } from "../../../manager/scheduler/placer.ts";
 import { judge } from "../../../manager/scheduler/verdict.ts";
+import { ownCapabilities } from "../../../model/capability.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import {
   MountType,
@@ -72,7 +73,7 @@ describe("the filter of file names", () => {
     const old = described("n1", { capabilityVersion: 0 });
     assert.equal(refusal(old, taskWith("/menü")), "");
     assert.match(refusal(old, taskWith("/men\uEFFC")), /need an upgrade of 1 node/);
-    assert.equal(refusal(described("n1", {}), taskWith("/men\uEFFC")), "");
+    assert.equal(refusal(described("n1", ownCapabilities()), taskWith("/men\uEFFC")), "");
   });
 });
 
