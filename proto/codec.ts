@@ -13,6 +13,12 @@ import { typeName } from "./type-name.ts";
 protobuf.util.Long = undefined as never;
 protobuf.configure();
 
+// JSON can carry half of a surrogate pair. In a short string, protobufjs would write it as bytes that it refuses to read,
+// and no manager could start from a log with such an entry. It becomes U+FFFD, as in a long string and in Docker.
+const { utf8 } = protobuf.util;
+const writeUtf8 = utf8.write.bind(utf8);
+utf8.write = (text, buffer, offset): number => writeUtf8(text.toWellFormed(), buffer, offset);
+
 const root = protobuf.Root.fromJSON(descriptor);
 root.resolveAll();
 const types = new Map([...allTypes(root)].map((type) => [typeName(type), type]));

@@ -8,6 +8,7 @@ import { Server, ServerCredentials } from "@grpc/grpc-js";
 import { systemClock } from "../lib/clock.ts";
 import { StateDir } from "../node/state-dir.ts";
 import type { Caller } from "../proto/call.ts";
+import { codec, make } from "../proto/codec.ts";
 import { NodeStreamService } from "../proto/generated.ts";
 import { Listener } from "../proto/listener.ts";
 import { serve } from "../proto/rpc-server.ts";
@@ -29,6 +30,14 @@ describe("workarounds", () => {
         assert.ok(files, row);
         for (const file of files) assert.ok(fs.existsSync(path.join(ROOT, file)), file);
       }
+    }
+  });
+
+  it("a string with a lone surrogate can be read again, whatever its length", () => {
+    const { encode, decode } = codec("FileTarget");
+    for (const start of ["", "a".repeat(50), "a".repeat(200)]) {
+      const { name } = decode(encode(make("FileTarget", { name: `${start}\udcfc😀` })));
+      assert.equal(name, `${start}\uFFFD😀`);
     }
   });
 
