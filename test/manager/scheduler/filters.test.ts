@@ -6,6 +6,7 @@ import { NodeSet } from "../../../manager/scheduler/node-set.ts";
 import { Pipeline } from "../../../manager/scheduler/pipeline.ts";
 import { Placer } from "../../../manager/scheduler/placer.ts";
 import { judge } from "../../../manager/scheduler/verdict.ts";
+import { ownCapabilities } from "../../../model/capability.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import {
   MountType,
@@ -64,6 +65,17 @@ function refusal(node: Node, task: Task, facts: ClusterFacts = NO_FACTS): string
 }
 
 const missingPlugin = "no suitable node (missing plugin on 1 node)";
+
+describe("the filter of file names", () => {
+  it("keeps only a task with names that are not UTF-8 off a node with 0.6.0", () => {
+    const taskWith = (name: string): Task =>
+      aContainerTask("t1", { readOnlyDirectories: [make("FileTarget", { name })] });
+    const old = described("n1", { capabilityVersion: 0 });
+    assert.equal(refusal(old, taskWith("/menü")), "");
+    assert.match(refusal(old, taskWith("/men\uEFFC")), /need an upgrade of 1 node/);
+    assert.equal(refusal(described("n1", ownCapabilities()), taskWith("/men\uEFFC")), "");
+  });
+});
 
 describe("the filter of sticky volumes", () => {
   it("allows a replica only on the node with its volumes", () => {
