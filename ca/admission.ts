@@ -2,6 +2,7 @@ import { createHash } from "node:crypto";
 import { failedPrecondition } from "../lib/errors.ts";
 import { newId } from "../lib/ids.ts";
 import { isAddressIn } from "../lib/subnet.ts";
+import { isMadeAhead } from "../lib/schedule.ts";
 import { make } from "../proto/codec.ts";
 import {
   IssuanceState,
@@ -26,9 +27,6 @@ interface Asker {
   readonly now: number;
 }
 
-/** The clocks of two managers may differ by this much without making a short-lived token invalid. */
-const AHEAD_MS_MAX = 60_000;
-
 /** Why a token no longer admits nodes; undefined while it is usable. */
 export function spentBy({ spec, uses, meta }: JoinToken, now: number): string | undefined {
   const { expiresAtMs = 0, usesMax = 0 } = spec ?? {};
@@ -36,7 +34,7 @@ export function spentBy({ spec, uses, meta }: JoinToken, now: number): string | 
     return `expired at ${new Date(expiresAtMs).toISOString()}`;
   // Otherwise a one-hour token created while a clock was a year ahead would be valid for a year.
   const createdAtMs = meta?.createdAtMs ?? 0;
-  if (expiresAtMs !== 0 && createdAtMs - now > Math.max(expiresAtMs - createdAtMs, AHEAD_MS_MAX))
+  if (expiresAtMs !== 0 && isMadeAhead(createdAtMs, expiresAtMs, now))
     return `was created at ${new Date(createdAtMs).toISOString()}, which is in the future by the leader's clock`;
   return usesMax !== 0 && uses >= usesMax
     ? `has admitted ${uses} of ${usesMax} nodes already`

@@ -19,6 +19,15 @@ export function verifyChain(chain: string, roots: readonly X509Certificate[]): v
   throw invalid("the certificate does not lead to a root of the cluster");
 }
 
+/** When the earliest of the `roots` that a chain leads to becomes valid, milliseconds since the epoch; 0 if it leads to none. */
+export function rootStartMs(chain: string, roots: string): number {
+  const certificates = parseBundle(chain);
+  const starts = parseBundle(roots)
+    .filter((root) => certificates.some((one) => isIssuedBy(one, root)))
+    .map(({ validFrom }) => Date.parse(validFrom));
+  return starts.length > 0 ? Math.min(...starts) : 0;
+}
+
 export function isIssuedBy(certificate: X509Certificate, issuer: X509Certificate): boolean {
   return certificate.checkIssued(issuer) && certificate.verify(issuer.publicKey);
 }

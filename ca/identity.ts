@@ -44,6 +44,15 @@ export function parseIdentity(leaf: Buffer | string): NodeIdentity {
   };
 }
 
+/** Why a certificate is not valid at `nowMs`, as the rest of a sentence about it; null if it is valid. */
+export function invalidityOf(
+  { notBeforeMs, notAfterMs }: NodeIdentity,
+  nowMs: number,
+): string | null {
+  if (nowMs > notAfterMs) return `expired at ${new Date(notAfterMs).toISOString()}`;
+  return nowMs < notBeforeMs ? `is valid from ${new Date(notBeforeMs).toISOString()} on` : null;
+}
+
 /** The node that a certificate belongs to; empty if it is not that of a node. */
 export function nodeIdOf(certificate: Buffer): string {
   try {

@@ -13,7 +13,7 @@ import { make } from "../proto/codec.ts";
 import type { NodeAvailability } from "../proto/generated.ts";
 import type { TlsMaterial } from "../proto/node-tls.ts";
 import { createCsr, type KeyAndCsr } from "./csr.ts";
-import { anonymousCall, awaitCertificate, clockBehind, connectCa, toMaterial } from "./request.ts";
+import { anonymousCall, awaitCertificate, clocksDiffer, connectCa, toMaterial } from "./request.ts";
 import type { WaitModules } from "./request.ts";
 import { parseRoots } from "./root.ts";
 import { digestOfToken, isPinned } from "./tokens.ts";
@@ -89,7 +89,8 @@ async function joinThrough(
     try {
       attempt.nodeId = (await api.issueNodeCertificate(order, anonymousCall(signal))).nodeId;
     } catch (error) {
-      if (isNotYetValid(error)) throw clockBehind(null, modules.clock.now());
+      if (isNotYetValid(error))
+        throw clocksDiffer(`the certificate of ${addr} is not valid yet`, modules.clock.now());
       throw error;
     }
   }
@@ -121,8 +122,8 @@ function unreachable(failures: ReadonlyMap<string, unknown>): SwarmError {
 /**
  * Makes this machine a node of a cluster: fetches the roots that match the token, has a new key certified, and
  * returns both. Stores nothing. Tries each manager up to five times. Errors that a retry cannot fix end it at once:
- * `invalid` for a bad token, `denied` for roots that do not match the token, `failed-precondition` for a clock that
- * is behind. `unavailable` names the managers that were tried.
+ * `invalid` for a bad token, `denied` for roots that do not match the token, `failed-precondition` for clocks that
+ * differ too much. `unavailable` names the managers that were tried.
  */
 export async function joinCluster(
   options: JoinOptions,

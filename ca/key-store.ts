@@ -32,7 +32,7 @@ const DIRECTORY_MODE = 0o700;
 /** Maximum number of waiting calls. */
 const CALLS_MAX = 64;
 
-/** Key of `details` that marks an unusable certificate, as opposed to a wrong clock or a failing disk. */
+/** Key of `details` that marks an unusable certificate, as opposed to a failing disk. */
 const TROUBLE = "certificate";
 
 /** The error for a node whose certificate cannot be used: `what` describes the problem, and `next` the next step. */
@@ -104,15 +104,14 @@ export class KeyStore {
   /**
    * Loads and checks what {@link save} stored; null when this node never had a certificate. Throws
    * `failed-precondition`, with the next step, when a file is missing or damaged, when the key is encrypted with
-   * another unlock key, when key, certificate and roots do not belong together, when the certificate is not valid
-   * yet, and when it has expired, unless `expired` is `accept` (a worker uses it to ask the managers for a new
-   * one).
+   * another unlock key, when key, certificate and roots do not belong together, and when the certificate is not
+   * valid now, unless `outdated` is `accept` (a worker uses it to ask the managers for a new one).
    */
-  load(expired: "refuse" | "accept" = "refuse"): Promise<TlsMaterial | null> {
-    return this.#turns.run(() => this.#load(expired));
+  load(outdated: "refuse" | "accept" = "refuse"): Promise<TlsMaterial | null> {
+    return this.#turns.run(() => this.#load(outdated));
   }
 
-  async #load(expired: "refuse" | "accept"): Promise<TlsMaterial | null> {
+  async #load(outdated: "refuse" | "accept"): Promise<TlsMaterial | null> {
     const [roots, certificate, key, nextKey] = await Promise.all(
       [ROOT_FILE, CERTIFICATE_FILE, KEY_FILE, NEXT_KEY_FILE].map((name) =>
         readIfAny(this.#path(name)),
@@ -144,7 +143,7 @@ export class KeyStore {
         key ? "key-mismatch" : "file-missing",
       );
     }
-    this.#checkLeaf(leaf, certificate, roots, expired);
+    this.#checkLeaf(leaf, certificate, roots, outdated);
     // This completes an interrupted save. It comes last, so that a load which fails changes no file.
     if (usable === nextOpen) await this.#rename(NEXT_KEY_FILE, KEY_FILE);
     return { roots, certificate, key: usable };
@@ -226,7 +225,7 @@ export class KeyStore {
     leaf: X509Certificate,
     chain: string,
     roots: string,
-    expired: "refuse" | "accept",
+    outdated: "refuse" | "accept",
   ): void {
     const path = this.#path(CERTIFICATE_FILE);
     try {
@@ -239,19 +238,17 @@ export class KeyStore {
         { cause: error },
       );
     }
+    if (outdated === "accept") return;
     const now = this.#clock.now();
     if (now < Date.parse(leaf.validFrom)) {
-      const what =
-        `${path} is valid from ${leaf.validFrom} on, and this machine's clock says ` +
-        new Date(now).toUTCString();
-      const next = "Set the clock and start again.";
-      // A manager that certified itself while its clock was ahead needs a new certificate. Workers get certificates
-      // from managers, which never issue one that is valid only later; so a worker's own clock must be wrong.
-      if (expired === "refuse")
-        throw unusableCertificate(what, "certificate-not-yet-valid", { next });
-      throw failedPrecondition(`${what}. ${next}`);
+      const clock = new Date(now).toUTCString();
+      throw unusableCertificate(
+        `${path} is valid from ${leaf.validFrom} on, and this machine's clock says ${clock}`,
+        "certificate-not-yet-valid",
+        { next: `If that is wrong, set the clock and start again. Otherwise: ${REJOIN}` },
+      );
     }
-    if (expired === "refuse" && now > Date.parse(leaf.validTo)) {
+    if (now > Date.parse(leaf.validTo)) {
       throw unusableCertificate(
         `${path} expired at ${leaf.validTo} while the node was off`,
         "certificate-expired",

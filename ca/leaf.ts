@@ -78,10 +78,10 @@ export function openIssuer({ certificate, key, intermediates }: LeafIssuer): Ope
 const DNS_NAME = 2;
 const IP_ADDRESS = 7;
 
-/** Not a CA; digital signature and key encipherment (RFC 5280 §4.2.1). */
+/** Not a CA; digital signature only, since RFC 8813 forbids key encipherment for ECDSA keys. */
 const USAGES: readonly Buffer[] = [
   extension("2.5.29.19", sequence(), true),
-  extension("2.5.29.15", element(TAG.bits, Uint8Array.of(5, 0b1010_0000)), true),
+  extension("2.5.29.15", element(TAG.bits, Uint8Array.of(7, 0b1000_0000)), true),
 ];
 const TLS_SERVER = oid("1.3.6.1.5.5.7.3.1");
 const TLS_CLIENT = oid("1.3.6.1.5.5.7.3.2");

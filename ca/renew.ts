@@ -1,5 +1,5 @@
 import { linked } from "../lib/abort.ts";
-import { lookIn, sleep } from "../lib/clock.ts";
+import { CLOCK_LOOK_MS, lookIn, sleep } from "../lib/clock.ts";
 import { isRetryable, messageOf, unavailable } from "../lib/errors.ts";
 import type { WithFaults, Work } from "../lib/faults.ts";
 import type { Logger } from "../lib/log.ts";
@@ -7,9 +7,9 @@ import type { Random } from "../lib/random.ts";
 import { backoffMs, type Backoff } from "../lib/retry.ts";
 import { make } from "../proto/codec.ts";
 import type { NodeTls, TlsMaterial } from "../proto/node-tls.ts";
-import { verifyChain } from "./chain.ts";
+import { rootStartMs, verifyChain } from "./chain.ts";
 import { createCsr } from "./csr.ts";
-import { parseIdentity, type NodeIdentity } from "./identity.ts";
+import { invalidityOf, parseIdentity, type NodeIdentity } from "./identity.ts";
 import type { KeyStore } from "./key-store.ts";
 import type { CertifiedRole } from "./leaf.ts";
 import { isRemovedNodeError } from "./removed-node.ts";
@@ -30,6 +30,8 @@ const SCHEDULED_BACKOFF: Backoff = { firstMs: 5_000, maxMs: 3_600_000, factor: 5
 const INVALID_BACKOFF: Backoff = { firstMs: 250, maxMs: 10_000, factor: 1.5 };
 /** Interval between attempts of a renewal that was requested, such as after a change of role. */
 const FORCED_BACKOFF: Backoff = { firstMs: 500, maxMs: 30_000, factor: 2 };
+/** Minimum time from a renewal to the next scheduled one. By a clock that is ahead of the leader's, a new certificate may be due at once. */
+const REST_MS = 600_000;
 
 const RENEWAL: Work = { loop: "certificateRenewal", everyMs: SCHEDULED_BACKOFF.maxMs };
 
@@ -55,6 +57,16 @@ export function renewalTime({ notBeforeMs, notAfterMs }: NodeIdentity, random: R
   const issuedMs = Math.min(notBeforeMs + BACKDATE_MS, notAfterMs);
   const part = RENEWAL_FROM + (RENEWAL_TO - RENEWAL_FROM) * random.float();
   return issuedMs + part * (notAfterMs - issuedMs);
+}
+
+/**
+ * Why the certificate is not valid at `nowMs`; null if it is. One that becomes valid later was issued by a clock that was
+ * ahead, or this clock is behind. Asking for another is safe in both cases, since only a valid one replaces it.
+ */
+function unusableBecause({ certificate, roots }: TlsMaterial, nowMs: number): string | null {
+  const rootMs = rootStartMs(certificate, roots);
+  if (nowMs < rootMs) return `has a root that is valid from ${new Date(rootMs).toISOString()} on`;
+  return invalidityOf(parseIdentity(certificate), nowMs);
 }
 
 /** The current order: renew on schedule, or renew now and repeat until the role is `role` (null: any). */
@@ -123,12 +135,13 @@ export class CertificateRenewal {
    */
   async run(signal: AbortSignal): Promise<void> {
     const { tls, random, clock, log } = this.#modules;
+    let restEndsMs = -Infinity;
     while (!signal.aborted) {
       const dueMs = renewalTime(parseIdentity(tls.material.certificate), random);
-      const isIdle = (): boolean =>
-        !this.#order.forced && clock.now() < dueMs && this.#invalidity === null;
+      const isDue = (): boolean => clock.now() >= dueMs && clock.monotonic() >= restEndsMs;
+      const isIdle = (): boolean => !this.#order.forced && !isDue() && this.#invalidity === null;
       while (isIdle() && this.#roots === null) {
-        await this.#wait(lookIn(clock, dueMs), signal);
+        await this.#wait(lookIn(clock, dueMs) || CLOCK_LOOK_MS, signal);
       }
       await this.#adoptRoots();
       if (isIdle()) continue;
@@ -140,6 +153,7 @@ export class CertificateRenewal {
           const role = await this.#renew(order, signal);
           log.info({ role }, "node certificate renewed");
           this.#trouble = "";
+          restEndsMs = clock.monotonic() + REST_MS;
           this.#modules.faults?.passed(RENEWAL);
           // A call of {@link renewNow} during this renewal requests another one.
           if (this.#order === order) this.#order = BY_CALENDAR;
@@ -195,7 +209,7 @@ export class CertificateRenewal {
 
   async #renew(order: Order, signal: AbortSignal): Promise<CertifiedRole> {
     const { tls, keys } = this.#modules;
-    const own = this.#invalidity === null ? null : await this.#modules.certifySelf?.();
+    const own = this.#invalidity === null ? null : await this.#certifySelf();
     // The other managers must know this certificate too, so that they can refuse it when the node is removed.
     if (own) this.#order = { forced: true, role: null };
     const material = own ?? (await this.#requestFromAny(signal));
@@ -206,6 +220,12 @@ export class CertificateRenewal {
     await keys.save(material);
     tls.update(material);
     return role;
+  }
+
+  /** Null also if the node's own certificate would not help, because the root is not valid yet. */
+  async #certifySelf(): Promise<TlsMaterial | null> {
+    const own = await this.#modules.certifySelf?.();
+    return own && unusableBecause(own, this.#modules.clock.now()) === null ? own : null;
   }
 
   async #requestFromAny(signal: AbortSignal): Promise<TlsMaterial> {
@@ -240,18 +260,8 @@ export class CertificateRenewal {
     return toMaterial(request, { nodeId, certificate, roots }, this.#modules.clock.now());
   }
 
-  /**
-   * Why the certificate is not valid now; null while it is valid. A certificate that becomes valid later matters
-   * only on managers, which can have issued it to themselves. On a worker it means that the clock is behind, and a
-   * new certificate would not help.
-   */
   get #invalidity(): string | null {
-    const { tls, clock } = this.#modules;
-    const { role, notBeforeMs, notAfterMs } = parseIdentity(tls.material.certificate);
-    const now = clock.now();
-    if (now > notAfterMs) return `expired at ${new Date(notAfterMs).toISOString()}`;
-    const isEarly = role === "manager" && now < notBeforeMs;
-    return isEarly ? `is valid from ${new Date(notBeforeMs).toISOString()} on` : null;
+    return unusableBecause(this.#modules.tls.material, this.#modules.clock.now());
   }
 
   #report(error: unknown, order: Order): void {

@@ -22,7 +22,7 @@ import type { TlsMaterial } from "../proto/node-tls.ts";
 import { RpcConnection } from "../proto/rpc-client.ts";
 import { verifyChain } from "./chain.ts";
 import type { KeyAndCsr } from "./csr.ts";
-import { parseIdentity } from "./identity.ts";
+import { invalidityOf, parseIdentity } from "./identity.ts";
 import { CA_SERVER_NAME } from "./leaf.ts";
 import { parseRoots } from "./root.ts";
 
@@ -111,8 +111,8 @@ export async function awaitCertificate(
 
 /**
  * Combines key, answer and roots, after checking that the certificate is for this key and node and leads to the
- * roots. Throws `invalid`, or `failed-precondition` when this machine's clock is so far behind that the certificate
- * is not valid yet.
+ * roots. Throws `invalid`, or `failed-precondition` when this machine's clock and the leader's differ so much that
+ * the certificate is not valid here.
  */
 export function toMaterial(
   { key }: Pick<KeyAndCsr, "key">,
@@ -126,16 +126,15 @@ export function toMaterial(
   if (!isOurs || identity.nodeId !== nodeId) {
     throw invalid("the CA returned a certificate for another request");
   }
-  if (now < identity.notBeforeMs) throw clockBehind(identity.notBeforeMs, now);
+  const invalidity = invalidityOf(identity, now);
+  if (invalidity !== null) throw clocksDiffer(`the new certificate ${invalidity}`, now);
   return { roots, certificate, key };
 }
 
-/** The error for a certificate that is not valid yet. `notBeforeMs`: when it becomes valid; null = unknown. */
-export function clockBehind(notBeforeMs: number | null, now: number): SwarmError {
-  const here = new Date(now).toISOString();
-  const start = notBeforeMs === null ? "later" : `at ${new Date(notBeforeMs).toISOString()}`;
+/** The error for a certificate of the swarm that is not valid here. Nothing tells which of the two clocks is wrong. */
+export function clocksDiffer(what: string, now: number): SwarmError {
   return failedPrecondition(
-    `this machine's clock (${here}) is behind the cluster's, whose certificate starts ${start}. ` +
-      "Set the clock, then try again.",
+    `${what}, and this machine's clock says ${new Date(now).toISOString()}. ` +
+      "Set the clock that is wrong, here or on the managers. If all are right, run on a manager: swarm doctor",
   );
 }

@@ -19,10 +19,10 @@ const ROOT_VALIDITY_MS = 630_720_000_000;
 /** The validity of certificates starts this long before they are made, for nodes whose clocks are behind. */
 export const BACKDATE_MS = 3_600_000;
 /**
- * Backdating of roots. Nothing that a root has signed is valid before the root itself. If a leader whose clock is ahead
- * created a root that starts in the future, no manager could connect to another until then.
+ * Nothing that a root has signed is valid outside the root's validity, and nodes cannot replace a root by themselves. So no
+ * wrong clock may shorten it: it begins at the epoch, and its lifetime counts from this date at the earliest.
  */
-const ROOT_BACKDATE_MS = 365 * 24 * BACKDATE_MS;
+const ROOT_MADE_MS_MIN = Date.UTC(2026, 0);
 /** Larger bundles are refused without parsing them. */
 const BUNDLE_BYTES_MAX = 256 * 1024;
 
@@ -102,12 +102,11 @@ export async function createRoot(
   const publicKey = keys.publicKey.export({ type: "spki", format: "der" });
   const attribute = sequence(oid("2.5.4.3"), element(TAG.printable, Buffer.from(commonName)));
   const name = sequence(element(TAG.set, attribute));
-  const now = clock.now();
   const content = {
     name,
     publicKey,
-    notBeforeMs: now - ROOT_BACKDATE_MS,
-    notAfterMs: now + ROOT_VALIDITY_MS,
+    notBeforeMs: 0,
+    notAfterMs: Math.max(clock.now(), ROOT_MADE_MS_MIN) + ROOT_VALIDITY_MS,
     extensions: [...CA_USAGES, subjectKeyId(publicKey)],
   };
   return {

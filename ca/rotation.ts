@@ -93,10 +93,12 @@ function isSameKey(left: KeyObject, right: KeyObject): boolean {
   return left.asymmetricKeyType === right.asymmetricKeyType && left.equals(right);
 }
 
-/** A root that a user provides, in its normal form. Throws `invalid` when it cannot sign, or ends soon. */
+/** A root that a user provides, in its normal form. Throws `invalid` when it cannot sign, is not valid yet, or ends soon. */
 export function checkRoot(given: SigningRoot, now: number): SigningRoot {
   const usable = parseSigningRoot(given);
   const [root] = parseRoots(usable.certificate);
+  if (root && Date.parse(root.validFrom) > now)
+    throw invalid(`the new CA certificate is not valid before ${root.validFrom}`);
   if (root && Date.parse(root.validTo) - now < REMAINING_MIN_MS) {
     throw invalid(`the new CA certificate ends within a year: ${root.validTo}`);
   }

@@ -20,6 +20,11 @@ export function isAhead(atMs: number, nowMs: number): boolean {
   return atMs > nowMs + AHEAD_MS_MAX;
 }
 
+/** Whether something that expires was made further in the future than its lifetime, and so would last more than twice as long. */
+export function isMadeAhead(createdAtMs: number, expiresAtMs: number, nowMs: number): boolean {
+  return isAhead(createdAtMs, nowMs) && createdAtMs - nowMs > expiresAtMs - createdAtMs;
+}
+
 /**
  * When the next run is or was due; Infinity if never. However many runs were missed, one makes up for them. It is due at
  * once if there is nothing to count from, or if the age of the last run is not known because a clock was ahead.

@@ -13,8 +13,8 @@ export interface CertificateModules extends CaModules {
 
 /**
  * Returns the certificate that this node uses after a start. If that of a manager is expired, not valid yet, lost
- * or damaged, the manager issues itself a new one with the CA's key from its Raft state. A worker keeps an expired
- * certificate: its key authenticates the request for a new one.
+ * or damaged, the manager issues itself a new one with the CA's key from its Raft state. A worker keeps one that
+ * is not valid now: its key authenticates the request for a new one.
  * @throws SwarmError as `KeyStore.load`, and as `replayRaft` if a manager needs that
  */
 export async function certificateOf(

@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
 import { certifySelf } from "../ca/certify-self.ts";
-import { parseIdentity, selfCaller, tlsInfoOf } from "../ca/identity.ts";
+import { invalidityOf, parseIdentity, selfCaller, tlsInfoOf } from "../ca/identity.ts";
 import type { KeyStore } from "../ca/key-store.ts";
 import { CertificateRenewal } from "../ca/renew.ts";
 import { abortable } from "../lib/abort.ts";
@@ -103,11 +103,12 @@ export class Member {
     const workerHalf = await WorkerHalf.open(start.saved, modules, signal);
     const member = new Member(start, workerHalf, modules);
     try {
-      const { role, notAfterMs } = parseIdentity(start.material.certificate);
+      const identity = parseIdentity(start.material.certificate);
       // A manager that has not joined Raft yet needs a valid certificate to do so. Until it has one it runs as a
       // worker.
-      const isAbleTo = start.saved.raftPort !== 0 || modules.clock.now() <= notAfterMs;
-      if (role === "manager" && isAbleTo) await member.#beginManager(start, signal);
+      const isAbleTo =
+        start.saved.raftPort !== 0 || invalidityOf(identity, modules.clock.now()) === null;
+      if (identity.role === "manager" && isAbleTo) await member.#beginManager(start, signal);
       await member.#openWorker();
     } catch (error) {
       // This also stops the renewal, which could overwrite the certificate of another membership.

@@ -158,7 +158,8 @@ async function managerInfo(request: ApiRequest): Promise<Partial<Docker.SwarmInf
 export async function swarmInfo(request: ApiRequest): Promise<Docker.SwarmInfo> {
   const { modules } = request;
   const state = modules.node.localState();
-  const asks = state.controlAvailable && state.error === "" && modules.control() !== undefined;
+  // A manager whose certificate is not valid still knows the cluster, whose root may be the cause.
+  const asks = state.controlAvailable && !state.isLeaderless && modules.control() !== undefined;
   const remotes = state.remoteManagers.map(({ nodeId, addr }) => ({ NodeID: nodeId, Addr: addr }));
   return {
     NodeID: state.nodeId,

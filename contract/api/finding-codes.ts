@@ -30,6 +30,7 @@ export type FindingCode =
   | "clock-skew"
   | "version-differs"
   | "certificate-expires"
+  | "certificate-not-yet-valid"
   | "node-away"
   | "node-cut-off"
   | "node-unsupported"

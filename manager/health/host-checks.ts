@@ -54,10 +54,12 @@ function disconnected(facts: Facts, forNs: number): KnownFinding {
         "its state may have been restored from before this node joined. The node's tasks keep running, but are not managed. Leaving stops them, and keeps their volumes",
       Next: 'swarm leave --force, then join again as "swarm join-token worker" on a manager says',
     };
+  // Only this node knows that its certificate is not valid by its clock.
+  const why = facts.swarm.Error ? `; ${facts.swarm.Error}` : "";
   return {
     ...common,
     Cause: "this node has no connection to a leader",
-    Evidence: `for ${Math.round(forNs / 1e9)} s. Its tasks keep running, but are not managed`,
+    Evidence: `for ${Math.round(forNs / 1e9)} s. Its tasks keep running, but are not managed${why}`,
     Next: "on a manager: swarm doctor",
   };
 }

@@ -1,4 +1,5 @@
-import { someNames } from "../../contract/views/node-versions.ts";
+import { parseBundle } from "../../ca/root.ts";
+import { nodeVersion, someNames } from "../../contract/views/node-versions.ts";
 import { nodeName } from "../../contract/views/swarm.ts";
 import { humanDuration } from "../../lib/ago.ts";
 import { SLOTS_SHOWN_MAX } from "../../contract/api/extensions.ts";
@@ -25,17 +26,62 @@ const CERTIFICATE_LEFT_MIN = 0.1;
 /** A worker that has not found a moved manager is down after this time, milliseconds. */
 const MOVE_NOTICED_MS = 600_000;
 
+/** A root of 0.6.0 begins a year before it was made. Nothing replaces it unasked, because join tokens and logins pin it. */
+function earlyRoot({ swarm, nowMs }: Facts): readonly KnownFinding[] {
+  const pem = swarm.Cluster?.TLSInfo?.TrustRoot;
+  const beginsMs = pem ? Date.parse(parseBundle(pem)[0]?.validFrom ?? "") : 0;
+  if (!(beginsMs > nowMs)) return [];
+  return [
+    {
+      Code: "certificate-not-yet-valid",
+      Level: "broken",
+      Subject: CLUSTER,
+      Cause: "the swarm's root certificate is not valid yet, so no node can join or connect again",
+      Evidence: earlyText(beginsMs, nowMs),
+      Next: swarm.Cluster?.RootRotationInProgress
+        ? "copy certificates/swarm-root-ca.crt from the leader's state directory to each node that is down, and restart its swarmd"
+        : "if that clock is right: swarm ca --rotate",
+    },
+  ];
+}
+
+function earlyText(beginsMs: number, nowMs: number): string {
+  const span = humanDuration(beginsMs - nowMs).toLowerCase();
+  return `it begins in ${span} by the leader's clock, which says ${new Date(nowMs).toISOString()}`;
+}
+
+function earlyCertificate(node: Node, beginsMs: number, facts: Facts): KnownFinding {
+  const Subject = aboutNode(facts, node.ID);
+  // The swarmd of a worker of 0.6.0 does not start with such a certificate.
+  const cure = nodeVersion(node).startsWith(BASELINE_RELEASE)
+    ? `install this release on ${Subject.Name}`
+    : on(facts, Subject, "systemctl restart swarmd");
+  return {
+    Code: "certificate-not-yet-valid",
+    Level: "broken",
+    Subject,
+    Cause: `the certificate of node ${Subject.Name} is not valid yet`,
+    Evidence: earlyText(beginsMs, facts.nowMs),
+    Next: `if that clock is right: ${cure}`,
+  };
+}
+
 export const certificates: Check = (facts) => {
   const { nodes, times, nowMs } = facts;
   if (!nodes || !times) return undefined;
   // An unreachable node renews its certificate when it comes back.
-  const ready = new Set(nodes.filter(({ Status }) => Status.State === "ready").map(({ ID }) => ID));
+  const ready = new Map(
+    nodes.filter(({ Status }) => Status.State === "ready").map((node) => [node.ID, node]),
+  );
+  const ofRoot = earlyRoot(facts);
+  if (ofRoot.length > 0) return { well: "certificates", findings: ofRoot };
   const findings = times.flatMap(({ ID, Certificate }): KnownFinding[] => {
     const [begins, ends] = [Certificate.NotBefore, Certificate.NotAfter].map((time) =>
       Date.parse(time ?? ""),
     );
-    if (!ready.has(ID) || begins === undefined || ends === undefined || Number.isNaN(ends))
-      return [];
+    const node = ready.get(ID);
+    if (!node || begins === undefined || ends === undefined || Number.isNaN(ends)) return [];
+    if (begins > nowMs) return [earlyCertificate(node, begins, facts)];
     const leftMs = ends - nowMs;
     if (leftMs > (ends - begins) * CERTIFICATE_LEFT_MIN) return [];
     const isOver = leftMs <= 0;

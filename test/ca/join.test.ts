@@ -146,11 +146,15 @@ describe("joining a cluster", () => {
     );
   });
 
-  it("says that the clock is behind", async () => {
+  it("blames neither clock for a certificate that is not valid yet", async () => {
     const tomorrow: Clock = { ...systemClock, now: () => systemClock.now() + 86_400_000 };
     await using ahead = await openCaCluster({ clock: tomorrow });
     const joining = join(ahead.tokens.worker, [ahead.addr]);
-    await refused(joining, "failed-precondition", /this machine's clock .* is behind/);
+    await refused(
+      joining,
+      "failed-precondition",
+      /not valid yet, .*clock .* here or on the managers/,
+    );
   });
 
   it("rejects an invalid CSR and adds no node", async () => {

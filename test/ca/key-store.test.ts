@@ -187,10 +187,11 @@ describe("key store", () => {
     assert.deepEqual(await store.load("accept"), first);
   });
 
-  it("reports a wrong clock when the certificate is not yet valid", async () => {
+  it("rejects a certificate that is not yet valid, unless configured to accept it", async () => {
     await store.save(first);
     now -= 2 * 3_600_000;
     await refused("certificate-not-yet-valid", new Date(now).toUTCString());
+    assert.deepEqual(await store.load("accept"), first);
   });
 
   it("reports why a file cannot be read", async () => {

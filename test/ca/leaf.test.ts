@@ -116,10 +116,10 @@ describe("node certificate", () => {
     const { publicKey } = new x509.X509Certificate(root.certificate);
     assert.ok(await leaf.verify({ publicKey, signatureOnly: true }));
     assert.equal(leaf.notAfter.toISOString(), "2051-01-01T00:00:00.000Z");
-    const { digitalSignature, keyEncipherment } = x509.KeyUsageFlags;
+    const { digitalSignature } = x509.KeyUsageFlags;
     const expected = [
       new x509.BasicConstraintsExtension(false, undefined, true),
-      new x509.KeyUsagesExtension(digitalSignature | keyEncipherment, true),
+      new x509.KeyUsagesExtension(digitalSignature, true),
       await x509.SubjectKeyIdentifierExtension.create(leaf.publicKey),
       await x509.AuthorityKeyIdentifierExtension.create(publicKey),
     ];

@@ -104,6 +104,24 @@ describe("certificate renewal", () => {
     );
   });
 
+  it("rests if a new certificate is due at once, because the clock is ahead of the leader's", async () => {
+    offsetMs = 80 * 24 * HOUR_MS;
+    let looks = 0;
+    const renewal = new CertificateRenewal({
+      tls: cluster.tls,
+      managers: () => [cluster.addr],
+      keys,
+      clock: { ...clock, after: (ms, fire) => (looks++, clock.after(ms, fire)) },
+      random: systemRandom,
+      log: silentLog,
+    });
+    scope.run((signal) => renewal.run(signal));
+    await next(cluster.tls);
+    looks = 0;
+    await eventually("it has looked often", () => looks > 20 || keys.saved.length > 1);
+    assert.equal(keys.saved.length, 1);
+  });
+
   it("is a fault while it keeps failing an hour apart, and no longer once it succeeds", async () => {
     const shown: number[] = [];
     const noted = new Faults({ ...clock, monotonic: () => shown.length * HOUR_MS });
@@ -155,13 +173,14 @@ describe("certificate renewal", () => {
 
   describe("after the certificate has expired", () => {
     /** The files of a worker that was certified long ago. */
-    async function expired({ key, csr }: KeyAndCsr): Promise<TlsMaterial> {
+    async function expired({ key, csr }: KeyAndCsr, aheadMs = 0): Promise<TlsMaterial> {
       const { rootCa } = cluster.store.cluster() ?? {};
       assert.ok(rootCa);
       const { caCert: roots, caKey } = rootCa;
       const issuer = openIssuer({ certificate: roots, key: caKey, intermediates: "" });
       const subject = { nodeId: "w1", role: "worker", clusterId: "cluster1" } as const;
-      const modules = { clock: systemClock, random: systemRandom };
+      const then = { ...systemClock, now: () => systemClock.now() + aheadMs };
+      const modules = { clock: then, random: systemRandom };
       return { roots, key, certificate: await signLeaf(csr, subject, issuer, -60_000, modules) };
     }
 
@@ -181,6 +200,22 @@ describe("certificate renewal", () => {
       const identity = parseIdentity((await renewed).certificate);
       assert.deepEqual([identity.nodeId, identity.role], ["w1", "worker"]);
       assert.ok(identity.notAfterMs > systemClock.now());
+    });
+
+    it("replaces a worker's certificate from a clock that was ahead", async () => {
+      const material = await expired(await createCsr(), 5 * HOUR_MS);
+      record(material);
+      const tls = new NodeTls(material);
+      const renewed = next(tls);
+      start(tls, [cluster.addr]);
+      assert.ok(parseIdentity((await renewed).certificate).notBeforeMs < systemClock.now());
+    });
+
+    it("keeps its certificate and names the clocks if the new one has expired too", async () => {
+      offsetMs = 2_400 * HOUR_MS;
+      const renewal = start(cluster.tls, [cluster.addr]);
+      await eventually("it says so", () => /Set the clock that is wrong/.test(renewal.trouble));
+      assert.deepEqual(keys.saved, []);
     });
 
     it("authenticates with the pending key if its certificate was issued but never received", async () => {

@@ -64,13 +64,16 @@ describe("root CA", () => {
     assert.equal(cross.ca, true);
   });
 
-  it("is valid at once, even if created by a clock that is a month ahead", async () => {
-    const aheadMs = 30 * 24 * 3_600_000;
-    const clock = { ...MODULES.clock, now: () => MODULES.clock.now() + aheadMs };
-    const current = await createRoot(MODULES);
-    const next = await createRoot({ ...MODULES, clock });
-    const cross = await crossSign(current, next.certificate, MODULES);
-    for (const pem of [next.certificate, cross])
-      assert.ok(Date.parse(new X509Certificate(pem).validFrom) < MODULES.clock.now());
+  it("is valid now, whatever the clock said that created it", async () => {
+    const now = systemClock.now();
+    for (const wrongMs of [now + 2 * YEAR_MS, 0]) {
+      const modules = { ...MODULES, clock: { ...systemClock, now: () => wrongMs } };
+      const [current, next] = [await createRoot(modules), await createRoot(modules)];
+      const cross = await crossSign(current, next.certificate, modules);
+      for (const pem of [next.certificate, cross]) {
+        const { validFrom, validTo } = new X509Certificate(pem);
+        assert.ok(Date.parse(validFrom) < now && now < Date.parse(validTo));
+      }
+    }
   });
 });

@@ -17,7 +17,6 @@ import { IssuanceState, NodeState, type Node, type RootCa } from "../../proto/ge
 import { NodeTls, type TlsMaterial } from "../../proto/node-tls.ts";
 import { openCaCluster, type CaCluster } from "../fakes/ca-cluster.ts";
 import { MemoryKeys } from "../fakes/node-keys.ts";
-import { createTestCa } from "../fakes/certificates.ts";
 
 const MODULES = { clock: systemClock, random: systemRandom };
 
@@ -180,15 +179,24 @@ describe("root rotation", () => {
     assert.deepEqual(planRotation(rootCa, nodes).waitingFor, ["joining"]);
   });
 
-  it("rejects a root that is short-lived, has no key or reuses the current key", async () => {
+  it("rejects a root that is short-lived, is not valid yet, has no key or reuses the current key", async () => {
     const rootCa = rootCaOf(cluster);
-    const nineteenYearsAgo = systemClock.now() - 19.5 * 31_536_000_000;
-    const old = await createTestCa("c", { ...systemClock, now: () => nineteenYearsAgo });
     const good = await createRoot(MODULES);
     const stranger = await createRoot(MODULES);
-    for (const bad of [old.root, { ...good, key: stranger.key }, { ...good, certificate: "" }]) {
+    for (const bad of [
+      { ...good, key: stranger.key },
+      { ...good, certificate: "" },
+    ]) {
       const begun = beginRotation(rootCa, bad, MODULES);
       await assert.rejects(begun, (error) => isSwarmError(error, "invalid"));
+    }
+    const lateMs = systemClock.now() + 19.5 * 31_536_000_000;
+    for (const [nowMs, why] of [
+      [lateMs, /ends within a year/],
+      [-1, /is not valid before/],
+    ] as const) {
+      const clock = { ...systemClock, now: () => nowMs };
+      await assert.rejects(beginRotation(rootCa, good, { ...MODULES, clock }), why);
     }
     const keyless = beginRotation({ ...rootCa, caKey: "" }, good, MODULES);
     await assert.rejects(keyless, (error) => isSwarmError(error, "failed-precondition"));

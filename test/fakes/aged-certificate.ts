@@ -28,12 +28,13 @@ export async function storedCluster(
 
 /**
  * Gives a stopped node the certificate that it would have after a year without running: for the same key and from
- * the same CA, but issued a year ago.
+ * the same CA, but issued a year ago, or at the time of `clock`.
  */
 export async function ageCertificate(
   stateDirectory: string,
   { rootCa }: Cluster,
   unlockKey: Uint8Array | null = null,
+  clock: Clock = THEN,
 ): Promise<void> {
   const keys = new KeyStore({ stateDirectory, unlockKey }, { clock: systemClock });
   const material = await keys.load();
@@ -44,7 +45,7 @@ export async function ageCertificate(
     parseIdentity(material.certificate),
     openIssuer(root),
     DEFAULTS.certificateExpiryMs,
-    { clock: THEN, random: systemRandom },
+    { clock, random: systemRandom },
   );
   await keys.save({ ...material, certificate });
 }

@@ -558,6 +558,14 @@ describe("the checks of nodes and managers", () => {
     );
   });
 
+  it("report a certificate that is not valid yet", () => {
+    const { steps, codes } = found({ times: [times("m1", 60), times("m2", 92)] });
+    assert.deepEqual(codes, ["certificate-not-yet-valid host-m2"]);
+    assert.deepEqual(steps, [
+      "broken: if that clock is right: on host-m2: systemctl restart swarmd",
+    ]);
+  });
+
   it("report certificates that are not being renewed, except on unreachable nodes", () => {
     const late = [times("m1", 60), times("m2", 3), times("m3", -1)];
     const { steps, text, codes } = found({ times: late });
