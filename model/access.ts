@@ -1,4 +1,5 @@
 /** Rules for the tokens, the role bindings and the access port in the store. */
+import { isMadeAhead } from "../lib/schedule.ts";
 import { splitHostPort, type HostPort } from "../lib/host-port.ts";
 import {
   TokenPurpose,
@@ -28,6 +29,7 @@ interface AccessView {
 /** Whether a token, and each token or provider that it was derived from, exists and has not expired. */
 export function isValid(token: AccessToken | undefined, view: AccessView, nowMs: number): boolean {
   if (!token || token.expiresAtMs <= nowMs) return false;
+  if (isMadeAhead(token.meta?.createdAtMs ?? 0, token.expiresAtMs, nowMs)) return false;
   if (token.spec?.providerId && !view.identityProvider.get(token.spec.providerId)) return false;
   return !token.spec?.parentId || isValid(view.accessToken.get(token.spec.parentId), view, nowMs);
 }

@@ -2,6 +2,7 @@
 import { DEFAULTS } from "../contract/defaults.ts";
 import { CHANGE_GRACE_MS, keepsFewer } from "../contract/kept-backups.ts";
 import type { Counts } from "../lib/keep-by-age.ts";
+import { isAhead } from "../lib/schedule.ts";
 import type { Cluster, LoweredCounts, Service, VolumeBackup } from "../proto/generated.ts";
 
 type Rule = VolumeBackup | null | undefined;
@@ -42,6 +43,12 @@ export function ruleChangedAtMs(
   const times = [backupRuleChangedAtMs, ofSwarmMs, meta?.createdAtMs ?? 0];
   // A time from a clock that was far ahead must not hide a real change.
   return Math.max(0, ...times.filter((ms) => ms - nowMs < CHANGE_GRACE_MS));
+}
+
+/** When the service's backups last noticed that the leader's clock had gone back; 0 = never. */
+export function clockSetBackAtMs({ backupStatus }: Service, nowMs: number): number {
+  if (!backupStatus) return 0;
+  return isAhead(backupStatus.madeAtMs, nowMs) ? nowMs : backupStatus.clockSetBackAtMs;
 }
 
 /** `BackupStatus.keptCounts` after a backup by `rule`. */

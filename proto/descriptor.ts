@@ -5913,6 +5913,10 @@ export const descriptor = JSON.parse(`{
         "isOverDefaultLimit": {
          "type": "bool",
          "id": 1450
+        },
+        "clockSetBackAtMs": {
+         "type": "int64",
+         "id": 1690
         }
        }
       },

@@ -2872,6 +2872,8 @@ export interface BackupStatus {
   readonly keepers: { readonly [key: string]: BackupKeepers };
   /** With `error`: the default schedule has failed at its limit for a pause or for the disk. */
   readonly isOverDefaultLimit: boolean;
+  /** The latest attempt that found the last success dated in the future; 0 = none. */
+  readonly clockSetBackAtMs: number;
 }
 
 export interface BackupKeepers {

@@ -9,7 +9,7 @@ import {
   SwarmError,
 } from "../../lib/errors.ts";
 import { shellWord } from "../../lib/words.ts";
-import { keptCountsOf } from "../../model/backup-retention.ts";
+import { clockSetBackAtMs, keptCountsOf } from "../../model/backup-retention.ts";
 import { DEFAULT_RULE } from "../../model/backup-schedule.ts";
 import { nameOf } from "../../model/owner.ts";
 import { copyId } from "../../model/data/volume-copies.ts";
@@ -190,6 +190,7 @@ export async function backUpService(
       isOverDefaultLimit: rule === DEFAULT_RULE && isAtLimit(failure),
       ...ofSets,
       failingSinceMs: failingSince(tx.view, now, { places, made: files }, clock.now()),
+      clockSetBackAtMs: clockSetBackAtMs(now, clock.now()),
       keptCounts: keptCountsOf(now, rule, cluster, clock.now()),
       warning: withWarning(earlier?.warning ?? "", attempt.warning),
     };

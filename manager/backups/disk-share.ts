@@ -6,10 +6,15 @@ import { namesText } from "../../lib/counted.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { groupBy } from "../../lib/group-by.ts";
 import { formatBytes } from "../../lib/units.ts";
-import { parseBackupId } from "../../contract/backup-id.ts";
+import { ID_PRECISION_MS, parseBackupId } from "../../contract/backup-id.ts";
 import { completeAmong, setOf, volumeOf } from "../../model/backup-sets.ts";
 import { make } from "../../proto/codec.ts";
-import { BackupFileWorkStep as Step, type Node, type StoredBackup } from "../../proto/generated.ts";
+import {
+  BackupFileWorkStep as Step,
+  type Node,
+  type Service,
+  type StoredBackup,
+} from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { DataModules } from "../volumes/modules.ts";
 import { listNode, onFiles, removeFile } from "./catalog.ts";
@@ -44,6 +49,11 @@ function growthOf(set: readonly StoredBackup[], stored: readonly StoredBackup[])
   return growths.reduce((sum, bytes) => sum + bytes, 0);
 }
 
+/** The earliest date that the service's latest sets can have. */
+function lastMadeMs(service: Service | undefined): number {
+  return (service?.backupStatus?.madeAtMs || Infinity) - ID_PRECISION_MS;
+}
+
 /** The sets of the default schedule among a node's files that may give way to a new one, the oldest first. */
 export function evictableSets(
   view: StoreView,
@@ -60,11 +70,15 @@ export function evictableSets(
     const [service] = view.service.named(parseBackupId(file.id)?.service ?? "");
     if (!service && nowMs - madeAtMs(file) > REMOVED_SERVICE_MS) return true;
     if (service && mayBeLastSound(view, service, file, nowMs)) return false;
+    // A set from a clock that was ahead gives way to one that was made since, or it could block backups for years.
+    const isAhead = madeAtMs(file) > nowMs;
     const isLater = (other: StoredBackup): boolean =>
-      other.dataId === file.dataId && madeAtMs(other) > madeAtMs(file) && madeAtMs(other) <= nowMs;
+      other.dataId === file.dataId &&
+      madeAtMs(other) <= nowMs &&
+      (madeAtMs(other) > madeAtMs(file) || (isAhead && madeAtMs(other) >= lastMadeMs(service)));
     return soundByVolume.get(directoryOf(file))?.some(isLater) ?? false;
   };
-  const sets = [...groupBy(newestFirst(stored, nowMs).toReversed(), setOf).values()];
+  const sets = [...groupBy(newestFirst(stored, Infinity).toReversed(), setOf).values()];
   // An empty volume must not keep its set, nor go without a later set to replace it.
   const isReplaced = (set: readonly StoredBackup[]): boolean =>
     set.some(mayGo) && set.every((file) => mayGo(file) || file.isEmpty);

@@ -1,7 +1,8 @@
 /** How long backups are kept, and which ones belong to a copy of a volume. Changes nothing. */
 import { ID_PRECISION_MS, parseBackupId } from "../../contract/backup-id.ts";
+import { CHANGE_GRACE_MS } from "../../contract/kept-backups.ts";
 import { groupBy } from "../../lib/group-by.ts";
-import { countsOf, ruleChangedAtMs } from "../../model/backup-retention.ts";
+import { clockSetBackAtMs, countsOf, ruleChangedAtMs } from "../../model/backup-retention.ts";
 import { DEFAULT_RULE } from "../../model/backup-schedule.ts";
 import { completeAmong, setOf, volumeOf } from "../../model/backup-sets.ts";
 import { hasLostData } from "../../model/data/copy-state.ts";
@@ -77,8 +78,15 @@ export function retentionOf(
   // Nobody has asked for the default schedule, so it deletes no set from before its start.
   const isDefault = ruleOf(view, service) === DEFAULT_RULE;
   const startMs = isDefault ? cluster?.backupScheduleSetAtMs || Infinity : 0;
+  // Its own sets are known by their mark, since a wrong clock can date them before that start.
+  const isEarlier = (file: StoredBackup): boolean =>
+    !file.isUnasked && madeAtMs(file) < startMs - ID_PRECISION_MS;
+  // After the clock has gone back, the sets that are dated in the future are the latest ones, whichever time was right.
+  const isJustSetBack = Math.abs(nowMs - clockSetBackAtMs(service, nowMs)) < CHANGE_GRACE_MS;
   const isKept = (file: StoredBackup): boolean =>
-    madeAtMs(file) < startMs - ID_PRECISION_MS || mayBeLastSound(view, service, file, nowMs);
+    isEarlier(file) ||
+    (isJustSetBack && madeAtMs(file) > nowMs) ||
+    mayBeLastSound(view, service, file, nowMs);
   const policy = { counts: countsOf(rule), timeZone: rule.timeZone, minAgeMs: 0, nowMs };
   return { ...policy, changedAtMs: ruleChangedAtMs(service, cluster, nowMs), made, lostOn, isKept };
 }

@@ -2,7 +2,7 @@
 import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { ID_PRECISION_MS, parseBackupId } from "../../contract/backup-id.ts";
 import { groupBy } from "../../lib/group-by.ts";
-import { completeAmong } from "../../model/backup-sets.ts";
+import { completeAmong, setOf } from "../../model/backup-sets.ts";
 import { namesOf } from "../../model/former-names.ts";
 import { labelOf, nameOf } from "../../model/owner.ts";
 import type { Service, StoredBackup } from "../../proto/generated.ts";
@@ -46,7 +46,13 @@ export function* retentionsIn(
     const latestMs = latestPlausibleMs(view, [service], nowMs);
     // Only a set that this service has made replaces others. Earlier ones are of a removed service, perhaps another team's.
     const sinceMs = (service.meta?.createdAtMs ?? 0) - ID_PRECISION_MS;
-    const itsOwn = completeAmong(current).filter((file) => madeAtMs(file) > sinceMs);
+    // If the service was created by a clock that was ahead, only its status tells which sets it has made.
+    const noted = Object.values(service.backupStatus?.keepers ?? {}).map(
+      ({ backupId }) => backupId,
+    );
+    const complete = completeAmong(current);
+    const latest = new Set(complete.filter(({ id }) => noted.includes(id)).map(setOf));
+    const itsOwn = complete.filter((file) => madeAtMs(file) > sinceMs || latest.has(setOf(file)));
     const byVolume = groupBy(newestFirst(itsOwn, latestMs), directoryOf);
     const made = [...byVolume.values()].map(([newest]) => newest);
     const own = ownNamesOf(view, service).flatMap((one) => byName.get(one) ?? []);

@@ -30,8 +30,9 @@ const LIFETIME_DAYS_MAX = 3_650;
 const NAME = /^\P{C}{1,256}$/u;
 
 /** A session is written only when its user is active, so its last update is their last activity. Other tokens are never idle. */
+/** A last use in the future counts too, or the session would not become idle until then. */
 function idleMs({ spec, meta }: AccessToken, nowMs: number): number {
-  return spec?.purpose === TokenPurpose.SESSION ? nowMs - (meta?.updatedAtMs ?? 0) : 0;
+  return spec?.purpose === TokenPurpose.SESSION ? Math.abs(nowMs - (meta?.updatedAtMs ?? 0)) : 0;
 }
 
 /** An idle session stays valid as a parent, so the command line's login does not depend on an open page. */

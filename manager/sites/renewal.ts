@@ -1,7 +1,8 @@
 /** When a name needs a certificate, and what its record becomes after an attempt. */
 import { createHash, X509Certificate } from "node:crypto";
 import { checkServerCertificate } from "../../ca/server-certificate.ts";
-import { normalizePem } from "../../ca/root.ts";
+import { BACKDATE_MS, normalizePem } from "../../ca/root.ts";
+import { isAhead } from "../../lib/schedule.ts";
 import type { SiteCertificate } from "../../proto/generated.ts";
 import type { RenewalWindow } from "./authority.ts";
 import type { EnabledProxy } from "./site-lookup.ts";
@@ -80,10 +81,15 @@ export function dueAt(
   const isAsked = record.renewalsAsked > record.renewalsDone;
   const isCurrent = chain !== "" && issuer === spec.acmeDirectory && !order && !isAsked;
   // It was issued while the clock was far ahead, and the clock has been corrected since.
-  const isMistimed = renewAtMs > expiresAtMs && expiresAtMs > nowMs;
+  const isMistimed =
+    (renewAtMs > expiresAtMs && expiresAtMs > nowMs) ||
+    // Only the swarm's own CA dates certificates by that clock.
+    (issuer === "" && (record.issuedAtMs.at(-1) ?? 0) - BACKDATE_MS > nowMs);
   // An admin who sets the proxy again has probably fixed something. Another manager's clock may have been ahead then.
   const isRetried = failedAtMs < setAtMs && setAtMs <= nowMs;
-  return Math.max(isCurrent && !isMistimed ? renewAtMs : 0, isRetried ? 0 : record.retryAtMs);
+  // A failure that is dated in the future would hold back the renewal until then.
+  const retryAtMs = isRetried || isAhead(failedAtMs, nowMs) ? 0 : record.retryAtMs;
+  return Math.max(isCurrent && !isMistimed ? renewAtMs : 0, retryAtMs);
 }
 
 /** The record with a new certificate, which is renewed when a third of its time is left. Throws if it does not fit. */

@@ -1,11 +1,13 @@
 import { parseIdentity } from "../../ca/identity.ts";
 import { parseBundle } from "../../ca/root.ts";
 import { DEFAULTS } from "../../contract/defaults.ts";
-import type { BlacklistedCertificate, Cluster, Node } from "../../proto/generated.ts";
+import type { Cluster, Node } from "../../proto/generated.ts";
 import type { Transaction } from "./transaction.ts";
 
 /** How long a certificate stays on the blacklist after it expires; longer than clocks may differ. */
 const BLACKLIST_GRACE_MS = 7 * 24 * 3600_000;
+/** So many entries stay after their time, the latest ones. A leader whose clock is ahead must not readmit a removed node. */
+export const EXPIRED_ENTRIES_KEPT = 256;
 
 /**
  * When the last certificate that the node may present expires, milliseconds since the epoch. A former manager has
@@ -24,9 +26,11 @@ function certificateEndMs({ rootCa }: Cluster, node: Node, nowMs: number): numbe
 
 /** The cluster with `node`'s certificate on the blacklist and long-expired entries removed. */
 function blacklist(cluster: Cluster, node: Node, nowMs: number): Cluster {
-  const entries: [string, BlacklistedCertificate][] = Object.entries(
-    cluster.blacklistedCertificates,
-  ).filter(([, { expiryMs }]) => expiryMs + BLACKLIST_GRACE_MS > nowMs);
+  const all = Object.entries(cluster.blacklistedCertificates).sort(
+    ([, a], [, b]) => b.expiryMs - a.expiryMs,
+  );
+  const current = all.filter(([, { expiryMs }]) => expiryMs + BLACKLIST_GRACE_MS > nowMs);
+  const entries = all.slice(0, current.length + EXPIRED_ENTRIES_KEPT);
   entries.push([node.id, { expiryMs: certificateEndMs(cluster, node, nowMs) }]);
   return { ...cluster, blacklistedCertificates: Object.fromEntries(entries) };
 }

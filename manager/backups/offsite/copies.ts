@@ -114,6 +114,7 @@ const LABEL_FIELDS: readonly (keyof StoredBackup)[] = [
   "wasAtRest",
   "imagePath",
   "requestedBy",
+  "isUnasked",
 ];
 
 /** @param way that the snapshot is a tree, or else why it is an archive */

@@ -1,4 +1,5 @@
 /** Users' requests for new certificates. Control counts them, and the leader orders (`manager/sites/certificates.ts`). */
+import { isAhead } from "../../../lib/schedule.ts";
 import { failedPrecondition, SwarmError } from "../../../lib/errors.ts";
 import { ownerOf } from "../../../model/owner.ts";
 import { make } from "../../../proto/codec.ts";
@@ -27,7 +28,7 @@ function whyNotOrdered({ name, isOwn, leavesTls }: Host): string {
 /** The authority's limits are those of the whole swarm's account, so a team may neither skip a back-off nor order often. */
 function checkTeamLimits(record: SiteCertificate, nowMs: number): void {
   const other = `Next, as an admin: swarm proxy renew ${record.id}`;
-  if (record.retryAtMs > nowMs)
+  if (record.retryAtMs > nowMs && !isAhead(record.failedAtMs, nowMs))
     throw failedPrecondition(
       `the last order for ${record.id} has failed: ${record.error}. The swarm tries again at ${timeText(record.retryAtMs)}. ${other}`,
       { details: { reason: "retry-pending", name: record.id } },

@@ -72,6 +72,15 @@ describe("control: the identity provider and sessions", () => {
     assert.equal(await listed(), 2);
   });
 
+  it("lets no session or token last longer because it was made while the clock was ahead", async () => {
+    const { clock, create, works } = await openSession();
+    await create("program", TokenPurpose.PROGRAM);
+    clock.set(-SESSION_IDLE_MS);
+    assert.deepEqual([await works("session"), await works("program")], [false, true]);
+    clock.set(-SESSION_LIFETIME_MS);
+    assert.ok(!(await works("program")));
+  });
+
   it("keeps an active session until its lifetime ends, with few writes", async () => {
     const { clock, version, touch, works } = await openSession();
     const first = version();

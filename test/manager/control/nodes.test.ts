@@ -5,6 +5,7 @@ import { certifySelf } from "../../../ca/certify-self.ts";
 import { parseIdentity } from "../../../ca/identity.ts";
 import { systemClock } from "../../../lib/clock.ts";
 import { systemRandom } from "../../../lib/random.ts";
+import { EXPIRED_ENTRIES_KEPT } from "../../../manager/store/retire-node.ts";
 import { make, type Fields } from "../../../proto/codec.ts";
 import {
   NodeAvailability,
@@ -228,22 +229,24 @@ describe("control: nodes", () => {
       assert.equal(harness.store.view.node.size, 0);
     });
 
-    it("blacklists the node's certificate, and drops long-expired entries", async () => {
+    it("blacklists the node's certificate, and keeps the latest entries that may only look expired", async () => {
       await cluster();
       const day = 24 * 3600_000;
       const now = systemClock.now();
+      const expired = Array.from({ length: EXPIRED_ENTRIES_KEPT }, (_, at) => `e${at}`);
       await harness.store.update((tx) => {
         const stored = harness.stored("cluster", "c1");
         const blacklistedCertificates = {
-          old: { expiryMs: now - 8 * day },
+          old: { expiryMs: now - 9 * day },
           recent: { expiryMs: now - 6 * day },
+          ...Object.fromEntries(expired.map((id) => [id, { expiryMs: now - 8 * day }])),
         };
         tx.update("cluster", { ...stored, blacklistedCertificates });
       });
       await harness.put("node", aNode("w1", down));
       await remove("w1");
       const { blacklistedCertificates: entries } = harness.stored("cluster", "c1");
-      assert.deepEqual(Object.keys(entries).sort(), ["recent", "w1"]);
+      assert.deepEqual(Object.keys(entries).sort(), [...expired, "recent", "w1"].sort());
       assert((entries["w1"]?.expiryMs ?? 0) > now);
     });
 

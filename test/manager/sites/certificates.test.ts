@@ -327,6 +327,35 @@ describe("the certificates of sites", () => {
     assert.equal(orders.length, 2);
   });
 
+  it("do not wait for a retry that a clock has dated a year ahead", async () => {
+    await lead();
+    await eventually("it is issued", () => Boolean(record()?.chain));
+    const failedAtMs = clock.now() + 365 * DAY_MS;
+    const failure = { failures: 1, failedAtMs, retryAtMs: failedAtMs + MINUTE_MS };
+    await store.update((tx) =>
+      tx.update("siteCertificate", { ...record()!, ...failure, renewAtMs: clock.now() }),
+    );
+    await eventually("it is renewed", () => record()!.failures === 0);
+    assert.equal(orders.length, 2);
+  });
+
+  it("of the swarm's own CA are replaced if they were signed by a clock that was ahead", async () => {
+    await setProxy({ spec: make("ProxySpec") });
+    await lead();
+    const { chain, renewAtMs, expiresAtMs } = await eventually(
+      "it is issued",
+      () => record()?.chain !== "" && record(),
+    );
+    const aheadMs = 5 * 60 * MINUTE_MS;
+    const times = {
+      renewAtMs: renewAtMs + aheadMs,
+      expiresAtMs: expiresAtMs + aheadMs,
+      issuedAtMs: [clock.now() + aheadMs],
+    };
+    await store.update((tx) => tx.update("siteCertificate", { ...record()!, ...times }));
+    await eventually("it is replaced", () => record()!.chain !== chain);
+  });
+
   it("are ordered although many names before theirs do not answer", async () => {
     const names = Array.from({ length: 20 }, (_, at) => `dead${at}.example.com`);
     const https = make("Https", { sites: names.map((name) => ({ name, path: "", port: 80 })) });
