@@ -1,4 +1,5 @@
 /** Reads the facts for the checks with the functions that the routes use, so a caller's role and team limit both alike. */
+import { X509Certificate } from "node:crypto";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Host, Manager } from "../../contract/api/skep-types.ts";
 import type { Node, Task } from "../../contract/api/types.ts";
@@ -322,12 +323,14 @@ export class FactReader {
       isManager ? readStore(reads, nodes) : {},
     ]);
     signal.throwIfAborted();
+    const root = swarm.Cluster?.TLSInfo?.TrustRoot;
     const nowMs = this.#clock.now() + leaderAheadMs(managers);
     const { failures, denied } = reads;
     return {
       ...stored,
       nowMs,
       swarm,
+      rootBeginsMs: root ? Date.parse(new X509Certificate(root).validFrom) : undefined,
       host,
       managers,
       nodes,

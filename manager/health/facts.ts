@@ -13,6 +13,8 @@ export interface Facts {
   /** By the leader's clock, if known, because stored times come from that clock. */
   readonly nowMs: number;
   readonly swarm: SwarmInfo;
+  /** When the root certificate becomes valid. */
+  readonly rootBeginsMs?: number | undefined;
   readonly host?: Host | undefined;
   readonly managers?: readonly Manager[] | undefined;
   readonly nodes?: readonly Node[] | undefined;

@@ -1,4 +1,3 @@
-import { parseBundle } from "../../ca/root.ts";
 import { nodeVersion, someNames } from "../../contract/views/node-versions.ts";
 import { nodeName } from "../../contract/views/swarm.ts";
 import { humanDuration } from "../../lib/ago.ts";
@@ -27,10 +26,8 @@ const CERTIFICATE_LEFT_MIN = 0.1;
 const MOVE_NOTICED_MS = 600_000;
 
 /** A root of 0.6.0 begins a year before it was made. Nothing replaces it unasked, because join tokens and logins pin it. */
-function earlyRoot({ swarm, nowMs }: Facts): readonly KnownFinding[] {
-  const pem = swarm.Cluster?.TLSInfo?.TrustRoot;
-  const beginsMs = pem ? Date.parse(parseBundle(pem)[0]?.validFrom ?? "") : 0;
-  if (!(beginsMs > nowMs)) return [];
+function earlyRoot({ swarm, rootBeginsMs: beginsMs = 0, nowMs }: Facts): readonly KnownFinding[] {
+  if (beginsMs <= nowMs) return [];
   return [
     {
       Code: "certificate-not-yet-valid",

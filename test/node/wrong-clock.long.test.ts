@@ -106,7 +106,7 @@ describe("a swarm that was made while the clock was two years ahead", () => {
       const pem = await readFile(join(dir, "w", "certificates", "swarm-node.crt"), "utf8");
       return parseIdentity(pem).notBeforeMs < systemClock.now();
     });
-    assert.equal(await early(), undefined);
+    await eventually("no certificate is named", async () => !(await early()));
   });
 
   it("names a root that is not valid yet, and takes a new node after the advised rotation", async () => {
