@@ -116,10 +116,11 @@ async function hunt(mutant: Mutant, base: string, limitMs: number): Promise<Catc
   let seeds = 0;
   const next = (): Task | undefined => {
     if (by || elapsed() > limitMs) return undefined;
-    const plan = RARE[mutant.name] ? { ...mutant.plan, ...RARE[mutant.name] } : mutant.plan;
+    // Runs with steps of clocks lack the checks of delays and periods.
+    const plan = { clockSteps: false, ...mutant.plan, ...RARE[mutant.name] };
     const number = (FIRST_SEEDS[`${base} ${mutant.name}`] ?? 0) + seeds++;
     const seed = `${base}-${number}`;
-    return { seed, profile: profileFor(mutant, number), twice: false, ...(plan && { plan }) };
+    return { seed, profile: profileFor(mutant, number), twice: false, plan };
   };
   const onResult = (result: TaskResult): void => {
     if (result.invariant !== null) by = result;

@@ -114,7 +114,7 @@ export class SimClock {
     this.#rate = rate;
   }
 
-  /** Sets the wall clock forward. Timers are not affected. */
+  /** Sets the wall clock forward, or back if `ms` is negative. Timers are not affected. */
   advanceWall(ms: number): void {
     this.#wallOffsetMs += ms;
   }

@@ -7,6 +7,7 @@ import {
   type Task,
 } from "../../../proto/generated.ts";
 import { demand } from "../violation.ts";
+import { trueMs } from "./clock-steps.ts";
 import { show } from "./describe.ts";
 
 /** Maximum age of the state that a decision was based on when it is committed, ms. */
@@ -66,7 +67,7 @@ export class DependencyChecks {
     const service = view.service.get(task.serviceId);
     for (const { serviceName, condition } of service?.spec?.dependsOn ?? []) {
       const [target] = view.service.named(serviceName);
-      const changed = this.#nowMs() - (target?.meta?.updatedAtMs ?? 0) <= DECISION_AGE_MS;
+      const changed = this.#nowMs() - trueMs(target?.meta?.updatedAtMs) <= DECISION_AGE_MS;
       const empty = target?.spec?.mode === "replicated" && replicasOf(target) === 0;
       // A service with no replicas counts as healthy.
       if (changed || (empty && condition === ServiceDependencyCondition.HEALTHY)) continue;

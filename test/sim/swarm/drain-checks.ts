@@ -16,6 +16,7 @@ import {
 } from "../../../proto/generated.ts";
 import type { RestartPolicy, Service, Task } from "../../../proto/generated.ts";
 import { demand } from "../violation.ts";
+import { trueMs } from "./clock-steps.ts";
 import { show } from "./describe.ts";
 import { isUpdating } from "./service-checks.ts";
 
@@ -60,7 +61,8 @@ function comesBack(restart: RestartPolicy | null): boolean {
 
 function isDraining(task: Task, view: StoreView): boolean {
   const node = view.node.get(task.nodeId);
-  const settled = (task.meta?.updatedAtMs ?? 0) - (node?.meta?.updatedAtMs ?? 0) > DECISION_AGE_MS;
+  const settled =
+    trueMs(task.meta?.updatedAtMs) - trueMs(node?.meta?.updatedAtMs) > DECISION_AGE_MS;
   const drained = node?.spec?.availability === NodeAvailability.DRAIN;
   return settled && drained && node.status?.state !== NodeState.DOWN;
 }
@@ -77,10 +79,10 @@ function makesWay(task: Task, view: StoreView): boolean {
 }
 
 function isFollowed(task: Task, view: StoreView): boolean {
-  const now = task.meta?.updatedAtMs ?? 0;
+  const now = trueMs(task.meta?.updatedAtMs);
   for (const other of view.task.by("slot", slotKey(task))) {
     if (other.id === task.id) continue;
-    const age = now - (other.meta?.createdAtMs ?? now);
+    const age = now - trueMs(other.meta?.createdAtMs ?? now);
     const tries = (other.origin?.restarts ?? 0) - (task.origin?.restarts ?? 0);
     if (stateOf(other) === TaskState.RUNNING) return true;
     if (age >= DRAIN_PLACE_WAIT_MS || tries >= DRAIN_ATTEMPTS_MAX) return true;

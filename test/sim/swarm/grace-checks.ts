@@ -9,6 +9,7 @@ import {
 } from "../../../proto/generated.ts";
 import type { Node, Service, Task } from "../../../proto/generated.ts";
 import { demand } from "../violation.ts";
+import { trueMs } from "./clock-steps.ts";
 import { show } from "./describe.ts";
 import { containersOf } from "../../../model/containers.ts";
 
@@ -73,7 +74,7 @@ export class GraceChecks {
     const since = this.#awaySince.get(task.nodeId);
     // Without an absence, the node was evicted or has left.
     if (!service || !node?.status?.absence || since === undefined) return;
-    if (this.#nowMs() - (service.meta?.updatedAtMs ?? 0) < DECISION_AGE_MS) return;
+    if (this.#nowMs() - trueMs(service.meta?.updatedAtMs) < DECISION_AGE_MS) return;
     const graceMs = graceOf(task, service, node);
     const awayMs = this.#nowMs() - since + UNNOTICED_MS;
     if (graceMs > STATELESS_MS) this.givenUp++;

@@ -6,6 +6,9 @@ import type { Nemesis } from "../raft/nemesis.ts";
 import type { Network } from "../raft/network.ts";
 import type { SimWorker } from "../cluster/worker.ts";
 import type { Wire } from "../cluster/wire.ts";
+import type { SimClock } from "../raft/lane.ts";
+import { drawClockSteps, stepClocks, type ClockStep } from "./clock-steps.ts";
+import type { SwarmPlan } from "./plan.ts";
 
 /** Faults of managers that {@link Nemesis} can inject. */
 const MANAGER_FAULTS: readonly FaultKind[] = [
@@ -40,7 +43,10 @@ const WORKER_FAULTS = [
 type WorkerFaultKind = (typeof WORKER_FAULTS)[number];
 
 /** One fault of the script. */
-export type SwarmFault = Fault | (Omit<Fault, "kind"> & { readonly kind: WorkerFaultKind });
+export type SwarmFault =
+  | Fault
+  | ClockStep
+  | (Omit<Fault, "kind"> & { readonly kind: WorkerFaultKind });
 
 const LONGEST_US: Record<WorkerFaultKind, number> = {
   "agent-crash": 8_000_000,
@@ -55,7 +61,7 @@ const LONGEST_US: Record<WorkerFaultKind, number> = {
 /** Draws the script of a run, with faults of managers and workers. */
 export function drawSwarmFaults(
   random: SeededRandom,
-  { gapMs, faultMs }: { readonly gapMs: number; readonly faultMs: number },
+  { gapMs, faultMs, clockSteps }: SwarmPlan,
 ): SwarmFault[] {
   const kinds = MANAGER_FAULTS.filter(() => random.int(3) > 0);
   const managers = drawFaults(random.split("managers"), {
@@ -73,7 +79,8 @@ export function drawSwarmFaults(
     const share = (draws[1]! % 1_000) / 1_000;
     return { at, kind, draws, lasts: 50_000 + Math.round(share ** 2 * LONGEST_US[kind]) };
   });
-  return [...managers, ...workers].sort((a, b) => a.at - b.at);
+  const steps = clockSteps ? drawClockSteps(random.split("clocks"), faultMs) : [];
+  return [...managers, ...workers, ...steps].sort((a, b) => a.at - b.at);
 }
 
 /** Injects the faults of workers. Those of managers are injected by Raft's simulator. */
@@ -82,6 +89,7 @@ export class SwarmNemesis {
   readonly #network: Network;
   readonly #wire: Wire;
   readonly #managers: () => readonly string[];
+  readonly #managerClocks: () => readonly SimClock[];
   readonly #workers: readonly SimWorker[];
 
   constructor(modules: {
@@ -89,12 +97,14 @@ export class SwarmNemesis {
     readonly network: Network;
     readonly wire: Wire;
     readonly managers: () => readonly string[];
+    readonly managerClocks: () => readonly SimClock[];
     readonly workers: readonly SimWorker[];
   }) {
     this.#raft = modules.raft;
     this.#network = modules.network;
     this.#wire = modules.wire;
     this.#managers = modules.managers;
+    this.#managerClocks = modules.managerClocks;
     this.#workers = modules.workers;
   }
 
@@ -126,6 +136,10 @@ export class SwarmNemesis {
       }
       case "agent-pause":
         return worker.pause(scheduler.now + fault.lasts);
+      case "clock-step": {
+        const clocks = [...this.#managerClocks(), ...this.#workers.map(({ clock }) => clock)];
+        return stepClocks(fault, clocks, scheduler);
+      }
       default:
         this.#raft.begin(fault);
         this.#wire.noticeCuts();

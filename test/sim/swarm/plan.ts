@@ -27,6 +27,8 @@ export interface SwarmPlan {
   readonly networks: boolean;
   /** Whether services are released in steps. */
   readonly releases: boolean;
+  /** Whether wall clocks are set forwards and backwards. */
+  readonly clockSteps: boolean;
   /** One in this many writes of the leader is refused during the faults, as by a full disk; 0 = none. */
   readonly refusedOneIn: number;
   /** The image of every service. Half of all jobs' programs then fail too. No seed draws this. @default any */
@@ -48,6 +50,7 @@ export function drawSwarmPlan(random: SeededRandom): SwarmPlan {
     outside: random.split("outside").int(3) === 0,
     networks: random.split("networks").int(2) === 0,
     releases: random.split("releases").int(2) === 0,
+    clockSteps: random.split("clock steps").int(5) === 0,
     refusedOneIn: 0,
     loss: workers > 2 && random.int(3) === 0,
     faultMs: 20_000 + random.int(40_000),

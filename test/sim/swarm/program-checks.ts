@@ -2,6 +2,7 @@ import { slotKey } from "../../../manager/store/schema.ts";
 import type { StoreEvent, StoreView } from "../../../manager/store/tables.ts";
 import { ChangeKind, NodeState, TaskState, type Task } from "../../../proto/generated.ts";
 import { demand } from "../violation.ts";
+import { trueMs } from "./clock-steps.ts";
 import type { SimWorker } from "../cluster/worker.ts";
 import { show } from "./describe.ts";
 import { mayOverlap } from "./task-checks.ts";
@@ -36,12 +37,12 @@ export class ProgramChecks {
   #checkStart(task: Task, view: StoreView): void {
     const service = view.service.get(task.serviceId);
     if (!service || mayOverlap(service)) return;
-    const updatedAtMs = task.meta?.updatedAtMs ?? 0;
+    const updatedAtMs = trueMs(task.meta?.updatedAtMs);
     for (const { name, programs } of this.#workers) {
       const node = view.node.get(name);
       if (!node || node.status?.state === NodeState.DOWN) continue;
       // The decision may have been made while the node was lost and unreachable.
-      if (updatedAtMs - (node.status?.sinceMs ?? 0) < DECISION_AGE_MS) continue;
+      if (updatedAtMs - trueMs(node.status?.sinceMs) < DECISION_AGE_MS) continue;
       for (const other of programs.running()) {
         // Includes tasks that have already been removed from the store.
         if (this.#rejected.has(other.id) || task.origin?.movedTaskId === other.id) continue;

@@ -94,7 +94,8 @@ const RELEASES: readonly SwarmRegression[] = [
   },
 ];
 
-export const SWARM_REGRESSIONS: readonly SwarmRegression[] = [
+/** From before steps of wall clocks were simulated. */
+const STEADY: readonly SwarmRegression[] = [
   ...EARLIER.map((regression) => ({ ...regression, plan: PLAIN })),
   ...LATER.map((regression) => ({ ...regression, plan: ROOMY })),
   ...NETWORKS.map((regression) => ({ ...regression, plan: AT_ONCE })),
@@ -115,3 +116,8 @@ export const SWARM_REGRESSIONS: readonly SwarmRegression[] = [
     plan: { managers: 1, recruits: 0, gapMs: 20_000 },
   },
 ];
+
+export const SWARM_REGRESSIONS: readonly SwarmRegression[] = STEADY.map((regression) => ({
+  ...regression,
+  plan: { ...regression.plan, clockSteps: false },
+}));

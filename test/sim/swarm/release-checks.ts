@@ -11,6 +11,7 @@ import {
   type Task,
 } from "../../../proto/generated.ts";
 import { demand } from "../violation.ts";
+import { trueMs } from "./clock-steps.ts";
 import { show } from "./describe.ts";
 
 const slotOf = ({ slot, nodeId }: Task): string => (slot === 0 ? nodeId : String(slot));
@@ -46,7 +47,7 @@ function checkState(service: Service): void {
 }
 
 function isOlder(task: Task, than: Task | undefined): boolean {
-  return (task.meta?.createdAtMs ?? 0) < (than?.meta?.createdAtMs ?? 0);
+  return trueMs(task.meta?.createdAtMs) < trueMs(than?.meta?.createdAtMs);
 }
 
 function checkShare(made: Task, view: StoreView): void {

@@ -3,6 +3,7 @@ import type { SwarmFault } from "./nemesis.ts";
 import { simulateSwarm, type SwarmResult } from "./simulation.ts";
 
 const REFUSING_RUNS = 12;
+const STEPPING_RUNS = 12;
 const GRACE_RUNS_MAX = 30;
 
 const report = ({ violation, trace, objects }: SwarmResult): string =>
@@ -24,6 +25,14 @@ describe("a simulated swarm", () => {
       for (const loop of result.restartedLoops) restarted.add(loop);
     }
     assert.ok(restarted.has("allocator") && restarted.has("scheduler"), [...restarted].join());
+  }).timeout(900_000);
+
+  it("keeps its invariants while wall clocks are set forwards and backwards", async () => {
+    for (let run = 0; run < STEPPING_RUNS; run++) {
+      const result = await simulateSwarm({ seed: `clocks-${run}`, plan: { clockSteps: true } });
+      assert.equal(result.violation, null, report(result));
+      assert.ok(result.faults.some(({ kind }) => kind === "clock-step"));
+    }
   }).timeout(900_000);
 
   it("replaces no stateful task after faults shorter than its grace period", async () => {

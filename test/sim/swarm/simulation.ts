@@ -17,6 +17,7 @@ import { Violation } from "../violation.ts";
 import { AddressChecks } from "./address-checks.ts";
 import { SimWorker } from "../cluster/worker.ts";
 import { ANY_POOL, firstObjects } from "../cluster/first-objects.ts";
+import { trueMs } from "./clock-steps.ts";
 import { difference } from "./converged.ts";
 import { DependencyChecks } from "./dependency-checks.ts";
 import { checkDrain } from "./drain-checks.ts";
@@ -139,7 +140,7 @@ class SwarmSimulation {
     const log = failureLog((error, loop) => {
       if (isPlannedRefusal(error)) this.#restartedLoops.add(loop);
       else fail(asViolation(error));
-    });
+    }, this.#plan.clockSteps);
     this.#network = new Network(this.#run.scheduler, random.split("network"));
     this.#checker = new Checker(configOf({ ...settings.core, id: 1, random: () => 0 }));
     this.#wire = new Wire(this.#network, fail);
@@ -242,15 +243,17 @@ class SwarmSimulation {
     const programs = new ProgramChecks(this.#workers);
     const dependencies = new DependencyChecks(() => EPOCH_MS + scheduler.now / 1000);
     const moves = new MoveChecks(this.#plan.moves);
+    // Delays and periods may end early under a leader whose clock is ahead (docs/failures.md).
+    const ifSteady = <T>(check: T): readonly T[] => (this.#plan.clockSteps ? [] : [check]);
     const followers = [
-      new RestartChecks(),
+      ...ifSteady(new RestartChecks()),
       new AddressChecks(),
       placement,
-      updates,
+      ...ifSteady(updates),
       programs,
       dependencies,
       new StepChecks(),
-      moves,
+      ...ifSteady(moves),
       this.#graces,
     ];
     return [
@@ -285,6 +288,7 @@ class SwarmSimulation {
       network: this.#network,
       wire: this.#wire,
       managers: () => this.#group.active.map(({ name }) => name),
+      managerClocks: () => this.#group.members.map(({ clock }) => clock),
       workers: this.#workers,
     });
     for (const fault of this.#faults)
@@ -360,7 +364,7 @@ class SwarmSimulation {
     const updating = [...(view?.service.all() ?? [])].filter(isUpdating);
     const deadlines = updating.map((service) => {
       // An update that misses its deadline is rolled back, and the rollback has its own.
-      const startUs = ((service.updateStatus?.startedAtMs ?? 0) - EPOCH_MS) * 1000;
+      const startUs = (trueMs(service.updateStatus?.startedAtMs) - EPOCH_MS) * 1000;
       const laterUs = isRollback(service) ? Math.max(0, startUs - this.#healedAt) : 0;
       return laterUs + updateOptions(service).deadlineMs * 1000;
     });

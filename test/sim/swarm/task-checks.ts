@@ -11,6 +11,7 @@ import {
 } from "../../../proto/generated.ts";
 import { checkTransitions } from "../transitions.ts";
 import { demand } from "../violation.ts";
+import { trueMs } from "./clock-steps.ts";
 import { show } from "./describe.ts";
 import { hashOf } from "./digest.ts";
 
@@ -52,7 +53,7 @@ function checkTask({ change, object: task, old }: TaskEvent, view: StoreView): v
 /** The tasks of a lost node stay assigned to it for a day, whichever manager leads. */
 function checkOrphaned(task: Task, view: StoreView): void {
   const node = view.node.get(task.nodeId);
-  const since = (task.meta?.updatedAtMs ?? 0) - (node?.meta?.updatedAtMs ?? 0);
+  const since = trueMs(task.meta?.updatedAtMs) - trueMs(node?.meta?.updatedAtMs);
   const lost = node === undefined || since >= DAY_MS;
   demand(lost, "orphan", () => `${show(task)} is given up while its node may come back`);
 }
