@@ -5923,6 +5923,10 @@ export const descriptor = JSON.parse(`{
         "isOverDefaultLimit": {
          "type": "bool",
          "id": 1450
+        },
+        "clockSetBackAtMs": {
+         "type": "int64",
+         "id": 1690
         }
        }
       },
