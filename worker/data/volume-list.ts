@@ -13,52 +13,12 @@ import { isKnownEmpty, listSettled } from "../runtime/volume-swap.ts";
 import { generationsOf } from "./generation.ts";
 import { thisHostsPaths } from "./host-paths.ts";
 import { instanceIdOf } from "./instance-id.ts";
-import { runTool } from "./tool.ts";
+import { BATCH_MAX, measureEach, UNMEASURED } from "./volume-measures.ts";
 
-/** du could not read a file: it has vanished meanwhile. */
-export const DU_INCOMPLETE = 1;
 /** Pause between scans for changes; extended so that scanning takes at most 1 % of the time. */
 const LOOK_PERIOD_MS = 10_000;
 const PAUSE_PER_LOOK = 100;
 const LOOK_PERIOD_MAX_MS = 120_000;
-
-type Measures = Pick<NodeVolume, "sizeBytes" | "changedAtMs">;
-
-const UNMEASURED: Measures = { sizeBytes: -1, changedAtMs: 0 };
-
-const DU = ["du", "-skx", "--time", "--time-style=+%s", "--"];
-/**
- * Prints a line with the two numbers of du for each argument. A shell starts a program for a tenth of what it costs swarmd.
- * A single du would count a file with hard links in several volumes only for the first.
- */
-const DU_EACH = `for path; do
-  line=$(${DU.join(" ")} "$path") || [ $? = ${DU_INCOMPLETE} ] || exit 2
-  echo "\${line%%[!0-9\t]*}"
-done`;
-/** Volumes that one shell measures. Their lines fit into the output that is kept of a program. */
-const BATCH_MAX = 50;
-
-/** The size of each volume, and the time of its latest change. */
-async function measureEach(
-  volumes: readonly StoredVolume[],
-  signal: AbortSignal,
-): Promise<readonly Measures[]> {
-  const all = volumes.map(({ source, path }) => source ?? path);
-  const paths = all.filter((path) => path !== "");
-  const command = [...(paths.length === 1 ? DU : ["sh", "-c", DU_EACH, "sh"]), ...paths];
-  const output = paths.length > 0 ? await runTool(command, signal, [0, DU_INCOMPLETE]) : "";
-  const lines = output.split("\n");
-  return all.map((path) => {
-    const found = path !== "" && /^(\d+)\t(\d+)\t/.exec(lines.shift() ?? "");
-    if (!found) return UNMEASURED;
-    return { sizeBytes: Number(found[1]) * 1024, changedAtMs: Number(found[2]) * 1000 };
-  });
-}
-
-/** The size of a volume, and the time of its latest change. */
-export async function measure(volume: StoredVolume, signal: AbortSignal): Promise<Measures> {
-  return (await measureEach([volume], signal))[0] ?? UNMEASURED;
-}
 
 async function contentOf(
   volume: StoredVolume,

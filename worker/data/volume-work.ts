@@ -24,12 +24,12 @@ import type { VolumeStore } from "../runtime/node-data.ts";
 import { dataOf } from "./data-outputs.ts";
 import { freezesOf } from "./freeze-work.ts";
 import { FILLED, prepareNote } from "./generation.ts";
-import { DU_INCOMPLETE, measure } from "./volume-list.ts";
+import { fingerprintOf, measure } from "./volume-measures.ts";
 import { hasEntries, settleSwap, swapData } from "../runtime/volume-swap.ts";
 import { inDataProcess } from "./process/data-process.ts";
 import { copyLocally, receive, send } from "./rsync.ts";
 import { pack, unpack } from "./tar.ts";
-import { runTool, syncDisk } from "./tool.ts";
+import { syncDisk } from "./tool.ts";
 import { mustHaveTools } from "./trees/probe.ts";
 import { markOf } from "./trees/scan.ts";
 import { isRelease } from "./trees/send.ts";
@@ -82,7 +82,7 @@ export class VolumeStep {
       case Step.SEND_TREE:
         return yield* this.#whileFixed((frozen, signal) => this.#sendTree(frozen, input, signal));
       case Step.FINGERPRINT:
-        return yield { kind: "stdout", stdout: Buffer.from(await this.#fingerprint()) };
+        return yield await this.#fingerprint();
       case Step.IMPORT:
         return await unpack(await this.#pathOf(this.#incoming), input, this.#signal);
       case Step.COMMIT:
@@ -186,11 +186,9 @@ export class VolumeStep {
     return found?.boundDir || found?.source || this.#pathOf(this.#name);
   }
 
-  /** The total size and the latest change of any inode. Unlike a comparison with the time, that needs no correct clock. */
-  async #fingerprint(): Promise<string> {
-    const options = ["-sbD", "--time=ctime", "--time-style=+%s.%N"];
-    const command = ["du", ...options, "--", await this.#readablePath()];
-    return runTool(command, this.#signal, [0, DU_INCOMPLETE]);
+  async #fingerprint(): Promise<AccessOutput> {
+    const fingerprint = await fingerprintOf(await this.#readablePath(), this.#signal);
+    return { kind: "stdout", stdout: Buffer.from(fingerprint) };
   }
 
   /** Runs `read` on the volume as the stop or the freeze has fixed it, and fails unless that has lasted. */

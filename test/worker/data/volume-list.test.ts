@@ -1,11 +1,14 @@
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import fs from "node:fs";
 import os from "node:os";
 import path from "node:path";
 import { systemRandom } from "../../../lib/random.ts";
 import { listVolumes } from "../../../worker/data/volume-list.ts";
+import { fingerprintOf, measure } from "../../../worker/data/volume-measures.ts";
 import { Volumes } from "../../../worker/runtime/process/volumes.ts";
+import { until } from "../../system/until.ts";
 
 describe("the id of a listed volume", () => {
   const { signal } = new AbortController();
@@ -80,5 +83,71 @@ describe("the sizes of listed volumes", () => {
       listed.filter(({ sizeBytes }) => sizeBytes >= 1 << 20).map(({ volume }) => volume?.name),
       ["v11", "v12", "v65"],
     );
+  });
+});
+
+describe("the changes of a volume", () => {
+  const { signal } = new AbortController();
+  const { PATH } = process.env;
+  let root = "";
+  let data = "";
+  let page = "";
+  const measured = async () => {
+    const [volume] = await new Volumes(root).list("data");
+    assert.ok(volume);
+    return measure(volume, signal);
+  };
+
+  beforeEach(async () => {
+    root = fs.mkdtempSync(path.join(os.tmpdir(), "volume-list-"));
+    await new Volumes(root).create("data", {});
+    data = path.join(root, "data/_data");
+    page = path.join(data, "base/page");
+    fs.mkdirSync(path.dirname(page));
+    fs.writeFileSync(page, randomBytes(1 << 20), { flush: true });
+  });
+  afterEach(() => {
+    process.env["PATH"] = PATH;
+    fs.rmSync(root, { recursive: true });
+  });
+
+  /** Like BusyBox's. */
+  function useFindWithoutPrintf(): void {
+    const real = execFileSync("sh", ["-c", "command -v find"], { encoding: "utf8" }).trim();
+    const script = `#!/bin/sh\ncase "$*" in *-printf*) exit 1 ;; esac\nexec ${real} "$@"`;
+    fs.writeFileSync(path.join(root, "find"), script, { mode: 0o755 });
+    process.env["PATH"] = `${root}:${PATH}`;
+  }
+
+  it("have the time of its newest file, which counts once under two names", async () => {
+    fs.linkSync(page, `${page}2`);
+    for (const dir of [data, path.dirname(page)]) fs.utimesSync(dir, 1e9, 1e9);
+    fs.utimesSync(page, 0, 2_147_483_000.5);
+    const { sizeBytes, changedAtMs } = await measured();
+    assert.deepEqual([sizeBytes >> 20, changedAtMs], [1, 2_147_483_000_000]);
+  });
+
+  it("have no time if find cannot tell it", async () => {
+    useFindWithoutPrintf();
+    assert.deepEqual(await measured(), { sizeBytes: -1, changedAtMs: 0 });
+  });
+
+  for (const kind of ["GNU", "BusyBox"])
+    it(`show in its fingerprint, although no size or mtime changes: ${kind}`, async () => {
+      if (kind === "BusyBox") useFindWithoutPrintf();
+      fs.utimesSync(page, 1e9, 1e9);
+      const before = await fingerprintOf(data, signal);
+      assert.equal(await fingerprintOf(data, signal), before);
+      const { ctimeMs } = fs.statSync(page);
+      await until("the file has another ctime", async () => {
+        fs.writeFileSync(page, "row", { flag: "r+" });
+        fs.utimesSync(page, 1e9, 1e9);
+        return fs.statSync(page).ctimeMs !== ctimeMs;
+      });
+      assert.notEqual(await fingerprintOf(data, signal), before);
+    });
+
+  it("have no fingerprint if it cannot be read", async () => {
+    await assert.rejects(fingerprintOf(path.join(root, "gone"), signal), /find failed: .*gone/);
   });
 });
