@@ -1,12 +1,15 @@
 /** The two ends of an rsync run, which talk through swarmd instead of SSH. */
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
-import { tmpdir } from "node:os";
-import { join } from "node:path";
+import { createReadStream } from "node:fs";
+import { mkdtemp, realpath, rm, stat, writeFile } from "node:fs/promises";
+import { constants, tmpdir } from "node:os";
+import { basename, dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Duplex, Readable, Writable } from "node:stream";
+import { text } from "node:stream/consumers";
 import { chunksOf } from "../../lib/chunks.ts";
-import { isErrnoException } from "../../lib/errno.ts";
-import { SwarmError } from "../../lib/errors.ts";
+import { isErrnoException, onErrno } from "../../lib/errno.ts";
+import { failedPrecondition, isSwarmError, SwarmError } from "../../lib/errors.ts";
+import { MESSAGES_CHARS_MAX } from "../../lib/run-program.ts";
 import { runTool, startTool, type Tool } from "./tool.ts";
 
 /** Exit code: files vanished during the copy, which is normal while their task runs. */
@@ -14,9 +17,19 @@ export const VANISHED = 24;
 /** Exit code: some files were not copied. May be transient while the task runs; the final comparison catches it. */
 export const PARTIAL = 23;
 
-/** Owners, modes, times, links, devices, extended attributes, ACLs and holes are kept. Times are compared exactly. */
-const EXACT =
-  "--archive --hard-links --xattrs --acls --sparse --numeric-ids --modify-window=-1 --delete";
+/**
+ * Every run keeps owners, modes, times, links, devices, ACLs and extended attributes, and compares times exactly.
+ * Only a repeated `--xattrs` copies the attributes of `rsync --fake-super`. An SELinux label belongs to its node, which
+ * refuses to remove it. Any filter of attributes replaces rsync's own, which leaves `system.*` to `--acls`.
+ */
+const EXACT = [
+  ..."--archive --acls --xattrs --xattrs --numeric-ids --modify-window=-1".split(" "),
+  "--filter=-x security.selinux",
+  "--filter=-x system.*",
+];
+
+/** Makes a whole directory equal to another. */
+const MIRROR = ["--hard-links", "--sparse", "--delete"];
 
 /** How a run finds and treats the files that differ. */
 const PASSES = {
@@ -30,25 +43,56 @@ const PASSES = {
 /** Remote shell command in place of SSH: connects rsync to descriptor 3, and exits when the other side does. */
 const TRANSPORT = "sh -c 'exec 4<&0; cat <&4 >&3 & exec cat <&3'";
 
+/** Since 3.5, rsync refuses a path with a symbolic link that another user owns. The last name of `path` may be missing. */
+function withoutLinks(path: string): Promise<string> {
+  return realpath(path).catch(async (error: unknown) => {
+    if (!isErrnoException(error, "ENOENT")) throw error;
+    return join(await withoutLinks(dirname(path)), basename(path));
+  });
+}
+
+/** The beginning of every command that copies files. `options` add to {@link EXACT}. */
+async function commandWith(options: readonly string[]): Promise<readonly string[]> {
+  const resolved = options.map(async (option) => {
+    const [, name, path] = /^(--files-from|--link-dest)=(.+)$/s.exec(option) ?? [];
+    return path ? `${name}=${await withoutLinks(path)}` : option;
+  });
+  return ["rsync", ...EXACT, ...(await Promise.all(resolved))];
+}
+
 /**
  * Exports `path` as an rsync daemon module, so that the other node cannot write, or read anything else. As root it uses
  * a chroot, which prevents escapes through symlinks that a running task may create.
  */
-function configOf(path: string): string {
+function configOf(path: string, log: string): string {
   const asRoot =
     process.getuid?.() === 0 ? "use chroot = yes\nuid = 0\ngid = 0" : "use chroot = no";
-  return `log file = /dev/null\nreverse lookup = no\n[volume]\npath = ${path}\nread only = yes\nnumeric ids = yes\nmunge symlinks = no\n${asRoot}\n`;
+  return `log file = ${log}\nreverse lookup = no\n[volume]\npath = ${path}\nread only = yes\nnumeric ids = yes\nmunge symlinks = no\n${asRoot}\n`;
 }
 
-/** The messages about files that were rewritten, replaced or removed while they were read. ENODATA is the early end of a file. */
-const FROM_CHANGES =
-  /^$|: (No data available|No such file or directory|Not a directory|Is a directory|Too many levels of symbolic links) \(\d+\)$|failed verification -- update|(file|directory) has vanished: |^rsync (error|warning): some files/;
+/** The end of a daemon's log, without times and process IDs. A daemon that refuses a run gives its reason only there. */
+async function endOfLog(log: string): Promise<string> {
+  const size = (await stat(log).catch(onErrno(undefined, "ENOENT")))?.size;
+  if (!size) return "";
+  const end = await text(createReadStream(log, { start: Math.max(0, size - MESSAGES_CHARS_MAX) }));
+  return end.replaceAll(/^\S+ \S+ \[\d+\] (?:(?:connect from|rsync allowed) .*\n)?/gm, "").trim();
+}
+
+/** ENODATA is the early end of a file. */
+const { ENODATA, ENOENT, ENOTDIR, EISDIR, ELOOP } = constants.errno;
+
+/** The messages about files that were rewritten, replaced or removed while they were read. No file name can imitate one. */
+const FROM_CHANGES = [
+  new RegExp(` \\((${[ENODATA, ENOENT, ENOTDIR, EISDIR, ELOOP].join("|")})\\)$`),
+  /^(WARNING|ERROR): .* failed verification -- update [\w ().-]+$/,
+  /^$|^(file|directory) has vanished: |^rsync (error|warning): some files/,
+];
 
 /** Calls `onFault` for each message that a change of files does not explain. The tool itself keeps only the last ones. */
 function watchMessages({ child }: Tool, onFault: (line: string) => void): void {
   const lines = createInterface(child.stderr as Readable).on("error", () => {});
   lines.on("line", (line) => {
-    if (!FROM_CHANGES.test(line)) onFault(line);
+    if (!FROM_CHANGES.some((pattern) => pattern.test(line))) onFault(line);
   });
 }
 
@@ -62,17 +106,22 @@ export async function* send(
   signal: AbortSignal,
   onFailure?: (message: string) => void,
 ): AsyncIterable<Uint8Array> {
-  const directory = await mkdtemp(join(tmpdir(), "skep-rsync-"));
+  const directory = await mkdtemp(join(await withoutLinks(tmpdir()), "skep-rsync-"));
   try {
     const config = join(directory, "rsyncd.conf");
-    await writeFile(config, configOf(path));
+    const log = join(directory, "log");
+    await writeFile(config, configOf(await withoutLinks(path), log));
     const tool = startTool(["rsync", "--server", "--daemon", `--config=${config}`, "."], signal);
     let fault = "";
     watchMessages(tool, (line) => (fault ||= line));
     input.pipe(tool.child.stdin as Writable);
     yield* chunksOf(tool.child.stdout as Readable);
-    const isPartial = (await tool.ended([0, VANISHED, PARTIAL])) === PARTIAL;
-    if (isPartial && fault !== "") onFailure?.(fault);
+    const code = await tool.ended([0, VANISHED, PARTIAL]).catch(async (cause: unknown) => {
+      const isSilent = isSwarmError(cause, "failed-precondition") && tool.messages() === "";
+      const logged = isSilent ? await endOfLog(log) : "";
+      throw logged === "" ? cause : failedPrecondition(`rsync failed: ${logged}`, { cause });
+    });
+    if (code === PARTIAL && fault !== "") onFailure?.(fault);
   } finally {
     await rm(directory, { recursive: true });
   }
@@ -87,7 +136,8 @@ export async function* pull(
   onFault?: (line: string) => void,
 ): AsyncGenerator<Uint8Array, Tool> {
   const transport = ["--no-motd", "--blocking-io", `--rsh=${TRANSPORT}`];
-  const command = ["rsync", ...options, ...transport, "source::volume/", `${path}/`];
+  const ends = ["source::volume/", `${await withoutLinks(path)}/`];
+  const command = [...(await commandWith(options)), ...transport, ...ends];
   const tool = startTool(command, signal, { extraPipes: 1, keepsOutput: true });
   if (onFault) watchMessages(tool, onFault);
   const link = tool.child.stdio[3] as Duplex | null | undefined;
@@ -109,15 +159,26 @@ export async function* receive(
   input: Readable,
   signal: AbortSignal,
 ): AsyncIterable<Uint8Array> {
-  const tool = yield* pull(path, [...EXACT.split(" "), ...PASSES[pass]], input, signal);
+  const tool = yield* pull(path, [...MIRROR, ...PASSES[pass]], input, signal);
   await tool.ended(pass === "copy" ? [0, VANISHED, PARTIAL] : [0]);
   const [first = ""] = tool.output().split("\n");
   if (first !== "") throw new SwarmError("aborted", `the copy differs from the original: ${first}`);
 }
 
+/** Copies from the directory `from` to the directory `to`, both on this node. Succeeds with the exit codes in `good`. */
+export async function copyBetween(
+  { from, to }: { readonly from: string; readonly to: string },
+  options: readonly string[],
+  signal: AbortSignal,
+  good?: readonly number[],
+): Promise<void> {
+  const ends = [`${await withoutLinks(from)}/`, `${await withoutLinks(to)}/`];
+  await runTool([...(await commandWith(options)), ...ends], signal, good);
+}
+
 /** Fills the directory `to` from `from`, both on this node, as the basis for {@link receive}. */
 export async function copyLocally(from: string, to: string, signal: AbortSignal): Promise<void> {
-  await runTool(["rsync", ...EXACT.split(" "), `${from}/`, `${to}/`], signal, [0, PARTIAL]);
+  await copyBetween({ from, to }, MIRROR, signal, [0, PARTIAL]);
   // A later run would not split hard links whose contents already match, but it does create missing links.
   await runTool(["find", to, "-type", "f", "-links", "+1", "-delete"], signal);
 }

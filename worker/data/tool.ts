@@ -14,13 +14,17 @@ export interface Tool extends Program {
   output(): string;
 }
 
-function failure(program: string, messages: string): SwarmError {
-  if (/No space left on device|Disk quota exceeded/.test(messages))
+/** These programs have no exit code for a full disk. The system's error ends a line, where no file name can imitate it. */
+const DISK_FULL = /(^|: )(No space left on device|(Disk q|Q)uota exceeded)( \([\w ]+\))?$/m;
+
+function failure(program: string, code: number | null, messages: string): SwarmError {
+  if (DISK_FULL.test(messages))
     return new SwarmError(
       "exhausted",
       `the disk is full: free some space (${program}: ${messages})`,
     );
-  return failedPrecondition(`${program} failed: ${messages || "it was killed"}`);
+  const reason = messages || (code === null ? "it was killed" : `exit code ${code}`);
+  return failedPrecondition(`${program} failed: ${reason}`);
 }
 
 /** Starts a program with pipes, and with `extraPipes` more as descriptors from 3 on. */
@@ -52,7 +56,7 @@ export function startTool(
     });
     signal.throwIfAborted();
     if (code !== null && good.includes(code)) return code;
-    throw failure(name, program.messages());
+    throw failure(name, code, program.messages());
   };
   return { ...program, ended, output: () => output };
 }

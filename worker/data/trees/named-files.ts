@@ -4,9 +4,8 @@ import { PassThrough, Readable } from "node:stream";
 import { linked } from "../../../lib/abort.ts";
 import { newId } from "../../../lib/ids.ts";
 import { systemRandom } from "../../../lib/random.ts";
-import { pull, send } from "../rsync.ts";
+import { copyBetween, pull, send } from "../rsync.ts";
 import { writeChunks } from "../backup-disk.ts";
-import { runTool } from "../tool.ts";
 import { namesOf, type Entry } from "./listing.ts";
 import { picked, type List } from "./spool.ts";
 import { Totals } from "./totals.ts";
@@ -14,10 +13,11 @@ import { Totals } from "./totals.ts";
 /** rsync would copy all entries of `.`. It copies just the root for any name below it, even for one that is missing. */
 const BELOW_ROOT = `.skep-${newId(systemRandom)}`;
 
-/** A directory is copied without its entries. Hard links are made later, and so are not asked for. */
-const EXACT = "--archive --no-recursive --xattrs --xattrs --acls --numeric-ids --modify-window=-1";
-/** Without `--trust-sender`, each name is compared with the whole list. The target is always empty, or has only directories. */
-const LISTED = "--from0 --ignore-missing-args --trust-sender";
+/**
+ * A directory is copied without its entries. Hard links are made later, and so are not asked for.
+ * Without `--trust-sender`, each name is compared with the whole list. The target is always empty, or has only directories.
+ */
+const LISTED = "--no-recursive --from0 --ignore-missing-args --trust-sender";
 
 /** Looking for holes is slow, and makes some where the original has none. */
 function sparseFor({ hasHoles }: Totals): readonly string[] {
@@ -33,7 +33,7 @@ export async function optionsFor(
   const totals = new Totals();
   const named = picked(files, (file) => (totals.add(file), { path: file.path || BELOW_ROOT }));
   await write(list, namesOf(named));
-  return [...EXACT.split(" "), ...LISTED.split(" "), ...sparseFor(totals), `--files-from=${list}`];
+  return [...LISTED.split(" "), ...sparseFor(totals), `--files-from=${list}`];
 }
 
 /**
@@ -41,7 +41,7 @@ export async function optionsFor(
  * few directories' names in memory, instead of all that it is given.
  */
 export function optionsForAll(files: Totals): readonly string[] {
-  return [...EXACT.split(" "), "--recursive", ...sparseFor(files)];
+  return sparseFor(files);
 }
 
 /** Like {@link copyNamed}, for a directory that tasks can change: {@link send} lets no link lead out of it. Writes the file `list`. */
@@ -93,5 +93,5 @@ export async function copyNamed(
   { from, to, list }: { readonly from: string; readonly to: string; readonly list: string },
   signal: AbortSignal,
 ): Promise<void> {
-  await runTool(["rsync", ...(await optionsFor(files, list)), `${from}/`, `${to}/`], signal);
+  await copyBetween({ from, to }, await optionsFor(files, list), signal);
 }
