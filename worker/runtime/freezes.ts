@@ -7,7 +7,7 @@ import { sleep } from "../../lib/clock.ts";
 import { realDeadline } from "../../lib/deadline.ts";
 import { replaceFile } from "../../lib/durable-file.ts";
 import { tryOr } from "../../lib/errno.ts";
-import { invalid, messageOf, SwarmError } from "../../lib/errors.ts";
+import { failedPrecondition, invalid, messageOf, SwarmError } from "../../lib/errors.ts";
 import type { Scope } from "../../lib/scope.ts";
 import { briefDuration, NS_PER_MS } from "../../lib/units.ts";
 import type { FreezeWork } from "../../proto/generated.ts";
@@ -44,6 +44,9 @@ export interface Cloner {
 /** Reflinks by GNU cp. */
 export const systemReflinks: Cloner = {
   async prepare(from, into, signal) {
+    // The cp of uutils can lose the owners of directories, and that of BusyBox loses extended attributes.
+    if (!(await runTool(["cp", "--version"], signal)).includes("GNU coreutils"))
+      throw failedPrecondition("its cp is not GNU cp");
     // Without reflinks, cp would still go through all files before it fails.
     await writeFile(join(into, "probe"), "probe");
     await copyFile(join(into, "probe"), join(into, "copy"), constants.COPYFILE_FICLONE_FORCE);
