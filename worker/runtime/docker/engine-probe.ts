@@ -4,6 +4,7 @@ import { text } from "node:stream/consumers";
 import type Docker from "dockerode";
 import { isSwarmError } from "../../../lib/errors.ts";
 import { engineCall } from "./engine-client.ts";
+import { errorIn, linesOf } from "./engine-report.ts";
 
 /** The image is empty. An engine that reports this program as missing has done everything else. */
 const PROGRAM = "/no-such-program";
@@ -12,10 +13,8 @@ const EMPTY_ARCHIVE = Buffer.alloc(1024);
 
 async function importEmpty(docker: Docker, repo: string): Promise<void> {
   const report = await text(await docker.importImage(Readable.from([EMPTY_ARCHIVE]), { repo }));
-  for (const line of report.split("\n").filter((one) => one.trim() !== "")) {
-    const { error } = JSON.parse(line) as { readonly error?: string };
-    if (error) throw new Error(error);
-  }
+  const error = errorIn(linesOf(report));
+  if (error !== "") throw new Error(error);
 }
 
 /** Failures are ignored: the next test removes what is left. */

@@ -15,7 +15,21 @@ import type { BuildImageWork } from "../../../../proto/generated.ts";
 
 /** BuildKit's cache is cut to this size after each build. Many engines set no limit of their own. */
 const CACHE_MAX = "10GB";
-const PRUNE = ["docker", "builder", "prune", "--all", "--force", `--keep-storage=${CACHE_MAX}`];
+const PRUNE = ["docker", "builder", "prune", "--all", "--force"];
+
+/** Returns why the cache was not pruned; empty if it was. buildx has deprecated the first flag, and older ones lack the second. */
+async function pruneCache(env: NodeJS.ProcessEnv, signal: AbortSignal): Promise<string> {
+  let reason = "";
+  for (const flag of ["--keep-storage", "--reserved-space"]) {
+    const { code, messages } = await tryProgram([...PRUNE, `${flag}=${CACHE_MAX}`], {
+      env,
+      signal,
+    });
+    if (code === 0) return "";
+    reason ||= messages || `exit code ${code}`;
+  }
+  return reason;
+}
 
 /** Yields all that docker prints, and then the ids that the image may have. Throws unless it has built the image. */
 export async function* buildImage(
@@ -55,10 +69,8 @@ export async function* buildImage(
     if (url === "") context.pipe(child.stdin as Writable);
     yield* chunksOf(output);
     const code = await exit.catch(onErrno(undefined, "ENOENT"));
-    if (isBuildKit) {
-      const pruned = await tryProgram(PRUNE, { env: builder, signal });
-      if (pruned.code !== 0) yield Buffer.from(`The cache was not pruned: ${pruned.messages}\n`);
-    }
+    const unpruned = isBuildKit ? await pruneCache(builder, signal) : "";
+    if (unpruned !== "") yield Buffer.from(`The cache was not pruned: ${unpruned}\n`);
     if (code === 0) return yield { ids: result.ids() };
     const why =
       code === undefined ? "it has no docker command" : `docker build ended with exit code ${code}`;

@@ -15,6 +15,7 @@ import { make } from "../../../../proto/codec.ts";
 import type { BuildImageWork, LoadImageWork, NodeImage } from "../../../../proto/generated.ts";
 import type { FindUnneeded, ImageStore, ObtainImage } from "../../node-data.ts";
 import { engineCall, engineCallIfFound } from "../engine-client.ts";
+import { errorIn, linesOf } from "../engine-report.ts";
 import { usesContainerd } from "../storage-paths.ts";
 import { BaseImages, COMPARED_MAX, countCommon } from "./base-images.ts";
 import { buildImage } from "./build.ts";
@@ -28,12 +29,11 @@ function baseRemoved(): SwarmError {
 
 /** Reads the engine's load report. containerd's store keeps an image that it failed to unpack, and only warns. */
 function readLoadReport(report: string): Record<"id" | "error", string> {
-  const lines = report.split("\n").filter((line) => line.trim() !== "");
-  const parts = lines.map((line) => JSON.parse(line) as { stream?: string; error?: string });
-  const said = parts.map(({ stream = "" }) => stream).join("");
+  const lines = linesOf(report);
+  const said = lines.map(({ stream = "" }) => stream).join("");
   return {
     id: /^Loaded image ID: (sha256:[0-9a-f]{64})$/m.exec(said)?.[1] ?? "",
-    error: parts.find((part) => part.error)?.error ?? /^Error unpacking .*/m.exec(said)?.[0] ?? "",
+    error: errorIn(lines) || (/^Error unpacking .*/m.exec(said)?.[0] ?? ""),
   };
 }
 

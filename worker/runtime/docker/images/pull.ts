@@ -9,19 +9,12 @@ import { authOf } from "../../../../model/registry-logins.ts";
 import { Interruption } from "../../../../proto/generated.ts";
 import { interrupted } from "../../interruption.ts";
 import { fromEngine } from "../engine-client.ts";
+import { errorIn, linesOf, type ReportLine } from "../engine-report.ts";
 
 export const STALL_LIMIT_MS = 120_000;
 /** The same limit while a layer is being unpacked, which ends with a long wait for the disk. */
 const UNPACK_LIMIT_MS = 300_000;
 const CHECK_PERIOD_MS = 5_000;
-
-interface Progress {
-  readonly error?: string;
-  /** The layer. */
-  readonly id?: string;
-  readonly status?: string;
-  readonly progressDetail?: { readonly current?: number };
-}
 
 /** When any pull of an engine last made progress, monotonic. A layer may be queued behind those of other pulls. */
 export interface PullActivity {
@@ -29,12 +22,12 @@ export interface PullActivity {
 }
 
 /** Reads the report to its end; throws an error that it contains. */
-async function readReport(stream: Readable, onLine: (line: Progress) => void): Promise<void> {
+async function readReport(stream: Readable, onLine: (line: ReportLine) => void): Promise<void> {
   const take = (line: string): void => {
-    if (line.trim() === "") return;
-    const progress = JSON.parse(line) as Progress;
-    if (progress.error) throw new SwarmError("not-found", progress.error);
-    onLine(progress);
+    const lines = linesOf(line);
+    const error = errorIn(lines);
+    if (error !== "") throw new SwarmError("not-found", error);
+    lines.forEach(onLine);
   };
   stream.setEncoding("utf8");
   let rest = "";
@@ -61,7 +54,7 @@ export async function pullImage(
   /** The last line of each layer. With the containerd image store, the engine repeats it while nothing happens. */
   const layers = new Map<string, string>();
   let ownAtMs = awakeTime(clock);
-  const onLine = ({ id = "", status = "", progressDetail }: Progress): void => {
+  const onLine = ({ id = "", status = "", progressDetail }: ReportLine): void => {
     const line = `${status} ${progressDetail?.current ?? ""}`;
     if (layers.get(id) === line) return;
     layers.set(id, line);
