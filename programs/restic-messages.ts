@@ -58,7 +58,7 @@ const LOCK = /<lock\//;
 const PACK = /(?:pack|want) ([0-9a-f]{64})/;
 const REFUSAL =
   /Remove\(<snapshot\/\w+>\).*(\(40[13]\)|forbidden|denied|not permitted|unauthorized|not authorized)/i;
-const SKIPPED = /could not load snapshot|^Ignoring /;
+const SKIPPED = /(could not|failed to) load snapshot|^Ignoring /;
 
 /** As many as one command line takes. The next check names the rest. */
 const PACKS_MAX = 500;
@@ -72,17 +72,25 @@ export class Signs {
   doubt: { readonly line: string; readonly pack: string } | undefined;
   /** The storage has forbidden to delete a snapshot, as opposed to failing at it. */
   refusesDeletion = false;
-  /** The first line about a snapshot that a list leaves out. */
+  /** The first line about a snapshot that a list leaves out, or stops at. */
   skipped = "";
+  hasDamagedLock = false;
+  /** Null until it has ended, and after a signal. */
+  exitCode: number | null = null;
 
   read(line: string): void {
     const quoted = (): string => causeIn(line).slice(0, QUOTED_CHARS_MAX / 2);
     this.refusesDeletion ||= REFUSAL.test(line);
     if (SKIPPED.test(line)) this.skipped ||= quoted();
-    if (RETRY.test(line) || LOCK.test(line)) return;
+    if (RETRY.test(line)) return;
+    const showsDamage = DAMAGE.some((pattern) => pattern.test(line));
+    if (LOCK.test(line)) {
+      this.hasDamagedLock ||= showsDamage;
+      return;
+    }
     const doubtful = DOUBTFUL.exec(line);
     if (doubtful) this.doubt ??= { line: quoted(), pack: doubtful.groups?.["pack"] ?? "" };
-    if (!DAMAGE.some((pattern) => pattern.test(line))) return;
+    if (!showsDamage) return;
     this.damage ||= quoted();
     const [, pack] = PACK.exec(line) ?? [];
     if (pack && this.damagedPacks.size < PACKS_MAX) this.damagedPacks.add(pack);

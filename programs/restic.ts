@@ -23,6 +23,7 @@ import {
   type SnapshotLabel,
 } from "../contract/offsite/repository.ts";
 import { callFor, type ResticCall } from "./restic-call.ts";
+import { removeStaleLocks, type Lock, type Locks } from "./restic-locks.ts";
 import { causeIn, Signs } from "./restic-messages.ts";
 
 /** The list of about 50,000 snapshots fits. */
@@ -44,10 +45,15 @@ const PROGRESS = { RESTIC_PROGRESS_FPS: "0.1" };
 /** Minor versions of 0.x. The first reads today's repositories, and the second has `repair packs`. */
 const VERSION = { oldest: 14, repairing: 17 };
 
+/** An exit code of restic. */
+const NO_REPOSITORY = 10;
+
 type Options = Pick<ProgramOptions, "cwd" | "timeoutMs"> & {
   readonly signal: AbortSignal;
   /** Gets the bytes that a backup has got through, now and then. */
   readonly onProgress?: (doneBytes: number) => void;
+  /** Collects what restic says, for a caller that needs it after a failure. */
+  readonly signs?: Signs;
 };
 
 /** What makes restic read a file that its parent snapshot has: another size or mtime, another inode as well, or nothing at all. */
@@ -105,9 +111,11 @@ async function ended(program: Run): Promise<void> {
     const text = `the repository does not answer (${causeIn(program.messages()) || error.message})`;
     throw new SwarmError("deadline", text);
   });
+  program.signs.exitCode = code;
   if (code === 0) return;
   if (program.signs.damage !== "") throw damaged(program.signs);
-  throw failedPrecondition(`restic failed: ${causeIn(program.messages()) || "it was killed"}`);
+  const silent = code === null ? "it was killed" : `exit code ${code}`;
+  throw failedPrecondition(`restic failed: ${causeIn(program.messages()) || silent}`);
 }
 
 function damaged({ damage }: Pick<Signs, "damage">): SwarmError {
@@ -124,10 +132,12 @@ export class Restic implements Repository {
 
   async open(signal: AbortSignal): Promise<void> {
     await this.#version(signal);
-    await this.#run(["cat", "config", "--no-lock"], { signal, timeoutMs: OPEN_MS }).catch(
+    const signs = new Signs();
+    await this.#run(["cat", "config", "--no-lock"], { signal, timeoutMs: OPEN_MS, signs }).catch(
       (error: unknown) => {
-        // Before 0.17, restic has no exit status for a missing repository.
-        if (isSwarmError(error) && error.message.includes("Is there a repository at"))
+        if (!isSwarmError(error)) throw error;
+        // Restic has that exit code only since 0.17, and some storages report a missing bucket as another error.
+        if (signs.exitCode === NO_REPOSITORY || error.message.includes("Is there a repository at"))
           throw new SwarmError("not-found", error.message);
         throw error;
       },
@@ -143,14 +153,15 @@ export class Restic implements Repository {
     signal: AbortSignal,
     isStrict: boolean = false,
   ): Promise<readonly Snapshot[]> {
-    const args = ["snapshots", "--json", "--no-lock", ...anyOf.map((tag) => `--tag=${tag}`)];
-    const { output, signs } = await this.#run(args, { signal, timeoutMs: LIST_MS });
-    if (isStrict && signs.skipped !== "")
-      throw signs.damage === ""
-        ? failedPrecondition(`restic failed: ${signs.skipped}`)
-        : damaged(signs);
-    const listed = JSON.parse(output) as readonly Listed[] | null;
-    return (listed ?? []).map(({ id, tree, time, hostname, paths: [path = ""], tags = [] }) => ({
+    const filters = anyOf.map((tag) => `--tag=${tag}`);
+    const listed =
+      (await this.#snapshots(filters, signal, isStrict)) ??
+      (await this.#readableAmong(await this.#idsOf("snapshots", signal), signal)).filter(
+        ({ tags = [] }) =>
+          anyOf.length === 0 ||
+          anyOf.some((all) => all.split(",").every((tag) => tags.includes(tag))),
+      );
+    return listed.map(({ id, tree, time, hostname, paths: [path = ""], tags = [] }) => ({
       id,
       tree,
       timeMs: Date.parse(time),
@@ -305,6 +316,37 @@ export class Restic implements Repository {
     return canSalvage || changed.every((pack) => dropped.has(pack));
   }
 
+  /** Up to 0.19, restic leaves out a snapshot that it cannot read. Later ones stop at it, and the result is undefined. */
+  async #snapshots(
+    selection: readonly string[],
+    signal: AbortSignal,
+    isStrict: boolean = false,
+  ): Promise<readonly Listed[] | undefined> {
+    const args = ["snapshots", "--json", "--no-lock", ...selection];
+    const signs = new Signs();
+    const result = await this.#run(args, { signal, timeoutMs: LIST_MS, signs }).catch(
+      (error: unknown) => {
+        const hasStopped = signs.exitCode !== null && signs.skipped !== "";
+        if (isStrict || !hasStopped) throw error;
+      },
+    );
+    if (isStrict && signs.skipped !== "")
+      throw signs.damage === ""
+        ? failedPrecondition(`restic failed: ${signs.skipped}`)
+        : damaged(signs);
+    return result ? ((JSON.parse(result.output) as readonly Listed[] | null) ?? []) : undefined;
+  }
+
+  /** Halves `ids` until each unreadable snapshot is alone. One run of restic for each snapshot could take hours. */
+  async #readableAmong(ids: readonly string[], signal: AbortSignal): Promise<readonly Listed[]> {
+    if (ids.length === 0) return [];
+    const listed = ids.length <= IDS_AT_ONCE ? await this.#snapshots(ids, signal) : undefined;
+    if (listed || ids.length === 1) return listed ?? [];
+    const half = Math.ceil(ids.length / 2);
+    const first = await this.#readableAmong(ids.slice(0, half), signal);
+    return [...first, ...(await this.#readableAmong(ids.slice(half), signal))];
+  }
+
   async #salvage(packs: readonly string[], signal: AbortSignal): Promise<void> {
     // Restic leaves a copy of each pack in its working directory.
     const cwd = await mkdtemp(join(tmpdir(), "skep-repair-"));
@@ -358,15 +400,33 @@ export class Restic implements Repository {
     );
   }
 
-  async #unlock(signal: AbortSignal): Promise<void> {
-    await this.#run(["unlock"], { signal, timeoutMs: LIST_MS });
+  #unlock(signal: AbortSignal): Promise<void> {
+    return removeStaleLocks({
+      read: () => this.#locks(signal),
+      unlock: (...flags) => this.#run(["unlock", ...flags], { signal, timeoutMs: LIST_MS }),
+    });
   }
 
-  /**
-   * For every command that takes a lock. A restic that was killed leaves its own, and no other command ignores that, however
-   * old it is. `unlock` removes only the locks of this host's dead processes, and those not renewed for 30 minutes.
-   * It runs first, because the input cannot be read a second time.
-   */
+  async #locks(signal: AbortSignal): Promise<Locks> {
+    const locks = new Map<string, Lock | "damaged" | "unreadable">();
+    for (const id of await this.#idsOf("locks", signal)) {
+      const signs = new Signs();
+      const options = { signal, timeoutMs: OPEN_MS, signs };
+      const read = await this.#run(["cat", "lock", id, "--no-lock"], options).catch(() =>
+        signal.throwIfAborted(),
+      );
+      if (read) locks.set(id, JSON.parse(read.output) as Lock);
+      else locks.set(id, signs.hasDamagedLock || signs.damage !== "" ? "damaged" : "unreadable");
+    }
+    return locks;
+  }
+
+  async #idsOf(kind: "locks" | "snapshots", signal: AbortSignal): Promise<readonly string[]> {
+    const { output } = await this.#run(["list", kind, "--no-lock"], { signal, timeoutMs: LIST_MS });
+    return output.match(/^[0-9a-f]{64}$/gm) ?? [];
+  }
+
+  /** For every command that takes a lock. Stale locks are removed first, because the input cannot be read a second time. */
   async #runLocking(
     args: readonly string[],
     options: Options,
@@ -415,7 +475,7 @@ export class Restic implements Repository {
     // Without a terminal, ssh fails instead of asking a question.
     const all = { ...options, ...gently, env, detached: true };
     const program = startProgram(["restic", ...args, ...flags], all, onOutput);
-    const signs = new Signs();
+    const { signs = new Signs() } = options;
     if (program.child.stderr)
       createInterface(program.child.stderr).on("line", (line) => signs.read(line));
     return { ...program, signs };

@@ -57,6 +57,34 @@ describe("the locks of real restic", function () {
       await (kind === "shared" ? restic.forget([saved.id], signal) : save());
       assert.deepEqual(locks(), []);
     });
+
+  it("are removed if they are damaged", async () => {
+    fs.writeFileSync(join(dir, "repository/locks", "a".repeat(64)), "damaged ".repeat(20));
+    await save();
+    assert.deepEqual(locks(), []);
+  });
+
+  it("end no program that has got the ID of their process", async () => {
+    // Under another name, the holder stands for such a program.
+    const real = execFileSync("sh", ["-c", "command -v restic"], { encoding: "utf8" }).trim();
+    fs.symlinkSync(real, join(dir, "other"));
+    holder = spawn(
+      join(dir, "other"),
+      ["--no-cache", "--repo", join(dir, "repository"), ...HOLDERS.shared],
+      {
+        env: { RESTIC_PASSWORD: "sesame" },
+        stdio: ["pipe", "ignore", "ignore"],
+      },
+    );
+    await until("it has the lock", async () => locks()[0]);
+    // A stopped process keeps its signals pending.
+    holder.kill("SIGSTOP");
+    await save();
+    assert.match(
+      fs.readFileSync(`/proc/${holder.pid}/status`, "utf8"),
+      /^ShdPnd:\s+\w*[02468ace]$/m,
+    );
+  });
 });
 
 describe("the golden off-site repository", () => {

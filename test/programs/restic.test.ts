@@ -18,6 +18,8 @@ const STAND_IN = `#!/bin/sh
 cd "$RESTIC_REPOSITORY"
 case "$*" in
   version) exec echo "restic 0.14.0 compiled with go1.19.8" ;;
+  "list locks"*) if [ -e stale ] || [ -e live ]; then echo ${"a".repeat(64)}; fi; exit ;;
+  "cat lock"*) exec echo '{"hostname":"m1.invalid","pid":7}' ;;
   unlock) exec rm -f stale ;;
   unlock*) exec rm -f stale live ;;
   snapshots*) if [ -e live ]; then echo '[{"id":"abc","paths":[]}]'; else echo "[]"; fi; exit ;;
@@ -134,9 +136,37 @@ describe("restic", () => {
     await assert.rejects(restic.list([], signal, true), /could not load snapshot abc/);
   });
 
+  it("lists the other snapshots if it stops at a damaged one", async () => {
+    const ids = Array.from({ length: 700 }, (_, at) => String(at).padStart(64, "0"));
+    fs.writeFileSync(join(dir, "ids"), `${ids.join("\n")}\n`);
+    const restic = standIn(`[ $1 = list ] && exec cat ids
+      echo >>runs; shift 3
+      case "$*" in "" | --tag* | *${ids[5]}*)
+        echo '{"message_type":"exit_error","code":1,"message":"failed to load snapshot 00000000: invalid data returned"}' >&2; exit 1
+      esac
+      printf '{"id":"%s","paths":[],"tags":["a"]},' "$@" | sed 's/1","paths":..,"tags":./&"b",/g; s/^/[/; s/,$/]/'`);
+    const idsOf = async (tags: string[]) => (await restic.list(tags, signal)).map(({ id }) => id);
+    assert.deepEqual(await idsOf([]), ids.toSpliced(5, 1));
+    assert.ok(file("runs").length < 25);
+    assert.deepEqual(
+      await idsOf(["a,b", "c"]),
+      ids.filter((id) => id.endsWith("1")),
+    );
+    await assert.rejects(restic.list([], signal, true), { code: "invalid" });
+  });
+
+  it("gives no list if it fails for another reason", async () => {
+    await assert.rejects(standIn("[ $1 = list ] || exit 12").list([], signal), /exit code 12/);
+  });
+
+  it("tells a missing repository by its exit code", async () => {
+    const restic = standIn("[ $1 = version ] && exec echo restic 0.19.0; exit 10");
+    await assert.rejects(restic.open(signal), { code: "not-found" });
+  });
+
   it("does not take a storage that is down for damage", async () => {
     const restic = standIn(
-      `[ $1 = unlock ] && exit; echo "ReadFull(<data/ab>): connection refused; repository contains errors" >&2; exit 1`,
+      `[ $1 = list ] && exit; echo "ReadFull(<data/ab>): connection refused; repository contains errors" >&2; exit 1`,
     );
     await assert.rejects(restic.check({ number: 1, count: 1 }, signal), {
       code: "failed-precondition",
@@ -165,7 +195,7 @@ describe("restic", () => {
 
   it("does not take a half-written lock for damage", async () => {
     const restic = standIn(
-      `[ $1 = unlock ] && exit; echo "load <lock/ab>: invalid data returned" >&2; exit 1`,
+      `[ $1 = list ] && exit; echo "load <lock/ab>: invalid data returned" >&2; exit 1`,
     );
     await assert.rejects(restic.check({ number: 1, count: 1 }, signal), /restic failed/);
   });
