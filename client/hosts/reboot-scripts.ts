@@ -19,8 +19,9 @@ const BOOT_SCRIPT = `
   fi`;
 
 /**
- * Prints `yes`, `no`, or why it cannot tell. Debian's kernels create the file only if unattended-upgrades is installed,
- * so their files are compared with the start of process 1. dnf also exits with 1 if it lacks the subcommand.
+ * Prints `yes`, `no`, or why it cannot tell and the next step. Debian's kernels create the file only if unattended-upgrades is installed,
+ * so their files are compared with the start of process 1. zypper has an exit code for a reboot. dnf has none of its own: it
+ * also exits with 1 if it lacks the subcommand.
  */
 const REQUIRED_SCRIPT = `
   if [ -e /run/reboot-required ]; then echo yes
@@ -28,11 +29,14 @@ const REQUIRED_SCRIPT = `
     booted=$(( $(sed -n 's/^btime //p' /proc/stat) + $(cut -d ' ' -f 22 /proc/1/stat) / $(getconf CLK_TCK) ))
     kernels=$([ ! -d /boot ] || find /boot -maxdepth 1 -name 'vmlinu*' -newerct "@$booted")
     if [ -n "$kernels" ]; then echo yes; else echo no; fi
+  elif grep -qs '^ID.*suse' /etc/os-release; then
+    code=0; said=$(zypper needs-rebooting 2>&1) || code=$?
+    case $code in 0) echo no ;; 102) echo yes ;; *) echo "zypper needs-rebooting fails ($said). Next: repair zypper" ;; esac
   else
     tool=$(command -v needs-restarting || echo dnf needs-restarting)
-    if said=$($tool -r 2>&1); then echo no
+    if said=$(LC_ALL=C $tool -r 2>&1); then echo no
     elif echo "$said" | grep -q 'Reboot is required'; then echo yes
-    else echo "$said" | tail -n 3; fi
+    else echo "needs-restarting fails ($(echo "$said" | tail -n 3)). Next: dnf install dnf-plugins-core"; fi
   fi`;
 
 /** The id of the machine's boot, and what it is busy with; that is empty if nothing. */
@@ -48,8 +52,7 @@ export async function isRebootRequired(host: Host): Promise<boolean> {
   const said = (await host.run(REQUIRED_SCRIPT)).trim();
   if (said === "yes" || said === "no") return said === "yes";
   throw failedPrecondition(
-    `it cannot tell whether a reboot is required: it is not Debian, and needs-restarting fails (${said}). ` +
-      "Next: dnf install dnf-plugins-core, or leave out --if-required",
+    `it cannot tell whether a reboot is required: ${said}, or leave out --if-required`,
   );
 }
 
