@@ -1,9 +1,9 @@
-/** `npm run lab:image [-- ENGINE… | old-tools]`: builds the machine images that are missing, or the old tools. */
+/** `npm run lab:image [-- ENGINE… | old-tools | new-tools]`: builds the machine images that are missing, or those tools. */
+import { debianTools } from "./debian-tools.ts";
 import { buildImage, ENGINE, engineOf } from "./image.ts";
-import { oldTools } from "./old-tools.ts";
 
-if (process.argv[2] === "old-tools") {
-  console.log(oldTools());
+if (process.argv[2] === "old-tools" || process.argv[2] === "new-tools") {
+  console.log(debianTools(process.argv[2] === "old-tools" ? "old" : "new"));
   process.exit();
 }
 
