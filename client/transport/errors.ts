@@ -26,16 +26,19 @@ const CODE_BY_STATUS: Readonly<Record<number, ErrorCode>> = {
 /** Codes that the status does not tell: Docker answers them with 500. */
 const CODES_OF_500: readonly ErrorCode[] = ["out-of-sequence", "no-leader", "deadline"];
 
-/** What the messages of Docker mean, which sends no `Skep-Error` header. Named groups become details. */
+/**
+ * What the messages of Docker mean, which sends no `Skep-Error` header. Named groups become details.
+ * Each pattern is anchored, because a message may quote a user's path or value.
+ */
 const DETAILS_BY_TEXT: readonly (readonly [RegExp, ErrorDetails])[] = [
-  [/update out of sequence/, { code: "out-of-sequence" }],
-  [/does not have a leader/, { code: "no-leader" }],
-  [/context deadline exceeded/, { code: "deadline" }],
-  [/already part of a swarm/, { reason: "already-member" }],
+  [/(?:^|: |= )update out of sequence(?:$|: it was changed)/, { code: "out-of-sequence" }],
+  [/(?:^|: |= )The swarm does not have a leader/, { code: "no-leader" }],
+  [/(?:^|: |= )context deadline exceeded$/, { code: "deadline" }],
+  [/^This node is already part of a swarm/, { reason: "already-member" }],
   [/A valid join token is necessary to join this cluster$/m, { reason: "bad-join-token" }],
   [/invalid key provided$/, { reason: "bad-unlock-key" }],
-  [/continue in the background/, { reason: "work-continues" }],
-  [/needs to be unlocked/, { reason: "locked" }],
+  [/^Timeout was reached .* continue in the background/, { reason: "work-continues" }],
+  [/^Swarm is encrypted and needs to be unlocked/, { reason: "locked" }],
   [/(?<kind>service|secret|config|network) \S+ already exists$/, { reason: "name-taken" }],
   [/could not (?:choose an IP address|find the system's IP)/, { reason: "no-advertise-address" }],
   [/does not have a previous spec$/, { reason: "no-previous-spec" }],

@@ -16,6 +16,14 @@ describe("the error for a refused request", () => {
     );
   });
 
+  it("does not take a path or value that a message quotes for Docker's own words", () => {
+    const quoted = ["update out of sequence", "context deadline exceeded", "needs to be unlocked"];
+    for (const words of quoted) {
+      const { code, details } = refused(400, body(`invalid mount /srv/${words}: not a directory`));
+      assert.deepEqual([code, details], ["invalid", {}]);
+    }
+  });
+
   it("names swarm's own command for a join that continues", () => {
     const late = lateError("POST /swarm/join").message;
     assert.match(refused(503, body(late)).message, /Use the "swarm info" command/);

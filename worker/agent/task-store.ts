@@ -1,7 +1,7 @@
 import { cp, mkdir, mkdtemp, rename, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { Level } from "level";
-import { onErrno } from "../../lib/errno.ts";
+import { isCausedBy, onErrno } from "../../lib/errno.ts";
 import { failedPrecondition, messageOf, type SwarmError, unavailable } from "../../lib/errors.ts";
 import { FIRST_FORMAT, jsonFormat, refuseNewer, type FileFormat } from "../../lib/file-format.ts";
 import type { Logger } from "../../lib/log.ts";
@@ -166,19 +166,15 @@ async function openWhole(dir: string): Promise<TaskStore> {
   return store;
 }
 
-/** The database's own error. */
-function causeOf(error: unknown): { readonly code?: string; readonly message?: string } {
-  return (error as { readonly cause?: { readonly code?: string } }).cause ?? {};
+/** The message of the database's own error, which Level wraps. */
+function reasonOf(error: unknown): string {
+  return messageOf((error as Error).cause ?? error);
 }
 
 /** The error for a change that was not stored, with the operating system's reason. */
 function unwritable(error: unknown): SwarmError {
-  const reason = causeOf(error).message ?? messageOf(error);
-  return unavailable(`the task store cannot be written: ${reason}`, { cause: error });
+  return unavailable(`the task store cannot be written: ${reasonOf(error)}`, { cause: error });
 }
-
-/** The operating system's messages for a disk that cannot be written: the database passes on no error code. */
-const NO_WRITES = /No space left on device|Read-only file system|Disk quota exceeded/;
 
 /** The contents of a database that cannot be opened in place: a copy in memory is opened instead. */
 async function loadCopy(dir: string): Promise<Awaited<ReturnType<TaskStore["load"]>>> {
@@ -255,15 +251,14 @@ export async function openTaskStore(dir: string, log: Logger): Promise<TaskStore
   try {
     return await openWhole(dir);
   } catch (error) {
-    const { code = "", message = "" } = causeOf(error);
-    if (NO_WRITES.test(message)) {
+    if (isCausedBy(error, "ENOSPC", "EDQUOT", "EROFS")) {
       log.error(
-        { dir, reason: message },
+        { dir, reason: reasonOf(error) },
         "the disk cannot be written: tasks keep running, new ones wait",
       );
       return new UnopenedTaskStore(dir, Promise.resolve(await loadCopy(dir)));
     }
-    if (code === "LEVEL_LOCKED" || code === "LEVEL_IO_ERROR")
+    if (isCausedBy(error, "LEVEL_LOCKED", "LEVEL_IO_ERROR"))
       throw failedPrecondition(`the task store in ${dir} cannot be opened`, { cause: error });
     const aside = `${dir}.damaged`;
     log.error(

@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { Level } from "level";
 import { systemClock, type Clock } from "../../../lib/clock.ts";
 import { syncPathSync } from "../../../lib/durable-file.ts";
+import { isCausedBy } from "../../../lib/errno.ts";
 import { failedPrecondition, messageOf } from "../../../lib/errors.ts";
 import { sameBytes } from "./binary.ts";
 import type { Reserve } from "./disk-reserve.ts";
@@ -59,13 +60,12 @@ async function openDatabase(directory: string): Promise<LogDatabase> {
     return db;
   } catch (error) {
     const cause = error instanceof Error ? error.cause : undefined;
-    const text = `${messageOf(error)} ${messageOf(cause)}`;
-    if (/LEVEL_LOCKED|lock/i.test(`${text} ${String((cause as { code?: string })?.code)}`))
+    if (isCausedBy(error, "LEVEL_LOCKED"))
       throw failedPrecondition(
         `another process has ${directory} open: stop it first, or choose another state directory`,
         { cause: error },
       );
-    if (/no space left|quota exceeded/i.test(text)) throw storageError("opening", directory, cause);
+    if (isCausedBy(error, "ENOSPC", "EDQUOT")) throw storageError("opening", directory, cause);
     throw damaged(directory, `LevelDB cannot open it (${messageOf(cause ?? error)})`, error);
   }
 }

@@ -1,10 +1,9 @@
+import { isCausedBy } from "../../../lib/errno.ts";
 import { isSwarmError, messageOf, SwarmError } from "../../../lib/errors.ts";
 
 /** The error for a failed read or write of the state directory. It ends the member. */
 export function storageError(what: string, directory: string, cause: unknown): SwarmError {
-  const message = messageOf(cause);
-  const full = /ENOSPC|EDQUOT|no space left|quota exceeded/i.test(message);
-  return full
+  return isCausedBy(cause, "ENOSPC", "EDQUOT")
     ? new SwarmError(
         "exhausted",
         `${what} ${directory} failed because the disk is full: free some space and start swarmd again. ` +
@@ -14,7 +13,7 @@ export function storageError(what: string, directory: string, cause: unknown): S
       )
     : new SwarmError(
         "internal",
-        `${what} ${directory} failed (${message}): check the disk, then start swarmd again`,
+        `${what} ${directory} failed (${messageOf(cause)}): check the disk, then start swarmd again`,
         { cause },
       );
 }

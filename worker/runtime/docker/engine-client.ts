@@ -62,9 +62,9 @@ const CODES: Readonly<Record<number, ErrorCode>> = {
  */
 const UNREACHABLE = /^(?:E(?!RR_)|HPE_)/;
 
-/** Messages of an engine that is temporarily short of resources, whatever the request was. */
+/** Messages of an engine that is temporarily short of resources, whatever the request was. The same words in a path do not count. */
 const SHORTAGE =
-  /too many open files|resource temporarily unavailable|cannot allocate memory|no buffer space available/i;
+  /(?:^|: )(?:too many open files|resource temporarily unavailable|cannot allocate memory|no buffer space available)/i;
 
 /** Prefix that the client adds to the engine's message if the answer contains nothing else. */
 const CLIENT_PREFIX = /^\(HTTP code \d+\) [\w ]+ - /;

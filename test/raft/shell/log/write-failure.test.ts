@@ -33,7 +33,9 @@ describe("a log store whose disk writes fail", () => {
   });
 
   it("says what to do about a full disk", () => {
-    const cause = new Error("IO error: 000005.log: No space left on device");
+    const cause = Object.assign(new Error("IO error: 000005.log: No space left on device"), {
+      code: "LEVEL_IO_ERROR",
+    });
     const error = storageError("writing the Raft log in", "/var/lib/x", cause);
     assertError(error, { code: "exhausted", mentions: ["/var/lib/x", "docker system df"] });
   });

@@ -29,5 +29,7 @@ describe("an error of the engine's client", () => {
     const said = (text: string): SwarmError => new SwarmError("internal", text);
     assert.ok(isShortage(said("open /var/lib/docker/x: too many open files")));
     assert.ok(!isShortage(said("no such file or directory")));
+    assert.ok(isShortage(said("fork/exec /x: resource temporarily unavailable: unknown")));
+    assert.ok(!isShortage(said("mount /srv/too many open files: not a directory")));
   });
 });
