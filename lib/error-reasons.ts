@@ -23,6 +23,8 @@ export type ErrorReason =
   | "conflicting-options"
   /** A backup is damaged, and a reader has already tried to record that. */
   | "damage-seen"
+  /** With `file`, a stored file that has the wrong content. */
+  | "damaged-file"
   /** With `name`, the volume that has the data that a mount is meant to have. */
   | "data-elsewhere"
   /** With `name`: a backup or a restore has covered only a part of its data. */

@@ -6,6 +6,7 @@ import { systemClock as clock } from "../lib/clock.ts";
 import { tryOr } from "../lib/errno.ts";
 import { openLog } from "../lib/log.ts";
 import { runProgram } from "../lib/run-program.ts";
+import { readJsonSync } from "../lib/stored-json.ts";
 import { DispatcherService } from "../proto/generated.ts";
 import { NodeTls } from "../proto/node-tls.ts";
 import { RpcConnection } from "../proto/rpc-client.ts";
@@ -46,8 +47,11 @@ export async function reportEngineStop(stateDir: string, containerIds: string[])
   if (!material || liveContainers().length > 0) return;
   const call = { caller: selfCaller(material), signal: new AbortController().signal };
   const options = { credentials: new NodeTls(material).client, now: () => clock.now() };
-  const saved = JSON.parse(readFileSync(`${stateDir}/node.json`, "utf8")) as SavedMembership;
-  const managers = new Set([...loadManagers(`${stateDir}/worker`, openLog({})), ...saved.managers]);
+  const saved = readJsonSync<SavedMembership>(`${stateDir}/node.json`);
+  const managers = new Set([
+    ...loadManagers(`${stateDir}/worker`, openLog({})),
+    ...(saved?.managers ?? []),
+  ]);
   const calls = [...managers].map((addr) => {
     const connection = new RpcConnection({ addr, deadlineMs: CALL_MAX_MS, ...options });
     const answer = connection.api(DispatcherService).engineStopped({ containerIds }, call);

@@ -4,7 +4,7 @@ import path from "node:path";
 import type { NamedInterfaces } from "../api/swarm-node.ts";
 import { WRITABLE_FILES_DIR } from "../contract/views/changed-files.ts";
 import { isErrnoException, onErrno } from "../lib/errno.ts";
-import { failedPrecondition, messageOf, onCode, SwarmError } from "../lib/errors.ts";
+import { onCode, SwarmError } from "../lib/errors.ts";
 import { refuseNewer } from "../lib/file-format.ts";
 import { removeStates, settleState } from "../raft/shell/offline/replaced-state.ts";
 import { removeUnchanged } from "../worker/runtime/docker/writable-files.ts";
@@ -12,6 +12,7 @@ import { convertMembership, convertStateDir } from "./conversions.ts";
 import { STATE_FORMATS } from "./formats.ts";
 import { replaceFile } from "../lib/durable-file.ts";
 import { type HostPort } from "../lib/host-port.ts";
+import { readJson } from "../lib/stored-json.ts";
 
 /** What a node stores about its membership. Its identity itself is in the certificate. */
 export interface SavedMembership {
@@ -133,9 +134,13 @@ export class StateDir {
 
   /** The stored membership, or undefined when the node is in no swarm. */
   async load(): Promise<SavedMembership | undefined> {
-    const file = this.join(MEMBERSHIP_FILE);
-    const text = await fs.readFile(file, "utf8").catch(onErrno(undefined, "ENOENT"));
-    return text === undefined ? undefined : parseSaved(text, file);
+    const saved = await readJson<SavedMembership>(this.join(MEMBERSHIP_FILE), {
+      advice:
+        "This node does not know its swarm. Put back a copy of it. Without one delete it, start swarmd " +
+        "again and join the swarm again: 'swarm join-token worker' on a manager tells how",
+      fits: (content) => convertMembership(content) !== undefined,
+    });
+    return saved && convertMembership(saved);
   }
 
   /** Stores a membership; it is on disk when the promise resolves. */
@@ -292,18 +297,6 @@ export class StateDir {
       `state directory ${this.path} is in use by another swarmd (pid ${pid}): ` +
       "stop that one first, or choose another with --state-dir";
     throw new SwarmError("exists", text);
-  }
-}
-
-function parseSaved(text: string, file: string): SavedMembership {
-  try {
-    return convertMembership(JSON.parse(text) as SavedMembership);
-  } catch (cause) {
-    const advice =
-      `${file} is damaged (${messageOf(cause)}), so this node does not know its swarm. Put back a copy of ` +
-      "it. Without one delete it, start swarmd again and join the swarm again: " +
-      "'swarm join-token worker' on a manager tells how";
-    throw failedPrecondition(advice, { cause });
   }
 }
 

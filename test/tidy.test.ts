@@ -84,10 +84,9 @@ const MESSAGE_READERS = [
   "client/transport/errors.ts detailsInText",
   "contract/baseline.ts isUnsupportedStatus",
   "contract/registry-login.ts loginAdvice",
+  "lib/errno.ts isCausedBy",
   "programs/restic.ts Restic",
   "proto/rpc-error.ts bindErrno",
-  "raft/shell/log/storage-error.ts storageError",
-  "worker/agent/task-store.ts openTaskStore",
   "worker/data/trees/scan.ts hasOnlyVanished",
   "worker/runtime/docker/container-setup.ts isProgramFault",
   "worker/runtime/docker/engine-client.ts isShortage",
@@ -315,6 +314,23 @@ describe("the source tree", () => {
         });
       });
     assert.deepEqual([...new Set(readers)].toSorted(), MESSAGE_READERS);
+  });
+
+  it("reads stored JSON files in one place, whose errors name the file", () => {
+    const reading =
+      /JSON\.parse\([^;]*\bread(?:File|IfThere)|\bread(?:File|IfThere)\w*\([^;]*(?:;[^;]*){0,3}JSON\.parse\(/;
+    assert.deepEqual(
+      sources.filter(
+        (file) => !/^(?:test|bench|tools|docs)\//.test(file) && reading.test(read(file)),
+      ),
+      // These read files of the package or of other programs, or run without Skep's modules.
+      [
+        "lib/package-root.ts",
+        "lib/source-lines.ts",
+        "worker/runtime/cdi.ts",
+        "worker/runtime/docker/pause-watchdog.ts",
+      ],
+    );
   });
 
   it("sends requests only by the route table, which clients import only as types", () => {

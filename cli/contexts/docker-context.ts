@@ -1,7 +1,8 @@
 import { createHash } from "node:crypto";
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync } from "node:fs";
 import path from "node:path";
 import { SwarmError } from "../../lib/errors.ts";
+import { readJsonSync } from "../../lib/stored-json.ts";
 import type { Context } from "../context.ts";
 import type { SavedContext } from "./saved-context.ts";
 
@@ -51,13 +52,11 @@ export function readDockerContext(name: string, env: Context["env"]): SavedConte
 }
 
 function readMeta(folder: string, name: string): DockerMeta {
-  try {
-    return JSON.parse(readFileSync(path.join(folder, "meta.json"), "utf8")) as DockerMeta;
-  } catch (cause) {
-    throw new SwarmError(
-      "not-found",
-      `docker has no context ${name} in ${path.dirname(folder)}: "docker context ls" lists them`,
-      { cause },
-    );
-  }
+  const advice = `Create the context again: docker context rm ${name}`;
+  const meta = readJsonSync<DockerMeta>(path.join(folder, "meta.json"), { advice });
+  if (meta) return meta;
+  throw new SwarmError(
+    "not-found",
+    `docker has no context ${name} in ${path.dirname(folder)}: "docker context ls" lists them`,
+  );
 }

@@ -2,6 +2,7 @@ import { readdirSync } from "node:fs";
 import path from "node:path";
 import { invalid, SwarmError } from "../../lib/errors.ts";
 import { readIfThere } from "../../lib/read-if-there.ts";
+import { readJsonSync } from "../../lib/stored-json.ts";
 import type { CertificateFiles } from "../../client/transport/endpoint.ts";
 
 /**
@@ -49,19 +50,14 @@ export function currentFile(configDir: string): string {
   return path.join(configDir, "current-context");
 }
 
-/** Reads a context. Throws `not-found`, and `invalid` when its file is damaged. */
+/** Reads a context. Throws `not-found`, and `failed-precondition` when its file is damaged. */
 export function readContext(configDir: string, name: string): SavedContext {
-  const file = contextFile(configDir, name);
-  const text = readIfThere(file)?.toString();
-  if (text === undefined)
-    throw new SwarmError("not-found", `no such context: ${name}. "swarm context ls" lists them`);
-  try {
-    const saved = JSON.parse(text) as SavedContext;
-    if (typeof saved.host === "string") return saved;
-  } catch {
-    // Reported below.
-  }
-  throw invalid(`${file} is damaged. Create the context again: swarm context rm ${name}`);
+  const saved = readJsonSync<SavedContext>(contextFile(configDir, name), {
+    advice: `Create the context again: swarm context rm ${name}`,
+    fits: ({ host }) => typeof host === "string",
+  });
+  if (saved) return saved;
+  throw new SwarmError("not-found", `no such context: ${name}. "swarm context ls" lists them`);
 }
 
 export function contextNames(configDir: string): readonly string[] {

@@ -1,9 +1,10 @@
 import { chmodSync, mkdirSync, rmdirSync, rmSync } from "node:fs";
 import path from "node:path";
 import { replaceFile } from "../../lib/durable-file.ts";
-import { invalid, messageOf, SwarmError } from "../../lib/errors.ts";
+import { messageOf, SwarmError } from "../../lib/errors.ts";
 import { readIfThere } from "../../lib/read-if-there.ts";
 import { sha256Hex } from "../../lib/sha256.ts";
+import { readJsonSync } from "../../lib/stored-json.ts";
 import type { FileStep, Made } from "./plan.ts";
 
 /** The record of what `install` made, by which `uninstall` finds it. */
@@ -34,19 +35,11 @@ export class MadeFiles {
     this.#record = record;
   }
 
-  /** Reads the record below `root`. Throws `invalid` when it is damaged. */
+  /** Reads the record below `root`. Throws `failed-precondition` when it is damaged. */
   static read(root: string): MadeFiles {
-    const file = path.join(root, RECORD);
-    const text = readIfThere(file)?.toString();
-    if (text === undefined) return new MadeFiles(root, NOTHING);
-    try {
-      return new MadeFiles(root, { ...NOTHING, ...(JSON.parse(text) as Installed) });
-    } catch (cause) {
-      throw invalid(
-        `${file} is damaged, so the installed files are not known. Remove it, and those files, by hand`,
-        { cause },
-      );
-    }
+    const advice = "The installed files are not known. Remove it, and those files, by hand";
+    const record = readJsonSync<Installed>(path.join(root, RECORD), { advice });
+    return new MadeFiles(root, { ...NOTHING, ...record });
   }
 
   get files(): Made {

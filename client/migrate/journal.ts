@@ -3,8 +3,9 @@ import { mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
 import { replaceFile } from "../../lib/durable-file.ts";
 import { isErrnoException } from "../../lib/errno.ts";
-import { failedPrecondition, messageOf, SwarmError } from "../../lib/errors.ts";
+import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
 import { readIfThere } from "../../lib/read-if-there.ts";
+import { readJsonSync } from "../../lib/stored-json.ts";
 import type { Snapshot } from "./core/snapshot.ts";
 
 /** Format 2 adds the route `restore-skep`. */
@@ -70,18 +71,19 @@ export class Journal {
 
   /** Undefined if no move is under way. Throws `failed-precondition` when the file cannot be used. */
   read(): MoveRecord | undefined {
-    const text = readIfThere(this.path)?.toString();
-    if (text === undefined) return undefined;
-    try {
-      const { version, ...record } = JSON.parse(text) as MoveRecord & { readonly version: number };
-      if (version > FORMAT) throw new Error("a newer version of Skep has written it");
-      if (!ROUTES.includes(record.route) || !PHASES.includes(record.phase))
-        throw new Error("it is not the journal of a move");
-      return record;
-    } catch (cause) {
-      const message = `cannot use ${this.path}: ${messageOf(cause)}. Keep the file: it may be the only copy of your services`;
-      throw failedPrecondition(message, { cause });
-    }
+    const advice = "Keep the file: it may be the only copy of your services";
+    const stored = readJsonSync<MoveRecord & { readonly version: number }>(this.path, {
+      advice,
+      fits: ({ version, route, phase }) =>
+        version > FORMAT || (ROUTES.includes(route) && PHASES.includes(phase)),
+    });
+    if (!stored) return undefined;
+    const { version, ...record } = stored;
+    if (version > FORMAT)
+      throw failedPrecondition(
+        `cannot use ${this.path}: a newer version of Skep has written it. ${advice}`,
+      );
+    return record;
   }
 
   /** The record is durable when this resolves. */

@@ -3,7 +3,7 @@ import { replaceFile } from "../../lib/durable-file.ts";
 import { messageOf } from "../../lib/errors.ts";
 import { FIRST_FORMAT } from "../../lib/file-format.ts";
 import type { Logger } from "../../lib/log.ts";
-import { readIfThere } from "../../lib/read-if-there.ts";
+import { readJsonSync } from "../../lib/stored-json.ts";
 import type { Keeper } from "./outbox.ts";
 
 /** Ledgers by the id of their receiver. */
@@ -21,9 +21,8 @@ export class LedgerFile {
   constructor(path: string, log: Logger) {
     this.#path = path;
     try {
-      const { ledgers = {} } = JSON.parse(readIfThere(path)?.toString() ?? "{}") as {
-        readonly ledgers?: Ledgers;
-      };
+      const { ledgers = {} } =
+        readJsonSync<{ readonly ledgers?: Ledgers }>(path, { advice: "It starts over" }) ?? {};
       for (const [id, ledger] of Object.entries(ledgers))
         if (hasEntries(ledger)) this.#ledgers.set(id, ledger);
     } catch (error) {

@@ -1,6 +1,5 @@
-import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import { tryOr } from "../../lib/errno.ts";
+import { isDamagedFile, readJsonSync } from "../../lib/stored-json.ts";
 import { damaged } from "./log/storage-error.ts";
 
 /**
@@ -8,11 +7,9 @@ import { damaged } from "./log/storage-error.ts";
  * @throws SwarmError `internal` when it is not JSON
  */
 export function readJsonFile(directory: string, name: string): unknown {
-  const text = tryOr(() => readFileSync(join(directory, name), "utf8"), undefined, "ENOENT");
-  if (text === undefined) return undefined;
   try {
-    return JSON.parse(text) as unknown;
+    return readJsonSync(join(directory, name));
   } catch (error) {
-    throw damaged(directory, `${name} is malformed`, error);
+    throw isDamagedFile(error) ? damaged(directory, `${name} is malformed`, error) : error;
   }
 }

@@ -81,7 +81,12 @@ describe("HTTP transport", () => {
     }
     rig.node.state = { ...rig.node.state, state: "active" };
     assert.match((await rig.get("/nodes")).message(), /Worker nodes can't be used to view/);
-    rig.node.state = { ...rig.node.state, state: "pending" };
+    rig.node.state = { ...rig.node.state, state: "error", error: "its Raft state is damaged" };
+    assert.match(
+      (await rig.get("/nodes")).message(),
+      /^(?!.*Worker).*: its Raft state is damaged$/,
+    );
+    rig.node.state = { ...rig.node.state, state: "pending", error: "" };
     assertRefusal(await rig.get("/nodes"), 503, { reason: "node-starting" });
     rig.node.state = { ...rig.node.state, state: "locked" };
     assert.match((await rig.get("/services/x")).message(), /^Swarm is encrypted and needs to be/);

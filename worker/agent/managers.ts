@@ -1,10 +1,10 @@
-import { readFileSync, rmSync } from "node:fs";
+import { rmSync } from "node:fs";
 import { join } from "node:path";
 import { assert } from "../../lib/assert.ts";
 import { replaceFileSync } from "../../lib/durable-file.ts";
-import { isErrnoException } from "../../lib/errno.ts";
 import type { Logger } from "../../lib/log.ts";
 import type { Random } from "../../lib/random.ts";
+import { readJsonSync } from "../../lib/stored-json.ts";
 
 export interface WeightedManager {
   /** Control address, `host:port`. */
@@ -98,14 +98,11 @@ export class ManagerList {
 export function loadManagers(dir: string, log: Logger): readonly string[] {
   const file = join(dir, MANAGERS_FILE);
   try {
-    const managers: unknown = JSON.parse(readFileSync(file, "utf8"));
-    if (Array.isArray(managers)) return managers;
-    log.warn({ file }, "the list of managers is damaged and is ignored");
+    return readJsonSync<string[]>(file, { advice: "It is ignored", fits: Array.isArray }) ?? [];
   } catch (error) {
-    if (!isErrnoException(error, "ENOENT"))
-      log.warn({ file, err: error }, "the list of managers cannot be read and is ignored");
+    log.warn({ file, err: error }, "the list of managers cannot be read and is ignored");
+    return [];
   }
-  return [];
 }
 
 /** Deletes the list of managers that the worker in `dir` has saved, for a node that starts a new cluster. */

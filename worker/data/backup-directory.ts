@@ -3,6 +3,7 @@ import { join } from "node:path";
 import { parseBackupId } from "../../contract/backup-id.ts";
 import { isErrnoException } from "../../lib/errno.ts";
 import { invalid } from "../../lib/errors.ts";
+import { onDamagedFile, readJson } from "../../lib/stored-json.ts";
 import { make } from "../../proto/codec.ts";
 import type { StoredBackup } from "../../proto/generated.ts";
 import { readFile, readdir } from "./backup-disk.ts";
@@ -40,10 +41,10 @@ export function reserveOf(diskBytes: number, isShared: boolean): number {
     : Math.min(RESERVE.bytesMin, share);
 }
 
-/** A handler that gives `value` for a file that is missing, or is not JSON. */
+/** A handler that gives `value` for a file that is missing. */
 export function orElse<T>(value: T): (error: unknown) => T {
   return (error) => {
-    if (isErrnoException(error, "ENOENT", "ENOTDIR") || error instanceof SyntaxError) return value;
+    if (isErrnoException(error, "ENOENT", "ENOTDIR")) return value;
     throw error;
   };
 }
@@ -75,8 +76,7 @@ export function factsOf(backup: StoredBackup): Facts {
 
 /** Empty if the file is missing or damaged. */
 export async function readFacts(path: string): Promise<Facts> {
-  const parsed = readFile(path, "utf8").then((json) => JSON.parse(json) as Facts | null);
-  return (await parsed.catch(orElse(null))) ?? {};
+  return (await readJson<Facts>(path, {}, readFile).catch(onDamagedFile(undefined))) ?? {};
 }
 
 /** A fact that is missing, or has the wrong type, gets its default. */

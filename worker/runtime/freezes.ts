@@ -1,5 +1,5 @@
 /** Fixes the volumes of a replica at one moment: as clones where those can be made quickly, or else by keeping its tasks paused. */
-import { constants, readdirSync, readFileSync } from "node:fs";
+import { constants, readdirSync } from "node:fs";
 import { copyFile, mkdir, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import type { BaseModules } from "../../lib/base-modules.ts";
@@ -9,6 +9,7 @@ import { replaceFile } from "../../lib/durable-file.ts";
 import { tryOr } from "../../lib/errno.ts";
 import { invalid, messageOf, SwarmError } from "../../lib/errors.ts";
 import type { Scope } from "../../lib/scope.ts";
+import { readJsonIfSound } from "../../lib/stored-json.ts";
 import { briefDuration, NS_PER_MS } from "../../lib/units.ts";
 import type { FreezeWork } from "../../proto/generated.ts";
 import { removeAll, runTool, syncDisk } from "../data/tool.ts";
@@ -75,12 +76,12 @@ export interface Frozen extends Pick<Pause, "signal" | "verify"> {
   readonly clone?: string;
 }
 
-/** The JSON files that an earlier swarmd has left in `dir`, by their paths. */
+/** The JSON files that an earlier swarmd has left in `dir`, by their paths. A power failure may have truncated some. */
 export function notesIn<T>(dir: string): readonly (readonly [string, T])[] {
   const names = tryOr(() => readdirSync(dir), [], "ENOENT").filter((one) => one.endsWith(".json"));
   return names.flatMap((name) => {
-    const text = tryOr(() => readFileSync(join(dir, name), "utf8"), "", "ENOENT");
-    return text === "" ? [] : [[join(dir, name), JSON.parse(text) as T] as const];
+    const note = readJsonIfSound<T>(join(dir, name));
+    return note === undefined ? [] : [[join(dir, name), note] as const];
   });
 }
 

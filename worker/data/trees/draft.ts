@@ -9,6 +9,7 @@ import { ByteReader } from "../../../lib/byte-reader.ts";
 import { every, type Clock } from "../../../lib/clock.ts";
 import { isErrnoException } from "../../../lib/errno.ts";
 import { SwarmError } from "../../../lib/errors.ts";
+import { readJson } from "../../../lib/stored-json.ts";
 import type { AccessOutput, TreePass } from "../../../proto/generated.ts";
 import { link, mkdir, readFile, writeChunks, writeFile } from "../backup-disk.ts";
 import { dataOf } from "../data-outputs.ts";
@@ -97,12 +98,10 @@ export class Draft {
   }
 
   async state(): Promise<DraftState> {
-    try {
-      return JSON.parse(await readFile(join(this.dir, "state"), "utf8")) as DraftState;
-    } catch (cause) {
-      if (!isErrnoException(cause, "ENOENT")) throw cause;
-      throw new SwarmError("aborted", "the unfinished backup was removed: try again", { cause });
-    }
+    const advice = "Check the disk, and try again";
+    const state = await readJson<DraftState>(join(this.dir, "state"), { advice }, readFile);
+    if (state) return state;
+    throw new SwarmError("aborted", "the unfinished backup was removed: try again");
   }
 
   held(spool: Spool): Promise<Spooled<Held>> {

@@ -2,7 +2,7 @@ import { rmSync } from "node:fs";
 import { replaceFileSync } from "../../../lib/durable-file.ts";
 import { messageOf } from "../../../lib/errors.ts";
 import type { Logger } from "../../../lib/log.ts";
-import { readIfThere } from "../../../lib/read-if-there.ts";
+import { readJsonSync } from "../../../lib/stored-json.ts";
 
 /** Incremented when earlier versions can no longer read the files. */
 const FORMAT = 1;
@@ -21,9 +21,12 @@ export class StateFile<T> {
   /** Passes the content to `use`, which throws if it has the wrong shape. */
   load(use: (state: T) => void): void {
     try {
-      const content = readIfThere(this.#path);
+      const advice = "It is ignored";
+      const content = readJsonSync<{ readonly version: number; readonly state: T }>(this.#path, {
+        advice,
+      });
       if (!content) return;
-      const { version, state } = JSON.parse(content.toString()) as { version: number; state: T };
+      const { version, state } = content;
       if (version === FORMAT) use(state);
       else this.#log.warn({ file: this.#path, version }, "a file has an unknown format");
     } catch (error) {

@@ -1,4 +1,3 @@
-import { readFileSync } from "node:fs";
 import type { Duplex } from "node:stream";
 import type Docker from "dockerode";
 import type { ContainerInspectInfo } from "dockerode";
@@ -6,8 +5,8 @@ import { onAbort } from "../../../lib/abort.ts";
 import { sleep } from "../../../lib/clock.ts";
 import { realDeadline } from "../../../lib/deadline.ts";
 import { replaceFileSync } from "../../../lib/durable-file.ts";
-import { tryOr } from "../../../lib/errno.ts";
 import { failedPrecondition, isSwarmError, messageOf } from "../../../lib/errors.ts";
+import { readJsonSync } from "../../../lib/stored-json.ts";
 import type { Hook, Task } from "../../../proto/generated.ts";
 import { quoteCheck, WITHHELD } from "../check-output.ts";
 import { containerSpec, keyOf } from "./container-config.ts";
@@ -105,7 +104,7 @@ export class Hooks {
 
   /** Returns why the hook has failed; empty if it has not. */
   async #run(hook: Hook, path: string, startedAt: string, signal: AbortSignal): Promise<string> {
-    const kept = tryOr(() => JSON.parse(readFileSync(path, "utf8")) as Note, undefined, "ENOENT");
+    const kept = readJsonSync<Note>(path, { advice: "Remove it, and the hook runs again" });
     const note = kept?.startedAt === startedAt ? kept : undefined;
     if (note?.failure !== undefined) return note.failure;
     let execId = note?.execId ?? "";

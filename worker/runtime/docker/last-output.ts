@@ -1,10 +1,11 @@
-import { mkdir, readdir, readFile, rm } from "node:fs/promises";
+import { mkdir, readdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { deadline } from "../../../lib/deadline.ts";
 import { taskIdOf } from "../../../contract/api/extra-containers.ts";
 import { replaceFile } from "../../../lib/durable-file.ts";
 import { onErrno } from "../../../lib/errno.ts";
 import { messageOf, SwarmError } from "../../../lib/errors.ts";
+import { readJson } from "../../../lib/stored-json.ts";
 import type { LogLine, LogRead } from "../runtime.ts";
 import type { EngineModules } from "./engine-events.ts";
 import { readEngineLog } from "./engine-log.ts";
@@ -102,7 +103,6 @@ export class LastOutput {
   }
 
   async #load(key: string): Promise<Kept | null> {
-    const text = await readFile(this.#path(key), "utf8").catch(onErrno(null, "ENOENT"));
-    return text === null ? null : (JSON.parse(text) as Kept);
+    return (await readJson<Kept>(this.#path(key), { advice: "Remove it" })) ?? null;
   }
 }

@@ -10,9 +10,10 @@ import type Docker from "dockerode";
 import { STACK_LABEL, TEAM_LABEL } from "../../../contract/api/labels.ts";
 import { fileOwner, type WritableFile } from "../../../contract/file-volume.ts";
 import { replaceFileSync, syncPathSync, UNFINISHED_SUFFIX } from "../../../lib/durable-file.ts";
-import { isErrnoException, tryOr } from "../../../lib/errno.ts";
+import { isErrnoException } from "../../../lib/errno.ts";
 import { failedPrecondition, isSwarmError } from "../../../lib/errors.ts";
 import { Limit } from "../../../lib/limit.ts";
+import { readJsonIfSound } from "../../../lib/stored-json.ts";
 import { writableFilesOf } from "../../../model/data/file-volumes.ts";
 import { mountKey } from "../../../model/data/volume-access.ts";
 import { make } from "../../../proto/codec.ts";
@@ -65,7 +66,7 @@ export function removeUnchanged(dir: string): void {
 
 /** The owner and mode that were last asked for. Tasks may have changed the file's own. */
 const accessIn = (note: string): string | undefined =>
-  tryOr(() => (JSON.parse(fs.readFileSync(note, "utf8")) as { access?: string }).access, undefined);
+  readJsonIfSound<{ readonly access?: string }>(note)?.access;
 
 /** The name under which the file at `path` is kept beside `copy`. It ends like that, so {@link isChanged} applies to it. */
 function asideName(path: string, copy: string): string {

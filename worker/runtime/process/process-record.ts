@@ -1,6 +1,7 @@
 import { readFileSync, existsSync } from "node:fs";
 import { replaceFileSync } from "../../../lib/durable-file.ts";
 import { FIRST_FORMAT } from "../../../lib/file-format.ts";
+import { readJsonIfSound } from "../../../lib/stored-json.ts";
 
 /** Exit status of a process whose exit was not observed: the same as if it had been killed. */
 export const EXIT_UNKNOWN = 137;
@@ -24,12 +25,7 @@ export function writeRecord(path: string, record: ProcessRecord): void {
  * process has then ended as well.
  */
 export function readRecord(path: string): ProcessRecord | null {
-  try {
-    return JSON.parse(readFileSync(path, "utf8")) as ProcessRecord;
-  } catch (error) {
-    if (error instanceof SyntaxError) return null;
-    throw error;
-  }
+  return readJsonIfSound<ProcessRecord>(path) ?? null;
 }
 
 export interface ProcessEnd {

@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import { join } from "node:path";
 import type { BaseModules } from "../../../lib/base-modules.ts";
@@ -7,6 +7,7 @@ import { replaceFileSync } from "../../../lib/durable-file.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
 import type { HostPort } from "../../../lib/host-port.ts";
 import type { Logger } from "../../../lib/log.ts";
+import { readJsonIfSound } from "../../../lib/stored-json.ts";
 import { isRestricted } from "../../../model/restricted-ports.ts";
 import { make } from "../../../proto/codec.ts";
 import { PortProtocol, PublishMode, type PortConfig, type Task } from "../../../proto/generated.ts";
@@ -64,14 +65,9 @@ class PortRecords {
 
 /** Returns nothing if a power failure has truncated the file; the task has then ended as well. */
 function read(path: string): readonly TaskPort[] {
-  try {
-    const ports = JSON.parse(readFileSync(path, "utf8")) as readonly TaskPort[];
-    // An absent field has its default.
-    return ports.map(({ port, to }) => ({ port: make("PortConfig", port), to }));
-  } catch (error) {
-    if (error instanceof SyntaxError) return [];
-    throw error;
-  }
+  const ports = readJsonIfSound<readonly TaskPort[]>(path, { fits: Array.isArray }) ?? [];
+  // An absent field has its default.
+  return ports.map(({ port, to }) => ({ port: make("PortConfig", port), to }));
 }
 
 /**

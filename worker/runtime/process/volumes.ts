@@ -1,4 +1,4 @@
-import { chownSync, existsSync, mkdirSync, readdirSync, readFileSync, renameSync } from "node:fs";
+import { chownSync, existsSync, mkdirSync, readdirSync, renameSync } from "node:fs";
 import { readdir, rename, rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { isErrnoException, onErrno } from "../../../lib/errno.ts";
@@ -21,6 +21,7 @@ import { isImageVolume } from "../../../contract/image-volume.ts";
 import { sourceOf } from "../volume-source.ts";
 import { replaceFileSync, syncPathSync } from "../../../lib/durable-file.ts";
 import { LENGTHY, runProgram } from "../../../lib/run-program.ts";
+import { readJsonSync } from "../../../lib/stored-json.ts";
 
 const NAME = /^[a-zA-Z0-9][a-zA-Z0-9_.-]*$/;
 /** Prefix of a directory that is being deleted. No volume's name begins like that. */
@@ -170,10 +171,13 @@ export class Volumes implements VolumeStore {
   }
 
   #read(name: string): Volume {
+    const record = readJsonSync<VolumeRecord>(this.#recordOf(name), {
+      advice: `It has the labels and options of volume ${name}, whose files are not affected. Put back a copy of it. If the volume had no options, you can write {"options":{}} into it`,
+      fits: ({ options }) => typeof options === "object" && options !== null,
+    });
+    if (!record) throw new SwarmError("not-found", `${this.#recordOf(name)} is missing`);
     // A record without `labels` has none.
-    const { labels = {}, options }: VolumeRecord = JSON.parse(
-      readFileSync(this.#recordOf(name), "utf8"),
-    );
+    const { labels = {}, options } = record;
     const path = Object.keys(options).length > 0 ? "" : this.pathOf(name);
     return { name, path, options, labels };
   }

@@ -1,10 +1,10 @@
 import { createPrivateKey, createPublicKey } from "node:crypto";
-import { mkdir, readFile } from "node:fs/promises";
+import { mkdir } from "node:fs/promises";
 import { dirname } from "node:path";
 import type { BaseModules } from "../../../../lib/base-modules.ts";
 import { replaceFile } from "../../../../lib/durable-file.ts";
-import { isErrnoException } from "../../../../lib/errno.ts";
 import { FIRST_FORMAT } from "../../../../lib/file-format.ts";
+import { onDamagedFile, readJson } from "../../../../lib/stored-json.ts";
 import { wireguardKey } from "../../../../model/overlay.ts";
 import type { Switched } from "../local-overlay.ts";
 
@@ -29,18 +29,13 @@ export async function openKey(
   path: string,
   { random, log }: Pick<BaseModules, "random" | "log">,
 ): Promise<StoredKey> {
-  let isDamaged = false;
-  try {
-    const { privateKey, switched } = Object(JSON.parse(await readFile(path, "utf8"))) as StoredKey;
-    if (wireguardKey(privateKey) === "" || !(Array.isArray(switched) || switched === "unknown"))
-      throw new SyntaxError();
-    return { privateKey, switched };
-  } catch (error) {
-    isDamaged = error instanceof SyntaxError;
-    // The message of a SyntaxError may quote the key.
-    if (isDamaged) log.warn({ file: path }, "the WireGuard key is damaged; making a new one");
-    else if (!isErrnoException(error, "ENOENT")) throw error;
-  }
+  const stored = await readJson<StoredKey>(path, {
+    fits: ({ privateKey, switched }) =>
+      wireguardKey(privateKey) !== "" && (Array.isArray(switched) || switched === "unknown"),
+  }).catch(onDamagedFile(null));
+  if (stored) return { privateKey: stored.privateKey, switched: stored.switched };
+  const isDamaged = stored === null;
+  if (isDamaged) log.warn({ file: path }, "the WireGuard key is damaged; making a new one");
   const privateKey = Buffer.from(random.bytes(KEY_BYTES)).toString("base64");
   const key: StoredKey = { privateKey, switched: isDamaged ? "unknown" : [] };
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });

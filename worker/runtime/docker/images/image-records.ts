@@ -1,9 +1,9 @@
-import { mkdirSync, readFileSync } from "node:fs";
+import { mkdirSync } from "node:fs";
 import { dirname } from "node:path";
-import { isErrnoException } from "../../../../lib/errno.ts";
 import { messageOf } from "../../../../lib/errors.ts";
 import type { Logger } from "../../../../lib/log.ts";
 import { replaceFileSync } from "../../../../lib/durable-file.ts";
+import { readJsonSync } from "../../../../lib/stored-json.ts";
 
 /** An image that this node has pulled or fetched for a task, or got from a build. */
 export interface PulledImage {
@@ -140,13 +140,13 @@ export class ImageRecords {
 
 function load(file: string, log: Logger): Omit<Stored, "built"> {
   try {
-    const stored = JSON.parse(readFileSync(file, "utf8")) as Stored;
+    const stored = readJsonSync<Stored>(file, { advice: "It starts over" });
+    if (!stored) return {};
     return {
       images: [...(stored.images ?? []), ...(stored.built ?? [])],
       ownTags: [...(stored.ownTags ?? [])],
     };
   } catch (error) {
-    if (isErrnoException(error, "ENOENT")) return {};
     log.warn(
       { file, reason: messageOf(error) },
       "the list of pulled images is unreadable and starts over",
