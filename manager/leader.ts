@@ -65,6 +65,7 @@ import {
   untilManagersSupported,
   type UnsupportedManagersModules,
 } from "./unsupported-managers.ts";
+import { runRepairs } from "./backups/repairs.ts";
 
 export interface LeaderOptions {
   readonly nodeId: string;
@@ -273,6 +274,7 @@ export class Leader implements StandbyApi {
       volumeBackups: (inner) => runSchedule(dueBackups, operations, data, inner),
       backupKeepers: (inner) => runKeeperSearch(data, inner),
       backupWithdrawals: (inner) => work.withdrawBackups(inner),
+      backupRepairs: (inner) => runRepairs(data, inner),
       offsiteCopies: (inner) => runSchedule(dueCopies, operations, data, inner),
       drills: (inner) => runDrillSchedules(operations, data, inner),
       stackRecords: (inner) => runStackExpiry(data, inner),

@@ -61,7 +61,7 @@ export class ManagerReport implements ManagersApi {
     if (onlyState) return make("ReportResponse", stateNow());
     const askedAtMs = clock.now();
     const disk = await this.#modules.disk();
-    const { index, term, commit } = await raft.logEnd(signal);
+    const { index, term, firstIndex, commit } = await raft.logEnd(signal);
     const status = raft.status();
     const leader = status.members.find(({ id }) => id === status.leaderId);
     return make("ReportResponse", {
@@ -74,6 +74,7 @@ export class ManagerReport implements ManagersApi {
       askedAtMs,
       term: status.term,
       lastTerm: term,
+      firstIndex,
       lastIndex: index,
       commit,
       leaderId: leader?.nodeId ?? "",

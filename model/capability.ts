@@ -64,6 +64,11 @@ export function keepsArchiveDrafts(description: Capabilities): boolean {
   return capabilityVersionOf(description) >= 2;
 }
 
+/** Whether the node can replace a damaged backup. */
+export function replacesBackups(description: Capabilities): boolean {
+  return capabilityVersionOf(description) >= 2;
+}
+
 /** Whether the node, as a manager, stores that the swarm's backups are switched off. */
 export function storesBackupSwitch(description: Capabilities): boolean {
   return capabilityVersionOf(description) >= 2;

@@ -5938,6 +5938,31 @@ export const descriptor = JSON.parse(`{
         "backupAtMs": {
          "type": "int64",
          "id": 2
+        },
+        "copies": {
+         "rule": "repeated",
+         "type": "DamagedCopy",
+         "id": 1700
+        }
+       }
+      },
+      "DamagedCopy": {
+       "fields": {
+        "backupId": {
+         "type": "string",
+         "id": 1
+        },
+        "nodeId": {
+         "type": "string",
+         "id": 2
+        },
+        "text": {
+         "type": "string",
+         "id": 3
+        },
+        "obstacle": {
+         "type": "string",
+         "id": 4
         }
        }
       },
@@ -10987,6 +11012,10 @@ export const descriptor = JSON.parse(`{
          "type": "string",
          "id": 1040
         },
+        "replaces": {
+         "type": "bool",
+         "id": 1700
+        },
         "isLast": {
          "type": "bool",
          "id": 1041
@@ -12720,6 +12749,10 @@ export const descriptor = JSON.parse(`{
         "commit": {
          "type": "uint64",
          "id": 8
+        },
+        "firstIndex": {
+         "type": "uint64",
+         "id": 1700
         },
         "leaderId": {
          "type": "string",

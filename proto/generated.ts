@@ -2880,11 +2880,22 @@ export interface BackupKeepers {
   readonly backupId: string;
 }
 
-/** A backup on a node that a reader has found damaged. */
+/** The backups on nodes that were found damaged, and are not repaired yet. */
 export interface BackupDamage {
+  /** For people. It names the first of `copies`. */
   readonly text: string;
-  /** The service's `BackupStatus.made_at_ms` then. The finding counts until that changes. */
+  /** The service's `BackupStatus.made_at_ms` then. Without `copies`, as in release 0.6.0, the finding counts until that changes. */
   readonly backupAtMs: number;
+  readonly copies: readonly DamagedCopy[];
+}
+
+export interface DamagedCopy {
+  readonly backupId: string;
+  readonly nodeId: string;
+  /** The backup, its node and its damage. */
+  readonly text: string;
+  /** Why the last repair has failed; empty before the first. */
+  readonly obstacle: string;
 }
 
 /** How many sets stay: the newest, and the last of this many days, weeks and months. */
@@ -4833,6 +4844,8 @@ export interface BackupFileWork {
   readonly offsite: OffsiteTreeWork | null;
   /** Random, and the same from BEGIN_TREE to FINISH_TREE. */
   readonly treeId: string;
+  /** FINISH_DRAFT and the steps that make a tree: the result takes the place of the node's damaged `backup`, and is not stored if that is gone. Needs capability version 2. */
+  readonly replaces: boolean;
   /** RECEIVE_TREE: whether no other pass follows. */
   readonly isLast: boolean;
   /** Relative to the volume's root. Each character is one byte. */
@@ -5497,6 +5510,8 @@ export interface ReportResponse {
   readonly lastTerm: number;
   readonly lastIndex: number;
   readonly commit: number;
+  /** Where its log begins; 0 from release 0.6.0. */
+  readonly firstIndex: number;
   /** Node id of the leader; empty when it knows none. */
   readonly leaderId: string;
   /** The disk of its state directory. */
@@ -6709,6 +6724,7 @@ export interface Messages {
   BackupStatus: BackupStatus;
   BackupKeepers: BackupKeepers;
   BackupDamage: BackupDamage;
+  DamagedCopy: DamagedCopy;
   KeptCounts: KeptCounts;
   DrillStatus: DrillStatus;
   DrillFailure: DrillFailure;

@@ -82,6 +82,8 @@ export interface StateMachine {
 
 /** The last durable entry. */
 export interface LogEnd extends LogPoint {
+  /** Where the log begins. Earlier entries are only in the snapshot. */
+  readonly firstIndex: number;
   readonly commit: number;
 }
 

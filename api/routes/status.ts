@@ -94,6 +94,7 @@ export function answerJson(
       ClockError: Math.round(clockErrorMs * NS_PER_MS),
       Term: report.term,
       LastTerm: report.lastTerm,
+      FirstIndex: report.firstIndex || undefined,
       LastIndex: report.lastIndex,
       Commit: report.commit,
       LeaderID: some(report.leaderId),

@@ -129,8 +129,14 @@ function unscheduledStatusJson(
 }
 
 /** A later backup ends the finding, because a restore then has a sound set. */
-function backupDamageText({ backupDamage: damage, backupStatus }: Service): string | undefined {
-  return damage?.backupAtMs === (backupStatus?.madeAtMs ?? 0) ? damage.text : undefined;
+function backupDamageText(
+  { backupDamage: damage, backupStatus }: Service,
+  makesSets: boolean,
+): string | undefined {
+  if (!damage) return undefined;
+  if (damage.copies.length > 0) return damage.text;
+  // A record of 0.6.0 names no copy, and ends with the next backup.
+  return makesSets && damage.backupAtMs === (backupStatus?.madeAtMs ?? 0) ? damage.text : undefined;
 }
 
 function drillStatusJson({ spec, drillStatus: status }: Service): Docker.Service["DrillStatus"] {
@@ -225,7 +231,7 @@ export function serviceJson(
     BackupScheduleSetAt: setAtMs === 0 ? undefined : timeText(setAtMs),
     BackupCoverage: coverageJson(coverage),
     BackupStatus: makesSets ? backupStatusJson(service) : unscheduledStatusJson(service, coverage),
-    BackupDamage: makesSets ? backupDamageText(service) : undefined,
+    BackupDamage: backupDamageText(service, Boolean(makesSets)),
     DrillStatus: drillStatusJson(service),
     HeldSlots: some(service.holds.map(({ slot }) => slot)),
     HalfRestoredSlots: some(service.holds.filter((one) => one.isPinned).map(({ slot }) => slot)),

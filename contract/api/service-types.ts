@@ -99,7 +99,7 @@ export interface Service extends Stored {
     /** The IDs of those sets, in the same order. */
     readonly LatestSets?: readonly string[];
   };
-  /** A backup on a node that was found damaged since the last one was made. */
+  /** A backup on a node that was found damaged, and is not repaired yet. */
   readonly BackupDamage?: string;
   /** Of the restore drills with its present `skep.backup.check`. */
   readonly DrillStatus?: {

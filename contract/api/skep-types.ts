@@ -315,6 +315,8 @@ export interface Manager {
     readonly ClockError: number;
     readonly Term: number;
     readonly LastTerm: number;
+    /** Where its log begins. A manager that lacks earlier entries needs a snapshot. */
+    readonly FirstIndex?: number;
     readonly LastIndex: number;
     readonly Commit: number;
     readonly LeaderID?: string;

@@ -64,7 +64,6 @@ export function findingActions({ Code, Subject }: Finding, swarm: Swarm): readon
         : [];
     case "volume-backup-failed":
     case "volume-backup-overdue":
-    case "volume-backup-damaged":
     case "volume-backup-lost":
       return service ? [backUpNow(service)] : [];
     case "tasks-failing":

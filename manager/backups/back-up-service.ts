@@ -197,6 +197,7 @@ export async function backUpService(
   };
   // Old sets expire only now. If this write is refused, the attempt is repeated, and each repetition would displace one.
   await attempt.record(noteStatus, { backup: { doneSlots, requestedBy } });
+  for (const set of made) await set.noteDamage();
   const { warning: noted } = attempt;
   // Without a schedule, nothing says how many sets to keep.
   if (ruleOf(store.view, service) && !isBeingRestored(store.view, service))

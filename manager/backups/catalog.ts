@@ -31,7 +31,7 @@ import { madeAtMs } from "./retention.ts";
 import { stacksByService } from "./stack-services.ts";
 import { withReasons } from "./standing.ts";
 import { noteDeletion } from "./deleted-sets.ts";
-import { noteDamage } from "./found-damage.ts";
+import { forgetDamage, noteDamage } from "./found-damage.ts";
 import { openedBySwarm } from "./swarm-key.ts";
 
 const ASKED_AT_ONCE = 32;
@@ -201,7 +201,10 @@ export async function removeFile(
 ): Promise<void> {
   if (backup.nodeId === OFFSITE)
     await requireSite(modules).repository.forget([backup.snapshotId], signal);
-  else await modules.nodes.call(onFiles(backup.nodeId, { step: Step.REMOVE, backup }), signal);
+  else {
+    await modules.nodes.call(onFiles(backup.nodeId, { step: Step.REMOVE, backup }), signal);
+    await forgetDamage(backup, modules, signal);
+  }
 }
 
 /** Sends the client the backups of one volume; empty = all volumes. */

@@ -1,8 +1,8 @@
-/** The only writer of `Service.backup_damage`, by which the doctor reports what a reader has found. */
+/** The only writer of `Service.backup_damage`, which has the damaged backups until they are repaired or gone. */
 import { ID_PRECISION_MS, parseBackupId } from "../../contract/backup-id.ts";
 import { invalid, messageOf, type SwarmError } from "../../lib/errors.ts";
 import { ownerOf } from "../../model/owner.ts";
-import type { Service, StoredBackup } from "../../proto/generated.ts";
+import type { DamagedCopy, Service, StoredBackup } from "../../proto/generated.ts";
 import { decidedBy } from "../store/asker.ts";
 import type { StoreView } from "../store/tables.ts";
 import type { Transaction } from "../store/transaction.ts";
@@ -12,6 +12,33 @@ import { madeAtMs } from "./retention.ts";
 import { ownNamesOf } from "./standing.ts";
 
 const TEXT_CHARS_MAX = 500;
+/** Damaged trees beyond these are recorded by a later backup, because their nodes have marked them. */
+const COPIES_MAX = 64;
+
+export function isCopyOf(copy: DamagedCopy, { id, nodeId }: StoredBackup): boolean {
+  return copy.backupId === id && copy.nodeId === nodeId;
+}
+
+function write(tx: Transaction, service: Service, copies: readonly DamagedCopy[]): void {
+  const [first] = copies;
+  const more = copies.length > 1 ? ` (and ${copies.length - 1} more)` : "";
+  const obstacle = first?.obstacle
+    ? `It could not be repaired: ${first.obstacle}`
+    : "Its repair is pending";
+  const backupAtMs = service.backupStatus?.madeAtMs ?? 0;
+  const backupDamage = first
+    ? { text: `${first.text}${more}. ${obstacle}`, backupAtMs, copies: copies.slice(0, COPIES_MAX) }
+    : null;
+  tx.update("service", { ...service, backupDamage });
+}
+
+function add(tx: Transaction, file: StoredBackup, damage: string): void {
+  const service = makerOf(tx.view, file);
+  const known = service?.backupDamage?.copies ?? [];
+  if (!service || known.some((copy) => isCopyOf(copy, file))) return;
+  const text = `${file.id} on ${file.hostname}: ${damage}`.slice(0, TEXT_CHARS_MAX);
+  write(tx, service, [...known, { backupId: file.id, nodeId: file.nodeId, text, obstacle: "" }]);
+}
 
 /** The service that has made the backup, under any of its names. A removed one of that name may have been another team's. */
 function makerOf(view: StoreView, file: StoredBackup): Service | undefined {
@@ -37,20 +64,62 @@ export async function noteDamage(
 ): Promise<SwarmError> {
   // The readers of one restore are nested, and the innermost comes first.
   if (file.nodeId === OFFSITE || cause.details.reason === "damage-seen") return cause;
-  const text = `${file.id} on ${file.hostname}: ${cause.message}`.slice(0, TEXT_CHARS_MAX);
-  const note = (tx: Transaction): void => {
-    const service = makerOf(tx.view, file);
-    const backupAtMs = service?.backupStatus?.madeAtMs ?? 0;
-    if (service) tx.update("service", { ...service, backupDamage: { text, backupAtMs } });
-  };
+  const note = (tx: Transaction): void => add(tx, file, cause.message);
   const seen = { cause, details: { reason: "damage-seen" } } as const;
   try {
     await store.update(note, decidedBy("a damaged backup", signal));
     return invalid(cause.message, seen);
   } catch (error) {
     const reason = messageOf(error);
-    log.error({ damage: text, reason }, "a damaged backup could not be recorded");
+    log.error(
+      { backup: file.id, nodeId: file.nodeId, damage: cause.message, reason },
+      "a damaged backup could not be recorded",
+    );
     const remark = `The doctor will not report this, because it could not be stored: ${reason}`;
     return invalid(`${cause.message}. ${remark}`, seen);
+  }
+}
+
+/** Notes the backups that their nodes have marked as damaged. */
+export async function noteMarks(
+  files: readonly StoredBackup[],
+  { store }: DataModules,
+  signal: AbortSignal,
+): Promise<void> {
+  for (const file of files)
+    await store.update((tx) => add(tx, file, file.damage), decidedBy("a damaged backup", signal));
+}
+
+/** Stores why `copy` could not be repaired. Without an `obstacle`, it is sound or gone, and is forgotten. */
+export async function noteRepair(
+  serviceId: string,
+  copy: DamagedCopy,
+  obstacle: string,
+  { store }: DataModules,
+  signal: AbortSignal,
+): Promise<void> {
+  const noted = { ...copy, obstacle: obstacle.slice(0, TEXT_CHARS_MAX) };
+  if (obstacle !== "" && noted.obstacle === copy.obstacle) return;
+  const note = (tx: Transaction): void => {
+    const service = tx.view.service.get(serviceId);
+    if (!service?.backupDamage) return;
+    const copies = service.backupDamage.copies.flatMap((one) => {
+      if (one.backupId !== copy.backupId || one.nodeId !== copy.nodeId) return one;
+      return obstacle === "" ? [] : noted;
+    });
+    write(tx, service, copies);
+  };
+  await store.update(note, decidedBy("the repair of a backup", signal));
+}
+
+/** Ends the finding about `file`, if there is one. The file was deleted. */
+export async function forgetDamage(
+  file: StoredBackup,
+  modules: DataModules,
+  signal: AbortSignal,
+): Promise<void> {
+  for (const { id, backupDamage } of [...modules.store.view.service.all()]) {
+    const copy = backupDamage?.copies.find((one) => isCopyOf(one, file));
+    if (copy) await noteRepair(id, copy, "", modules, signal);
   }
 }

@@ -120,9 +120,10 @@ export class SetWriter implements AsyncDisposable {
    * @throws SwarmError `invalid` if that is damaged
    */
   async copy(files: readonly StoredBackup[]): Promise<void> {
-    const [first] = files;
+    // After a repair, a set may have both trees and archives.
+    const reason = files.find(({ fullReason }) => fullReason !== "")?.fullReason ?? "";
     try {
-      await this.#tryTrees(files, first?.fullReason ?? "", (tree, file) => tree.copyFrom(file));
+      await this.#tryTrees(files, reason, (tree, file) => tree.copyFrom(file));
       if (this.#trees.size > 0) this.#read.push(...files.map((file) => this.#own(file)));
       await this.finish();
     } catch (error) {

@@ -1,7 +1,6 @@
 /** One set of a replica's backups: it is made, stored on other nodes, and replaces older ones. */
 import { backupId, parseBackupId } from "../../contract/backup-id.ts";
 import { invalid, isSwarmError, SwarmError } from "../../lib/errors.ts";
-import { shellWord } from "../../lib/words.ts";
 import { copyId } from "../../model/data/volume-copies.ts";
 import { make } from "../../proto/codec.ts";
 import type { BackupKeepers, Node, StoredBackup, VolumeBackup } from "../../proto/generated.ts";
@@ -21,6 +20,7 @@ import { ownNamesOf } from "./standing.ts";
 import { volumeOf } from "../../model/backup-sets.ts";
 import { SetWriter, type ReadOptions } from "./set-writer.ts";
 import { replicasOn } from "./writers.ts";
+import { noteMarks } from "./found-damage.ts";
 
 export interface DueSet {
   readonly service: string;
@@ -119,8 +119,13 @@ export class ScheduledSet {
       (backupNode) => backupNode !== first && (isTrusted(backupNode) || needsEncrypted(backupNode)),
     );
     await this.#writeSecond(seconds, passphrase !== undefined);
-    this.#warnOfDamage();
     return this.#isOnOtherNode ? "" : this.#whyNot();
+  }
+
+  /** Records the earlier backups that their nodes know to be damaged, so that they are repaired. */
+  async noteDamage(): Promise<void> {
+    const damaged = this.#older().filter(({ damage }) => damage !== "");
+    await noteMarks(damaged, this.#modules, this.#client.signal);
   }
 
   /** Removes the sets that this one replaces. The caller has recorded that it exists. */
@@ -274,26 +279,6 @@ export class ScheduledSet {
       throw error;
     this.#refusals.push(error.message);
     if (isTrusted(destination)) warn(this.#client, error.message);
-  }
-
-  /** The doctor shows this until the next backup. Nothing repairs a set: that would have to replace files which other sets share. */
-  #warnOfDamage(): void {
-    const [file, ...more] = this.#damaged;
-    if (!file) return;
-    const others = more.length > 0 ? `, as are ${more.length} more` : "";
-    const { nodes } = this.#modules;
-    const node = nodes.nameOf(file.nodeId);
-    const sound = this.#due.catalog.backups.find(
-      ({ id, nodeId, damage }) =>
-        id === file.id &&
-        damage === "" &&
-        !this.#damaged.some((one) => one.id === id && one.nodeId === nodeId),
-    );
-    const advice = sound
-      ? `At this backup, node ${nodes.nameOf(sound.nodeId)} had a copy without known damage. The damaged one is not repaired: let it expire. Or prove the other with "swarm backup save --node ${shellWord(nodes.nameOf(sound.nodeId))} ${shellWord(file.id)} copy.tar", and only if that succeeds, run "swarm backup rm --node ${shellWord(node)} ${shellWord(file.id)}"`
-      : `No other node that answers has a sound copy, so keep it until it expires: "swarm backup files" can restore its other files`;
-    const text = `backup ${file.id} on node ${node} is damaged (${file.damage})${others}. The new set does not share the damage. Check that node's disk. ${advice}`;
-    warn(this.#client, text);
   }
 
   #describe(volumes: readonly FoundVolume[], isEncrypted: boolean): readonly StoredBackup[] {

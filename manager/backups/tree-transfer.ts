@@ -33,14 +33,19 @@ export class TreeTransfer implements AsyncDisposable {
   readonly #modules: DataModules;
   readonly #client: Client;
   readonly #treeId: string;
+  readonly #replaces: boolean;
   /** Runs the last pass, which may go on after the replica has started again. */
   readonly #scope: Scope;
   #mark = "";
   #isRelayed = false;
   #hasDraft = false;
 
-  /** @param file names the backup node, the replica, the volume and its lineage */
-  constructor(file: StoredBackup, modules: DataModules, client: Client) {
+  /**
+   * @param file names the backup node, the replica, the volume and its lineage
+   * @param replaces whether the result takes the place of the node's damaged tree
+   */
+  constructor(file: StoredBackup, modules: DataModules, client: Client, replaces = false) {
+    this.#replaces = replaces;
     this.#file = file;
     this.#modules = modules;
     this.#client = client;
@@ -53,7 +58,9 @@ export class TreeTransfer implements AsyncDisposable {
     this.#hasDraft = true;
     this.#reportCheck();
     const { backups } = await this.#call({ step: Step.BEGIN_TREE });
-    return backups.map((backup) => ({ ...backup, nodeId: this.#file.nodeId }));
+    const { nodeId } = this.#file;
+    const hostname = this.#modules.nodes.nameOf(nodeId);
+    return backups.map((backup) => ({ ...backup, nodeId, hostname }));
   }
 
   /** Copies the volume while it is in use. With `isBrief`, the last pass should have as little left as possible. */
@@ -141,7 +148,8 @@ export class TreeTransfer implements AsyncDisposable {
   }
 
   #onBackupNode(fields: Fields<BackupFileWork>): End {
-    return onFiles(this.#file.nodeId, { backup: this.#file, treeId: this.#treeId, ...fields });
+    const common = { backup: this.#file, treeId: this.#treeId, replaces: this.#replaces };
+    return onFiles(this.#file.nodeId, { ...common, ...fields });
   }
 
   #call(fields: Fields<BackupFileWork>): Promise<Inventory> {

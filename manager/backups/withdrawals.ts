@@ -1,9 +1,7 @@
 /** Takes sets from the nodes that may no longer read them, whether or not their services still exist or are backed up. */
 import { parseBackupId } from "../../contract/backup-id.ts";
 import { WITHDRAWAL_LOOP } from "../../contract/api/finding-codes.ts";
-import { abortable } from "../../lib/abort.ts";
 import { CLOCK_LOOK_MS, sleep } from "../../lib/clock.ts";
-import { deadline } from "../../lib/deadline.ts";
 import { failedPrecondition, isSwarmError } from "../../lib/errors.ts";
 import type { Work } from "../../lib/faults.ts";
 import { groupBy } from "../../lib/group-by.ts";
@@ -16,22 +14,16 @@ import {
   NodeState,
   type Node,
 } from "../../proto/generated.ts";
-import type { Client } from "../node-work/client.ts";
 import type { StoreView } from "../store/tables.ts";
 import { listNode } from "./catalog.ts";
-import { hasEnded } from "./operation-table.ts";
 import { isPlain, readersOf } from "./readers.ts";
 import { madeAtMs } from "./retention.ts";
-import { withStallWatch } from "./stall-watch.ts";
 import { ownNamesOf } from "./standing.ts";
-import { withdrawSet, type ExposedSet, type WithdrawalModules } from "./withdraw-set.ts";
+import { withdrawSet, type WithdrawalModules } from "./withdraw-set.ts";
+import { unlessInUse } from "./give-way.ts";
 
 /** The delay before a node with unfinished work is examined again doubles up to this. A failed attempt may read whole sets. */
 const RETRY_MS_MAX = 600_000;
-
-/** The time for one set: this much, and a millisecond for each kB. The stall watch does not cover nodes of release 0.6.0. */
-const SET_MS_MIN = 600_000;
-const BYTES_PER_MS = 1_000;
 
 /** A round that copies sets may last for hours, and its failures must still count as repeated. A success ends the fault. */
 const ROUND_MS_MAX = 86_400_000;
@@ -54,49 +46,6 @@ function servicesKey(view: StoreView): string {
 /** What `readersOf` takes from the node, as text. Every change that constraints can see gives the node a new version. */
 function nodeKey(view: StoreView, { id, meta }: Node): string {
   return `${meta?.version?.index} ${view.volumeCopy.by("node", id).size}`;
-}
-
-/** Whether an operation may read or write the sets of the service. A further attempt at a restore needs the set that it began with. */
-function areInUse(view: StoreView, serviceId: string): boolean {
-  return [...view.dataOperation.all()].some((one) =>
-    one.restore || one.recovery
-      ? !hasEnded(one)
-      : one.phase === Phase.RUNNING && [serviceId, ""].includes(one.serviceId),
-  );
-}
-
-/** Makes a withdrawal give way to other operations, and limits its time. */
-async function withdrawUnlessInUse(
-  set: ExposedSet,
-  modules: WithdrawalModules,
-  signal: AbortSignal,
-): Promise<void> {
-  const { store, clock } = modules;
-  const inUse = failedPrecondition('a backup or a restore needs it: see "swarm backup operations"');
-  if (areInUse(store.view, set.serviceId)) throw inUse;
-  const bytes = set.files.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
-  using link = deadline(clock, SET_MS_MIN + Math.ceil(bytes / BYTES_PER_MS), signal);
-  const unsubscribe = store.onCommit(({ events }) => {
-    if (events.some(({ kind }) => kind === "dataOperation") && areInUse(store.view, set.serviceId))
-      link.abort(inUse);
-  });
-  const client: Client = {
-    signal: link.signal,
-    inputs: (async function* () {})(),
-    send: () => Promise.resolve(),
-    report: () => {},
-  };
-  try {
-    const watched = { ...modules, ...withStallWatch(modules, client) };
-    const work = withdrawSet(set, watched, client, () => {
-      link.signal.throwIfAborted();
-      unsubscribe();
-    });
-    // A node that hangs may not even end its session.
-    await abortable(work, link.signal);
-  } finally {
-    unsubscribe();
-  }
 }
 
 /**
@@ -134,7 +83,10 @@ export async function withdrawFrom(
     if (!service && readers.homeIds.length === 0 && !store.view.node.get(file.sourceNodeId))
       continue;
     try {
-      await withdrawUnlessInUse({ node, files, readers, serviceId }, modules, signal);
+      const set = { node, files, readers, serviceId };
+      await unlessInUse(set, modules, signal, (watched, client, commit) =>
+        withdrawSet(set, watched, client, commit),
+      );
       log.info(
         { set: setOf(file), nodeId: node.id },
         "took a set from a node that may not read it",

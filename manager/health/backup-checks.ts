@@ -166,8 +166,8 @@ function findingsOf(
     ...found(
       "volume-backup-damaged",
       `a backup of service ${name} is damaged`,
-      damage && `${damage}. Check that node's disk. "${LIST}" shows the other copies`,
-      `swarm backup create ${shellWord(name)}`,
+      damage && `${damage}. Check that node's disk`,
+      LIST,
     ),
     ...found(
       "volume-backup-warning",

@@ -207,6 +207,20 @@ function cutsBetweenOthers(facts: Facts): readonly KnownFinding[] {
   });
 }
 
+const lastIndexOf = (managers: readonly Manager[]): number =>
+  Math.max(...managers.map(({ Report }) => Report?.LastIndex ?? 0));
+
+/** Whether the leader's log no longer has the entries that the manager lacks. */
+function needsSnapshot({ Report }: Manager, managers: readonly Manager[]): boolean {
+  const leader = managers.find((one) => one.NodeID === one.Report?.LeaderID);
+  return Report !== undefined && Report.LastIndex + 1 < (leader?.Report?.FirstIndex ?? 0);
+}
+
+function lags(manager: Manager, managers: readonly Manager[]): boolean {
+  const missing = lastIndexOf(managers) - (manager.Report?.LastIndex ?? Infinity);
+  return missing > LAG_ENTRIES_MAX || needsSnapshot(manager, managers);
+}
+
 /** Checks that the managers have the same state, and have lost nothing. */
 export const state: Check = (facts) => {
   const { managers = [] } = facts;
@@ -240,7 +254,8 @@ export const state: Check = (facts) => {
       },
     ];
   });
-  const compared = managers.filter(({ Report }) => Report?.State).length;
+  // A manager that lags agrees only about the past.
+  const compared = managers.filter((one) => one.Report?.State && !lags(one, managers)).length;
   if (compared === 0 && findings.length === 0) return undefined;
   return { well: findings.length === 0 ? `state (${compared} managers agree)` : "", findings };
 };
@@ -248,16 +263,18 @@ export const state: Check = (facts) => {
 export const lag: Check = (facts) => {
   const reports = (facts.managers ?? []).filter(({ Report }) => Report);
   if (reports.length < 2) return undefined;
-  const last = Math.max(...reports.map(({ Report }) => Report?.LastIndex ?? 0));
-  const behind = reports.filter(({ Report }) => last - (Report?.LastIndex ?? 0) > LAG_ENTRIES_MAX);
-  const findings = behind.map(({ NodeID, Report }): KnownFinding => {
+  const last = lastIndexOf(reports);
+  const behind = reports.filter((one) => lags(one, reports));
+  const findings = behind.map((manager): KnownFinding => {
+    const { NodeID, Report } = manager;
+    const waits = needsSnapshot(manager, reports) ? ". It waits for the leader's snapshot" : "";
     const Subject = aboutNode(facts, NodeID);
     return {
       Code: "manager-lags",
       Level: "warning",
       Subject,
       Cause: `manager ${Subject.Name} lags behind`,
-      Evidence: `its log ends at ${Report?.LastIndex}, another one's at ${last}`,
+      Evidence: `its log ends at ${Report?.LastIndex}, another one's at ${last}${waits}`,
       Next: on(facts, Subject, SHOW_LOG),
     };
   });

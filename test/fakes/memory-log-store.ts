@@ -77,7 +77,7 @@ export class MemoryLogStore implements LogStore {
     return this.#writes.run(async () => {
       const disk = this.#disk;
       if (write.hardState) disk.hardState = write.hardState;
-      if (write.snapshot && write.snapshot.index > disk.snapshot.index) {
+      if (write.snapshot && write.snapshot.index >= disk.snapshot.index) {
         const { index, term } = write.snapshot;
         disk.snapshot = write.snapshot;
         if (this.#window.term(index) !== term) {

@@ -13,6 +13,7 @@ function nameOf({ index, term }: SnapshotKey): string {
 
 /** Snapshots in memory, for tests and simulations. */
 export class MemorySnapshotStore implements SnapshotStore {
+  readonly directory = "memory";
   readonly #contents = new Map<string, Uint8Array>();
 
   create(key: SnapshotKey): Promise<SnapshotWriter> {

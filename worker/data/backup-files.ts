@@ -152,12 +152,13 @@ export class BackupFiles implements BackupStore {
     await this.#writeAs(draftOf(backup.id), backup, content, signal);
   }
 
-  async finishDraft(id: string, signal: AbortSignal): Promise<void> {
+  async finishDraft(id: string, signal: AbortSignal, replaces = false): Promise<void> {
     const { dir } = this;
     const draft = draftOf(id);
     if (!(await exists(archiveIn(dir, draft))))
       throw new SwarmError("aborted", `the draft of backup ${id} is gone: try again`);
-    if (await exists(archiveIn(dir, id)))
+    if (replaces && (await this.#dirsWithArchive(id)).length === 0) await this.#trees.open(id);
+    if (!replaces && (await exists(archiveIn(dir, id))))
       await this.#mustBeSame(id, (await describe(dir, draft)).sha256);
     else
       // The archive's name is the commit, so its index entry is on disk before it.
@@ -167,6 +168,7 @@ export class BackupFiles implements BackupStore {
         await syncPath(dirname(pathIn(dir, id)));
       }
     await this.#syncParents(id);
+    if (replaces) await this.#removeFrom(this.#dirs.slice(1), id, signal);
     await this.discardDrafts(id, signal);
   }
 
@@ -236,7 +238,7 @@ export class BackupFiles implements BackupStore {
   }
 
   async *read(id: string, signal: AbortSignal): AsyncIterable<Uint8Array> {
-    const [dir] = await existing(this.#dirs, (one) => archiveIn(one, checked(id)));
+    const [dir] = await this.#dirsWithArchive(id);
     if (dir === undefined) return yield* this.#readTree(id, signal);
     const { sha256 } = await describe(dir, id);
     const hash = createHash("sha256");
@@ -254,8 +256,17 @@ export class BackupFiles implements BackupStore {
       if (output.kind === "stdout") yield output.stdout;
   }
 
-  async remove(id: string, signal?: AbortSignal): Promise<void> {
-    for (const dir of this.#dirs) {
+  #dirsWithArchive(id: string): Promise<readonly string[]> {
+    return existing(this.#dirs, (one) => archiveIn(one, checked(id)));
+  }
+
+  remove(id: string, signal?: AbortSignal): Promise<void> {
+    return this.#removeFrom(this.#dirs, id, signal);
+  }
+
+  /** Removes the backup's archives in `dirs`, and its tree in any directory. */
+  async #removeFrom(dirs: readonly string[], id: string, signal?: AbortSignal): Promise<void> {
+    for (const dir of dirs) {
       await rm(archiveIn(dir, checked(id)), { force: true });
       await rm(indexIn(dir, id), { force: true });
     }

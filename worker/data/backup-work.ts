@@ -36,7 +36,7 @@ export async function* backupOutputs(
     case Step.WRITE_DRAFT:
       return await store.writeDraft(backup, input, signal);
     case Step.FINISH_DRAFT:
-      return await store.finishDraft(backup.id, signal);
+      return await store.finishDraft(backup.id, signal, work.replaces);
     case Step.DISCARD_DRAFTS:
       return await store.discardDrafts(backup.id, signal);
     case Step.READ:

@@ -101,7 +101,8 @@ export interface BackupStore {
     content: AsyncIterable<Uint8Array>,
     signal: AbortSignal,
   ): Promise<void>;
-  finishDraft(id: string, signal: AbortSignal): Promise<void>;
+  /** With `replaces`, the draft takes the place of the stored backup. Throws `not-found` if there is none then. */
+  finishDraft(id: string, signal: AbortSignal, replaces?: boolean): Promise<void>;
   /** Removes the drafts of the same replica and volume as `id`. */
   discardDrafts(id: string, signal: AbortSignal): Promise<void>;
   /** The content of a backup. Throws at the end if it differs from what was stored. */

@@ -168,6 +168,7 @@ export class RaftDriver {
     witness.tick(status, group, now);
     if (!this.#parts.status.isWithdrawn) leaderWatch.check(status);
     this.#run(() => snapshotting.release(status));
+    this.#run(() => snapshotting.look(now));
     this.#run(() => space.look(now));
     this.#wake();
   }

@@ -1,5 +1,5 @@
 import { cancelled } from "../../../lib/abort.ts";
-import { SwarmError } from "../../../lib/errors.ts";
+import { isSwarmError, messageOf, SwarmError } from "../../../lib/errors.ts";
 import type { Logger } from "../../../lib/log.ts";
 import type { Message } from "../../core/message.ts";
 import type { RaftCore } from "../../core/raft-core.ts";
@@ -10,6 +10,7 @@ import type { Membership } from "../membership.ts";
 import {
   decodeSnapshot,
   encodeSnapshot,
+  readVerified,
   type Snapshot,
   type SnapshotContent,
   type SnapshotKey,
@@ -41,6 +42,12 @@ const INTERVAL_BYTES = 64 * 1024 * 1024;
 /** Maximum number of concurrent transfers to other members. */
 const TRANSFERS_MAX = 2;
 
+/** The snapshot is read this often. At a start, its damage could no longer be repaired from memory. */
+const VERIFY_MS = 3_600_000;
+
+/** The pause between attempts to replace a damaged snapshot, for a disk that damages or refuses each one. */
+const REPLACE_MS = 10_000;
+
 export interface SnapshotModules {
   readonly core: RaftCore;
   readonly store: LogStore;
@@ -71,6 +78,11 @@ export class Snapshotting {
   #settings: SnapshotSettings;
   readonly #modules: SnapshotModules;
   #current: Snapshot | null;
+  /** The last snapshot that could not be read. It matters while it is the current one. */
+  #damaged: Snapshot | null = null;
+  /** Monotonic. */
+  #verifyAtMs: number | undefined;
+  #replaceAtMs = -Infinity;
   /** Bytes applied since the last snapshot was requested. */
   #bytesSince = 0;
   /** The snapshot being taken: "asked" until the host has captured its state, then its position. */
@@ -95,6 +107,10 @@ export class Snapshotting {
     return this.#current;
   }
 
+  get #isDamaged(): boolean {
+    return this.#current !== null && this.#current === this.#damaged;
+  }
+
   /** Changes the settings; undefined restores the initial value. */
   use(settings: { readonly [Name in keyof SnapshotSettings]: number | undefined }): void {
     const { intervalEntries, keepEntries } = this.#opened;
@@ -109,6 +125,7 @@ export class Snapshotting {
    * from a configuration without itself. In that case a new one is requested.
    */
   sendable(): SnapshotMeta | null {
+    if (this.#isDamaged) return null;
     const known = this.#current?.membership.members;
     const all = [...this.#modules.group.membership.members.keys()];
     if (known && all.every((id) => known.has(id))) return this.#current?.meta ?? null;
@@ -123,6 +140,45 @@ export class Snapshotting {
     // There is no space for a snapshot: attempts to write one would keep failing.
     if (this.#modules.space.low) return;
     if (since >= this.#settings.intervalEntries || this.#bytesSince >= INTERVAL_BYTES) this.ask();
+  }
+
+  /** Verifies the snapshot when that is due, and replaces a damaged one by the state in memory. Called on every tick. */
+  async look(nowMs: number): Promise<void> {
+    if (this.#isDamaged && nowMs >= this.#replaceAtMs && !this.#modules.space.low) {
+      this.#replaceAtMs = nowMs + REPLACE_MS;
+      this.ask();
+    }
+    this.#verifyAtMs ??= nowMs + VERIFY_MS;
+    if (!this.#current || nowMs < this.#verifyAtMs) return;
+    this.#verifyAtMs = nowMs + VERIFY_MS;
+    try {
+      for await (const _ of this.#read(this.#current, 0));
+    } catch {
+      // `#read` has noted the damage.
+    }
+  }
+
+  async *#read(snapshot: Snapshot, offset: number): AsyncIterable<Uint8Array> {
+    const { snapshots, log } = this.#modules;
+    try {
+      yield* readVerified(snapshots, snapshot.meta, snapshot.content, offset);
+    } catch (error) {
+      // The file of an earlier snapshot may have been removed or replaced meanwhile.
+      if (snapshot !== this.#current) throw error;
+      this.#damaged = snapshot;
+      const reason = (isSwarmError(error) && error.details["finding"]) || messageOf(error);
+      log.error(
+        { directory: snapshots.directory, reason },
+        "the snapshot is damaged, and will be replaced: check the disk",
+      );
+      throw new SwarmError("aborted", `snapshot ${snapshot.meta.index} is damaged: ${reason}`);
+    }
+  }
+
+  /** Whether a snapshot at `key` would take the place of the current one. An idle swarm has no later index for a damaged one. */
+  #supersedes({ index }: SnapshotKey): boolean {
+    const current = this.#current?.meta.index ?? 0;
+    return index > current || (index === current && this.#isDamaged);
   }
 
   /** The host has captured its state after `key.index`. The current membership belongs to the same index. */
@@ -140,7 +196,7 @@ export class Snapshotting {
   /** The host has written the snapshot. */
   async saved(key: SnapshotKey, content: SnapshotContent): Promise<void> {
     const taken = this.#taking;
-    if (taken !== null && taken !== "asked" && key.index > (this.#current?.meta.index ?? 0))
+    if (taken !== null && taken !== "asked" && this.#supersedes(key))
       await this.#keep(key, taken.membership, content);
     this.#taking = null;
     await this.tidy();
@@ -151,7 +207,7 @@ export class Snapshotting {
     const point = { ...key, data: encodeSnapshot(snapshot) };
     await this.#modules.store.write({ entries: [], hardState: null, snapshot: point });
     // A newer one may have been received and installed in the meantime.
-    if (key.index <= (this.#current?.meta.index ?? 0)) return;
+    if (!this.#supersedes(key)) return;
     this.#current = snapshot;
     this.#modules.log.info({ index: key.index, size: content.size }, "snapshot taken");
   }
@@ -186,8 +242,7 @@ export class Snapshotting {
     if (under >= TRANSFERS_MAX) return this.#report(message.to, false);
     const transfer = { key: snapshot.meta, done: false };
     this.#sending.set(message.to, transfer);
-    const read = (offset: number): AsyncIterable<Uint8Array> =>
-      this.#modules.snapshots.read(snapshot.meta, offset);
+    const read = (offset: number): AsyncIterable<Uint8Array> => this.#read(snapshot, offset);
     transport.sendSnapshot(message.to, { message, snapshot, read }, this.#abort.signal).then(
       () => {
         transfer.done = true;

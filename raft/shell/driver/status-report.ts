@@ -65,7 +65,12 @@ export class StatusReport {
   logEnd(): LogEnd {
     const { core, store } = this.#modules;
     const index = store.lastIndex;
-    return { term: store.term(index) ?? 0, index, commit: core.status().commit };
+    return {
+      term: store.term(index) ?? 0,
+      index,
+      firstIndex: store.firstIndex,
+      commit: core.status().commit,
+    };
   }
 
   /** Posts the status unless only commit and applied index have changed. */

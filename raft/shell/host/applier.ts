@@ -1,11 +1,10 @@
-import { createHash } from "node:crypto";
 import type { Cancel, Clock } from "../../../lib/clock.ts";
 import type { CommittedEntry, Proposed, StateMachine } from "../../index.ts";
-import { isSwarmError, messageOf, SwarmError } from "../../../lib/errors.ts";
+import { isSwarmError, messageOf } from "../../../lib/errors.ts";
 import { abortable } from "../../../lib/abort.ts";
 import type { Defer, FromDriver, HostPort } from "../driver/port.ts";
-import { sameBytes } from "../log/binary.ts";
 import {
+  readVerified,
   writeSnapshot,
   type SnapshotContent,
   type SnapshotKey,
@@ -78,7 +77,7 @@ export class Applier {
     const { port, stateMachine, snapshots } = this.#modules;
     // Entries applied before the snapshot need an acknowledgement of their own.
     this.acknowledge();
-    await stateMachine.restore(key.index, verified(snapshots.read(key, 0), content));
+    await stateMachine.restore(key.index, readVerified(snapshots, key, content));
     this.#applied = key;
     this.#acknowledged = key.index;
     port.post({ kind: "restored", key });
@@ -173,23 +172,3 @@ function sliceEnd(entries: readonly CommittedEntry[], from: number): number {
 }
 
 const isFull = (error: unknown): boolean => isSwarmError(error) && error.code === "exhausted";
-
-/** Passes the chunks on, and throws at the end if they do not match the expected content. */
-async function* verified(
-  chunks: AsyncIterable<Uint8Array>,
-  content: SnapshotContent,
-): AsyncIterable<Uint8Array> {
-  const hash = createHash("sha256");
-  let size = 0;
-  for await (const chunk of chunks) {
-    hash.update(chunk);
-    size += chunk.length;
-    yield chunk;
-  }
-  if (size !== content.size || !sameBytes(hash.digest(), content.sha256))
-    throw new SwarmError(
-      "internal",
-      "a snapshot on disk is damaged: remove this manager from the swarm on another manager, " +
-        "delete its state directory and join it again",
-    );
-}

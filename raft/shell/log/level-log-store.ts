@@ -173,7 +173,7 @@ export class LevelLogStore implements LogStore {
     let { base, last, snapshot } = this.#head;
     let kept = this.#packs.length;
     let reset = false;
-    const newer = write.snapshot && write.snapshot.index > snapshot.index ? write.snapshot : null;
+    const newer = write.snapshot && write.snapshot.index >= snapshot.index ? write.snapshot : null;
     if (newer) {
       const { index, term, data } = newer;
       operations.push({ type: "put", key: SNAPSHOT_KEY, value: data });

@@ -25,8 +25,8 @@ export interface LogWrite {
   readonly hardState: HardState | null;
   /**
    * Null keeps the current one. The log is kept if it contains the snapshot's last entry with the same term.
-   * Otherwise it is discarded, because it is not the history that the snapshot ends. A snapshot that is no newer
-   * than the stored one changes nothing: a newer one was installed while it was being taken.
+   * Otherwise it is discarded, because it is not the history that the snapshot ends. A snapshot that is older
+   * than the stored one changes nothing: a newer one was installed while it was being taken. One at the same index replaces it.
    */
   readonly snapshot: SnapshotPoint | null;
 }

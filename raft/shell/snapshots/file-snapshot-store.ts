@@ -30,11 +30,11 @@ function contextOf(key: SnapshotKey, block: number): Uint8Array {
 
 /** Stores each snapshot as a file of encrypted blocks, each with SNAPSHOT_CHUNK_BYTES of plain data. */
 export class FileSnapshotStore implements SnapshotStore {
-  readonly #directory: string;
+  readonly directory: string;
   readonly #cipher: Cipher | null;
 
   private constructor(directory: string, cipher: Cipher | null) {
-    this.#directory = directory;
+    this.directory = directory;
     this.#cipher = cipher;
   }
 
@@ -47,17 +47,17 @@ export class FileSnapshotStore implements SnapshotStore {
   }
 
   async create(key: SnapshotKey): Promise<SnapshotWriter> {
-    const path = join(this.#directory, nameOf(key));
+    const path = join(this.directory, nameOf(key));
     const file = await open(path + PARTIAL_SUFFIX, "w", 0o600).catch((error: unknown) => {
-      throw storageError("writing a snapshot in", this.#directory, error);
+      throw storageError("writing a snapshot in", this.directory, error);
     });
-    return new FileSnapshotWriter(file, this.#directory, key, this.#cipher);
+    return new FileSnapshotWriter(file, this.directory, key, this.#cipher);
   }
 
   async *read(key: SnapshotKey, offset: number): AsyncIterable<Uint8Array> {
-    const path = join(this.#directory, nameOf(key));
+    const path = join(this.directory, nameOf(key));
     const file = await open(path, "r").catch((error: unknown) => {
-      throw damaged(this.#directory, `snapshot ${nameOf(key)} cannot be opened`, error);
+      throw damaged(this.directory, `snapshot ${nameOf(key)} cannot be opened`, error);
     });
     try {
       let at = 0;
@@ -74,9 +74,9 @@ export class FileSnapshotStore implements SnapshotStore {
 
   async prune(keep: readonly SnapshotKey[]): Promise<void> {
     const kept = new Set(keep.map(nameOf));
-    for (const name of await readdir(this.#directory))
+    for (const name of await readdir(this.directory))
       if (name.endsWith(SUFFIX) && !kept.has(name))
-        await rm(join(this.#directory, name), { force: true });
+        await rm(join(this.directory, name), { force: true });
   }
 
   async #readBlock(
@@ -89,7 +89,7 @@ export class FileSnapshotStore implements SnapshotStore {
     if (bytesRead === 0) return undefined;
     const length = viewOf(header).getUint32(0);
     if (bytesRead !== BLOCK_HEADER_BYTES || length > 2 * SNAPSHOT_CHUNK_BYTES)
-      throw damaged(this.#directory, `block ${block} of snapshot ${nameOf(key)} is malformed`);
+      throw damaged(this.directory, `block ${block} of snapshot ${nameOf(key)} is malformed`);
     const stored = new Uint8Array(length);
     const read = await file.read(stored, 0, length);
     const clear =
@@ -99,7 +99,7 @@ export class FileSnapshotStore implements SnapshotStore {
           ? this.#cipher.open(stored, contextOf(key, block))
           : stored;
     if (!clear)
-      throw damaged(this.#directory, `block ${block} of snapshot ${nameOf(key)} is unreadable`);
+      throw damaged(this.directory, `block ${block} of snapshot ${nameOf(key)} is unreadable`);
     return clear;
   }
 }

@@ -1,6 +1,9 @@
+import { createHash } from "node:crypto";
 import { codec, make } from "../../../proto/codec.ts";
 import type { RaftSnapshotDescription } from "../../../proto/generated.ts";
 import type { SnapshotMeta, LogPoint } from "../../core/types.ts";
+import { sameBytes } from "../log/binary.ts";
+import { damaged } from "../log/storage-error.ts";
 import { membershipFields, membershipFrom, type Membership } from "../membership.ts";
 import { metaFromWire, metaToWire } from "../wire.ts";
 
@@ -23,6 +26,8 @@ export interface SnapshotWriter {
 }
 
 export interface SnapshotStore {
+  /** Where the snapshots are, for errors. */
+  readonly directory: string;
   create(key: SnapshotKey): Promise<SnapshotWriter>;
   /** The content from `offset` on, in chunks of at most SNAPSHOT_CHUNK_BYTES. */
   read(key: SnapshotKey, offset: number): AsyncIterable<Uint8Array>;
@@ -42,6 +47,24 @@ export async function writeSnapshot(
     await writer.discard();
     throw error;
   }
+}
+
+/** The content from `offset` on. Throws at the end unless all of it, from its start, matches `content`. */
+export async function* readVerified(
+  store: SnapshotStore,
+  key: SnapshotKey,
+  content: SnapshotContent,
+  offset = 0,
+): AsyncIterable<Uint8Array> {
+  const hash = createHash("sha256");
+  let size = 0;
+  for await (const chunk of store.read(key, 0)) {
+    hash.update(chunk);
+    if (size + chunk.length > offset) yield chunk.subarray(Math.max(0, offset - size));
+    size += chunk.length;
+  }
+  if (size !== content.size || !sameBytes(hash.digest(), content.sha256))
+    throw damaged(store.directory, `snapshot ${key.index}-${key.term} differs from its checksum`);
 }
 
 export const SNAPSHOT_CHUNK_BYTES = 256 * 1024;

@@ -314,6 +314,7 @@ export class BackupWorld {
     };
     const set = new ScheduledSet(due, this.modules, this.client());
     const notCopied = await set.make();
+    await set.noteDamage();
     await set.expireOlder();
     return notCopied;
   }

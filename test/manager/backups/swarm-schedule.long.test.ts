@@ -418,7 +418,7 @@ describe("the swarm's backup schedule", () => {
       assert.match(warnings(), /newer backup exporter\.1\/data\S+ which was made while/);
     });
 
-    it("records the damage that a restore meets, until the next backup", async () => {
+    it("records the damage that a restore meets, which a new backup does not repair", async () => {
       const damage = () => {
         const db = view().service.resolve("db");
         return serviceJson(db, undefined, new Coverage(view()).of(db, 0)).BackupDamage;
@@ -429,7 +429,7 @@ describe("the swarm's backup schedule", () => {
       assert.match(damage() ?? "", /^db\.1\/data\S+ on m1/);
       await world.clock.advance(5_000);
       await backUp("db");
-      assert.equal(damage(), undefined);
+      assert.match(damage() ?? "", /^db\.1\/data\S+ on m1/);
     });
 
     it("does not show a service the damage in another team's set of its name", async () => {
@@ -439,7 +439,7 @@ describe("the swarm's backup schedule", () => {
       await noteDamage({ ...file!, teamId: "other" }, invalid("a"), world.modules, signal);
       assert.equal(damage(), undefined);
       await noteDamage(file!, invalid("b"), world.modules, signal);
-      assert.match(damage() ?? "", /: b$/);
+      assert.match(damage() ?? "", /: b\. /);
     });
 
     it("tells the reader if the damage cannot be recorded", async () => {

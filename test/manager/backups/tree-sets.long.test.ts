@@ -7,7 +7,6 @@ import { gunzipSync, gzipSync } from "node:zlib";
 import { systemClock } from "../../../lib/clock.ts";
 import { Limit } from "../../../lib/limit.ts";
 import { systemRandom } from "../../../lib/random.ts";
-import { removeBackup } from "../../../manager/backups/catalog.ts";
 import { withdrawFrom } from "../../../manager/backups/withdrawals.ts";
 import { make } from "../../../proto/codec.ts";
 import { NodeRole, VolumeWorkStep, type StoredBackup } from "../../../proto/generated.ts";
@@ -19,7 +18,6 @@ import { isRelease, sendVolume } from "../../../worker/data/trees/send.ts";
 import { Spool } from "../../../worker/data/trees/spool.ts";
 import { skipWhere } from "../../skip-where.ts";
 import { pictureOf, TreeWorld } from "./tree-world.ts";
-import { assertMentions } from "../../assert-error.ts";
 
 /** Changes a file's content, and leaves its size and mtime. */
 const rewrite = (name: string, text: string): string =>
@@ -258,23 +256,7 @@ describe("incremental sets", function () {
       (await world.sets()).map(({ damage }) => damage !== ""),
       [false, true, false],
     );
-    assertMentions(world.warnings(), "keep it", "swarm backup files");
-  });
-
-  it("that are damaged on one node come with advice that keeps the other's copy", async () => {
-    await open("m1", "m2");
-    const set = await world.save();
-    const picture = pictureOf(world.volume);
-    world.sh("rm rows", world.dataOf(set));
-    await world.save();
-    const [, node = "", id = ""] =
-      /node m2 had a copy .* rm --node (\S+) (\S+)"/.exec(world.warnings()) ?? [];
-    await removeBackup({ id, node }, world.modules, world.client());
-    assert.deepEqual(
-      (await world.sets()).map(({ damage }) => damage),
-      [""],
-    );
-    await world.mustRestore({ ...set, nodeId: "m2" }, picture);
+    assert.equal(world.store.view.service.resolve("db").backupDamage?.copies.length, 1);
   });
 
   it("count as damaged while the disk refuses the mark, and get it later", async () => {

@@ -84,7 +84,8 @@ describe("incremental sets, in rarer cases", function () {
         (await world.sets()).map((one) => one.damage),
         [...Array(2).fill('"rows" differs from what was stored'), ""],
       );
-      assert.match(world.warnings(), /on node m1 is damaged \("rows" differs .*as are 1 more/);
+      const { backupDamage } = world.store.view.service.resolve("db");
+      assert.match(backupDamage?.text ?? "", /on m1: "rows" differs .*and 1 more/);
       await assert.rejects(world.archiveOf(first), { code: "invalid" });
     });
 

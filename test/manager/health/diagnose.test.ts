@@ -353,6 +353,17 @@ describe("the checks of nodes and managers", () => {
     assertMentions(finding.Next, "swarm leave --force", "swarm join-token worker");
   });
 
+  it("report a manager that waits for a snapshot, and do not say that it agrees", () => {
+    const at = (name: string, LastIndex: number) =>
+      manager(name, { LeaderID: "m1", State: "same", FirstIndex: 40, LastIndex });
+    const healthWith = (lastIndex: number) =>
+      JSON.stringify(
+        diagnose({ ...WELL, managers: [at("m1", 60), at("m2", 60), at("m3", lastIndex)] }),
+      );
+    assertMentions(healthWith(38), "manager-lags", "snapshot", "2 managers agree");
+    assert.doesNotMatch(healthWith(39), /manager-lags|2 managers agree/);
+  });
+
   it("report a manager that lags, has another version, or is reachable on one port only", () => {
     const shut = { ...manager("m3"), RaftReachable: false };
     const behind = manager("m2", { LastIndex: 100, Version: "1.1.0" });

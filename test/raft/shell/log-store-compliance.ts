@@ -167,6 +167,20 @@ export function complyAsLogStore(name: string, make: () => Promise<StoreUnderTes
         await again.close();
       });
 
+    it("replaces a snapshot by another at the same index, and keeps the log", async () => {
+      const store = await under.open();
+      const first = { index: 20, term: 2, data: marks.encode("damaged") };
+      await store.write({ entries: [], hardState: null, snapshot: first });
+      await store.write(appendOf(run(21, 25, 2)));
+      const second = { ...first, data: marks.encode("sound") };
+      await store.write({ entries: [], hardState: null, snapshot: second });
+      await store.close();
+      const again = await under.open();
+      assert.deepEqual(again.snapshot, second);
+      assert.deepEqual(await contents(again), run(21, 25, 2));
+      await again.close();
+    });
+
     it("ignores a snapshot that was superseded by a newer one", async () => {
       const store = await under.open();
       await store.write(appendOf(run(1, 9, 1)));

@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { readdir, readFile, stat } from "node:fs/promises";
+import { readdir, readFile, rm, stat, truncate, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { isSwarmError, messageOf } from "../../../lib/errors.ts";
 import { eventually } from "../../fakes/eventually.ts";
@@ -95,6 +95,38 @@ describe("a Raft group", () => {
     await group.restart(away);
     await group.agree(lines);
   });
+
+  for (const [what, spoil] of Object.entries({
+    changed: async (file: string) => writeFile(file, (await readFile(file)).fill(7, 30, 40)),
+    emptied: (file: string) => truncate(file),
+    deleted: (file: string) => rm(file),
+  }))
+    it(`replaces a snapshot that was ${what}, although nothing was applied since`, async () => {
+      group = await RaftGroup.start(3, { snapshots: { intervalEntries: 10_000, keepEntries: 0 } });
+      const leader = await group.leader();
+      const away = group.members.find((member) => member !== leader);
+      assert.ok(away);
+      await away.node.stop();
+      const lines = numbered(120);
+      for (const line of lines) await group.propose(line);
+      const directory = join(group.stateDir(leader.name), "snapshots");
+      const isCurrent = async (): Promise<boolean> => {
+        const { index, term, firstIndex } = await leader.node.logEnd(group.signal);
+        const names = await readdir(directory);
+        return names.join() === `${index}-${term}.snapshot` && firstIndex > 10;
+      };
+      leader.node.setSnapshots({ intervalEntries: 1, keepEntries: 0 });
+      await group.propose("last");
+      await eventually("the leader has a snapshot of its last entry", isCurrent);
+      lines.push("last");
+      const [name = ""] = await readdir(directory);
+      await spoil(join(directory, name));
+      await group.restart(away);
+      await group.agree(lines);
+      await leader.node.stop();
+      await group.restart(leader);
+      await group.agree(lines);
+    });
 
   it("brings a new member up to date from a snapshot and the log", async () => {
     group = await RaftGroup.start(1, { snapshots: { intervalEntries: 50, keepEntries: 5 } });

@@ -19,6 +19,7 @@ export class SimSnapshots {
   open(lane: Lane, latency: () => number): SnapshotStore {
     const { contents } = this;
     return {
+      directory: "snapshots",
       create: (key) => Promise.resolve(writer(contents, key, lane, latency)),
       async *read(key: SnapshotKey, offset: number) {
         const content = contents.get(nameOf(key));

@@ -1,5 +1,6 @@
 /** The incremental sets that this node keeps, as `volume-trees/ID/` in a backup directory (decision 39). */
 import { dirname, join, resolve } from "node:path";
+import { isErrnoException } from "../../../lib/errno.ts";
 import { parseBackupId } from "../../../contract/backup-id.ts";
 import { joined } from "../../../contract/volume-archive/archive.ts";
 import { invalid, isSwarmError, SwarmError } from "../../../lib/errors.ts";
@@ -134,7 +135,7 @@ export class TreeStore {
     const backup = work.backup ?? make("StoredBackup");
     switch (work.step) {
       case Step.BEGIN_TREE: {
-        await this.#begin(this.#draftOf(work), backup, signal);
+        await this.#begin(this.#draftOf(work), backup, work.replaces, signal);
         const backups = (await this.list(parseBackupId(backup.id)?.service ?? "")).filter(
           ({ id, damage }) => damage !== "" && dirname(id) === dirname(backup.id),
         );
@@ -145,7 +146,7 @@ export class TreeStore {
         return yield { kind: "inventory", inventory: make("Inventory", { treePass }) };
       }
       case Step.FINISH_TREE:
-        return await this.#finish(this.#draftOf(work), backup, signal);
+        return await this.#finish(this.#draftOf(work), backup, work.replaces, signal);
       case Step.DISCARD_TREE:
         return await removeAll(this.#draftOf(work).dir, signal);
       case Step.SEND_TREE: {
@@ -180,7 +181,12 @@ export class TreeStore {
     return new Draft(join(this.#root, UNFINISHED, name), this.#modules);
   }
 
-  async #begin(draft: Draft, backup: StoredBackup, signal: AbortSignal): Promise<void> {
+  async #begin(
+    draft: Draft,
+    backup: StoredBackup,
+    replaces: boolean,
+    signal: AbortSignal,
+  ): Promise<void> {
     await mustHaveTools(signal);
     await mkdir(dirname(draft.dir), { recursive: true, mode: 0o700 });
     if (!(await isPrivate(this.#root)))
@@ -190,7 +196,7 @@ export class TreeStore {
     await mkdir(draft.dir, { mode: 0o700 });
     await mustHoldTrees(join(draft.dir, "probe"), signal);
     const state = { previous: "", rereadFrom: 0, passes: 0, isComplete: false };
-    const previous = await this.#latestLike(backup);
+    const previous = await this.#basisFor(backup, replaces);
     await using spool = new Spool(signal);
     const basis = previous && (await this.#check(previous, draft, spool));
     if (!basis) return await draft.save(state, []);
@@ -208,8 +214,11 @@ export class TreeStore {
   }
 
   /** Other data under the same names may be another team's, and shares nothing. */
-  async #latestLike(backup: StoredBackup): Promise<StoredTree | undefined> {
-    for (const tree of await this.#beside(this.#root, backup.id)) {
+  async #basisFor(backup: StoredBackup, replaces: boolean): Promise<StoredTree | undefined> {
+    const all = await this.#beside(this.#root, backup.id);
+    // Sets are repaired from the newest to the oldest, so that each shares its files with the next one again.
+    const later = replaces ? all.filter(({ id }) => id > backup.id).toReversed() : [];
+    for (const tree of [...later, ...all]) {
       const { format, runtime, dataId, teamId } = await tree.facts();
       const isSame =
         runtime === backup.runtime && dataId === backup.dataId && teamId === backup.teamId;
@@ -265,7 +274,12 @@ export class TreeStore {
     return error;
   }
 
-  async #finish(draft: Draft, backup: StoredBackup, signal: AbortSignal): Promise<void> {
+  async #finish(
+    draft: Draft,
+    backup: StoredBackup,
+    replaces: boolean,
+    signal: AbortSignal,
+  ): Promise<void> {
     const state = await draft.state();
     if (!state.isComplete) throw new SwarmError("aborted", "the last pass has not ended");
     const built = join(draft.dir, "set");
@@ -284,8 +298,17 @@ export class TreeStore {
     await mkdir(dirname(target.dir), { recursive: true, mode: 0o700 });
     // The name is the commit, so all else is on disk before it.
     for (const path of [join(built, "index.gz"), built]) await syncPath(path);
+    if (replaces) {
+      const damaged = await this.open(backup.id);
+      await rename(damaged.dir, join(draft.dir, "replaced")).catch(async (error: unknown) => {
+        // A set from before `--backup-dir` was set may be on another disk.
+        if (!isErrnoException(error, "EXDEV")) throw error;
+        await this.remove(backup.id, signal);
+      });
+    }
     if (await exists(target.dir)) await mustBeSame(target, index, spool);
     else await rename(built, target.dir);
+    if (replaces) await this.#marks.clear(target.dir);
     for (const up of ["..", "../..", "../../.."]) await syncPath(join(target.dir, up));
     await removeAll(draft.dir, signal);
   }

@@ -1,4 +1,5 @@
 import assert from "node:assert/strict";
+import { createHash } from "node:crypto";
 import { Readable } from "node:stream";
 import type { Message } from "../../../../raft/core/message.ts";
 import {
@@ -6,7 +7,13 @@ import {
   Snapshotting,
   type SnapshotModules,
 } from "../../../../raft/shell/driver/snapshotting.ts";
-import type { Snapshot, SnapshotWriter } from "../../../../raft/shell/snapshots/snapshot-store.ts";
+import { silentLog } from "../../../../lib/log.ts";
+import { NO_MEMBERSHIP } from "../../../../raft/shell/membership.ts";
+import {
+  encodeSnapshot,
+  type Snapshot,
+  type SnapshotWriter,
+} from "../../../../raft/shell/snapshots/snapshot-store.ts";
 
 // Node.js ends the process when it collects a file that is still open.
 describe("the file of an arriving snapshot", () => {
@@ -45,5 +52,38 @@ describe("the file of an arriving snapshot", () => {
     assert.equal(open.size, 1);
     await snapshotting.close();
     assert.equal(open.size, 0);
+  });
+});
+
+describe("a stored snapshot", () => {
+  it("is read each hour, and replaced at a limited rate once it is damaged", async () => {
+    const HOUR_MS = 3_600_000;
+    const bytes = Buffer.from("state");
+    const data = encodeSnapshot({
+      meta: { index: 7, term: 1, confState: NO_MEMBERSHIP.confState },
+      membership: NO_MEMBERSHIP,
+      content: { size: bytes.length, sha256: createHash("sha256").update(bytes).digest() },
+    });
+    let asked = 0;
+    const modules = {
+      store: { snapshot: { index: 7, data }, firstIndex: 8 },
+      snapshots: { read: () => Readable.from([bytes]), prune: async () => {} },
+      core: { status: () => ({ progress: [] }) },
+      space: { low: false },
+      log: silentLog,
+      post: () => asked++,
+    };
+    const snapshotting = new Snapshotting(SNAPSHOT_SETTINGS, modules as unknown as SnapshotModules);
+    const askedAfter = async (...timesMs: readonly number[]): Promise<number> => {
+      for (const nowMs of timesMs) await snapshotting.look(nowMs);
+      return asked;
+    };
+    assert.equal(await askedAfter(0, HOUR_MS, HOUR_MS + 1), 0);
+    bytes.write("X");
+    assert.equal(await askedAfter(2 * HOUR_MS, 2 * HOUR_MS + 1), 1);
+    assert.equal(snapshotting.sendable(), null);
+    await snapshotting.notSaved("the disk is full");
+    assert.equal(await askedAfter(2 * HOUR_MS + 2), 1);
+    assert.equal(await askedAfter(2 * HOUR_MS + 60_000), 2);
   });
 });

@@ -1,0 +1,152 @@
+/** Replaces one damaged backup on a node by another copy of it. */
+import { parseBackupId } from "../../contract/backup-id.ts";
+import { sealed } from "../../contract/sealed-stream.ts";
+import { verified, withManifest } from "../../contract/volume-archive/archive.ts";
+import { failedPrecondition, isSwarmError, SwarmError } from "../../lib/errors.ts";
+import { volumeOf } from "../../model/backup-sets.ts";
+import { replacesBackups } from "../../model/capability.ts";
+import { BackupFileWorkStep as Step, type Node, type StoredBackup } from "../../proto/generated.ts";
+import { withProgress, type Client } from "../node-work/client.ts";
+import type { End } from "../node-work/node-calls.ts";
+import type { DataModules } from "../volumes/modules.ts";
+import { onFiles, readFile } from "./catalog.ts";
+import { makeRoomInShare } from "./disk-share.ts";
+import { OFFSITE } from "./offsite/copies.ts";
+import { isPlain, readersOf } from "./readers.ts";
+import { storedKey } from "./swarm-key.ts";
+import { discardDraft } from "./transfer.ts";
+import { TreeTransfer } from "./tree-transfer.ts";
+import { upload } from "./upload.ts";
+
+/** An archive shares no files, so one that replaces a tree needs room for this many. The others are for new sets. */
+const ROOM_IN_ARCHIVES = 3;
+
+export interface Repair {
+  readonly serviceId: string;
+  readonly damaged: StoredBackup;
+  readonly source: StoredBackup;
+  /** Throws if the damaged file has to stay for now. Once it has returned, the work should not be aborted. */
+  readonly commit: () => void;
+}
+
+/** The backup as the damaged one's node will have it. That node may have lost its facts too. */
+function replacementOf({ damaged, source }: Repair): StoredBackup {
+  const { nodeId, isSealed, isIncremental, fullReason } = damaged;
+  const facts = damaged.sourceNodeId === "" ? source : damaged;
+  return { ...facts, nodeId, isSealed, isIncremental, fullReason, sizeBytes: source.sizeBytes };
+}
+
+/** Returns the node of the damaged file. Throws `failed-precondition` unless it may get the replacement. */
+function receiverOf(repair: Repair, { store: { view } }: DataModules): Node {
+  const file = replacementOf(repair);
+  const node = view.node.resolve(file.nodeId);
+  if (node.description && !replacesBackups(node.description))
+    throw failedPrecondition("its node has to be upgraded first");
+  if (isPlain(file) && !readersOf(view, file, view.service.get(repair.serviceId)).includes(node))
+    throw failedPrecondition("its node may no longer read it");
+  return node;
+}
+
+async function replaceByTree(repair: Repair, modules: DataModules, client: Client): Promise<void> {
+  const file = replacementOf(repair);
+  await using tree = new TreeTransfer(file, modules, client, true);
+  await tree.begin();
+  await tree.copyFrom(repair.source);
+  receiverOf(repair, modules);
+  repair.commit();
+  await tree.finish(file);
+}
+
+/** The key with which the leader has to encrypt what it reads from the source; undefined if none. */
+async function keyFor(
+  { damaged, source }: Repair,
+  modules: DataModules,
+  signal: AbortSignal,
+): Promise<string | undefined> {
+  if (damaged.isSealed) return storedKey(modules, signal);
+  if (source.nodeId !== OFFSITE || !parseBackupId(damaged.id)?.isEncrypted) return undefined;
+  const passphrase = await modules.backupPassphrase?.();
+  if (passphrase) return passphrase;
+  throw failedPrecondition("the leader has no passphrase to encrypt it");
+}
+
+/** Restic's messages name the repository, which only admins may know. So they are only logged. */
+async function* readSource(
+  source: StoredBackup,
+  modules: DataModules,
+  signal: AbortSignal,
+): AsyncIterable<Uint8Array> {
+  try {
+    yield* readFile(modules, source, signal);
+  } catch (error) {
+    if (source.nodeId !== OFFSITE || signal.aborted || !isSwarmError(error)) throw error;
+    modules.log.warn({ backup: source.id, err: error }, "an off-site copy cannot be read");
+    throw new SwarmError(error.code, "its off-site copy cannot be read: see the leader's log");
+  }
+}
+
+async function replaceByArchive(
+  repair: Repair,
+  modules: DataModules,
+  client: Client,
+): Promise<void> {
+  const { damaged, source } = repair;
+  const { nodes, random } = modules;
+  const fullReason = damaged.isIncremental ? "it was repaired from an archive" : damaged.fullReason;
+  const file = { ...replacementOf(repair), isIncremental: false, fullReason };
+  const end = (step: Step, backup = file): End =>
+    onFiles(file.nodeId, { step, backup, replaces: true });
+  if (damaged.isIncremental) {
+    if (file.isUnasked)
+      await makeRoomInShare(receiverOf(repair, modules), [file], modules, client.signal, {
+        mayEvict: false,
+      });
+    const sizeBytes = file.sizeBytes * ROOM_IN_ARCHIVES;
+    await nodes.call(end(Step.CHECK_ROOM, { ...file, sizeBytes }), client.signal);
+  }
+  const key = await keyFor(repair, modules, client.signal);
+  const isOpaque = source.nodeId !== OFFSITE && parseBackupId(source.id)?.isEncrypted;
+  const progress = { step: "copy", subject: volumeOf(file), node: nodes.nameOf(file.nodeId) };
+  const content = (signal: AbortSignal): AsyncIterable<Uint8Array> => {
+    const read = withProgress(readSource(source, modules, signal), progress, client);
+    // The checksum of a file shows only that it is as it was stored.
+    const archive = isOpaque
+      ? read
+      : withManifest(verified(read), { volume: volumeOf(file), dataId: file.dataId });
+    return key === undefined ? archive : sealed(archive, key, random);
+  };
+  try {
+    await nodes.call(end(Step.DISCARD_DRAFTS), client.signal);
+    await upload(modules, end(Step.WRITE_DRAFT), content, client.signal);
+    receiverOf(repair, modules);
+    repair.commit();
+    await nodes.call(end(Step.FINISH_DRAFT), client.signal);
+  } catch (error) {
+    // A backup that has aborted the repair removes the draft itself, and may have begun its own.
+    if (!client.signal.aborted) await discardDraft(end(Step.DISCARD_DRAFTS), modules, client);
+    throw error;
+  }
+}
+
+/**
+ * The damaged file stays until its replacement is complete and verified, since most of it is of use.
+ * @throws SwarmError `invalid` if the source is damaged too
+ */
+export async function repairFile(
+  repair: Repair,
+  modules: DataModules,
+  client: Client,
+): Promise<void> {
+  const { damaged, source } = repair;
+  receiverOf(repair, modules);
+  if (damaged.isIncremental && source.isIncremental && source.nodeId !== OFFSITE)
+    try {
+      return await replaceByTree(repair, modules, client);
+    } catch (error) {
+      // Reading makes the source's node mark its damage, so that this source is not tried again.
+      if (isSwarmError(error, "invalid"))
+        for await (const _ of readFile(modules, source, client.signal));
+      if (!isSwarmError(error, "unimplemented")) throw error;
+    }
+  await replaceByArchive(repair, modules, client);
+}

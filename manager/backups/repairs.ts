@@ -1,0 +1,159 @@
+/** The leader's loop that repairs the backups in `Service.backup_damage`. */
+import { parseBackupId } from "../../contract/backup-id.ts";
+import { CLOCK_LOOK_MS, sleep } from "../../lib/clock.ts";
+import { isSwarmError } from "../../lib/errors.ts";
+import { shellWord } from "../../lib/words.ts";
+import {
+  NodeState,
+  type DamagedCopy,
+  type Service,
+  type StoredBackup,
+} from "../../proto/generated.ts";
+import { withProgress } from "../node-work/client.ts";
+import type { StoreView } from "../store/tables.ts";
+import type { DataModules } from "../volumes/modules.ts";
+import { findBackups, readFile, type Catalog } from "./catalog.ts";
+import { isCopyOf, noteRepair } from "./found-damage.ts";
+import { areInUse, unlessInUse } from "./give-way.ts";
+import { OFFSITE } from "./offsite/copies.ts";
+import { needsConversion } from "./old-backups.ts";
+import { repairFile } from "./repair-file.ts";
+
+/** The delay after a failed attempt doubles between these. An attempt may read whole sets. */
+const RETRY_MS = { min: 60_000, max: 6 * 3_600_000 };
+
+/** The copies of `file` without known damage. Those of nodes come first, as in the catalog. */
+function sourcesFor(
+  file: StoredBackup,
+  service: Service | undefined,
+  catalog: Catalog,
+): readonly StoredBackup[] {
+  const known = service?.backupDamage?.copies ?? [];
+  return catalog.backups.filter(
+    (one) =>
+      one.id === file.id &&
+      one.nodeId !== file.nodeId &&
+      (file.dataId === "" || one.dataId === file.dataId) &&
+      one.damage === "" &&
+      !one.isDamaged &&
+      !known.some((copy) => isCopyOf(copy, one)) &&
+      // Such a copy has no checksum.
+      !needsConversion(one),
+  );
+}
+
+/** Runs one attempt, and returns why it has failed; empty if it has not. */
+async function failureOf(attempt: Promise<void>, signal: AbortSignal): Promise<string> {
+  try {
+    await attempt;
+    return "";
+  } catch (error) {
+    if (signal.aborted || !isSwarmError(error) || error.code === "not-leader") throw error;
+    return error.message;
+  }
+}
+
+/** Returns why the copy is still damaged; empty if it is sound now, or gone. */
+async function repairCopy(
+  serviceId: string,
+  copy: DamagedCopy,
+  catalog: Catalog,
+  modules: DataModules,
+  signal: AbortSignal,
+): Promise<string> {
+  const { store, log } = modules;
+  const damaged = catalog.backups.find((one) => isCopyOf(copy, one));
+  if (!damaged) return catalog.unasked.find(({ nodeId }) => nodeId === copy.nodeId)?.reason ?? "";
+  const set = { serviceId, files: [damaged] };
+  // A tree loses its mark when a whole read passes, so the fault may have passed.
+  if (damaged.isIncremental && damaged.damage === "") {
+    const read = unlessInUse(set, modules, signal, async (watched, client) => {
+      const content = readFile(watched, damaged, client.signal);
+      for await (const _ of withProgress(content, { step: "copy" }, client));
+    });
+    if ((await failureOf(read, signal)) === "") return "";
+  }
+  const failures: string[] = [];
+  for (const source of sourcesFor(damaged, store.view.service.get(serviceId), catalog)) {
+    const repair = unlessInUse(set, modules, signal, (watched, client, commit) =>
+      repairFile({ serviceId, damaged, source, commit }, watched, client),
+    );
+    const failure = await failureOf(repair, signal);
+    const fields = { backup: damaged.id, nodeId: damaged.nodeId, source: source.nodeId };
+    if (failure === "") {
+      log.warn(fields, "repaired a damaged backup: check the node's disk");
+      return "";
+    }
+    log.warn({ ...fields, reason: failure }, "a damaged backup could not be repaired");
+    failures.push(failure);
+  }
+  // Restic's messages name the repository, which only admins may know.
+  const silent = catalog.unasked.map(({ nodeId, reason }) =>
+    nodeId === OFFSITE ? "the off-site repository cannot be read" : reason,
+  );
+  const remove = `swarm backup rm --node ${shellWord(damaged.hostname)} ${shellWord(damaged.id)}`;
+  const rest = damaged.isIncremental ? `"swarm backup files" can restore its other files. ` : "";
+  return (
+    failures[0] ??
+    (silent[0] ? `no sound copy was found, and ${silent[0]}` : undefined) ??
+    `it has no sound copy. ${rest}To give it up before it expires, run "${remove}"`
+  );
+}
+
+/** Tries to repair each damaged backup of the service, and stores the results. */
+export async function repairBackups(
+  { id: serviceId, backupDamage }: Service,
+  modules: DataModules,
+  signal: AbortSignal,
+): Promise<void> {
+  // The newest first: they are needed most, and an older tree then shares their files.
+  const copies = (backupDamage?.copies ?? []).toSorted((a, b) =>
+    a.backupId < b.backupId ? 1 : -1,
+  );
+  const byName = Map.groupBy(copies, ({ backupId }) => parseBackupId(backupId)?.service ?? "");
+  for (const [name, own] of byName) {
+    const catalog = await findBackups(modules, name, signal);
+    for (const copy of own) {
+      const obstacle = await repairCopy(serviceId, copy, catalog, modules, signal);
+      // The repair has given way, which is no failure.
+      if (obstacle !== "" && areInUse(modules.store.view, serviceId)) return;
+      await noteRepair(serviceId, copy, obstacle, modules, signal);
+    }
+  }
+}
+
+/** What may change the result of an attempt, as text: the damage, a backup with its expiry, and the nodes that can be asked. */
+function circumstancesOf(view: StoreView, serviceId: string): string {
+  const { backupDamage, backupStatus } = view.service.get(serviceId) ?? {};
+  return JSON.stringify([
+    backupDamage?.copies.map(({ backupId, nodeId }) => [backupId, nodeId]),
+    backupStatus?.madeAtMs,
+    [...view.node.all()].map(({ id, status }) => [id, status?.state === NodeState.READY]),
+  ]);
+}
+
+interface Attempt {
+  readonly circumstances: string;
+  /** Monotonic. */
+  readonly againAtMs: number;
+  readonly delayMs: number;
+}
+
+export async function runRepairs(modules: DataModules, signal: AbortSignal): Promise<void> {
+  const { store, clock } = modules;
+  const attempts = new Map<string, Attempt>();
+  for (;;) {
+    await sleep(clock, CLOCK_LOOK_MS, signal);
+    const due = [...store.view.service.all()].filter((one) => one.backupDamage?.copies.length);
+    for (const id of attempts.keys()) if (!due.some((one) => one.id === id)) attempts.delete(id);
+    for (const service of due.filter(({ id }) => !areInUse(store.view, id))) {
+      const circumstances = circumstancesOf(store.view, service.id);
+      const last = attempts.get(service.id);
+      const isSame = last?.circumstances === circumstances;
+      if (isSame && clock.monotonic() < last.againAtMs) continue;
+      await repairBackups(service, modules, signal);
+      const delayMs = isSame ? Math.min(RETRY_MS.max, 2 * last.delayMs) : RETRY_MS.min;
+      attempts.set(service.id, { circumstances, delayMs, againAtMs: clock.monotonic() + delayMs });
+    }
+  }
+}

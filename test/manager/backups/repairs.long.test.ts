@@ -1,0 +1,183 @@
+import assert from "node:assert/strict";
+import fs from "node:fs";
+import { serviceJson } from "../../../api/translate/service.ts";
+import { removeBackup, removeFile } from "../../../manager/backups/catalog.ts";
+import { repairBackups, runRepairs } from "../../../manager/backups/repairs.ts";
+import { Coverage } from "../../../manager/store/backup-coverage.ts";
+import { ownCapabilities } from "../../../model/capability.ts";
+import { make } from "../../../proto/codec.ts";
+import {
+  BackupFileWorkStep as Step,
+  NodeState,
+  type Node,
+  type StoredBackup,
+} from "../../../proto/generated.ts";
+import { eventually } from "../../fakes/eventually.ts";
+import { skipWhere } from "../../skip-where.ts";
+import { OffsiteTreeWorld, rewrite } from "./offsite-tree-world.ts";
+import { pictureOf, TreeWorld } from "./tree-world.ts";
+
+describe("a damaged set", function () {
+  this.timeout(60_000);
+  before(function () {
+    skipWhere(this, process.getuid?.() === 0 ? "" : "only root can keep the owners of files");
+  });
+  const { signal } = new AbortController();
+  let world: TreeWorld;
+  afterEach(() => world.close());
+
+  const db = () => world.store.view.service.resolve("db");
+  const finding = (): string =>
+    serviceJson(db(), undefined, new Coverage(world.store.view).of(db(), 0)).BackupDamage ?? "";
+  const repair = () => repairBackups(db(), world.modules, signal);
+  const setNode = (id: string, change: (node: Node) => Partial<Node>) =>
+    world.store.update((tx) => {
+      const node = tx.view.node.resolve(id);
+      tx.update("node", { ...node, ...change(node) });
+    });
+  const setState = (id: string, state: NodeState) =>
+    setNode(id, ({ status }) => ({ status: { ...status!, state } }));
+  async function open(keepers: readonly string[], empty = new TreeWorld()): Promise<void> {
+    world = await empty.open(...keepers);
+    for (const id of keepers)
+      await setNode(id, ({ description }) => ({
+        description: { ...description!, ...ownCapabilities() },
+      }));
+  }
+  const archivePath = ({ nodeId, id }: StoredBackup) => world.path(nodeId, "backups/volumes", id);
+  function spoil(file: StoredBackup): void {
+    if (file.isIncremental) world.sh(rewrite("rows"), world.dataOf(file));
+    else fs.appendFileSync(archivePath(file), "x");
+  }
+  async function spoilAndRead(file: StoredBackup): Promise<void> {
+    spoil(file);
+    await assert.rejects(world.archiveOf(file), { code: "invalid" });
+    assert.ok(finding().startsWith(file.id), finding());
+  }
+
+  it("is repaired from another node, as are the sets that share its file", async () => {
+    await open(["m1", "m2"]);
+    const first = await world.save();
+    const picture = pictureOf(world.volume);
+    await world.save();
+    spoil(first);
+    await world.save();
+    assert.match(finding(), /on m1: "rows" differs .*and 1 more/);
+    await repair();
+    assert.equal(finding(), "");
+    const sets = await world.sets();
+    assert.deepEqual(
+      sets.map(({ damage }) => damage),
+      ["", "", ""],
+    );
+    for (const set of sets) await world.mustRestore(set, picture);
+    assert.equal(new Set(sets.map((set) => fs.statSync(world.dataOf(set, "rows")).ino)).size, 1);
+  });
+
+  it("gets back its index and its facts", async () => {
+    await open(["m1", "m2"]);
+    const set = await world.save();
+    world.sh(": >../set.json; : >../index.gz", world.dataOf(set));
+    await assert.rejects(world.archiveOf(set), { code: "invalid" });
+    await repair();
+    assert.equal(finding(), "");
+    assert.equal((await world.sets())[0]?.dataId, set.dataId);
+    await world.mustRestore(set);
+  });
+
+  for (const passphrase of [undefined, "sesame"])
+    it(`of ${passphrase ? "encrypted" : "plain"} archives is repaired`, async () => {
+      await open(["m1", "m2"]);
+      world.withRsync.clear();
+      world.passphrase = passphrase;
+      const set = await world.save();
+      const sound = await world.archiveOf(set);
+      await spoilAndRead(set);
+      await repair();
+      assert.equal(finding(), "");
+      assert.deepEqual(await world.archiveOf(set), sound);
+    });
+
+  it("stays encrypted on a node that may not read it", async () => {
+    await open(["w2"]);
+    await world.store.update((tx) => {
+      tx.create("cluster", make("Cluster", { id: "swarm" }));
+      const { spec } = db();
+      const placement = make("Placement", { constraints: ["node.id==w1"] });
+      tx.update("service", { ...db(), spec: { ...spec!, task: { ...spec!.task!, placement } } });
+    });
+    await world.backUp("db", "w1", "data", { keep: 2, stop: true });
+    const [set] = await world.sets("w2");
+    assert.ok(set?.isSealed);
+    await spoilAndRead(set);
+    await repair();
+    assert.equal(finding(), "");
+    assert.ok(!fs.readFileSync(archivePath(set)).includes("row 1"));
+    await world.mustRestore(set);
+  });
+
+  it("is repaired from its off-site copy", async () => {
+    const offsite = new OffsiteTreeWorld();
+    await open(["m1"], offsite);
+    const set = await world.save();
+    await offsite.copyOffsite();
+    for (const other of await world.sets("w1")) await removeFile(world.modules, other, signal);
+    await spoilAndRead(set);
+    await repair();
+    assert.equal(finding(), "");
+    assert.ok(!fs.existsSync(world.dataOf(set)));
+    await world.mustRestore(set);
+  });
+
+  it("is kept, and stays a finding, while no copy is sound, until the advice is followed", async () => {
+    await open(["m1", "m2"]);
+    const set = await world.save();
+    const [other] = await world.sets("m2");
+    spoil(other!);
+    await spoilAndRead(set);
+    await repair();
+    await world.save();
+    await repair();
+    assert.ok(fs.existsSync(world.dataOf(set, "rows")));
+    for (const expected of ["m1", "m2"]) {
+      const [, node = "", id = ""] = /no sound copy.* rm --node (\S+) (\S+)"/.exec(finding()) ?? [];
+      assert.equal(node, expected, finding());
+      await removeBackup({ id, node }, world.modules, world.client());
+    }
+    assert.equal(finding(), "");
+  });
+
+  it("is repaired without help when the node with its other copy is back", async () => {
+    await open(["m1", "m2"]);
+    const set = await world.save();
+    await spoilAndRead(set);
+    await setState("m2", NodeState.DOWN);
+    const life = new AbortController();
+    const loop = runRepairs(world.modules, life.signal).catch(() => {});
+    try {
+      await world.clock.advance(10_000);
+      await eventually("the obstacle is named", () => /node m2 is not ready/.test(finding()));
+      await setState("m2", NodeState.READY);
+      await world.clock.advance(10_000);
+      await eventually("it is repaired", () => finding() === "");
+    } finally {
+      life.abort();
+      await loop;
+    }
+    await world.mustRestore(set);
+  });
+
+  for (const isTree of [true, false])
+    it(`of ${isTree ? "trees" : "archives"} does not return if it is deleted during its repair`, async () => {
+      await open(["m1", "m2"]);
+      if (!isTree) world.withRsync.clear();
+      const set = await world.save();
+      await spoilAndRead(set);
+      world.onWork = (_, work) =>
+        work.kind === "backupFile" &&
+        [Step.FINISH_TREE, Step.FINISH_DRAFT].some((step) => step === work.backupFile.step) &&
+        removeFile(world.modules, set, signal);
+      await repair();
+      assert.deepEqual([await world.sets(), finding()], [[], ""]);
+    });
+});
