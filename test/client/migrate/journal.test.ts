@@ -41,7 +41,7 @@ describe("migrate: the journal", () => {
 
   for (const [content, cause] of [
     ['{"version":3}', /newer version/],
-    ["{}", /not the journal/],
+    ["{}", /is damaged: it has the wrong content/],
     ['{"ver', /JSON/],
   ] as const)
     it(`refuses ${content}, and keeps the file`, () => {
