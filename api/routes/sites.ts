@@ -33,7 +33,7 @@ const REMEDIES: Readonly<Record<string, string>> = {
   "site-visitors-unknown":
     "each CDN or balancer in front must be trusted (swarm proxy enable --trusted-proxy RANGE), and must pass on its visitors' addresses: in X-Forwarded-For, or, if it forwards TCP, with the PROXY protocol, switched on there and with --proxy-protocol. If it cannot, do not trust it, and use skep.https.password instead of skep.https.allow",
   "site-port-closed":
-    "if that node is up, open the port in its firewall, and see whether it has a proxy: swarm service ps skep-proxy",
+    "if that node is up, open the port in its firewall, and see that no other program has the port, and that the node has a proxy: swarm service ps skep-proxy",
   "site-redirect-loop":
     "if a CDN or balancer forwards plain HTTP, switch it to full TLS. Or name it with swarm proxy enable --trusted-proxy RANGE, and give the service the label skep.https.tls=front. Otherwise let the application trust X-Forwarded-Proto",
   "site-wrong-protocol":

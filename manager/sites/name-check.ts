@@ -104,9 +104,12 @@ export function reachProblem(
   const isForeign = others.length > 0;
   const failing = isForeign ? others : silent;
   if (failing.length === 0) return null;
-  const found = isForeign
-    ? `another server answers on port ${port}`
-    : `port ${port} does not answer`;
+  // On a node, the proxy itself may give a wrong answer, as while it starts. DNS is right in either case.
+  const isOwn = failing.every((address) => nodeAddresses.has(address));
+  const wrong = isOwn
+    ? `port ${port} of the swarm's own node does not give the proxy's answer`
+    : `another server answers on port ${port}`;
+  const found = isForeign ? wrong : `port ${port} does not answer`;
   const silentAddresses = isReached && !isForeign ? silent : [];
   const problem = (code: string, more = ""): SiteProblem => ({
     code,
@@ -121,7 +124,7 @@ export function reachProblem(
   const hasNode = failing.some((address) => nodeAddresses.has(address));
   if (front === "certain" || (front === "likely" && !hasNode && !isReached))
     return problem("site-front-failing");
-  if (isForeign) return problem("site-dns-wrong");
+  if (isForeign && !isOwn) return problem("site-dns-wrong");
   return hasNode
     ? problem("site-port-closed")
     : problem("site-dns-wrong", ". No node of the swarm has that address");

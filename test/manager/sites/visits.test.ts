@@ -195,6 +195,13 @@ describe("the leader's visits of sites", () => {
     assert.doesNotMatch(JSON.stringify(store.view.siteCertificate.get(NAME)), /private/);
   });
 
+  it("do not take a wrong answer of the swarm's own node for another server, or for a fault of DNS", async () => {
+    [addresses, strangers] = [["10.0.0.1"], { "10.0.0.1": { ...OK, status: 404 } }];
+    await lead();
+    assert.equal(shown(), "warning,site-port-closed");
+    assert.doesNotMatch(site().Problem!.Text, /another server/);
+  });
+
   it("do not take a server that redirects to itself for a login", async () => {
     const headers = { location: "" };
     addresses = ["10.9.9.9"];
