@@ -1,5 +1,6 @@
 import { send, callTo, type Api } from "../../client/api.ts";
 import { listTasks, tasksOf } from "../../client/calls/tasks.ts";
+import { errorExcerpt, SEARCHED_LINES } from "../../client/logs/error-excerpt.ts";
 import { patiently } from "../../client/progress/poll.ts";
 import { failedContainer, sidecarFailure } from "../../contract/views/task-containers.ts";
 import type { Service } from "../../contract/api/service-types.ts";
@@ -27,7 +28,7 @@ export async function lastOutput(api: Api, task: Task): Promise<readonly string[
     const stream = await api.stream(
       callTo("GET /tasks/:id/logs", {
         id: ID,
-        query: { stdout: 1, stderr: 1, tail: OUTPUT_LINES, container: failedContainer(task) },
+        query: { stdout: 1, stderr: 1, tail: SEARCHED_LINES, container: failedContainer(task) },
       }),
     );
     const reader = new FrameReader();
@@ -41,11 +42,7 @@ export async function lastOutput(api: Api, task: Task): Promise<readonly string[
   } catch (error) {
     failure = messageOf(error);
   }
-  const lines = text
-    .trimEnd()
-    .split("\n")
-    .slice(-OUTPUT_LINES)
-    .filter((line) => line !== "");
+  const lines = errorExcerpt(text.split("\n"), OUTPUT_LINES);
   if (lines.length > 0) return ["Its last output:", ...lines.map((line) => `  ${line}`)];
   return [failure === "" ? "It printed nothing." : `Its output is not available: ${failure}`];
 }

@@ -1,6 +1,7 @@
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
 import type { Finding, Problem } from "../../contract/api/skep-types.ts";
+import { errorExcerpt, SEARCHED_LINES } from "../../client/logs/error-excerpt.ts";
 import { merge, type Line } from "../../client/logs/log-lines.ts";
 import { capitalize } from "../../lib/ago.ts";
 import { isSwarmError, messageOf } from "../../lib/errors.ts";
@@ -32,26 +33,35 @@ function SmallestChange({ task, why }: Record<"task" | "why", string>): JSX.Elem
 
 const OUTPUT_LINES = 3;
 
-/** The last output of a task that failed, read once: in a crash loop, the next one says the same. */
+/** The error of a task that failed. In a crash loop, it stays until that of the next task has been read. */
 function LastOutput({ task }: { readonly task: string }): JSX.Element {
-  const [first] = useState(task);
   const [lines, setLines] = useState<readonly Line[]>([]);
   const [failure, setFailure] = useState("");
   useEffect(() => {
     const closing = new AbortController();
     const api = pageApi(closing.signal);
     const readAll = async (): Promise<void> => {
-      for await (const more of readLog(api, { kind: "task", id: first }, { tail: OUTPUT_LINES }))
-        setLines((known) => merge(known, more.lines));
+      let read: readonly Line[] = [];
+      for await (const more of readLog(api, { kind: "task", id: task }, { tail: SEARCHED_LINES })) {
+        read = merge(read, more.lines);
+        setLines(read);
+      }
+      setLines(read);
+      setFailure("");
     };
     readAll().catch((error: unknown) => {
       // Not everybody may read logs, and a task's may be gone.
       const isExpected = isSwarmError(error, "denied") || isSwarmError(error, "not-found");
-      if (!isExpected && !closing.signal.aborted) setFailure(messageOf(error));
+      if (closing.signal.aborted) return;
+      setLines([]);
+      setFailure(isExpected ? "" : messageOf(error));
     });
     return () => closing.abort();
-  }, [first]);
-  const text = lines.map((line) => line.text).join("\n");
+  }, [task]);
+  const text = errorExcerpt(
+    lines.map((line) => line.text),
+    OUTPUT_LINES,
+  ).join("\n");
   return (
     <>
       {text !== "" && (
