@@ -27,6 +27,7 @@ import {
   isShuttingDown,
   isSilent,
 } from "../../model/task-state.ts";
+import { linkedServices } from "../../model/data/linked-services.ts";
 import { PREEMPTION } from "../../model/wait-reason.ts";
 import { make } from "../../proto/codec.ts";
 import {
@@ -41,7 +42,7 @@ import {
 } from "../../proto/generated.ts";
 import { ruleContextOf } from "../store/rule-context.ts";
 import type { StoreView } from "../store/tables.ts";
-import { tasksInSlot } from "../store/volume-lookup.ts";
+import { tasksInSlot, volumeLookupOf } from "../store/volume-lookup.ts";
 import {
   copiesUsedBy,
   dataAt,
@@ -253,6 +254,10 @@ function dataWait(view: StoreView, service: Service, task: Task): ReplicaWait | 
   const awaiting = { ...replica, ...data, view, task, nodeId, hostname };
   const found = host && !isAway ? refusalCause(awaiting, host) : lostCause(awaiting, host);
   if (!found) return undefined;
+  // A replica without data follows that of others, as in a project that uses the host's network.
+  const hasOwn = data.volumes.length + data.directories.length > 0;
+  const isFollower = !hasOwn && linkedServices(service, volumeLookupOf(view)).length > 0;
+  const awaited = isFollower ? "the services that it runs beside," : "its data";
   return make("ReplicaWait", {
     ...data,
     taskId: task.id,
@@ -260,7 +265,7 @@ function dataWait(view: StoreView, service: Service, task: Task): ReplicaWait | 
     nodeId,
     hostname,
     cause: found.cause,
-    reason: `its data on node ${hostname}, which ${found.state}`,
+    reason: `${awaited} on node ${hostname}, which ${found.state}`,
     next: found.next,
     alternatives: [...optOutAdvice(awaiting), ...found.alternatives],
   });

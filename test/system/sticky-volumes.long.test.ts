@@ -23,7 +23,10 @@ describe("a replica with sticky volumes", function () {
     const task = await until("the replica waits", async () => {
       const found = await wanted();
       assert.equal(found?.Status.State, "pending", found?.Status.State);
-      assert.match(found.Status.Err ?? "", /volumes of the replica are not on 1 node/);
+      assert.match(
+        found.Status.Err ?? "",
+        /data of the replica, or of a service that it runs beside, is not on 1 node/,
+      );
       assert.ok(found.Status.Err?.includes(reason), found.Status.Err);
       return found;
     });

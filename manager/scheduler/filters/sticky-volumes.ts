@@ -23,5 +23,6 @@ export const stickyVolumeFilter: Filter = {
     const available = "another node";
     return [{ what: "the replica's data", needed, available, change, cost: 2 }];
   },
-  explain: (count) => `volumes of the replica are not on ${nodes(count)}`,
+  explain: (count) =>
+    `data of the replica, or of a service that it runs beside, is not on ${nodes(count)}`,
 };

@@ -69,7 +69,8 @@ describe("the filter of sticky volumes", () => {
   it("allows a replica only on the node with its volumes", () => {
     const held = aContainerTask("t", {}, { volumeNodeId: "n1" });
     assert.equal(refusal(described("n1", {}), held), "");
-    const refused = "no suitable node (volumes of the replica are not on 1 node)";
+    const refused =
+      "no suitable node (data of the replica, or of a service that it runs beside, is not on 1 node)";
     assert.equal(refusal(described("n2", {}), held), refused);
     assert.equal(refusal(described("n2", {}), aContainerTask("t", {})), "");
     const gone = { ...NO_FACTS, isMember: (id: string) => id !== "n1" };
