@@ -158,7 +158,10 @@ function serviceHealth(service: Service, { isCurrent, about, sites }: Known): Se
   const isFailing = isBroken || found.some(({ State }) => State === "warning");
   const states = new Set(sites.get(service.ID)?.map(({ State }) => State));
   const update = service.UpdateStatus?.State;
+  // The number of ready tasks changes with every crash, so the verdict must not depend on it.
+  const crashLoop = about.get(service.ID)?.find(({ Code }) => Code === "tasks-failing");
   const Health = worstOf([
+    crashLoop && { State: verdictOn(crashLoop).State, Text: "failing" },
     isBroken && Ready === 0 && Wanted > 0 && { State: "broken", Text: "down" },
     isBroken && states.has("failing") && { State: "broken", Text: "site failing" },
     isFailing && Ready < Wanted && { State: "warning", Text: "degraded" },
@@ -179,8 +182,12 @@ function serviceHealth(service: Service, { isCurrent, about, sites }: Known): Se
 function nodeStatus(node: Node, { isCurrent, about }: Known): NodeStatus {
   const { ID, Spec, Status, ManagerStatus } = node;
   const found = (about.get(ID) ?? []).map(verdictOn).filter(({ State }) => State !== "note");
+  const isJoining = about.get(ID)?.some(({ Code }) => Code === "node-joining");
   const Health = worstOf([
-    Status.State !== "ready" && { State: "broken", Text: Status.State },
+    Status.State !== "ready" &&
+      (isJoining
+        ? { State: "changing", Text: "joining" }
+        : { State: "broken", Text: Status.State }),
     ...found,
     !isCurrent && UNKNOWN,
     Spec.Availability === "drain" && { State: "stopped", Text: "drained" },

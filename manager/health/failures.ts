@@ -11,6 +11,9 @@ const ROLLBACK_NEWS_MS = 3_600_000;
 /** A slot whose last failure is older has recovered. */
 const FAILURE_RECENT_MS = 5 * 60_000;
 
+/** Failures that are further apart are separate events, and no crash loop. */
+const RELATED_MS = 3_600_000;
+
 /** A task that has run this long has recovered, whatever its predecessors did. */
 const RECOVERED_MS = 60_000;
 
@@ -52,15 +55,29 @@ export function isFirstStart({ tasks: [task, ...later] }: Slot, now: number): bo
 export interface Failures {
   readonly times: number;
   readonly last: Task;
+  /** Whether the slot is served only by a restarted task, which is likely to fail too. */
+  readonly isBetweenCrashes: boolean;
+}
+
+/** How often the spec of `last` has failed in the hour up to that failure. */
+function timesUpTo(last: Task, tasks: readonly Task[]): number {
+  const related = tasks.filter(
+    (task) =>
+      hasFailed(task) &&
+      isDeepStrictEqual(task.Spec, last.Spec) &&
+      ageOf(changedAt(task), changedAt(last)) < RELATED_MS,
+  );
+  // If the history has nothing from before them, it may have dropped some.
+  const dropped = tasks[0] === related[0] ? restartsOf(tasks.at(-1) ?? last) : 0;
+  return Math.max(related.length, dropped);
 }
 
 function failuresIn(service: Service, tasks: readonly Task[], now: number): Failures | undefined {
-  const newest = tasks.at(-1);
-  const failed = tasks.filter(hasFailed);
-  const last = failed.at(-1);
-  if (!newest || !last) return undefined;
-  const found = { times: Math.max(failed.length, restartsOf(newest)), last };
-  if (newest === last) {
+  const last = tasks.findLast(hasFailed);
+  if (!last) return undefined;
+  const found = { times: timesUpTo(last, tasks), last, isBetweenCrashes: false };
+  const [successor, ...later] = tasks.slice(tasks.indexOf(last) + 1);
+  if (!successor) {
     // The task that a start-first update was to replace has kept running. A later change, such as scaling, clears the status.
     const isNoUpdateLeft =
       !service.UpdateStatus || service.UpdateStatus.State === "rollback_completed";
@@ -68,14 +85,17 @@ function failuresIn(service: Service, tasks: readonly Task[], now: number): Fail
     const isOver = ageOf(changedAt(last), now) > GIVEN_UP_MS;
     return found.times > 1 || isOver ? found : undefined;
   }
-  const isWell =
-    newest.Status.State === "running" &&
-    (ageOf(changedAt(newest), now) > RECOVERED_MS || !isDeepStrictEqual(newest.Spec, last.Spec));
+  // A failure says something only about its own restart, and nothing about a task that an update or a move has made.
+  const isRestart =
+    later.length === 0 && isWanted(successor) && isDeepStrictEqual(successor.Spec, last.Spec);
+  const runs = (task: Task): boolean => task.Status.State === "running";
+  const hasRecovered = runs(successor) && ageOf(changedAt(successor), now) > RECOVERED_MS;
   const isRecent = ageOf(changedAt(last), now) < FAILURE_RECENT_MS;
-  return found.times > 1 && isRecent && !isWell && isWanted(newest) ? found : undefined;
+  if (found.times < 2 || !isRestart || hasRecovered || !isRecent) return undefined;
+  return { ...found, isBetweenCrashes: runs(successor) && !successor.NotReady };
 }
 
-/** The slots of a service that keep failing or are not restarted, the worst first. A job's earlier runs do not count. */
+/** The slots of a service that keep failing or are not restarted, the latest failure first. A job's earlier runs do not count. */
 export function failingSlots(
   service: Service,
   slots: readonly Slot[],
@@ -86,7 +106,7 @@ export function failingSlots(
     .filter(({ place }) => !(Number(place) > replicas))
     .map(({ tasks }) => tasks.filter((task) => isOfThisRun(task, service)))
     .flatMap((tasks) => failuresIn(service, tasks, now) ?? [])
-    .toSorted((a, b) => b.times - a.times);
+    .toSorted((a, b) => changedAt(b.last) - changedAt(a.last));
 }
 
 /** A task of the job's current run that has failed, and has no successor. */

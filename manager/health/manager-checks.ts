@@ -10,6 +10,7 @@ import { NS_PER_MS } from "../../lib/units.ts";
 import { shellWord } from "../../lib/words.ts";
 import type { Facts } from "./facts.ts";
 import { aboutNode, CLUSTER, on, SET_CLOCK, SHOW_LOG, type Check, type Checked } from "./check.ts";
+import { isUnled } from "./unchecked.ts";
 import type { FindingCode } from "../../contract/api/finding-codes.ts";
 
 /** Number of log entries that a manager may lag behind: about a second's worth under load. */
@@ -170,10 +171,24 @@ export const ports: Check = (facts) => {
   };
 };
 
+/** The nodes that may be blamed for a missing connection. A dead node stays ready until a leader has noticed its silence. */
+function runningNodes(facts: Facts): readonly Node[] {
+  const { managers = [], nodes = [] } = facts;
+  if (isUnled(facts)) return [];
+  const silent = new Set(
+    managers.flatMap(({ NodeID, Report }) => {
+      if (!Report) return NodeID === facts.swarm.NodeID ? [] : NodeID;
+      return Report.LeaderID === NodeID ? (Report.UnreachableFrom ?? []) : [];
+    }),
+  );
+  return nodes.filter(({ ID }) => !silent.has(ID));
+}
+
 /** One finding for each manager, however many nodes do not reach it. */
 function cutsFromNodes(facts: Facts): readonly KnownFinding[] {
+  const running = runningNodes(facts);
   return (facts.managers ?? []).flatMap((manager) => {
-    const nodes = cutOffFrom(manager, facts.nodes ?? []);
+    const nodes = cutOffFrom(manager, running);
     if (!nodes[0]) return [];
     const Subject = aboutNode(facts, manager.NodeID);
     return {

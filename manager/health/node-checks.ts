@@ -1,6 +1,6 @@
 import { someNames } from "../../contract/views/node-versions.ts";
 import { nodeName } from "../../contract/views/swarm.ts";
-import { humanDuration } from "../../lib/ago.ts";
+import { ago, humanDuration } from "../../lib/ago.ts";
 import { SLOTS_SHOWN_MAX } from "../../contract/api/extensions.ts";
 import type { KnownFinding, Host } from "../../contract/api/skep-types.ts";
 import type { Node } from "../../contract/api/types.ts";
@@ -16,6 +16,7 @@ import {
 import { CUT_OFF_MESSAGE, LEFT_MESSAGE } from "../../contract/node-conditions.ts";
 import { aboutNode, CLUSTER, on, type Check } from "./check.ts";
 import type { Facts } from "./facts.ts";
+import { ageOf, STARTING_MS } from "./failures.ts";
 import { probeCommand } from "./manager-checks.ts";
 import { isImageVolume } from "../../contract/image-volume.ts";
 
@@ -111,6 +112,26 @@ function rejoinAdvice(node: Node, sinceMs: number, move: Host["Move"]): string {
   return `on ${nodeName(node)}: swarm rejoin ${move.To} (this manager was at ${move.From}). Otherwise: `;
 }
 
+/** The finding for a node that the managers have admitted, and that has not connected yet. */
+function neverConnected({ ID, CreatedAt, Spec }: Node, nowMs: number): KnownFinding {
+  const ageMs = ageOf(Date.parse(CreatedAt), nowMs);
+  const Subject = { Kind: "node", ID, Name: ID } as const;
+  const Evidence = `it was admitted ${ago(CreatedAt, nowMs).toLowerCase()}`;
+  if (ageMs < STARTING_MS) {
+    const Cause = `node ${ID} is joining`;
+    return { Code: "node-joining", Level: "note", Subject, Cause, Evidence, Next: "swarm node ls" };
+  }
+  const demote = Spec.Role === "manager" ? `swarm node demote ${ID} && ` : "";
+  return {
+    Code: "node-away",
+    Level: "warning",
+    Subject,
+    Cause: `node ${ID} has begun to join, but has never connected`,
+    Evidence,
+    Next: `run swarm doctor on that machine. If its join was given up: ${demote}swarm node rm --force ${ID}`,
+  };
+}
+
 export const nodesUp: Check = (facts) => {
   const { nodes, managers, times = [], nowMs, host } = facts;
   if (!nodes) return undefined;
@@ -124,7 +145,7 @@ export const nodesUp: Check = (facts) => {
   const findings = away.map((node): KnownFinding => {
     const { ID, Status } = node;
     const since = Date.parse(timesOf.get(ID)?.StateSince ?? "");
-    const span = since > 0 ? humanDuration(nowMs - since).toLowerCase() : "a long time";
+    const span = since > 0 ? humanDuration(nowMs - since).toLowerCase() : "an unknown time";
     const Subject = { Kind: "node", ID, Name: nodeName(node) } as const;
     if (isUnsupportedStatus(Status.Message ?? ""))
       return {
@@ -135,6 +156,8 @@ export const nodesUp: Check = (facts) => {
         Evidence: `"${Status.Message}"`,
         Next: `install Skep ${BASELINE_RELEASE} there, and then this release`,
       };
+    // A node reports its host name when it first connects.
+    if (!node.Description.Hostname) return neverConnected(node, nowMs);
     if (leader && Status.Message === CUT_OFF_MESSAGE)
       return {
         Code: "node-cut-off",

@@ -35,6 +35,7 @@ import {
   isFirstStart,
   isRecentRollback,
   OF_STARTS,
+  type Failures,
 } from "./failures.ts";
 import { neededBy } from "../../contract/views/dependencies.ts";
 import { completedOf, entranceOf } from "../../contract/views/completion.ts";
@@ -126,17 +127,16 @@ function causeCommand({ ID, Status }: Task, word: string): string {
   return Status.State === "rejected" ? `swarm task why ${ID}` : `swarm logs --tail 20 ${word}`;
 }
 
-function failing({ service, name, word, slots, now }: Examined): Found | undefined {
-  const found = failingSlots(service, slots, now);
-  const [worst] = found;
-  if (!worst) return undefined;
-  const times = worst.times === 1 ? "once" : `${worst.times} times`;
+function failing({ name, word, now }: Examined, found: readonly Failures[]): Found | undefined {
+  const [latest] = found;
+  if (!latest) return undefined;
+  const times = latest.times === 1 ? "once" : `${latest.times} times`;
   return {
     Code: "tasks-failing",
     Cause: `service ${name} keeps failing${found.length === 1 ? "" : ` in ${counted(found.length)} slots`}`,
-    Evidence: `${reasonOf(worst.last) || "no reason was reported"} (${times}, last ${since(worst.last, now)})`,
-    Next: causeCommand(worst.last, word),
-    TaskID: worst.last.ID,
+    Evidence: `${reasonOf(latest.last) || "no reason was reported"} (${times}, last ${since(latest.last, now)})`,
+    Next: causeCommand(latest.last, word),
+    TaskID: latest.last.ID,
   };
 }
 
@@ -167,7 +167,7 @@ function awaiting({ service, name, slots }: Examined): Found | undefined {
   const evidence = [
     isShared
       ? "two writers would damage its data"
-      : `it does not start without its files${data && ` in ${data}`}`,
+      : `it does not start ${data ? `without its files in ${data}` : "on another node"}`,
     others.length > 0 && `So far, ${counted(others.length + 1)} replicas wait`,
     ...wait.Alternatives,
   ];
@@ -405,9 +405,10 @@ function isOneOffRun({ Spec, StepOf }: Service): boolean {
 function findingsOf(examined: Examined): readonly KnownFinding[] {
   const { service, slots, now } = examined;
   const isOneOff = isOneOffRun(service);
+  const failures = failingSlots(service, slots, now);
   const failure = isOneOff
     ? (failedCommand(examined) ?? cutOffCommand(examined))
-    : (failedRun(examined) ?? failing(examined));
+    : (failedRun(examined) ?? failing(examined, failures));
   const waits =
     awaiting(examined) ??
     ruled(examined) ??
@@ -421,7 +422,10 @@ function findingsOf(examined: Examined): readonly KnownFinding[] {
       ? [{ ...failure, ...ofUpdate, Evidence: `its tasks keep failing: ${failure.Evidence}` }]
       : [failure, ofUpdate];
   const { RunningTasks = 0, NotReadyTasks = 0, DesiredTasks = 0 } = service.ServiceStatus ?? {};
-  const isDown = !isOneOff && !isJob(service) && RunningTasks === NotReadyTasks && DesiredTasks > 0;
+  // Otherwise the level of a crash loop would change with every restart.
+  const unreliable = failures.filter(({ isBetweenCrashes }) => isBetweenCrashes).length;
+  const isServed = RunningTasks - NotReadyTasks > unreliable;
+  const isDown = !isOneOff && !isJob(service) && !isServed && DesiredTasks > 0;
   const starts = slots.filter((slot) => isFirstStart(slot, now)).length;
   // Only some slots of a large service are listed.
   const isStarting = starts > 0 && starts >= Math.min(DesiredTasks - RunningTasks, SLOTS_SHOWN_MAX);

@@ -107,7 +107,7 @@ describe("swarm status", () => {
     const { status, out } = await run("status", facts);
     assert.equal(status, 1);
     assert.ok(out.split("\n").length <= 45, out);
-    assert.match(out, /^PROJECT.*\np290 +needs attention/);
+    assert.match(out, /^PROJECT.*\np290 +failing/);
     assert.match(out, /^and 288 more: 288 healthy\. See: swarm stack ls$/m);
     const json = JSON.parse((await run("status --format json", facts)).out) as Status;
     assert.deepEqual([json.Projects.length, json.IsWell], [300, false]);

@@ -25,7 +25,7 @@ describe("the status of projects", () => {
 
   it("does not call a service healthy that runs between two crashes", () => {
     const tasks = [...crashes("shop_web"), task("running", 1_000, { ServiceID: "shop_web" })];
-    assert.equal(shop(answersOf({ tasks })), "needs attention: 1 problem needs attention");
+    assert.equal(shop(answersOf({ tasks })), "failing: 1 problem needs attention");
   });
 
   it("does not call a service broken that is starting", () => {

@@ -138,6 +138,30 @@ describe("the checks of nodes and managers", () => {
     assert.doesNotMatch(diagnose({ ...WELL, managers, nodes }).Passed.join(), /more may fail/);
   });
 
+  it("do not blame a dead node, which still counts as ready, for not reaching a manager", () => {
+    const nodes = [...WELL.nodes!, node("w1")];
+    const missing = (name: string, id: string, more = {}): Manager =>
+      manager(name, { UnreachableFrom: [id], ...more });
+    const leaderless = { LeaderID: undefined };
+    for (const managers of [
+      [manager("m1"), missing("m2", "m3"), silent("m3")],
+      [missing("m1", "w1"), missing("m2", "w1"), manager("m3")],
+      [missing("m1", "w1", leaderless), silent("m2"), silent("m3")],
+    ])
+      assert.doesNotMatch(found({ managers, nodes }).text, /cannot reach manager/);
+  });
+
+  it("take a node that has just been admitted for joining, and warn if it never connects", () => {
+    const admitted = (agoMs: number): readonly string[] => {
+      const CreatedAt = new Date(NOW - agoMs).toISOString();
+      const Spec = { Role: "worker", Availability: "active" };
+      const added = { ...node("w1", "unknown"), Spec, CreatedAt, Description: {} };
+      return found({ nodes: [...WELL.nodes!, added] }).steps;
+    };
+    assert.deepEqual(admitted(5_000), ["note: swarm node ls"]);
+    assert.match(admitted(600_000).join(), /^warning: .*: swarm node rm --force w1$/);
+  });
+
   it("do not call a node switched off that answers a follower", () => {
     const leader = { ...node("m1"), ManagerStatus: { Leader: true } };
     const cut = { ...node("w1"), Status: { State: "down", Message: CUT_OFF_MESSAGE } };

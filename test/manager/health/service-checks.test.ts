@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import type { Swarm } from "../../../contract/views/swarm.ts";
 import { SLOTS_SHOWN_MAX } from "../../../contract/api/extensions.ts";
 import type { ReleaseStatus, Service } from "../../../contract/api/service-types.ts";
+import type { Task } from "../../../contract/api/types.ts";
 import {
   at,
   findingsIn,
@@ -33,6 +34,54 @@ describe("the checks of services", () => {
     assert.equal(told({ tasks: [...past, task("running", SECOND)] }).length, 1);
     const fixed = task("running", SECOND, { Spec: { ContainerSpec: { Image: "fixed" } } });
     assert.deepEqual(told({ tasks: [...past, fixed] }), []);
+  });
+
+  describe("after a crash loop", () => {
+    const release = (Image: string): Partial<Task> => ({ Spec: { ContainerSpec: { Image } } });
+    const crashes = (): Task[] => [4, 3].map((n) => task("failed", n * MINUTE, release("bad")));
+    const stopped = (image: string): Task =>
+      task("shutdown", SECOND, { ...release(image), DesiredState: "shutdown" });
+
+    it("do not blame a later update, rollback or move for it", () => {
+      for (const later of [
+        [task("ready", SECOND, release("good"))],
+        [stopped("good"), task("starting", SECOND, release("better"))],
+        [stopped("bad"), task("starting", SECOND, release("bad"))],
+      ])
+        assert.deepEqual(told({ tasks: [...crashes(), ...later] }), []);
+    });
+
+    it("do not add one failure of another release, or of another day, to it", () => {
+      const once = (image: string): Task[] => [
+        task("failed", 2 * SECOND, release(image)),
+        task("running", SECOND, { ...release(image), Labels: { "skep.restarts": "3" } }),
+      ];
+      const yesterday = task("failed", 24 * 60 * MINUTE, release("bad"));
+      assert.deepEqual(told({ tasks: [...crashes(), ...once("good")] }), []);
+      assert.deepEqual(told({ tasks: [yesterday, ...once("bad")] }), []);
+      assert.match(told({ tasks: once("bad") })[0]?.[1] ?? "", /3 times/, "a short history");
+    });
+  });
+
+  it("name the latest crash, whichever slot has had more", () => {
+    const early = [50, 40, 30].map((s) => task("failed", s * SECOND, {}, "exit (1)"));
+    const late = [20, 10].map((s) => task("failed", s * SECOND, { Slot: 2 }, "exit (2)"));
+    const [found] = findingsIn(swarm({ tasks: [...early, ...late] }));
+    assert.equal(found?.TaskID, late[1]!.ID);
+    assert.match(found.Evidence, /^exit \(2\)/);
+  });
+
+  it("keep the level of a crash loop while a restarted task runs", () => {
+    const level = (State: string, RunningTasks: number, DesiredTasks: number): string => {
+      const deaths = [20, 10].map((s) => task("failed", s * SECOND));
+      const services = [service("web", { ServiceStatus: { RunningTasks, DesiredTasks } })];
+      const tasks = [...deaths, task(State, SECOND)];
+      return findingsIn(swarm({ services, tasks }))
+        .map(({ Level }) => Level)
+        .join();
+    };
+    assert.deepEqual([level("ready", 0, 1), level("running", 1, 1)], ["broken", "broken"]);
+    assert.deepEqual([level("ready", 1, 2), level("running", 2, 2)], ["warning", "warning"]);
   });
 
   it("do not depend on the clock of a task's node, or on a clock that was set back", () => {
