@@ -139,7 +139,7 @@ function findingsOf(
       `the volumes of service ${name} were not backed up; ${last}`,
       error && `${error}${state}`,
       IsOverDefaultLimit && service.BackupCoverage?.IsDefault
-        ? SET_SCHEDULE
+        ? `${SET_SCHEDULE} && swarm backup create ${shellWord(name)}`
         : `swarm backup create ${shellWord(name)}`,
     ),
     ...found(
@@ -171,7 +171,7 @@ function findingsOf(
     ),
     ...found(
       "volume-backup-warning",
-      `the last backup of service ${name} had a warning`,
+      `the last ${error ? "attempt to back up" : "backup of"} service ${name} had a warning`,
       Warning,
       LIST,
     ),

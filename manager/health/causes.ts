@@ -38,6 +38,7 @@ const WITHIN_SERVICE: Readonly<Record<string, readonly FindingCode[]>> = {
   "site-redirect-late": ["tasks-failing", "update-paused"],
   "site-handover": OUTAGES,
   "volume-backup-overdue": ["volume-backup-failed"],
+  "volume-backup-warning": ["volume-backup-failed"],
 };
 
 /** The node on which a slot with these tasks was last, or for whose data it waits. */

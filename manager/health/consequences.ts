@@ -19,6 +19,7 @@ const WITH_EVIDENCE: ReadonlySet<string> = new Set([
   "tasks-failing",
   "update-rolled-back",
   "volume-backup-failed",
+  "volume-backup-warning",
 ]);
 
 const isOutage = ({ Code, Level }: Finding): boolean =>

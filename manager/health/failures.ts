@@ -44,9 +44,15 @@ export function changedAt({ UpdatedAt }: Task): number {
   return Date.parse(UpdatedAt);
 }
 
-/** Whether the slot's first task is on its way. The history may have dropped failed ones, but they are counted. */
-export function isFirstStart({ tasks: [task, ...later] }: Slot, now: number): boolean {
-  if (!task || later.length > 0 || restartsOf(task) > 0) return false;
+/** Whether the slot's first task is on its way. */
+export function isFirstStart(slot: Slot, now: number): boolean {
+  return slot.tasks.length === 1 && isPlannedStart(slot, now);
+}
+
+/** Whether the slot's newest task is on its way, and follows no failure. The history may have dropped failed tasks, but they are counted. */
+export function isPlannedStart({ tasks }: Slot, now: number): boolean {
+  const task = tasks.at(-1);
+  if (!task || restartsOf(task) > 0) return false;
   const isOnWay = isWanted(task) && !hasEnded(task) && task.Status.State !== "running";
   return isOnWay && ageOf(Date.parse(task.CreatedAt), now) < STARTING_MS;
 }

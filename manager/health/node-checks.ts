@@ -112,7 +112,11 @@ function rejoinAdvice(node: Node, sinceMs: number, move: Host["Move"]): string {
   return `on ${nodeName(node)}: swarm rejoin ${move.To} (this manager was at ${move.From}). Otherwise: `;
 }
 
-/** The finding for a node that the managers have admitted, and that has not connected yet. */
+/** Whether the managers have only admitted the node. It reports its host name when it first connects. */
+export function hasNeverConnected({ Status, Description }: Node): boolean {
+  return Status.State !== "ready" && !Description.Hostname;
+}
+
 function neverConnected({ ID, CreatedAt, Spec }: Node, nowMs: number): KnownFinding {
   const ageMs = ageOf(Date.parse(CreatedAt), nowMs);
   const Subject = { Kind: "node", ID, Name: ID } as const;
@@ -156,8 +160,7 @@ export const nodesUp: Check = (facts) => {
         Evidence: `"${Status.Message}"`,
         Next: `install Skep ${BASELINE_RELEASE} there, and then this release`,
       };
-    // A node reports its host name when it first connects.
-    if (!node.Description.Hostname) return neverConnected(node, nowMs);
+    if (hasNeverConnected(node)) return neverConnected(node, nowMs);
     if (leader && Status.Message === CUT_OFF_MESSAGE)
       return {
         Code: "node-cut-off",

@@ -33,10 +33,12 @@ import {
   failedInRun,
   failingSlots,
   isFirstStart,
+  isPlannedStart,
   isRecentRollback,
   OF_STARTS,
   type Failures,
 } from "./failures.ts";
+import { hasNeverConnected } from "./node-checks.ts";
 import { neededBy } from "../../contract/views/dependencies.ts";
 import { completedOf, entranceOf } from "../../contract/views/completion.ts";
 import { isStopped, wantsNoTasks } from "../../contract/views/stopped.ts";
@@ -49,8 +51,8 @@ const BRIEF_STOP_MS = 60_000;
 
 /** A service with the slots that need attention. */
 interface Examined {
-  /** How many of its replicas an operation on volumes has stopped, and only briefly so far. */
-  readonly stopped: number;
+  /** How many of its replicas are not expected to run: an operation on volumes has stopped them briefly, or their node is joining. */
+  readonly excused: number;
   readonly service: Service;
   readonly name: string;
   /** The name, quoted for a shell. */
@@ -315,14 +317,15 @@ function exited({ service, name, word, slots, now, needed }: Examined): Found | 
   };
 }
 
-function short({ service, name, word, stopped }: Examined, isStarting: boolean): Found | undefined {
+function short({ service, name, word, excused }: Examined, isStarting: boolean): Found | undefined {
   const { RunningTasks: running = 0, DesiredTasks: wanted = 0 } = service.ServiceStatus ?? {};
   // Jobs do not run all the time, and a backup or restore stops replicas on purpose.
-  if (isJob(service) || running + stopped + completedOf(service) >= wanted) return undefined;
+  if (isJob(service) || running + excused + completedOf(service) >= wanted) return undefined;
   const { State } = service.UpdateStatus ?? {};
+  const starting = isUpdating(service) ? "is being updated" : "is starting";
   return {
     Code: "tasks-missing",
-    Cause: `service ${name} ${isStarting ? "is starting" : "has too few running tasks"}`,
+    Cause: `service ${name} ${isStarting ? starting : "has too few running tasks"}`,
     Evidence: `${running} of ${wanted} run${State ? `, its last update is ${State}` : ""}`,
     Next: `swarm task why ${word}`,
   };
@@ -330,10 +333,10 @@ function short({ service, name, word, stopped }: Examined, isStarting: boolean):
 
 /** A service or site that is down although no other finding says why. A brief stop for a backup is told only for a site. */
 function unserved(examined: Examined, isDown: boolean): Found | undefined {
-  const { service, name, word, stopped, downSites } = examined;
+  const { service, name, word, excused, downSites } = examined;
   const [site] = downSites;
   const wanted = (service.ServiceStatus?.DesiredTasks ?? 0) - completedOf(service);
-  if (!site && !(isDown && wanted > 0 && stopped === 0)) return undefined;
+  if (!site && !(isDown && wanted > 0 && excused === 0)) return undefined;
   const isHeld = Boolean(service.HeldSlots?.length);
   return {
     Code: "tasks-missing",
@@ -426,7 +429,10 @@ function findingsOf(examined: Examined): readonly KnownFinding[] {
   const unreliable = failures.filter(({ isBetweenCrashes }) => isBetweenCrashes).length;
   const isServed = RunningTasks - NotReadyTasks > unreliable;
   const isDown = !isOneOff && !isJob(service) && !isServed && DesiredTasks > 0;
-  const starts = slots.filter((slot) => isFirstStart(slot, now)).length;
+  // An update replaces tasks on purpose, and a global service starts one on a node that is back. That is no fault while others serve.
+  const isPlanned = isUpdating(service) || service.Spec.Mode?.Global;
+  const isStart = isPlanned && !isDown ? isPlannedStart : isFirstStart;
+  const starts = slots.filter((slot) => isStart(slot, now)).length;
   // Only some slots of a large service are listed.
   const isStarting = starts > 0 && starts >= Math.min(DesiredTasks - RunningTasks, SLOTS_SHOWN_MAX);
   const missing = waits ?? (failure || isOneOff ? undefined : short(examined, isStarting));
@@ -458,6 +464,8 @@ export const services: Check = (facts) => {
   const down = new Map(
     nodes.filter(({ Status }) => Status.State === "down").map((node) => [node.ID, nodeName(node)]),
   );
+  // A global service has a task for such a node already. The node has its own finding.
+  const joining = new Set(nodes.filter(hasNeverConnected).map(({ ID }) => ID));
   const names = new Set(all.map(serviceName));
   const needed = new Set(all.flatMap(({ Spec }) => neededBy(Spec)));
   const replicas = operations.flatMap(({ Stopped = [] }) => Stopped);
@@ -472,7 +480,10 @@ export const services: Check = (facts) => {
     if (unconfirmed) return unconfirmed;
     if (isStopped(service.Spec)) return [];
     const name = serviceName(service);
-    const slots = slotsOf(byService.get(service.ID) ?? []);
+    const { slots = [], early = [] } = Object.groupBy(
+      slotsOf(byService.get(service.ID) ?? []),
+      ({ tasks: [first] }) => (joining.has(first?.NodeID ?? "") ? "early" : "slots"),
+    );
     const hasEndedLongAgo = ({ tasks: own }: Slot): boolean => {
       const last = own.findLast(({ DesiredState }) => DesiredState === "shutdown");
       return last !== undefined && now - changedAt(last) > BRIEF_STOP_MS;
@@ -489,7 +500,7 @@ export const services: Check = (facts) => {
       down,
       names,
       needed,
-      stopped,
+      excused: stopped + early.length,
       downSites: downSites.get(service.ID) ?? [],
       release: releases.get(stackOf(service)),
       siblings: byStack.get(stackOf(service)) ?? [],

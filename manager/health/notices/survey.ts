@@ -11,6 +11,9 @@ import { uncheckedOnSilent } from "../unchecked.ts";
 /** How long a finding must last before it is reported, unless a rule below gives it longer. */
 const PATIENCE_MS = 30_000;
 
+/** For a crash loop, which has lasted since its first failure. A longer wait would suppress nothing: the finding outlasts a recovery. */
+const CRASH_LOOP_MS = 10_000;
+
 /** For a node that has announced its absence. */
 const ANNOUNCED_MS = 5 * 60_000;
 
@@ -96,12 +99,15 @@ function patienceIn(facts: Facts): Survey["patienceMs"] {
   );
   const updating = new Set(services.filter(isUpdating).map(({ ID }) => ID));
   const copied = new Set(services.filter(({ HeldSlots }) => HeldSlots?.length).map(({ ID }) => ID));
-  const waiting = new Set(
-    services.flatMap(({ ServiceStatus }) => ServiceStatus?.Waits ?? []).map(({ TaskID }) => TaskID),
+  const awaited = new Map(
+    services
+      .flatMap(({ ServiceStatus }) => ServiceStatus?.Waits ?? [])
+      .map(({ TaskID, NodeID }) => [TaskID, NodeID]),
   );
   return ({ Code, Level, Subject: { ID }, TaskID = "" }) => {
-    // No grace period ends the wait of a replica for its data.
-    if (waiting.has(TaskID)) return 0;
+    // Only the end of a reboot ends the wait of a replica for its data by itself.
+    const home = awaited.get(TaskID);
+    if (home !== undefined) return announced.has(home) ? ANNOUNCED_MS : 0;
     // A stop for a backup is planned. One that lasts too long is more than a note.
     if (Code === "tasks-missing" && Level === "note" && copied.has(ID)) return Infinity;
     // Somebody has asked for it. One that cannot go on is broken.
@@ -110,6 +116,7 @@ function patienceIn(facts: Facts): Survey["patienceMs"] {
     if (announced.has(ID) || (Code === "quorum-at-risk" && isManagerExpected)) return ANNOUNCED_MS;
     if (OF_UPDATES.has(Code) && updating.has(ID))
       return Level === "broken" ? UPDATING_MS : Infinity;
+    if (Code === "tasks-failing" && !updating.has(ID)) return CRASH_LOOP_MS;
     if (OF_UPDATES.has(Code) && affected.has(ID)) return ANNOUNCED_MS;
     return Code === "tasks-missing" || Code === "dependency-unmet" ? STARTING_MS : PATIENCE_MS;
   };

@@ -63,6 +63,34 @@ describe("the checks of services", () => {
     });
   });
 
+  it("only note the replica that an update is replacing, while others serve and none has failed", () => {
+    const levels = (RunningTasks: number, DesiredTasks: number, next: Task): string => {
+      const ServiceStatus = { RunningTasks, DesiredTasks };
+      const services = [service("web", { ServiceStatus, UpdateStatus: { State: "updating" } })];
+      const tasks = [task("shutdown", 9 * MINUTE, { DesiredState: "shutdown" }), next];
+      return findingsIn(swarm({ services, tasks }))
+        .map(({ Level }) => Level)
+        .join();
+    };
+    const starting = task("starting", SECOND);
+    assert.equal(levels(2, 3, starting), "note");
+    assert.equal(levels(1, 3, starting), "warning");
+    assert.equal(levels(0, 1, starting), "broken");
+    assert.equal(levels(2, 3, task("starting", 4 * MINUTE)), "warning");
+    assert.equal(levels(2, 3, { ...starting, Labels: { "skep.restarts": "1" } }), "warning");
+  });
+
+  it("do not miss the task of a global service on a node that is still joining", () => {
+    const ServiceStatus = { RunningTasks: 1, DesiredTasks: 2 };
+    const joining = { ...node("n2", "unknown"), Description: {} };
+    const tasks = [task("pending", MINUTE, { NodeID: "n2" }, "no suitable node")];
+    const lists = { nodes: [node("n1"), joining], services: [service("web", { ServiceStatus })] };
+    assert.deepEqual(
+      findingsIn(swarm({ ...lists, tasks })).map(({ Code }) => Code),
+      ["node-joining"],
+    );
+  });
+
   it("name the latest crash, whichever slot has had more", () => {
     const early = [50, 40, 30].map((s) => task("failed", s * SECOND, {}, "exit (1)"));
     const late = [20, 10].map((s) => task("failed", s * SECOND, { Slot: 2 }, "exit (2)"));
