@@ -60,8 +60,10 @@ function socketPair(): readonly [Duplex, Duplex] {
   return [end(down, up), end(up, down)];
 }
 
-function modulesOf({ control, clock, random, leader }: SimManager): ApiModules {
+function modulesOf(manager: SimManager): ApiModules {
+  const { control, clock, random, leader } = manager;
   const node = new FakeSwarmNode();
+  node.askManagers = async () => manager.answers();
   const ids = { nodeId: MANAGER, clusterId: CLUSTER_ID };
   node.state = { ...INACTIVE, ...ids, state: "active", controlAvailable: true };
   const taskAccess = () => leader.serving?.taskAccess;

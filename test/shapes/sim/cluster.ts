@@ -79,7 +79,7 @@ function deriveKeysAtOnce(): Disposable {
 
 export class SimCluster {
   readonly nodes: SimNode[];
-  readonly raft: ManagerWorld["raft"] = { term: 0, log: [], fillers: 0 };
+  readonly raft: ManagerWorld["raft"] = { term: 0, log: [], fillers: 0, followers: new Map() };
   readonly #random: SeededRandom;
   readonly #scheduler = new Scheduler();
   readonly #shared: NodeWorld & ManagerWorld;
@@ -124,8 +124,8 @@ export class SimCluster {
     return this.#manager.store.view;
   }
 
-  /** Lets time pass until `use` has ended. */
-  async drive(use: () => Promise<void>): Promise<void> {
+  /** Lets time pass until `use` has ended, which has to be within `limitUs`. */
+  async drive(use: () => Promise<void>, limitUs: number = HISTORY_MAX_US): Promise<void> {
     // Each call that ends creates an error, and their stacks would take a tenth of the time.
     const { stackTraceLimit } = Error;
     Error.stackTraceLimit = 1;
@@ -140,7 +140,7 @@ export class SimCluster {
       for (await drained(); !isOver && !this.#failure; await drained()) {
         for (const isHeld of this.#holds) while (isHeld()) await setImmediate();
         this.#scheduler.next()?.run();
-        demand(this.#scheduler.now < HISTORY_MAX_US, "hangs", () => "the history does not end");
+        demand(this.#scheduler.now < limitUs, "hangs", () => "the history does not end");
       }
     } finally {
       Error.stackTraceLimit = stackTraceLimit;
@@ -270,6 +270,14 @@ export class SimCluster {
     return name;
   }
 
+  /** Adds a new machine, which connects `delayMs` after it was admitted. */
+  async add(hostname: string, delayMs: number): Promise<SimNode> {
+    const name = await this.#admit({ id: "", hostname }, this.nodes.length);
+    await this.sleep(delayMs);
+    this.nodes.push(this.#newNode(name));
+    return this.node(name.id);
+  }
+
   /** The machine gives up its membership and its containers, and joins as a new node with the same disk. */
   async joinAgain(old: SimNode): Promise<void> {
     const name = await this.#admit(old, `again-${++this.#joined}`);
@@ -281,8 +289,9 @@ export class SimCluster {
 
   async #admit({ hostname }: ClusterNode, suffix: number | string): Promise<ClusterNode> {
     const id = `${hostname}-${suffix}`;
-    const like = this.#shared.bootstrap.find(({ object }) => object.id === `${hostname}-0`)
-      ?.object as Node;
+    const first = (name: string): unknown =>
+      this.#shared.bootstrap.find(({ object }) => object.id === `${name}-0`)?.object;
+    const like = (first(hostname) ?? first("w1")) as Node;
     await this.#manager.store.update((tx) => tx.create("node", { ...like, id }));
     return { id, hostname };
   }

@@ -1,4 +1,5 @@
 /** The only manager of a simulated history. Its log stands in for Raft, which test/sim/raft covers. */
+import type { ManagerAnswer } from "../../../api/swarm-node.ts";
 import { onAbort } from "../../../lib/abort.ts";
 import { AutoResetEvent } from "../../../lib/auto-reset-event.ts";
 import type { Clock } from "../../../lib/clock.ts";
@@ -54,8 +55,11 @@ function lastIndexOf({ base, log }: SavedState): number {
 
 /** The state that outlives the manager's process. */
 export interface ManagerWorld extends ClusterWorld {
-  /** `fillers` is the number of faults that keep the manager's disk full. */
-  readonly raft: SavedState & { term: number; fillers: number };
+  /**
+   * `fillers` is the number of faults that keep the manager's disk full. `followers` are the nodes that count as further
+   * managers. They keep no log and never lead, and they answer while their agents run.
+   */
+  readonly raft: SavedState & { term: number; fillers: number; followers: Map<number, string> };
   /** Called when the leader begins to write. */
   readonly onPropose?: () => void;
   readonly node: (id: string) => SimNode;
@@ -81,14 +85,12 @@ export class SimManager implements Process, Server {
   readonly store: Store;
   readonly control: ControlApi;
   readonly leader: Leader;
+  readonly raft: { readonly status: () => RaftStatus };
   alive = true;
   readonly #world: ManagerWorld;
   readonly #random: SeededRandom;
   readonly #proposals: { readonly data: Uint8Array; readonly done: (at: Proposed) => void }[] = [];
   readonly #watchers = new Set<AutoResetEvent>();
-  readonly #members: RaftStatus["members"] = [
-    { id: 1, nodeId: MANAGER, addr: "", controlAddr: "", learner: false, reachable: true },
-  ];
   #leading = 0;
 
   constructor(random: SeededRandom, world: ManagerWorld) {
@@ -108,8 +110,9 @@ export class SimManager implements Process, Server {
       propose: (data: Uint8Array, _?: AbortSignal, isUrgent = false) =>
         this.#propose(data, isUrgent),
       readBarrier: () => Promise.resolve(lastIndexOf(world.raft)),
-      removeMember: () => Promise.resolve(),
+      removeMember: async (id: number) => void world.raft.followers.delete(id),
     };
+    this.raft = raft;
     store.attach(raft);
     // The leader restarts a loop that fails. That would hide a planted bug whose code uses a name that is gone.
     const log = failureLog((error) => {
@@ -202,6 +205,29 @@ export class SimManager implements Process, Server {
     };
   }
 
+  /** What the managers answer when the doctor asks them. */
+  answers(): readonly ManagerAnswer[] {
+    const { members, leaderId, term, commit } = this.#status();
+    const report = make("ReportResponse", {
+      version: "1",
+      term,
+      commit,
+      lastIndex: commit,
+      leaderId: leaderId === 0 ? "" : MANAGER,
+      unreachableNodeIds: members.flatMap(({ nodeId, reachable }) => (reachable ? [] : nodeId)),
+      disk: make("DiskReport", { freeBytes: 5e9, neededBytes: 64e6 }),
+    });
+    return members.map(({ nodeId, reachable }) => ({
+      nodeId,
+      addr: `${nodeId}:2377`,
+      raftAddr: `${nodeId}:2378`,
+      isLearner: false,
+      isRaftOpen: reachable,
+      failure: reachable ? "" : "no answer",
+      told: reachable ? { report, clockAheadMs: 0, clockErrorMs: 0 } : null,
+    }));
+  }
+
   #setLeading(term: number): void {
     this.#leading = term;
     for (const watcher of this.#watchers) watcher.set();
@@ -210,7 +236,11 @@ export class SimManager implements Process, Server {
   #status(): RaftStatus {
     const { term } = this.#world.raft;
     const last = lastIndexOf(this.#world.raft);
-    const [leading, members] = [this.#leading, this.#members];
+    const leading = this.#leading;
+    const members = [[1, MANAGER] as const, ...this.#world.raft.followers].map(([id, nodeId]) => {
+      const reachable = id === 1 || this.#world.node(nodeId).worker.running;
+      return { id, nodeId, addr: "", controlAddr: "", learner: false, reachable };
+    });
     const role = leading > 0 ? "leader" : "follower";
     const progress = { commit: last, applied: last };
     return {

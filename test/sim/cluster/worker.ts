@@ -5,6 +5,7 @@ import { Scope } from "../../../lib/scope.ts";
 import { make } from "../../../proto/codec.ts";
 import { Departure, TaskState } from "../../../proto/generated.ts";
 import type {
+  NodeCondition,
   NodeDescription,
   NodeNetworking,
   Resources,
@@ -133,6 +134,12 @@ export class SimWorker {
     );
   }
 
+  /** Sets the conditions that its agent reports. */
+  report(conditions: readonly NodeCondition[]): void {
+    Object.assign(this.description, { conditions });
+    this.#life?.onNews?.();
+  }
+
   /** Pauses the agent until `until`, µs. */
   pause(until: number): void {
     const { lane } = this.#life ?? {};
@@ -153,6 +160,8 @@ class AgentLife implements Process {
   readonly lane: Lane;
   readonly announcement: Announcement;
   alive = true;
+  /** Makes its session describe the node again. */
+  onNews: (() => void) | undefined;
   #tasks: TaskSet | undefined;
   readonly #worker: SimWorker;
   readonly #managers: readonly string[];
@@ -228,6 +237,7 @@ class AgentLife implements Process {
           : this.#describe(),
       onTlsUpdate: () => () => {},
       onNews: (listener: () => void) => {
+        this.onNews = listener;
         const releases = [announcement.onNews(listener), binds?.onNews(listener)];
         return () => releases.forEach((release) => release?.());
       },
