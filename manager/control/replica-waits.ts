@@ -105,6 +105,12 @@ function hasKnownBackup(awaiting: Awaiting): boolean {
   );
 }
 
+/** Whether the replica has no data, and waits only to run beside other services, as in a project on the host's network. */
+function followsOthers({ view, service, volumes, directories }: Awaiting): boolean {
+  const hasData = volumes.length + directories.length > 0;
+  return !hasData && linkedServices(service, volumeLookupOf(view)).length > 0;
+}
+
 function lostState(host: Node | undefined): string {
   if (!host) return "was removed";
   if (hasLeftSwarm(host)) return "has left the swarm";
@@ -118,9 +124,11 @@ function lostCause(awaiting: Awaiting, host: Node | undefined): Cause {
   }
   const data = { ...awaiting, node: awaiting.hostname };
   const hasData = data.volumes.length + data.directories.length > 0;
-  const recovery =
-    pinnedRecovery(awaiting) ??
-    (recoveryAdvice(data) || `remove it: swarm node rm ${shellWord(data.node)}`);
+  // The other services may have their only data on the node.
+  const withoutData = followsOthers(awaiting)
+    ? "follow the advice for that node: swarm doctor"
+    : `remove it: swarm node rm ${shellWord(data.node)}`;
+  const recovery = pinnedRecovery(awaiting) ?? (recoveryAdvice(data) || withoutData);
   const alternatives = hasData ? [emptyStartAdvice(data)] : [];
   const [directory] = data.volumes.length > 0 ? [] : data.directories;
   const state = lostState(host);
@@ -254,10 +262,7 @@ function dataWait(view: StoreView, service: Service, task: Task): ReplicaWait | 
   const awaiting = { ...replica, ...data, view, task, nodeId, hostname };
   const found = host && !isAway ? refusalCause(awaiting, host) : lostCause(awaiting, host);
   if (!found) return undefined;
-  // A replica without data follows that of others, as in a project that uses the host's network.
-  const hasOwn = data.volumes.length + data.directories.length > 0;
-  const isFollower = !hasOwn && linkedServices(service, volumeLookupOf(view)).length > 0;
-  const awaited = isFollower ? "the services that it runs beside," : "its data";
+  const awaited = followsOthers(awaiting) ? "the services that it runs beside," : "its data";
   return make("ReplicaWait", {
     ...data,
     taskId: task.id,

@@ -1,6 +1,7 @@
 /** What the commands say about replicas that wait for their data. Each advised command is run, and has to end the wait. */
 import assert from "node:assert/strict";
 import { foldConsequences } from "../../manager/health/consequences.ts";
+import { withComposeDefaults } from "../../compose/compose-mode.ts";
 import { leaderSurvey } from "../../manager/health/notices/survey.ts";
 import { EMPTY_LEDGER, Tracker } from "../../manager/health/notices/tracker.ts";
 import type { Facts } from "../../manager/health/facts.ts";
@@ -98,6 +99,22 @@ const ELSEWHERE = /^(?!w1)./;
 
 describe("a replica that waits for its data", function () {
   this.timeout(60_000);
+
+  test("is not said to have files if it only runs beside a service that has", async (project) => {
+    const web = plain("web", null);
+    const onHost = {
+      ...web,
+      TaskTemplate: { ...web.TaskTemplate, Networks: [{ Target: "host" }] },
+    };
+    const Labels = { [STACK_LABEL]: "shop" };
+    const specs = [DB, onHost].map((spec) => ({ ...spec, Labels }));
+    await project.begin(...withComposeDefaults(specs, "shop"));
+    await project.lose();
+    const findings = (await project.findings()).filter(({ Subject }) => Subject.Name === "web");
+    const text = findings.map(({ Cause, Evidence, Next }) => [Cause, Evidence, Next]).join();
+    assertMentions(text, "runs beside");
+    assert.doesNotMatch(text, /its files|its data on|volumes of the replica|node rm/);
+  });
 
   for (const [way, pick, node] of [
     ["activation", (wait: ReplicaWait) => wait.Next, /^w1/],
