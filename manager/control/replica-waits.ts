@@ -27,6 +27,7 @@ import {
   isShuttingDown,
   isSilent,
 } from "../../model/task-state.ts";
+import { linkedServices } from "../../model/data/linked-services.ts";
 import { PREEMPTION } from "../../model/wait-reason.ts";
 import { make } from "../../proto/codec.ts";
 import {
@@ -41,7 +42,7 @@ import {
 } from "../../proto/generated.ts";
 import { ruleContextOf } from "../store/rule-context.ts";
 import type { StoreView } from "../store/tables.ts";
-import { tasksInSlot } from "../store/volume-lookup.ts";
+import { tasksInSlot, volumeLookupOf } from "../store/volume-lookup.ts";
 import {
   copiesUsedBy,
   dataAt,
@@ -104,6 +105,12 @@ function hasKnownBackup(awaiting: Awaiting): boolean {
   );
 }
 
+/** Whether the replica has no data, and waits only to run beside other services, as in a project on the host's network. */
+function followsOthers({ view, service, volumes, directories }: Awaiting): boolean {
+  const hasData = volumes.length + directories.length > 0;
+  return !hasData && linkedServices(service, volumeLookupOf(view)).length > 0;
+}
+
 function lostState(host: Node | undefined): string {
   if (!host) return "was removed";
   if (hasLeftSwarm(host)) return "has left the swarm";
@@ -117,9 +124,11 @@ function lostCause(awaiting: Awaiting, host: Node | undefined): Cause {
   }
   const data = { ...awaiting, node: awaiting.hostname };
   const hasData = data.volumes.length + data.directories.length > 0;
-  const recovery =
-    pinnedRecovery(awaiting) ??
-    (recoveryAdvice(data) || `remove it: swarm node rm ${shellWord(data.node)}`);
+  // The other services may have their only data on the node.
+  const withoutData = followsOthers(awaiting)
+    ? "follow the advice for that node: swarm doctor"
+    : `remove it: swarm node rm ${shellWord(data.node)}`;
+  const recovery = pinnedRecovery(awaiting) ?? (recoveryAdvice(data) || withoutData);
   const alternatives = hasData ? [emptyStartAdvice(data)] : [];
   const [directory] = data.volumes.length > 0 ? [] : data.directories;
   const state = lostState(host);
@@ -253,6 +262,7 @@ function dataWait(view: StoreView, service: Service, task: Task): ReplicaWait | 
   const awaiting = { ...replica, ...data, view, task, nodeId, hostname };
   const found = host && !isAway ? refusalCause(awaiting, host) : lostCause(awaiting, host);
   if (!found) return undefined;
+  const awaited = followsOthers(awaiting) ? "the services that it runs beside," : "its data";
   return make("ReplicaWait", {
     ...data,
     taskId: task.id,
@@ -260,7 +270,7 @@ function dataWait(view: StoreView, service: Service, task: Task): ReplicaWait | 
     nodeId,
     hostname,
     cause: found.cause,
-    reason: `its data on node ${hostname}, which ${found.state}`,
+    reason: `${awaited} on node ${hostname}, which ${found.state}`,
     next: found.next,
     alternatives: [...optOutAdvice(awaiting), ...found.alternatives],
   });
