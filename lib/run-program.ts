@@ -40,7 +40,7 @@ export interface Program {
   readonly exit: Promise<number | null>;
 }
 
-function killGroup(pid: number | undefined): void {
+export function killGroup(pid: number | undefined): void {
   if (pid !== undefined) tryOr(() => process.kill(-pid, "SIGKILL"), false, "ESRCH");
 }
 

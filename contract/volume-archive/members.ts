@@ -44,7 +44,9 @@ export type Member = {
 } & ({ readonly sum: string } | { readonly linksTo: string });
 
 function textIn(header: Buffer, [from, to]: readonly [number, number]): string {
-  return header.toString("latin1", from, to).split("\0")[0] ?? "";
+  let end = from;
+  while (end < to && header[end] !== 0) end++;
+  return header.toString("latin1", from, end);
 }
 
 const relative = (name: string): string => name.replace(/^\.\/?|\/$/g, "");

@@ -16,6 +16,8 @@ const NAME = [0, 100] as const;
 const SIZE = [124, 136] as const;
 const CHECKSUM = [148, 156] as const;
 const TYPE_AT = 156;
+const SPACE = 0x20;
+const DIGIT_ZERO = 0x30;
 /** The flags that say that another block of GNU's old sparse map follows: in the header, and in such a block. */
 const MORE_MAP_AT = { header: 482, map: 504 };
 /** Links, devices, directories and pipes. */
@@ -38,19 +40,28 @@ function padded(bytes: number): number {
 }
 
 export function numberIn(header: Buffer, [from, to]: readonly [number, number]): number {
-  const field = header.subarray(from, to);
   // GNU's base 256, for files of 8 GiB and more.
-  if (field[0] === 0x80) return field.subarray(1).reduce((sum, byte) => sum * 256 + byte, 0);
-  const [, digits] = /^ *([0-7]*)(?:[ \0]|$)/.exec(field.toString("latin1")) ?? [];
-  return digits === undefined ? Number.NaN : Number.parseInt(digits || "0", 8);
+  if (header[from] === 0x80)
+    return header.subarray(from + 1, to).reduce((sum, byte) => sum * 256 + byte, 0);
+  // Spaces, octal digits, and then the end, a space or a zero. No string is made, since a header has many numbers.
+  let [at, value] = [from, 0];
+  while (at < to && header[at] === SPACE) at++;
+  for (; at < to; at++) {
+    const byte = header[at] ?? 0;
+    if (byte === 0 || byte === SPACE) break;
+    if (byte < DIGIT_ZERO || byte > DIGIT_ZERO + 7) return Number.NaN;
+    value = value * 8 + byte - DIGIT_ZERO;
+  }
+  return value;
 }
 
 /** Some old programs add signed bytes. */
 function checksumsOf(header: Buffer): readonly [unsigned: number, signed: number] {
+  const [from, to] = CHECKSUM;
   let unsigned = 0;
   let signed = 0;
   for (let at = 0; at < BLOCK_BYTES; at++) {
-    const byte = at >= CHECKSUM[0] && at < CHECKSUM[1] ? 0x20 : (header[at] ?? 0);
+    const byte = at >= from && at < to ? SPACE : (header[at] ?? 0);
     unsigned += byte;
     signed += (byte << 24) >> 24;
   }

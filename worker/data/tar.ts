@@ -6,7 +6,7 @@ import { chunksOf } from "../../lib/chunks.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
 import { write } from "../../lib/stream-write.ts";
 import { DeepPaths } from "./deep-paths.ts";
-import { runTool, startTool } from "./tool.ts";
+import { feed, runTool, startTool } from "./tool.ts";
 
 const EXACT = ["--numeric-owner", "--acls", "--xattrs", "--xattrs-include=*"];
 /** Some files have changed while they were read. */
@@ -21,18 +21,21 @@ export async function mustBeGnu(signal: AbortSignal): Promise<void> {
 /**
  * The archive of the directory `path`. `warn` is called for files that changed meanwhile.
  * @param members tar's arguments that select the files
+ * @param names tar's input, if `members` has it read a list from `-`
  */
 export async function* pack(
   path: string,
   warn: (message: string) => void,
   signal: AbortSignal,
   members: readonly string[] = ["."],
+  names: AsyncIterable<Uint8Array> | readonly [] = [],
 ): AsyncIterable<Uint8Array> {
   await mustBeGnu(signal);
   // Without access times and process ids, unchanged files give the same bytes again, which deduplication needs.
   const stable = "--pax-option=exthdr.name=%d/PaxHeaders/%f,delete=atime,delete=ctime";
   const options = ["--format=posix", stable, "--sort=name", "--sparse", "--blocking-factor=128"];
   const tool = startTool(["tar", "-c", ...EXACT, ...options, "-C", path, ...members], signal);
+  feed(tool, names);
   yield* chunksOf(tool.child.stdout as Readable);
   if ((await tool.ended([0, CHANGED])) === CHANGED) warn(tool.messages());
 }
@@ -51,9 +54,9 @@ export async function unpack(path: string, input: Readable, signal: AbortSignal)
     await reader.skipRest();
     yield END;
   }
-  const feed = async (): Promise<void> => {
+  const writeAll = async (): Promise<void> => {
     for await (const chunk of joined(members())) await write(stdin, chunk, signal);
   };
-  await Promise.all([feed().finally(() => stdin.end()), tool.ended()]);
+  await Promise.all([writeAll().finally(() => stdin.end()), tool.ended()]);
   await deep.putInPlace(path, signal);
 }

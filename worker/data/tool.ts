@@ -1,10 +1,53 @@
 /** The programs that work on volumes. They and their children are killed when `signal` aborts. */
+import type { ChildProcess } from "node:child_process";
+import { Readable, type Writable } from "node:stream";
 import { systemClock } from "../../lib/clock.ts";
 import { deadline } from "../../lib/deadline.ts";
 import { isErrnoException } from "../../lib/errno.ts";
 import { failedPrecondition, SwarmError } from "../../lib/errors.ts";
-import { LENGTHY, MESSAGES_CHARS_MAX, startProgram, type Program } from "../../lib/run-program.ts";
+import {
+  killGroup,
+  LENGTHY,
+  MESSAGES_CHARS_MAX,
+  startProgram,
+  type Program,
+} from "../../lib/run-program.ts";
+import { spawn } from "../../lib/spawn.ts";
 import { activityOf } from "./activity.ts";
+
+/** Each line of input names all process groups that exist. The input ends when its writer does, even by SIGKILL. */
+const WATCHDOG =
+  'while read -r line; do all=$line; done; for one in $all; do kill -9 "-$one"; done';
+
+/** The process groups of the programs that run. */
+const groups = new Set<number>();
+let watchdog: Writable | null | undefined;
+
+/**
+ * From now on, the programs and their children are killed when this process ends, however it does. A parent-death signal would
+ * not reach the children.
+ */
+export function endToolsWithProcess(): void {
+  const child = spawn("/bin/sh", ["-c", WATCHDOG], {
+    stdio: ["pipe", "ignore", "ignore"],
+    env: {},
+    detached: true,
+  });
+  // No program may run unwatched. The next job starts another process.
+  const end = (): void => void process.kill(process.pid, "SIGKILL");
+  child.on("error", end).on("exit", () => {
+    for (const pid of groups) killGroup(pid);
+    end();
+  });
+  watchdog = child.stdin?.on("error", () => {});
+}
+
+function watch(child: ChildProcess, pid: number): void {
+  const tell = (): void => void watchdog?.write(`${[...groups].join(" ")}\n`);
+  groups.add(pid);
+  tell();
+  child.once("exit", () => (groups.delete(pid), tell()));
+}
 
 /** A program of the node that works on a volume. */
 export interface Tool extends Program {
@@ -27,12 +70,18 @@ function failure(program: string, messages: string): SwarmError {
 export function startTool(
   command: readonly string[],
   signal: AbortSignal,
-  { extraPipes = 0, keepsOutput = false, activity = activityOf(signal) } = {},
+  {
+    extraPipes = 0,
+    keepsOutput = false,
+    activity = activityOf(signal),
+    cwd = undefined as string | undefined,
+  } = {},
 ): Tool {
   const [name = ""] = command;
   const stdio = Array.from({ length: 3 + extraPipes }, () => "pipe" as const);
   const options = {
     stdio,
+    cwd,
     env: { PATH: process.env["PATH"], LC_ALL: "C" },
     detached: true,
     signal,
@@ -41,6 +90,7 @@ export function startTool(
   const keep = (text: string): string => (output = (output + text).slice(0, MESSAGES_CHARS_MAX));
   const program = startProgram(command, options, keepsOutput ? keep : undefined);
   const { pid } = program.child;
+  if (pid !== undefined) watch(program.child, pid);
   if (activity && pid !== undefined) {
     activity.pids.add(pid);
     program.child.once("exit", () => (activity.pids.delete(pid), activity.step()));
@@ -55,6 +105,12 @@ export function startTool(
     throw failure(name, program.messages());
   };
   return { ...program, ended, output: () => output };
+}
+
+/** Makes `chunks` the input of `tool`. If they fail, so does the tool, which would succeed with a part of a list. */
+export function feed(tool: Tool, chunks: AsyncIterable<Uint8Array> | readonly []): void {
+  const input = Readable.from(chunks, { highWaterMark: 1 });
+  input.on("error", tool.stop).pipe(tool.child.stdin as Writable);
 }
 
 /** Runs a program to its end, and returns the beginning of its output. */

@@ -1,9 +1,11 @@
 import assert from "node:assert/strict";
+import { execFileSync } from "node:child_process";
 import fs from "node:fs";
 import { createServer } from "node:net";
 import path from "node:path";
 import { Readable } from "node:stream";
 import { gunzipSync, gzipSync } from "node:zlib";
+import { END, paxMember, tarMember } from "../../../contract/volume-archive/tar-blocks.ts";
 import { systemClock } from "../../../lib/clock.ts";
 import { Limit } from "../../../lib/limit.ts";
 import { systemRandom } from "../../../lib/random.ts";
@@ -24,6 +26,9 @@ import { assertMentions } from "../../assert-error.ts";
 /** Changes a file's content, and leaves its size and mtime. */
 const rewrite = (name: string, text: string): string =>
   `t=$(stat -c %y ${name}); printf ${text} | dd of=${name} conv=notrunc status=none; touch -d "$t" ${name}`;
+
+/** Leaves the mode at 644. */
+const ACL = "user::rw-\nuser:7:r--\ngroup::r--\nmask::r--\nother::r--\n";
 
 describe("incremental sets", function () {
   this.timeout(60_000);
@@ -167,6 +172,54 @@ describe("incremental sets", function () {
       if (when === "between sets") change();
       else world.beforeLastPass = change;
       await world.mustRestore(await world.save());
+      await world.mustRestore(first, before);
+    });
+
+  for (const when of ["between sets", "between the passes"])
+    it(`fetch only the changed ones of many small files without stamps, ${when}`, async function () {
+      this.timeout(300_000);
+      await open("m1");
+      // With a mark that is long past, no file is at rest.
+      world.onWork = (_, work) =>
+        work.kind === "volume" && Object.assign(work.volume, { mark: "0 0" });
+      world.sh(String.raw`
+        mkdir many; for n in {1..1200}; do echo $n >many/$n; done
+        for f in mode owner attribute acl linked same $'\xff\n'; do echo text >"$f"; done
+        ln linked link; cp -p same twin; ln -s a out; touch -h -d @1000 out; head -c 1M /dev/urandom >big`);
+      const before = pictureOf(world.volume);
+      const first = await world.save();
+      const change = () => {
+        world.sh(`${rewrite("rows", "ROW")}; ${rewrite("big", "BIG")}; chmod 600 mode; chown 5 owner
+          cp -p link x; mv x link; ln -f same twin; ln -sfn b out; touch -h -d @1000 out`);
+        const records = { "SCHILY.xattr.user.a": "b", "SCHILY.acl.access": ACL };
+        for (const [key, value] of Object.entries(records)) {
+          const name = key.includes("acl") ? "acl" : "attribute";
+          const mtime = world.sh(`stat -c %.9Y ${name}`).trim();
+          const pax = Object.entries({ mtime, [key]: value }).map(
+            ([k, v]) => [k, Buffer.from(v)] as const,
+          );
+          const input = Buffer.concat([
+            paxMember(new Map(pax)),
+            tarMember(name, "0", Buffer.from("text\n")),
+            END,
+          ]);
+          execFileSync("tar", ["-xp", "--acls", "--xattrs"], { cwd: world.volume, input });
+        }
+      };
+      let wanted = "";
+      if (when === "between sets") change();
+      else world.beforeLastPass = change;
+      const unstamped = world.onWork;
+      world.onWork = (nodeId, work) => {
+        unstamped(nodeId, work);
+        const list = (draft: string) =>
+          world.path("m1/backups/volume-trees/.unfinished", draft, "wanted");
+        for (const one of drafts().map(list).filter(fs.existsSync))
+          wanted += fs.readFileSync(one, "latin1");
+      };
+      await world.mustRestore(await world.save());
+      assert.match(wanted, /\.\/rows\0/);
+      assert.doesNotMatch(wanted, /many\/\d/);
       await world.mustRestore(first, before);
     });
 

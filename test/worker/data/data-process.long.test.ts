@@ -86,12 +86,14 @@ describe("the data process", () => {
     assert.ok(!hasEnded(data));
   });
 
-  it("fails its jobs if it is killed, and is started again", async () => {
-    const started = endlessFind();
+  it("fails its jobs if it is killed, leaves no program behind, and is started again", async () => {
+    const started = endlessFind(`sleep 600 & echo $! >${dir}/child; wait`);
     const failed = assert.rejects(listed(), { code: "aborted", message: /ended \(SIGKILL\)/ });
     const { find, data } = await started();
-    for (const pid of [data, find]) process.kill(pid, "SIGKILL");
+    const child = Number(await eventually("it forks", () => textOf(path.join(dir, "child"))));
+    process.kill(data, "SIGKILL");
     await failed;
+    await eventually("find and its child have ended", () => hasEnded(find) && hasEnded(child));
     process.env["PATH"] = usualPath;
     assert.equal((await listed()).length, 2);
   });

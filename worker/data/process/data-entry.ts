@@ -5,6 +5,7 @@ import { failedPrecondition } from "../../../lib/errors.ts";
 import { buildVersion } from "../../../lib/version.ts";
 import type { AccessOutput } from "../../../proto/generated.ts";
 import { withActivity } from "../activity.ts";
+import { endToolsWithProcess } from "../tool.ts";
 import type { Keeper } from "../trees/tree-store.ts";
 import { machineMs, type JobRequest, type ProcessCalls, type SwarmdCalls } from "./calls.ts";
 import { Channel, type Message } from "./channel.ts";
@@ -82,12 +83,11 @@ async function stop(id: number): Promise<void> {
   }
 }
 
+endToolsWithProcess();
 process.on("message", (message: Message) => swarmd.receive(message));
 process.on("disconnect", () => {
   if (jobs.size === 0) process.exit(0);
-  // This kills the programs of the jobs. Cleaning up is left to the next swarmd, whose work it could disturb.
-  for (const { link } of jobs.values()) link.abort();
-  // An exit would wait for calls on a disk that hangs.
+  // Cleaning up is left to the next swarmd, whose work it could disturb. An exit would wait for calls on a disk that hangs.
   process.kill(process.pid, "SIGKILL");
 });
 // swarmd may have ended while this process started.

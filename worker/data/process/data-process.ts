@@ -46,7 +46,7 @@ function startChild(): ChildProcess {
   return spawn(node, args, {
     stdio: ["ignore", "ignore", "inherit", "ipc"],
     serialization: "advanced",
-    // A signal to the group of swarmd must not end it before it has ended its programs.
+    // A signal to the group of swarmd must not fail the jobs before swarmd has stopped them.
     detached: true,
   });
 }

@@ -2,20 +2,23 @@
 import { join } from "node:path";
 import { invalid, SwarmError } from "../../../lib/errors.ts";
 import { activityOf } from "../activity.ts";
-import { link, lstat, mkdir } from "../backup-disk.ts";
+import { link, mkdir } from "../backup-disk.ts";
 import { syncDisk } from "../tool.ts";
+import { linkAll, withInodes } from "./bulk-calls.ts";
 import type { Draft, DraftState } from "./draft.ts";
 import { KeyTable } from "./key-table.ts";
-import { inBatches, isDirectory, nameOf, pathIn, resultsOf, type Entry } from "./listing.ts";
+import { inBatches, isDirectory, nameOf, pathIn, type Entry } from "./listing.ts";
 import { copyNamed } from "./named-files.ts";
 import { Cursor } from "./path-order.ts";
 import type { Held } from "./plan.ts";
-import { filtered, firstIn, picked, type List, type Spool, type Spooled } from "./spool.ts";
+import { filtered, firstIn, mapped, picked, type List, type Spool, type Spooled } from "./spool.ts";
 import { sumsOf } from "./sums.ts";
-import { distinct, Totals } from "./totals.ts";
+import { Totals } from "./totals.ts";
 
 /** Below the limits of ext4 (65,000) and Btrfs. A file that would get more links is copied. */
 const LINKS_MAX = 30_000;
+/** In the place of a pass: the file has another path there. */
+const RENAMED = -2;
 
 export interface Assembly {
   readonly draft: Draft;
@@ -58,24 +61,34 @@ async function copyFiles(files: Spooled<Held>, assembly: Assembly): Promise<KeyT
 }
 
 /** Links the files into their directories. Returns the size of those that no earlier set has. */
-async function linkFiles(files: List<Held>, assembly: Assembly): Promise<number> {
+async function linkFiles(held: Spooled<Held>, assembly: Assembly): Promise<number> {
   const { draft, state, data, mustHaveRoom, spool } = assembly;
-  const linked = await spool.keep(filtered(files, ({ group }) => group !== ""));
+  const linked = await spool.keep(filtered(held, ({ group }) => group !== ""));
   const names = new KeyTable();
   for await (const { group } of linked) names.set(group, (names.get(group) ?? 0) + 1);
-  const taken = new KeyTable();
+  const [groups, taken] = [new KeyTable(), new KeyTable()];
+  const firstNames = mapped(held, (file, rank) =>
+    isDirectory(file) || (file.group !== "" && !groups.set(file.group))
+      ? undefined
+      : { file, rank, place: draft.placeOf(file, state) },
+  );
+  // By rank: the pass of a file that has one name, which is the same as in that pass; or else a negative number.
+  const sources = new Int32Array(held.length).fill(-1);
   let addedBytes = 0;
-  const crowdedOrLinked = async (file: Held): Promise<Held | undefined> => {
-    const from = draft.placeOf(file, state);
-    const { ino, nlink } = await lstat(from, { bigint: true });
-    const links = Number(nlink) + (names.get(file.group) ?? 1);
-    // Two files that are separate in the volume must not become links of each other.
-    if (links > LINKS_MAX || !taken.set(`${ino}`)) return file;
-    if (file.pass > 0 && nlink === 1n) addedBytes += file.usedBytes;
-    if (file.group === "") await link(from, pathIn(data, file.path));
-    return undefined;
-  };
-  const crowded = await spool.keep(resultsOf(distinct(files), crowdedOrLinked, spool.signal));
+  const crowded = await spool.keep(
+    mapped(withInodes(firstNames, spool.signal), ([{ file, rank }, { inode, links }]) => {
+      // Two files that are separate in the volume must not become links of each other.
+      if (links + (names.get(file.group) ?? 1) > LINKS_MAX || !taken.set(inode)) return file;
+      if (file.pass > 0 && links === 1) addedBytes += file.usedBytes;
+      if (file.group === "") sources[rank] = file.at === undefined ? file.pass : RENAMED;
+      return undefined;
+    }),
+  );
+  for (let pass = 0; pass <= state.passes; pass++) {
+    if (!sources.includes(pass)) continue;
+    const files = held.atRanks((rank) => sources[rank] === pass);
+    await linkAll(files, { from: draft.rootOf(pass, state), to: data }, spool.signal);
+  }
   const copied = await Totals.of(crowded);
   await mustHaveRoom(copied.bytes, copied.count);
   const rounds = await copyFiles(crowded, assembly);
@@ -85,7 +98,8 @@ async function linkFiles(files: List<Held>, assembly: Assembly): Promise<number>
     const from = round === undefined ? draft.placeOf(file, state) : copyOf(file, round, draft);
     return link(from, pathIn(data, file.path));
   };
-  await inBatches(linked, linkName, spool.signal);
+  const renamed = held.atRanks((rank) => sources[rank] === RENAMED);
+  for (const files of [linked, renamed]) await inBatches(files, linkName, spool.signal);
   return addedBytes + copied.usedBytes;
 }
 
@@ -105,25 +119,22 @@ export async function assemble(
     await mkdir(pathIn(data, path), { mode: 0o700 });
     activityOf(signal)?.step();
   }
-  const addedBytes = await linkFiles(
-    filtered(held, (one) => !isDirectory(one)),
-    assembly,
-  );
+  const addedBytes = await linkFiles(held, assembly);
   // The directories get their owners, attributes and times last. A later pass has the newer ones.
   for (let pass = 1; pass <= state.passes; pass++) {
     const own = filtered(directories, (one) => one.pass === pass);
     const ends = { from: draft.rootOf(pass, state), to: data, list: join(draft.dir, "to-copy") };
     if (await firstIn(own)) await copyNamed(own, ends, signal);
   }
-  const fetched = filtered(held, ({ pass }) => pass > 0);
+  const fetched = filtered(held, ({ pass, readSum }) => pass > 0 && !readSum);
   const [read] = await Promise.all([
     sumsOf(data, fetched, draft.dir, spool),
     syncDisk(data, signal),
   ]);
   async function* entries(): AsyncIterable<Entry> {
     const sums = new Cursor(read);
-    for await (const { pass, at: _, ...entry } of held) {
-      const sum = pass === 0 ? entry.sum : (await sums.find(entry.path))?.sum;
+    for await (const { pass, at: _, readSum, ...entry } of held) {
+      const sum = pass === 0 ? entry.sum : (readSum ?? (await sums.find(entry.path))?.sum);
       const name = (): string => nameOf(entry.path);
       if (!sum) throw new SwarmError("aborted", `${name()} cannot be read back: check the disk`);
       if (entry.sum && entry.sum !== sum)

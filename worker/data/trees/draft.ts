@@ -25,15 +25,18 @@ import {
   readList,
   readListAsStored,
   restOf,
+  spooled,
+  SUMS_REQUEST,
   unframed,
   writeList,
   type Entry,
 } from "./listing.ts";
 import { optionsFor, optionsForAll } from "./named-files.ts";
 import { Cursor, parentOf } from "./path-order.ts";
-import { heldAfter, planPass, type Held, type Wanted } from "./plan.ts";
+import { heldAfter, needsSums, planPass, type Comparison, type Held, type Wanted } from "./plan.ts";
 import { scan } from "./scan.ts";
 import { filtered, mapped, picked, Spool, type List, type Spooled } from "./spool.ts";
+import { MANY_FILES, sumsOfSmall } from "./sums.ts";
 import { Totals } from "./totals.ts";
 
 /** How often free space is checked while rsync writes. The reserve lasts for longer. */
@@ -136,7 +139,12 @@ export class Draft {
     // First, since the sender is still scanning. It was saved in order. In a draft of 0.6.0, a file that is out of order is fetched again.
     const held = await readListAsStored<Held>(join(this.dir, "held"), spool);
     const listing = await offeredIn(unframed(reader), spool);
-    const plan = await planPass(listing, held, pass === 1, spool);
+    let comparison: Comparison | undefined;
+    if (await needsSums(listing, held, isLast)) {
+      yield* dataOf(framed([SUMS_REQUEST]));
+      comparison = { sums: await spooled(unframed(reader), spool), keepsStamps: !isLast };
+    }
+    const plan = await planPass(listing, held, pass === 1, spool, comparison);
     const { wanted } = plan;
     const { all, added, restless } = await needsOf(wanted);
     await this.#modules.mustHaveRoom(added.bytes, added.count);
@@ -162,9 +170,12 @@ export class Draft {
     // A stamp counts only if a later pass can confirm it. A stored set does not change.
     const keepsStamps = !isPartial && (!isLast || plan.isOfSet);
     const { files: arrived } = await scan(root, spool);
+    // The index needs these checksums anyway. Taken now, they also serve the next pass.
+    const sums =
+      isLast || arrived.length < MANY_FILES ? undefined : await sumsOfSmall(root, arrived, spool);
     const result = await heldAfter(
       plan,
-      { arrived, pass, keepsStamps, keepsOlder: isPartial },
+      { arrived, sums, pass, keepsStamps, keepsOlder: isPartial },
       spool,
     );
     if (pass > 1) await this.#dropOutdated(held, result.held, state, signal);

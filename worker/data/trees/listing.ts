@@ -9,6 +9,7 @@ import { chunksIn, writeChunks } from "../backup-disk.ts";
 import { Ancestors, precedes, sortByPath, sortKey, type Placed } from "./path-order.ts";
 import {
   batchesOf,
+  firstIn,
   lineOf,
   mapped,
   picked,
@@ -28,7 +29,7 @@ const LINE_CHARS_MAX = 32 << 10;
 const LINES_AT_ONCE = 250;
 /** How much of a list is decompressed in one step. */
 const TEXT_BYTES = 64 << 10;
-const NAMES_AT_ONCE = 1_000;
+export const NAMES_AT_ONCE = 1_000;
 const LENGTH_BYTES = 4;
 const CALLS_AT_ONCE = 32;
 /** An empty name, `.` or `..`, or a character that is not a byte. */
@@ -59,9 +60,23 @@ export interface Offered {
 
 export interface Listing extends List<Offered> {
   readonly length: number;
+  /** The number of entries without a stamp. */
+  readonly unstamped: number;
+  /** Whether the sender answers {@link SUMS_REQUEST}. */
+  readonly offersSums: boolean;
 }
 
+/** A sender that answers {@link SUMS_REQUEST} adds this to the first entry of its list. Nodes of 0.6.0 neither do nor ask. */
+const SUMS_OFFER = { offersSums: true } as const;
+/** The keeper may send a list with only this value before the positions that it wants. It gets the checksums of small files. */
+export const SUMS_REQUEST = "sums";
+
 type Lines = AsyncIterable<readonly string[]>;
+
+/** A list as blocks of whole JSON lines. */
+interface Encoded {
+  readonly texts: AsyncIterable<string>;
+}
 
 export const isDirectory = ({ type }: Pick<Entry, "type">): boolean => type === "d";
 
@@ -123,7 +138,7 @@ export async function mustBeTree(sorted: List<Entry>): Promise<void> {
   if (isEmpty) throw invalid("the list of files is empty");
 }
 
-function encoded(values: Sequence<unknown> | Spooled<unknown>): AsyncIterable<Buffer> {
+function encoded(values: Sequence<unknown> | Encoded): AsyncIterable<Buffer> {
   const texts =
     "texts" in values
       ? values.texts
@@ -148,6 +163,11 @@ async function* linesOf(chunks: AsyncIterable<Uint8Array>): Lines {
 
 const textOf = (lines: readonly string[]): string => `${lines.join("\n")}\n`;
 
+/** Keeps a list as it arrives, without parsing it. */
+export function spooled<T>(list: Lines, spool: Spool): Promise<Spooled<T>> {
+  return spool.keepTexts(mapped(list, textOf));
+}
+
 export async function* decoded<T>(list: Lines): AsyncIterable<T> {
   for await (const lines of list) for (const line of lines) yield JSON.parse(line) as T;
 }
@@ -158,7 +178,7 @@ export async function writeList(path: string, values: List<unknown> | readonly [
 
 /** In the stored order, and without parsing it. */
 export function readListAsStored<T>(path: string, spool: Spool): Promise<Spooled<T>> {
-  return spool.keepTexts(mapped(linesOf(chunksIn(path)), textOf));
+  return spooled(linesOf(chunksIn(path)), spool);
 }
 
 /** Sorts it, because 0.6.0 has stored lists in the order of `find`. */
@@ -167,7 +187,7 @@ export function readList<T extends Placed>(path: string, spool: Spool): Promise<
 }
 
 /** A list for a connection that carries more afterwards: parts with their lengths, and then an empty one. */
-export async function* framed(values: Sequence<unknown>): AsyncIterable<Uint8Array> {
+export async function* framed(values: Sequence<unknown> | Encoded): AsyncIterable<Uint8Array> {
   for await (const chunk of encoded(values))
     for (let at = 0; at < chunk.length; at += CHUNK_BYTES / 2) {
       const part = chunk.subarray(at, at + CHUNK_BYTES / 2);
@@ -191,13 +211,28 @@ export function unframed(reader: ByteReader): Lines {
   return linesOf(parts());
 }
 
+/** `entries` with {@link SUMS_OFFER}. Only the first is parsed. */
+export function withOffer(entries: Spooled<Entry>): Encoded {
+  const texts = mapped(entries.texts, (text, rank) => {
+    if (rank > 0) return text;
+    const end = text.indexOf("\n") + 1;
+    const root = JSON.parse(text.slice(0, end)) as Entry;
+    return lineOf({ ...root, ...SUMS_OFFER }) + text.slice(end);
+  });
+  return { texts };
+}
+
 /** The sender's list, sorted. Throws `invalid` unless it is a tree. */
 export async function offeredIn(list: Lines, spool: Spool): Promise<Listing> {
   const fits = treeTest();
-  let isSortedTree = true;
+  let [isSortedTree, unstamped] = [true, 0];
   const sent = await spool.keepTexts<Entry>(
     mapped(list, (lines) => {
-      isSortedTree &&= lines.every((line) => fits(JSON.parse(line) as Entry));
+      for (const line of lines) {
+        const entry = JSON.parse(line) as Entry;
+        isSortedTree &&= fits(entry);
+        if (!entry.stamp) unstamped++;
+      }
       return textOf(lines);
     }),
   );
@@ -209,11 +244,15 @@ export async function offeredIn(list: Lines, spool: Spool): Promise<Listing> {
       position,
     }),
   );
+  const root = await firstIn(sent);
+  // An index of 0.6.0 may have kept the offer of the volume's node.
+  const offersSums = root !== undefined && "offersSums" in root && root.sum === undefined;
+  const facts = { length: sent.length, unstamped, offersSums };
   // A replica may be waiting, so only a list in another order, as from 0.6.0, is sorted and checked again.
-  if (isSortedTree && sent.length > 0) return { ...own, length: sent.length };
+  if (isSortedTree && sent.length > 0) return { ...own, ...facts };
   const listing = await spool.sort(own, ({ entry }) => sortKey(entry.path));
   await mustBeTree(picked(listing, ({ entry }) => entry));
-  return listing;
+  return { ...listing, ...facts };
 }
 
 /** What follows the lists. If the connection fails, the signal of the work ends the program that reads this. */
@@ -228,26 +267,16 @@ export function namesOf(files: Sequence<Placed>): AsyncIterable<Buffer> {
   );
 }
 
-/** Runs a short call on the file system for each item, a few at a time. Yields the results that are not undefined. */
-export async function* resultsOf<T, R>(
-  items: AsyncIterable<T>,
-  call: (item: T) => Promise<R | undefined>,
-  signal: AbortSignal,
-): AsyncIterable<R> {
-  for await (const batch of batchesOf(items, CALLS_AT_ONCE)) {
-    for (const result of await Promise.allSettled(batch.map(call)))
-      if (result.status === "rejected") throw result.reason;
-      else if (result.value !== undefined) yield result.value;
-    activityOf(signal)?.step();
-    signal.throwIfAborted();
-  }
-}
-
-/** Like {@link resultsOf}, without results. */
+/** Runs a short call on the file system for each item, a few at a time. */
 export async function inBatches<T>(
   items: AsyncIterable<T>,
   call: (item: T) => Promise<unknown>,
   signal: AbortSignal,
 ): Promise<void> {
-  for await (const _ of resultsOf(items, call, signal));
+  for await (const batch of batchesOf(items, CALLS_AT_ONCE)) {
+    for (const result of await Promise.allSettled(batch.map(call)))
+      if (result.status === "rejected") throw result.reason;
+    activityOf(signal)?.step();
+    signal.throwIfAborted();
+  }
 }

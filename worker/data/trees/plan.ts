@@ -12,6 +12,7 @@ import {
   type Spool,
   type Spooled,
 } from "./spool.ts";
+import { isSmall, MANY_FILES, type Summed } from "./sums.ts";
 
 /** A file of the volume that the keeper has. It is in the previous set, or in the directory of the pass that fetched it. */
 export interface Held extends Entry {
@@ -19,6 +20,8 @@ export interface Held extends Entry {
   readonly pass: number;
   /** Its path there, if that is another. */
   readonly at?: string | undefined;
+  /** Its checksum, if the keeper has read it in the directory of its pass. */
+  readonly readSum?: string | undefined;
 }
 
 export interface Wanted extends Offered {
@@ -53,14 +56,46 @@ export interface Plan {
   readonly isOfSet: boolean;
 }
 
+/** The checksums that the sender has taken after its scan. A match is as good as fetching the file. */
+export interface Comparison {
+  readonly sums: List<Summed>;
+  readonly keepsStamps: boolean;
+}
+
+/** The sender reads all small files or none. rsync takes more than this many times as long for each that it compares. */
+const SUMS_GAIN = 4;
+
 type Key = "stamp" | "sum";
 
 function isSame(one: Held | undefined, entry: Entry, key: Key): one is Held {
   return Boolean(one && entry[key] && one[key] === entry[key] && looksSame(one, entry));
 }
 
-function keptAs(entry: Entry, { sum, pass, path, at = path }: Held): Held {
-  return { ...entry, sum, pass, at: at === entry.path ? undefined : at };
+function keptAs(entry: Entry, { sum, readSum, pass, path, at = path }: Held): Held {
+  return { ...entry, sum, readSum, pass, at: at === entry.path ? undefined : at };
+}
+
+/** The checksum of the keeper's file, if it is known, and the file may be the same as `entry`. */
+function sumToMatch(old: Held | undefined, entry: Entry): string | undefined {
+  if (!old || !isSmall(entry) || !looksSame(old, entry)) return undefined;
+  return old.pass === 0 ? old.sum : old.readSum;
+}
+
+/** Whether to ask for a {@link Comparison}. While a replica waits, the files of a list with stamps are not even counted. */
+export async function needsSums(
+  listing: Listing,
+  held: Spooled<Held>,
+  isLast: boolean,
+): Promise<boolean> {
+  let lacking = Math.max(MANY_FILES, listing.length / SUMS_GAIN);
+  if (!listing.offersSums || held.length < lacking) return false;
+  if (isLast && listing.unstamped < lacking) return false;
+  const olds = new Cursor(held);
+  for await (const { entry } of listing) {
+    const old = await olds.find(entry.path);
+    if (sumToMatch(old, entry) && !isSame(old, entry, "stamp") && --lacking <= 0) return true;
+  }
+  return false;
 }
 
 /** The held files that some of `lacking` are under another path. Each serves once: a further use would be a copy on the keeper, which is slower than to fetch the file. */
@@ -127,6 +162,7 @@ export async function planPass(
   held: Spooled<Held>,
   followsRenames: boolean,
   spool: Spool,
+  comparison?: Comparison,
 ): Promise<Plan> {
   const isOfSet = (await firstIn(listing))?.entry.sum !== undefined;
   const key = isOfSet ? "sum" : "stamp";
@@ -140,10 +176,15 @@ export async function planPass(
   const renamed = mayMove ? await renamedAmong(lacking(), held, key, spool) : undefined;
   const matches = listFrom(async function* (): AsyncIterable<Match> {
     const [olds, moves] = [new Cursor(held), renamed && new Cursor(renamed)];
+    const sums = comparison && new Cursor(comparison.sums);
     for await (const { entry, position } of listing) {
       const old = await olds.find(entry.path);
       const same = isSame(old, entry, key) ? old : moves && (await moves.find(entry.path));
-      yield { entry, position, old, same };
+      const sum = sums && !same && sumToMatch(old, entry);
+      if (sum && sum === (await sums.find(entry.path))?.sum) {
+        const stamp = comparison.keepsStamps ? entry.stamp : "";
+        yield { entry: { ...entry, stamp }, position, old, same: old };
+      } else yield { entry, position, old, same };
     }
   });
   const { isAbove, isFetched, wanted } = await choose(matches, listing.length, spool);
@@ -165,6 +206,8 @@ export function heldOf(index: List<Entry>, isTrusted: boolean): List<Held> {
 export interface Fetched {
   /** What is in the directory of the pass. */
   readonly arrived: List<Entry>;
+  /** The checksums of some of these files. */
+  readonly sums?: List<Summed> | undefined;
   readonly pass: number;
   readonly keepsStamps: boolean;
   /** Whether a file that has not arrived may still exist, so that its older version stays. @default false */
@@ -175,6 +218,7 @@ export interface Fetched {
 function outcomeOf(
   { entry, old }: Step,
   file: Entry | undefined,
+  readSum: string | undefined,
   { pass, keepsStamps, keepsOlder }: Fetched,
 ): { readonly own: Held; readonly hasChanged: boolean } | undefined {
   if (file && isDirectory(file) === isDirectory(entry)) {
@@ -182,7 +226,7 @@ function outcomeOf(
     const { type, size, mtime } = file;
     const stamp = !hasChanged && keepsStamps ? entry.stamp : "";
     const usedBytes = hasChanged ? file.usedBytes : Math.min(size, entry.usedBytes);
-    return { own: { ...entry, type, size, usedBytes, mtime, stamp, pass }, hasChanged };
+    return { own: { ...entry, type, size, usedBytes, mtime, stamp, pass, readSum }, hasChanged };
   }
   // It was renamed after the scan. The files that were in it then must not be lost.
   if (old && isDirectory(old) && isDirectory(entry))
@@ -204,10 +248,11 @@ export async function heldAfter(
     Pick<Entry, "path" | "group"> & { own?: Held | undefined }
   > {
     const arrived = new Cursor(fetched.arrived);
+    const sums = fetched.sums && new Cursor(fetched.sums);
     for await (const step of steps) {
       const { path, group } = step.entry;
       const outcome = step.isWanted
-        ? outcomeOf(step, await arrived.find(path), fetched)
+        ? outcomeOf(step, await arrived.find(path), (await sums?.find(path))?.sum, fetched)
         : undefined;
       changed += Number(outcome?.hasChanged ?? false);
       linked += Number(group !== "");

@@ -11,11 +11,21 @@ import { inodeReserveOf, reserveOf } from "../backup-directory.ts";
 import { dataOf } from "../data-outputs.ts";
 import { send } from "../rsync.ts";
 import { removeAll } from "../tool.ts";
-import { decoded, framed, looksSame, restOf, unframed, type Entry } from "./listing.ts";
+import {
+  decoded,
+  framed,
+  looksSame,
+  restOf,
+  SUMS_REQUEST,
+  unframed,
+  withOffer,
+  type Entry,
+} from "./listing.ts";
 import { copyConfined } from "./named-files.ts";
 import { Cursor } from "./path-order.ts";
 import { scan, scanVolume, type Scan } from "./scan.ts";
 import { Spool, type List, type Spooled } from "./spool.ts";
+import { sumsOfSmall, type Summed } from "./sums.ts";
 import { Totals } from "./totals.ts";
 
 /** Less is sent about as fast as it is copied aside. */
@@ -50,14 +60,28 @@ function unreadable(message: string): never {
   throw new SwarmError("unimplemented", `rsync cannot copy everything: ${message}`);
 }
 
-/** Sends `entries`, and returns those that the receiver asks for by their positions; undefined if it asks for none. */
+/**
+ * Sends `entries`, and returns those that the receiver asks for by their positions; undefined if it asks for none.
+ * @param readSums is offered to the receiver, and called at most once
+ */
 async function* offer(
   entries: Spooled<Entry>,
   reader: ByteReader,
+  readSums?: () => Promise<Spooled<Summed>>,
 ): AsyncGenerator<AccessOutput, List<Entry> | undefined> {
-  yield* dataOf(framed(entries));
+  yield* dataOf(framed(readSums ? withOffer(entries) : entries));
   const isWanted = new Uint8Array(entries.length);
-  for await (const at of decoded<number>(unframed(reader))) isWanted[Number(at)] = 1;
+  const asksForSums = async (): Promise<boolean> => {
+    let isAsked = false;
+    for await (const at of decoded<unknown>(unframed(reader)))
+      if (at === SUMS_REQUEST) isAsked = true;
+      else isWanted[Number(at)] = 1;
+    return isAsked;
+  };
+  if ((await asksForSums()) && readSums) {
+    yield* dataOf(framed(await readSums()));
+    await asksForSums();
+  }
   return isWanted.includes(1) ? entries.atRanks((at) => isWanted[at] === 1) : undefined;
 }
 
@@ -132,7 +156,7 @@ export async function* sendVolume(
     await using spool = new Spool(signal);
     const originals = await scanVolume(path, mark, clock, spool);
     const { files } = clone ? await scanClone(clone, originals.files, spool) : originals;
-    const wanted = yield* offer(files, reader);
+    const wanted = yield* offer(files, reader, () => sumsOfSmall(clone ?? path, files, spool));
     if (!wanted) return yield RELEASED;
     if (mayStage && !clone && own && (await copyAside(wanted, path, own, signal)))
       return yield* sendStaged(join(own, "data"), restOf(reader), spool);

@@ -1,7 +1,8 @@
 /**
- * Keeps and sorts long lists outside the heap, as compressed blocks of JSON lines in a file without a name. The event loop
- * gets a turn after each block that is read or written, so the data process notices an abort, and serves its other jobs.
+ * Keeps and sorts long lists outside the heap, as compressed and encrypted blocks of JSON lines in a file without a name. The
+ * event loop gets a turn after each block that is read or written, so the data process notices an abort, and serves its other jobs.
  */
+import { createCipheriv, randomBytes } from "node:crypto";
 import fs, { type FileHandle } from "node:fs/promises";
 import { join } from "node:path";
 import { constants, zstdCompressSync, zstdDecompressSync } from "node:zlib";
@@ -62,6 +63,8 @@ interface Extent {
   readonly file: FileHandle;
   readonly at: number;
   readonly sizes: readonly number[];
+  /** Never stored. The file may be on a disk that is less protected than the volume, and its blocks outlast it there. */
+  readonly key: Buffer;
 }
 
 type Page = readonly Buffer[] | Extent;
@@ -73,6 +76,13 @@ interface Blocks {
 }
 
 const sumOf = (sizes: readonly number[]): number => sizes.reduce((sum, size) => sum + size, 0);
+
+/** Encrypts or decrypts the blocks of one extent. The checksums of zstd reveal damage. */
+function ciphered(blocks: readonly Buffer[], key: Buffer): readonly Buffer[] {
+  // No key is used twice, so the counter can start at zero.
+  const cipher = createCipheriv("aes-256-ctr", key, Buffer.alloc(16));
+  return blocks.map((block) => cipher.update(block));
+}
 
 export const lineOf = (value: unknown): string => `${JSON.stringify(value)}\n`;
 
@@ -291,8 +301,9 @@ export class Spool implements AsyncDisposable {
     if (this.#bytes > this.#limits.memoryBytes && (await hasRoom()))
       try {
         const file = await this.#open();
-        const { bytesWritten } = await file.writev(waiting, at);
-        if (bytesWritten === sumOf(sizes)) page = { file, at, sizes };
+        const key = randomBytes(32);
+        const { bytesWritten } = await file.writev(ciphered(waiting, key), at);
+        if (bytesWritten === sumOf(sizes)) page = { file, at, sizes, key };
       } catch {
         // A full or read-only disk must not prevent a restore. In memory, a list takes about 50 bytes for each file.
       }
@@ -316,13 +327,15 @@ function unreadable(cause: unknown): never {
 }
 
 async function blocksIn(
-  { file, at, sizes }: Extent,
+  { file, at, sizes, key }: Extent,
   signal: AbortSignal,
 ): Promise<readonly Buffer[]> {
   signal.throwIfAborted();
   const blocks = sizes.map((size) => Buffer.alloc(size));
   const { bytesRead } = await file.readv(blocks, at).catch(unreadable);
-  return bytesRead === sumOf(sizes) ? blocks : unreadable(new Error("it is cut off"));
+  return bytesRead === sumOf(sizes)
+    ? ciphered(blocks, key)
+    : unreadable(new Error("it is cut off"));
 }
 
 function textIn(block: Buffer): string {
@@ -350,7 +363,7 @@ async function namelessFile(): Promise<FileHandle> {
     await fs.unlink(path);
     return file;
   } catch (error) {
-    // With a name, the file would keep the names of a volume's files after the work.
+    // With a name, the file would take room after the work.
     await file.close();
     throw error;
   }

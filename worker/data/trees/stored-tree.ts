@@ -1,5 +1,4 @@
 /** One volume of an incremental set: `data/` has its files, `index.gz` their checksums, and `set.json` its origin. */
-import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { linked } from "../../../lib/abort.ts";
 import { withManifest } from "../../../contract/volume-archive/archive.ts";
@@ -11,7 +10,7 @@ import { invalid, isSwarmError, messageOf, SwarmError } from "../../../lib/error
 import { newerFormat } from "../../../lib/file-format.ts";
 import type { StoredBackup } from "../../../proto/generated.ts";
 import { backupFrom, readFacts } from "../backup-directory.ts";
-import { exists, lstat, mkdtemp, rm, writeChunks } from "../backup-disk.ts";
+import { exists, lstat } from "../backup-disk.ts";
 import { pack } from "../tar.ts";
 import type { Marks } from "./damage-marks.ts";
 import { KeyTable } from "./key-table.ts";
@@ -201,19 +200,23 @@ export class StoredTree {
     const { dataId, damage } = await this.facts();
     const origin = { volume: parseBackupId(this.id)?.volume ?? "", dataId };
     using link = linked(signal);
-    const scratch = chosen === "" ? undefined : await mkdtemp(join(tmpdir(), "skep-files-"));
     try {
-      const list = scratch && join(scratch, "names");
-      if (list) await writeChunks(list, namesOf(index));
-      const members = list ? ["--no-recursion", "--null", "--no-unquote", "-T", list] : ["."];
+      const members =
+        chosen === "" ? ["."] : ["--no-recursion", "--null", "--no-unquote", "-T", "-"];
+      const names = chosen === "" ? undefined : namesOf(index);
       // A file seems to change when another set links it. The checksums decide.
-      const tar = pack(this.data, () => {}, link.signal, [UNREADABLE_IS_MISSING, ...members]);
+      const tar = pack(
+        this.data,
+        () => {},
+        link.signal,
+        [UNREADABLE_IS_MISSING, ...members],
+        names,
+      );
       yield* withManifest(verifying(tar, index, onDamage, spool), origin);
       // All of it is sound, so the fault has passed.
       if (chosen === "" && damage !== "") await this.#marks.clear(this.dir);
     } finally {
       link.abort();
-      if (scratch) await rm(scratch, { recursive: true });
     }
   }
 }

@@ -1,15 +1,64 @@
 /** The checksums of a tree's files. They are taken from the archive that tar makes of it, so they cover what a restore gets. */
 import { join } from "node:path";
 import { membersOf, type Member } from "../../../contract/volume-archive/members.ts";
+import { linked } from "../../../lib/abort.ts";
+import { isSwarmError } from "../../../lib/errors.ts";
 import { writeChunks } from "../backup-disk.ts";
 import { pack } from "../tar.ts";
-import { namesOf, type Entry } from "./listing.ts";
+import { isDirectory, namesOf, type Entry } from "./listing.ts";
 import { sortByPath, sortLinks, type Placed } from "./path-order.ts";
-import { batchesOf, type List, type Sequence, type Spool } from "./spool.ts";
+import { batchesOf, mapped, type List, type Sequence, type Spool, type Spooled } from "./spool.ts";
 
 export const UNREADABLE_IS_MISSING = "--ignore-failed-read";
 /** For one run of tar, which remembers the name of each file in case a hard link follows. */
 const FILES_AT_ONCE = 10_000;
+/** Above this size, the faster hash of rsync outweighs what its comparison costs for each file. */
+const SMALL_BYTES_MAX = 64 << 10;
+/** Below this number of files, any comparison is quick. */
+export const MANY_FILES = 1_000;
+
+export interface Summed extends Placed {
+  readonly sum: string;
+}
+
+export const isSmall = (entry: Entry): boolean =>
+  !isDirectory(entry) && entry.size <= SMALL_BYTES_MAX;
+
+/**
+ * The checksums of the small ones among the `files` of `root`, sorted by path. tar walks `root` itself, as for an archive, and so
+ * follows no link that a task puts there. A file may get no checksum, and none gets one if tar fails.
+ */
+export async function sumsOfSmall(
+  root: string,
+  files: Spooled<Entry>,
+  spool: Spool,
+): Promise<Spooled<Summed>> {
+  // Each line is a name. A large file whose name has a line break is just read in vain.
+  const large = mapped(files, (file) =>
+    isDirectory(file) || isSmall(file) || file.path.includes("\n")
+      ? undefined
+      : Buffer.from(`./${file.path}\n`, "latin1"),
+  );
+  const members = ["--anchored", "--no-wildcards", "--exclude-from=-", "."];
+  using run = linked(spool.signal);
+  let room = files.length;
+  const sums = mapped(membersOf(pack(root, () => {}, run.signal, members, large)), (member) =>
+    // A checksum covers an ACL only where that is also an extended attribute. Tasks may have added any number of files.
+    member && "sum" in member && !member.head[1]?.includes("SCHILY.acl.") && room-- > 0
+      ? { path: member.path, sum: member.sum }
+      : undefined,
+  );
+  try {
+    return await spool.keep(sums);
+  } catch (error) {
+    spool.signal.throwIfAborted();
+    if (!isSwarmError(error)) throw error;
+    // rsync then meets the same files, and its failures are reported.
+    return await spool.keep([]);
+  } finally {
+    run.abort();
+  }
+}
 
 /** Reads `files` below `root`, in their order. Their list is written to the directory `scratch`. */
 export async function* readMembers(
@@ -31,7 +80,7 @@ export async function sumsOf(
   files: List<Pick<Entry, "path" | "group">>,
   scratch: string,
   spool: Spool,
-): Promise<List<Placed & { readonly sum: string }>> {
+): Promise<List<Summed>> {
   // With its names together, a file is read only once.
   async function* names(): AsyncIterable<Placed> {
     let hasLinks = false;
@@ -40,7 +89,7 @@ export async function sumsOf(
       else hasLinks = true;
     if (hasLinks) for await (const { path } of await sortLinks(files, spool)) yield { path };
   }
-  async function* sums(): AsyncIterable<Placed & { readonly sum: string }> {
+  async function* sums(): AsyncIterable<Summed> {
     for await (const batch of batchesOf(names(), FILES_AT_ONCE)) {
       const known = new Map<string, string>();
       for await (const member of readMembers(root, batch, scratch, spool.signal)) {

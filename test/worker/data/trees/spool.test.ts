@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import fs from "node:fs/promises";
 import { mock } from "node:test";
+import { zstdDecompressSync } from "node:zlib";
 import * as fc from "fast-check";
 import { KeyTable } from "../../../../worker/data/trees/key-table.ts";
 import { Cursor, sortByPath } from "../../../../worker/data/trees/path-order.ts";
@@ -66,6 +67,15 @@ describe("a spool", () => {
     assert.deepEqual(await Array.fromAsync(await spool.keep(numbers)), numbers);
     await fs.rm(unlink.mock.calls[0]?.arguments[0] ?? assert.fail("there was no file"));
     assert.equal(write.mock.callCount(), 0);
+  });
+
+  it("writes nothing that can be read without its keys", async () => {
+    const write = mock.method(await fileHandles(), "writev");
+    await using spool = new Spool(signal, TINY);
+    assert.deepEqual(await Array.fromAsync(await spool.keep(numbers)), numbers);
+    const blocks = write.mock.calls.flatMap((call) => call.arguments[0] as readonly Buffer[]);
+    assert.notEqual(blocks.length, 0);
+    for (const block of blocks) assert.throws(() => zstdDecompressSync(block));
   });
 
   it("closes its file when its signal aborts, even if it is never disposed", async () => {
