@@ -26,6 +26,7 @@ import {
 import {
   hasAnonymousFiles,
   imageOwnerOf,
+  imageVolumesOf,
   isAtDisposablePath,
   unrecordedImageVolumes,
 } from "./image-volumes.ts";
@@ -122,6 +123,12 @@ function latestOf(copies: readonly LeftVolumes[], why: Evidence): Location {
   return { copy, why: copy ? why : "none", trust: "unchecked", left: copies.slice(0, -1) };
 }
 
+const NO_IMAGE_VOLUMES: ReplicaData["imageVolumes"] = { ...latestOf([], "none"), hasFiles: false };
+
+function namesImageVolumes(task: Task): boolean {
+  return task.recordedImageVolumes.length > 0 || imageVolumesOf(task).length > 0;
+}
+
 /** Whether the volume records determine where the data of a slot with `tasks` is. */
 export function goesByRecords({ spec }: Service, tasks: readonly Task[]): boolean {
   return hasLocalVolume(spec?.task) && tasks.every(isRecorded);
@@ -155,6 +162,7 @@ export class Locator {
 
   #sharedData: readonly string[] | undefined;
   #imageOwner: string | undefined;
+  #hasSources: boolean | undefined;
 
   constructor(service: Service, lookup: VolumeLookup) {
     this.#service = service;
@@ -171,6 +179,18 @@ export class Locator {
       imageVolumes: this.#imageVolumes(slot, tasks, volumes),
       lastNode: this.#lastNode(tasks),
     };
+  }
+
+  /** Only the `imageVolumes` of {@link locate}. An update asks at each of its steps, and most replicas have none. */
+  imageVolumesAt(slot: number, tasks: readonly Task[]): ReplicaData["imageVolumes"] {
+    const hasNone =
+      this.#fileVolumes.length === 0 &&
+      !(this.#hasSources ??= volumeSources(this.#service.spec?.task).length > 0) &&
+      !tasks.some(namesImageVolumes) &&
+      this.#imageCopies(slot).length === 0;
+    return hasNone
+      ? NO_IMAGE_VOLUMES
+      : this.#imageVolumes(slot, tasks, this.volumesAt(slot, tasks));
   }
 
   /** Only the `volumes` of {@link locate}, which is cheaper. */
@@ -309,7 +329,7 @@ export class Locator {
     const copy = lastUsed(
       this.#imageCopies(slot).filter((one) => roleOf(one) === "in-use" && !isDeleted(one)),
     );
-    if (!copy) return { ...latestOf([], "none"), hasFiles: false };
+    if (!copy) return NO_IMAGE_VOLUMES;
     return { copy, why: "claim", trust: trustOf(copy), left: [], hasFiles: false };
   }
 

@@ -50,7 +50,7 @@ export function endDataWait(ctx: ServiceContext, slot: Slot, draft: Draft): void
   };
   const tasks = historyOf(ctx, slot);
   const hasDirectories = storageOf(ctx.service.spec?.task).directories.length > 0;
-  const { imageVolumes } = ctx.locator.locate(slot.slot, tasks);
+  const imageVolumes = ctx.locator.imageVolumesAt(slot.slot, tasks);
   const mayHaveChanged =
     hasDirectories ||
     imageVolumes.copy !== undefined ||
@@ -95,7 +95,7 @@ export function returnToData(ctx: ServiceContext, slot: Slot, draft: Draft): voi
 export function returnToImageData(ctx: ServiceContext, slot: Slot, draft: Draft): void {
   const task = slot.wanted.find((one) => one.desiredState === TaskState.READY && !hasEnded(one));
   if (!task || slot.slot === 0 || task.volumeWait !== VolumeWait.NONE) return;
-  const { imageVolumes } = ctx.locator.locate(slot.slot, historyOf(ctx, slot));
+  const imageVolumes = ctx.locator.imageVolumesAt(slot.slot, historyOf(ctx, slot));
   const nodeId = task.nodeId || task.volumeNodeId;
   if (!staysWithImageData(ctx, imageVolumes) || nodeId === imageVolumes.copy?.nodeId) return;
   const { volumeNodeId, volumeWait } = bindingNow(ctx, slot);

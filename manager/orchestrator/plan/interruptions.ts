@@ -20,7 +20,7 @@ export function replaceableAt(ctx: ServiceContext, task: Task): number {
   if (isVacated(host) || isAbandoned(ctx, task)) return 0;
   const after = (ms: number): number => ctx.timeline.deadline(stateSince(task), ms);
   if (!hasEngineFailed(host)) return after(INTERRUPTION_WAIT_MS);
-  const { hasFiles } = ctx.locator.locate(task.slot, [task]).imageVolumes;
+  const { hasFiles } = ctx.locator.imageVolumesAt(task.slot, [task]);
   const graceMs = graceOf(
     { service: ctx.service, spec: task.spec, hasImageData: hasFiles },
     gracesOf(ctx.cluster),

@@ -72,19 +72,23 @@ export class WaitingSlots {
     this.#size += group.slots.size;
   }
 
-  /** Slots without a running task first, as they have nothing to lose; then by number. */
-  inOrder(): readonly Slot[] {
+  /** At most `count` slots: those without a running task first, as they have nothing to lose; then by number. */
+  first(count: number): readonly Slot[] {
     const idle: Slot[] = [];
     const running: Slot[] = [];
     for (const { isRunning, slots } of this.#groups)
       for (const slot of slots) (isRunning ? running : idle).push(slot);
     for (const slot of this.#slots) (hasRunning(slot) ? running : idle).push(slot);
-    return idle.sort(byNumber).concat(running.sort(byNumber));
+    return lowest(idle, count).concat(lowest(running, count - idle.length));
   }
 }
 
-function byNumber(a: Slot, b: Slot): number {
-  return a.slot - b.slot;
+/** The `count` slots with the lowest numbers, in order. Plain numbers are sorted several times as fast as slots. */
+function lowest(slots: readonly Slot[], count: number): readonly Slot[] {
+  if (count <= 0) return [];
+  const last = new Float64Array(slots.map(({ slot }) => slot)).sort()[count - 1] ?? Infinity;
+  const chosen = slots.filter(({ slot }) => slot <= last);
+  return chosen.sort((a, b) => a.slot - b.slot).slice(0, count);
 }
 
 function hasRunning({ wanted }: Slot): boolean {

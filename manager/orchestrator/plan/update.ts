@@ -339,7 +339,7 @@ function beginSlots(
   // In most steps no slot can begin. Sorting thousands of slots is worthwhile only if one can.
   const mayLookAhead = (): boolean => ahead > 0 && free > -parallelism;
   if (due === 0 || (free <= 0 && !mayLookAhead())) return;
-  for (const slot of progress.waiting.inOrder().slice(0, due)) {
+  for (const slot of progress.waiting.first(Math.min(due, free + parallelism))) {
     // Beginning a slot that does not serve would stop its task at once.
     const mayBegin = free > 0 || (mayLookAhead() && slot.wanted.some(isAvailable));
     if (!mayBegin || draft.full) break;
