@@ -4843,7 +4843,7 @@ export interface BackupFileWork {
 
 /** What one pass of an incremental backup has done. */
 export interface TreePass {
-  /** The size of the files that were fetched or compared. */
+  /** The size of the files that were fetched or compared. Of a volume without stamps, only the large ones count. */
   readonly wantedBytes: number;
   /** Files that have changed or vanished between the sender's scan and their transfer. */
   readonly changed: number;

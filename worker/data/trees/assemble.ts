@@ -19,6 +19,8 @@ import { Totals } from "./totals.ts";
 const LINKS_MAX = 30_000;
 /** In the place of a pass: the file has another path there. */
 const RENAMED = -2;
+/** Flags of a held file: it has other names, and its checksum has yet to be taken. */
+const [LINKED, UNREAD] = [1, 2];
 
 export interface Assembly {
   readonly draft: Draft;
@@ -61,9 +63,12 @@ async function copyFiles(files: Spooled<Held>, assembly: Assembly): Promise<KeyT
 }
 
 /** Links the files into their directories. Returns the size of those that no earlier set has. */
-async function linkFiles(held: Spooled<Held>, assembly: Assembly): Promise<number> {
+async function linkFiles(
+  held: Spooled<Held>,
+  linked: List<Held>,
+  assembly: Assembly,
+): Promise<number> {
   const { draft, state, data, mustHaveRoom, spool } = assembly;
-  const linked = await spool.keep(filtered(held, ({ group }) => group !== ""));
   const names = new KeyTable();
   for await (const { group } of linked) names.set(group, (names.get(group) ?? 0) + 1);
   const [groups, taken] = [new KeyTable(), new KeyTable()];
@@ -113,22 +118,31 @@ export async function assemble(
   const { draft, state, data, mustHaveRoom, spool } = assembly;
   const { signal } = spool;
   const held = await draft.held(spool);
-  const directories = await spool.keep(filtered(held, isDirectory));
+  // By rank, so that the few entries of each kind are found without parsing all others.
+  const kinds = new Uint8Array(held.length);
+  const directories = await spool.keep(
+    filtered(held, (one, rank) => {
+      if (one.group !== "") kinds[rank] = LINKED;
+      if (one.pass > 0 && !one.readSum) kinds[rank] = (kinds[rank] ?? 0) | UNREAD;
+      return isDirectory(one);
+    }),
+  );
+  const ofKind = (kind: number): List<Held> =>
+    held.atRanks((rank) => ((kinds[rank] ?? 0) & kind) !== 0);
   await mustHaveRoom((await Totals.of(directories)).bytes, directories.length);
   for await (const { path } of directories) {
     await mkdir(pathIn(data, path), { mode: 0o700 });
     activityOf(signal)?.step();
   }
-  const addedBytes = await linkFiles(held, assembly);
+  const addedBytes = await linkFiles(held, ofKind(LINKED), assembly);
   // The directories get their owners, attributes and times last. A later pass has the newer ones.
   for (let pass = 1; pass <= state.passes; pass++) {
     const own = filtered(directories, (one) => one.pass === pass);
     const ends = { from: draft.rootOf(pass, state), to: data, list: join(draft.dir, "to-copy") };
     if (await firstIn(own)) await copyNamed(own, ends, signal);
   }
-  const fetched = filtered(held, ({ pass, readSum }) => pass > 0 && !readSum);
   const [read] = await Promise.all([
-    sumsOf(data, fetched, draft.dir, spool),
+    sumsOf(data, ofKind(UNREAD), draft.dir, spool),
     syncDisk(data, signal),
   ]);
   async function* entries(): AsyncIterable<Entry> {

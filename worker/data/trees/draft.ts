@@ -36,7 +36,7 @@ import { Cursor, parentOf } from "./path-order.ts";
 import { heldAfter, needsSums, planPass, type Comparison, type Held, type Wanted } from "./plan.ts";
 import { scan } from "./scan.ts";
 import { filtered, mapped, picked, Spool, type List, type Spooled } from "./spool.ts";
-import { MANY_FILES, sumsOfSmall } from "./sums.ts";
+import { isSmall, MANY_FILES, sumsOfSmall } from "./sums.ts";
 import { Totals } from "./totals.ts";
 
 /** How often free space is checked while rsync writes. The reserve lasts for longer. */
@@ -55,10 +55,16 @@ interface Shortfall {
 /** Sums over the wanted files of a pass. */
 async function needsOf(
   wanted: List<Wanted>,
-): Promise<Record<"all" | "added" | "restless", Totals>> {
-  const needs = { all: new Totals(), added: new Totals(), restless: new Totals() };
+): Promise<Record<"all" | "large" | "added" | "restless", Totals>> {
+  const needs = {
+    all: new Totals(),
+    large: new Totals(),
+    added: new Totals(),
+    restless: new Totals(),
+  };
   for await (const { entry, old } of wanted) {
     needs.all.add(entry);
+    if (entry.type === "f" && !isSmall(entry)) needs.large.add(entry);
     // Files that look as before will most likely be linked. If not, the watch on the free space ends the pass.
     if (old && looksSame(old, entry)) continue;
     needs.added.add(entry);
@@ -146,7 +152,7 @@ export class Draft {
     }
     const plan = await planPass(listing, held, pass === 1, spool, comparison);
     const { wanted } = plan;
-    const { all, added, restless } = await needsOf(wanted);
+    const { all, large, added, restless } = await needsOf(wanted);
     await this.#modules.mustHaveRoom(added.bytes, added.count);
     yield* dataOf(framed(picked(wanted, ({ position }) => position)));
     const root = this.rootOf(pass, state);
@@ -178,13 +184,15 @@ export class Draft {
       { arrived, sums, pass, keepsStamps, keepsOlder: isPartial },
       spool,
     );
-    if (pass > 1) await this.#dropOutdated(held, result.held, state, signal);
+    if (pass > 1) await this.#dropOutdated(held, result.held, state, spool);
     // No replica is stopped if the last pass would not fit.
     if (!isLast) await this.#modules.mustHaveRoom(restless.bytes, restless.count);
     await this.save({ ...state, passes: pass, isComplete: isLast }, result.held);
     const { changed, vanished } = result;
     const lack = isLast && isPartial ? await firstMissed(wanted, arrived) : "";
-    return { wantedBytes: all.bytes, changed, vanished, failure: failure || lack };
+    // Without any stamps, each pass reads all small files, so they are no reason for another early one.
+    const { bytes: wantedBytes } = listing.unstamped === listing.length ? large : all;
+    return { wantedBytes, changed, vanished, failure: failure || lack };
   }
 
   /**
@@ -250,19 +258,29 @@ export class Draft {
     before: List<Held>,
     now: List<Held>,
     state: DraftState,
-    signal: AbortSignal,
+    spool: Spool,
   ): Promise<void> {
     const keyOf = ({ pass, at, path }: Held): string => `${pass}/${at ?? path}`;
+    async function* replaced(): AsyncIterable<Held> {
+      const successors = new Cursor(now);
+      for await (const old of before) {
+        if (old.pass === 0 || old.type !== "f") continue;
+        const successor = await successors.find(old.path);
+        if (successor?.pass !== old.pass || successor.at !== old.at) yield old;
+      }
+    }
+    const candidates = await spool.keep(replaced());
+    if (candidates.length === 0) return;
     const needed = new KeyTable();
     for await (const one of now)
       if (one.pass > 0 && one.pass <= state.passes) needed.set(keyOf(one));
     // A directory that is still needed must keep its mtime.
     const isNeeded = (old: Held): boolean =>
       needed.has(keyOf(old)) || needed.has(`${old.pass}/${parentOf(old.at ?? old.path)}`);
-    const outdated = filtered(before, (old) => old.pass > 0 && old.type === "f" && !isNeeded(old));
+    const outdated = filtered(candidates, (old) => !isNeeded(old));
     const list = join(this.dir, "outdated");
     const names = picked(outdated, (old) => Buffer.concat([this.placeOf(old, state), END_OF_NAME]));
     if ((await writeChunks(list, names)) > 0)
-      await runTool(["xargs", "--null", `--arg-file=${list}`, "rm", "-f", "--"], signal);
+      await runTool(["xargs", "--null", `--arg-file=${list}`, "rm", "-f", "--"], spool.signal);
   }
 }
