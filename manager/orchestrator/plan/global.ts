@@ -27,6 +27,7 @@ export function planGlobal(
   if (planNodeHolds(ctx, slots, draft, view)) return;
   const kept: Slot[] = [];
   const resting: Slot[] = [];
+  const excluded: Slot[] = [];
   for (const node of view.node.all()) {
     if (ctx.service.holds.some(({ nodeId }) => nodeId === node.id)) continue;
     const slot = slotAt(slots, BY_NODE, node.id);
@@ -35,10 +36,10 @@ export function planGlobal(
     else if (node.spec?.availability === NodeAvailability.PAUSE || isLost(node)) {
       planPaused(own, slot, draft);
       if (slot.wanted.length > 0) resting.push(slot);
-    } else kept.push(fill(own, slot, draft));
+    } else (own === ctx || belongsOn(ctx, node) ? kept : excluded).push(fill(own, slot, draft));
   }
   for (const slot of slots.values()) if (!view.node.get(slot.nodeId)) forget(slot, draft);
-  reconcileSlots(ctx, { ...unsorted(kept), resting }, draft);
+  reconcileSlots(ctx, { ...unsorted(kept), resting, excluded }, draft);
 }
 
 /**

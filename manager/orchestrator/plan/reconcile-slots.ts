@@ -29,7 +29,7 @@ export function reconcileSlots(ctx: ServiceContext, slots: SortedSlots, draft: D
     for (const slot of [...slots.others, ...starting]) withdrawUpdate(ctx, slot, draft);
   }
   const reached: Slot[] = [];
-  const heldBack: Slot[] = [];
+  const heldBack = [...(slots.excluded ?? [])];
   for (const slot of unsettled) (contextAt(ctx, slot) === ctx ? reached : heldBack).push(slot);
   if (reached.length > 0) settle(ctx, reached, slots, draft);
   if (ctx.heldBack && heldBack.length > 0) {

@@ -25,6 +25,8 @@ export interface SortedSlots {
    * nodes.
    */
   readonly resting?: readonly Slot[];
+  /** Additional slots that keep the last good spec until the update ends: those of a global service on nodes that the new spec excludes. */
+  readonly excluded?: readonly Slot[];
 }
 
 export interface ServiceSlots extends SortedSlots {

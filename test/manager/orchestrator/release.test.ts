@@ -126,6 +126,37 @@ describe("release", () => {
     assert.equal(images.filter((image) => image === "v2").length, 2);
   });
 
+  it("leaves a global service's tasks alone until its end on nodes that the new specification excludes", async () => {
+    await open(1, { steps: [share(50), wait] });
+    const { update, release } = service().spec!;
+    await cluster.add(aService("agent", { spec: { mode: "global", global: {}, update, release } }));
+    await cluster.converged("agent", 4);
+    const before = cluster.running("agent").map(({ id }) => id);
+    const placement = make("Placement", {
+      constraints: [`node.id==${cluster.running("agent")[0]!.nodeId}`],
+    });
+    await cluster.change("agent", (stored) =>
+      updatedService(
+        stored,
+        { ...stored.spec!, task: { ...stored.spec!.task!, forceUpdate: 1, placement } },
+        {
+          nowMs: cluster.clock.now(),
+          registryAuthFromPrevious: false,
+          isProven: true,
+        },
+      ),
+    );
+    await cluster.clock.until(
+      () => cluster.service("agent").updateStatus?.state === PAUSED,
+      60_000,
+    );
+    const after = cluster.running("agent").map(({ id }) => id);
+    assert.deepEqual(
+      [after.length, before.filter((id) => after.includes(id))],
+      [4, before.slice(1)],
+    );
+  });
+
   it("reaches nodes that match only the new specification", async () => {
     await open(1, { steps: [share(50), wait] });
     const { update, release } = service().spec!;
