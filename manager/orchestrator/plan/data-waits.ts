@@ -82,7 +82,9 @@ export function returnToData(ctx: ServiceContext, slot: Slot, draft: Draft): voi
   const host = task && ctx.node(dataNodeBefore(task));
   if (!task || !host || task.volumeNodeId !== "" || task.nodeId === host.id) return;
   if (!isSchedulable(host) || refusingConditions(host, task.spec).length > 0) return;
-  if ((host.meta?.updatedAtMs ?? 0) <= createdAt(task, ctx.now)) return;
+  // A time in the future comes from a clock that was ahead, and would count as a change for every new task.
+  const changedAtMs = host.meta?.updatedAtMs ?? 0;
+  if (changedAtMs <= createdAt(task, ctx.now) || changedAtMs > ctx.now) return;
   if (bindingNow(ctx, slot).volumeNodeId !== host.id) return;
   draft.end(slot, task, TaskState.REMOVE);
   placeTask(ctx, slot, draft, task.origin);

@@ -262,7 +262,10 @@ function isExcused(task: Task, service: Service): boolean {
   // A stand-in, and the trial of a task with a priority, may start only when they have a node.
   const awaitsNode =
     (task.origin?.standsInFor || task.origin?.isTrial || spec?.priority) && task.nodeId === "";
-  if (task.desiredState <= TaskState.READY && !awaitsNode)
+  // The successor of a global task has its node from the start. Its predecessor runs on until that node accepts it.
+  const isRefused =
+    task.slot === 0 && task.origin?.reason === "update" && task.status?.refusingFilter;
+  if (task.desiredState <= TaskState.READY && !awaitsNode && !isRefused)
     return (spec?.dependsOn.length ?? 0) > 0 && (task.origin?.reason ?? "") !== "";
   const { err = "" } = task.status ?? {};
   // By then its external scheduler has tried all nodes and was refused.

@@ -117,7 +117,15 @@ const STEADY: readonly SwarmRegression[] = [
   },
 ];
 
-export const SWARM_REGRESSIONS: readonly SwarmRegression[] = STEADY.map((regression) => ({
-  ...regression,
-  plan: { ...regression.plan, clockSteps: false },
-}));
+export const SWARM_REGRESSIONS: readonly SwarmRegression[] = [
+  ...STEADY.map((regression) => ({
+    ...regression,
+    plan: { ...regression.plan, clockSteps: false },
+  })),
+  {
+    seed: "clocks-59",
+    about:
+      "a task was replaced again and again, because its data's node had last changed in the future",
+    plan: { clockSteps: true },
+  },
+];
