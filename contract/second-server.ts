@@ -5,6 +5,7 @@
 import { groupBy } from "../lib/group-by.ts";
 import { DEPENDS_LABEL, SCHEDULE_LABEL, SHARES_DATA_LABEL } from "./api/labels.ts";
 import type { ServiceSpec } from "./api/service-types.ts";
+import { containersIn } from "./api/extra-containers.ts";
 import { commonSource, rivalKeysOf, serverFilesOf, serverKeysOf } from "./database-files.ts";
 import {
   areKeptApart,
@@ -13,6 +14,7 @@ import {
   mostReplicas,
   PER_REPLICA,
 } from "./database.ts";
+import { isOnDisk } from "./local-volume.ts";
 import { isInComposeMode } from "./views/mode.ts";
 import { wantsNoTasks } from "./views/stopped.ts";
 
@@ -60,9 +62,25 @@ function activeStorage(a: ServiceState, b: ServiceState): string | undefined {
   return isInTurn ? undefined : commonStorage(a.spec, b.spec);
 }
 
+/** Whether the options of the volume `source` mount a file server, so that all nodes see the same files. */
+function isShare(spec: ServiceSpec, source: string): boolean {
+  const mounts = [...containersIn(spec)].flatMap(
+    ([, { TaskTemplate }]) => TaskTemplate.ContainerSpec?.Mounts ?? [],
+  );
+  return mounts.some(({ Source, VolumeOptions }) => {
+    const fileSystem = VolumeOptions?.DriverConfig?.Options?.["type"] ?? "";
+    // A plugin may keep a volume on each node.
+    return Source === source && fileSystem !== "tmpfs" && !isOnDisk({ driver: "", fileSystem });
+  });
+}
+
 function replicatedFiles(spec: ServiceSpec): ReturnType<typeof databaseFilesOf> {
-  const isSeveral = mostReplicas(spec) > 1 && spec.TaskTemplate.Placement?.MaxReplicas !== 1;
-  return isSeveral ? databaseFilesOf(spec, PER_REPLICA) : [];
+  const isSeveral = mostReplicas(spec) > 1;
+  if (!isSeveral && !spec.Mode?.Global) return [];
+  const mayMeet = isSeveral && spec.TaskTemplate.Placement?.MaxReplicas !== 1;
+  return databaseFilesOf(spec, PER_REPLICA).filter(
+    ({ source }) => mayMeet || isShare(spec, source),
+  );
 }
 
 /** The storage on which several replicas would each run a server, and more than before. A stopped service counts, so its start adds none. */
@@ -73,7 +91,8 @@ function replicatedStorage({ spec, before }: ServiceState): string | undefined {
     before && mostReplicas(spec) <= mostReplicas(before) && countOf(spec) <= countOf(before)
       ? replicatedFiles(before).map(({ key }) => key)
       : [];
-  return replicatedFiles(spec).find(({ key }) => !had.includes(key))?.source;
+  const added = replicatedFiles(spec).filter(({ key }) => !had.includes(key));
+  return added.find(({ source }) => isInComposeMode(spec) || isShare(spec, source))?.source;
 }
 
 const sharersOf = (spec: ServiceSpec | undefined): readonly string[] =>
@@ -87,7 +106,9 @@ function allows({ spec, before, isRollback }: ServiceState, other: ServiceState)
 
 function verdictOn(one: ServiceState, other: ServiceState, source: string): SecondServer {
   const isAgreed = allows(one, other) || allows(other, one);
-  const isGuarded = [one, other].some(({ spec, isRun }) => isRun || isInComposeMode(spec));
+  const isGuarded = [one, other].some(
+    ({ spec, isRun }) => isRun || isInComposeMode(spec) || (one === other && isShare(spec, source)),
+  );
   const names = { service: one.spec.Name ?? "", other: other.spec.Name ?? "" };
   return { ...names, source, isAgreed, isRefused: isGuarded && !isAgreed };
 }
@@ -121,7 +142,7 @@ export function secondServers(services: readonly ServiceState[]): readonly Secon
     });
   });
   const replicas = services.flatMap((one) => {
-    const source = isChanged(one) && isInComposeMode(one.spec) && replicatedStorage(one);
+    const source = isChanged(one) && replicatedStorage(one);
     return source ? verdictOn(one, one, source) : [];
   });
   return [...pairs, ...replicas];

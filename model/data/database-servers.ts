@@ -17,7 +17,10 @@ function templateOf({ image, command, args, env, mounts }: ContainerSpec): Docke
     Source: source,
     Target: target,
     ReadOnly: readOnly,
-    VolumeOptions: { Subpath: volume?.subpath ?? "" },
+    VolumeOptions: {
+      Subpath: volume?.subpath ?? "",
+      DriverConfig: { Name: volume?.driver?.name ?? "", Options: volume?.driver?.options ?? {} },
+    },
   }));
   return { ContainerSpec: { Image: image, Command: command, Args: args, Env: env, Mounts } };
 }
@@ -27,6 +30,7 @@ export function serverSpecOf(spec: ServiceSpec): Docker.ServiceSpec {
   const [main, ...extras] = containersOf(spec.task).map(templateOf);
   const { constraints = [], maxReplicas = 0 } = spec.task?.placement ?? {};
   const Replicas = spec.mode === "replicated" ? spec.replicated.replicas : 1;
+  const Mode = spec.mode === "global" ? { Global: {} } : { Replicated: { Replicas } };
   return {
     Name: nameOf({ spec }),
     Labels: {
@@ -37,7 +41,7 @@ export function serverSpecOf(spec: ServiceSpec): Docker.ServiceSpec {
       [SIDECARS_LABEL]: SIDECARS.format(extras.map((TaskTemplate) => ({ TaskTemplate }))),
       "skep.autoscale": spec.autoscale ? AUTOSCALE.format(spec.autoscale) : "",
     },
-    Mode: isJob(spec) ? { GlobalJob: {} } : { Replicated: { Replicas } },
+    Mode: isJob(spec) ? { GlobalJob: {} } : Mode,
     TaskTemplate: { ...main, Placement: { Constraints: constraints, MaxReplicas: maxReplicas } },
   };
 }

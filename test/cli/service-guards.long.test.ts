@@ -264,10 +264,19 @@ describe("the leader's guards", function () {
       assert.equal(Findings.filter(({ Code }) => Code === "databases-share-data").length, 1);
     });
 
-  it("has the doctor name replicas that run servers on one share, also on different nodes", async () => {
+  it("refuses replicas that would run servers on one share, also on different nodes", async () => {
+    const create = `service create -d --no-resolve-image --name db --mount src=rows,dst=${DATA},volume-opt=type=nfs,volume-opt=device=:/rows`;
+    const refused = { reason: "second-writer" } as const;
+    for (const mode of ["--replicas 2", "--replicas 2 --replicas-max-per-node 1", "--mode global"])
+      await rig.swarm(`${create} ${mode} postgres:17`, refused);
+    await rig.swarm(`${create} --replicas-max-per-node 1 postgres:17`);
+    await rig.swarm("service scale -d db=2", refused);
+  });
+
+  it("has the doctor name replicas that were allowed to run servers on one share", async () => {
     const mount = `src=rows,dst=${DATA},volume-opt=type=nfs,volume-opt=device=:/rows`;
     await rig.swarm(
-      `service create --no-resolve-image --name db --replicas 2 --replicas-max-per-node 1 --mount ${mount} postgres:17`,
+      `service create --no-resolve-image --name db --label ${SHARES_DATA_LABEL}=db --replicas 2 --replicas-max-per-node 1 --mount ${mount} postgres:17`,
     );
     const found = async () =>
       (await send(rig.admin, "GET /skep/v1/health")).Findings.filter(
