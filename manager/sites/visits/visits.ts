@@ -195,8 +195,11 @@ class Visits implements Controller {
     const https = route.service.spec?.https?.leavesTls ? HTTPS_PORT : portsOf(proxy.spec).https;
     const visits = store.view.siteCertificate.get(route.name)?.visits ?? [];
     // Another manager may stand behind another router. But if it has gone silent, it may have taken the site with it.
-    const countsHere = ({ reachedBy }: SiteVisit): boolean =>
-      reachedBy === nodeId || (reachedBy !== "" && isSilent(store.view.node.get(reachedBy)));
+    // One that was removed never returns to tell, so what visitors get is unknown.
+    const countsHere = ({ reachedBy }: SiteVisit): boolean => {
+      const node = store.view.node.get(reachedBy);
+      return reachedBy === nodeId || (node !== undefined && isSilent(node));
+    };
     return {
       route,
       // Another server may have the usual port, and pass the site on.

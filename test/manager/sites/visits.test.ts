@@ -269,6 +269,9 @@ describe("the leader's visits of sites", () => {
       }),
     );
     assert.equal(await later(), "failing");
+    await store.update((tx) => tx.remove("node", tx.view.node.get("first")!));
+    assert.equal(await later(), "warning");
+    assert.match(site().Problem!.Text, /unless only the managers cannot reach/);
   });
 
   it("warn if the page to which a site redirects does not answer", async () => {
