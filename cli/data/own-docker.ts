@@ -103,11 +103,21 @@ export async function buildImage(build: Build, context: Context, log: Output): P
   throw failedPrecondition(text);
 }
 
-/** Pushes the image and its further tags with the user's logins. */
-export async function pushToRegistry({ image, options }: Build, context: Context): Promise<void> {
+/** Pushes the image `id` under the build's names, with the user's logins. */
+export async function pushToRegistry(
+  { image, options }: Build,
+  id: string,
+  context: Context,
+): Promise<void> {
   const { env, signal } = context;
   const tags = options.flatMap((option) => /^--tag=(.*)/.exec(option)?.[1] ?? []);
   for (const name of new Set([image, ...tags])) {
+    // docker pushes only by name, and another build may have moved that since.
+    const tagged = await tryProgram(["docker", "tag", "--", id, name], { env, signal });
+    if (tagged.code !== 0)
+      throw failedPrecondition(
+        `the swarm has ${image}, but ${name} was not pushed: ${tagged.messages}`,
+      );
     const stdio = ["ignore", options.includes("--quiet") ? "ignore" : 2, 2] as const;
     const { exit } = startProgram(["docker", "push", "--", name], {
       env,

@@ -24,7 +24,13 @@ import type { Context } from "../context.ts";
 import { checkSecrets, withSecrets } from "../data/build-secrets.ts";
 import { dataWorkOf } from "../data/data-work.ts";
 import { buildOnNode, dockerfileOf, localNeed } from "../data/node-build.ts";
-import { buildImage, isSeparateBuilder, ownEngine, ownImage } from "../data/own-docker.ts";
+import {
+  buildImage,
+  isSeparateBuilder,
+  ownEngine,
+  ownImage,
+  pushToRegistry,
+} from "../data/own-docker.ts";
 import { nodesPlatform, placeOf } from "./build-place.ts";
 import { findTagged } from "./built-images.ts";
 import { runBuilds } from "./run-builds.ts";
@@ -52,8 +58,8 @@ export interface Wish {
   readonly project: readonly Build[];
   /** Further names on the node, by the images' names. */
   readonly secondNames: ReadonlyMap<string, string>;
-  /** Whether the user's engine must have the images afterwards. @default false */
-  readonly isNeededHere?: boolean;
+  /** Those of `builds` that also go to their registries, from the user's engine. @default none */
+  readonly pushed?: readonly Build[];
 }
 
 interface Order {
@@ -61,6 +67,7 @@ interface Order {
   readonly jobs: readonly BuildJob[];
   /** The images that the swarm gets, each with its second name if it has one. */
   readonly names: ReadonlyMap<string, string | undefined>;
+  readonly pushed: readonly Build[];
   /** For builds that name none. */
   readonly platform: string | undefined;
 }
@@ -160,7 +167,10 @@ async function makeHere(order: Order, local: Local, context: Context): Promise<P
     for (const image of images) results.set(image, { upload, ids: [upload.image.ID, ...ids] });
   });
   // Only now, so that a failed build leaves the swarm with no half of a release.
-  return distribute(order, results, context);
+  const pins = await distribute(order, results, context);
+  for (const build of order.pushed)
+    await pushToRegistry(build, results.get(build.image)!.upload.image.ID, context);
+  return pins;
 }
 
 async function makeOnNode({ api, jobs, names, platform }: Order, context: Context): Promise<Pins> {
@@ -190,7 +200,8 @@ async function makeOnNode({ api, jobs, names, platform }: Order, context: Contex
 
 /** Returns the pins by the images' names. All builds run in one place, because one may need the image of another. */
 export async function makeImages(api: Api, wish: Wish, context: Context): Promise<Pins> {
-  const { builds, project, secondNames, isNeededHere = false } = wish;
+  const { builds, project, secondNames, pushed = [] } = wish;
+  const isNeededHere = pushed.length > 0;
   if (builds.length === 0) return new Map();
   const { env, signal, err } = context;
   const jobs = planBuilds(builds, readDockerfile);
@@ -218,7 +229,7 @@ export async function makeImages(api: Api, wish: Wish, context: Context): Promis
     for (const text of warnings) err.write(`${text}\n`);
   const names = new Map(builds.map(({ image }) => [image, secondNames.get(image)]));
   const local: Local = { builder, isOff, contextName: engine?.contextName };
-  const order = { api, jobs: place === "here" ? jobs : nodeJobs, names, platform };
+  const order = { api, jobs: place === "here" ? jobs : nodeJobs, names, pushed, platform };
   if (place === "here") return makeHere(order, local, context);
   if (place === "node") return makeOnNode(order, context);
   err.write(

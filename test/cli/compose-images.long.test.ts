@@ -29,7 +29,7 @@ import { contextOf, assertEnding, type Ending } from "./harness.ts";
 const DOCKER = `#!/bin/sh
 read id <"$DIR/source"
 case $1 in
-  push) echo "$* " >>"$DIR/calls" ;;
+  push|tag) echo "$* " >>"$DIR/calls" ;;
   build)
     for one; do case $one in
       --iidfile=*) echo sha256:config >"\${one#*=}" ;;
@@ -316,6 +316,13 @@ describe("the images of a project", function () {
     }
   });
 
+  it("are pushed as they were built, although another build has moved their names", async () => {
+    rig.project("  web: { build: ., image: app }");
+    rig.write("moved", idOf("other"));
+    await compose("build --push");
+    assert.match(calls(), new RegExp(`tag -- ${idOf("one")} app \npush -- app \n$`));
+  });
+
   it("are built with the flags of Compose, for the named services", async () => {
     rig.project(`  web: { build: { args: { TOKEN: file } }, image: app, depends_on: [api] }
   api: { build: . }
@@ -328,7 +335,8 @@ describe("the images of a project", function () {
     assert.equal(
       calls().replace(rig.root, ""),
       "build --tag=app --build-arg=TOKEN --builder=b --memory=1g --progress=plain --ssh=default --no-cache --pull --quiet " +
-        "--build-arg=TOKEN --build-arg=FROM_SHELL --platform=linux/amd64 --load -- /shop a=b\npush -- app \n",
+        "--build-arg=TOKEN --build-arg=FROM_SHELL --platform=linux/amd64 --load -- /shop a=b\n" +
+        `tag -- ${idOf("one")} app \npush -- app \n`,
     );
     const built = async (line: string): Promise<string> => {
       await compose(line);

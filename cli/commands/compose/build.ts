@@ -5,7 +5,7 @@ import type { SwarmCommand } from "../../command.ts";
 import { selectImages } from "../../compose/selected-images.ts";
 import { quietly } from "../../compose/quietly.ts";
 import type { Context } from "../../context.ts";
-import { ownEngine, pushToRegistry } from "../../data/own-docker.ts";
+import { ownEngine } from "../../data/own-docker.ts";
 import { boolFlag, choiceFlag, listFlag, textFlag, valueFlag } from "../../flags/option.ts";
 import { refusedFlags } from "../../flags/refused.ts";
 import { projectTag } from "../../stack/built-images.ts";
@@ -65,12 +65,7 @@ export async function buildServices(
   const tags = new Map(builds.map(({ image }) => [image, projectTag(stack, image)]));
   const make = async (own: Context): Promise<void> => {
     const project = allBuilds.map((build) => withFlags(build, flags, context));
-    await makeImages(
-      api,
-      { builds, project, secondNames: tags, isNeededHere: pushed.length > 0 },
-      own,
-    );
-    for (const build of pushed) await pushToRegistry(build, own);
+    await makeImages(api, { builds, project, secondNames: tags, pushed }, own);
     for (const image of tags.keys())
       own.err.write(`Built ${image}. The next swarm up deploys it.\n`);
     for (const { key } of flags.push ? builds.filter(({ isNamed }) => !isNamed) : [])
