@@ -1,10 +1,18 @@
 /** The passwords and ranges of sites. A path inherits those that it lacks from the sites above it. Only a user ends one, by name. */
-import { STACK_LABEL } from "../contract/api/labels.ts";
+import { STACK_LABEL, TEAM_LABEL } from "../contract/api/labels.ts";
 import { failedPrecondition, type SwarmError } from "../lib/errors.ts";
 import { groupBy } from "../lib/group-by.ts";
 import { shellWord } from "../lib/words.ts";
 import { make } from "../proto/codec.ts";
-import type { Handover, Https, Service, ServiceSpec, Site, Stack } from "../proto/generated.ts";
+import type {
+  FormerSites,
+  Handover,
+  Https,
+  Service,
+  ServiceSpec,
+  Site,
+  Stack,
+} from "../proto/generated.ts";
 import { isOpen } from "./handover.ts";
 import { labelOf, nameOf, ownerOf } from "./owner.ts";
 import { removedServices, sitesOf } from "./sites.ts";
@@ -54,18 +62,46 @@ function withProtectionOf(earlier: ServiceSpec, present: ServiceSpec | null): Se
 
 const hasSites = (spec: ServiceSpec | null): boolean => Boolean(spec?.https?.sites.length);
 
+/** Of the changes in which sites were given up, a service and a stack's record each remember this many. */
+export const FORMER_SITES_MAX = 20;
+
+/** `Service.former_sites` once the service has the spec `next`. */
+export function formerSitesAfter(service: Service, next: ServiceSpec): readonly FormerSites[] {
+  const { spec, meta, formerSites } = service;
+  const kept = new Set(sitesOf(next).map(urlOf));
+  const sites = sitesOf(spec).filter((site) => site.port !== 0 && !kept.has(urlOf(site)));
+  if (sites.length === 0 || !isProtected(spec)) return formerSites;
+  const { password, allow } = spec?.https ?? {};
+  const labels = { [STACK_LABEL]: labelOf(spec, STACK_LABEL), [TEAM_LABEL]: ownerOf(spec) };
+  const latest = {
+    spec: make("ServiceSpec", {
+      annotations: { name: nameOf(service), labels },
+      https: make("Https", { sites, password, allow }),
+    }),
+    version: meta?.version?.index ?? 0,
+  };
+  const urls = new Set(sites.map(urlOf));
+  const others = formerSites.filter((one) =>
+    sitesOf(one.spec).some((site) => !urls.has(urlOf(site))),
+  );
+  return [...others, latest].slice(-FORMER_SITES_MAX);
+}
+
 /**
  * What a rollback to `earlier` stores. Its sites keep the present protection. If it has none, the protection is noted beside the
  * spec, because its user has not ended it, and will expect it when the site returns.
  */
 export function rollbackTo(
   earlier: ServiceSpec,
-  { spec, endedProtection }: Service,
-): { readonly spec: ServiceSpec; readonly endedProtection: Https | null } {
-  if (hasSites(earlier)) return { spec: withProtectionOf(earlier, spec), endedProtection: null };
+  service: Service,
+): Pick<Service, "endedProtection" | "formerSites"> & { readonly spec: ServiceSpec } {
+  const { spec, endedProtection } = service;
+  const formerSites = formerSitesAfter(service, earlier);
+  if (hasSites(earlier))
+    return { spec: withProtectionOf(earlier, spec), endedProtection: null, formerSites };
   const { sites, password, allow } = spec?.https ?? {};
   const ended = isProtected(spec) ? make("Https", { sites, password, allow }) : endedProtection;
-  return { spec: earlier, endedProtection: ended };
+  return { spec: earlier, endedProtection: ended, formerSites };
 }
 
 /** `Service.ended_protection` after an update to `spec`. */
@@ -203,9 +239,9 @@ interface FormerClaim extends Site {
 }
 
 /** The version of a claim that lasts until the change, and so is later than all others. */
-const UNTIL_NOW = Infinity;
+const UNTIL_NOW = Number.MAX_SAFE_INTEGER;
 
-/** Who has had each URL before `next`, the latest first: the other services of the change, and then the removed ones. A team is bound only by its own. */
+/** Who has had each URL before `next`, the latest first: the other services of the change, and then those that were removed or gave it up. A team is bound only by its own. */
 function formerClaims(
   { service, stack }: Stored,
   next: Service,
@@ -216,9 +252,20 @@ function formerClaims(
     return spec ? { spec, version: UNTIL_NOW } : [];
   });
   const owner = ownerOf(next.spec);
-  const binding = [...changed, ...removedServices(stack.all())].filter(
-    ({ spec }) => owner === "" || ownerOf(spec) === owner,
+  // What `next` itself gave up does not count, because an edit of a service may end its own protection.
+  const givenUp = [
+    ...[...service.all()].flatMap(({ spec, formerSites }) =>
+      formerSites.map((one) => ({ ...one, annotations: spec?.annotations })),
+    ),
+    ...[...stack.all()].flatMap(({ formerSites }) =>
+      formerSites.map((one) => ({ ...one, annotations: one.spec?.annotations })),
+    ),
+  ].flatMap(({ spec, version, annotations = null }) =>
+    spec && annotations?.name !== nameOf(next) ? { spec: { ...spec, annotations }, version } : [],
   );
+  const binding = [...changed, ...removedServices(stack.all()), ...givenUp]
+    .filter(({ spec }) => owner === "" || ownerOf(spec) === owner)
+    .sort((a, b) => b.version - a.version);
   return groupBy(
     binding.flatMap((one) => sitesOf(one.spec).map((site) => ({ ...site, ...one }))),
     urlOf,
@@ -227,10 +274,11 @@ function formerClaims(
 
 function takenOpen(site: Claim, last: FormerClaim, lacking: readonly Kind[]): SwarmError {
   const labels = lacking.map((kind) => `skep.https.${kind}`).join(" and ");
+  const stack = labelOf(last.spec, STACK_LABEL);
   const origin =
     last.version === UNTIL_NOW
       ? `that it has at service ${nameOf(last)}. If it is to be open, first end that there, in a deployment of its own`
-      : `that it had in stack ${labelOf(last.spec, STACK_LABEL)}`;
+      : `that it had ${stack === "" ? `at service ${nameOf(last)}` : `in stack ${stack}`}`;
   // The caller may not be allowed to read a team's settings.
   const advice =
     ownerOf(last.spec) === ownerOf(site.spec)
@@ -242,8 +290,8 @@ function takenOpen(site: Claim, last: FormerClaim, lacking: readonly Kind[]): Sw
 }
 
 /**
- * Refuses a new site of `next` without the protection that it had at another service: one that gives it up in the same change, or
- * one that was removed, as before a folder was renamed.
+ * Refuses a new site of `next` without the protection that it had at another service: one that gives it up in the same change or
+ * did so earlier, or one that was removed, as before a folder was renamed.
  */
 function returnsElsewhere(
   stored: Stored,

@@ -5769,6 +5769,11 @@ export const descriptor = JSON.parse(`{
          "type": "Https",
          "id": 1332
         },
+        "formerSites": {
+         "rule": "repeated",
+         "type": "FormerSites",
+         "id": 1753
+        },
         "starts": {
          "type": "uint32",
          "id": 1010
@@ -9507,6 +9512,18 @@ export const descriptor = JSON.parse(`{
         }
        }
       },
+      "FormerSites": {
+       "fields": {
+        "spec": {
+         "type": "ServiceSpec",
+         "id": 1
+        },
+        "version": {
+         "type": "uint64",
+         "id": 2
+        }
+       }
+      },
       "OffsiteSpec": {
        "fields": {
         "repository": {
@@ -10217,6 +10234,11 @@ export const descriptor = JSON.parse(`{
          "keyType": "string",
          "type": "uint64",
          "id": 7
+        },
+        "formerSites": {
+         "rule": "repeated",
+         "type": "FormerSites",
+         "id": 1754
         }
        }
       },

@@ -2799,6 +2799,8 @@ export interface Service {
   readonly backupDamage: BackupDamage | null;
   /** The sites that a rollback has ended, with their password and ranges; null once the service has sites again. Written with the spec. */
   readonly endedProtection: Https | null;
+  /** The protected sites that it has given up, the latest last. Written with the spec. */
+  readonly formerSites: readonly FormerSites[];
   /** How often it was started after a stop. Written by control. */
   readonly starts: number;
   /** `ServiceSpec.stop_timeout_ns` of the stop before the last start, for tasks that have yet to end. Written by control. */
@@ -4242,6 +4244,14 @@ export interface MetricsConfig {
   readonly port: number;
 }
 
+/** Sites that a service has given up. Another service gets them only with a protection. */
+export interface FormerSites {
+  /** Only the service's name, stack and team, and these sites with their password and ranges. */
+  readonly spec: ServiceSpec | null;
+  /** The service's last version in the store that had them. */
+  readonly version: number;
+}
+
 export interface OffsiteSpec {
   /** As restic names it, without credentials. */
   readonly repository: string;
@@ -4572,6 +4582,8 @@ export interface Stack {
   readonly previousWriter: StackWriter | null;
   /** The last version of each service in `removed`, by its name. Of two that had the same site, the later has the higher one. */
   readonly removedVersions: { readonly [key: string]: number };
+  /** `Service.former_sites` of its removed services, the latest last. */
+  readonly formerSites: readonly FormerSites[];
 }
 
 /** Any operator can write what a rollback returns to, so it matters who did. */
@@ -6851,6 +6863,7 @@ export interface Messages {
   VolumeSpec: VolumeSpec;
   JoinTokenSpec: JoinTokenSpec;
   MetricsConfig: MetricsConfig;
+  FormerSites: FormerSites;
   OffsiteSpec: OffsiteSpec;
   OffsiteStatus: OffsiteStatus;
   OffsiteDamage: OffsiteDamage;

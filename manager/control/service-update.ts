@@ -22,7 +22,7 @@ import { ownerOf, withLabel } from "../../model/owner.ts";
 import { newestOf } from "../../model/newest-task.ts";
 import { withoutStop, withStopOf } from "../../model/stopped.ts";
 import { hasStarted } from "../../model/data/volume-use.ts";
-import { endedProtectionAfter, rollbackTo } from "../../model/site-protection.ts";
+import { endedProtectionAfter, formerSitesAfter, rollbackTo } from "../../model/site-protection.ts";
 import { differsOnlyInStop, withChangeNoted, withStopNoted } from "./stop-and-start.ts";
 
 /** The initial status of a job. A job with a schedule has not run yet. */
@@ -160,6 +160,7 @@ export function updatedService(
     specVersion: make("Version", { index: versionOf(service) }),
     loadScale,
     endedProtection: endedProtectionAfter(service, spec),
+    formerSites: formerSitesAfter(service, spec),
     // A rollback keeps the owner.
     previousSpec: previous && withLabel(withoutStop(previous), TEAM_LABEL, ownerOf(spec)),
     ...(options.isProven && { previousSpecVersion: service.specVersion }),
@@ -197,11 +198,11 @@ function staysUnderWay({ spec, updateStatus }: Service, wanted: ServiceSpec): bo
 export function rolledBackService(service: Service, nowMs: number): Service {
   const { previousSpec } = service;
   if (!previousSpec) throw noPreviousSpec(service);
-  const { spec, endedProtection } = rollbackTo(previousSpec, service);
+  const { spec, ...remembered } = rollbackTo(previousSpec, service);
   return {
     ...service,
     spec: withStopOf(spec, service.spec),
-    endedProtection,
+    ...remembered,
     specVersion: service.previousSpecVersion,
     previousSpec: service.spec && withoutStop(service.spec),
     previousSpecVersion: service.specVersion,

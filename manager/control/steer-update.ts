@@ -119,11 +119,11 @@ function aborted({ service, status, nowMs }: Steering): Service {
       "is being rolled back: a rollback cannot be aborted, only paused or continued",
     );
   if (!service.previousSpec) throw refusal(service, "has no previous spec to go back to");
-  const { spec, endedProtection } = rollbackTo(service.previousSpec, service);
+  const { spec, ...remembered } = rollbackTo(service.previousSpec, service);
   return {
     ...service,
     spec: withStopOf(spec, service.spec),
-    endedProtection,
+    ...remembered,
     specVersion: service.previousSpecVersion,
     previousSpec: null,
     previousSpecVersion: null,

@@ -43,7 +43,7 @@ export async function forgetStacks(
   );
   // Without the record, a site that is in the files would come back open.
   const protecting = old
-    .filter(({ removed }) => removed.some(isProtected))
+    .filter(({ removed, formerSites }) => removed.some(isProtected) || formerSites.length > 0)
     .sort((a, b) => versionOf(b) - versionOf(a));
   const kept = new Set(protecting.slice(0, PROTECTING_MAX));
   const abandoned = old.filter((one) => !kept.has(one));

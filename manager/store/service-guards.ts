@@ -18,6 +18,8 @@ type Changes = ReadonlyMap<string, Service | null>;
 export interface WriteKind {
   /** Whether the services get earlier specs. @default false */
   readonly isRollback?: boolean | undefined;
+  /** Whether a whole stack returns to an earlier release. @default false */
+  readonly isStackRollback?: boolean | undefined;
   /** The stack whose planner has made the change. @default none */
   readonly plannedStack?: string | undefined;
 }
@@ -106,13 +108,15 @@ function missingDependency(view: StoreView, changes: Changes): SwarmError | unde
 export function refusalOfServices(
   view: StoreView,
   changes: Changes,
-  { isRollback = false, plannedStack }: WriteKind,
+  { isRollback = false, isStackRollback = false, plannedStack }: WriteKind,
 ): SwarmError | undefined {
-  return (
-    lostProtection(view, changes, plannedStack) ??
-    secondServer(view, changes, isRollback) ??
-    missingDependency(view, changes)
-  );
+  const lost = lostProtection(view, changes, plannedStack);
+  if (lost && isStackRollback)
+    return failedPrecondition(
+      `a rollback takes no options for sites, so deploy the earlier files with swarm up instead: ${lost.message}`,
+      { details: lost.details },
+    );
+  return lost ?? secondServer(view, changes, isRollback) ?? missingDependency(view, changes);
 }
 
 function changesIn({ changes }: Transaction): Changes {

@@ -18,8 +18,12 @@ import { fromProto, toStoreObject } from "./transaction.ts";
 /** The fields and kinds of objects that some managers cannot store, with the names of those managers. */
 export type Unstorable = ReadonlyMap<FieldKey, readonly string[]>;
 
-/** Messages that the leader adds to a user's request. The user has not asked for their fields, so those are left out. */
-const LEADERS_OWN: ReadonlySet<string> = new Set<keyof Messages>(["StackRelease"]);
+/** Messages and fields that the leader adds to a user's request. The user has not asked for them, so they are left out. */
+const LEADERS_OWN: ReadonlySet<string> = new Set([
+  "StackRelease",
+  "Service.formerSites",
+  "Stack.formerSites",
+]);
 
 /** What this manager can store but others of `members` cannot, according to their descriptions in `view`. */
 export function unstorableBy(
@@ -129,7 +133,8 @@ export function storablePart(
 ): StoreTransaction {
   const keys = new Set(missing.keys());
   const onFound = (field: FoundField): void => {
-    if (isAsked && !LEADERS_OWN.has(field.key.split(".")[0] ?? "")) refuse(field, missing);
+    const isOwn = [field.name, field.name.split(".")[0] ?? ""].some((one) => LEADERS_OWN.has(one));
+    if (isAsked && !isOwn) refuse(field, missing);
   };
   const kept = changes.flatMap((change) => {
     const part = withoutFields("StoreChange", change, keys, onFound);

@@ -54,6 +54,40 @@ describe("the options of a project's sites", function () {
   const LOCK = "--https-option web.password=staff --https-option web.allow=10.0.0.0/8";
   const LOCKED = ["shop_web=staff", "shop_web=10.0.0.0/8"];
 
+  for (const [how, ...commands] of [
+    ["moved to another name", "service update -d --https other.test:80 shop_web"],
+    ["moved and was removed", "service update -d --https other.test:80 shop_web", "stack rm shop"],
+  ] as const)
+    it(`are demanded of a later service after the site's service has ${how}`, async () => {
+      await rig.up(web(), `${SITE} ${LOCK}`);
+      for (const command of commands) await rig.swarm(command);
+      const refusal = await rig.up(web(), `-p new ${SITE}`, 1);
+      const [, advice = ""] = /had in stack shop.* add (.*) to swarm up/.exec(refusal) ?? [];
+      await rig.up(web(), `-p new ${SITE} ${advice}`);
+      assert.match(await rig.labels(PASSWORD), /new_web=staff/);
+      await rig.up(web(), "-p new --https-option web.password=");
+      assert.doesNotMatch(await rig.labels(PASSWORD), /new_web=staff/);
+    });
+
+  it("are demanded of a later service after a rollback to another name", async () => {
+    await rig.up(web(), "--https web=other.test:80");
+    await rig.up(web(), `${SITE} ${LOCK}`);
+    await rig.swarm("service rollback -d shop_web");
+    assert.match(await rig.up(web(), `-p new ${SITE}`, 1), /had in stack shop/);
+  });
+
+  it("refuse a stack's rollback with advice that leads to swarm up", async () => {
+    await rig.up(web(), SITE);
+    await rig.up(web(), "--https web=other.test:80");
+    await rig.up(web(), `-p new ${SITE} ${LOCK}`);
+    await rig.up(web(), "-p new --https web=third.test:80");
+    const refusal = await rig.swarm("stack rollback -d --force --yes shop", 1);
+    const [, advice = ""] =
+      /earlier files with swarm up.* add (.*) to swarm up/.exec(refusal) ?? [];
+    await rig.up(web(), `${SITE} ${advice}`);
+    assert.match(await rig.labels(PASSWORD), /shop_web=staff/);
+  });
+
   it("are demanded of another project that takes the site after down, and can be ended there", async () => {
     await rig.up(web(), `${SITE} ${LOCK}`);
     await rig.swarm("stack rm shop");

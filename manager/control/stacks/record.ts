@@ -19,7 +19,7 @@ import type {
   StackService,
   StackSpec,
 } from "../../../proto/generated.ts";
-import { rememberedSpec } from "../../../model/site-protection.ts";
+import { FORMER_SITES_MAX, rememberedSpec } from "../../../model/site-protection.ts";
 import { withFailureKept, withRelease } from "../../../model/release-state.ts";
 import type { StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
@@ -98,10 +98,10 @@ function removedAfter(
 
 /** The record's fields for these removed services, some of which are among `gone`. */
 function withRemoved(
-  { removedVersions }: Stack,
+  { removedVersions, formerSites }: Stack,
   removed: readonly ServiceSpec[],
   gone: readonly Service[],
-): Pick<Stack, "removed" | "removedVersions"> {
+): Pick<Stack, "removed" | "removedVersions" | "formerSites"> {
   const versions = new Map([
     ...Object.entries(removedVersions),
     ...gone.map((one) => [nameOf(one), one.meta?.version?.index ?? 0] as const),
@@ -109,6 +109,9 @@ function withRemoved(
   const names = removed.map((spec) => nameOf({ spec }));
   return {
     removed,
+    formerSites: [...formerSites, ...gone.flatMap((one) => one.formerSites)].slice(
+      -FORMER_SITES_MAX,
+    ),
     removedVersions: Object.fromEntries(names.map((name) => [name, versions.get(name) ?? 0])),
   };
 }
@@ -267,12 +270,17 @@ export function noteRemoval(tx: Transaction, gone: readonly Service[], nowMs: nu
     stored?.spec?.isCompose &&
     ownerOf(stored.spec) !== "" &&
     gone.some((one) => mayRemember(stored, one));
-  if (removed.length === 0 && !hasNames && !hasTeam && (isLast || !stored)) {
+  const fields = withRemoved(before, removed, remembered);
+  if (
+    removed.length + fields.formerSites.length === 0 &&
+    !hasNames &&
+    !hasTeam &&
+    (isLast || !stored)
+  ) {
     if (stored) tx.remove("stack", stored);
     return;
   }
   const spec = isLast && before.spec ? { ...before.spec, previous: "" } : before.spec;
-  const fields = withRemoved(before, removed, remembered);
   if (stored)
     tx.update("stack", { ...withFailureKept(tx.view, stored, gone, nowMs), spec, ...fields });
   else tx.create("stack", { ...before, ...fields });

@@ -283,7 +283,11 @@ function* writeServices(
   // The checks of the whole stack would judge an incomplete one.
   if (refusals.all.length > 0) throw refusals;
   checkSeparateCopies(view, { created, gone, planned: spec });
-  checkServiceWrites(tx, { plannedStack: name, isRollback: drafts.some((one) => one.isRollback) });
+  checkServiceWrites(tx, {
+    plannedStack: name,
+    isRollback: drafts.some((one) => one.isRollback),
+    isStackRollback: request.returnsTo > 0,
+  });
   yield;
   // The deployment wins over an unfinished request for the services that it selects. A removal takes all its services or none.
   const left = new Set(request.leftIds);

@@ -125,6 +125,17 @@ describe("fields that an older manager cannot store", () => {
       assert.deepEqual(view.stack.get("app")?.releases, [plain]);
   });
 
+  it("do not keep a service from giving up a protected site", async () => {
+    const { leader } = await openGroup([...BASELINE_FIELDS].join(" "), BASELINE_FIELDS);
+    const formerSites = [make("FormerSites", { version: 1 })];
+    await leader.update(
+      (tx) => tx.create("service", { ...aService("s1"), formerSites }),
+      undefined,
+      true,
+    );
+    assert.deepEqual(leader.view.service.get("s1")?.formerSites, []);
+  });
+
   it("are still written once in use, so a downgraded manager must be upgraded again", async () => {
     const { leader, says, held } = await openGroup(STORABLE);
     await leader.update((tx) => tx.create("service", withOwnSocket));
