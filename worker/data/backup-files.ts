@@ -168,7 +168,9 @@ export class BackupFiles implements BackupStore {
         await syncPath(dirname(pathIn(dir, id)));
       }
     await this.#syncParents(id);
-    if (replaces) await this.#removeFrom(this.#dirs.slice(1), id, signal);
+    // A damaged archive in the other directory is hidden now, and expires with this one. It must stay, because a link or
+    // a mount can make the two directories the same.
+    if (replaces) await this.#trees.remove(id, signal);
     await this.discardDrafts(id, signal);
   }
 
@@ -260,13 +262,8 @@ export class BackupFiles implements BackupStore {
     return existing(this.#dirs, (one) => archiveIn(one, checked(id)));
   }
 
-  remove(id: string, signal?: AbortSignal): Promise<void> {
-    return this.#removeFrom(this.#dirs, id, signal);
-  }
-
-  /** Removes the backup's archives in `dirs`, and its tree in any directory. */
-  async #removeFrom(dirs: readonly string[], id: string, signal?: AbortSignal): Promise<void> {
-    for (const dir of dirs) {
+  async remove(id: string, signal?: AbortSignal): Promise<void> {
+    for (const dir of this.#dirs) {
       await rm(archiveIn(dir, checked(id)), { force: true });
       await rm(indexIn(dir, id), { force: true });
     }

@@ -89,6 +89,20 @@ describe("the backups that a node keeps", () => {
     assert.deepEqual(drafts(), []);
   });
 
+  for (const isLink of [true, false])
+    it(`are repaired in a chosen directory that is ${isLink ? "a link to the usual one" : "new"}`, async () => {
+      await write("new");
+      fs.writeFileSync(file(ID), "now");
+      if (isLink) fs.symlinkSync("backups", path.join(stateDir, "chosen"));
+      const chosen = open(path.join(stateDir, "chosen"));
+      await chosen.writeDraft(backup, inPieces(Buffer.from("new")), signal);
+      await chosen.finishDraft(ID, signal, true);
+      assert.equal(await text(chosen.read(ID, signal)), "new");
+      assert.equal((await chosen.list("")).length, 1);
+      await chosen.remove(ID);
+      assert.deepEqual(await open().list(""), []);
+    });
+
   it("lose the drafts of other volumes only after a week", async () => {
     const modules = { clock: new SimClock(), random: new SeededRandom("b") };
     const discardAfter = (days: number): Promise<void> => {
