@@ -1,13 +1,14 @@
 /** The two ends of an rsync run, which talk through swarmd instead of SSH. */
-import { createReadStream } from "node:fs";
-import { mkdtemp, realpath, rm, stat, writeFile } from "node:fs/promises";
+import fs from "node:fs";
+import { mkdtemp, realpath, rm, writeFile } from "node:fs/promises";
+import { Socket } from "node:net";
 import { constants, tmpdir } from "node:os";
 import { basename, dirname, join } from "node:path";
 import { createInterface } from "node:readline";
 import type { Duplex, Readable, Writable } from "node:stream";
-import { text } from "node:stream/consumers";
+import { abortable } from "../../lib/abort.ts";
 import { chunksOf } from "../../lib/chunks.ts";
-import { isErrnoException, onErrno } from "../../lib/errno.ts";
+import { isErrnoException } from "../../lib/errno.ts";
 import { failedPrecondition, isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { MESSAGES_CHARS_MAX } from "../../lib/run-program.ts";
 import { runTool, startTool, type Tool } from "./tool.ts";
@@ -70,12 +71,32 @@ function configOf(path: string, log: string): string {
   return `log file = ${log}\nreverse lookup = no\n[volume]\npath = ${path}\nread only = yes\nnumeric ids = yes\nmunge symlinks = no\n${asRoot}\n`;
 }
 
-/** The end of a daemon's log, without times and process IDs. A daemon that refuses a run gives its reason only there. */
-async function endOfLog(log: string): Promise<string> {
-  const size = (await stat(log).catch(onErrno(undefined, "ENOENT")))?.size;
-  if (!size) return "";
-  const end = await text(createReadStream(log, { start: Math.max(0, size - MESSAGES_CHARS_MAX) }));
-  return end.replaceAll(/^\S+ \S+ \[\d+\] (?:(?:connect from|rsync allowed) .*\n)?/gm, "").trim();
+interface DaemonLog extends Disposable {
+  /** The last lines, without times and process IDs. Call it after the daemon has ended. */
+  end(): Promise<string>;
+}
+
+/** A daemon that refuses a run gives its reason only in its log. The log is a named pipe, so that no file names reach a disk. */
+async function openLog(path: string, signal: AbortSignal): Promise<DaemonLog> {
+  await runTool(["mkfifo", path], signal);
+  const { O_RDONLY, O_WRONLY, O_NONBLOCK } = fs.constants;
+  const reader = new Socket({ fd: fs.openSync(path, O_RDONLY | O_NONBLOCK), writable: false });
+  // The pipe ends when its last writer closes it, so this one keeps it open whatever the daemon does.
+  const writer = new Socket({ fd: fs.openSync(path, O_WRONLY | O_NONBLOCK), readable: false });
+  let last = "";
+  reader.setEncoding("utf8").on("error", () => {});
+  reader.on("data", (text: string) => (last = (last + text).slice(-MESSAGES_CHARS_MAX)));
+  const closed = new Promise((resolve) => reader.once("close", resolve));
+  return {
+    async end(): Promise<string> {
+      writer.destroy();
+      await abortable(closed, signal);
+      return last
+        .replaceAll(/^\S+ \S+ \[\d+\] (?:(?:connect from|rsync allowed) .*\n)?/gm, "")
+        .trim();
+    },
+    [Symbol.dispose]: () => [reader, writer].forEach((one) => one.destroy()),
+  };
 }
 
 /** ENODATA is the early end of a file. */
@@ -109,8 +130,9 @@ export async function* send(
   const directory = await mkdtemp(join(await withoutLinks(tmpdir()), "skep-rsync-"));
   try {
     const config = join(directory, "rsyncd.conf");
-    const log = join(directory, "log");
-    await writeFile(config, configOf(await withoutLinks(path), log));
+    const logPath = join(directory, "log");
+    await writeFile(config, configOf(await withoutLinks(path), logPath));
+    using log = await openLog(logPath, signal);
     const tool = startTool(["rsync", "--server", "--daemon", `--config=${config}`, "."], signal);
     let fault = "";
     watchMessages(tool, (line) => (fault ||= line));
@@ -118,7 +140,7 @@ export async function* send(
     yield* chunksOf(tool.child.stdout as Readable);
     const code = await tool.ended([0, VANISHED, PARTIAL]).catch(async (cause: unknown) => {
       const isSilent = isSwarmError(cause, "failed-precondition") && tool.messages() === "";
-      const logged = isSilent ? await endOfLog(log) : "";
+      const logged = isSilent ? await log.end() : "";
       throw logged === "" ? cause : failedPrecondition(`rsync failed: ${logged}`, { cause });
     });
     if (code === PARTIAL && fault !== "") onFailure?.(fault);

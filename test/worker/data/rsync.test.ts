@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { PassThrough, Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
-import { copyBetween, copyLocally, receive, send } from "../../../worker/data/rsync.ts";
+import { copyBetween, copyLocally, pull, receive, send } from "../../../worker/data/rsync.ts";
 import { runTool } from "../../../worker/data/tool.ts";
 
 const isRoot = process.getuid?.() === 0;
@@ -74,6 +74,29 @@ describe("rsync", () => {
     const options = [`--files-from=${at("link/list")}`, `--link-dest=${at("link/to")}`];
     await copyBetween({ from: at("link/from"), to: at("link/new") }, options, signal);
     assert.equal(fs.statSync(at("new/file")).ino, fs.statSync(at("to/file")).ino);
+  });
+
+  it("writes no file names to the temporary directory, however many it logs", async () => {
+    const names = Array.from({ length: 2_000 }, (_, index) => `patient-${index}`);
+    fs.writeFileSync(at("list"), names.join("\n"));
+    fs.mkdirSync(at("tmp"));
+    const [requests, answers] = [new PassThrough(), new PassThrough()];
+    const seen = new Set<string>();
+    async function* watched(): AsyncIterable<Uint8Array> {
+      for await (const chunk of send(at("from"), requests, signal)) {
+        for (const file of fs.globSync(at("tmp/*/*")))
+          if (fs.statSync(file).isFile()) seen.add(fs.readFileSync(file, "utf8"));
+        yield chunk;
+      }
+    }
+    const usual = tmpdir();
+    process.env["TMPDIR"] = at("tmp");
+    await Promise.all([
+      pipeline(watched(), answers),
+      pipeline(pull(at("to"), [`--files-from=${at("list")}`], answers, signal), requests),
+    ]).finally(() => (process.env["TMPDIR"] = usual));
+    assert.ok(seen.size > 0);
+    assert.ok(!seen.values().some((content) => content.includes("patient")));
   });
 
   it("gives the reason for which the sender refuses", async () => {
