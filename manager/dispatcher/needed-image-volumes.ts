@@ -11,7 +11,14 @@ import { nodeScopeOf, volumeAt } from "../../model/data/volume-mounts.ts";
 import { hasWaitPolicy, type DataContext } from "../../model/data/volume-policy.ts";
 import { hasStarted } from "../../model/data/volume-use.ts";
 import { hasEnded } from "../../model/task-state.ts";
-import { MountType, UpdateStatusState, type Mount, type Task } from "../../proto/generated.ts";
+import {
+  MountType,
+  UpdateStatusState,
+  VolumeUse,
+  type Mount,
+  type Task,
+  type VolumeCopy,
+} from "../../proto/generated.ts";
 
 type Context = Pick<DataContext, "service" | "cluster" | "volumes">;
 type Needs = Pick<Task, "neededImageVolumes" | "writtenMountTargets" | "needsAllImageVolumes">;
@@ -30,13 +37,22 @@ function mountsOf({ spec }: Task): readonly Mount[] {
   return containersOf(spec).flatMap(({ mounts }) => mounts);
 }
 
+/**
+ * Whether the replica's claim on `copy` is from a task that has run. A first task claims its copy when it is assigned, and the
+ * engine then fills the volume from the image, also below the image's own volumes. No replica has seen those files.
+ */
+function wasUsedBefore({ volumeUse }: Task, { lastUsedAtMs, claims }: VolumeCopy): boolean {
+  // The use of a shared copy may be another replica's, so there the claim has to be older than the task's own.
+  return lastUsedAtMs > 0 && (claims.length === 1 || volumeUse === VolumeUse.NONE);
+}
+
 /** The targets of the named volumes that the task's replica has used on its node, also in a service that was removed since. */
 function claimedTargets(task: Task, { volumes }: Context): readonly string[] {
   const named = mountsOf(task).filter(({ type }) => type === MountType.VOLUME);
   if (named.length === 0) return [];
   const node = nodeScopeOf(volumes.node(task.nodeId));
   const claimed = [...volumes.claimedBy(replicaOfTask(task))]
-    .filter(({ nodeId }) => nodeId === task.nodeId)
+    .filter((copy) => copy.nodeId === task.nodeId && wasUsedBefore(task, copy))
     .map(({ name }) => name);
   return named
     .filter(({ source }) => claimed.includes(volumeAt(source, task, node).name))
@@ -44,8 +60,8 @@ function claimedTargets(task: Task, { volumes }: Context): readonly string[] {
 }
 
 /**
- * The targets of the mounts that both tasks have, if the image can have other volumes in `task` than in `last`. That is not
- * so in a restart, whose predecessor may have run on release 0.6.0, which reports no image volumes.
+ * The targets of the mounts that both tasks have. A restart with the same images and mounts gets no new volume, and so needs
+ * no check. It could even fail one: a predecessor on release 0.6.0 reports no image volumes, so all would look new.
  */
 function commonTargets(task: Task, last: Task): readonly string[] {
   const [now, before] = [mountsOf(task), mountsOf(last)];

@@ -675,6 +675,26 @@ describe("a volume that only the image declares", () => {
     });
   });
 
+  it("may cover files of a named volume only if its replica has never run on that", async () => {
+    const { store } = cluster.harness;
+    const told = new Set<string>();
+    store.onCommit(() => {
+      for (const { assignment } of new AssignmentSet("node2").complete(store.view).changes)
+        if (assignment?.item === "task")
+          for (const target of assignment.task.writtenMountTargets) told.add(target);
+    });
+    const mounts = [make("Mount", { type: MountType.VOLUME, source: "code", target: "/app" })];
+    const service = serviceOf("shop_db");
+    await start({ ...service, spec: withContainer(service, { image: "db:1", mounts }) });
+    assert.deepEqual([...told], []);
+    await scale(0);
+    await store.update((tx) => {
+      for (const task of [...tx.view.task.by("service", "shop_db")]) tx.remove("task", task);
+    });
+    await scale(1);
+    assert.deepEqual([...told], ["/app"]);
+  });
+
   it("stays with each of several replicas in an update", async () => {
     await cluster.harness.add(serviceOf("shop_db", {}, 3));
     await pass();
