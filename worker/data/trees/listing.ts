@@ -1,6 +1,7 @@
 /** Lists of files, as they are stored and sent: lines of JSON, compressed by gzip, whose checksum reveals damage. */
 import { pipeline, Readable } from "node:stream";
 import { createGunzip, createGzip } from "node:zlib";
+import { pathText, quotedPath } from "../../../lib/byte-paths.ts";
 import type { ByteReader } from "../../../lib/byte-reader.ts";
 import { CHUNK_BYTES } from "../../../lib/chunks.ts";
 import { invalid, SwarmError } from "../../../lib/errors.ts";
@@ -84,8 +85,9 @@ export function pathIn(root: string, path: string): Buffer {
   return Buffer.concat([Buffer.from(`${root}/`), Buffer.from(path, "latin1")]);
 }
 
+/** The path of an entry, quoted for a message. */
 export function nameOf(path: string): string {
-  return JSON.stringify(Buffer.from(path || ".", "latin1").toString());
+  return quotedPath(pathText(Buffer.from(path || ".", "latin1")));
 }
 
 /** Whether two files look alike. That proves nothing about their content. */
@@ -245,7 +247,7 @@ export async function offeredIn(list: Lines, spool: Spool): Promise<Listing> {
     }),
   );
   const root = await firstIn(sent);
-  // An index of 0.6.0 may have kept the offer of the volume's node.
+  // A keeper of 0.6.0 copies the offer into a set's index, but the sender of a stored set answers no request for checksums.
   const offersSums = root !== undefined && "offersSums" in root && root.sum === undefined;
   const facts = { length: sent.length, unstamped, offersSums };
   // A replica may be waiting, so only a list in another order, as from 0.6.0, is sorted and checked again.

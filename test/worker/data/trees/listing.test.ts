@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
 import { Readable } from "node:stream";
 import * as fc from "fast-check";
-import { mustFit, offeredIn, type Entry } from "../../../../worker/data/trees/listing.ts";
+import { mustFit, nameOf, offeredIn, type Entry } from "../../../../worker/data/trees/listing.ts";
 import { parentOf, sortByPath } from "../../../../worker/data/trees/path-order.ts";
 import { heldAfter, planPass, type Held, type Plan } from "../../../../worker/data/trees/plan.ts";
 import { settledBeforeMs } from "../../../../worker/data/trees/scan.ts";
@@ -208,5 +208,15 @@ describe("the lists of an incremental set", () => {
       from += share.length;
     }
     assert.equal(read.size, index.length);
+  });
+});
+
+describe("the name of a file in a message", () => {
+  it("is quoted, and keeps the bytes that are not UTF-8", () => {
+    assert.deepEqual(["", "men\xc3\xbc", "men\xfc"].map(nameOf), [
+      '"."',
+      '"menü"',
+      String.raw`$'men\xfc'`,
+    ]);
   });
 });
