@@ -40,7 +40,8 @@ export async function removeStaleLocks(commands: LockCommands): Promise<void> {
     if (typeof lock === "object" && (await endangersProcess(lock))) return;
   await commands.unlock();
   if (!locks.values().some((lock) => lock === "damaged")) return;
-  // Since 0.15, a damaged lock blocks the repository, and goes only with all others. One that was half written is whole by now.
+  // Since restic 0.15, a damaged lock blocks the repository, and only `--remove-all` removes it. The second reading makes
+  // sure that no sound lock is left, and that no lock has merely been half written.
   const left = [...(await commands.read())];
   if (left.length > 0 && left.every(([id, lock]) => lock === "damaged" && locks.get(id) === lock))
     await commands.unlock("--remove-all");

@@ -17,7 +17,7 @@ import { Totals } from "./totals.ts";
 
 /** Below the limits of ext4 (65,000) and Btrfs. A file that would get more links is copied. */
 const LINKS_MAX = 30_000;
-/** In the place of a pass: the file has another path there. */
+/** Stands for the pass of a file that has another path in the new set than in that pass. */
 const RENAMED = -2;
 /** Flags of a held file: it has other names, and its checksum has yet to be taken. */
 const [LINKED, UNREAD] = [1, 2];
@@ -77,7 +77,7 @@ async function linkFiles(
       ? undefined
       : { file, rank, place: draft.placeOf(file, state) },
   );
-  // By rank: the pass of a file that has one name, which is the same as in that pass; or else a negative number.
+  // By rank: the pass from which a file with a single name is linked, or RENAMED. Other entries have -1.
   const sources = new Int32Array(held.length).fill(-1);
   let addedBytes = 0;
   const crowded = await spool.keep(

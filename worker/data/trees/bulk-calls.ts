@@ -25,7 +25,7 @@ export async function* withInodes<T extends { readonly place: Buffer }>(
   // xargs would go on after a failure, and the answers would then belong to other files. It stops at the exit code 255.
   const stat = ["sh", "-c", 'all=$(stat -c "%i %h" -- "$@") || exit 255; echo "$all"', "sh"];
   const tool = startTool([...FOR_EACH, ...stat], run.signal);
-  // The pipes limit how many wait.
+  // The files that await their answers, in batches. The buffers of the pipes limit their number.
   const asked: T[][] = [];
   const names = mapped(batchesOf(files, NAMES_AT_ONCE), (batch) => {
     asked.push(batch.toReversed());

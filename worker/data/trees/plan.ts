@@ -62,7 +62,10 @@ export interface Comparison {
   readonly keepsStamps: boolean;
 }
 
-/** The sender reads all small files or none. rsync takes more than this many times as long for each that it compares. */
+/**
+ * How many times faster a checksum compares a file than rsync does. The sender then reads all small files, which pays only
+ * if at least the inverse share of the list needs a comparison.
+ */
 const SUMS_GAIN = 4;
 
 type Key = "stamp" | "sum";

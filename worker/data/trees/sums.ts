@@ -43,7 +43,7 @@ export async function sumsOfSmall(
   using run = linked(spool.signal);
   let room = files.length;
   const sums = mapped(membersOf(pack(root, () => {}, run.signal, members, large)), (member) =>
-    // A checksum covers an ACL only where that is also an extended attribute. Tasks may have added any number of files.
+    // Files with an ACL are left to rsync, since a checksum may not cover it. `room` bounds the list while tasks add files.
     member && "sum" in member && !member.head[1]?.includes("SCHILY.acl.") && room-- > 0
       ? { path: member.path, sum: member.sum }
       : undefined,

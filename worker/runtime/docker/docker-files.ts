@@ -29,7 +29,10 @@ function infoIn(response: IncomingMessage): PathInfo {
 }
 
 export function dockerFiles(container: Docker.Container, signal: AbortSignal): TaskFiles {
-  /** dockerode's own methods can name only paths in UTF-8. It appends `options`, or else drops the last character. */
+  /**
+   * dockerode's own methods can name only paths in UTF-8. The URL ends with `&`, because its modem either appends `options` to
+   * the URL or removes the URL's last character.
+   */
   function ask(method: string, path: string, upload?: Upload): Promise<IncomingMessage> {
     const encoded = pathBytes(path).toString("hex").replaceAll(/../g, "%$&");
     const request = {
