@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import fs from "node:fs";
 import path from "node:path";
+import { anchorOf } from "./docs/blocks.ts";
 import { SECURITY_TESTS } from "./docs/security-claims.ts";
 import { importsIn, loadsIn } from "./imports.ts";
 
@@ -367,11 +368,6 @@ describe("the source tree", () => {
 
   it("has the files and headings that its documents link to", () => {
     const pages = tracked.filter((file) => file.endsWith(".md"));
-    const anchorOf = (heading: string): string =>
-      heading
-        .toLowerCase()
-        .replaceAll(/[^\p{L}\p{N} _-]/gu, "")
-        .replaceAll(" ", "-");
     const anchors = new Map(
       pages.map((page) => {
         const headings = [...read(page).matchAll(/^#+ (.+)$/gm)];

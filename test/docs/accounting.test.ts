@@ -31,7 +31,7 @@ function resolve({
   words,
 }: Blocks): readonly { readonly place: string; readonly text: string }[] {
   const blocks = words === undefined ? blocksOf(page) : [blockWith(page, words)];
-  return blocks.map(({ line, text }) => ({ place: `${page}:${line}`, text }));
+  return blocks.map(({ line, text }) => ({ place: `${page.replace(/#.*/, "")}:${line}`, text }));
 }
 
 /** The number of words of prose above a block; infinite if there is no block. */
@@ -92,7 +92,10 @@ describe("the code blocks of the documents", () => {
 
   it("that are run elsewhere have a test that names their page", () => {
     for (const { page, test } of RUN_ELSEWHERE)
-      assert.ok(read(test).includes(path.basename(page)), `${test} does not read ${page}`);
+      assert.ok(
+        read(test).includes(path.basename(page).replace(/#.*/, "")),
+        `${test} does not read ${page}`,
+      );
   });
 
   it("with developer commands use no product commands, and only existing scripts", () => {

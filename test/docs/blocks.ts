@@ -67,9 +67,29 @@ function dedent(lines: readonly string[]): string {
     .trimEnd();
 }
 
-/** The code blocks of a page, by its path in the checkout. */
+/** The anchor of a heading, as on GitHub. */
+export function anchorOf(heading: string): string {
+  return heading
+    .toLowerCase()
+    .replaceAll(/[^\p{L}\p{N} _-]/gu, "")
+    .replaceAll(" ", "-");
+}
+
+/**
+ * The code blocks of a page, by its path in the checkout. `PATH#a,b` selects those in the sections with these anchors, which
+ * are the parts between two `##` headings. `top` is the part before the first.
+ */
 export function blocksOf(page: string): readonly Block[] {
-  return blocksIn(fs.readFileSync(path.join(ROOT, page), "utf8"));
+  const [file = "", wanted] = page.split("#");
+  const markdown = fs.readFileSync(path.join(ROOT, file), "utf8");
+  if (wanted === undefined) return blocksIn(markdown);
+  let section = "top";
+  const sections = markdown
+    .split("\n")
+    .map((line) => (section = line.startsWith("## ") ? anchorOf(line.slice(3)) : section));
+  const anchors = wanted.split(",");
+  for (const anchor of anchors) assert.ok(sections.includes(anchor), `${file} has no #${anchor}`);
+  return blocksIn(markdown).filter(({ line }) => anchors.includes(sections[line - 1] ?? ""));
 }
 
 /** The only block of a page that contains `words`. */
