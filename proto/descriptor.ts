@@ -6819,6 +6819,11 @@ export const descriptor = JSON.parse(`{
          "type": "VolumeClaim",
          "id": 8
         },
+        "startedReplicas": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1672
+        },
         "owner": {
          "type": "string",
          "id": 9

@@ -6,19 +6,12 @@ import {
   imageVolumesOf,
   mayMountImageVolume,
 } from "../../model/data/image-volumes.ts";
-import { replicaOfTask } from "../../model/data/volume-copies.ts";
+import { replicaKey, replicaOfTask } from "../../model/data/volume-copies.ts";
 import { nodeScopeOf, volumeAt } from "../../model/data/volume-mounts.ts";
 import { hasWaitPolicy, type DataContext } from "../../model/data/volume-policy.ts";
 import { hasStarted } from "../../model/data/volume-use.ts";
 import { hasEnded } from "../../model/task-state.ts";
-import {
-  MountType,
-  UpdateStatusState,
-  VolumeUse,
-  type Mount,
-  type Task,
-  type VolumeCopy,
-} from "../../proto/generated.ts";
+import { MountType, UpdateStatusState, type Mount, type Task } from "../../proto/generated.ts";
 
 type Context = Pick<DataContext, "service" | "cluster" | "volumes">;
 type Needs = Pick<Task, "neededImageVolumes" | "writtenMountTargets" | "needsAllImageVolumes">;
@@ -38,21 +31,18 @@ function mountsOf({ spec }: Task): readonly Mount[] {
 }
 
 /**
- * Whether the replica's claim on `copy` is from a task that has run. A first task claims its copy when it is assigned, and the
- * engine then fills the volume from the image, also below the image's own volumes. No replica has seen those files.
+ * The targets of the named volumes that the task's replica has run on, also in a service that was removed since. A claim is not
+ * enough: after `swarm run`, the engine has filled the volume from the image, also below the image's own volumes.
  */
-function wasUsedBefore({ volumeUse }: Task, { lastUsedAtMs, claims }: VolumeCopy): boolean {
-  // The use of a shared copy may be another replica's, so there the claim has to be older than the task's own.
-  return lastUsedAtMs > 0 && (claims.length === 1 || volumeUse === VolumeUse.NONE);
-}
-
-/** The targets of the named volumes that the task's replica has used on its node, also in a service that was removed since. */
 function claimedTargets(task: Task, { volumes }: Context): readonly string[] {
   const named = mountsOf(task).filter(({ type }) => type === MountType.VOLUME);
   if (named.length === 0) return [];
   const node = nodeScopeOf(volumes.node(task.nodeId));
-  const claimed = [...volumes.claimedBy(replicaOfTask(task))]
-    .filter((copy) => copy.nodeId === task.nodeId && wasUsedBefore(task, copy))
+  const replica = replicaOfTask(task);
+  const claimed = [...volumes.claimedBy(replica)]
+    .filter(
+      (copy) => copy.nodeId === task.nodeId && copy.startedReplicas.includes(replicaKey(replica)),
+    )
     .map(({ name }) => name);
   return named
     .filter(({ source }) => claimed.includes(volumeAt(source, task, node).name))

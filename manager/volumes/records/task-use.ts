@@ -15,6 +15,7 @@ import {
   claimOf,
   isUsedBy,
   namesCopy,
+  replicaKey,
   replicaOfTask,
   type Replica,
 } from "../../../model/data/volume-copies.ts";
@@ -154,7 +155,10 @@ class MountUse {
           teamId: this.#task.volumeAccess?.teamId ?? "",
         }
       : {};
-    draft.put({ ...usedBy(copy, replica), ...fresh, lastUsedAtMs: nowMs });
+    const claimed = usedBy(copy, replica);
+    const started = new Set([...copy.startedReplicas, replicaKey(replica)]);
+    const startedReplicas = claimed.claims.map(replicaKey).filter((key) => started.has(key));
+    draft.put({ ...claimed, ...fresh, startedReplicas, lastUsedAtMs: nowMs });
   }
 
   /** The recorded start has failed, so the replica's data is still where it was. */

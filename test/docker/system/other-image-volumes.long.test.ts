@@ -153,6 +153,24 @@ networks: { bridge: { external: true } }
     await swarm("service rm covers filler");
   });
 
+  it("accepts a first task after a run has filled its volume", async () => {
+    const file = join(engine().dir, "shop/ran.yaml");
+    fs.writeFileSync(
+      file,
+      `name: ran
+services:
+  db: { image: "db:17", command: sleep 900, stop_grace_period: 0s, networks: [bridge], volumes: ["code:/db"] }
+networks: { bridge: { external: true } }
+volumes: { code: {} }
+`,
+    );
+    await swarm(`compose -f ${file} run --rm -T db sh -c 'echo row >/db/rows'`);
+    const { Mountpoint } = await engine().docker.getVolume("ran_code").inspect();
+    fs.writeFileSync(join(Mountpoint, "data/of-the-image"), "");
+    await swarm(`up --resolve-image never -f ${file}`);
+    await swarm("stack rm ran");
+  });
+
   it("fails in a project, also after it was taken down", async () => {
     await swarm(up(17));
     await write("shop_db");
