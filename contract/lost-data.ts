@@ -29,7 +29,8 @@ export function recoveryAdvice({ node, volumes, directories }: LostData): string
   const [directory] = directories;
   const steps = [
     volume && `restore its volumes from their backups: swarm backup recover ${shellWord(node)}`,
-    directory && `restore ${directory} on another node from your own backup: ${choose(directory)}`,
+    directory &&
+      `restore ${shellWord(directory)} on another node from your own backup: ${choose(directory)}`,
   ];
   return steps.filter(Boolean).join(". Then ");
 }

@@ -22,7 +22,9 @@ export function splitWords(line: string): readonly string[] {
   return words;
 }
 
-/** Quotes `text` as one word for a shell, if necessary. For commands that people copy. */
+/** Quotes `text` as one word for a shell, if necessary, or if its end would look like that of a clause. For commands that people copy. */
 export function shellWord(text: string): string {
-  return /^[\w@%+=:,./-]+$/.test(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+  return /^[\w@%+=:,./-]+$/.test(text) && !/.[.,]$/.test(text)
+    ? text
+    : `'${text.replaceAll("'", "'\\''")}'`;
 }

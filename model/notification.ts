@@ -69,9 +69,15 @@ const PROGRAMS =
   "swarm|swarmd(?= (?:--|raft))|systemctl|journalctl|timedatectl|docker|restic|apt|apt-get|dnf|zypper|ufw|firewall-cmd|" +
   "nc|ss|ip(?= (?:-|link))|df|du|ps|findmnt|sysctl|nsenter|modprobe|mkdir|mount(?= -)|printf";
 
-/** A command starts the text or follows a colon, and ends with its clause. Its arguments may be in single quotes. */
+/** A word as `shellWord` quotes it. */
+const QUOTED = String.raw`'[^']*'(?:\\''[^']*')*(?!\\)`;
+
+/**
+ * A command starts the text or follows a colon or "then", and ends with its clause. A quoted word outside of a command is
+ * matched too, as the second group, because it is a user's text in which no command may be found.
+ */
 const COMMAND = new RegExp(
-  String.raw`(?<=^|: )((?:${PROGRAMS}) (?:[^'"]|'[^']*')+?)(?=$|(?<!\.)\.(?: |$)|, | \(|; (?!(?:${PROGRAMS}|dmesg) ))`,
+  String.raw`(?<=^|: |, then |then run )((?:${PROGRAMS}) (?:[^'"]|${QUOTED})+?)(?=$|(?<!\.)\.(?: |$)|, | \(|; (?!(?:${PROGRAMS}|dmesg) ))|(?<= )(${QUOTED})`,
 );
 
 /** A backtick would end the code, and chat systems act on angle brackets even inside it. */
@@ -93,8 +99,10 @@ function pasteable(command: string): string | undefined {
 /** Inert text of at most `charsMax` characters, with commands that can be pasted. A command is never cut. */
 export function chatText(text: string, charsMax: number): string {
   let shown = "";
+  // After each piece of prose come the two groups of a match, of which one is undefined.
   for (const [at, part] of text.split(COMMAND).entries()) {
-    const code = at % 2 === 1 ? pasteable(part) : undefined;
+    if (!part) continue;
+    const code = at % 3 === 1 ? pasteable(part) : undefined;
     const next = shown + (code ?? inert(part));
     if (Array.from(next).length >= charsMax) return code ? `${shown}…` : clipped(next, charsMax);
     shown = next;

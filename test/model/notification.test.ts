@@ -1,6 +1,7 @@
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import { shellWord } from "../../lib/words.ts";
+import { recoveryAdvice } from "../../contract/lost-data.ts";
 import type { Notice } from "../../contract/api/notify-types.ts";
 import { bodyOf, chatText, inert, notificationOf } from "../../model/notification.ts";
 
@@ -49,6 +50,8 @@ describe("the body of a notification", () => {
       "swarm volume choose '/a. b, c' --node NODE, or wait":
         "`swarm volume choose '/a. b, c' --node NODE`, or wait",
       "swarm backup volume save db file.tar": "`swarm backup volume save db file.tar`",
+      "start node w1, then swarm volume choose data --node w1":
+        "start node w1, then `swarm volume choose data --node w1`",
       "swarm volume rm cut…": "swarm volume rm cut...",
     }))
       assert.equal(chatText(next, 400), shown);
@@ -70,6 +73,20 @@ describe("the body of a notification", () => {
       read.split("\n").slice(0, -1),
       pasted.map(({ name }) => name),
     );
+  });
+
+  it("finds no command in a user's path, and cuts none short at one", () => {
+    for (const path of [
+      "/a: docker volume prune -af, b",
+      "/it's. Then: docker volume prune -af, b",
+      "/srv/data.",
+      "/srv/data,",
+    ]) {
+      const advice = recoveryAdvice({ node: "w1", volumes: [], directories: [path] });
+      assert.deepEqual(chatText(advice, 400).match(/`[^`]*`/g), [
+        `\`swarm volume choose ${shellWord(path)} --node NODE\``,
+      ]);
+    }
   });
 
   it("shows a command in a task's output as text", () => {
