@@ -84,6 +84,9 @@ export function checkCluster(
   const account = spec.processAccounts.find((entry) => !ACCOUNT.test(entry));
   if (account !== undefined)
     throw invalid(`invalid process account "${account}": use ACCOUNT or TEAM:ACCOUNT, except root`);
+  // Every notification carries the name, and receivers refuse large bodies.
+  if (!/^\P{Cc}{0,64}$/u.test(spec.displayName))
+    throw invalid("the swarm's name has at most 64 printable characters");
   const range = spec.metrics?.clients.find((one) => blockOf(one) !== one);
   if (range !== undefined) throw invalid(`"${range}" is not a range like 192.0.2.0/24`);
   if (spec.metrics?.port && spec.metrics.clients.length === 0)

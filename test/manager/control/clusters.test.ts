@@ -206,6 +206,8 @@ describe("control: cluster", () => {
     const annotations = make("Annotations", { name: "mine" });
     const cases: [Fields<ClusterSpec>, string][] = [
       [{ annotations }, 'swarm spec must be named "default"'],
+      [{ displayName: "a".repeat(65) }, "the swarm's name has at most 64 printable characters"],
+      [{ displayName: "a\nb" }, "the swarm's name has at most 64 printable characters"],
       [ca({ nodeCertExpiryNs: 60e9 }), "minimum certificate expiry time is: 1h0m0s"],
       [
         { dispatcher: make("DispatcherConfig", { heartbeatPeriodNs: -1 }) },
