@@ -308,6 +308,28 @@ describe("a replica that waits for its data", function () {
     await shownWait(project, "down");
   });
 
+  test("is notified once, although its code changes with the end of the grace period", async (project) => {
+    const spec = plain("db", VOLUME, { "skep.replace-after": "1h" });
+    await project.begin(constrained(spec, "node.hostname==w1"));
+    await project.lose();
+    const tracker = new Tracker();
+    let ledger = EMPTY_LEDGER;
+    const codeNow = async (): Promise<string | undefined> => {
+      const survey = leaderSurvey(await project.facts());
+      for (let turn = 0; turn < 3; turn++) ledger = tracker.next(ledger, survey, 60_000);
+      return survey.findings.find(({ Subject }) => Subject.Name === "db")?.Code;
+    };
+    assert.equal(await codeNow(), "task-on-down-node");
+    await swarm(project, "node evict --yes w1");
+    await project.starts();
+    assert.equal(await codeNow(), "tasks-unscheduled");
+    const sent = ledger.queue.filter(({ Subject }) => Subject.Name === "db");
+    assert.deepEqual(
+      sent.map(({ State, Code }) => `${State} ${Code}`),
+      ["new task-on-down-node"],
+    );
+  });
+
   test("on shared storage runs again after an eviction", async (project) => {
     await project.begin(plain("db", DIRECTORY, { "skep.volume": "shared" }));
     assert.match(await swarm(project, "node what-if --down w1"), /db +after evict/);

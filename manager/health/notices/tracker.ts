@@ -45,6 +45,17 @@ function keyOf({ Code, Subject: { Kind, ID, Name } }: Finding): string {
   return `${Code} ${Kind} ${ID || Name}`;
 }
 
+/** The wait of a replica for its data changes between these codes when its task is replaced. */
+const OF_WAITS: ReadonlySet<string> = new Set(["task-on-down-node", "tasks-unscheduled"]);
+
+/** The key of the finding, or that of the open notice which has reported the same wait under its other code. */
+function keyAmong(open: ReadonlyMap<string, Notice>, finding: Finding): string {
+  const keys = OF_WAITS.has(finding.Code)
+    ? [...OF_WAITS].map((Code) => keyOf({ ...finding, Code }))
+    : [];
+  return keys.find((key) => open.get(key)?.Cause === finding.Cause) ?? keyOf(finding);
+}
+
 /** A site shows only its worst problem, so one that has given way to another is not resolved. */
 function isHidden(told: Finding, { findings }: Survey): boolean {
   const isOfSite = ({ Code, Subject }: Finding): boolean =>
@@ -69,8 +80,10 @@ export class Tracker {
   next(ledger: Ledger, survey: Survey, elapsedMs: number): Ledger {
     const open = new Map(ledger.open.map((notice) => [keyOf(notice), notice]));
     const present = new Map<string, Finding>();
-    for (const finding of survey.findings)
-      if (!present.has(keyOf(finding))) present.set(keyOf(finding), finding);
+    for (const finding of survey.findings) {
+      const key = keyAmong(open, finding);
+      if (!present.has(key)) present.set(key, finding);
+    }
     const queue = [...ledger.queue];
     let isChanged = false;
     for (const [key, finding] of present) {
@@ -82,7 +95,8 @@ export class Tracker {
         ? told.Level !== "broken" && isWhole(course.lastedBroken)
         : isWhole(course.lasted) && open.size < OPEN_MAX;
       if (!isDue || queue.length >= QUEUE_MAX) continue;
-      const { Code, Subject, Cause, Evidence, Next } = finding;
+      const { Subject, Cause, Evidence, Next } = finding;
+      const { Code } = told ?? finding;
       const Level = course.wasBroken ? "broken" : finding.Level;
       const notice: Notice = { State: "new", Code, Level, Subject, Cause, Evidence, Next };
       queue.push(notice);
