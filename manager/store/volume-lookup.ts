@@ -1,4 +1,4 @@
-import { hasRegistered } from "../../model/task-state.ts";
+import { hasRegistered, isLive } from "../../model/task-state.ts";
 import { reportOn } from "../../model/data/bind-sources.ts";
 import { Locator, type ReplicaData } from "../../model/data/locator.ts";
 import { storageOf } from "../../model/data/task-storage.ts";
@@ -24,15 +24,21 @@ export function copiesOf(view: Tables, volume: VolumeName): readonly VolumeCopy[
 
 /** The directories with data on a node. Their records outlive services, so those of a project that is down count too. */
 export function directoriesOn(
-  view: Tables,
+  view: StoreView,
   nodeId: string,
 ): Pick<MovesPlan, "directories" | "separateDirectories"> {
   const directories = [...view.directory.all()]
     .filter(({ node, replicas }) => [node, ...replicas].some((place) => place?.nodeId === nodeId))
     .map(({ id }) => id)
     .toSorted();
-  // While a service mounts a path, its tasks show whether their data may stay behind.
-  const mounted = [...view.service.all()].flatMap(({ spec }) => storageOf(spec?.task).directories);
+  // What a global service writes is the node's own, and a replica on the node is reported with its directories.
+  // A service that runs only elsewhere says nothing about the data on this node.
+  const present = new Set(
+    [...view.task.by("node", nodeId)].filter(isLive).map((one) => one.serviceId),
+  );
+  const mounted = [...view.service.all()]
+    .filter(({ id, spec }) => spec?.mode === "global" || present.has(id))
+    .flatMap(({ spec }) => storageOf(spec?.task).directories);
   const known = new Set([...directories, ...mounted]);
   const separate = view.node.get(nodeId)?.separateDirectories ?? [];
   return { directories, separateDirectories: separate.filter((one) => !known.has(one)).toSorted() };

@@ -104,6 +104,21 @@ describe("tasks with bind mounts", () => {
       assert.deepEqual(named(), each(["/srv/data"]));
     });
 
+  it("leave a record that counts while the service runs only on other nodes", async () => {
+    cluster = await RuleCluster.open(2, "wait");
+    await cluster.report("/srv/data", "filled", "filled");
+    await cluster.add("old", 2, { task: taskWith([DATA]), mode: "global", global: {} });
+    const { store } = cluster.harness;
+    await store.update((tx) => tx.remove("service", tx.view.service.resolve("old")));
+    await cluster.pass(5);
+    await cluster.add("db", 1, { task: taskWith([DATA]) });
+    const named = ["node1", "node2"].map((id) => directoriesOn(store.view, id));
+    assert.deepEqual(
+      named.map(({ directories, separateDirectories }) => [...directories, ...separateDirectories]),
+      [["/srv/data"], ["/srv/data"]],
+    );
+  });
+
   it("go to the nodes that have their sources, and anywhere if none has", async () => {
     cluster = await RuleCluster.open(3);
     await cluster.report("/srv/app.json", "missing", "filled", "filled");
