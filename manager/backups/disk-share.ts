@@ -25,6 +25,9 @@ import { directoryOf, madeAtMs, newestFirst } from "./retention.ts";
 /** The last set of a removed service stays at least this long, however full the disk is. */
 const REMOVED_SERVICE_MS = 30 * 86_400_000;
 
+/** Half the interval of the default schedule. What is dated more recently belongs to the present round of backups. */
+const ROUND_MS = 12 * 3_600_000;
+
 /** Estimates the space of `files`. A tree shares the files that it has not added with the next older one. */
 export function spaceOf(files: readonly StoredBackup[]): number {
   let bytes = 0;
@@ -54,6 +57,21 @@ function lastMadeMs(service: Service | undefined): number {
   return (service?.backupStatus?.madeAtMs || Infinity) - ID_PRECISION_MS;
 }
 
+/** The latest date of a set or a service from before the present round. Unlike the clock, it does not jump when that is set forward. */
+function confirmedNowMs(view: StoreView, stored: readonly StoredBackup[], nowMs: number): number {
+  const created = [...view.service.all()].map(({ meta }) => meta?.createdAtMs ?? 0);
+  return [...stored.map(madeAtMs), ...created]
+    .filter((ms) => ms < nowMs - ROUND_MS)
+    .reduce((a, b) => Math.max(a, b), 0);
+}
+
+/** Whether the service has recorded the file's set as the latest of its replica. */
+function isRecordedLatest(service: Service | undefined, file: StoredBackup): boolean {
+  return Object.values(service?.backupStatus?.keepers ?? {}).some(
+    ({ backupId }) => backupId !== "" && setOf({ ...file, id: backupId }) === setOf(file),
+  );
+}
+
 /** The sets of the default schedule among a node's files that may give way to a new one, the oldest first. */
 export function evictableSets(
   view: StoreView,
@@ -65,15 +83,19 @@ export function evictableSets(
   if (operations.some((one) => (one.restore || one.recovery) && !hasEnded(one))) return [];
   const sound = completeAmong(stored).filter(({ damage, isEmpty }) => !damage && !isEmpty);
   const soundByVolume = groupBy(sound, directoryOf);
+  const confirmedMs = confirmedNowMs(view, stored, nowMs);
   const mayGo = (file: StoredBackup): boolean => {
     if (!file.isUnasked) return false;
     const [service] = view.service.named(parseBackupId(file.id)?.service ?? "");
-    if (!service && nowMs - madeAtMs(file) > REMOVED_SERVICE_MS) return true;
+    if (!service && confirmedMs - madeAtMs(file) > REMOVED_SERVICE_MS) return true;
     if (service && mayBeLastSound(view, service, file, nowMs)) return false;
     // A set from a clock that was ahead gives way to one that was made since, or it could block backups for years.
     const isAhead = madeAtMs(file) > nowMs;
+    // If a clock that was behind has dated the latest set, older ones look later. So it gives way only to one of this round.
+    const earliestMs = isRecordedLatest(service, file) ? nowMs - ROUND_MS : 0;
     const isLater = (other: StoredBackup): boolean =>
       other.dataId === file.dataId &&
+      madeAtMs(other) >= earliestMs &&
       madeAtMs(other) <= nowMs &&
       (madeAtMs(other) > madeAtMs(file) || (isAhead && madeAtMs(other) >= lastMadeMs(service)));
     return soundByVolume.get(directoryOf(file))?.some(isLater) ?? false;

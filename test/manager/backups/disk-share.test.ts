@@ -81,13 +81,19 @@ describe("the share of the disk for default backups", () => {
   });
 
   it("deletes the last set of a removed service only for room, and after 30 days", async () => {
-    const all = [set("old", 31), set("recent", 29)];
+    const all = [set("old", 32), set("recent", 29), set("db", 1)];
     stored = [...all];
-    await makeRoom(60);
+    await makeRoom(80);
     assert.deepEqual(stored, all);
-    await makeRoom(40);
+    await makeRoom(60);
     assert.deepEqual(stored, all.slice(1));
-    await assert.rejects(makeRoom(39), { code: "exhausted" });
+    await assert.rejects(makeRoom(59), { code: "exhausted" });
+  });
+
+  it("keeps that set when only a step of the clock makes it old", async () => {
+    stored = [set("old", 367), set("db", 366), set("wiki", 0)];
+    await assert.rejects(makeRoom(79), { code: "exhausted" });
+    assert.equal(stored.length, 3);
   });
 
   it("counts the files that trees share once", () => {

@@ -73,6 +73,13 @@ describe("backups after a clock was wrong", () => {
     assert.ok(days(expiredCopies(view, copies, 140 * DAY_MS)).includes(61));
   });
 
+  it("keep the latest set, which a clock that was behind has dated, until another is made", () => {
+    const evicted = (...files: StoredBackup[]): number[] =>
+      evictableSets(swarm(1, 5), files, 100 * DAY_MS).flatMap(days);
+    assert.deepEqual(evicted(on(5), on(89), on(90)), [89]);
+    assert.deepEqual(evicted(on(5), on(90), on(100)), [5, 90]);
+  });
+
   it("give up a set from the future for room, but last, and only once another has been made", () => {
     const files = [on(99), on(100), on(830)];
     const evicted = (latestDay: number): number[] =>
