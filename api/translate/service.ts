@@ -128,7 +128,7 @@ function unscheduledStatusJson(
   return { TriedAt, LastSuccessAt, Keepers, LatestSets };
 }
 
-/** A later backup ends the finding, because a restore then has a sound set. */
+/** The damage counts while a damaged copy is recorded. */
 function backupDamageText(
   { backupDamage: damage, backupStatus }: Service,
   makesSets: boolean,

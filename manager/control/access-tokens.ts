@@ -29,8 +29,10 @@ const GROUPS_MAX = 100;
 const LIFETIME_DAYS_MAX = 3_650;
 const NAME = /^\P{C}{1,256}$/u;
 
-/** A session is written only when its user is active, so its last update is their last activity. Other tokens are never idle. */
-/** A last use in the future counts too, or the session would not become idle until then. */
+/**
+ * A session is written only when its user is active, so its last update is their last activity. Other tokens are never idle.
+ * After the clock has gone back, that time is in the future. It counts as idle time too, or the session would stay open until then.
+ */
 function idleMs({ spec, meta }: AccessToken, nowMs: number): number {
   return spec?.purpose === TokenPurpose.SESSION ? Math.abs(nowMs - (meta?.updatedAtMs ?? 0)) : 0;
 }

@@ -73,7 +73,7 @@ function timesUpTo(last: Task, tasks: readonly Task[]): number {
       isDeepStrictEqual(task.Spec, last.Spec) &&
       ageOf(changedAt(task), changedAt(last)) < RELATED_MS,
   );
-  // If the history has nothing from before them, it may have dropped some.
+  // If the oldest task in the history is one of these failures, earlier ones may have been pruned. The count of restarts includes them.
   const dropped = tasks[0] === related[0] ? restartsOf(tasks.at(-1) ?? last) : 0;
   return Math.max(related.length, dropped);
 }

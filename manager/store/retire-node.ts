@@ -6,7 +6,7 @@ import type { Transaction } from "./transaction.ts";
 
 /** How long a certificate stays on the blacklist after it expires; longer than clocks may differ. */
 const BLACKLIST_GRACE_MS = 7 * 24 * 3600_000;
-/** So many entries stay after their time, the latest ones. A leader whose clock is ahead must not readmit a removed node. */
+/** How many expired entries stay, the latest first. A clock that is ahead makes all look expired, and dropping them would readmit removed nodes. */
 export const EXPIRED_ENTRIES_KEPT = 256;
 
 /**

@@ -11,7 +11,7 @@ import { uncheckedOnSilent } from "../unchecked.ts";
 /** How long a finding must last before it is reported, unless a rule below gives it longer. */
 const PATIENCE_MS = 30_000;
 
-/** For a crash loop, which has lasted since its first failure. A longer wait would suppress nothing: the finding outlasts a recovery. */
+/** For a crash loop. Its finding begins only with the second failure and stays for a minute after a recovery, so a longer wait would filter nothing out. */
 const CRASH_LOOP_MS = 10_000;
 
 /** For a node that has announced its absence. */
@@ -105,7 +105,7 @@ function patienceIn(facts: Facts): Survey["patienceMs"] {
       .map(({ TaskID, NodeID }) => [TaskID, NodeID]),
   );
   return ({ Code, Level, Subject: { ID }, TaskID = "" }) => {
-    // Only the end of a reboot ends the wait of a replica for its data by itself.
+    // A replica that waits for its data needs a user, unless the node with the data is only rebooting.
     const home = awaited.get(TaskID);
     if (home !== undefined) return announced.has(home) ? ANNOUNCED_MS : 0;
     // A stop for a backup is planned. One that lasts too long is more than a note.
