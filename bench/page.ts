@@ -1,6 +1,12 @@
-import { createServer, type ServerResponse } from "node:http";
+import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import type { Browser, Page } from "playwright-core";
+import { WebSocketServer, type WebSocket } from "ws";
+import {
+  HEARTBEAT_MS,
+  HEARTBEAT_PATH,
+  type StreamMessage,
+} from "../dashboard/server/stream-messages.ts";
 import { readPage } from "../dashboard/server/page-files.ts";
 import type { Swarm } from "../contract/views/swarm.ts";
 import { sleep } from "../lib/clock.ts";
@@ -112,15 +118,10 @@ const CALLER: Caller = { Name: "bench", Role: "viewer", Label: "", Allowed: [] }
 /** Serves the page with lists that the benchmark changes. */
 class PageServer implements AsyncDisposable {
   #swarm = largeSwarm(0);
-  #events: ServerResponse | undefined;
+  #events: WebSocket | undefined;
   readonly #page = readPage();
   readonly #server = createServer((request, response) => {
     const name = splitSessionPath(request.url ?? "").rest.replace(/\?.*$/, "");
-    if (name === "api/events") {
-      this.#events = response;
-      response.flushHeaders();
-      return;
-    }
     const list = this.#answer(name.replace("api/", ""), request.url ?? "");
     const file = this.#page.get(name || "index.html");
     if (list) response.end(JSON.stringify(list));
@@ -131,7 +132,15 @@ class PageServer implements AsyncDisposable {
     else response.writeHead(404).end();
   });
 
+  readonly #streams = new WebSocketServer({ server: this.#server });
+
   async listen(): Promise<string> {
+    this.#streams.on("connection", (socket, { url = "" }) => {
+      socket.send(JSON.stringify({ kind: "open" } satisfies StreamMessage));
+      if (!url.includes(HEARTBEAT_PATH)) return void (this.#events = socket);
+      const beat = setInterval(() => socket.send(Buffer.from("{}\n")), HEARTBEAT_MS);
+      socket.once("close", () => clearInterval(beat));
+    });
     await new Promise<void>((resolve) => this.#server.listen(0, "127.0.0.1", resolve));
     return `http://127.0.0.1:${(this.#server.address() as AddressInfo).port}${DASHBOARD_PATH}${SESSION_KEY}/`;
   }
@@ -148,12 +157,13 @@ class PageServer implements AsyncDisposable {
   show(shown: Swarm): void {
     this.#swarm = shown;
     for (const { ID } of shown.tasks.slice(0, CHANGES))
-      this.#events?.write(`${JSON.stringify({ Type: "task", Actor: { ID } })}\n`);
+      this.#events?.send(Buffer.from(`${JSON.stringify({ Type: "task", Actor: { ID } })}\n`));
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
     const closed = new Promise((resolve) => this.#server.close(resolve));
     this.#server.closeAllConnections();
+    for (const socket of this.#streams.clients) socket.terminate();
     await closed;
   }
 }

@@ -5,23 +5,36 @@ import { isSwarmError, unavailable } from "../lib/errors.ts";
 import { jsonWithoutBidi } from "./core/text.ts";
 import { ERROR_HEADER, TEAM_HEADER } from "../contract/api/extensions.ts";
 import type { RouteKey, ResponseOf } from "../contract/routes/table.ts";
+import { takeConnection, type Purpose } from "./connections.ts";
+import { contactSignal } from "./contact.ts";
 import { chosenTeam, sessionPath, UNAUTHENTICATED } from "./session.ts";
+import { chunksOf, ENDED, openStream, searchOf } from "./socket.ts";
 
-/** The message shown when the server does not respond. */
-export const ENDED =
-  "The program that serves this page has stopped, or cannot be reached. The page reconnects by itself, unless you opened it with swarm dashboard and that has ended.";
+export { chunksOf, ENDED };
 
-/** Sends a request to swarmd. Throws on an error response. */
-export async function fetchCall(call: Call, signal: AbortSignal): Promise<Response> {
-  const { method, path, query = {}, body } = call;
-  const pairs = Object.entries(query).flatMap(([key, value]) =>
-    value === undefined ? [] : [[key, String(value)]],
-  );
-  const url = sessionPath(`api${path}?${new URLSearchParams(pairs).toString()}`);
+/** A short answer gives its connection back even if nobody reads it. */
+const BUFFERED_CHUNKS = 16;
+
+/** Sends a request to swarmd. Throws on an error response, and as soon as the server's heartbeat is missing. */
+export async function fetchCall(
+  call: Call,
+  closing: AbortSignal,
+  purpose: Purpose = "action",
+): Promise<Response> {
+  const { method, path, body } = call;
+  const url = sessionPath(`api${path}?${searchOf(call)}`);
   const headers = { [TEAM_HEADER]: chosenTeam() };
+  const signal = AbortSignal.any([closing, contactSignal()]);
+  const release = await takeConnection(purpose, signal);
   try {
-    return await fetchOk(url, { method, signal, headers, body: JSON.stringify(body) ?? null });
+    const init = { method, signal, headers, body: JSON.stringify(body) ?? null };
+    const response = await fetchOk(url, init);
+    const { readable, writable } = new TransformStream({}, {}, { highWaterMark: BUFFERED_CHUNKS });
+    // The reader of the answer gets the error.
+    (response.body ?? new Blob().stream()).pipeTo(writable).then(release, release);
+    return new Response(readable, { headers: response.headers });
   } catch (error) {
+    release();
     if (isSwarmError(error, "unauthenticated")) dispatchEvent(new Event(UNAUTHENTICATED));
     throw error;
   }
@@ -55,13 +68,16 @@ export function read<K extends RouteKey>(
 
 async function readLocal<T>(asked: Call, signal: AbortSignal): Promise<T> {
   const call = { ...asked, query: { consistency: "local", ...asked.query } };
-  return JSON.parse(jsonWithoutBidi(await (await fetchCall(call, signal)).text())) as T;
+  return JSON.parse(jsonWithoutBidi(await (await fetchCall(call, signal, "read")).text())) as T;
 }
 
 export function pageApi(signal: AbortSignal): FollowModules["api"] {
   return {
     request: (call) => readLocal(call, signal),
-    stream: async (call) => chunksOf(await fetchCall(call, signal)),
+    stream: async (call) =>
+      call.path === "/events" || call.query?.["follow"]
+        ? openStream(call, AbortSignal.any([signal, contactSignal()]))
+        : chunksOf(await fetchCall(call, signal, "read")),
   };
 }
 
@@ -73,21 +89,6 @@ export function changeApi(signal: AbortSignal): Requests {
       return (text === "" ? undefined : JSON.parse(text)) as T;
     },
   };
-}
-
-/** The chunks of an answer, as they arrive. */
-export async function* chunksOf({ body }: Response): AsyncGenerator<Uint8Array> {
-  const reader = body?.getReader();
-  try {
-    for (;;) {
-      const part = await reader?.read();
-      if (!part || part.done) return;
-      yield part.value;
-    }
-  } finally {
-    // The stream may be broken already.
-    await reader?.cancel().catch(() => {});
-  }
 }
 
 /** Has the browser save `content` under the file name `download`. */

@@ -2,9 +2,10 @@ import { render, type JSX } from "preact";
 import { useEffect, useLayoutEffect, useMemo, useState } from "preact/hooks";
 import type { Action } from "./actions/action.ts";
 import { browserClock } from "./browser-clock.ts";
+import { useContact } from "./contact.ts";
 import { PageContext, type Page } from "./page-context.ts";
 import { useRoute } from "./route.ts";
-import { Header, Menu } from "./screens/frame.tsx";
+import { Header, Menu, Outdated } from "./screens/frame.tsx";
 import { LoginGate } from "./screens/login.tsx";
 import { Screen } from "./screens/screen.tsx";
 import { Search } from "./screens/search.tsx";
@@ -22,12 +23,16 @@ function App(): JSX.Element {
   const [isSearching, setSearching] = useState(false);
   const [notice, setNotice] = useState("");
   const [done, setDone] = useState(0);
-  const known = useSwarm(route, done);
-  // A role may change during a session.
-  const { value: caller } = useAnswer("GET /skep/v1/whoami", {}, `${route.screen} ${known.error}`);
+  const contact = useContact();
+  const known = useSwarm(route, done, contact);
+  const isLive = known.error === undefined;
+  const renewal = `${contact.revision} ${known.error}`;
+  const { value: caller } = useAnswer("GET /skep/v1/whoami", {}, `${route.screen} ${renewal}`);
+  const { value: info } = useAnswer("GET /info", {}, renewal);
+  const may: Page["may"] = (needs) => caller?.Allowed.includes(needs) ?? false;
   const page = useMemo<Page>(
-    () => ({ caller, may: (needs) => caller?.Allowed.includes(needs) ?? false, begin, done }),
-    [JSON.stringify(caller), done],
+    () => ({ caller, may, begin, done, contact, isLive }),
+    [JSON.stringify(caller), done, contact, isLive],
   );
   useKey("/", () => setSearching(true));
   useEffect(() => browserClock.after(NOTICE_MS, () => setNotice("")), [done]);
@@ -42,18 +47,10 @@ function App(): JSX.Element {
   };
   return (
     <PageContext.Provider value={page}>
-      <Header
-        caller={caller}
-        isLive={known.error === undefined}
-        onSearch={() => setSearching(true)}
-      />
+      <Header info={info} onSearch={() => setSearching(true)} />
       <Menu screen={route.screen} />
-      <main class={known.error === undefined ? "" : "outdated"}>
-        {known.error !== undefined && (
-          <p class="banner" role="alert">
-            {known.error}
-          </p>
-        )}
+      <main class={isLive ? "" : "outdated"}>
+        {!isLive && <Outdated known={known} servedBy={info?.Swarm.NodeID} />}
         <Screen known={known} route={route} />
         <p class="notice" role="status">
           {notice}

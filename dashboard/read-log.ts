@@ -1,8 +1,9 @@
 /** Reads the log of a stack, a service or a task. The API cannot search, so the page reads what the nodes keep, within a limit. */
 import { callTo } from "../client/api.ts";
 import type { FollowModules } from "../client/follow/follow.ts";
-import { LogReader, type Line } from "../client/logs/log-lines.ts";
+import { LogReader, merge, type Line } from "../client/logs/log-lines.ts";
 import { counted } from "../lib/counted.ts";
+import { unavailable } from "../lib/errors.ts";
 import { JOINED } from "./core/joined-logs.ts";
 
 /** About 100,000 lines of ordinary length, with their details. */
@@ -44,6 +45,7 @@ export async function* readLog(
   api: Streams,
   { kind, id }: LogSource,
   options: { readonly tail?: number; readonly follow?: boolean },
+  onOpen?: () => void,
 ): AsyncGenerator<{ readonly lines: readonly Line[]; readonly bytes: number }> {
   const format = { stdout: 1, stderr: 1, timestamps: 1, details: 1, warnings: 1 } as const;
   const route = kind === "task" ? "GET /tasks/:id/logs" : "GET /services/:id/logs";
@@ -51,8 +53,33 @@ export async function* readLog(
   const isJoined = kind === "services";
   const reader = isJoined ? new JoinedReader() : new LogReader();
   const query = { ...call.query, ...(isJoined && { [JOINED]: 1 }) };
-  for await (const chunk of await api.stream({ ...call, query }))
-    yield { lines: reader.push(chunk), bytes: chunk.length };
+  const chunks = await api.stream({ ...call, query });
+  onOpen?.();
+  for await (const chunk of chunks) yield { lines: reader.push(chunk), bytes: chunk.length };
+}
+
+/** What tells a line from others, also in another answer. */
+export const identityOf = ({ time, taskId, container, text }: Line): string =>
+  [time, taskId, container, text].join(" ");
+
+/** Returns a function that adds the lines of a new answer to `known`, without those that it has, and returns them all. */
+export function continuing(known: readonly Line[]): (more: readonly Line[]) => readonly Line[] {
+  const repeats = new Map<string, number>();
+  for (const id of known.map(identityOf)) repeats.set(id, (repeats.get(id) ?? 0) + 1);
+  const isNew = (line: Line): boolean => {
+    const left = repeats.get(identityOf(line)) ?? 0;
+    if (left > 0) repeats.set(identityOf(line), left - 1);
+    return left === 0;
+  };
+  let key = Math.max(0, ...known.map((line) => line.key));
+  let lines = known;
+  return (more) => {
+    lines = merge(
+      lines,
+      more.filter(isNew).map((line) => ({ ...line, key: ++key })),
+    );
+    return lines;
+  };
 }
 
 /** Reads the whole log, with that of replaced tasks. If it is too large, reads the end of each of the `replicas` instead. */
@@ -80,9 +107,11 @@ export async function readKeptLog(
   const lines = all
     .filter(({ taskId }) => taskId !== "")
     .toSorted((a, b) => Number(a.time > b.time) - Number(a.time < b.time));
+  if (lines.length === 0 && warnings.length > 0)
+    throw unavailable(`The log could not be read: ${[...new Set(warnings)].join("; ")}`);
   const count = counted(lines.length, "line");
   const tasks = source.kind === "task" ? "the task" : "each replica";
-  let scope = `all that the nodes ${warnings.length > 0 ? "sent" : "keep"} (${count})`;
+  let scope = `${warnings.length > 0 ? "only a part of the log" : "all that the nodes keep"} (${count})`;
   if (whole.isCut) scope = `only the last ${tail} lines of ${tasks}, as the log is too large`;
   if (isCut) scope = `only ${count}, and not the newest, as the log is too large`;
   return { lines, warnings, scope };

@@ -15,7 +15,7 @@ export interface Answer<T> {
 }
 
 /**
- * Reads `route` from the server when a screen opens, and again when `key` changes. The previous response is shown until
+ * Reads `route` from the server when a screen opens, and again when `key` or the revision of the contact changes. The previous response is shown until
  * a new one arrives.
  */
 export function useAnswer<K extends RouteKey>(
@@ -24,6 +24,7 @@ export function useAnswer<K extends RouteKey>(
   key: unknown,
 ): Answer<ResponseOf<K>> {
   const [answer, setAnswer] = useState<Answer<ResponseOf<K>>>({ value: undefined, error: "" });
+  const { revision } = usePage().contact;
   useEffect(() => {
     const closing = new AbortController();
     read(route, input, closing.signal).then(
@@ -34,7 +35,7 @@ export function useAnswer<K extends RouteKey>(
       },
     );
     return () => closing.abort();
-  }, [route, "id" in input && input.id, key]);
+  }, [route, "id" in input && input.id, key, revision]);
   return answer;
 }
 

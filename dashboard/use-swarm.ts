@@ -3,8 +3,9 @@ import { followSwarm, type Followed } from "../client/follow/follow.ts";
 import type { Focus } from "../client/follow/large-swarm.ts";
 import { serviceName } from "../contract/views/swarm.ts";
 import { taskIdOf } from "../contract/api/extra-containers.ts";
-import { pageApi } from "./api.ts";
+import { ENDED, pageApi } from "./api.ts";
 import { browserClock } from "./browser-clock.ts";
+import type { Contact } from "./contact.ts";
 import type { Route } from "./route.ts";
 
 /** Resolves when the page is visible. */
@@ -24,20 +25,24 @@ function focusOf(route: Route, { swarm }: Followed): Focus | undefined {
   return service && { kind: "service", id: service.ID };
 }
 
-/** Follows the swarm while the page is open. It is read again when the focus or `done` changes. */
-export function useSwarm(route: Route, done: number): Followed {
+/** Follows the swarm while the server answers. It is read again when the focus or `done` changes. */
+export function useSwarm(route: Route, done: number, { lostAt, revision }: Contact): Followed {
   const [known, setKnown] = useState<Followed>({ changes: 0 });
   const shown = useRef<Focus | undefined>(undefined);
   const renew = useRef(() => {});
   shown.current = focusOf(route, known);
   useEffect(() => {
+    if (lostAt !== undefined) return setKnown((before) => ({ ...before, error: ENDED }));
     const closing = new AbortController();
     const { signal } = closing;
     const focus = (): Focus | undefined => shown.current;
     const modules = { api: pageApi(signal), clock: browserClock, untilWatched, focus, signal };
-    renew.current = followSwarm(modules, setKnown);
+    renew.current = followSwarm(modules, (next) => {
+      // The earlier lists stay on the screen, with their error, until new ones have come.
+      setKnown((before) => (next.swarm ? next : { ...before, error: next.error ?? before.error }));
+    });
     return () => closing.abort();
-  }, []);
+  }, [lostAt, revision]);
   // A deployment leads to its stack's screen, and not every user gets events about it.
   useEffect(() => renew.current(), [shown.current?.id, done, route.screen === "stack"]);
   return known;

@@ -10,6 +10,7 @@ export class Mirror {
   readonly #outdated = new OutdatedTasks();
   #nodes: readonly Node[] = [];
   #tasks = new Map<string, Task>();
+  #serviceIds = "";
   #areNodesStale = true;
   /** Undefined if all are. */
   #staleTasks: Set<string> | undefined;
@@ -44,7 +45,7 @@ export class Mirror {
 
   async #lists(): Promise<Swarm> {
     const areNodesStale = this.#areNodesStale;
-    const stale = this.#staleTasks;
+    let stale = this.#staleTasks;
     this.#areNodesStale = false;
     this.#staleTasks = new Set();
     try {
@@ -53,6 +54,13 @@ export class Mirror {
         send(this.#api, "GET /services", { query: { ...LOCAL, status: true } }),
       ]);
       this.#nodes = nodes;
+      // The tasks of a service that is given to a team, or taken from it, have no events.
+      const serviceIds = services
+        .map(({ ID }) => ID)
+        .toSorted()
+        .join();
+      if (serviceIds !== this.#serviceIds) stale = undefined;
+      this.#serviceIds = serviceIds;
       if (!this.#focus || !isLarge(services))
         return { nodes, services, tasks: withLostTasks(await this.#allTasks(stale), nodes) };
       this.#tasks.clear();

@@ -69,7 +69,7 @@ export function availabilityOf(
       name: serviceName(service),
       // A task and its successor may overlap.
       ready: new Set(tasks.filter(isReady).map(placeOf)).size,
-      goal: countOf(service, tasks, swarm).goal,
+      goal: countOf(service, tasks).goal,
       reason: late ? reasonOf(late) : "",
     };
   });

@@ -110,19 +110,10 @@ export interface Count {
   readonly goal: number;
 }
 
-/** Counts the tasks of `service`, of which `swarm` has `tasks`. A job between its runs has none to run. */
-export function countOf(
-  service: Service,
-  tasks: readonly Task[],
-  swarm: Pick<Swarm, "loads">,
-): Count {
-  const { Spec, ServiceStatus } = service;
+/** Counts `tasks`, which are those of `service`. A job between its runs has none to run. */
+export function countOf(service: Service, tasks: readonly Task[]): Count {
+  const { Spec } = service;
   if (isStopped(Spec)) return { running: 0, goal: 0 };
-  if (swarm.loads && ServiceStatus && !isJob(service))
-    return {
-      running: ServiceStatus.RunningTasks,
-      goal: ServiceStatus.DesiredTasks - completedOf(service),
-    };
   const wanted = tasks.filter(isWanted);
   const running = wanted.filter(({ Status }) => Status.State === "running").length;
   // During an update, a node has a task and its successor.

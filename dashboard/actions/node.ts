@@ -125,11 +125,22 @@ export function drain(node: Node): Action {
   };
 }
 
+function demote(node: Node): Action {
+  const serves = "This manager serves this page, which stops working. Open it on another manager.";
+  return {
+    ...setting(node, "demote", { Role: "worker" }, "It no longer counts for the quorum."),
+    forecast: async (api) => [
+      ...((await send(api, "GET /info", {})).Swarm.NodeID === node.ID ? [serves] : []),
+      ...(await lossOf(node, { role: "worker" }, api)),
+    ],
+  };
+}
+
 /** The next step in taking a node out of the swarm. A manager has to be demoted before it is removed. */
 export function retireActions(node: Node, { nodes }: Swarm): readonly Action[] {
   if (node.Spec.Role === "worker") return [remove(node)];
   if (nodes.filter(({ Spec }) => Spec.Role === "manager").length === 1) return [];
-  return [setting(node, "demote", { Role: "worker" }, "It no longer counts for the quorum.")];
+  return [demote(node)];
 }
 
 export function nodeActions(node: Node, swarm: Swarm): readonly Action[] {

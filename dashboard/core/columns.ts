@@ -2,7 +2,13 @@ import { placeOf } from "../../contract/views/task-place.ts";
 import { byName } from "../../lib/by-name.ts";
 import type { Node, Task } from "../../contract/api/types.ts";
 import { capacityOf, loadsOf, NO_LOAD, type Load, type Room } from "../../client/views/room.ts";
-import { nodeName, reasonOf, tasksByNode, type Swarm } from "../../contract/views/swarm.ts";
+import {
+  isWanted,
+  nodeName,
+  reasonOf,
+  tasksByNode,
+  type Swarm,
+} from "../../contract/views/swarm.ts";
 
 /** Maximum number of tiles per node; the rest are shown as a count. */
 export const TILES_MAX = 120;
@@ -42,6 +48,13 @@ export function columnsOf(swarm: Swarm): readonly Column[] {
       allocated: reserved.get(node.ID) ?? NO_LOAD,
     }))
     .toSorted((a, b) => byName(a.name, b.name));
+}
+
+/** The tasks elsewhere whose slots were on the node `id` before. */
+export function movedFrom(id: string, { tasks }: Swarm): readonly Task[] {
+  const slotOf = (task: Task): string => `${task.ServiceID} ${placeOf(task)}`;
+  const slots = new Set(tasks.filter(({ NodeID }) => NodeID === id).map(slotOf));
+  return tasks.filter((task) => task.NodeID !== id && isWanted(task) && slots.has(slotOf(task)));
 }
 
 /** The tasks of a node as they are drawn, {@link TILES_MAX} at most. `names` has those of services, by id. */

@@ -10,6 +10,8 @@ import {
 } from "../../contract/views/swarm.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Finding } from "../../contract/api/skep-types.ts";
+import { completedOf } from "../../contract/views/completion.ts";
+import { isStopped } from "../../contract/views/stopped.ts";
 import { levelsOf, serviceState, type State } from "./states.ts";
 
 export interface ServiceRow extends Count {
@@ -18,6 +20,13 @@ export interface ServiceRow extends Count {
   readonly state: State;
   /** The current run, for a job. */
   readonly run: Run | undefined;
+}
+
+/** The count that `swarm status` shows too. That of a job is about its present run, and so comes from its tasks. */
+function managersCount(service: Service): Count | undefined {
+  const { Spec, ServiceStatus: status } = service;
+  if (!status || isJob(service) || isStopped(Spec)) return undefined;
+  return { running: status.RunningTasks, goal: status.DesiredTasks - completedOf(service) };
 }
 
 export function serviceRows(
@@ -31,7 +40,7 @@ export function serviceRows(
   const ofCompleted = levelsOf(findings.filter(({ Code }) => Code !== "job-failed"));
   return services.map((service) => {
     const own = tasks.get(service.ID) ?? [];
-    const count = countOf(service, own, swarm);
+    const count = managersCount(service) ?? countOf(service, own);
     const run = isJob(service) ? currentRun(service, own) : undefined;
     const level = (run?.state === "completed" ? ofCompleted : levels).get(service.ID);
     const state = serviceState(service, count, level, run);

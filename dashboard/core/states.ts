@@ -63,7 +63,8 @@ export function serviceState(
   if (level === "warning") return { tone: "warn", text: "warning" };
   if (service.HeldSlots) return { tone: "busy", text: "stopped to copy data" };
   if (goal === 0) return { tone: "idle", text: isJob(service) ? (run?.state ?? "job") : "stopped" };
-  return running < goal ? { tone: "busy", text: "starting" } : { tone: "good", text: "running" };
+  const ready = running - (service.ServiceStatus?.NotReadyTasks ?? 0);
+  return ready < goal ? { tone: "busy", text: "starting" } : { tone: "good", text: "running" };
 }
 
 export function nodeState(node: Node): State {

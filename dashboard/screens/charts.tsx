@@ -4,6 +4,7 @@ import type { Usage, UsagePoint } from "../../contract/api/skep-types.ts";
 import { ENDED } from "../api.ts";
 import { cpusText, sizeText } from "../core/text.ts";
 import { lastMinutes } from "../core/time-range.ts";
+import { measured } from "../core/usage.ts";
 import type { Plot, PlotOptions } from "../ui/plot.ts";
 import { useAnswer, type Answer } from "../use-answer.ts";
 
@@ -14,12 +15,12 @@ const RANGE_MINUTES = [5, 15, 30] as const;
 
 interface Measure extends Omit<PlotOptions, "onPoint"> {
   readonly title: string;
-  readonly of: (point: UsagePoint) => number;
+  readonly of: (point: UsagePoint) => number | undefined;
 }
 
 const MEASURES: readonly Measure[] = [
-  { title: "CPUs", kind: "cpus", format: cpusText, of: ({ CPUs }) => CPUs },
-  { title: "Memory", kind: "bytes", format: sizeText, of: ({ MemoryBytes }) => MemoryBytes },
+  { title: "CPUs", kind: "cpus", format: cpusText, of: (one) => measured(one)?.CPUs },
+  { title: "Memory", kind: "bytes", format: sizeText, of: (one) => measured(one)?.MemoryBytes },
   { title: "Restarts", kind: "count", format: String, of: ({ Failures }) => Failures },
 ];
 
@@ -59,17 +60,19 @@ function Chart({ measure, usage }: { measure: Measure; usage: Usage }): JSX.Elem
     const opened = opening.catch(() => setError(ENDED));
     return () => void opened.then((one) => one?.remove());
   }, [kind, format]);
-  const values = usage.Points.map(of);
+  const values = usage.Points.map((point) => of(point) ?? null);
   useEffect(() => {
     const marks = usage.Deployments.map((one) => ({ time: seconds(one), label: one.Service }));
     plot?.show({ times: usage.Points.map(seconds), values, marks });
   }, [plot, usage]);
   const isTotal = kind === "count" && at === undefined;
-  const value = isTotal ? values.reduce((sum, one) => sum + one, 0) : (values.at(at ?? -1) ?? 0);
+  const value = isTotal
+    ? values.reduce<number>((sum, one) => sum + (one ?? 0), 0)
+    : (values.at(at ?? -1) ?? null);
   return (
     <figure class="chart">
       <figcaption>
-        <span>{title}</span> <b>{format(value)}</b>{" "}
+        <span>{title}</span> <b>{value === null ? "not measured" : format(value)}</b>{" "}
         <small>{at === undefined ? (isTotal ? "in this time" : "now") : momentOf(usage, at)}</small>
       </figcaption>
       <div ref={element} aria-hidden="true" />

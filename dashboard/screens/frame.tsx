@@ -1,20 +1,23 @@
 import type { JSX } from "preact";
-import type { Caller } from "../../contract/api/skep-types.ts";
+import { useEffect, useState } from "preact/hooks";
+import type { Followed } from "../../client/follow/follow.ts";
+import type { Info } from "../../contract/api/types.ts";
+import { nodeName } from "../../contract/views/swarm.ts";
+import { humanDuration } from "../../lib/ago.ts";
+import { browserClock } from "../browser-clock.ts";
 import { MENU } from "../menu.ts";
 import { usePage } from "../page-context.ts";
 import type { Route } from "../route.ts";
 import { StateLabel } from "../ui/state.tsx";
-import { useAnswer } from "../use-answer.ts";
 import { Account } from "./account.tsx";
 
 /** Names the swarm and the user, and opens the search. */
 export function Header(props: {
-  readonly caller: Caller | undefined;
-  readonly isLive: boolean;
+  readonly info: Info | undefined;
   readonly onSearch: () => void;
 }): JSX.Element {
-  const { caller, isLive, onSearch } = props;
-  const { value: info } = useAnswer("GET /info", {}, isLive);
+  const { info, onSearch } = props;
+  const { caller, isLive } = usePage();
   // Every swarm is called "default", so it is named after its DNS name, or else after the manager.
   const isNamed = !/^(localhost|[\d.]+|\[.*)$/.test(location.hostname);
   return (
@@ -34,6 +37,36 @@ export function Header(props: {
       <StateLabel tone={isLive ? "good" : "bad"} text={isLive ? "live" : "not live"} />
       <Account caller={caller} />
     </header>
+  );
+}
+
+/** Says why the screen is outdated, how old it is, and where else the swarm can be reached. */
+export function Outdated(props: {
+  readonly known: Followed;
+  /** The ID of the manager that serves the page. */
+  readonly servedBy: string | undefined;
+}): JSX.Element {
+  const { error, swarm } = props.known;
+  const { lostAt = Infinity } = usePage().contact;
+  const [now, setNow] = useState(browserClock.now());
+  useEffect(() => browserClock.after(1_000, () => setNow(browserClock.now())), [now]);
+  const [failedAt] = useState(Math.min(now, lostAt));
+  const others = (swarm?.nodes ?? [])
+    .filter(({ ID, ManagerStatus }) => ManagerStatus && ID !== props.servedBy)
+    .map((node) => `${nodeName(node)} (${node.Status.Addr})`)
+    .toSorted();
+  return (
+    <p class="banner" role="alert">
+      {error}
+      {"\n"}
+      {/* A screen reader would repeat the alert with each second. */}
+      <span aria-live="off">
+        {swarm && `Not updated for ${humanDuration(now - failedAt).toLowerCase()}. `}
+      </span>
+      Actions are disabled, and the page keeps trying. If you opened it with swarm dashboard and
+      that has ended, run it again.
+      {others.length > 0 && `\nOther managers: ${others.join(", ")}.`}
+    </p>
   );
 }
 

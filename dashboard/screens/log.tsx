@@ -1,18 +1,27 @@
 import type { JSX } from "preact";
-import { useEffect, useMemo, useRef, useState } from "preact/hooks";
-import { merge, type Line } from "../../client/logs/log-lines.ts";
+import { useEffect, useLayoutEffect, useMemo, useRef, useState } from "preact/hooks";
+import { RETRY_MS } from "../../client/follow/follow.ts";
+import type { Line } from "../../client/logs/log-lines.ts";
 import { shortName } from "../../contract/views/stacks.ts";
 import type { Slot, Swarm } from "../../contract/views/swarm.ts";
 import { slotOf } from "../../contract/views/task-place.ts";
 import { byName } from "../../lib/by-name.ts";
 import { counted } from "../../lib/counted.ts";
-import { messageOf } from "../../lib/errors.ts";
+import { isSwarmError, messageOf } from "../../lib/errors.ts";
 import { shortId } from "../../lib/ids.ts";
 import { pageApi, save } from "../api.ts";
 import { browserClock } from "../browser-clock.ts";
 import { JOINED_LOGS_MAX } from "../core/joined-logs.ts";
 import type { ServiceRow } from "../core/service-rows.ts";
-import { readKeptLog, readLog, type KeptLog, type LogSource } from "../read-log.ts";
+import { usePage } from "../page-context.ts";
+import {
+  continuing,
+  identityOf,
+  readKeptLog,
+  readLog,
+  type KeptLog,
+  type LogSource,
+} from "../read-log.ts";
 import { Card, Filter } from "../ui/layout.tsx";
 import { LogText, plainText } from "../ui/log-text.tsx";
 
@@ -21,33 +30,71 @@ const TAIL = 100;
 
 /** Lines drawn at first, and with each request for older ones. */
 const LINES_STEP = 300;
+const WARNINGS_MAX = 10;
 const DOWNLOADING = "Downloading …";
 
 const textOf = ({ container, text }: Line): string => (container ? `[${container}] ${text}` : text);
 
 const timeOfDay = (time: string | number): string => new Date(time).toTimeString().slice(0, 8);
 
+/** The local date and time. Swedish has the format of ISO 8601. */
+const DATE_TIME = new Intl.DateTimeFormat("sv", { dateStyle: "short", timeStyle: "medium" });
+
 interface Log extends Partial<KeptLog> {
-  /** Why no more lines come. */
+  /** Why no lines come now. */
   readonly end?: string;
+}
+
+/**
+ * Follows a log until `signal` aborts, and asks again when it breaks off. Each later answer begins with as many lines of
+ * each replica as the screen shows, so the lines on the screen have no gap.
+ */
+async function followLog(
+  source: LogSource,
+  show: (log: Log) => void,
+  signal: AbortSignal,
+): Promise<void> {
+  let lines: readonly Line[] = [];
+  for (let tail = TAIL; !signal.aborted; tail = LINES_STEP) {
+    const add = continuing(lines);
+    const warnings = new Set<string>();
+    let reason = "";
+    try {
+      const isOpen = (): void => show({ lines });
+      for await (const more of readLog(pageApi(signal), source, { tail, follow: true }, isOpen)) {
+        for (const { taskId, text } of more.lines) if (taskId === "") warnings.add(text);
+        lines = add(more.lines.filter(({ taskId }) => taskId !== ""));
+        show({ lines, warnings: [...warnings].slice(-WARNINGS_MAX) });
+      }
+      if (source.kind === "task" && warnings.size === 0)
+        return show({ lines, end: "The log has ended." });
+    } catch (error) {
+      reason = messageOf(error);
+      if (isSwarmError(error, "not-found")) return show({ lines, end: reason });
+    }
+    const end = `The log is interrupted, and continues when it can be read again. ${reason}`;
+    show({ lines, warnings: [...warnings].slice(-WARNINGS_MAX), end });
+    await new Promise<void>((resolve) => browserClock.after(RETRY_MS, resolve));
+  }
 }
 
 /** Follows the end of a log, or else reads once what the nodes keep. It starts again when `attempt` changes. */
 function useLog(source: LogSource, replicas: number, follows: boolean, attempt: number): Log {
   const [log, setLog] = useState<Log>({});
+  useEffect(() => setLog({}), [source.id]);
   useEffect(() => {
     const closing = new AbortController();
-    const api = pageApi(closing.signal);
-    const read = async (): Promise<void> => {
-      if (!follows) return setLog(await readKeptLog(api, source, replicas));
-      for await (const { lines } of readLog(api, source, { tail: TAIL, follow: true }))
-        setLog((known) => ({ lines: merge(known.lines ?? [], lines) }));
-      setLog((known) => ({ ...known, end: "The log has ended." }));
+    const { signal } = closing;
+    const show = (next: Log): void => {
+      if (!signal.aborted) setLog(next);
     };
-    setLog({});
-    read().catch((error: unknown) => {
-      if (!closing.signal.aborted) setLog((known) => ({ ...known, end: messageOf(error) }));
-    });
+    // The lines stay while older ones are read, so that the user keeps their place.
+    setLog(({ lines }) => (follows ? {} : { lines }));
+    if (follows) void followLog(source, show, signal);
+    else
+      readKeptLog(pageApi(signal), source, replicas).then(show, (error: unknown) =>
+        show({ end: messageOf(error) }),
+      );
     return () => closing.abort();
   }, [source.id, follows, attempt]);
   return log;
@@ -90,7 +137,11 @@ function LogCard(props: Props): JSX.Element {
   const [leaving] = useState(() => new AbortController());
   useEffect(() => () => leaving.abort(), [leaving]);
   const { source, replicas } = chosen ?? whole;
-  const follows = search === "" && count === LINES_STEP;
+  const { isLive } = usePage();
+  // The line that stays in view: the search hit, or the oldest one before more were loaded.
+  const [anchor, setAnchor] = useState<string>();
+  const [hit, setHit] = useState<string>();
+  const follows = search === "" && count === LINES_STEP && hit === undefined;
   const { lines = [], warnings = [], scope, end } = useLog(source, replicas, follows, attempt);
   const readAt = useMemo(() => timeOfDay(browserClock.now()), [source.id, follows, attempt]);
   const found = useMemo(
@@ -98,13 +149,35 @@ function LogCard(props: Props): JSX.Element {
       lines.filter((one) => plainText(textOf(one)).toLowerCase().includes(search.toLowerCase())),
     [lines, search],
   );
+  const hitAt = useMemo(
+    () => (hit === undefined ? -1 : found.findIndex((one) => identityOf(one) === hit)),
+    [found, hit],
+  );
+  const upToHit = hitAt < 0 ? found : found.slice(0, hitAt + LINES_STEP / 2);
+  const shown = upToHit.slice(-count);
+  useLayoutEffect(() => {
+    const at = shown.findIndex((one) => identityOf(one) === anchor);
+    const [frame, line] = [box.current, box.current?.querySelectorAll("li")[at]];
+    if (!frame || !line) return;
+    const below = line.getBoundingClientRect().top - frame.getBoundingClientRect().top;
+    frame.scrollTop += below - frame.clientHeight / 2;
+  }, [anchor, found, count]);
+  const showAround = (line: Line | undefined, text = ""): void => {
+    setSearch(text);
+    setCount(LINES_STEP);
+    setHit(line && identityOf(line));
+    setAnchor(line && identityOf(line));
+  };
+  const loadOlder = (): void => {
+    setAnchor(shown[0] && identityOf(shown[0]));
+    setCount(count + LINES_STEP);
+  };
   const readAgain = (event: Event): void => {
     event.preventDefault();
     setAttempt(attempt + 1);
   };
   const follow = (): void => {
-    setSearch("");
-    setCount(LINES_STEP);
+    showAround(undefined);
     setAttempt(attempt + 1);
   };
   const saveLog = async (): Promise<void> => {
@@ -139,7 +212,11 @@ function LogCard(props: Props): JSX.Element {
         ))}
       </select>
       <form onSubmit={readAgain}>
-        <Filter label="Search the log" value={search} onChange={setSearch} />
+        <Filter
+          label="Search the log"
+          value={search}
+          onChange={(text) => showAround(undefined, text)}
+        />
       </form>
     </>
   );
@@ -147,11 +224,16 @@ function LogCard(props: Props): JSX.Element {
     <Card title="Log" tools={tools}>
       <div ref={box} class="log" role="group" tabIndex={0} aria-label="Log, the newest line last">
         <ol>
-          {found.slice(-count).map((line) => (
-            <li key={line.key}>
-              <time title={line.time}>{line.time && timeOfDay(line.time)}</time>
+          {shown.map((line) => (
+            <li key={line.key} aria-current={line === found[hitAt] || undefined}>
+              <time title={line.time}>{DATE_TIME.format(new Date(line.time))}</time>
               <b>{writerOf({ service: source.id, ...line })}</b>
               <LogText text={textOf(line)} search={search} />
+              {search !== "" && (
+                <button type="button" onClick={() => showAround(line)}>
+                  Context
+                </button>
+              )}
             </li>
           ))}
         </ol>
@@ -161,8 +243,8 @@ function LogCard(props: Props): JSX.Element {
         {end ?? (follows ? "New lines appear as they are written." : progress)} {download}
       </p>
       <footer>
-        {(follows || found.length > count) && (
-          <button type="button" onClick={() => setCount(count + LINES_STEP)}>
+        {(follows || upToHit.length > count) && (
+          <button type="button" onClick={loadOlder}>
             Load older lines
           </button>
         )}
@@ -173,7 +255,7 @@ function LogCard(props: Props): JSX.Element {
         )}
         <button
           type="button"
-          disabled={download === DOWNLOADING}
+          disabled={download === DOWNLOADING || !isLive}
           onClick={() => void saveLog().catch((error: unknown) => setDownload(messageOf(error)))}
         >
           {search ? "Download unfiltered" : "Download"}

@@ -5,6 +5,7 @@ import { byName } from "../../lib/by-name.ts";
 import { formatBytes, NS_PER_MS } from "../../lib/units.ts";
 import { nodeName, type Swarm } from "../../contract/views/swarm.ts";
 import { managersKey, quorumNow } from "../../client/views/quorum.ts";
+import { usePage } from "../page-context.ts";
 import { useAnswer } from "../use-answer.ts";
 
 function headline({ total, spare, isLed }: ReturnType<typeof quorumNow>): string {
@@ -45,6 +46,7 @@ export function ManagersScreen({ swarm }: { readonly swarm: Swarm }): JSX.Elemen
     {},
     `${round} ${managersKey(swarm.nodes)}`,
   );
+  if (usePage().contact.lostAt !== undefined) return <h1>The state of the managers is unknown</h1>;
   const names = new Map(swarm.nodes.map((node) => [node.ID, nodeName(node)]));
   const nameOf = ({ NodeID, Addr }: Manager): string => names.get(NodeID) ?? Addr;
   const inOrder = managers.toSorted((a, b) => byName(nameOf(a), nameOf(b)));

@@ -5,6 +5,8 @@ import type { Usage, UsagePoint } from "../../contract/api/skep-types.ts";
 import { columnsOf, tilesOf, TILES_MAX, type Column } from "../core/columns.ts";
 import { nodeState, roleOf } from "../core/states.ts";
 import { cpusText, sizeText } from "../core/text.ts";
+import { measured } from "../core/usage.ts";
+import { usePage } from "../page-context.ts";
 import { nodeLink, serviceLink } from "../route.ts";
 import { StateLabel } from "../ui/state.tsx";
 import { useIsNear } from "../use-is-near.ts";
@@ -19,13 +21,21 @@ const ROW_TILES = 12;
 const ROW_REM = 1.1;
 const REST_REM = 8;
 
+/** Whether the user sees only some of the tasks, so that a node's load is unknown. */
+export function useSeesPart(): boolean {
+  const { caller } = usePage();
+  return Boolean(caller?.Team || caller?.Label);
+}
+
 /** What a node's tasks use of its CPUs or memory, and what they reserve. */
 export function Gauge(props: {
   readonly of: "cpu" | "memory";
   readonly column: Pick<Column, "capacity" | "allocated">;
   readonly point: UsagePoint | undefined;
 }): JSX.Element {
-  const { of, column, point } = props;
+  const { of, column } = props;
+  const point = measured(props.point);
+  const whose = useSeesPart() ? " by your tasks" : "";
   const all = column.capacity[of];
   const reserved = column.allocated[of];
   const used = point && (of === "cpu" ? point.CPUs * NANO : point.MemoryBytes);
@@ -35,7 +45,7 @@ export function Gauge(props: {
     <div class={`gauge ${(used ?? 0) > 0.9 * all ? "warn" : ""}`}>
       <span>
         {text(used ?? reserved)} of {text(all)} {of === "cpu" ? "CPUs " : ""}
-        {used === undefined ? "reserved" : "in use"}
+        {used === undefined ? `reserved${whose}` : "in use"}
       </span>
       <div title={`${text(reserved)} reserved`}>
         <i class="reserved" style={{ width: width(reserved) }} />
@@ -55,6 +65,7 @@ function NodeCard(props: {
   const { node, name, tasks, allocated } = column;
   const element = useRef<HTMLElement>(null);
   const isNear = useIsNear(element);
+  const seesPart = useSeesPart();
   const drawn = Math.min(tasks.length, TILES_MAX);
   return (
     <section
@@ -70,6 +81,7 @@ function NodeCard(props: {
         <>
           <p class="quiet">
             <StateLabel {...nodeState(node)} /> {roleOf(node)}
+            {seesPart && ", only your tasks are shown"}
           </p>
           <div class="tiles">
             {tilesOf(tasks, names).map(({ id, service, state, title }) => (

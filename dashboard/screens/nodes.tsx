@@ -1,12 +1,12 @@
 import type { JSX } from "preact";
 import { useMemo, useState } from "preact/hooks";
-import { serviceName } from "../../contract/views/swarm.ts";
+import { nodeName, serviceName } from "../../contract/views/swarm.ts";
 import { counted } from "../../lib/counted.ts";
 import type { JoinToken } from "../../contract/api/skep-types.ts";
 import type { Task } from "../../contract/api/types.ts";
 import { addNode, nodeActions, revoke } from "../actions/node.ts";
-import { columnsOf, type Column as NodeRow } from "../core/columns.ts";
-import { nodeState, roleOf } from "../core/states.ts";
+import { columnsOf, movedFrom, type Column as NodeRow } from "../core/columns.ts";
+import { nodeState, roleOf, taskState } from "../core/states.ts";
 import { clockText } from "../core/text.ts";
 import { usePage } from "../page-context.ts";
 import { nodeLink, serviceLink } from "../route.ts";
@@ -16,7 +16,7 @@ import { actionsColumn, Table, type Column } from "../ui/table.tsx";
 import { useAnswer } from "../use-answer.ts";
 import { Charts, useUsage } from "./charts.tsx";
 import { Findings } from "./findings.tsx";
-import { Gauge } from "./node-map.tsx";
+import { Gauge, useSeesPart } from "./node-map.tsx";
 import { taskColumns, whyOf } from "./tasks.tsx";
 import { TerminalLink } from "./terminal.tsx";
 import type { View } from "./view.ts";
@@ -56,6 +56,7 @@ function JoinTokens({ changes }: { readonly changes: number }): JSX.Element {
 export function NodesScreen({ swarm, changes, now }: View): JSX.Element {
   const { may } = usePage();
   const [only, setOnly] = useState("");
+  const seesPart = useSeesPart();
   const rows = useMemo(() => columnsOf(swarm), [swarm]);
   const { value: usage } = useUsage(now);
   const gauge = (
@@ -81,7 +82,7 @@ export function NodesScreen({ swarm, changes, now }: View): JSX.Element {
     },
     { title: "Role", key: ({ node }) => roleOf(node), cell: ({ node }) => roleOf(node) },
     {
-      title: "Tasks",
+      title: seesPart ? "Your tasks" : "Tasks",
       class: "number",
       key: ({ allocated }) => allocated.count,
       cell: ({ allocated }) => allocated.count,
@@ -92,7 +93,7 @@ export function NodesScreen({ swarm, changes, now }: View): JSX.Element {
     { title: "Version", class: "minor", key: versionOf, cell: versionOf },
   ];
   const shown = rows.filter((row) =>
-    [row.name, ...labelsOf(row)].some((text) => text.includes(only)),
+    [row.name, ...labelsOf(row)].some((text) => text.toLowerCase().includes(only.toLowerCase())),
   );
   return (
     <>
@@ -110,6 +111,7 @@ export function NodeScreen({ id, ...view }: View & { readonly id: string }): JSX
   const { swarm, findings, now } = view;
   const usage = useUsage(now, { kind: "nodes", id });
   const row = useMemo(() => columnsOf(swarm).find(({ node }) => node.ID === id), [swarm, id]);
+  const seesPart = useSeesPart();
   if (!row) return <Missing kind="node" name={id} />;
   const { node, name, tasks, allocated } = row;
   const { Platform, Engine } = node.Description;
@@ -129,7 +131,15 @@ export function NodeScreen({ id, ...view }: View & { readonly id: string }): JSX
     { title: "Details", class: "minor rest", cell: whyOf },
     { title: "Terminal", class: "tools", cell: (task) => <TerminalLink task={task} /> },
   ];
-  const about = `${roleOf(node)} with ${counted(allocated.count, "task")}`;
+  const count = seesPart ? `${allocated.count} of your tasks` : counted(allocated.count, "task");
+  const about = `${roleOf(node)} with ${count}`;
+  const empty = seesPart ? "It has none of your tasks. You cannot see others." : "It has no tasks.";
+  const moved =
+    node.Status.State === "ready" && node.Spec.Availability !== "drain" ? [] : movedFrom(id, swarm);
+  const whereNow = ({ NodeID }: Task): JSX.Element | string => {
+    const other = swarm.nodes.find(({ ID }) => ID === NodeID);
+    return other ? <a href={nodeLink(other.ID)}>{nodeName(other)}</a> : "waits for a node";
+  };
   return (
     <>
       <Title text={name} state={<StateLabel {...nodeState(node)} />} about={about}>
@@ -139,7 +149,19 @@ export function NodeScreen({ id, ...view }: View & { readonly id: string }): JSX
       <Charts usage={usage} />
       <div class="columns">
         <Card title="Tasks">
-          <Table columns={columns} rows={tasks} idOf={({ ID }) => ID} empty="It has no tasks." />
+          <Table columns={columns} rows={tasks} idOf={({ ID }) => ID} empty={empty} />
+          {moved.length > 0 && (
+            <Table
+              columns={[
+                { title: "Replaced task", cell: nameOf },
+                { title: "Now on", cell: whereNow },
+                { title: "State", cell: (task) => <StateLabel {...taskState(task)} /> },
+              ]}
+              rows={moved}
+              idOf={({ ID }) => ID}
+              empty=""
+            />
+          )}
         </Card>
         <Card title="Machine">
           <Facts

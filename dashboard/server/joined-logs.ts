@@ -1,41 +1,52 @@
-/** The logs of several services in one answer, because a browser opens only six connections to a server. */
-import type http from "node:http";
+/** The logs of several services in one answer, because a browser limits its connections to a server. */
 import type { Readable } from "node:stream";
 import { callTo, type ApiStreams, type Call } from "../../client/api.ts";
 import { LogReader, type Line } from "../../client/logs/log-lines.ts";
 import { CLIENT_HEADER } from "../../contract/api/extensions.ts";
+import type { RouteKey } from "../../contract/routes/table.ts";
 import { onAbort } from "../../lib/abort.ts";
-import { invalid, messageOf } from "../../lib/errors.ts";
-import { JOINED_LOGS_MAX } from "../core/joined-logs.ts";
+import { invalid, isSwarmError, messageOf } from "../../lib/errors.ts";
+import { JOINED, JOINED_LOGS_MAX } from "../core/joined-logs.ts";
+
+/** Where an answer goes: an HTTP response or a WebSocket. */
+export interface Sink {
+  /** Tells the page that its request was accepted. */
+  readonly open: () => void;
+  /** Waits for a slow page. */
+  readonly write: (data: string | Buffer) => Promise<unknown>;
+}
+
+export function isJoined(route: RouteKey, { query = {} }: Call): boolean {
+  return route === "GET /services/:id/logs" && JOINED in query;
+}
 
 /**
- * Answers with a line of JSON for each `Line` of the services `ids`. Each log is a request of the asker, so swarmd checks
- * their rights for each. One that fails adds a message, and the others go on.
+ * Answers with a line of JSON for each `Line` of the services in the path. Each log is a request of the asker, so swarmd
+ * checks their rights for each. One that is refused adds a message, and the others go on. If a followed log breaks off,
+ * the whole answer ends, so that the page asks again.
  */
 export async function passJoinedLogs(
-  ids: readonly string[],
-  query: Call["query"],
-  response: http.ServerResponse,
+  { path, query: { [JOINED]: _, ...query } = {} }: Call,
+  sink: Sink,
   {
     api,
     client,
     signal,
   }: { readonly api: ApiStreams; readonly client: string; readonly signal: AbortSignal },
 ): Promise<void> {
+  const ids = (path.split("/").at(-2) ?? "").split(/,|%2C/i);
   if (ids.length > JOINED_LOGS_MAX) throw invalid(`a log has at most ${JOINED_LOGS_MAX} services`);
   if (!ids.every((id) => /^\w+$/.test(id)))
     throw invalid("a log of several services needs their IDs");
-  const calls = new Map(ids.map((id) => [id, callTo("GET /services/:id/logs", { id })]));
   const bodies: Readable[] = [];
   onAbort(signal, () => bodies.forEach((body) => body.destroy()));
-  response.flushHeaders();
-  // It waits for a slow page. If that has gone, the signal aborts.
-  const write = (service: string, lines: readonly Line[]): Promise<unknown> => {
-    const text = lines.map((line) => `${JSON.stringify({ ...line, service })}\n`).join("");
-    return new Promise((resolve) => response.write(text, resolve));
-  };
-  const pass = async ([id, call]: readonly [string, Call]): Promise<void> => {
+  sink.open();
+  const write = (service: string, lines: readonly Line[]): Promise<unknown> =>
+    sink.write(lines.map((line) => `${JSON.stringify({ ...line, service })}\n`).join(""));
+  const broken = Promise.withResolvers<void>();
+  const pass = async (id: string): Promise<void> => {
     try {
+      const call = callTo("GET /services/:id/logs", { id });
       const body = await api.stream({ ...call, query, headers: { [CLIENT_HEADER]: client } });
       if (signal.aborted) return void body.destroy();
       bodies.push(body);
@@ -44,8 +55,9 @@ export async function passJoinedLogs(
     } catch (error) {
       if (!signal.aborted)
         await write(id, [{ key: 0, time: "", taskId: "", text: messageOf(error) }]);
+      if (isSwarmError(error, "denied") || isSwarmError(error, "not-found")) return;
     }
+    if ("follow" in query) broken.resolve();
   };
-  await Promise.all([...calls].map(pass));
-  response.end();
+  await Promise.race([Promise.all([...new Set(ids)].map(pass)), broken.promise]);
 }

@@ -1,6 +1,7 @@
 import type http from "node:http";
 import { Readable } from "node:stream";
 import { pipeline } from "node:stream/promises";
+import { setImmediate } from "node:timers/promises";
 import { createGzip } from "node:zlib";
 import type { ApiStreams, Call } from "../../client/api.ts";
 import { finish, operation } from "../../client/calls/operation.ts";
@@ -9,9 +10,8 @@ import { CLIENT_HEADER, TEAM_HEADER } from "../../contract/api/extensions.ts";
 import { invalid, messageOf, SwarmError } from "../../lib/errors.ts";
 import { readWhole } from "../../lib/read-whole.ts";
 import { ROUTES } from "../../contract/routes/table.ts";
-import { JOINED } from "../core/joined-logs.ts";
 import { type OperationLine, pageRoute } from "./calls.ts";
-import { passJoinedLogs } from "./joined-logs.ts";
+import { isJoined, passJoinedLogs, type Sink } from "./joined-logs.ts";
 
 /** The files of a stack have 1 MiB at most, and a third more in base64. */
 const BODY_BYTES_MAX = 2 << 20;
@@ -89,6 +89,16 @@ async function passBytes(call: Call, response: http.ServerResponse, asker: Asker
   await pipeline(Readable.from({ [Symbol.asyncIterator]: () => chunks }), response);
 }
 
+/**
+ * Whether the browser has given the request up. A server that was frozen finds the end of the connection right behind
+ * the request, but reads it only in the next turn of the event loop.
+ */
+async function isAbandoned({ socket }: http.IncomingMessage): Promise<boolean> {
+  await setImmediate();
+  await setImmediate();
+  return socket.readableEnded || socket.destroyed;
+}
+
 /** Sends the page's request to swarmd, and swarmd's answer to the page. Browsers cannot take over a connection, so that is done here. */
 export async function passOn(
   request: http.IncomingMessage,
@@ -101,16 +111,20 @@ export async function passOn(
   if (!key) throw new SwarmError("denied", "the dashboard may not send this request");
   const query = Object.fromEntries(new URLSearchParams(search));
   const call = { method, path, query, body: await bodyOf(request, BODY_BYTES_MAX) };
+  if (await isAbandoned(request)) return void response.destroy();
   using link = linked(asker.signal);
   const release = onAbort(asker.signal, () => response.destroy());
   response.once("close", () => {
     release();
     link.abort();
   });
-  if (key === "GET /services/:id/logs" && JOINED in query) {
-    const { [JOINED]: _, ...own } = query;
-    const ids = (path.split("/").at(-2) ?? "").split(/,|%2C/i);
-    return await passJoinedLogs(ids, own, response, { ...asker, signal: link.signal });
+  if (isJoined(key, call)) {
+    const sink: Sink = {
+      open: () => response.flushHeaders(),
+      write: (data) => new Promise((resolve) => response.write(data, resolve)),
+    };
+    await passJoinedLogs(call, sink, { ...asker, signal: link.signal });
+    return void response.end();
   }
   const passOperation = key === "POST /skep/v1/volumes/:name/backup" ? passBytes : passSteps;
   const pass = ROUTES[key].traits.includes("upgrades") ? passOperation : passAnswer;

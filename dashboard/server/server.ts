@@ -16,6 +16,8 @@ import { LoginHandler, sendJson, type Logins } from "./login.ts";
 import type { PageFile } from "./page-files.ts";
 import { actingFor, passOn, type Asker } from "./pass-on.ts";
 import { cookieHeader, cookieIn, Session } from "./session.ts";
+import { STREAM } from "./stream-messages.ts";
+import { Streams } from "./streams.ts";
 import { Terminals } from "./terminals.ts";
 
 /** Unused links and sessions in the memory of one server. */
@@ -63,10 +65,12 @@ export class DashboardServer {
   /** By the key of the session, oldest first. */
   readonly #visits = new Map<string, Visit>();
   readonly #terminals = new Terminals();
+  readonly #streams: Streams;
   readonly #login: LoginHandler | undefined;
 
   constructor(modules: DashboardModules) {
     this.#modules = modules;
+    this.#streams = new Streams(modules.clock);
     this.#login = modules.logins && new LoginHandler(modules.logins, modules.clock);
   }
 
@@ -98,9 +102,10 @@ export class DashboardServer {
     );
   }
 
-  /** Ends all terminals, and the sessions in memory. */
+  /** Ends all terminals and streams, and the sessions in memory. */
   close(): void {
     this.#terminals.close();
+    this.#streams.close();
     for (const { session } of this.#visits.values()) session.end();
   }
 
@@ -123,9 +128,15 @@ export class DashboardServer {
     deny(foreignToSocket(headers, this.#originOf(key, headers)));
     // A page cannot set the headers of a WebSocket.
     const team = new URLSearchParams(url.split("?")[1]).get("team");
-    const asker = actingFor(await this.#askerOf(key, headers.cookie), team);
+    const askerNow = async (): Promise<Asker> =>
+      actingFor(await this.#askerOf(key, headers.cookie), team);
+    if (rest.startsWith(`${STREAM}/`)) {
+      const asked = { url: rest.slice(STREAM.length), key, asker: askerNow };
+      return this.#streams.open(asked, request, connection, head);
+    }
+    const asker = await askerNow();
     if (!rest.startsWith(TERMINAL))
-      throw new SwarmError("not-found", "the page opens terminals only");
+      throw new SwarmError("not-found", "the page opens terminals and streams only");
     this.#terminals.open(
       { url: rest.slice(TERMINAL.length), key, asker },
       request,

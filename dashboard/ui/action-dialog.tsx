@@ -66,6 +66,7 @@ export function ActionDialog(props: {
   const affects = useAffects(action, values);
   const ownLabel = usePage().caller?.Label ?? "";
   const { command, wrong } = commandOf(action, values, ownLabel);
+  const { isLive } = usePage();
   const start = async (): Promise<void> => {
     const { signal } = closing;
     const notes: string[] = [];
@@ -94,7 +95,7 @@ export function ActionDialog(props: {
   };
   const submit = (event: Event): void => {
     event.preventDefault();
-    if (run.phase === "asking" && wrong === "") void start();
+    if (run.phase === "asking" && wrong === "" && isLive) void start();
   };
   return (
     <Dialog label={title} onClose={onClose}>
@@ -140,7 +141,7 @@ export function ActionDialog(props: {
               type="submit"
               class={isDestructive ? "primary danger" : "primary"}
               autofocus={!isDestructive && fields.length === 0}
-              aria-disabled={run.phase === "running" || wrong !== ""}
+              aria-disabled={run.phase === "running" || wrong !== "" || !isLive}
             >
               {run.phase === "running" ? "Working …" : verb}
             </button>

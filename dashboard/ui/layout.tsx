@@ -10,7 +10,7 @@ export function Actions({
   readonly of: readonly Action[];
   readonly children?: ComponentChildren;
 }): JSX.Element {
-  const { may, begin } = usePage();
+  const { may, begin, isLive } = usePage();
   return (
     <span class="actions">
       {children}
@@ -22,6 +22,7 @@ export function Actions({
             type="button"
             class={action.isDestructive ? "danger" : ""}
             title={action.title}
+            disabled={!isLive}
             onClick={() => begin(action)}
           >
             {action.label}

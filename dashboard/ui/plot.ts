@@ -12,7 +12,7 @@ interface Mark {
 /** One line over time. Times are in seconds. */
 export interface PlotData {
   readonly times: readonly number[];
-  readonly values: readonly number[];
+  readonly values: readonly (number | null)[];
   /** Oldest first. */
   readonly marks: readonly Mark[];
 }

@@ -285,8 +285,12 @@ describe("the dashboard in a browser", function () {
   });
 
   it("refreshes for users who may not read events", async () => {
-    const refusal = { status: 403, json: { message: "operators with a label get no events" } };
-    await page.route("**/api/events*", (route) => route.fulfill(refusal));
+    const refusal = {
+      kind: "error",
+      code: "denied",
+      message: "operators with a label get no events",
+    };
+    await page.routeWebSocket(/stream\/events/, (socket) => socket.send(JSON.stringify(refusal)));
     await page.goto(address);
     await page.getByText("crashes keeps failing").waitFor();
     await isLive(page);

@@ -48,6 +48,11 @@ describe("the log that the dashboard searches", () => {
     const warning = encodeFrame(LOG_FRAMES.error, Buffer.from("node c is not available\n"));
     const { warnings, scope } = await readKeptLog(nodesWith(["one"], warning), SERVICE, 3);
     assert.deepEqual(warnings, ["node c is not available"]);
-    assert.equal(scope, "all that the nodes sent (2 lines)");
+    assert.equal(scope, "only a part of the log (2 lines)");
+  });
+
+  it("is an error, and not an empty log, if no node has answered", async () => {
+    const warning = encodeFrame(LOG_FRAMES.error, Buffer.from("no leader\n"));
+    await assert.rejects(readKeptLog(nodesWith([], warning), SERVICE, 1), /be read: no leader/);
   });
 });
