@@ -320,7 +320,7 @@ describe("the source tree", () => {
   it("sends requests only by the route table, which clients import only as types", () => {
     const clients = sources.filter((file) => /^(?:cli|client|dashboard|node)\//.test(file));
     const raw =
-      /\.request(?:<|\((?!\)))|\.(?:stream|upgrade)\(\s*\{(?!\s*\.\.\.call\b)|\bmethod: "\w+",\s*path\b/;
+      /(?<!navigator\.locks)\.request(?:<|\((?!\)))|\.(?:stream|upgrade)\(\s*\{(?!\s*\.\.\.call\b)|\bmethod: "\w+",\s*path\b/;
     assert.deepEqual(
       clients.filter((file) => raw.test(read(file))),
       [

@@ -9,6 +9,12 @@ export function pageRoute(method: string, path: string): RouteKey | undefined {
   return key && ROUTES[key].traits.includes("dashboard") ? key : undefined;
 }
 
+/** The same for a request whose answer may have no end. */
+export function streamRoute(method: string, path: string): RouteKey | undefined {
+  const key = pageRoute(method, path);
+  return key && ROUTES[key].traits.includes("streams") ? key : undefined;
+}
+
 /** A line in the answer with the steps of an operation. The last one is `Done` or `Error`. */
 export interface OperationLine {
   readonly Progress?: WorkProgress;

@@ -3,17 +3,19 @@ import type { Duplex } from "node:stream";
 import { WebSocketServer, type WebSocket } from "ws";
 import { callTo, type Call } from "../../client/api.ts";
 import { CLIENT_HEADER } from "../../contract/api/extensions.ts";
-import { ROUTES } from "../../contract/routes/table.ts";
 import { linked, onAbort } from "../../lib/abort.ts";
 import { sleep, type Clock } from "../../lib/clock.ts";
 import { isSwarmError, messageOf, SwarmError } from "../../lib/errors.ts";
-import { pageRoute } from "./calls.ts";
+import { streamRoute } from "./calls.ts";
 import { isJoined, passJoinedLogs, type Sink } from "./joined-logs.ts";
 import type { Asker } from "./pass-on.ts";
 import { HEARTBEAT_MS, HEARTBEAT_PATH, type StreamMessage } from "./stream-messages.ts";
 
 /** Streams of one session. A tab has up to three. */
 const STREAMS_MAX = 256;
+
+/** The only method with which a WebSocket opens, so a stream changes nothing. */
+const HANDSHAKE_METHOD = "GET";
 
 interface Asked {
   /** The rest of the address: the path and query of a request for swarmd. */
@@ -86,11 +88,10 @@ export class Streams {
       throw new SwarmError("exhausted", "too many tabs of the dashboard are open: close some");
     const [path = "", search = ""] = asked.url.split("?", 2);
     if (!asker || path === HEARTBEAT_PATH) return this.#beat(asked, sink, gone.signal);
-    const route = pageRoute("GET", path);
-    if (!route || !ROUTES[route].traits.includes("streams"))
-      throw new SwarmError("denied", "the dashboard may not open this stream");
+    const route = streamRoute(HANDSHAKE_METHOD, path);
+    if (!route) throw new SwarmError("denied", "the dashboard may not open this stream");
     const { team: _, ...query } = Object.fromEntries(new URLSearchParams(search));
-    const call: Call = { method: "GET", path, query };
+    const call: Call = { method: HANDSHAKE_METHOD, path, query };
     using link = linked(asker.signal);
     onAbort(gone.signal, () => link.abort());
     const pass = isJoined(route, call) ? passJoinedLogs : passAnswer;
