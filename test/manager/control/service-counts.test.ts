@@ -68,13 +68,13 @@ describe("the count of running tasks", () => {
     const on = (NodeID: string, state: string) =>
       lists.task(state, 0, { Slot: 0, NodeID, DesiredState: state });
     const tasks = [on("restarting", "ready"), on("updating", "running"), on("updating", "ready")];
-    assert.deepEqual(countOf(agent, tasks, {}), { running: 1, goal: 2 });
+    assert.deepEqual(countOf(agent, tasks), { running: 1, goal: 2 });
   });
 
   it("leaves out unknown nodes in the dashboard and in swarm top too", () => {
     const running = ["ready", "disconnected", "unknown", "down"].map((state) => {
       const tasks = withLostTasks([lists.task("running", 0)], [lists.node("n1", state)]);
-      return countOf(lists.service("web"), tasks, {}).running;
+      return countOf(lists.service("web"), tasks).running;
     });
     assert.deepEqual(running, [1, 1, 0, 0]);
   });
