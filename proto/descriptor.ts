@@ -1941,6 +1941,11 @@ export const descriptor = JSON.parse(`{
         "action": {
          "type": "Action",
          "id": 2
+        },
+        "seen": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1770
         }
        },
        "nested": {
@@ -1966,6 +1971,11 @@ export const descriptor = JSON.parse(`{
         "ref": {
          "type": "string",
          "id": 1
+        },
+        "seen": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1771
         }
        }
       },
@@ -2223,6 +2233,11 @@ export const descriptor = JSON.parse(`{
         "label": {
          "type": "string",
          "id": 7
+        },
+        "seen": {
+         "rule": "repeated",
+         "type": "string",
+         "id": 1772
         }
        }
       },

@@ -1307,6 +1307,8 @@ export interface SteerUpdateRequest {
   /** Id, or exact name, or a prefix of the id. */
   readonly ref: string;
   readonly action: SteerUpdateRequestAction;
+  /** Fingerprints, as in model/fingerprint.ts; empty = no condition. */
+  readonly seen: readonly string[];
 }
 
 export interface SteerUpdateResponse {
@@ -1315,6 +1317,8 @@ export interface SteerUpdateResponse {
 
 export interface RemoveServiceRequest {
   readonly ref: string;
+  /** Fingerprints, as in model/fingerprint.ts; empty = no condition. */
+  readonly seen: readonly string[];
 }
 
 export interface RemoveServiceResponse {}
@@ -1403,6 +1407,8 @@ export interface RecordIntentRequest {
   readonly isImmediate: boolean;
   readonly stack: string;
   readonly label: string;
+  /** Fingerprints, as in model/fingerprint.ts; empty = no condition. */
+  readonly seen: readonly string[];
 }
 
 export interface IntentTarget {

@@ -89,6 +89,7 @@ async function record(request: ApiRequest, what: IntentRequest): Promise<Recorde
     isImmediate: what.Immediately === true,
     stack,
     label: request.person.label,
+    seen: what.Seen ?? [],
   };
   const done = await request.control().recordIntent(wanted, request.call);
   const targets = done.targets.map(({ kind, id, name }) => ({ Kind: kind, Name: name, ID: id }));

@@ -1,6 +1,7 @@
 import { assert } from "../../lib/assert.ts";
 import { onCode } from "../../lib/errors.ts";
 import { containersOf } from "../../model/containers.ts";
+import { checkSeen } from "../../model/fingerprint.ts";
 import { replicasOf } from "../../model/scale.ts";
 import { make, codec } from "../../proto/codec.ts";
 import {
@@ -261,6 +262,8 @@ export async function readUpdate(
   // Without a spec, a manager that does not know revisions refuses the update.
   const read = back.rollbackTo ? null : readSpec(request, stored);
   const found = stored ?? (await findService(request, param(request, "id")));
+  // The leader refuses the update if the service changes after this, because its version does too.
+  checkSeen([found], query.getAll("seen"));
   const { id, spec: had } = found;
   const isUpdate = back.rollback === UpdateServiceRequestRollback.NONE;
   const given = read && isUpdate ? await admit(request, read, had) : read;
@@ -289,7 +292,8 @@ async function update(request: ApiRequest): Promise<ReplyTo<"POST /services/:id/
 }
 
 async function remove(request: ApiRequest): Promise<ReplyTo<"DELETE /services/:id">> {
-  await request.control().removeService({ ref: param(request, "id") }, request.call);
+  const seen = request.query.getAll("seen");
+  await request.control().removeService({ ref: param(request, "id"), seen }, request.call);
   return empty();
 }
 

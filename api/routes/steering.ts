@@ -4,7 +4,8 @@ import { json, type Handlers, type Handler } from "../route.ts";
 /** Continues, pauses or aborts the update of a service. */
 function steer(action: SteerUpdateRequestAction): Handler<"POST /skep/v1/services/:id/pause"> {
   return async (request, { id: ref }) => {
-    await request.control().steerUpdate({ ref, action }, request.call);
+    const seen = request.query.getAll("seen");
+    await request.control().steerUpdate({ ref, action, seen }, request.call);
     return json({});
   };
 }

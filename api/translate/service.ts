@@ -1,3 +1,4 @@
+import { fingerprintsOf } from "../../model/fingerprint.ts";
 import type { ServiceIntent } from "../../contract/api/intent-types.ts";
 import { parseBackupId, setIdOf } from "../../contract/backup-id.ts";
 import { stepName } from "../../contract/api/extra-containers.ts";
@@ -223,6 +224,7 @@ export function serviceJson(
     PreStart: preStartJson(service),
     StepOf: some(service.stepOf),
     Intent: intentJson(service),
+    Fingerprints: counts && fingerprintsJson(service),
     BackupScheduleSetAt: setAtMs === 0 ? undefined : timeText(setAtMs),
     BackupCoverage: coverageJson(coverage),
     BackupStatus: makesSets ? backupStatusJson(service) : unscheduledStatusJson(service, coverage),
@@ -231,6 +233,11 @@ export function serviceJson(
     HeldSlots: some(service.holds.map(({ slot }) => slot)),
     HalfRestoredSlots: some(service.holds.filter((one) => one.isPinned).map(({ slot }) => slot)),
   };
+}
+
+function fingerprintsJson(service: Service): Docker.Service["Fingerprints"] {
+  const { spec, step } = fingerprintsOf(service);
+  return { Spec: spec, Step: step };
 }
 
 export function readImported(json: JsonObject | undefined): Imported | null {

@@ -23,6 +23,8 @@ export interface WriteOptions {
   readonly rollback?: "previous" | number | undefined;
   /** Source of the registry credentials when no header carries them. */
   readonly registryAuthFrom?: "spec";
+  /** One of the service's `Fingerprints`, which must not have changed. */
+  readonly seen?: string | undefined;
   readonly headers?: Readonly<Record<string, string>>;
 }
 
@@ -51,7 +53,7 @@ export async function writeService(
   api: Requests,
   service: Service,
   spec: ServiceSpec,
-  { rollback, registryAuthFrom, headers }: WriteOptions = {},
+  { rollback, registryAuthFrom, seen, headers }: WriteOptions = {},
 ): Promise<readonly string[]> {
   const reply = await send(api, "POST /services/:id/update", {
     id: service.ID,
@@ -59,6 +61,7 @@ export async function writeService(
       version: service.Version.Index,
       rollback,
       registryAuthFrom,
+      seen,
     },
     body: withRemovals(spec, service),
     headers,

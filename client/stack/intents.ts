@@ -37,8 +37,10 @@ export async function runIntent(
   work: Watching,
   body: IntentRequest,
   onStep: (target: Target, word: string) => void,
+  onRecorded?: () => void,
 ): Promise<void> {
   const recorded = await send(work.api, "POST /skep/v1/intents", { body });
+  onRecorded?.();
   for (const text of recorded.Warnings) work.onWarning(`Warning: ${text}`);
   const shown = new Map<Target, number>();
   async function watch(Targets: readonly Target[], isWhole: boolean): Promise<void> {

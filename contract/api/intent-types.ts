@@ -10,6 +10,8 @@ export interface IntentRequest {
   readonly MustRun?: boolean | undefined;
   /** With `remove`, everything goes at once, and nothing is stopped first. */
   readonly Immediately?: boolean | undefined;
+  /** One of the `Fingerprints` of each service. The request is refused if a service has changed, or is not among them. */
+  readonly Seen?: readonly string[] | undefined;
 }
 
 export interface IntentTarget {

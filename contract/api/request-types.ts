@@ -218,3 +218,8 @@ export interface SwarmRestoreRequest extends Addresses {
   /** The repository that the backup is from, if all nodes are lost. This machine becomes a new node, and the volume policy `wait`. */
   readonly Offsite?: OffsiteRequest;
 }
+
+export interface SeenQuery {
+  /** One of the service's `Fingerprints`. The request is refused if that has changed. */
+  readonly seen?: string | undefined;
+}

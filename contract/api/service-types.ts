@@ -60,6 +60,11 @@ export interface Service extends Stored {
   /** Set on such a job: the ID of the service that it belongs to. */
   readonly StepOf?: string;
   readonly Intent?: ServiceIntent;
+  /**
+   * With `ServiceStatus`: opaque values for `seen`, with which a request is refused if they have changed. `Spec` changes
+   * with the revision, a stop and a start; `Step` also with the step of an update and the run of a job.
+   */
+  readonly Fingerprints?: { readonly Spec: string; readonly Step: string };
   /** Since when its backup schedule counts. If absent, it counts from the last backup. */
   readonly BackupScheduleSetAt?: string;
   /** What its spec does not show about its backups. */

@@ -1,4 +1,5 @@
 /** Docker's routes. Docker documents them, so the types cover only what swarmd writes and Skep's clients use. */
+import type { SeenQuery } from "../api/request-types.ts";
 import type { Service, ServiceRequest, ServiceSpec } from "../api/service-types.ts";
 import type * as Engine from "../api/engine-types.ts";
 import type * as Docker from "../api/types.ts";
@@ -62,9 +63,9 @@ export const DOCKER_ROUTES = {
   "GET /services/:id": route<One<Service, { insertDefaults?: Flag }>>(view("service"), "dashboard"),
   "POST /services/create": route<NewService>(operate("common", "service"), "traced", 201),
   "POST /services/:id/update": route<
-    Update<ServiceSpec | undefined, ServiceUpdate> & { response: Warned }
+    Update<ServiceSpec | undefined, ServiceUpdate & SeenQuery> & { response: Warned }
   >(operate("service", "service"), "dashboard", "traced"),
-  "DELETE /services/:id": route(operate("service"), "dashboard"),
+  "DELETE /services/:id": route<{ query: SeenQuery }>(operate("service"), "dashboard"),
   "GET /services/:id/logs": route<Logs>(operate("service"), "dashboard", "streams"),
 
   "GET /tasks": route<List<Docker.Task, Page>>(view("list"), "dashboard"),

@@ -97,11 +97,20 @@ export const SKEP_ROUTES = {
   /** getServiceUsage: Recent resource usage of a service's tasks. */
   "GET /skep/v1/services/:id/usage": route<Get<Skep.Usage>>(view("service"), "dashboard"),
   /** continueUpdate: Continues an update that is paused or waits. */
-  "POST /skep/v1/services/:id/continue": route<Get<{}>>(operate("service"), "dashboard"),
+  "POST /skep/v1/services/:id/continue": route<Get<{}, Ask.SeenQuery>>(
+    operate("service"),
+    "dashboard",
+  ),
   /** pauseUpdate: Pauses the update that is in progress. */
-  "POST /skep/v1/services/:id/pause": route<Get<{}>>(operate("service"), "dashboard"),
+  "POST /skep/v1/services/:id/pause": route<Get<{}, Ask.SeenQuery>>(
+    operate("service"),
+    "dashboard",
+  ),
   /** abortUpdate: Rolls back the update that is in progress. */
-  "POST /skep/v1/services/:id/abort": route<Get<{}>>(operate("service", "previous"), "dashboard"),
+  "POST /skep/v1/services/:id/abort": route<Get<{}, Ask.SeenQuery>>(
+    operate("service", "previous"),
+    "dashboard",
+  ),
   /** runCommand: Runs a command in a one-off task with the service's spec. */
   "POST /skep/v1/services/:id/run": route<{ body: Ask.RunRequest }>(
     operate("service", "command"),
@@ -129,12 +138,12 @@ export const SKEP_ROUTES = {
   /** backUpStack: Backs up the volumes of all services of a stack, also of removed ones. It fails at the end if it has left data out. */
   "POST /skep/v1/stacks/:name/backup": route<{ body: { Force?: boolean } }>(
     ADMIN_OR_OWNER,
+    "dashboard",
     "upgrades",
   ),
   /** restoreService: Restores a set of scheduled backups over the volumes of a service. */
   "POST /skep/v1/services/:id/restore": route<{ body: Ask.RestoreServiceRequest }>(
     orMembers(ADMIN, operate("service")),
-    "dashboard",
     "upgrades",
   ),
   /** readSetFiles: Sends a line of JSON for each file of a set, with `Path`, `Type`, `Size`, `ModifiedAt` and `Set`, or the files as an archive. */
@@ -294,16 +303,20 @@ export const SKEP_ROUTES = {
     "untimed",
   ),
   /** listDataOperations: The backups, restores and recoveries that are under way, or have ended recently. */
-  "GET /skep/v1/volume-operations": route<Get<readonly Data.DataOperation[]>>(view("team")),
+  "GET /skep/v1/volume-operations": route<Get<readonly Data.DataOperation[]>>(
+    view("team"),
+    "dashboard",
+  ),
   /** removeVolumeBackup: Deletes a scheduled backup, or a set, from `node`, or from all nodes. Skipped nodes may still have it. */
   "DELETE /skep/v1/volume-backups": route<Get<Data.FromNodes, Ask.BackupQuery>>(ADMIN, "untimed"),
   /** planRestore: Which backups a restore of a service or a stack would use, or what its undo would put back. Nothing is changed. */
   "POST /skep/v1/volume-backups/plan-restore": route<
     Post<Ask.RestoreDataRequest, Data.RestorePlan>
-  >(ADMIN_OR_OWNER, "untimed"),
+  >(ADMIN_OR_OWNER, "dashboard", "untimed"),
   /** restoreData: Restores the volumes of a service or a stack, also of a removed one, or undoes their last restore. It fails at the end if it has left data out. */
   "POST /skep/v1/volume-backups/restore": route<{ body: Ask.RestoreDataRequest }>(
     ADMIN_OR_OWNER,
+    "dashboard",
     "upgrades",
   ),
   /** readVolumeBackup: Sends a scheduled backup. */

@@ -31,6 +31,8 @@ export interface ActionWork extends Retrying {
   readonly onWarning: (text: string) => void;
   /** Replaces the progress line. */
   readonly onStep: (text: string) => void;
+  /** Says that the managers have stored the request and finish it by themselves. The dialog can be closed from then on. */
+  readonly onStored: () => void;
   /** Shows a command that the user has to run next. */
   readonly onNext: (command: string) => void;
 }
@@ -50,6 +52,8 @@ export interface Action {
   /** Throws if the values are wrong. */
   readonly command: (values: Values, ownLabel: string) => string;
   readonly run: (values: Values, work: ActionWork) => Promise<unknown>;
+  /** It ends when its connection does, and then leaves nothing half done. Only such an action offers Cancel while it runs. */
+  readonly isCancellable?: boolean;
   /** It only begins a rollout, whose progress the page shows. */
   readonly beginsRollout?: boolean;
   /** The address to go to afterwards. */

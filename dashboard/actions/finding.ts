@@ -7,16 +7,10 @@ import type { FindingCode } from "../../contract/api/finding-codes.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Finding } from "../../contract/api/skep-types.ts";
 import type { Action } from "./action.ts";
+import { backUpNow, restoreLatest } from "./backup.ts";
+import { start } from "./intent.ts";
 import { addNode, drain, retireActions } from "./node.ts";
-import {
-  backUpNow,
-  editEnvironment,
-  restart,
-  rollBack,
-  rolloutActions,
-  scale,
-  start,
-} from "./service.ts";
+import { editEnvironment, restartOrStart, rollBack, rolloutActions, scale } from "./service.ts";
 
 /** The findings whose cause a service's log may show. */
 const IN_LOG: readonly FindingCode[] = [
@@ -41,7 +35,7 @@ function stoppedDependencies({ Spec }: Service, { services }: Swarm): readonly S
   return services.filter((one) => neededBy(Spec).includes(serviceName(one)) && isStopped(one.Spec));
 }
 
-export function findingActions({ Code, Subject }: Finding, swarm: Swarm): readonly Action[] {
+export function findingActions({ Code, Subject, Next }: Finding, swarm: Swarm): readonly Action[] {
   const service = swarm.services.find(({ ID }) => ID === Subject.ID);
   const node = swarm.nodes.find(({ ID }) => ID === Subject.ID);
   const back = service && mayGoBack(service) ? [rollBack(service)] : [];
@@ -51,10 +45,10 @@ export function findingActions({ Code, Subject }: Finding, swarm: Swarm): readon
       return service ? rolloutActions(service) : [];
     case "job-failed":
     case "service-exited":
-      return service ? [restart(service)] : [];
+      return service ? [restartOrStart(service)] : [];
     case "task-not-ready":
     case "sidecar-failing":
-      return service ? [...back, restart(service)] : [];
+      return service ? [...back, restartOrStart(service)] : [];
     case "dependency-unmet":
       return service
         ? stoppedDependencies(service, swarm).map((one) => ({
@@ -62,11 +56,20 @@ export function findingActions({ Code, Subject }: Finding, swarm: Swarm): readon
             label: `Start ${serviceName(one)}`,
           }))
         : [];
+    case "volume-backup-not-copied":
+      return service && Next.startsWith("swarm backup create") ? [backUpNow(service)] : [];
     case "volume-backup-failed":
     case "volume-backup-overdue":
     case "volume-backup-damaged":
     case "volume-backup-lost":
       return service ? [backUpNow(service)] : [];
+    case "restore-unfinished":
+      // The advice may be an undo, or a restore to an earlier time, which the latest set is no substitute for.
+      return service && !Next.includes(" --") && !Next.includes("project/")
+        ? [restoreLatest(service, service.HalfRestoredSlots?.[0] ?? 0)]
+        : [];
+    case "volume-deleted":
+      return service ? [restoreLatest(service, 0)] : [];
     case "tasks-failing":
       return service ? [...back, editEnvironment(service)] : [];
     case "tasks-unscheduled":

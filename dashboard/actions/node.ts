@@ -8,8 +8,10 @@ import { capitalize } from "../../lib/ago.ts";
 import { counted } from "../../lib/counted.ts";
 import type { JoinToken } from "../../contract/api/skep-types.ts";
 import type { Node, NodeSpec } from "../../contract/api/types.ts";
+import { failedPrecondition } from "../../lib/errors.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
 import { changesOf, editable, linesText } from "../core/pairs.ts";
+import { jsonWithoutBidi } from "../core/text.ts";
 import { pairFlags, swarmLine, type Action, type ActionWork } from "./action.ts";
 import { send, type Requests } from "../../client/api.ts";
 
@@ -17,12 +19,20 @@ const UPDATE = "POST /nodes/:id/update";
 const HOUR_NS = 3_600_000 * NS_PER_MS;
 
 function edit(
-  { ID }: Node,
+  seen: Node,
   work: ActionWork,
   change: (spec: NodeSpec) => Partial<NodeSpec>,
 ): Promise<void> {
   return readModifyWrite(async () => {
-    const node = await readNode(work.api, ID);
+    const node = await readNode(work.api, seen.ID);
+    // The write has the version of this read, so the managers refuse a later change. The page's copy has escapes.
+    if (
+      JSON.stringify(JSON.parse(jsonWithoutBidi(JSON.stringify(node.Spec)))) !==
+      JSON.stringify(seen.Spec)
+    )
+      throw failedPrecondition(
+        `nothing was done, because node ${nodeName(seen)} was changed since you looked at it. Look at it again first`,
+      );
     await writeNode(work.api, node, { ...node.Spec, ...change(node.Spec) });
   }, work);
 }

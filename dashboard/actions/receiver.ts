@@ -32,7 +32,7 @@ export function receiverActions({ ID: id, Name: name = id, Host }: Receiver): re
       needs: "POST /skep/v1/receivers/:id/test",
       affects: [`The leader sends a test message to ${Host}.`],
       command: () => swarmLine("notify test", name),
-      run: (_, { api }) => send(api, "POST /skep/v1/receivers/:id/test", { id }),
+      run: (_, { api }) => send(api, "POST /skep/v1/receivers/:id/test", { id: name }),
     },
     {
       label: "Remove",

@@ -1,6 +1,6 @@
-import { counted, namesText } from "../../lib/counted.ts";
+import { counted } from "../../lib/counted.ts";
 import { MAIN_CONTAINER, withContainer } from "../../contract/api/extra-containers.ts";
-import { callTo, send, type Requests } from "../../client/api.ts";
+import { send, type Requests } from "../../client/api.ts";
 import { editService } from "../../client/calls/edit-service.ts";
 import { scaled } from "../../contract/views/mode.ts";
 import { pinImages } from "../../client/calls/pin-image.ts";
@@ -11,7 +11,7 @@ import { polls } from "../../client/progress/poll.ts";
 import { watchRollouts } from "../../client/progress/rollouts.ts";
 import { hostAccessLines } from "../../contract/views/host-access.ts";
 import { formatPorts } from "../../client/views/ports.ts";
-import { steering } from "../../contract/views/rollout.ts";
+import { steering, type Steering } from "../../contract/views/rollout.ts";
 import { serviceChanges } from "../../contract/views/service-changes.ts";
 import { changeText } from "../../contract/views/spec-changes.ts";
 import { stackOf } from "../../contract/views/stacks.ts";
@@ -21,31 +21,38 @@ import { PROCESS_IMAGE } from "../../contract/api/image.ts";
 import type { Service, ServiceSpec } from "../../contract/api/service-types.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
 import { changedEntries, changesOf, editable, linesText, pairOf } from "../core/pairs.ts";
-import { clockText, jsonWithoutBidi } from "../core/text.ts";
+import { clockText } from "../core/text.ts";
 import { pairFlags, swarmLine, type Action, type ActionWork } from "./action.ts";
+import { start } from "./intent.ts";
 import { isStopped, startedSpec } from "../../contract/views/stopped.ts";
 
 const UPDATE = "POST /services/:id/update";
-const ROLLING_BACK = "Rolling back. It goes on if you close this dialog.";
 
-/** Edits the service's latest spec, and shows the manager's warnings. */
+/** Edits the spec that the user saw, and shows the manager's warnings. The manager refuses if that has changed. */
 export async function edit(
-  { ID }: Service,
+  { ID, Fingerprints }: Service,
   work: ActionWork,
   change: (spec: ServiceSpec) => ServiceSpec | Promise<ServiceSpec>,
 ): Promise<void> {
-  (await editService(work.api, ID, change, work)).warnings.forEach(work.onWarning);
+  const options = { seen: Fingerprints?.Spec };
+  (await editService(work.api, ID, change, work, options)).warnings.forEach(work.onWarning);
 }
 
 function stackNote(service: Service): readonly string[] {
   const stack = stackOf(service);
-  return stack === "" ? [] : [`The next deployment of stack ${stack} restores what its file says.`];
+  return stack === ""
+    ? []
+    : [
+        `The editor keeps this in stack ${stack}, but a deployment from your own files may undo it.`,
+      ];
 }
 
 function replaces(service: Service): string {
   if (isStopped(service.Spec)) return "The service stays stopped.";
   const tasks = counted(service.ServiceStatus?.DesiredTasks ?? 0, "task");
-  return isJob(service) ? "The job runs again." : `A rolling update replaces ${tasks}.`;
+  return isJob(service)
+    ? "The job runs again. A run that is in progress is stopped first."
+    : `A rolling update replaces ${tasks}.`;
 }
 
 export function scale(service: Service): Action {
@@ -56,7 +63,7 @@ export function scale(service: Service): Action {
     title: `Scale ${name}`,
     needs: UPDATE,
     fields: [{ name: "replicas", label: "Replicas", kind: "number", value }],
-    affects: stackNote(service),
+    affects: ["With fewer replicas, the surplus tasks are stopped.", ...stackNote(service)],
     command: (values) => swarmLine("service scale", `${name}=${values("replicas")}`),
     beginsRollout: true,
     run: (values, work) => edit(service, work, (spec) => scaled(spec, Number(values("replicas")))),
@@ -103,7 +110,7 @@ export function editEnvironment(service: Service): Action {
 }
 
 /** Replaces the tasks of a service, or starts a run of a job. */
-export function restart(service: Service): Action {
+function restart(service: Service): Action {
   const name = serviceName(service);
   return {
     label: isJob(service) ? "Run it now" : "Restart",
@@ -115,7 +122,8 @@ export function restart(service: Service): Action {
     run: (_, work) =>
       readModifyWrite(async () => {
         const { ID, Version } = await readService(work.api, service.ID);
-        const query = { version: Version.Index, restart: true };
+        const seen = isJob(service) ? service.Fingerprints?.Step : service.Fingerprints?.Spec;
+        const query = { version: Version.Index, restart: true, seen };
         await send(work.api, "POST /services/:id/update", { id: ID, query });
       }, work),
   };
@@ -151,60 +159,27 @@ export function rollBack(service: Service, revision?: number): Action {
     label: `Roll back${to}`,
     title: `Roll back ${name}${to.replace("to", "to revision")}`,
     needs: UPDATE,
-    affects: ["Tasks that differ from that revision are replaced."],
+    affects: [
+      isStopped(service.Spec)
+        ? "The service stays stopped."
+        : "Tasks that differ from that revision are replaced.",
+    ],
     forecast: (api) => targetLines(api, service, revision),
     command: () => swarmLine(`service rollback${to.replace("to", "--to")}`, name),
     async run(_, work) {
       await readModifyWrite(async () => {
         const now = await readService(work.api, service.ID);
-        // The default target depends on the current spec. The page's copy of that has escapes.
-        const shown = JSON.parse(jsonWithoutBidi(JSON.stringify(now.Spec))) as ServiceSpec;
-        if (revision === undefined && differs(service.Spec, shown))
-          throw failedPrecondition(
-            `${name} was changed after this dialog opened. Open it again to see the new target.`,
-          );
         const rollback = revision ?? revisionBefore(now, await revisionsIfKept(work.api, now.ID));
-        (await writeService(work.api, now, now.Spec, { rollback })).forEach(work.onWarning);
+        const options = { rollback, seen: service.Fingerprints?.Spec };
+        (await writeService(work.api, now, now.Spec, options)).forEach(work.onWarning);
       }, work);
-      work.onStep(ROLLING_BACK);
+      work.onStored();
       for await (const [rollout] of watchRollouts(work, { services: [service.ID] })) {
-        if (rollout?.State === "running") return;
+        if (rollout?.State === "running" || isStopped(service.Spec)) return;
         if (rollout?.State !== "converging")
           throw failedPrecondition(rollout?.Reason ?? `${name} was removed.`);
       }
     },
-  };
-}
-
-export function start(service: Service): Action {
-  const name = serviceName(service);
-  return {
-    label: "Start",
-    title: `Start ${name}`,
-    needs: UPDATE,
-    affects: ["It starts with its replicas and data. Other stopped services stay stopped."],
-    command: () => swarmLine("start", name),
-    beginsRollout: true,
-    async run(_, work) {
-      await edit(service, work, startedSpec);
-    },
-  };
-}
-
-/** Makes a set of backups of the service's volumes on the nodes, as its schedule does. */
-export function backUpNow(service: Service): Action {
-  const name = serviceName(service);
-  const needs = "POST /skep/v1/services/:id/backup";
-  return {
-    label: "Back up now",
-    title: `Back up the volumes of ${name}`,
-    needs,
-    affects: [
-      "This makes the same kind of backup as a schedule. If that stops or pauses the service, so does this.",
-      "Closing this page cancels the backup.",
-    ],
-    command: () => swarmLine("backup create", name),
-    run: (_, work) => work.operate(callTo(needs, { id: service.ID, body: {} })),
   };
 }
 
@@ -222,21 +197,49 @@ function remove(service: Service): Action {
       "Named volumes stay.",
     ],
     command: () => swarmLine("service rm", name),
-    run: (_, { api }) => send(api, "DELETE /services/:id", { id: service.ID }),
+    run: (_, { api }) =>
+      send(api, "DELETE /services/:id", {
+        id: service.ID,
+        query: { seen: service.Fingerprints?.Spec },
+      }),
     leadsTo: "#/services",
   };
 }
 
+/** What continuing, pausing or aborting the update does. */
+function steeringLines(service: Service, verb: Steering): readonly string[] {
+  const { Spec, PreviousSpec = Spec, UpdateStatus: { Release } = {} } = service;
+  if (verb === "pause") return ["No further task is replaced until you continue."];
+  if (verb === "abort")
+    return [
+      "The new tasks are stopped, and the service returns to its previous spec:",
+      ...serviceChanges(startedSpec(Spec), PreviousSpec, new Map()).map(changeText),
+    ];
+  if (Release?.Phase !== "wait" && Release?.Phase !== "pause") return ["More tasks are replaced."];
+  return [`This ends the ${Release.Phase} of step ${Release.Step} of ${Release.Steps}.`];
+}
+
 export function rolloutActions(service: Service): readonly Action[] {
   const name = serviceName(service);
+  const { ID: id, Fingerprints } = service;
   return steering(service).map((verb) => ({
     label: `${capitalize(verb)} the rollout`,
     title: `${capitalize(verb)} the rollout of ${name}`,
     needs: `POST /skep/v1/services/:id/${verb}`,
+    affects: steeringLines(service, verb),
     command: () => swarmLine(`service update --${verb}`, name),
     beginsRollout: verb !== "pause",
-    run: (_, { api }) => send(api, `POST /skep/v1/services/:id/${verb}`, { id: service.ID }),
+    run(_, { api }) {
+      // A pause or an abort means the same at every step.
+      const seen = verb === "continue" ? Fingerprints?.Step : Fingerprints?.Spec;
+      return send(api, `POST /skep/v1/services/:id/${verb}`, { id, query: { seen } });
+    },
   }));
+}
+
+/** A restart, or a start if the service is stopped. */
+export function restartOrStart(service: Service): Action {
+  return isStopped(service.Spec) ? start(service) : restart(service);
 }
 
 export function serviceActions(service: Service): readonly Action[] {
@@ -245,7 +248,7 @@ export function serviceActions(service: Service): readonly Action[] {
     ...(service.Spec.Mode?.Replicated ? [scale(service)] : []),
     editEnvironment(service),
     ...(service.Spec.Labels?.["skep.runtime"] === "process" ? [] : [changeImage(service, Image)]),
-    isStopped(service.Spec) ? start(service) : restart(service),
+    restartOrStart(service),
     ...(service.PreviousSpec ? [rollBack(service)] : []),
     remove(service),
   ];
@@ -294,7 +297,7 @@ export function rollBackStack(name: string): Action {
       if (Planned === "") throw failedPrecondition("Nothing was changed, as no change is planned.");
       const { Warnings, Missing } = await send(api, needs, { name, body: { Planned } });
       Warnings.forEach(onWarning);
-      work.onStep(ROLLING_BACK);
+      work.onStored();
       let own: number | undefined;
       for await (const stacks of polls(() => send(api, "GET /skep/v1/stacks"), work)) {
         const { Releases = [] } = stacks.find(({ Name }) => Name === name) ?? {};
@@ -311,21 +314,5 @@ export function rollBackStack(name: string): Action {
           `Stack ${name} was rolled back without ${Missing.join("; ")}. Deploy the earlier files again to create what is missing.`,
         );
     },
-  };
-}
-
-export function removeStack(name: string, services: readonly string[]): Action {
-  return {
-    label: "Remove",
-    title: `Remove stack ${name}`,
-    needs: "DELETE /skep/v1/stacks/:name",
-    isDestructive: true,
-    affects: [
-      `This removes ${counted(services.length, "service")}: ${namesText(services)}.`,
-      "The stack's networks, secrets, configs and stored Compose files are deleted. Named volumes stay.",
-    ],
-    command: () => swarmLine("stack rm", name),
-    run: (_, { api }) => send(api, "DELETE /skep/v1/stacks/:name", { name }),
-    leadsTo: "#/stacks",
   };
 }

@@ -5,12 +5,11 @@ import { nodeName, serviceName, type Swarm } from "../../contract/views/swarm.ts
 import type { NodeVolume } from "../../contract/api/data-types.ts";
 import { isAnonymousName } from "../../contract/local-volume.ts";
 import { namesText } from "../../lib/counted.ts";
-import { invalid } from "../../lib/errors.ts";
 import { fetchCall, save } from "../api.ts";
-import { drillState, type BackupSet } from "../core/backups.ts";
 import { volumeTitle } from "../core/names.ts";
-import { clockText, sizeText } from "../core/text.ts";
+import { sizeText } from "../core/text.ts";
 import { swarmLine, type Action } from "./action.ts";
+import { backUpNow } from "./backup.ts";
 
 function move(
   user: NodeVolume["Users"][number],
@@ -36,7 +35,7 @@ function move(
       ...(sharing.length > 0
         ? [`Those that share the volume are stopped and moved too: ${namesText(sharing)}.`]
         : []),
-      "Closing this page cancels the move.",
+      "Closing this page cancels the move, unless the other node has taken over.",
     ],
     command: (values) =>
       swarmLine(`service move${values("overwrite") && " --overwrite"} --to`, values("to"), replica),
@@ -47,7 +46,7 @@ function move(
   };
 }
 
-function backUp(
+function download(
   volume: VolumeRef & { readonly title: string },
   node: string,
   isUsed: boolean,
@@ -62,13 +61,14 @@ function backUp(
   } as const;
   const risk = `Running replicas may change files of ${volume.title} while they are read, and a download does not report that. The backup of a database may be unusable then. For a consistent one, stop the replicas meanwhile.`;
   return {
-    label: "Back up",
-    title: `Back up volume ${volume.title} on ${node}`,
+    label: "Download",
+    title: `Download volume ${volume.title} on ${node}`,
+    isCancellable: true,
     needs: "POST /skep/v1/volumes/:name/backup",
     fields: isUsed ? [stop] : [],
     affects: [
       ...(isUsed ? [risk] : []),
-      `Your browser saves ${file} when it is complete. For many gigabytes, use the command.`,
+      `Your browser saves ${file} when it is complete. For many gigabytes, use the command. Only swarm backup volume load can restore that file.`,
     ],
     command: (values) =>
       swarmLine(`backup volume save${values("stop") && " --stop"} --node`, node, volume.name, file),
@@ -101,6 +101,7 @@ export function volumeActions(volume: NodeVolume, swarm: Swarm): readonly Action
   const user = users.find(({ Service }) =>
     services.some((one) => serviceName(one) === Service && one.Spec.Mode?.Replicated),
   );
+  const saved = services.find((one) => serviceName(one) === users[0]?.Service);
   const sharing = users.filter((one) => one !== user).map(userName);
   const isMovable = IsLocal && others.length > 0;
   const running = Users.filter(({ TaskID }) => TaskID !== "").map(({ Service }) => Service);
@@ -115,40 +116,19 @@ export function volumeActions(volume: NodeVolume, swarm: Swarm): readonly Action
     affects: [
       `Its data${Size < 0 ? "" : `, ${sizeText(Size)},`} is deleted and cannot be recovered.`,
       ...(volume.Prune === "outdated" ? [] : ["It may be the only copy of that data."]),
+      ...(name.includes(".skep-replaced-")
+        ? [
+            "It has the data that a restore or a move has replaced, which may be newer than any backup.",
+          ]
+        : []),
     ],
     command: () => swarmLine("volume rm --node", node, name),
     run: (_, { api }) => removeVolume(api, ref),
   };
   return [
     ...(user && isMovable ? [move(user, sharing, others)] : []),
-    ...(IsLocal ? [backUp({ ...ref, title }, node, running.length > 0, wantsStop)] : []),
+    ...(IsLocal && saved ? [backUpNow(saved)] : []),
+    ...(IsLocal ? [download({ ...ref, title }, node, running.length > 0, wantsStop)] : []),
     ...(isUnused(volume) ? [remove] : []),
   ];
-}
-
-/** A restore, if the set is whole and its replica can take it. */
-export function backupActions(set: BackupSet): readonly Action[] {
-  const { Set: id, replica, service, volumes } = set;
-  if (id === undefined || set.IsSetIncomplete || !service?.Spec.Mode?.Replicated) return [];
-  const restore: Action = {
-    label: "Restore",
-    title: `Restore ${replica} from its backup`,
-    needs: "POST /skep/v1/services/:id/restore",
-    isDestructive: true,
-    fields: [{ name: "replica", label: `Type ${replica} to confirm` }],
-    affects: [
-      `This replaces all data in ${volumes.join(", ")} with that of ${clockText(set.CreatedAt)}. ${replica} goes on without what was written since.`,
-      ...(drillState(set).tone === "bad" ? ["This backup has failed its drill."] : []),
-      "The replicas that use that data are stopped for the exchange.",
-      "The replaced data is kept as volume NAME.skep-replaced-TIME until you remove it.",
-      "Closing this page cancels the restore, unless the exchange has begun.",
-    ],
-    command: () => swarmLine("backup restore --set", id, replica),
-    async run(values, work) {
-      if (values("replica").trim() !== replica) throw invalid(`Type ${replica} to confirm.`);
-      const input = { id: service.ID, body: { Set: id } };
-      await work.operate(callTo("POST /skep/v1/services/:id/restore", input));
-    },
-  };
-  return [restore];
 }

@@ -6,14 +6,13 @@ import { localVolumes } from "../../contract/views/volumes.ts";
 import type { VolumeBackups } from "../../contract/api/data-types.ts";
 import type { Service } from "../../contract/api/service-types.ts";
 import type { Node } from "../../contract/api/types.ts";
-import { ago } from "../../lib/ago.ts";
-import { backUpNow } from "../actions/service.ts";
-import { backupActions } from "../actions/volume.ts";
+import { ago, capitalize } from "../../lib/ago.ts";
+import { backupActions, backUpNow, RESTORE, stackBackupActions } from "../actions/backup.ts";
 import { drillState, setsOf, type BackupSet } from "../core/backups.ts";
 import type { State } from "../core/states.ts";
 import { clockText, sizeText } from "../core/text.ts";
 import { usePage } from "../page-context.ts";
-import { Card } from "../ui/layout.tsx";
+import { Actions, Card } from "../ui/layout.tsx";
 import { StateLabel } from "../ui/state.tsx";
 import { actionsColumn, Table, textColumn, type Column } from "../ui/table.tsx";
 import { useAnswer, type Answer } from "../use-answer.ts";
@@ -28,6 +27,39 @@ const SET_COLUMNS: readonly Column<BackupSet>[] = [
   { title: "Drill", cell: (set) => <StateLabel {...drillState(set)} /> },
   actionsColumn(backupActions),
 ];
+
+/** Operations have no events, so they are read again at this interval. */
+const OPERATIONS_MS = 5_000;
+
+/** The latest backup and restore of each subject, as the managers have stored them. */
+export function Operations(props: {
+  readonly now: number;
+  readonly isShown?: (subject: string) => boolean;
+}): JSX.Element {
+  const { now, isShown = () => true } = props;
+  const key = `${usePage().done} ${Math.floor(now / OPERATIONS_MS)}`;
+  const { value = [], error } = useAnswer("GET /skep/v1/volume-operations", {}, key);
+  if (error !== "") return <p class="quiet">The operations cannot be read: {error}</p>;
+  const latest = new Map(
+    value
+      .filter(({ Subject }) => isShown(Subject))
+      .toSorted((a, b) => Date.parse(a.CreatedAt) - Date.parse(b.CreatedAt))
+      .map((one) => [`${capitalize(one.Kind.replace("-", " "))} of ${one.Subject}`, one]),
+  );
+  // The table has the backups that have succeeded.
+  const shown = [...latest].filter(
+    ([, one]) => one.Phase !== "succeeded" || one.Kind === "restore",
+  );
+  return (
+    <>
+      {shown.map(([title, { Phase, CreatedAt, Error, Warning }]) => (
+        <p key={title} class={Error ? "short outcome" : "outcome"}>
+          {title}, begun {ago(CreatedAt, now).toLowerCase()}: {Phase}. {Error ?? Warning}
+        </p>
+      ))}
+    </>
+  );
+}
 
 /** The sets of backups that belong to `services`, or else all of them. */
 export function BackupSets(props: {
@@ -44,7 +76,7 @@ export function BackupSets(props: {
   return (
     <>
       <SkippedNodes {...answer} />
-      {caller && sets.length > 0 && !may("POST /skep/v1/services/:id/restore") && (
+      {caller && sets.length > 0 && !may(RESTORE) && (
         <p class="quiet">A restore needs the role admin, or operator in the service's team.</p>
       )}
       {answer.value && (
@@ -79,13 +111,14 @@ function scheduleOf({ Spec, BackupCoverage }: Service): string {
 
 /** The schedules and backups of a stack's `services`. Listing is expensive, so it is repeated only after a backup or an action. */
 export function StackBackups(props: {
+  readonly name: string;
   readonly services: readonly Service[];
   /** Those of the whole swarm. */
   readonly all: readonly Service[];
   readonly nodes: readonly Node[];
   readonly now: number;
 }): JSX.Element {
-  const { services, all, nodes, now } = props;
+  const { name, services, all, nodes, now } = props;
   const key = [usePage().done, ...services.map(({ BackupStatus }) => BackupStatus?.TriedAt)].join();
   const answer = useAnswer("GET /skep/v1/volume-backups", {}, key);
   const offsite = useAnswer("GET /skep/v1/offsite/contents", {}, key);
@@ -102,10 +135,14 @@ export function StackBackups(props: {
       class: "wraps",
       cell: (one) => <StateLabel {...backupState(one, lastOf([one]), now)} />,
     },
-    actionsColumn((one) => (isBackedUp(one) ? [backUpNow(one)] : [])),
+    actionsColumn((one) => [backUpNow(one)]),
   ];
+  const isOwn = (one: string): boolean => services.some((service) => serviceName(service) === one);
+  const hasSets = answer.value?.Backups.some((one) => isOwn(one.Service)) ?? false;
+  const actions = withData.length > 0 ? stackBackupActions(name, hasSets) : [];
   return (
-    <Card title="Backups">
+    <Card title="Backups" tools={<Actions of={actions} />}>
+      <Operations now={now} isShown={(subject) => subject === name || isOwn(subject)} />
       <Table
         columns={columns}
         rows={withData}
@@ -113,10 +150,9 @@ export function StackBackups(props: {
         idOf={({ ID }) => ID}
         empty="No service has a volume."
       />
-      {(withData.length > 0 ||
-        answer.value?.Backups.some(({ Service: name }) =>
-          services.some((one) => serviceName(one) === name),
-        )) && <BackupSets answer={answer} services={services} isOnlyTheirs />}
+      {(withData.length > 0 || hasSets) && (
+        <BackupSets answer={answer} services={services} isOnlyTheirs />
+      )}
     </Card>
   );
 }

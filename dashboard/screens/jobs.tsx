@@ -1,10 +1,11 @@
 import type { JSX } from "preact";
 import { useMemo } from "preact/hooks";
 import type { Run } from "../../contract/views/job-runs.ts";
+import { isStopped } from "../../contract/views/stopped.ts";
 import { ago, capitalize } from "../../lib/ago.ts";
 import { browserClock } from "../browser-clock.ts";
 import { jobsOf, PLANNED_MAX, plannedRuns, type Job } from "../core/jobs.ts";
-import { restart } from "../actions/service.ts";
+import { restartOrStart } from "../actions/service.ts";
 import { serviceLink } from "../route.ts";
 import { useLater } from "../use-later.ts";
 import { Actions } from "../ui/layout.tsx";
@@ -66,7 +67,9 @@ function CalendarRow(props: {
       {days.slice(1).map((end, at) => {
         const start = days[at] ?? end;
         const past = job.runs.filter(({ startedAt }) => startedAt >= start && startedAt < end);
-        const next = (planned?.[at] ?? []).filter((time) => time > now);
+        const next = isStopped(job.service.Spec)
+          ? []
+          : (planned?.[at] ?? []).filter((time) => time > now);
         return (
           <td key={start} class={dayClass(at)}>
             <ul>
@@ -116,6 +119,8 @@ function Calendar({ jobs, now }: { jobs: readonly Job[]; now: number }): JSX.Ele
 function JobCard({ job, now }: { readonly job: Job; readonly now: number }): JSX.Element {
   const { name, service, schedule, runs } = job;
   const [last] = runs;
+  const action = restartOrStart(service);
+  const hasStopped = isStopped(service.Spec);
   return (
     <li>
       <h2>
@@ -123,6 +128,7 @@ function JobCard({ job, now }: { readonly job: Job; readonly now: number }): JSX
       </h2>
       <p class="quiet">
         {schedule ? `${schedule.cron} (${schedule.timeZone || "UTC"})` : "runs when it is updated"}
+        {hasStopped && "; stopped, so it does not run"}
       </p>
       {last ? (
         <p class={last.state === "failed" ? "short" : ""}>
@@ -134,7 +140,7 @@ function JobCard({ job, now }: { readonly job: Job; readonly now: number }): JSX
       ) : (
         <p>It has not run yet.</p>
       )}
-      <Actions of={[{ ...restart(service), label: last ? "Run it again" : "Run it now" }]} />
+      <Actions of={[last && !hasStopped ? { ...action, label: "Run it again" } : action]} />
     </li>
   );
 }

@@ -55,6 +55,7 @@ export function ObjectsScreen({
       <Title text={`${capitalize(kind)}s`}>
         <Actions of={[createObject(kind)]} />
       </Title>
+      {rows.length > 0 && <p class="quiet">A {kind} can be removed once no service uses it.</p>}
       {error !== "" && <p class="banner">{error}</p>}
       {value && (
         <Table columns={columns} rows={rows} idOf={({ ID }) => ID} empty={`No ${kind}s.`} />

@@ -2,6 +2,7 @@ import type { JSX } from "preact";
 import { isRunning } from "../../client/views/choose-task.ts";
 import { serviceName, type Swarm } from "../../contract/views/swarm.ts";
 import { ago } from "../../lib/ago.ts";
+import type { ServiceIntent } from "../../contract/api/intent-types.ts";
 import type { ReleaseStatus, Service } from "../../contract/api/service-types.ts";
 import { isUpdating } from "../../contract/views/lifecycle.ts";
 import { isStopped } from "../../contract/views/stopped.ts";
@@ -33,6 +34,27 @@ function Steps({ Step, Steps: count, Phase }: ReleaseStatus): JSX.Element {
         </li>
       ))}
     </ol>
+  );
+}
+
+const INTENTS: Readonly<Record<ServiceIntent["Action"], string>> = {
+  stop: "stopping",
+  start: "starting",
+  wait: "starting",
+  restart: "restarting",
+  remove: "being removed",
+};
+
+/** The stop, start, restart or removal that the managers have not finished. */
+export function IntentLine({ service }: { readonly service: Service }): JSX.Element {
+  const { Intent } = service;
+  if (!Intent || (Intent.Phase === "done" && !Intent.Error)) return <></>;
+  return (
+    <p class={Intent.Error ? "short outcome" : "outcome"}>
+      {serviceName(service)}: {INTENTS[Intent.Action]}
+      {Intent.Phase === "waiting" && ", when its turn comes"}
+      {Intent.Error ? `, but ${Intent.Error}` : " …"}
+    </p>
   );
 }
 

@@ -14,7 +14,7 @@ import { Charts, useUsage } from "./charts.tsx";
 import { Findings } from "./findings.tsx";
 import { ServiceLog } from "./log.tsx";
 import { RevisionList } from "./revisions.tsx";
-import { Rollout } from "./rollout.tsx";
+import { IntentLine, Rollout } from "./rollout.tsx";
 import { ServiceFacts } from "./service-facts.tsx";
 import { SitesOf } from "./sites.tsx";
 import { SlotTable } from "./tasks.tsx";
@@ -67,6 +67,7 @@ export function ServiceScreen({
         swarm={swarm}
         findings={findings.filter((one) => subjectsOf(one).some(({ ID }) => ID === service.ID))}
       />
+      <IntentLine service={service} />
       <Rollout service={service} swarm={swarm} goal={goal} now={now} />
       <div class="columns">
         <div>

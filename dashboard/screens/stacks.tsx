@@ -21,7 +21,7 @@ import { DeployLink } from "./deploy-link.tsx";
 import { Findings } from "./findings.tsx";
 import { StackLog } from "./log.tsx";
 import { ReleaseList } from "./releases.tsx";
-import { Rollout } from "./rollout.tsx";
+import { IntentLine, Rollout } from "./rollout.tsx";
 import { ServiceTable } from "./services.tsx";
 import { SitesOf } from "./sites.tsx";
 import type { View } from "./view.ts";
@@ -143,6 +143,9 @@ export function StackScreen({
       </Title>
       <SitesOf services={services} sites={sites} />
       <Findings swarm={swarm} findings={project?.Findings ?? []} />
+      {services.map((one) => (
+        <IntentLine key={one.ID} service={one} />
+      ))}
       {rows.map(({ service, goal }) => (
         <Rollout key={service.ID} service={service} goal={goal} now={now} swarm={swarm} />
       ))}
@@ -151,7 +154,13 @@ export function StackScreen({
         <div>
           {may("GET /services/:id/logs") && <StackLog name={name} rows={rows} swarm={swarm} />}
           {may("GET /skep/v1/volume-backups") && (
-            <StackBackups services={services} all={swarm.services} nodes={swarm.nodes} now={now} />
+            <StackBackups
+              name={name}
+              services={services}
+              all={swarm.services}
+              nodes={swarm.nodes}
+              now={now}
+            />
           )}
           <Card title="Order of start">
             <Steps services={services} project={isReading ? undefined : project} />

@@ -14,7 +14,7 @@ import { Card, Title } from "../ui/layout.tsx";
 import { StateLabel } from "../ui/state.tsx";
 import { actionsColumn, Table, textColumn, type Column } from "../ui/table.tsx";
 import { useAnswer } from "../use-answer.ts";
-import { BackupSets } from "./backups.tsx";
+import { BackupSets, Operations } from "./backups.tsx";
 import { Findings } from "./findings.tsx";
 import { SkippedNodes } from "./skipped-nodes.tsx";
 import type { View } from "./view.ts";
@@ -121,6 +121,7 @@ export function VolumesScreen({ swarm, findings, now }: View): JSX.Element {
         />
       )}
       <Card title="Backups">
+        <Operations now={now} />
         <BackupSets answer={backups} services={swarm.services} />
       </Card>
     </>

@@ -1,6 +1,7 @@
 import type { JSX } from "preact";
 import { useEffect, useState } from "preact/hooks";
-import { messageOf } from "../../lib/errors.ts";
+import { send } from "../../client/api.ts";
+import { isSwarmError, messageOf, unavailable } from "../../lib/errors.ts";
 import type { Action, ActionWork } from "../actions/action.ts";
 import { changeApi, pageApi } from "../api.ts";
 import { browserClock } from "../browser-clock.ts";
@@ -11,20 +12,45 @@ import { Command } from "./command.tsx";
 import { Dialog } from "./dialog.tsx";
 import { FormField } from "./field.tsx";
 
+/** How long the server may take to answer before an action is sent. */
+const ANSWER_MS = 5_000;
+
 interface Run {
   readonly phase: "asking" | "running" | "done";
+  /** The managers finish it without the page. */
+  readonly isStored?: boolean;
   readonly step?: string;
   readonly notes?: readonly string[];
   readonly next?: string;
   readonly error?: string;
 }
 
+/** Throws unless the server answers now. A change that waited for a connection or a manager would run when nobody expects it. */
+async function mustAnswer(signal: AbortSignal): Promise<void> {
+  const limited = AbortSignal.any([signal, AbortSignal.timeout(ANSWER_MS)]);
+  try {
+    await send(changeApi(limited), "GET /skep/v1/whoami");
+  } catch (error) {
+    const cause = limited.aborted ? "The server does not answer." : messageOf(error);
+    throw unavailable(`Nothing was sent. ${cause}`);
+  }
+}
+
+/** Without an answer, the page cannot know whether the managers have the request. */
+function failureText(error: unknown, isStored: boolean): string {
+  if (!isSwarmError(error, "unavailable")) return messageOf(error);
+  const outcome = isStored
+    ? "The managers have the request, and finish it."
+    : "It is not known whether this was done.";
+  return `${outcome} ${messageOf(error)}`;
+}
+
 /** What the action affects, with the manager's forecast once that has come. */
 function useAffects(
   { affects = [], forecast }: Action,
   values: Readonly<Record<string, string>>,
-): readonly string[] {
-  const [told, setTold] = useState<readonly string[]>([]);
+): { readonly affects: readonly string[]; readonly isComplete: boolean } {
+  const [told, setTold] = useState<readonly string[]>();
   useEffect(() => {
     // A forecast for earlier values must not replace a later one.
     const asking = new AbortController();
@@ -36,7 +62,7 @@ function useAffects(
     );
     return () => asking.abort();
   }, [forecast, values]);
-  return [...told, ...affects];
+  return { affects: [...(told ?? []), ...affects], isComplete: !forecast || told !== undefined };
 }
 
 function commandOf(action: Action, values: Readonly<Record<string, string>>, ownLabel: string) {
@@ -63,12 +89,24 @@ export function ActionDialog(props: {
   const [run, setRun] = useState<Run>({ phase: "asking" });
   const [closing] = useState(() => new AbortController());
   useEffect(() => () => closing.abort(), [closing]);
-  const affects = useAffects(action, values);
+  const { affects, isComplete } = useAffects(action, values);
+  const isRunning = run.phase === "running";
+  const canClose = !isRunning || run.isStored || action.isCancellable;
+  // A question belongs to the screen on which it was asked.
+  const [screen] = useState(location.hash);
+  useEffect(() => {
+    const leave = (): void => {
+      if (run.phase === "asking" && location.hash !== screen) onClose();
+    };
+    addEventListener("hashchange", leave);
+    return () => removeEventListener("hashchange", leave);
+  }, [run.phase, screen, onClose]);
   const ownLabel = usePage().caller?.Label ?? "";
   const { command, wrong } = commandOf(action, values, ownLabel);
   const start = async (): Promise<void> => {
     const { signal } = closing;
     const notes: string[] = [];
+    let isStored = false;
     const note = (more: Partial<Run>): void => setRun((before) => ({ ...before, ...more }));
     const work: ActionWork = {
       api: changeApi(signal),
@@ -80,28 +118,40 @@ export function ActionDialog(props: {
       signal,
       onWarning: (text) => notes.push(withoutBidi(text)),
       onStep: (step) => note({ step }),
+      onStored() {
+        isStored = true;
+        note({ isStored });
+      },
       onNext: (next) => note({ next }),
     };
     setRun({ phase: "running" });
     try {
+      await mustAnswer(signal);
+    } catch (error) {
+      return setRun({ phase: "asking", error: messageOf(error) });
+    }
+    try {
       await action.run((name) => values[name] ?? "", work);
     } catch (error) {
-      return setRun({ phase: "asking", error: messageOf(error), notes });
+      return setRun({ phase: "asking", error: failureText(error, isStored), notes, isStored });
     }
     onDone();
     if (notes.length === 0) onClose();
     else note({ phase: "done", step: "", notes });
   };
+  // Nobody deletes or stops something before the dialog has said what.
+  const canSubmit =
+    run.phase === "asking" && wrong === "" && (isComplete || (fields.length > 0 && !isDestructive));
   const submit = (event: Event): void => {
     event.preventDefault();
-    if (run.phase === "asking" && wrong === "") void start();
+    if (canSubmit) void start();
   };
   return (
-    <Dialog label={title} onClose={onClose}>
+    <Dialog label={title} onClose={canClose ? onClose : undefined}>
       <form onSubmit={submit}>
         <h2>{title}</h2>
         {run.phase !== "done" && (
-          <fieldset disabled={run.phase === "running"}>
+          <fieldset disabled={isRunning}>
             {fields.map((field) => (
               <FormField
                 key={field.name}
@@ -124,6 +174,9 @@ export function ActionDialog(props: {
           {[run.step, ...(run.notes ?? [])].filter(Boolean).map((text) => (
             <p key={text}>{text}</p>
           ))}
+          {isRunning && run.isStored && (
+            <p>The managers finish this, even if you close this page.</p>
+          )}
         </div>
         {run.next !== undefined && <Command text={run.next} />}
         {(wrong || run.error) && (
@@ -132,17 +185,19 @@ export function ActionDialog(props: {
           </p>
         )}
         <footer>
-          <button type="button" autofocus={isDestructive} onClick={onClose}>
-            {run.phase === "done" ? "Close" : "Cancel"}
-          </button>
+          {canClose && (
+            <button type="button" autofocus={isDestructive} onClick={onClose}>
+              {run.phase === "done" || run.isStored ? "Close" : "Cancel"}
+            </button>
+          )}
           {run.phase !== "done" && (
             <button
               type="submit"
               class={isDestructive ? "primary danger" : "primary"}
               autofocus={!isDestructive && fields.length === 0}
-              aria-disabled={run.phase === "running" || wrong !== ""}
+              aria-disabled={!canSubmit}
             >
-              {run.phase === "running" ? "Working …" : verb}
+              {isRunning ? "Working …" : verb}
             </button>
           )}
         </footer>

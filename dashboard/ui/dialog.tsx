@@ -5,7 +5,8 @@ import { useLayoutEffect, useRef } from "preact/hooks";
 export function Dialog(props: {
   readonly label: string;
   readonly class?: string;
-  readonly onClose: () => void;
+  /** Without it, the user cannot dismiss the dialog. */
+  readonly onClose: (() => void) | undefined;
   readonly children: ComponentChildren;
 }): JSX.Element {
   const dialog = useRef<HTMLDialogElement>(null);
@@ -15,7 +16,13 @@ export function Dialog(props: {
     return () => element?.close();
   }, []);
   return (
-    <dialog ref={dialog} class={props.class} aria-label={props.label} onCancel={props.onClose}>
+    <dialog
+      ref={dialog}
+      class={props.class}
+      aria-label={props.label}
+      closedby={props.onClose ? "closerequest" : "none"}
+      onCancel={props.onClose ?? ((event) => event.preventDefault())}
+    >
       {props.children}
     </dialog>
   );

@@ -2,6 +2,7 @@ import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
 import { Limit } from "../../lib/limit.ts";
 import { withScheduleNoted } from "../../model/backup-schedule.ts";
+import { checkSeen } from "../../model/fingerprint.ts";
 import { labelOf, nameOf } from "../../model/owner.ts";
 import { rolloutsOf } from "../../model/rollout.ts";
 import type { Call } from "../../proto/call.ts";
@@ -150,10 +151,11 @@ const updateService: Rpc<"updateService"> = (modules, request, call) =>
   writeOne(modules, (view) => updateDraft(view, request, modules.clock.now()), call);
 
 /** Continues, pauses or aborts the update or rollback of a service. An aborted update is a change of its spec. */
-const steerUpdate: Rpc<"steerUpdate"> = async (modules, { ref, action }, call) => {
+const steerUpdate: Rpc<"steerUpdate"> = async (modules, { ref, action, seen }, call) => {
   const { store, clock } = modules;
   const written = await store.update((tx) => {
     const stored = tx.view.service.resolve(ref);
+    checkSeen([stored], seen);
     const timeMs = clock.now();
     const next = withScheduleNoted(steered(stored, action, timeMs), stored, timeMs);
     const service = action === SteerUpdateRequestAction.CONTINUE ? withStepRetried(tx, next) : next;
@@ -190,6 +192,7 @@ function mustNotBeHalfRestored(view: StoreView, service: Service): void {
 const removeService: Rpc<"removeService"> = async ({ store, clock }, request, call) => {
   const remove = (tx: Transaction): void => {
     const service = tx.view.service.resolve(request.ref);
+    checkSeen([service], request.seen);
     mustNotBeHalfRestored(tx.view, service);
     writeRemoval(tx, service);
     checkServiceWrites(tx);

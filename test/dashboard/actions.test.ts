@@ -125,7 +125,7 @@ describe("the rollback of a stack in the dashboard", () => {
     const action = rollBackStack("blog");
     await action.forecast?.(api, () => "");
     const { signal } = new AbortController();
-    const work: Partial<ActionWork> = { api, clock: systemClock, signal, onStep: () => {} };
+    const work: Partial<ActionWork> = { api, clock: systemClock, signal, onStored: () => {} };
     await action.run(() => "", { ...work, onWarning: assert.fail } as ActionWork);
   }
 
@@ -153,7 +153,7 @@ describe("the download of a volume in the dashboard", () => {
     const [used, unused] = ["t1", ""].map((TaskID) => {
       const Users = [{ Service: "db", Slot: 1, TaskID }];
       const volume = { Name: "data", NodeID: "a", IsLocal: true, Size: 1, Users };
-      return volumeActions(volume, swarm({})).find(({ label }) => label === "Back up");
+      return volumeActions(volume, swarm({})).find(({ label }) => label === "Download");
     });
     assert.match(used?.affects?.[0] ?? "", /may change files.*consistent one, stop the replicas/);
     assert.deepEqual([used?.fields?.[0]?.name, unused?.affects?.length], ["stop", 1]);

@@ -259,7 +259,7 @@ function dailyWork(this: Mocha.Suite, isAdmin: boolean): void {
     await row("shop_db.1").getByText("current").last().waitFor();
     assert.equal(await button("Remove", row("shop_db.1")).count(), 0);
     await look("volumes");
-    await button("Back up", row("shop_db.1")).click();
+    await button("Download", row("shop_db.1")).click();
     const downloaded = page.waitForEvent("download");
     await confirm("swarm backup volume save");
     const archive = await (await downloaded).path();

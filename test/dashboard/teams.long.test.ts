@@ -152,7 +152,7 @@ describe("teams in the dashboard", function () {
       .waitFor();
     await swarm("service update -d --env-add A=1 web");
     await admin.locator("dialog [type=submit]").click();
-    await admin.getByText(/was changed after this dialog opened/).waitFor();
+    await admin.getByText(/was changed since you looked at it/).waitFor();
     await admin.keyboard.press("Escape");
   });
 

@@ -39,7 +39,7 @@ describe("the volume of a stopped replica in the dashboard", function () {
       const volumes = page.locator("nav").getByRole("link", { name: "Volumes" });
       const row = page.locator("tbody tr", { hasText: "db.1 (stopped)" });
       await volumes.click();
-      await row.getByRole("button", { name: "Back up" }).waitFor();
+      await row.getByRole("button", { name: "Download" }).waitFor();
       assert.equal(await row.getByRole("button", { name: "Remove" }).count(), 0);
 
       await cluster.node("w1").stop("SIGKILL");
@@ -146,7 +146,7 @@ describe("the backups of a volume in the dashboard", function () {
       await page.locator("nav").getByRole("link", { name: "Volumes" }).click();
       await page
         .getByRole("row", { name: /^pgdata / })
-        .getByRole("button", { name: "Back up" })
+        .getByRole("button", { name: "Download" })
         .click();
       const dialog = page.getByRole("dialog");
       assert.equal(await dialog.getByRole("checkbox").isChecked(), true);

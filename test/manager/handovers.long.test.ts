@@ -214,7 +214,7 @@ for (const [kind, at] of [
         await minute();
         assert.deepEqual([stored("back").spec!.https, view().handover.size], [null, 1]);
         await assert.rejects(
-          api.removeService({ ref: "web" }, call),
+          api.removeService({ ref: "web", seen: [] }, call),
           errorWith({
             reason: "site-protects",
             name: "api",
@@ -377,7 +377,7 @@ for (const [kind, at] of [
     it("ends with the receiver's removal", async () => {
       await begin(service("web", "old", at(81)));
       await begin(service("front", "stuck", at(81)));
-      await api.removeService({ ref: "front" }, call);
+      await api.removeService({ ref: "front", seen: [] }, call);
       assert.deepEqual([await minute(81), alive()], [["old > nobody"], []]);
     });
 

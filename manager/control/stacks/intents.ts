@@ -2,6 +2,7 @@
 import { STACK_LABEL } from "../../../contract/api/labels.ts";
 import { failedPrecondition, isSwarmError, noSuchObject, SwarmError } from "../../../lib/errors.ts";
 import { groupBy } from "../../../lib/group-by.ts";
+import { checkSeen } from "../../../model/fingerprint.ts";
 import { endsTasks, intentOrder, isPending, type WithIntent } from "../../../model/intent.ts";
 import { labelOf, nameOf } from "../../../model/owner.ts";
 import { withFailureKept } from "../../../model/release-state.ts";
@@ -197,6 +198,10 @@ export const recordIntent: Rpc<"recordIntent"> = ({ store, clock }, request, cal
       if (!service && action !== "remove") throw noSuchObject("service", id);
       return service ? { ...service, intent } : [];
     });
+    checkSeen(
+      named.filter(({ isOneOff }) => !isOneOff),
+      request.seen,
+    );
     const order = intentOrder(endsTasks(intent) ? named : withGoals(view, named, request));
     const services = [...order.keys()];
     // The end state is written to a transaction that is dropped, so that each refusal comes before anything changes.

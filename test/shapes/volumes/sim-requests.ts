@@ -137,7 +137,7 @@ export async function runRequest(
     case "rollback":
       return await update(client, request.service, (spec) => spec, Rollback.PREVIOUS);
     case "stack rm":
-      return await control.removeService({ ref: request.service }, client.call);
+      return await control.removeService({ ref: request.service, seen: [] }, client.call);
     case "move":
       return await client.work({ kind: "move", move: make("MoveWork", request) });
     case "drain":

@@ -30,7 +30,7 @@ export class Releaser extends Person {
     const { CONTINUE, PAUSE, ABORT } = SteerUpdateRequestAction;
     const action = [CONTINUE, CONTINUE, CONTINUE, PAUSE, ABORT][this.random.int(5)]!;
     const ref = `s${this.random.int(7)}`;
-    return (api, call) => api.steerUpdate({ ref, action }, call);
+    return (api, call) => api.steerUpdate({ ref, action, seen: [] }, call);
   }
 
   async #release(api: ControlApi, call: Call): Promise<void> {

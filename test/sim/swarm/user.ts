@@ -120,7 +120,7 @@ export class User extends Person<UserModules> {
   }
 
   async #removeService(api: ControlApi, call: Call): Promise<void> {
-    await api.removeService({ ref: `s${this.random.int(SERVICES_MAX)}` }, call);
+    await api.removeService({ ref: `s${this.random.int(SERVICES_MAX)}`, seen: [] }, call);
   }
 
   async #changeNode(api: ControlApi, call: Call): Promise<void> {

@@ -1,0 +1,110 @@
+/** Backups on the nodes, and restores from them. */
+import { callTo, send } from "../../client/api.ts";
+import type { RestorePlan } from "../../contract/api/data-types.ts";
+import type { RestoreDataRequest } from "../../contract/api/request-types.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import { serviceName } from "../../contract/views/swarm.ts";
+import { namesText } from "../../lib/counted.ts";
+import { failedPrecondition, invalid } from "../../lib/errors.ts";
+import { drillState, type BackupSet } from "../core/backups.ts";
+import { clockText } from "../core/text.ts";
+import { swarmLine, type Action } from "./action.ts";
+
+export const RESTORE = "POST /skep/v1/volume-backups/restore";
+
+const BACKUP = {
+  label: "Back up now",
+  affects: [
+    "This makes the same kind of backup as a schedule. If that stops or pauses a service, so does this.",
+    "Closing this page cancels the backup.",
+  ],
+  isCancellable: true,
+} as const;
+
+/** Makes a set of backups of the service's volumes on the nodes, as its schedule does. */
+export function backUpNow(service: Service): Action {
+  const name = serviceName(service);
+  const needs = "POST /skep/v1/services/:id/backup";
+  return {
+    ...BACKUP,
+    title: `Back up the volumes of ${name}`,
+    needs,
+    command: () => swarmLine("backup create", name),
+    run: (_, work) => work.operate(callTo(needs, { id: service.ID, body: {} })),
+  };
+}
+
+function planLines({ Volumes, Stopped, Uncovered, Warnings }: RestorePlan): readonly string[] {
+  return [
+    ...Volumes.map(
+      ({ Name, Node, SetCreatedAt = "" }) =>
+        `This replaces all data in ${Name} on ${Node} with that of ${clockText(SetCreatedAt)}.`,
+    ),
+    ...(Stopped.length > 0 ? [`These stop for the exchange: ${namesText(Stopped)}.`] : []),
+    ...Uncovered.map((text) => `Not restored: ${text}`),
+    ...Warnings,
+  ];
+}
+
+/** It does only what its dialog has shown: the managers refuse a plan that is no longer current. */
+function restore(name: string, body: RestoreDataRequest, warnings: readonly string[] = []): Action {
+  let plan: RestorePlan | undefined;
+  return {
+    label: "Restore",
+    title: `Restore ${name} from its backup`,
+    needs: RESTORE,
+    isDestructive: true,
+    fields: [{ name: "name", label: `Type ${name} to confirm` }],
+    affects: [
+      ...warnings,
+      "What was written since is kept only in volume NAME.skep-replaced-TIME, until you remove that.",
+      "Closing this page cancels the restore, unless the exchange has begun.",
+    ],
+    async forecast(api) {
+      plan ??= await send(api, "POST /skep/v1/volume-backups/plan-restore", { body });
+      return planLines(plan);
+    },
+    command: () =>
+      swarmLine(
+        "backup restore",
+        ...(body.Set ? ["--set", body.Set] : []),
+        body.Stack ? `project/${name}` : name,
+      ),
+    async run(values, work) {
+      if (values("name").trim() !== name) throw invalid(`Type ${name} to confirm.`);
+      if (!plan) throw failedPrecondition("Nothing was restored, as there is no plan.");
+      // A set that is made while the user reads the plan does not count.
+      const time = body.Set ? {} : { At: plan.CreatedAt };
+      await work.operate(callTo(RESTORE, { body: { ...body, ...time, Planned: plan.ID } }));
+    },
+  };
+}
+
+/** Restores each replica of a service, or the one in `slot`, from its latest set. */
+export function restoreLatest(service: Service, slot: number): Action {
+  const name = serviceName(service);
+  return restore(slot === 0 ? name : `${name}.${slot}`, { Service: service.ID, Slot: slot });
+}
+
+/** A restore, if the set is whole and its replica can take it. */
+export function backupActions(set: BackupSet): readonly Action[] {
+  const { Set: id, replica, service } = set;
+  if (id === undefined || set.IsSetIncomplete || !service?.Spec.Mode?.Replicated) return [];
+  const warnings = drillState(set).tone === "bad" ? ["This backup has failed its drill."] : [];
+  return [restore(replica, { Service: service.ID, Set: id }, warnings)];
+}
+
+/** A backup of all volumes of a stack and, if it `hasSets`, a restore from the latest ones. */
+export function stackBackupActions(name: string, hasSets: boolean): readonly Action[] {
+  const needs = "POST /skep/v1/stacks/:name/backup";
+  const backUp: Action = {
+    ...BACKUP,
+    label: "Back up all",
+    title: `Back up the volumes of stack ${name}`,
+    needs,
+    command: () => swarmLine("backup create", `project/${name}`),
+    run: (_, work) => work.operate(callTo(needs, { name, body: {} })),
+  };
+  const restoreAll = { ...restore(name, { Stack: name }), label: "Restore all" };
+  return hasSets ? [backUp, restoreAll] : [backUp];
+}

@@ -1,0 +1,36 @@
+/** Preconditions for requests that a person has confirmed. A service's version cannot be one, because each status changes it. */
+import { failedPrecondition } from "../lib/errors.ts";
+import { UpdateStatusState, type Service } from "../proto/generated.ts";
+import { nameOf } from "./owner.ts";
+
+const ROLLBACK: readonly (UpdateStatusState | undefined)[] = [
+  UpdateStatusState.ROLLBACK_STARTED,
+  UpdateStatusState.ROLLBACK_PAUSED,
+  UpdateStatusState.ROLLBACK_COMPLETED,
+];
+
+/** `spec` changes with the revision, a stop and a start. `step` also changes with the step of an update and the run of a job. */
+export function fingerprintsOf(service: Service): { readonly spec: string; readonly step: string } {
+  const { id, revisions, updateStatus: status, jobStatus } = service;
+  // A rollback after a failure changes the spec without a new revision.
+  const flags = [ROLLBACK.includes(status?.state), service.spec?.stopped];
+  const spec = [id, revisions.at(-1)?.number ?? 1, ...flags.map(Boolean).map(Number)].join(".");
+  const { state = 0, startedAtMs = 0, release } = status ?? {};
+  const run = jobStatus?.jobIteration?.index ?? 0;
+  return { spec, step: [spec, state, startedAtMs, release?.step ?? 0, run].join(".") };
+}
+
+/** Throws `failed-precondition` unless `seen` has a present fingerprint of each service. An empty `seen` sets no condition. */
+export function checkSeen(services: readonly Service[], seen: readonly string[]): void {
+  if (seen.length === 0) return;
+  const known = new Set(seen);
+  for (const service of services) {
+    const { spec, step } = fingerprintsOf(service);
+    if (known.has(spec) || known.has(step)) continue;
+    const hasSameSpec = seen.some((one) => one.startsWith(`${spec}.`));
+    const change = hasSameSpec ? "has gone on to another step or run" : "was changed";
+    throw failedPrecondition(
+      `nothing was done, because service ${nameOf(service)} ${change} since you looked at it. Look at it again first`,
+    );
+  }
+}
