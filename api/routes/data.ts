@@ -26,6 +26,8 @@ import {
 } from "../translate/data.ts";
 import { checkExecs } from "../access/scope.ts";
 import { holdVolume } from "../access/volumes.ts";
+import { checkSeen } from "../../model/fingerprint.ts";
+import { findService } from "./services.ts";
 
 /** Has the leader do `work`, and returns the lists that it sends. */
 export async function inventoriesOf(
@@ -96,7 +98,8 @@ export const dataRoutes = {
     return takeOver(request, { kind: "buildImage", buildImage });
   },
 
-  "POST /skep/v1/services/:id/move": (request, { id: ref, body }) => {
+  "POST /skep/v1/services/:id/move": async (request, { id: ref, query: { seen }, body }) => {
+    if (seen) checkSeen([await findService(request, ref)], [seen]);
     const asked = {
       service: ref,
       slot: body.Slot,

@@ -124,7 +124,7 @@ export const SKEP_ROUTES = {
     "untimed",
   ),
   /** moveReplica: Moves a replica with its local volumes. */
-  "POST /skep/v1/services/:id/move": route<{ body: Ask.MoveRequest }>(
+  "POST /skep/v1/services/:id/move": route<{ query: Ask.SeenQuery; body: Ask.MoveRequest }>(
     orMembers(operate("everything"), operate("service")),
     "dashboard",
     "upgrades",

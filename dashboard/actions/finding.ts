@@ -38,7 +38,8 @@ function stoppedDependencies({ Spec }: Service, { services }: Swarm): readonly S
 export function findingActions({ Code, Subject, Next }: Finding, swarm: Swarm): readonly Action[] {
   const service = swarm.services.find(({ ID }) => ID === Subject.ID);
   const node = swarm.nodes.find(({ ID }) => ID === Subject.ID);
-  const back = service && mayGoBack(service) ? [rollBack(service)] : [];
+  // A start clears the status of a rollback, and the previous spec may then be the release that was left.
+  const back = service?.UpdateStatus && mayGoBack(service) ? [rollBack(service)] : [];
   switch (Code) {
     case "update-waits":
     case "update-paused":
@@ -69,7 +70,8 @@ export function findingActions({ Code, Subject, Next }: Finding, swarm: Swarm): 
         ? [restoreLatest(service, service.HalfRestoredSlots?.[0] ?? 0)]
         : [];
     case "volume-deleted":
-      return service ? [restoreLatest(service, 0)] : [];
+      // Further replicas have sound data, which a restore of the service would replace too.
+      return service?.Spec.Mode?.Replicated?.Replicas === 1 ? [restoreLatest(service, 0)] : [];
     case "tasks-failing":
       return service ? [...back, editEnvironment(service)] : [];
     case "tasks-unscheduled":

@@ -3,7 +3,7 @@ import { removeVolume, type VolumeRef } from "../../client/calls/inventory.ts";
 import { isUnused, userName } from "../../contract/views/inventory.ts";
 import { nodeName, serviceName, type Swarm } from "../../contract/views/swarm.ts";
 import type { NodeVolume } from "../../contract/api/data-types.ts";
-import { isAnonymousName } from "../../contract/local-volume.ts";
+import { isAnonymousName, isReplacedName } from "../../contract/local-volume.ts";
 import { namesText } from "../../lib/counted.ts";
 import { fetchCall, save } from "../api.ts";
 import { volumeTitle } from "../core/names.ts";
@@ -15,6 +15,7 @@ function move(
   user: NodeVolume["Users"][number],
   sharing: readonly string[],
   others: readonly string[],
+  seen: string | undefined,
 ): Action {
   const replica = userName(user);
   const choices = others.map((name) => [name, name] as const);
@@ -41,7 +42,9 @@ function move(
       swarmLine(`service move${values("overwrite") && " --overwrite"} --to`, values("to"), replica),
     async run(values, work) {
       const body = { Slot: user.Slot, Node: values("to"), Overwrite: values("overwrite") !== "" };
-      await work.operate(callTo("POST /skep/v1/services/:id/move", { id: user.Service, body }));
+      await work.operate(
+        callTo("POST /skep/v1/services/:id/move", { id: user.Service, query: { seen }, body }),
+      );
     },
   };
 }
@@ -68,7 +71,7 @@ function download(
     fields: isUsed ? [stop] : [],
     affects: [
       ...(isUsed ? [risk] : []),
-      `Your browser saves ${file} when it is complete. For many gigabytes, use the command. Only swarm backup volume load can restore that file.`,
+      `Your browser saves ${file} when it is complete. For many gigabytes, use the command. Only swarm backup volume restore can restore that file.`,
     ],
     command: (values) =>
       swarmLine(`backup volume save${values("stop") && " --stop"} --node`, node, volume.name, file),
@@ -102,6 +105,7 @@ export function volumeActions(volume: NodeVolume, swarm: Swarm): readonly Action
     services.some((one) => serviceName(one) === Service && one.Spec.Mode?.Replicated),
   );
   const saved = services.find((one) => serviceName(one) === users[0]?.Service);
+  const seen = services.find((one) => serviceName(one) === user?.Service)?.Fingerprints?.Spec;
   const sharing = users.filter((one) => one !== user).map(userName);
   const isMovable = IsLocal && others.length > 0;
   const running = Users.filter(({ TaskID }) => TaskID !== "").map(({ Service }) => Service);
@@ -116,7 +120,7 @@ export function volumeActions(volume: NodeVolume, swarm: Swarm): readonly Action
     affects: [
       `Its data${Size < 0 ? "" : `, ${sizeText(Size)},`} is deleted and cannot be recovered.`,
       ...(volume.Prune === "outdated" ? [] : ["It may be the only copy of that data."]),
-      ...(name.includes(".skep-replaced-")
+      ...(isReplacedName(name)
         ? [
             "It has the data that a restore or a move has replaced, which may be newer than any backup.",
           ]
@@ -126,7 +130,7 @@ export function volumeActions(volume: NodeVolume, swarm: Swarm): readonly Action
     run: (_, { api }) => removeVolume(api, ref),
   };
   return [
-    ...(user && isMovable ? [move(user, sharing, others)] : []),
+    ...(user && isMovable ? [move(user, sharing, others, seen)] : []),
     ...(IsLocal && saved ? [backUpNow(saved)] : []),
     ...(IsLocal ? [download({ ...ref, title }, node, running.length > 0, wantsStop)] : []),
     ...(isUnused(volume) ? [remove] : []),

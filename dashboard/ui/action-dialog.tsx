@@ -1,5 +1,5 @@
 import type { JSX } from "preact";
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useLayoutEffect, useState } from "preact/hooks";
 import { send } from "../../client/api.ts";
 import { isSwarmError, messageOf, unavailable } from "../../lib/errors.ts";
 import type { Action, ActionWork } from "../actions/action.ts";
@@ -94,7 +94,7 @@ export function ActionDialog(props: {
   const canClose = !isRunning || run.isStored || action.isCancellable;
   // A question belongs to the screen on which it was asked.
   const [screen] = useState(location.hash);
-  useEffect(() => {
+  useLayoutEffect(() => {
     const leave = (): void => {
       if (run.phase === "asking" && location.hash !== screen) onClose();
     };

@@ -208,11 +208,25 @@ describe("an action in the dashboard applies to what the person saw", function (
     await button(ann, "Roll back").click();
     await ann.getByText("This returns to release 1").waitFor();
     await confirm(ann);
+    for (const verb of ["stop", "start"]) await swarm(verb, "-p", "blog");
     fs.writeFileSync(flag, "");
     const finding = ann.locator(".finding", { has: button(ann, "Edit environment") });
     await finding.waitFor();
     assert.equal(await button(finding, "Roll back").count(), 0);
     await cluster.removeService("blog_web");
+  });
+
+  it("rolls back a stopped project, which stays stopped", async () => {
+    await deploy("wiki", { web: SLEEP });
+    await open(ann, "stacks/wiki");
+    await ann.getByRole("heading", { name: "Release 1 serving", exact: true }).waitFor();
+    await deploy("wiki", { web: `true; ${SLEEP}` });
+    await swarm("stop", "-p", "wiki");
+    await ask(ann, "stacks/wiki", "Roll back");
+    await confirm(ann);
+    await ann.getByRole("heading", { name: /^Release 3/ }).waitFor();
+    await ann.locator(".title .state", { hasText: "stopped" }).waitFor();
+    assert.doesNotMatch(await ann.locator("main").innerText(), /rolling (back|out)/);
   });
 
   it("offers a stopped job's start, and no run", async () => {

@@ -96,7 +96,7 @@ describe("the backups of a volume in the dashboard", function () {
       await assertReadable(page, "backups on a phone");
       await page.getByRole("button", { name: "Restore" }).first().click();
       const dialog = page.getByRole("dialog");
-      await dialog.getByText("This replaces all data in data with that of").waitFor();
+      await dialog.getByText(/This replaces all data in data on \w+ with that of/).waitFor();
       await assertReadable(page, "a restore on a phone");
       const confirm = async (typed: string): Promise<void> => {
         await dialog.getByRole("textbox").fill(typed);
