@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
 import type { Browser, Locator, Page } from "playwright-core";
+import type { Service } from "../../contract/api/service-types.ts";
 import { isStopped } from "../../contract/views/stopped.ts";
 import { sandboxRefusal } from "../../worker/runtime/process/sandbox.ts";
 import { skipWhere } from "../skip-where.ts";
@@ -27,6 +28,10 @@ describe("an action in the dashboard applies to what the person saw", function (
     const { code, out, err } = await cluster.node("m1").swarm(...words);
     assert.equal(code, 0, err);
     return out;
+  }
+
+  async function stored(name: string): Promise<Service> {
+    return (await cluster.manager()).get<Service>(`/services/${name}`);
   }
 
   async function deploy(name: string, scripts: Record<string, string>): Promise<void> {
@@ -111,16 +116,16 @@ describe("an action in the dashboard applies to what the person saw", function (
     await confirm(bob);
     await refused(ann, CHANGED);
     await refused(annsOther, CHANGED);
-    assert.equal((await cluster.service("api")).Spec.Mode?.Replicated?.Replicas, 2);
+    assert.equal((await stored("api")).Spec.Mode?.Replicated?.Replicas, 2);
 
     await cluster.running("api", 2);
     await ask(ann, "services/api", "Remove");
-    const { Version } = await cluster.service("api");
+    const { Version } = await stored("api");
     // The start of a running service only changes its `Intent`.
     await (
       await cluster.manager()
     ).post("/skep/v1/intents", { Action: "start", Services: ["api"] });
-    assert.notEqual((await cluster.service("api")).Version.Index, Version.Index);
+    assert.notEqual((await stored("api")).Version.Index, Version.Index);
     await confirm(ann);
   });
 
@@ -131,7 +136,7 @@ describe("an action in the dashboard applies to what the person saw", function (
     await cluster.running("steps", 2);
     await cluster.update("steps", { script: SLEEP, replicas: 2, spec, env: ["NEW=1"] });
     const phase = async (): Promise<string | undefined> =>
-      (await cluster.service("steps")).UpdateStatus?.Release?.Phase;
+      (await stored("steps")).UpdateStatus?.Release?.Phase;
     for (const page of [ann, bob]) await ask(page, "services/steps", "Continue the rollout");
     await ann.getByText("This ends the pause of step 2").waitFor();
     await confirm(bob);
@@ -149,7 +154,7 @@ describe("an action in the dashboard applies to what the person saw", function (
     await ask(annsOther, "stacks/shop", "Remove");
     await deploy("shop", { db: SLEEP, web: SLEEP, slow: `trap '' TERM; ${SLEEP}` });
     for (const page of [ann, annsOther]) await refused(page, /shop_slow was changed/);
-    assert.equal(isStopped((await cluster.service("shop_web")).Spec), false);
+    assert.equal(isStopped((await stored("shop_web")).Spec), false);
   });
 
   it("goes on after a reload, which shows its progress", async () => {
@@ -164,7 +169,7 @@ describe("an action in the dashboard applies to what the person saw", function (
     for (const name of ["shop_db", "shop_web"]) {
       await ask(bob, `services/${name}`, "Start");
       await confirm(bob);
-      assert.equal((await cluster.service(name)).Intent?.Action, "start");
+      assert.equal((await stored(name)).Intent?.Action, "start");
     }
   });
 
@@ -253,7 +258,7 @@ describe("an action in the dashboard applies to what the person saw", function (
 
   it("fails while the manager hangs or is dead, and does not run later", async () => {
     const manager = cluster.node("m1");
-    const before = (await cluster.service("shop_web")).Intent;
+    const before = (await stored("shop_web")).Intent;
     for (const page of [ann, bob]) await ask(page, "stacks/shop", "Stop");
     manager.freeze();
     try {
@@ -268,6 +273,6 @@ describe("an action in the dashboard applies to what the person saw", function (
     manager.start();
     await cluster.answering(manager);
     await cluster.running("shop_web", 1);
-    assert.deepEqual((await cluster.service("shop_web")).Intent, before);
+    assert.deepEqual((await stored("shop_web")).Intent, before);
   });
 });
