@@ -1,5 +1,5 @@
 import type { JSX } from "preact";
-import { useEffect, useLayoutEffect, useState } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
 import { send } from "../../client/api.ts";
 import { isSwarmError, messageOf, unavailable } from "../../lib/errors.ts";
 import type { Action, ActionWork } from "../actions/action.ts";
@@ -94,13 +94,9 @@ export function ActionDialog(props: {
   const canClose = !isRunning || run.isStored || action.isCancellable;
   // A question belongs to the screen on which it was asked.
   const [screen] = useState(location.hash);
-  useLayoutEffect(() => {
-    const leave = (): void => {
-      if (run.phase === "asking" && location.hash !== screen) onClose();
-    };
-    addEventListener("hashchange", leave);
-    return () => removeEventListener("hashchange", leave);
-  }, [run.phase, screen, onClose]);
+  useEffect(() => {
+    if (run.phase === "asking" && location.hash !== screen) onClose();
+  }, [location.hash]);
   const ownLabel = usePage().caller?.Label ?? "";
   const { command, wrong } = commandOf(action, values, ownLabel);
   const start = async (): Promise<void> => {
