@@ -18,6 +18,7 @@ import { send, type Requests } from "../../client/api.ts";
 const UPDATE = "POST /nodes/:id/update";
 const HOUR_NS = 3_600_000 * NS_PER_MS;
 
+/** Changes fields of the node's spec, unless one of them differs from what the user saw. */
 function edit(
   seen: Node,
   work: ActionWork,
@@ -25,15 +26,16 @@ function edit(
 ): Promise<void> {
   return readModifyWrite(async () => {
     const node = await readNode(work.api, seen.ID);
-    // The write has the version of this read, so the managers refuse a later change. The page's copy has escapes.
-    if (
-      JSON.stringify(JSON.parse(jsonWithoutBidi(JSON.stringify(node.Spec)))) !==
-      JSON.stringify(seen.Spec)
-    )
+    const fields = change(node.Spec);
+    // The page's copy has escapes.
+    const present = JSON.parse(jsonWithoutBidi(JSON.stringify(node.Spec))) as NodeSpec;
+    const keys = Object.keys(fields) as (keyof NodeSpec)[];
+    if (keys.some((key) => JSON.stringify(present[key]) !== JSON.stringify(seen.Spec[key])))
       throw failedPrecondition(
         `nothing was done, because node ${nodeName(seen)} was changed since you looked at it. Look at it again first`,
       );
-    await writeNode(work.api, node, { ...node.Spec, ...change(node.Spec) });
+    // The write has the version of the read, so the managers refuse it after a later change.
+    await writeNode(work.api, node, { ...node.Spec, ...fields });
   }, work);
 }
 
