@@ -8,22 +8,34 @@ import { capitalize } from "../../lib/ago.ts";
 import { counted } from "../../lib/counted.ts";
 import type { JoinToken } from "../../contract/api/skep-types.ts";
 import type { Node, NodeSpec } from "../../contract/api/types.ts";
+import { failedPrecondition } from "../../lib/errors.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
 import { changesOf, editable, linesText } from "../core/pairs.ts";
+import { jsonWithoutBidi } from "../core/text.ts";
 import { pairFlags, swarmLine, type Action, type ActionWork } from "./action.ts";
 import { send, type Requests } from "../../client/api.ts";
 
 const UPDATE = "POST /nodes/:id/update";
 const HOUR_NS = 3_600_000 * NS_PER_MS;
 
+/** Changes fields of the node's spec, unless one of them differs from what the user saw. */
 function edit(
-  { ID }: Node,
+  seen: Node,
   work: ActionWork,
   change: (spec: NodeSpec) => Partial<NodeSpec>,
 ): Promise<void> {
   return readModifyWrite(async () => {
-    const node = await readNode(work.api, ID);
-    await writeNode(work.api, node, { ...node.Spec, ...change(node.Spec) });
+    const node = await readNode(work.api, seen.ID);
+    const fields = change(node.Spec);
+    // The page's copy has escapes.
+    const present = JSON.parse(jsonWithoutBidi(JSON.stringify(node.Spec))) as NodeSpec;
+    const keys = Object.keys(fields) as (keyof NodeSpec)[];
+    if (keys.some((key) => JSON.stringify(present[key]) !== JSON.stringify(seen.Spec[key])))
+      throw failedPrecondition(
+        `nothing was done, because node ${nodeName(seen)} was changed since you looked at it. Look at it again first`,
+      );
+    // The write has the version of the read, so the managers refuse it after a later change.
+    await writeNode(work.api, node, { ...node.Spec, ...fields });
   }, work);
 }
 
