@@ -1,8 +1,11 @@
 /** Tokens and invitations as people copy them: `skep_SECRET`, or `skep_SECRET.PIN.ADDRESSES` while the access port is open. */
 import { invalid } from "../lib/errors.ts";
+import { DASHBOARD_PATH } from "./api/extensions.ts";
 
 /** Addresses that a token carries at most. */
 const ADDRESSES_MAX = 16;
+/** Addresses that a message names: several, because a manager may be down. */
+const ADDRESSES_NAMED = 3;
 const FORM = /^(skep_[\da-f]{64})(?:\.([\da-f]{64}|)\.([\w-]{1,8192}))?$/;
 const ADDRESS = /^(?:\[[\da-f:.]+\]|[\w.-]+):\d{1,5}$/i;
 
@@ -31,12 +34,20 @@ export function pinOf(text: string): string {
   return FORM.exec(text)?.[2] ?? "";
 }
 
+/** Where the holder of a token opens the dashboard, as words for a sentence. */
+export function dashboardOf(text: string): string {
+  const named = parseTokenText(text).addresses.slice(0, ADDRESSES_NAMED);
+  const urls = named.map((address) => `https://${address}${DASHBOARD_PATH}`);
+  return urls.length > 0 ? `the dashboard at ${urls.join(" or ")}` : "the dashboard";
+}
+
 /** Ignores white space, which mail programs add. Throws `invalid`, without quoting the text. */
 export function parseTokenText(text: string): TokenText {
   const [, secret, pin = "", list] = FORM.exec(text.replaceAll(/\s/g, "")) ?? [];
   try {
+    // Browsers have no Buffer.
     const addresses = list
-      ? (JSON.parse(Buffer.from(list, "base64url").toString()) as string[])
+      ? (JSON.parse(atob(list.replaceAll("-", "+").replaceAll("_", "/"))) as string[])
       : [];
     if (secret && addresses.length <= ADDRESSES_MAX && addresses.every((one) => ADDRESS.test(one)))
       return { secret, pin, addresses };

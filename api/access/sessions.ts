@@ -181,7 +181,7 @@ export class Sessions {
     return secrets;
   }
 
-  /** Undefined unless `text` is a valid invitation of somebody with a role. */
+  /** A token that `swarm login` takes too. Undefined unless `text` is a valid invitation of somebody with a role. */
   async #redeem(text: string): Promise<string | undefined> {
     if (!text.startsWith(TOKEN_PREFIX)) return undefined;
     const { token, grants } = await this.#ask((control, call) =>
@@ -191,9 +191,11 @@ export class Sessions {
     const spec = { ...token.spec, purpose: TokenPurpose.LOGIN };
     const wanted = { spec, lifetimeMs: LOGIN_MS, replacesId: token.id };
     const { random } = this.#modules;
-    return (
-      await this.#ask((control, call) => issueToken(control, wanted, random, call), spec.user)
-    ).secret;
+    return this.#ask(async (control, call) => {
+      const { addresses, pin } = await control.getAccessPort(RECENT, call);
+      const { secret } = await issueToken(control, wanted, random, call);
+      return tokenText({ secret, pin, addresses });
+    }, spec.user);
   }
 
   /** The user's groups that have a role. Throws 403 for somebody without any, so strangers cannot fill the store. */

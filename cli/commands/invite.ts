@@ -7,6 +7,7 @@ import {
 } from "../../client/access/invite-plan.ts";
 import { send, type Api } from "../../client/api.ts";
 import { stackOf } from "../../contract/views/stacks.ts";
+import { dashboardOf } from "../../contract/token-text.ts";
 import type { AccessPort } from "../../contract/api/access-types.ts";
 import { COMPOSE_LABEL } from "../../contract/api/labels.ts";
 import { ACCESS_PORT } from "../../contract/defaults.ts";
@@ -145,6 +146,7 @@ async function grant(invite: Invite, { out, err, clock }: Context): Promise<void
     : [
         `Send this invitation to ${name} in private. It works once, and expires ${expiry}.`,
         `${name} runs "swarm login" and pastes it. After that: ${deployCommand(invite)}`,
+        `Or ${name} pastes it into ${dashboardOf(Token)}`,
       ];
   for (const line of lines) err.write(`${printable(line)}\n`);
 }

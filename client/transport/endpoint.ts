@@ -114,7 +114,7 @@ export function tokenEndpoint(
   const [url, ...fallbacks] = host ? [host] : token.addresses.map((address) => `tcp://${address}`);
   if (url === undefined)
     throw invalid(
-      "this token was made while the access port was closed, and contains no address: give -H and --tlscacert, or ask for a new one",
+      "this token contains no address: give -H and --tlscacert, or ask for a new one while the access port is open",
     );
   const endpoint = parseEndpoint(url, files);
   if (endpoint.kind === "tcp") return { ...endpoint, fallbacks, token: tokenText(token) };

@@ -1,5 +1,6 @@
 import { readLastAdminWarning } from "../../../client/access/last-admin.ts";
 import { send, type Api } from "../../../client/api.ts";
+import { dashboardOf } from "../../../contract/token-text.ts";
 import type { RoleChange } from "../../../contract/views/roles.ts";
 import { failedPrecondition } from "../../../lib/errors.ts";
 import { apiOf, type SwarmCommand } from "../../command.ts";
@@ -50,7 +51,7 @@ function addInvite(access: SwarmCommand, context: Context): void {
       const { Token, ExpiresAt, Grants } = await send(api, "POST /skep/v1/invitations", { body });
       context.out.write(`${Token}\n`);
       context.err.write(
-        `Send this to ${User} (${Grants.map(grantText).join(", ")}) in private, to paste into "swarm login" or the dashboard.\n` +
+        `Send this to ${User} (${Grants.map(grantText).join(", ")}) in private, to paste into "swarm login" or ${dashboardOf(Token)}\n` +
           `It works once, and expires ${expiryText(ExpiresAt, context.clock.now())}.\n`,
       );
     });
