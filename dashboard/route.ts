@@ -28,6 +28,8 @@ export type Route =
       readonly screen: (typeof NAMED)[keyof typeof NAMED];
       readonly name: string;
       readonly showsLog?: true;
+      /** The task whose log is shown at first. */
+      readonly logTask?: string;
     }
   | { readonly screen: "terminal"; readonly target: string };
 
@@ -35,9 +37,9 @@ export function serviceLink(name: string): string {
   return `#/services/${encodeURIComponent(name)}`;
 }
 
-/** The address of a service's page, scrolled to its log. */
-export function logLink(name: string): string {
-  return `${serviceLink(name)}/log`;
+/** The address of a service's page, scrolled to its log or to that of one task. */
+export function logLink(name: string, taskId?: string): string {
+  return `${serviceLink(name)}/log${taskId ? `/${taskId}` : ""}`;
 }
 
 export function stackLink(name: string): string {
@@ -65,14 +67,15 @@ export function routeOf(hash: string): Route {
   if (plain) return { screen: plain };
   const target = /^#\/tasks\/(\w[\w.-]*)\/terminal$/.exec(hash)?.[1];
   if (target !== undefined) return { screen: "terminal", target };
-  const [, word, name = "", log] =
-    /^#\/(services|stacks|nodes|deploy)\/([^/]*)(\/log)?$/.exec(hash) ?? [];
+  const [, word, name = "", log, logTask] =
+    /^#\/(services|stacks|nodes|deploy)\/([^/]*)(\/log(?:\/(\w+))?)?$/.exec(hash) ?? [];
   if (word === undefined) return { screen: "overview" };
   try {
     return {
       screen: NAMED[word as keyof typeof NAMED],
       name: decodeURIComponent(name),
       ...(log && { showsLog: true as const }),
+      ...(logTask && { logTask }),
     };
   } catch {
     return { screen: "overview" };

@@ -1,10 +1,13 @@
 /** The search entries: screens, objects and their actions. */
 import { swarmImages } from "../contract/views/inventory.ts";
-import { stackOf } from "../contract/views/stacks.ts";
+import { shortName, stackOf } from "../contract/views/stacks.ts";
 import { nodeName, serviceName, type Swarm } from "../contract/views/swarm.ts";
+import type { Team } from "../contract/api/access-types.ts";
+import type { Service } from "../contract/api/service-types.ts";
 import type { NodeImage, NodeVolume } from "../contract/api/data-types.ts";
 import type { Network, SecretOrConfig } from "../contract/api/types.ts";
-import { CREATE_TEAM } from "./actions/access.ts";
+import { groupBy } from "../lib/group-by.ts";
+import { assignStack, CREATE_TEAM, createToken, grantRole, invite } from "./actions/access.ts";
 import type { Action } from "./actions/action.ts";
 import { addNode, nodeActions } from "./actions/node.ts";
 import { CREATE_NETWORK, createObject, objectActions } from "./actions/objects.ts";
@@ -14,12 +17,35 @@ import { stackActions } from "./actions/stack.ts";
 import { volumeActions } from "./actions/volume.ts";
 import { volumeTitle } from "./core/names.ts";
 import { MENU } from "./menu.ts";
-import { editorLink, nodeLink, serviceLink, stackLink } from "./route.ts";
+import { editorLink, logLink, nodeLink, serviceLink, stackLink, terminalLink } from "./route.ts";
 import type { OwnRouteKey } from "../contract/routes/table.ts";
 
 /** Entries that are shown, and objects whose actions are searched. */
 const SHOWN_MAX = 30;
 const DEPLOY = "POST /skep/v1/stacks/:name";
+const LOGS = "GET /services/:id/logs";
+
+/** The other words that people use, by the beginning of an entry's kind and title. */
+const SYNONYMS: readonly (readonly [RegExp, string])[] = [
+  [/^action Roll back /, "rollback revert undo"],
+  [/^action Back up /, "backup"],
+  [/^action (?:Remove|Revoke) /, "delete rm"],
+  [/^action (?:Create|Add) /, "new add create"],
+  [/^action Create a join token/, "node machine"],
+  [/^action Scale /, "replicas"],
+  [/^action Change the image /, "update upgrade"],
+  [/^action Edit the environment /, "env variables"],
+  [/^editor /, "deploy compose project"],
+  [/^action Give stack /, "assign owner"],
+  [/^action Invite /, "invitation add member colleague"],
+  [/^action Open a terminal /, "shell exec console"],
+  [/^log /, "logs output"],
+  [/^(?:stack |screen Stacks|action \w+ (?:a |back )?stack\b)/, "project"],
+  [/^screen Volumes/, "backup backups restore"],
+  [/^screen History/, "audit changes"],
+  [/^screen Notifications/, "alerts"],
+  [/^screen Teams/, "users members roles tokens quota"],
+];
 
 /** The lists besides those of the swarm that is followed. */
 export interface Others {
@@ -28,6 +54,7 @@ export interface Others {
   readonly networks: readonly Network[];
   readonly volumes: readonly NodeVolume[];
   readonly images: readonly NodeImage[];
+  readonly teams: readonly Team[];
 }
 
 /** A link, or an action. */
@@ -39,12 +66,39 @@ export interface Entry {
   readonly action?: Action;
 }
 
+/** What a query has found. */
+export interface Results {
+  readonly entries: readonly Entry[];
+  /** Whether Enter may take the first entry. An action must be the only one that the query names exactly. */
+  readonly isFirstMeant: boolean;
+}
+
 interface Found extends Entry {
+  /** The names of its object, one of which an exact query contains. */
+  readonly names?: readonly string[];
   readonly more?: () => readonly Entry[];
 }
 
 function entriesOf(actions: readonly Action[]): readonly Entry[] {
   return actions.map((action) => ({ ...action, kind: "action", action }));
+}
+
+function serviceEntry(service: Service, { tasks }: Swarm): Found {
+  const name = serviceName(service);
+  const more = (): readonly Entry[] => {
+    const task = tasks.find(
+      (one) => one.ServiceID === service.ID && one.Status.State === "running",
+    );
+    const title = `Open a terminal in ${name}`;
+    const needs = "POST /skep/v1/tasks/:id/exec";
+    return [
+      ...entriesOf([...rolloutActions(service), ...serviceActions(service)]),
+      { title: `Log of ${name}`, kind: "log", link: logLink(name), needs: LOGS },
+      ...(task ? [{ title, kind: "action", link: terminalLink(task.ID), needs } as const] : []),
+    ];
+  };
+  const names = [name, shortName(name, stackOf(service))];
+  return { kind: "service", title: name, link: serviceLink(name), names, more };
 }
 
 function objectsOf(swarm: Swarm, others: Others, ownLabel: string): readonly Found[] {
@@ -57,28 +111,23 @@ function objectsOf(swarm: Swarm, others: Others, ownLabel: string): readonly Fou
     kind,
     title,
     link,
+    names: title.split(" ", 1),
     more: () => entriesOf(actions?.() ?? []),
   });
   const names = new Map(swarm.nodes.map((node) => [node.ID, nodeName(node)]));
   const stack = (name: string): Found => ({
     ...found("stack", name, stackLink(name)),
-    more: () => [
-      { title: `Edit stack ${name}`, kind: "action", link: editorLink(name), needs: DEPLOY },
-      ...entriesOf(
-        stackActions(
-          name,
-          swarm.services.filter((one) => stackOf(one) === name),
-        ),
-      ),
-    ],
+    more() {
+      const services = swarm.services.filter((one) => stackOf(one) === name);
+      return [
+        { title: `Edit stack ${name}`, kind: "editor", link: editorLink(name), needs: DEPLOY },
+        { title: `Log of stack ${name}`, kind: "log", link: stackLink(name), needs: LOGS },
+        ...entriesOf([...stackActions(name, services), assignStack(name, services, others.teams)]),
+      ];
+    },
   });
   return [
-    ...swarm.services.map((one) =>
-      found("service", serviceName(one), serviceLink(serviceName(one)), () => [
-        ...rolloutActions(one),
-        ...serviceActions(one),
-      ]),
-    ),
+    ...swarm.services.map((one) => serviceEntry(one, swarm)),
     ...[...new Set(swarm.services.map(stackOf))].filter(Boolean).map(stack),
     ...swarm.nodes.map((one) =>
       found("node", nodeName(one), nodeLink(one.ID), () => nodeActions(one, swarm)),
@@ -101,7 +150,23 @@ function objectsOf(swarm: Swarm, others: Others, ownLabel: string): readonly Fou
   ];
 }
 
-/** The entries that have all words of `query`, and that `may` allows. Objects come before their actions. */
+function textOf({ kind, title }: Entry): string {
+  const text = `${kind} ${title}`;
+  const synonyms = SYNONYMS.flatMap(([start, words]) => (start.test(text) ? words : []));
+  return [text, ...synonyms].join(" ").toLowerCase();
+}
+
+function isNamed({ names = [] }: Found, words: readonly string[]): boolean {
+  return names.some((name) => words.includes(name.toLowerCase()));
+}
+
+/** Whether `words` name the object of `entry`, and none of them is only a part of a word. */
+function isExact(entry: Found, words: readonly string[]): boolean {
+  const own = [textOf(entry), ...(entry.names ?? [])].join(" ").toLowerCase().split(" ");
+  return words.every((word) => own.includes(word)) && (!entry.names || isNamed(entry, words));
+}
+
+/** The entries that have all words of `query`, and that `may` allows. Exact ones come first, and objects before their actions. */
 export function search(
   query: string,
   {
@@ -110,32 +175,43 @@ export function search(
     ownLabel,
   }: { readonly swarm: Swarm; readonly others: Others; readonly ownLabel: string },
   may: (route: OwnRouteKey) => boolean,
-): readonly Entry[] {
+): Results {
   const words = query.toLowerCase().split(/\s+/).filter(Boolean);
-  const has = ({ kind, title }: Entry, word: string): boolean =>
-    `${kind} ${title}`.toLowerCase().includes(word);
   const general: readonly Entry[] = [
     ...MENU.flat().map((item) => ({ ...item, kind: "screen" })),
-    { title: "Deploy a stack", kind: "action", link: editorLink(), needs: DEPLOY },
+    { title: "Deploy a stack", kind: "editor", link: editorLink(), needs: DEPLOY },
     ...entriesOf([
       addNode(swarm),
       createObject("secret"),
       createObject("config"),
       CREATE_NETWORK,
       CREATE_TEAM,
+      invite(others.teams),
+      grantRole(others.teams),
+      createToken(others.teams),
       ADD_RECEIVER,
     ]),
   ];
   const objects = words.length === 0 ? [] : objectsOf(swarm, others, ownLabel);
-  const named = objects.filter((one) => words.some((word) => has(one, word)));
+  const similar = objects.filter((one) => {
+    const text = textOf(one);
+    return words.some((word) => text.includes(word));
+  });
   // A verb by itself, such as "drain", is offered for the objects that it applies to.
-  const kinds = [...new Set(objects.map(({ kind }) => kind))];
-  const firsts = kinds.flatMap((kind) =>
-    objects.filter((one) => one.kind === kind).slice(0, SHOWN_MAX),
+  const byKind = groupBy(objects, ({ kind }) => kind);
+  const acted = new Set([
+    ...similar.filter((one) => isNamed(one, words)).slice(0, SHOWN_MAX),
+    ...similar.slice(0, SHOWN_MAX),
+    ...[...byKind.values()].flatMap((all) => all.slice(0, SHOWN_MAX)),
+  ]);
+  const ofObjects = [...acted].flatMap(
+    ({ names, more }) => more?.().map((entry) => ({ ...entry, names })) ?? [],
   );
-  const acted = named.length > 0 ? named.slice(0, SHOWN_MAX) : firsts;
-  return [...named, ...general, ...acted.flatMap((one) => one.more?.() ?? [])]
-    .filter((entry) => words.every((word) => has(entry, word)))
-    .filter(({ needs }) => needs === undefined || may(needs))
-    .slice(0, SHOWN_MAX);
+  const found = [...similar, ...general, ...ofObjects].filter((entry) => {
+    const text = textOf(entry);
+    return words.every((word) => text.includes(word)) && (!entry.needs || may(entry.needs));
+  });
+  const exact = found.filter((entry) => isExact(entry, words));
+  const entries = [...new Set([...exact, ...found])].slice(0, SHOWN_MAX);
+  return { entries, isFirstMeant: entries[0]?.kind !== "action" || exact.length === 1 };
 }

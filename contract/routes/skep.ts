@@ -333,11 +333,12 @@ export const SKEP_ROUTES = {
   /** listRuleExceptions: The services of teams that their operators could not create. With `stack`, those of that stack, also if it has no team. */
   "GET /skep/v1/rule-exceptions": route<Get<readonly Access.RuleException[], { stack?: string }>>(
     view("team"),
+    "dashboard",
   ),
   /** setQuota: Changes limits of a team. Its services keep running if they exceed them. */
   "POST /skep/v1/teams/:name/quota": route<{ body: QuotaRequest }>(ADMIN, "dashboard", 204),
   /** setOwner: Gives an object, or all objects of a stack, to a team. No task is restarted. */
-  "POST /skep/v1/ownership": route<{ body: Access.OwnerRequest }>(ADMIN, 204),
+  "POST /skep/v1/ownership": route<{ body: Access.OwnerRequest }>(ADMIN, "dashboard", 204),
   /** setShared: Lets every team use a network, secret or config, or ends that. Services that use it keep it. */
   "POST /skep/v1/sharing": route<{ body: Access.SharingRequest }>(ADMIN, 204),
   /** removeTeam: Removes a team that owns nothing, with its role bindings, tokens and receivers. */

@@ -8,7 +8,11 @@ import {
   type QuotaRequest,
   type QuotaResource,
 } from "../../contract/api/quotas.ts";
+import { TEAM_LABEL } from "../../contract/api/labels.ts";
+import type { Service } from "../../contract/api/service-types.ts";
+import { dashboardOf } from "../../contract/token-text.ts";
 import type { RoleChange } from "../../contract/views/roles.ts";
+import { namesText } from "../../lib/counted.ts";
 import { invalid } from "../../lib/errors.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
 import { swarmLine, type Action, type Field, type Values } from "./action.ts";
@@ -104,14 +108,57 @@ const INVITED_ROLE: Field = {
   isOptional: true,
 };
 
-function grantFields(teams: readonly Team[], role = roleField("operator")): readonly Field[] {
+function teamField(teams: readonly Team[], noTeam: string): Field {
   const names = teams.map(({ Name }) => Name).toSorted();
   const choices = [
     ["", "Choose …"],
     ...names.map((name) => [name, name] as const),
-    [WHOLE_SWARM, "whole swarm"],
+    [WHOLE_SWARM, noTeam],
   ] as const;
-  return [{ name: "team", label: "Team", choices }, role];
+  return { name: "team", label: "Team", choices };
+}
+
+function grantFields(teams: readonly Team[], role = roleField("operator")): readonly Field[] {
+  return [teamField(teams, "whole swarm"), role];
+}
+
+/** Gives the stack `name`, which has `services`, to a team, or takes it from its team. */
+export function assignStack(
+  name: string,
+  services: readonly Service[],
+  teams: readonly Team[],
+): Action {
+  const owners = new Set(services.flatMap(({ Spec }) => Spec.Labels?.[TEAM_LABEL] ?? []));
+  return {
+    label: "Give to a team",
+    title: `Give stack ${name} to a team`,
+    needs: "POST /skep/v1/ownership",
+    fields: [teamField(teams, "no team")],
+    affects: [
+      "The team gets its services, networks, secrets and configs. Its operators can change them, and read their data.",
+      ...[...owners].map(
+        (owner) => `It belongs to team ${owner}, which loses it, with any open terminals and logs.`,
+      ),
+      ...(teams.length === 0 ? ["There is no team yet. Create one on the Teams screen."] : []),
+    ],
+    async forecast(api) {
+      const found = await send(api, "GET /skep/v1/rule-exceptions", { query: { stack: name } });
+      return found.map(
+        ({ Name, Settings }) =>
+          `Only an admin can deploy the stack or run commands in ${Name}, because that has ${namesText(Settings)}.`,
+      );
+    },
+    command: (values) =>
+      values("team") === WHOLE_SWARM
+        ? swarmLine("team unassign stack", name)
+        : swarmLine("team assign stack", name, values("team") || "TEAM"),
+    async run(values, { api }) {
+      const team = values("team");
+      if (!team) throw invalid("Choose a team.");
+      const Team = team === WHOLE_SWARM ? undefined : team;
+      await send(api, "POST /skep/v1/ownership", { body: { Kind: "stack", Name: name, Team } });
+    },
+  };
 }
 
 function roleOf(values: Values): Grant["Role"] {
@@ -173,10 +220,12 @@ export function invite(teams: readonly Team[]): Action {
         Role: values("role") ? Role : undefined,
         Lifetime: lifetimeOf(values),
       };
-      onNext((await send(api, "POST /skep/v1/invitations", { body })).Token);
+      const { Token } = await send(api, "POST /skep/v1/invitations", { body });
+      onNext(Token);
       onWarning(
-        `Send this to ${body.User} in private, to paste into "swarm login" or the dashboard. It works once, and is not shown again.`,
+        `Send this to ${body.User} in private, to paste into "swarm login" or ${dashboardOf(Token)}`,
       );
+      onWarning("It works once, and is not shown again.");
     },
   };
 }

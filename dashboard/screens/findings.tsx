@@ -117,12 +117,27 @@ export function FindingCard({
   );
 }
 
-/** With `hasLog`, the screen shows the log that the findings would lead to. */
+const HAS_RUN = ["running", "complete", "failed", "shutdown"];
+
+/** The log of the task that a finding is about, if it has run, and otherwise that of its service. */
+function logOf(
+  finding: Finding,
+  { tasks }: View["swarm"],
+  hasServiceLog = false,
+): string | undefined {
+  const { Subject, TaskID } = finding;
+  if (!isExplainedByLog(finding)) return undefined;
+  const state = tasks.find(({ ID }) => ID === TaskID)?.Status.State ?? "";
+  if (HAS_RUN.includes(state)) return logLink(Subject.Name, TaskID);
+  return hasServiceLog ? undefined : logLink(Subject.Name);
+}
+
+/** With `hasLog`, the screen shows the log of the findings' service. */
 export function Findings(
   props: Pick<View, "findings" | "swarm"> & { readonly hasLog?: boolean },
 ): JSX.Element {
   const { findings, swarm, hasLog } = props;
-  const offersLog = usePage().may("GET /services/:id/logs") && !hasLog;
+  const offersLog = usePage().may("GET /services/:id/logs");
   const [isAll, setAll] = useState(false);
   const shown = isAll ? findings : findings.slice(0, SHOWN);
   if (findings.length === 0) return <></>;
@@ -134,7 +149,7 @@ export function Findings(
             key={`${finding.Code} ${finding.Subject.ID || finding.Cause}`}
             finding={finding}
             actions={findingActions(finding, swarm)}
-            log={offersLog && isExplainedByLog(finding) ? logLink(finding.Subject.Name) : undefined}
+            log={offersLog ? logOf(finding, swarm, hasLog) : undefined}
           />
         ))}
       </ul>

@@ -68,6 +68,8 @@ interface Props {
   readonly partName: string;
   readonly goneText: string;
   readonly parts: readonly Part[];
+  /** The part that is shown at first. */
+  readonly first?: Part | undefined;
   /** Who wrote a line: on the screen, and in a download. */
   readonly writerOf: (line: Line) => string;
   readonly originOf: (line: Line) => string;
@@ -78,7 +80,7 @@ interface Props {
 /** Lines in the order of time. It follows them until the user searches, or asks for older ones. */
 function LogCard(props: Props): JSX.Element {
   const { name, whole, parts, writerOf, originOf, isWanted } = props;
-  const [chosen, choose] = useState<Part>();
+  const [chosen, choose] = useState(props.first);
   const box = useRef<HTMLDivElement>(null);
   useEffect(() => {
     if (isWanted) box.current?.focus();
@@ -190,6 +192,8 @@ export function ServiceLog(props: {
   /** The names of the nodes, by their ids. */
   readonly names: ReadonlyMap<string, string>;
   readonly isWanted: boolean;
+  /** The ID of the task whose log is shown at first. */
+  readonly task: string | undefined;
 }): JSX.Element {
   const { row, slots, names, isWanted } = props;
   const tasks = slots.flatMap(({ place, tasks: own }) =>
@@ -211,6 +215,9 @@ export function ServiceLog(props: {
         text: "All replicas",
         replicas: Math.max(row.goal, slots.length),
       }}
+      first={
+        props.task ? { source: { kind: "task", id: props.task }, text: "", replicas: 1 } : undefined
+      }
       partName="Replica"
       goneText="A removed task"
       parts={tasks.map(({ ID, Status, place }) => ({

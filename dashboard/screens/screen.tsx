@@ -64,6 +64,7 @@ export function Screen({ known, route }: { known: Followed; route: Route }): JSX
           key={route.name}
           name={route.name}
           showsLog={route.showsLog === true}
+          logTask={route.logTask}
           {...view}
         />
       );

@@ -9,7 +9,7 @@ import { Dialog } from "../ui/dialog.tsx";
 /** Listing volumes and images queries every node, so they are searched only in swarms up to this size. */
 const ASKED_NODES_MAX = 100;
 
-const NONE: Others = { secrets: [], configs: [], networks: [], volumes: [], images: [] };
+const NONE: Others = { secrets: [], configs: [], networks: [], volumes: [], images: [], teams: [] };
 
 /** The other lists, as they arrive. Those that the user may not read stay empty. */
 function useOthers(asksNodes: boolean): Others {
@@ -22,6 +22,7 @@ function useOthers(asksNodes: boolean): Others {
       read("GET /secrets", {}, signal).then((secrets) => add({ secrets })),
       read("GET /configs", {}, signal).then((configs) => add({ configs })),
       read("GET /networks", {}, signal).then((networks) => add({ networks })),
+      read("GET /skep/v1/teams", {}, signal).then((teams) => add({ teams })),
       asksNodes &&
         read("GET /skep/v1/volumes", {}, signal).then((all) => add({ volumes: all.Volumes })),
       asksNodes &&
@@ -36,8 +37,12 @@ export function Search({ swarm, onClose }: { swarm: Swarm; onClose: () => void }
   const { may, begin, caller } = usePage();
   const others = useOthers(swarm.nodes.length <= ASKED_NODES_MAX);
   const [query, setQuery] = useState("");
-  const [chosen, setChosen] = useState(0);
-  const entries = search(query, { swarm, others, ownLabel: caller?.Label ?? "" }, may);
+  // The list changes with the swarm, so the user's choice is an entry and not a position.
+  const [picked, pick] = useState<string>();
+  const known = { swarm, others, ownLabel: caller?.Label ?? "" };
+  const { entries, isFirstMeant } = search(query, known, may);
+  const keys = entries.map(({ kind, title, link }) => `${kind} ${title} ${link}`);
+  const chosen = picked === undefined && isFirstMeant ? 0 : keys.indexOf(picked ?? "");
   useLayoutEffect(() => {
     document.getElementById(`entry-${chosen}`)?.scrollIntoView({ block: "nearest" });
   }, [chosen]);
@@ -47,12 +52,12 @@ export function Search({ swarm, onClose }: { swarm: Swarm; onClose: () => void }
     else if (link !== undefined) location.hash = link;
   };
   const onKeyDown = (event: KeyboardEvent): void => {
-    const step = { ArrowDown: 1, ArrowUp: entries.length - 1 }[event.key];
+    const next = { ArrowDown: chosen + 1, ArrowUp: Math.max(chosen, 0) - 1 }[event.key];
     const entry = entries[chosen];
-    if (!entry || (step === undefined && event.key !== "Enter")) return;
+    if (next === undefined && event.key !== "Enter") return;
     event.preventDefault();
-    if (step === undefined) choose(entry);
-    else setChosen((chosen + step) % entries.length);
+    if (next !== undefined) pick(keys.at(next % keys.length));
+    else if (entry) choose(entry);
   };
   return (
     <Dialog label="Search" class="palette" onClose={onClose}>
@@ -62,14 +67,14 @@ export function Search({ swarm, onClose }: { swarm: Swarm; onClose: () => void }
         aria-label="Search"
         aria-expanded="true"
         aria-controls="entries"
-        aria-activedescendant={entries.length > 0 ? `entry-${chosen}` : undefined}
+        aria-activedescendant={entries[chosen] ? `entry-${chosen}` : undefined}
         placeholder="A name, or an action such as: scale web"
         autocomplete="off"
         value={query}
         onKeyDown={onKeyDown}
         onInput={(event) => {
           setQuery(event.currentTarget.value);
-          setChosen(0);
+          pick(undefined);
         }}
       />
       <ul id="entries" role="listbox" aria-label="Results" tabIndex={0}>
@@ -86,6 +91,11 @@ export function Search({ swarm, onClose }: { swarm: Swarm; onClose: () => void }
         ))}
       </ul>
       {entries.length === 0 && <p class="empty">Nothing is called “{query}”.</p>}
+      {entries.length > 0 && chosen < 0 && (
+        <p class="quiet" role="status">
+          Choose one with the arrow keys, or type its whole name.
+        </p>
+      )}
       <footer>
         <button type="button" onClick={onClose}>
           Close

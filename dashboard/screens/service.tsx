@@ -29,8 +29,13 @@ function UsageOf({ id, now }: { readonly id: string; readonly now: number }): JS
 export function ServiceScreen({
   name,
   showsLog,
+  logTask,
   ...view
-}: View & { readonly name: string; readonly showsLog: boolean }): JSX.Element {
+}: View & {
+  readonly name: string;
+  readonly showsLog: boolean;
+  readonly logTask: string | undefined;
+}): JSX.Element {
   const { swarm, findings, now } = view;
   const { may } = usePage();
   const sites = useSites(view);
@@ -77,7 +82,14 @@ export function ServiceScreen({
             <SlotTable outdated={swarm.outdated} slots={slots} names={names} now={now} />
           </Card>
           {may("GET /services/:id/logs") && (
-            <ServiceLog row={row} slots={slots} names={names} isWanted={showsLog} />
+            <ServiceLog
+              key={logTask}
+              task={logTask}
+              row={row}
+              slots={slots}
+              names={names}
+              isWanted={showsLog}
+            />
           )}
           <UsageOf id={service.ID} now={now} />
         </div>

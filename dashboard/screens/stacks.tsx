@@ -24,6 +24,7 @@ import { ReleaseList } from "./releases.tsx";
 import { Rollout } from "./rollout.tsx";
 import { ServiceTable } from "./services.tsx";
 import { SitesOf } from "./sites.tsx";
+import { AssignStack } from "./teams.tsx";
 import type { View } from "./view.ts";
 
 /** Maximum number of stacks shown; each has its own page. */
@@ -138,6 +139,9 @@ export function StackScreen({
         text={name}
         state={project && !isReading && <StateLabel {...verdictState(project.Health)} />}
       >
+        {may("POST /skep/v1/ownership") && (
+          <AssignStack {...view} name={name} services={services} />
+        )}
         <DeployLink stack={name} />
         <Actions of={stackActions(name, services)} />
       </Title>

@@ -1,7 +1,9 @@
 import type { JSX } from "preact";
 import type { AccessToken, Grant, RoleBinding, Team } from "../../contract/api/access-types.ts";
 import { QUOTA_RESOURCES, useText, type QuotaResource } from "../../contract/api/quotas.ts";
+import type { Service } from "../../contract/api/service-types.ts";
 import {
+  assignStack,
   bindingActions,
   CREATE_TEAM,
   createToken,
@@ -91,6 +93,14 @@ export function TeamQuota({ name, ...view }: View & { readonly name: string }): 
       )}
     </Card>
   );
+}
+
+/** The button that gives a stack to a team. */
+export function AssignStack(
+  props: View & { readonly name: string; readonly services: readonly Service[] },
+): JSX.Element {
+  const teams = useAnswer("GET /skep/v1/teams", {}, useRefreshKey(props)).value;
+  return <Actions of={teams ? [assignStack(props.name, props.services, teams)] : []} />;
 }
 
 /** For admins: teams with their quotas, who has which role, and all valid tokens. */

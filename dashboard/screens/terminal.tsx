@@ -39,7 +39,14 @@ export function TerminalKey({ slots }: { readonly slots: readonly Slot[] }): JSX
 
 /** Links to the replacement of a task that ended while a shell was open in it. */
 function Replaced({ task, swarm }: { readonly task?: Task; readonly swarm: Swarm }): JSX.Element {
-  const next = task && successorOf(task, swarm.tasks);
+  // The page does not list the tasks of a service that has gone to another team.
+  if (!task)
+    return (
+      <>
+        The task has ended, or you no longer have access to it. <a href="#/">See all services</a>
+      </>
+    );
+  const next = successorOf(task, swarm.tasks);
   if (!next)
     return (
       <>

@@ -203,6 +203,9 @@ describe("a finding in the dashboard", () => {
     for (const marked of [
       "",
       "<swarm task why web>",
+      "start or reconnect node a",
+      "on a: install Skep 0.6.0 there, and then this release",
+      "<swarm task logs a>; to take the whole project back: <swarm stack rollback shop>",
       "on n1: <ss -Hlntp sport = :80; dmesg | tail>",
       "start the machine and its swarmd. If it is gone for good: <swarm node demote a && swarm node rm a>",
       "on a: <swarm rejoin b:1> (this manager was at c:1). Otherwise: <swarm node ps a>",
