@@ -22,6 +22,7 @@ import {
 } from "./objects.ts";
 import { activeProfiles, isActiveIn, profilesOf, type OutlineOptions } from "./outline.ts";
 import { findOwners } from "./owners.ts";
+import { settingPlaces } from "./places.ts";
 import { Problems, type Place, type Problem } from "./problems.ts";
 import {
   relocatePaths,
@@ -83,7 +84,7 @@ export interface Stack {
   /** In Compose mode: the dependencies with `restart: true` of each service, all by their names in the swarm. */
   readonly restartsWith?: ReadonlyMap<string, readonly string[]>;
   readonly warnings: readonly Problem[];
-  /** Where the objects are defined, by kind and name, as in `service/shop_web`. */
+  /** Where the objects are defined, by kind and name, as in `service/shop_web`; and their settings, as in `service/shop_web/skep.schedule`. */
   readonly places: ReadonlyMap<string, Place>;
 }
 
@@ -317,6 +318,11 @@ function readStack(
         root,
         "service",
         [...sections.keys()].map((key) => ({ key, name: serviceNameOf(stack, key) })),
+      ),
+      ...[...sections].flatMap(([key, { mapping }]) =>
+        settingPlaces(mapping).map(
+          ([field, at]) => [`service/${serviceNameOf(stack, key)}/${field}`, at] as const,
+        ),
       ),
       ...placesOf(root, "network", networks.values()),
       ...placesOf(root, "secret", secrets.values()),

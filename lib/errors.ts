@@ -113,6 +113,19 @@ export function hasReason(error: unknown, ...reasons: ErrorReason[]): error is S
   return isSwarmError(error) && reasons.some((reason) => reason === error.details.reason);
 }
 
+/** Runs `check`. A refusal that names no field gets `field` in its details, and `value` for an entry of a list. */
+export function inField<T>(field: string, check: () => T, value?: string): T {
+  try {
+    return check();
+  } catch (error) {
+    if (!isSwarmError(error)) throw error;
+    throw new SwarmError(error.code, error.message, {
+      details: { field, ...(value && { value }), ...error.details },
+      cause: error.cause,
+    });
+  }
+}
+
 /** The error for input that is malformed or breaks a rule. */
 export function invalid(message: string, options?: SwarmErrorOptions): SwarmError {
   return new SwarmError("invalid", message, options);

@@ -89,6 +89,7 @@ export function checkOwnPorts(
     if (use !== undefined && !kept.has(key))
       throw invalid(
         `port ${publishedPort} cannot be published: ${use}. Choose another published port`,
+        { details: { field: "EndpointSpec.Ports", value: String(publishedPort) } },
       );
   }
 }

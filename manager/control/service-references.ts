@@ -124,6 +124,7 @@ export function checkPorts(
       throw invalid(
         `port '${port.publishedPort}' is already in use by service '${name}' (${service.id}) ` +
           `as ${kind} port`,
+        { details: { field: "EndpointSpec.Ports", value: String(port.publishedPort) } },
       );
     }
   }

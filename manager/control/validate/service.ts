@@ -1,6 +1,6 @@
 import { refusalOfHostAddress } from "../../../lib/host-address.ts";
 import { PORT_MAX } from "../../../lib/host-port.ts";
-import { invalid, SwarmError } from "../../../lib/errors.ts";
+import { inField, invalid, SwarmError } from "../../../lib/errors.ts";
 import { INT64_MAX } from "../../../lib/int64.ts";
 import { portKey } from "../../../model/endpoint.ts";
 import {
@@ -74,7 +74,12 @@ function checkUpdate(update: UpdateConfig | null): void {
 /** Checks constraints, preferences, affinities and strategy; `before` is the service's current placement. */
 function checkPlacement(placement: Placement | null, before: Placement | null): void {
   if (!placement) return;
-  checkConstraints(placement.constraints, before?.constraints);
+  for (const value of placement.constraints)
+    inField(
+      "TaskTemplate.Placement.Constraints",
+      () => checkConstraints([value], before?.constraints),
+      value,
+    );
   checkEnum(placement.strategy, PlacementStrategy, "placement strategy");
   for (const { spreadDescriptor } of placement.preferences)
     if (spreadDescriptor === "") throw invalid("a spread preference needs a label");
@@ -173,10 +178,12 @@ function checkRuntime(task: TaskSpec): void {
 }
 
 function checkTask(task: TaskSpec, before: TaskSpec | null): void {
-  checkRequirements(task.resources);
+  inField("TaskTemplate.Resources", () => checkRequirements(task.resources));
   if (task.runtime === "container") checkSwap(task.resources);
-  checkRestart(task.restart);
-  checkPlacement(task.placement, before?.placement ?? null);
+  inField("TaskTemplate.RestartPolicy", () => checkRestart(task.restart));
+  inField("TaskTemplate.Placement", () =>
+    checkPlacement(task.placement, before?.placement ?? null),
+  );
   checkRuntime(task);
   checkExtraContainers(task);
   checkDataTargets(task);
@@ -200,7 +207,9 @@ function checkMode(spec: ServiceSpec): void {
   if (isJob(spec) && (spec.update || spec.rollback || spec.release))
     throw invalid("Jobs may not have an update config");
   if (spec.schedule && !isJob(spec))
-    throw invalid("a schedule needs the mode replicated-job or global-job");
+    throw invalid("a schedule needs the mode replicated-job or global-job", {
+      details: { field: "skep.schedule" },
+    });
 }
 
 const PAUSE_LIMIT_NS = { min: 1e9, max: 3_600e9 };
@@ -265,19 +274,20 @@ export function checkService(
   if (!spec.task) throw invalid("TaskSpec: missing runtime");
   checkCounts(spec, before);
   checkTask(spec.task, before?.task ?? null);
-  checkEndpoint(spec.endpoint);
+  inField("EndpointSpec.Ports", () => checkEndpoint(spec.endpoint));
   if (spec.clientPolicy) checkClientPolicy(spec.clientPolicy, spec.endpoint);
   checkMode(spec);
   checkProbes(spec);
-  checkPriority(spec);
+  inField("skep.priority", () => checkPriority(spec));
   checkServiceSteps(spec);
-  checkAutoscale(spec);
+  inField("skep.autoscale", () => checkAutoscale(spec));
   checkMinAvailable(spec);
-  checkUpdate(spec.update);
-  checkUpdate(spec.rollback);
-  if (spec.release) checkRelease(spec.release, spec.update);
-  if (spec.schedule) checkSchedule(spec.schedule);
-  checkVolumeBackup(spec);
+  inField("UpdateConfig", () => checkUpdate(spec.update));
+  inField("RollbackConfig", () => checkUpdate(spec.rollback));
+  const { release, schedule } = spec;
+  if (release) inField("skep.update.steps", () => checkRelease(release, spec.update));
+  if (schedule) inField("skep.schedule", () => checkSchedule(schedule));
+  inField("skep.backup.schedule", () => checkVolumeBackup(spec));
   checkUsable(spec, before);
   checkDependencies(name, spec.dependsOn);
   checkGrace(spec.replaceAfter, "the time until tasks are replaced");

@@ -1,5 +1,5 @@
 import { nextRunAt, type Schedule } from "../../../lib/cron.ts";
-import { messageOf, invalid } from "../../../lib/errors.ts";
+import { inField, messageOf, invalid } from "../../../lib/errors.ts";
 import { allOf } from "../../../model/workload.ts";
 import { MountType, type ServiceSpec } from "../../../proto/generated.ts";
 
@@ -32,9 +32,13 @@ function volumeNames(spec: ServiceSpec | null): readonly string[] {
 
 /** Throws `invalid` for a schedule that never runs, or a volume that no node can create, unless `before` has it too. */
 export function checkUsable(spec: ServiceSpec, before: ServiceSpec | null): void {
-  for (const field of ["schedule", "volumeBackup"] as const) {
+  for (const [field, label] of [
+    ["schedule", "skep.schedule"],
+    ["volumeBackup", "skep.backup.schedule"],
+  ] as const) {
     const schedule = spec[field];
-    if (schedule && schedule.cron !== before?.[field]?.cron) checkRuns(schedule);
+    if (schedule && schedule.cron !== before?.[field]?.cron)
+      inField(label, () => checkRuns(schedule));
   }
   const stored = new Set(volumeNames(before));
   const wrong = volumeNames(spec).find((name) => !VOLUME_NAME.test(name) && !stored.has(name));

@@ -11,13 +11,23 @@ import { whyNotAbsorbed } from "./absorbed.ts";
 import type { Prepared } from "./prepared.ts";
 import type { Checks } from "./refusals.ts";
 
-/** What only one service can have: the ports that it publishes on every node, and its sites. */
-function claimsOf(spec: ServiceSpec): ReadonlySet<string> {
+/** What only one service can have: the ports that it publishes on every node, and its sites. Each has the details that name its field. */
+function claimsOf(spec: ServiceSpec): ReadonlyMap<string, StackRefusal["Details"]> {
   const ports = (spec.EndpointSpec?.Ports ?? []).flatMap(
     ({ PublishedPort, Protocol = "tcp", PublishMode }) =>
-      PublishedPort && PublishMode !== "host" ? `port ${PublishedPort}/${Protocol}` : [],
+      PublishedPort && PublishMode !== "host"
+        ? [
+            [
+              `port ${PublishedPort}/${Protocol}`,
+              { field: "EndpointSpec.Ports", value: String(PublishedPort) },
+            ] as const,
+          ]
+        : [],
   );
-  return new Set([...ports, ...sitesIn(spec).map((site) => `the site ${site}`)]);
+  return new Map<string, StackRefusal["Details"]>([
+    ...ports,
+    ...sitesIn(spec).map((site) => [`the site ${site}`, { field: HTTPS_LABEL }] as const),
+  ]);
 }
 
 const modeOf = ({ Mode }: ServiceSpec): string => Object.keys(Mode ?? {})[0] ?? "Replicated";
@@ -25,8 +35,12 @@ const modeOf = ({ Mode }: ServiceSpec): string => Object.keys(Mode ?? {})[0] ?? 
 export function checksOf(prepared: Prepared): Checks {
   const { stack, snapshot, versions, services, leftOver, absorbed, plan } = prepared;
   const refusals: StackRefusal[] = [];
-  const refuse = (Kind: StackRefusal["Kind"], Name: string, Message: string): void =>
-    void refusals.push({ Kind, Name, Code: "invalid", Message, Details: {} });
+  const refuse = (
+    Kind: StackRefusal["Kind"],
+    Name: string,
+    Message: string,
+    Details: StackRefusal["Details"] = {},
+  ): void => void refusals.push({ Kind, Name, Code: "invalid", Message, Details });
   const networks = new Set([...PREDEFINED_NETWORKS, ...[...snapshot.NetworkNames].flat()]);
   for (const kind of ["secret", "config", "network"] as const)
     for (const { name, isExternal } of stack[`${kind}s`]) {
@@ -68,14 +82,14 @@ export function checksOf(prepared: Prepared): Checks {
   const affected = new Set(services.flatMap(({ name, spec }) => (lacks(spec) ? name : [])));
   const holders = new Map<string, string>();
   for (const { Spec } of leftOver)
-    for (const claim of claimsOf(Spec))
+    for (const claim of claimsOf(Spec).keys())
       holders.set(claim, `${Spec.Name}, which is not in the files: prune it`);
   for (const { name, spec } of services)
-    for (const claim of claimsOf(spec)) {
+    for (const [claim, details] of claimsOf(spec)) {
       const holder = holders.get(claim);
       holders.set(claim, holder ?? name);
       if (holder === undefined) continue;
-      refuse("service", name, `${claim} is already published by ${holder}`);
+      refuse("service", name, `${claim} is already published by ${holder}`, details);
       affected.add(name).add(holder);
     }
   for (const one of absorbed) {

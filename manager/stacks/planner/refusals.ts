@@ -46,7 +46,9 @@ export function throwRefusals(checks: Checks, ofLeader: readonly StackRefusal[])
         ? `. To deploy it without its site, add --https ${Name.slice(stack.length + 1)}=`
         : "";
     problems.error(
-      places.get(`${Kind}/${Name}`) ??
+      places.get(`${Kind}/${Name}/${Details["field"]}/${Details["value"]}`) ??
+        places.get(`${Kind}/${Name}/${Details["field"]}`) ??
+        places.get(`${Kind}/${Name}`) ??
         // A new version of a secret or config has a number after its name.
         places.get(`${Kind}/${Name.replace(/\.\d+$/, "")}`) ?? { file: stack, line: 1, column: 1 },
       `${Kind} ${Name}: ${why}${hint}`,
