@@ -225,8 +225,7 @@ export function prepare(
   for (const warning of plan.warnings) onWarning(warning);
   const { stack } = plan;
   const services = planServices(onWarning, plan, adapted, deployment, findings);
-  // An edit keeps what was changed outside the files, unless it is told to revert that.
-  const overwritten = edit?.base && !edit.revert ? [] : overwrittenBy(services, snapshot);
+  const overwritten = overwrittenBy(services, snapshot);
   const wanted = new Set([...stack.services, ...(stack.unselected ?? [])].map(nameOf));
   const others = snapshot.Services.filter((one) => !wanted.has(serviceName(one)));
   const sidecars = new Set(findAbsorbed(others, project.services).map(({ service }) => service));
