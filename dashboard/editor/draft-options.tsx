@@ -21,8 +21,10 @@ const DATA_FIELD: Field = {
 };
 
 /** The files that the user has chosen. Throws if they are too large. */
-export async function chosenFiles({ files }: HTMLInputElement): Promise<readonly KeptFile[]> {
-  const all = [...(files ?? [])];
+export async function chosenFiles(input: HTMLInputElement): Promise<readonly KeptFile[]> {
+  const all = [...(input.files ?? [])];
+  // Otherwise the browser reports no change when the same file is chosen again.
+  input.value = "";
   if (all.reduce((sum, { size }) => sum + size, 0) > FILES_BYTES_MAX)
     throw new Error("The files are larger than 1 MiB. Deploy them from the command line.");
   return Promise.all(
@@ -104,12 +106,20 @@ export function DraftOptions(props: {
         <input type="file" multiple onChange={(event) => onChange(add(event.currentTarget))} />
       </label>
       {draft.others.map(({ Path }, at) => (
-        <FormField
-          key={at}
-          field={{ name: "path", label: `Path of file ${at + 1}` }}
-          value={Path}
-          onChange={(path) => rename(at, path)}
-        />
+        <div key={at} class="removable">
+          <FormField
+            field={{ name: "path", label: `Path of file ${at + 1}` }}
+            value={Path}
+            onChange={(path) => rename(at, path)}
+          />
+          <button
+            type="button"
+            aria-label={`Remove ${Path}`}
+            onClick={() => onChange({ others: draft.others.toSpliced(at, 1) })}
+          >
+            Remove
+          </button>
+        </div>
       ))}
       {text(
         "directory",

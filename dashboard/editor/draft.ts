@@ -1,6 +1,6 @@
 /** A stack that is being edited, and the requests for it. */
 import { ifFound, send } from "../../client/api.ts";
-import { invalid } from "../../lib/errors.ts";
+import { invalid, isSwarmError, unavailable } from "../../lib/errors.ts";
 import {
   NO_REVISION,
   type KeptFile,
@@ -10,8 +10,8 @@ import {
   type StackProblems,
 } from "../../contract/api/stack-types.ts";
 import { swarmLine } from "../actions/action.ts";
-import { changeApi } from "../api.ts";
-import { CONFLICT_START, mergeText } from "../core/merge-text.ts";
+import { changeApi, ENDED } from "../api.ts";
+import { CONFLICT_START, mergeOrder } from "../core/merge-text.ts";
 import { base64Of, fileText } from "../core/text.ts";
 import type { BodyOf } from "../../contract/routes/table.ts";
 import { openQuestions } from "../../contract/open-questions.ts";
@@ -59,6 +59,11 @@ export function textsOf(files: readonly KeptFile[]): Draft["files"] {
   return files.map(({ Path: path, Data }) => ({ path, text: fileText(Data, path) }));
 }
 
+/** Whether the draft has the Compose files of a deployment. */
+export function hasFilesOf({ files }: Draft, { Files }: KeptStack): boolean {
+  return JSON.stringify(files) === JSON.stringify(textsOf(Files));
+}
+
 /** An unchanged draft of a deployment, or else an example. */
 export function draftOf(name: string, base: KeptStack = NOT_KEPT): Draft {
   const example = { path: "compose.yaml", text: name === "" ? EXAMPLE : "" };
@@ -84,22 +89,32 @@ export function textIn(files: Draft["files"], path: string, isSingle: boolean): 
 }
 
 /** The draft with the changes of a later deployment merged in. */
-export function rebased(draft: Draft, base: KeptStack): Draft {
+export async function rebased(draft: Draft, base: KeptStack): Promise<Draft> {
   if (base.Files.length === 0) return { ...draft, base };
+  const { mergeYaml } = await import("../core/merge-yaml.ts").catch((cause: unknown) => {
+    throw new Error(ENDED, { cause });
+  });
   const old = draftOf(draft.name, draft.base);
   const theirs = draftOf(draft.name, base);
   const isSingle = [old, theirs, draft].every(({ files }) => files.length === 1);
-  const paths = [...theirs.files, ...(isSingle ? [] : draft.files)].map(({ path }) => path);
-  const files = [...new Set(paths)].map((path) => {
+  const pathsOf = ({ files }: Draft): readonly string[] => files.map(({ path }) => path);
+  const paths = isSingle
+    ? pathsOf(theirs)
+    : mergeOrder(pathsOf(old), pathsOf(draft), pathsOf(theirs));
+  const files = paths.map((path) => {
     const of = (one: Draft): string => textIn(one.files, path, isSingle);
-    return { path, text: mergeText(of(old), of(draft), of(theirs)) };
+    return {
+      path,
+      text: mergeYaml(old.base.Files.length > 0 ? of(old) : "", of(draft), of(theirs)),
+    };
   });
+  const filled = files.filter(({ text }) => text !== "");
   const option = <K extends keyof Draft>(key: K): Draft[K] =>
     draft[key] === old[key] ? theirs[key] : draft[key];
   return {
     ...draft,
     base,
-    files: files.filter(({ text }, at) => at === 0 || text !== ""),
+    files: filled.length > 0 ? filled : files.slice(0, 1),
     profiles: option("profiles"),
     directory: option("directory"),
     allowPrivileged: option("allowPrivileged"),
@@ -161,7 +176,15 @@ export async function review(draft: Draft, signal: AbortSignal): Promise<Review>
 /** Deploys the draft, unless its plan is no longer `plan`. */
 export async function deploy(draft: Draft, plan: StackPlan, signal: AbortSignal): Promise<void> {
   const body = { ...bodyOf(draft), Planned: plan.ID };
-  await send(changeApi(signal), "POST /skep/v1/stacks/:name", { name: draft.name, body });
+  await send(changeApi(signal), "POST /skep/v1/stacks/:name", { name: draft.name, body }).catch(
+    (cause: unknown) => {
+      if (!isSwarmError(cause, "unavailable", "aborted", "deadline")) throw cause;
+      throw unavailable(
+        `Your draft may have been deployed: review the plan again to find out. ${cause.message}`,
+        { cause },
+      );
+    },
+  );
 }
 
 /** The command that deploys the same files, given their `.env`. `swarm up` would change the mode of a stack that runs outside Compose mode. */

@@ -55,7 +55,14 @@ function serviceLines(change: ServiceChange): readonly Line[] {
   ];
 }
 
-export function PlanDiff({ plan }: { readonly plan: StackPlan }): JSX.Element {
+/** The changes of a plan. `onRevert` is given for an edit that keeps what was changed outside the files. */
+export function PlanDiff({
+  plan,
+  onRevert,
+}: {
+  readonly plan: StackPlan;
+  readonly onRevert?: () => void;
+}): JSX.Element {
   const lines: readonly Line[] = [
     ...plan.Objects.map(({ Action, Kind, Name }): Line =>
       Action === "create" ? ["+", `${Kind} ${Name}`] : ["~", `${Kind} ${Name}: other content`],
@@ -68,8 +75,21 @@ export function PlanDiff({ plan }: { readonly plan: StackPlan }): JSX.Element {
     ...plan.Removed.map((name): Line => ["-", `service ${name}`]),
     ...effectLines(plan).map(([mark, text]): Line => [mark === "!" ? "-" : mark, text]),
   ];
-  if (lines.length === 0) return <p>Nothing would change but the stored files.</p>;
-  return <DiffLines lines={lines} />;
+  if (lines.length > 0) return <DiffLines lines={lines} />;
+  if (!onRevert) return <p>Nothing would change but the stored files.</p>;
+  return (
+    <>
+      <p>
+        Your edits change no service. After an aborted release, a rollback or a scaling, the
+        services can still differ from these files.
+      </p>
+      <div>
+        <button type="button" onClick={onRevert}>
+          Plan all that the files say
+        </button>
+      </div>
+    </>
+  );
 }
 
 /** Lines with the colours of their signs. */

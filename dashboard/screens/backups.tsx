@@ -51,7 +51,6 @@ export function BackupSets(props: {
         <Table
           columns={SET_COLUMNS}
           rows={sets}
-          keepsWords
           idOf={({ ID }) => ID}
           empty={`No backups.${services.some(isBackedUp) ? "" : scheduling}`}
         />
@@ -109,7 +108,6 @@ export function StackBackups(props: {
       <Table
         columns={columns}
         rows={withData}
-        keepsWords
         idOf={({ ID }) => ID}
         empty="No service has a volume."
       />

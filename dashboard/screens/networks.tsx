@@ -83,7 +83,9 @@ function Addresses({ swarm }: { readonly swarm: Swarm }): JSX.Element {
   const [only, setOnly] = useState("");
   const all = useMemo(() => addressesOf(swarm), [swarm]);
   const found = all.filter(({ network, address, owner, place }) =>
-    [network, address, owner, place].some((text) => text.includes(only)),
+    [network, address, owner, place].some((text) =>
+      text.toLowerCase().includes(only.toLowerCase()),
+    ),
   );
   return (
     <>

@@ -92,7 +92,7 @@ export function NodesScreen({ swarm, changes, now }: View): JSX.Element {
     { title: "Version", class: "minor", key: versionOf, cell: versionOf },
   ];
   const shown = rows.filter((row) =>
-    [row.name, ...labelsOf(row)].some((text) => text.includes(only)),
+    [row.name, ...labelsOf(row)].some((text) => text.toLowerCase().includes(only.toLowerCase())),
   );
   return (
     <>

@@ -7,12 +7,15 @@ import type { KeptStack, StackPlan } from "../../contract/api/stack-types.ts";
 import { isSwarmError, messageOf } from "../../lib/errors.ts";
 import { Conflict } from "../editor/conflict.tsx";
 import { DraftStore } from "../core/draft-store.ts";
-import { read } from "../api.ts";
+import { inMergeOrder } from "../core/file-order.ts";
+import { read, save } from "../api.ts";
+import { DiscardDialog, type Discard } from "../editor/discard-dialog.tsx";
 import { DraftOptions, KeptNote, chosenFiles } from "../editor/draft-options.tsx";
 import {
   deploy,
   deployLine,
   draftOf,
+  hasFilesOf,
   readBase,
   rebased,
   review,
@@ -60,6 +63,8 @@ export function StackEditorScreen({
   const [uploads, setUploads] = useState(0);
   const [reviewed, setReviewed] = useState<Reviewed>();
   const [error, setError] = useState("");
+  const [note, setNote] = useState("");
+  const [asked, setAsked] = useState<Discard>();
   const [isBusy, setBusy] = useState(false);
   const [closing] = useState(() => new AbortController());
   const { signal } = closing;
@@ -67,9 +72,30 @@ export function StackEditorScreen({
   const attempt = (work: () => Promise<void>): void => {
     setBusy(true);
     setError("");
+    setNote("");
     void work()
       .catch((cause: unknown) => setError(messageOf(cause)))
       .finally(() => setBusy(false));
+  };
+  const replace = (next: Draft): void => {
+    setDraft(next);
+    setNewer(undefined);
+    setReviewed(undefined);
+    setUploads((count) => count + 1);
+  };
+  const merge = async (own: Draft, base: KeptStack): Promise<void> => {
+    const merged = await rebased(own, base);
+    drafts.set(name, merged);
+    replace(merged);
+  };
+  /** A deployment of the draft's own files is no conflict: the answer to it may have been lost. */
+  const meet = async (own: Draft, base: KeptStack): Promise<void> => {
+    setReviewed(undefined);
+    if (!hasFilesOf(own, base)) return setNewer(base);
+    await merge(own, base);
+    setNote(
+      "The files of your draft have been deployed already. Review the plan to see whether anything is left to do.",
+    );
   };
   useEffect(() => {
     attempt(async () => {
@@ -78,7 +104,8 @@ export function StackEditorScreen({
       drafts.openAs(Name);
       const saved = drafts.get(name);
       setDraft(saved?.draft ?? draftOf(name, base));
-      if (saved && saved.draft.base.Revision !== base?.Revision) setNewer(base);
+      if (saved && base && saved.draft.base.Revision !== base.Revision)
+        await meet(saved.draft, base);
       if (saved?.isPartial)
         setError(
           "Your draft was restored without its variables and uploaded files. Enter them again.",
@@ -96,30 +123,30 @@ export function StackEditorScreen({
     });
   const change = (fields: Partial<Draft> | Promise<Partial<Draft>>): void =>
     fields instanceof Promise ? attempt(async () => apply(await fields)) : apply(fields);
+  const setFiles = (files: Draft["files"]): void => {
+    apply({ files });
+    setReviewed(undefined);
+    setUploads((count) => count + 1);
+  };
   const upload = (input: HTMLInputElement): void =>
     attempt(async () => {
-      const chosen = await chosenFiles(input);
-      if (chosen.length === 0) return;
-      apply({ files: textsOf(chosen) });
-      setUploads(uploads + 1);
+      const files = inMergeOrder(textsOf(await chosenFiles(input)));
+      if (files.length === 0) return;
+      const unedited = draftOf(name, draft.base).files;
+      if (draft.files.every(({ text }) => unedited.some((one) => one.text === text)))
+        return setFiles(files);
+      setAsked({
+        title: "Replace my files",
+        loss: `The upload replaces ${draft.files.map(({ path }) => path).join(", ")}, with your edits.`,
+        run: () => setFiles(files),
+      });
     });
-  const replace = (next: Draft): void => {
-    setDraft(next);
-    setNewer(undefined);
-    setReviewed(undefined);
-    setUploads(uploads + 1);
-  };
   const discard = (): void =>
     attempt(async () => {
       const base = name === "" ? undefined : await readBase(name, signal);
       drafts.delete(name);
       replace(draftOf(name, base));
     });
-  const merge = (base: KeptStack): void => {
-    const merged = rebased(draft, base);
-    drafts.set(name, merged);
-    replace(merged);
-  };
   const orConflict = (work: () => Promise<void>): void =>
     attempt(async () => {
       setNewer(undefined);
@@ -130,13 +157,20 @@ export function StackEditorScreen({
           ? await readBase(draft.name, signal)
           : draft.base;
         if (base.Revision === draft.base.Revision) throw cause;
-        setReviewed(undefined);
-        setNewer(base);
+        await meet(draft, base);
       }
     });
+  const planFor = (own: Draft): void =>
+    orConflict(async () => setReviewed({ draft: own, answer: await review(own, signal) }));
   const check = (event: Event): void => {
     event.preventDefault();
-    orConflict(async () => setReviewed({ draft, answer: await review(draft, signal) }));
+    planFor(draft);
+  };
+  const revert = (): void => {
+    const next = { ...draft, revert: true };
+    drafts.set(name, next);
+    setDraft(next);
+    planFor(next);
   };
   const carryOut = (plan: StackPlan): void =>
     orConflict(async () => {
@@ -159,7 +193,36 @@ export function StackEditorScreen({
       <div class="columns halves">
         <div>
           {draft.files.map(({ path, text }, at) => (
-            <Card key={`${uploads} ${path}`} title={path}>
+            <Card
+              key={`${uploads} ${path}`}
+              title={path}
+              tools={
+                <>
+                  <button
+                    type="button"
+                    aria-label={`Download ${path}`}
+                    onClick={() => save(new Blob([text]), path.slice(path.lastIndexOf("/") + 1))}
+                  >
+                    Download
+                  </button>
+                  {draft.files.length > 1 && (
+                    <button
+                      type="button"
+                      aria-label={`Remove ${path}`}
+                      onClick={() =>
+                        setAsked({
+                          title: `Remove ${path}`,
+                          loss: "The file leaves your draft, with your edits of it.",
+                          run: () => setFiles(draft.files.toSpliced(at, 1)),
+                        })
+                      }
+                    >
+                      Remove
+                    </button>
+                  )}
+                </>
+              }
+            >
               <FileEditor
                 path={path}
                 text={text}
@@ -170,7 +233,13 @@ export function StackEditorScreen({
           ))}
         </div>
         <div>
-          {newer && <Conflict draft={draft} newer={newer} onMerge={() => merge(newer)} />}
+          {newer && (
+            <Conflict
+              draft={draft}
+              newer={newer}
+              onMerge={() => attempt(() => merge(draft, newer))}
+            />
+          )}
           <Card title="Stack">
             {name !== "" && <KeptNote draft={draft} />}
             {name === "" && (
@@ -197,9 +266,24 @@ export function StackEditorScreen({
                   {text}
                 </p>
               ))}
+            {note !== "" && (
+              <p class="banner warn" role="status">
+                {note}
+              </p>
+            )}
             <footer>
               {drafts.get(name) && (
-                <button type="button" disabled={isBusy} onClick={discard}>
+                <button
+                  type="button"
+                  disabled={isBusy}
+                  onClick={() =>
+                    setAsked({
+                      title: "Discard my draft",
+                      loss: "Your edits, variables and uploaded files are lost. What is deployed stays as it is.",
+                      run: discard,
+                    })
+                  }
+                >
                   Discard my draft
                 </button>
               )}
@@ -210,7 +294,10 @@ export function StackEditorScreen({
           </Card>
           {plan && (
             <Card title="Plan">
-              <PlanDiff plan={plan} />
+              <PlanDiff
+                plan={plan}
+                onRevert={draft.base.Files.length > 0 && !draft.revert ? revert : undefined}
+              />
               {plan.Warnings.map((text) => (
                 <p key={text} class="banner warn">
                   {text}
@@ -248,6 +335,7 @@ export function StackEditorScreen({
           )}
         </div>
       </div>
+      {asked && <DiscardDialog {...asked} onClose={() => setAsked(undefined)} />}
     </form>
   );
 }

@@ -116,7 +116,6 @@ export function VolumesScreen({ swarm, findings, now }: View): JSX.Element {
           columns={columns}
           rows={answer.value.Volumes}
           idOf={idOf}
-          keepsWords
           empty="No node has a volume."
         />
       )}

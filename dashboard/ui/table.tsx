@@ -68,8 +68,6 @@ export function Table<T>(props: {
   readonly idOf: (row: T) => string;
   /** The text shown when there are no rows. */
   readonly empty: ComponentChildren;
-  /** No word is broken. A table that is too wide for that scrolls sideways. */
-  readonly keepsWords?: boolean;
   readonly group?: {
     readonly of: (row: T) => string;
     readonly head: (name: string) => ComponentChildren;
@@ -88,7 +86,7 @@ export function Table<T>(props: {
     .map((row) => ({ row, key: keyOf(row), name: group?.of(row) ?? "" }))
     .toSorted((a, b) => byName(a.name, b.name) || compare(a.key, b.key) * (order.isDown ? -1 : 1));
   return (
-    <div class={props.keepsWords ? "table words" : "table"}>
+    <div class="table">
       <table>
         <thead>
           <tr>

@@ -1,23 +1,5 @@
 import assert from "node:assert/strict";
 import { DraftStore } from "../../dashboard/core/draft-store.ts";
-import { CONFLICT_START, mergeText } from "../../dashboard/core/merge-text.ts";
-
-describe("a merge of a draft with a later deployment", () => {
-  const lines = (letters: string): string => letters.split("").join("\n");
-  const merged = (base: string, mine: string, theirs: string): string =>
-    mergeText(lines(base), lines(mine), lines(theirs)).replaceAll("\n", "");
-
-  it("has the changes of both sides", () => {
-    assert.equal(merged("abcdef", "XabcdEf", "aBcdefY"), "XaBcdEfY");
-    assert.equal(merged("abc", "aXc", "aXc"), "aXc");
-    assert.equal(merged("abcd", "bcd", "abc"), "bc");
-  });
-
-  it("marks lines that both have changed, and adjacent ones, as Git does", () => {
-    assert.equal(merged("abcd", "aBcd", "abCd"), `a${CONFLICT_START}Bc=======bC>>>>>>> deployedd`);
-    assert.equal(merged("abcd", "aXd", "abYd"), `a${CONFLICT_START}X=======bY>>>>>>> deployedd`);
-  });
-});
 
 describe("stored drafts", () => {
   let stored = "";
