@@ -2,7 +2,7 @@
 import { join, resolve } from "node:path";
 import type { Option } from "commander";
 import { send, type Api } from "../client/api.ts";
-import { FILE_NAMES } from "../compose/file-names.ts";
+import { FILE_NAMES } from "../contract/compose-file-names.ts";
 import type { Outline } from "../compose/outline.ts";
 import { STACK_LABEL } from "../contract/api/labels.ts";
 import { invalid, isSwarmError, onCode, SwarmError } from "../lib/errors.ts";

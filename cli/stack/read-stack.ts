@@ -6,7 +6,7 @@ import type { LoadOptions, Stack } from "../../compose/load.ts";
 import type { Outline } from "../../compose/outline.ts";
 import { readDotEnv } from "../../compose/dot-env.ts";
 import { Problems, problemText } from "../../compose/problems.ts";
-import { FILE_NAMES } from "../../compose/file-names.ts";
+import { FILE_NAMES } from "../../contract/compose-file-names.ts";
 import type { ComposeFile } from "../../compose/source-files.ts";
 import { projectName } from "../../compose/project-name.ts";
 import { hasRawBytes } from "../../lib/byte-paths.ts";

@@ -7,7 +7,7 @@ import { send, type Api } from "../api.ts";
 import { listVolumesIfAllowed } from "../calls/inventory.ts";
 import { listServices } from "../calls/services.ts";
 import type { Stack } from "../../compose/load.ts";
-import { FILE_NAMES } from "../../compose/file-names.ts";
+import { FILE_NAMES } from "../../contract/compose-file-names.ts";
 import { projectName } from "../../compose/project-name.ts";
 import type { StackFolder, StackRecord } from "../../contract/api/stack-record-types.ts";
 import { failedPrecondition, onCode } from "../../lib/errors.ts";

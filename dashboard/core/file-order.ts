@@ -1,4 +1,4 @@
-import { FILE_NAMES } from "../../compose/file-names.ts";
+import { FILE_NAMES } from "../../contract/compose-file-names.ts";
 import { byName } from "../../lib/by-name.ts";
 
 function rankOf(path: string): number {
