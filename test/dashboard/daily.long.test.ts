@@ -197,6 +197,7 @@ function dailyWork(this: Mocha.Suite, isAdmin: boolean): void {
     await page.locator(".cm-lintRange-error").waitFor();
     const upload = { name: "shop.yaml", mimeType: "text/yaml", buffer: Buffer.from(text) };
     await page.getByLabel("Upload Compose files").setInputFiles(upload);
+    await button("Replace my files").click();
     await page.getByRole("textbox", { name: "shop.yaml" }).waitFor();
     await button("Review the plan").click();
     await page.locator(".diff .added", { hasText: "service shop_api" }).waitFor();
