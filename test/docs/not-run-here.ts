@@ -83,7 +83,7 @@ export const DIAGRAMS: readonly Blocks[] = [
   { page: "manager/orchestrator/README.md" },
   { page: "manager/health/README.md" },
   { page: "docs/architecture.md", words: "─▶ store.apply ─▶" },
-  { page: "docs/architecture.md", words: "▶ left behind" },
+  { page: "model/data/README.md", words: "▶ left behind" },
   { page: "worker/network/README.md", words: "─ docker_gwbridge ─" },
   { page: "cli/README.md", words: "─▶ program.ts" },
   { page: "api/README.md", words: "─▶ listener ─▶" },
