@@ -26,8 +26,14 @@ export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
     words,
     test: "test/docker/lab/reboot.test.ts",
   })),
-  { page: "docs/volume-backups.md", test: "test/docker/lab/volume-backups.test.ts" },
-  { page: "docs/off-site.md", test: "test/docker/lab/off-site.test.ts" },
+  {
+    page: "docs/backups.md#top,choose-how-volumes-are-backed-up,restore-a-service-or-project,recover-the-volumes-of-a-lost-node,test-the-backups,save-one-volume-to-a-file",
+    test: "test/docker/lab/volume-backups.test.ts",
+  },
+  {
+    page: "docs/backups.md#keep-copies-off-site,rebuild-the-swarm-after-losing-all-machines",
+    test: "test/docker/lab/off-site.test.ts",
+  },
   { page: "docs/notifications.md", test: "test/system/notifications.long.test.ts" },
   { page: "docs/teams.md", test: "test/system/teams.long.test.ts" },
   { page: "docs/ci.md", test: "test/system/access.long.test.ts" },
@@ -38,12 +44,19 @@ export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
     test: "test/system/access.long.test.ts",
   })),
   { page: "docs/addresses.md", test: "test/docker/lab/addresses.test.ts" },
-  { page: "docs/tunnels.md", test: "test/docker/lab/tunnels.test.ts" },
+  { page: "docs/networks.md#top", test: "test/docs/examples/manual.long.test.ts" },
+  { page: "docs/networks.md#connect-nodes-behind-nat", test: "test/docker/lab/tunnels.test.ts" },
   // sites.test.ts beside it runs the first two, and covers the labels.
-  { page: "docs/https.md", test: "test/docker/lab/sites/floating.test.ts" },
-  { page: "docs/https-in-front.md", test: "test/docker/lab/story/chapters/in-front.ts" },
-  { page: "docs/own-proxy.md", test: "test/docker/lab/proxies.test.ts" },
-  ...["networks", "processes", "scheduler"].map((name) => ({
+  {
+    page: "docs/https.md#top,serve-several-domains-or-paths,set-a-password-and-other-options,update-without-losing-requests,give-all-nodes-one-address",
+    test: "test/docker/lab/sites/floating.test.ts",
+  },
+  {
+    page: "docs/https.md#run-behind-a-cdn-or-load-balancer,run-beside-another-web-server",
+    test: "test/docker/lab/story/chapters/in-front.ts",
+  },
+  { page: "docs/https.md#run-a-proxy-of-your-own", test: "test/docker/lab/proxies.test.ts" },
+  ...["processes", "scheduler"].map((name) => ({
     page: `docs/${name}.md`,
     words: "machine1# ",
     test: "test/docs/examples/manual.long.test.ts",
@@ -52,8 +65,7 @@ export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
     "services",
     "jobs",
     "secrets",
-    "volumes",
-    "moving-data",
+    "data",
     "images",
     "production",
     "probes",

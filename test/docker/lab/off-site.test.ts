@@ -12,7 +12,7 @@ import { allowSsh } from "../../lab/ssh.ts";
 import { until } from "../../system/until.ts";
 import { importImage } from "../busybox-image.ts";
 
-const PAGE = "docs/off-site.md";
+const PAGE = "docs/backups.md#keep-copies-off-site,rebuild-the-swarm-after-losing-all-machines";
 const BACKUPS = Number(process.env["SKEP_BACKUPS"] ?? 20);
 /** From conda-forge's `seaweedfs`, and Debian's `restic` and `sqlite3`. */
 const WEED = process.env["SKEP_WEED"] ?? "weed";
@@ -54,7 +54,7 @@ const DATABASES = {
   },
 };
 
-describe("docs/off-site.md, with PostgreSQL, SQLite and SeaweedFS", function () {
+describe("the off-site copies of docs/backups.md, with PostgreSQL, SQLite and SeaweedFS", function () {
   this.timeout(900_000);
   let imageTar = "";
   const make = async (dir: string) => (imageTar = await makePostgresTar(dir, PROGRAMS));

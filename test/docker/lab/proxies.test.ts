@@ -45,12 +45,12 @@ services:
 networks: { proxy: { external: true } }
 `;
 
-describe("docs/own-proxy.md, with Caddy, Traefik and a local ACME server", function () {
+describe("a proxy of your own as in docs/https.md, with Caddy, Traefik and a local ACME server", function () {
   this.timeout(150_000);
   this.bail(true);
   const site = useSite(LAN);
   let [manager, worker] = [] as unknown as [Machine, Machine];
-  const [caddy, traefik] = blocksOf("docs/own-proxy.md").map(({ text }) =>
+  const [caddy, traefik] = blocksOf("docs/https.md#run-a-proxy-of-your-own").map(({ text }) =>
     text.replace(/^\w+# /, ""),
   );
   /** Sends a POST, which no proxy repeats. Verifies the certificate; prints the status, which is 000 after a timeout. */

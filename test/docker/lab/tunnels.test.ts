@@ -29,11 +29,13 @@ const WIREGUARD = [
 const DROP_FRAGMENTS = `nft 'add table ip path; add chain ip path in { type filter hook prerouting priority -500; };
   add rule ip path in ip frag-off & 0x3fff != 0 drop'`;
 
-describe("docs/tunnels.md, with wireguard-go, ufw and two machines behind NAT", function () {
+describe("the tunnel of docs/networks.md, with wireguard-go, ufw and two machines behind NAT", function () {
   this.timeout(300_000);
   const site = useSite({ layout: { subnet: "203.0.113", gateway: 254, firstHost: 1 } });
   const machine = (n: number): Machine => site().machine(`machine${n}`);
-  const [formSwarm = "", ...blocks] = blocksOf("docs/tunnels.md").map(({ text }) => text);
+  const [formSwarm = "", ...blocks] = blocksOf("docs/networks.md#connect-nodes-behind-nat").map(
+    ({ text }) => text,
+  );
   const nextBlock = (): string => blocks.shift() ?? assert.fail("the page has no further example");
   let token = "";
 

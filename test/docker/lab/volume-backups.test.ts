@@ -4,15 +4,17 @@ import { DATA_LAB, otherWorker, Postgres, swarm } from "../../lab/data-lab.ts";
 import { useLab } from "../../lab/lab.ts";
 import { until } from "../../system/until.ts";
 
+const PAGE =
+  "docs/backups.md#top,choose-how-volumes-are-backed-up,restore-a-service-or-project,recover-the-volumes-of-a-lost-node,test-the-backups,save-one-volume-to-a-file";
 const MEGABYTES = 64;
 
-describe("docs/volume-backups.md, with a PostgreSQL on three machines", function () {
+describe("docs/backups.md, with a PostgreSQL on three machines", function () {
   this.timeout(300_000);
   const lab = useLab(DATA_LAB);
   const db = new Postgres(lab);
   const m1 = () => lab.member("m1").host;
   // The page's names have a prefix, so that a pasted example does not stop a reader's own database.
-  const blocks = blocksOf("docs/volume-backups.md")
+  const blocks = blocksOf(PAGE)
     .map(({ text }) => text.replaceAll("demo-", ""))
     .filter((text) => text.startsWith("m1# "));
   const unused = new Set(blocks);

@@ -1,4 +1,4 @@
-/** The settings that docs/volume-backups.md gives for databases, with Debian's programs laid out as in the official images. */
+/** The settings that docs/backups.md gives for databases, with Debian's programs laid out as in the official images. */
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
 import fs from "node:fs";

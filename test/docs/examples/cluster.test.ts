@@ -111,7 +111,7 @@ describe("the examples for several machines", function () {
     await m1.run(`iptables -I ${rule}`);
     await m1.run("swarm network create backend");
     await addService(m1, "web", 3, "--network backend nginx:1.26");
-    const doctor = example("docs/networks.md", "swarm network doctor");
+    const doctor = example("docs/networks.md#find-a-fault", "swarm network doctor");
     const { code, out } = await m1.try(doctor.next());
     await m1.run(`iptables -D ${rule} && ufw disable`);
     await removeServices(m1);
@@ -138,10 +138,10 @@ describe("the examples for several machines", function () {
     assert.equal(code, 2);
   });
 
-  it("backup.md: a lost quorum, and undoing the repair", async () => {
+  it("backups.md: a lost quorum, and undoing the repair", async () => {
     await Promise.all([m2, m3].map((machine) => machine.stopService("swarmd")));
     await untilPrints(m1, "swarm doctor || true", /quorum is lost: /);
-    const recover = example("docs/backup.md", "swarm recover --plan");
+    const recover = example("docs/backups.md", "swarm recover --plan");
     assert.match(await m1.run(recover.next()), /machine1/);
     const recovery = terminal(m1, recover.next());
     await recovery.shows(/\[y\/N\]/);
@@ -151,21 +151,21 @@ describe("the examples for several machines", function () {
     await m1.run("echo 1 | swarm config create after-the-repair -");
 
     await m1.stopService("swarmd");
-    await m1.run(example("docs/backup.md", "swarmd raft undo").next());
+    await m1.run(example("docs/backups.md", "swarmd raft undo").next());
     await Promise.all([m1, m2].map((machine) => machine.startService("swarmd")));
     await untilPrints(m1, "swarm node ls", /machine2 +Ready +Active +(?:Leader|Reachable)/);
     assert.equal(await m1.run("swarm config ls --quiet"), "");
   });
 
-  it("backup.md: restoring at another address", async () => {
+  it("backups.md: restoring at another address", async () => {
     await m1.run("swarm node demote machine3 machine2");
     await untilPrints(m2, "swarm info", /Is Manager: false/);
     await m1.run("mkdir /backup && swarm backup state save /backup/swarm");
     await m1.stopService("swarmd");
     await m3.copy([m1.file("/backup")], "/");
     await m3.run("rm -r /var/lib/skep && ip address add 10.0.0.9/24 dev eth0");
-    const printed = await m3.run(example("docs/backup.md", "--advertise-addr 10.0.0.9").next());
-    const rejoin = example("docs/backup.md", "swarm rejoin").next();
+    const printed = await m3.run(example("docs/backups.md", "--advertise-addr 10.0.0.9").next());
+    const rejoin = example("docs/backups.md", "swarm rejoin").next();
     assert.ok(printed.includes(rejoin), printed);
     await m2.run(rejoin);
     await m3.run(

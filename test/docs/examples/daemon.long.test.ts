@@ -201,17 +201,17 @@ describe("the examples of swarmd", function () {
     await m.run("swarm service rm web");
   });
 
-  it("backup.md: scheduled backups", async () => {
+  it("backups.md: scheduled backups", async () => {
     m.write("/etc/swarm/passphrase", "a long passphrase\n");
-    await start(example("docs/backup.md", "--backup-dir").next());
+    await start(example("docs/backups.md", "--backup-dir").next());
     const file = await untilPrints(m, "ls /backup/swarm-*.backup", /Z\.backup$/);
     await m.run(`swarm backup state verify --passphrase-file /etc/swarm/passphrase ${file}`);
   });
 
-  it("backup.md: backup and restore", async () => {
+  it("backups.md: backup and restore", async () => {
     await start("swarmd");
     await m.run("mkdir -p /backup && echo 1 | swarm config create saved -");
-    const backup = example("docs/backup.md", "swarm backup state verify");
+    const backup = example("docs/backups.md", "swarm backup state verify");
     await m.run(backup.next());
     await m.run("swarm leave --force");
     await m.run(backup.next());

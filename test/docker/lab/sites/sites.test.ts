@@ -10,7 +10,7 @@ import { blocksOf, blockWith } from "../../../docs/blocks.ts";
 import { assertHasExcerpt } from "../../../docs/example.ts";
 
 const NAME = "shop.example.com";
-const PAGE = "docs/https.md";
+const PAGE = "docs/https.md#top";
 /** The page's first deployment of a site. Later ones add options. */
 const EXAMPLE = blocksOf(PAGE).find(({ text }) => text.includes("--https web=shop"))!;
 /** Of a certificate. It is renewed after two thirds of that. */

@@ -9,7 +9,7 @@ import { DOMAIN } from "../../../../lab/team.ts";
 import { until } from "../../../../system/until.ts";
 import type { Story } from "../story.ts";
 
-const PAGE = "docs/https-in-front.md";
+const PAGE = "docs/https.md#run-behind-a-cdn-or-load-balancer";
 /** From Debian's package nginx-light. */
 const NGINX = "/usr/sbin/nginx";
 /** So short that the swarm renews it by itself during the story. */
