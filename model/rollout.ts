@@ -1,4 +1,4 @@
-/** Whether the rollout of a service is over (docs/application-reference.md, "Deployments"). Nothing else decides that. */
+/** Whether the rollout of a service is over (manager/stacks/README.md, "When a release has failed"). Nothing else decides that. */
 import { DEFAULTS } from "../contract/defaults.ts";
 import { groupBy } from "../lib/group-by.ts";
 import { NS_PER_MS } from "../lib/units.ts";

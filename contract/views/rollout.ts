@@ -4,7 +4,7 @@ import type { Service } from "../api/service-types.ts";
 /** What a user can do about an update that is under way. */
 export type Steering = "continue" | "pause" | "abort";
 
-/** What is possible in each state; at a step that waits, there is nothing to pause (docs/releases.md). */
+/** What is possible in each state; at a step that waits, there is nothing to pause (docs/services.md). */
 const POSSIBLE: Readonly<Record<string, readonly Steering[]>> = {
   updating: ["pause", "abort"],
   paused: ["continue", "abort"],

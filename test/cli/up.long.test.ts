@@ -63,10 +63,10 @@ describe("swarm up", function () {
   });
   afterEach(() => fs.rmSync(dirname(folder), { recursive: true }));
 
-  it("prints what docs/up.md shows for its example", async () => {
-    write("compose.yaml", blockWith("docs/up.md", "services:").text);
+  it("prints what docs/deploying.md shows for its example", async () => {
+    write("compose.yaml", blockWith("docs/deploying.md#top", "services:").text);
     write("nginx.conf", "events {}");
-    const { text, output } = blockWith("docs/up.md", "swarm up");
+    const { text, output } = blockWith("docs/deploying.md#top", "swarm up");
     assert.ok(output);
     const command = text.replace(/^swarm /, "");
     assertHasExcerpt(await succeeds(`${command} --resolve-image never -p shop -f`), output);

@@ -19,7 +19,7 @@ describe("the set of actions for a rollout", () => {
   const possible = (State: string, Release?: ReleaseStatus): string =>
     steering(service("web", { UpdateStatus: { State, Release } })).join(" ");
 
-  it("depends on its state, as docs/releases.md says", () => {
+  it("depends on its state, as docs/services.md says", () => {
     assert.equal(possible("updating"), "pause abort");
     const inPause = { Step: 1, Steps: 1, Phase: "pause" } as const;
     assert.equal(possible("updating", inPause), "continue pause abort");

@@ -15,9 +15,25 @@ export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
   { page: "docs/swarmd.md", words: "backup-every: 1h", test: "test/node/config-file.test.ts" },
   { page: "docs/migrating.md", test: "test/docker/lab/migrate.test.ts" },
   { page: "docs/status.md", test: "test/cli/status.test.ts" },
-  { page: "docs/up.md", test: "test/cli/up.long.test.ts" },
-  { page: "docs/project.md", test: "test/docker/lab/story/chapters/daily.ts" },
-  { page: "docs/sidecars.md", test: "test/docker/lab/sidecars.test.ts" },
+  { page: "docs/deploying.md#top", test: "test/cli/up.long.test.ts" },
+  {
+    page: "docs/deploying.md#run-daily-commands,run-staging-beside-production,upgrade-postgresql-to-a-new-major-version",
+    test: "test/docker/lab/story/chapters/daily.ts",
+  },
+  {
+    page: "docs/services.md#add-sidecars-init-steps-and-hooks",
+    test: "test/docker/lab/sidecars.test.ts",
+  },
+  ...[
+    "docs/services.md#top,update-and-roll-back,check-health,use-secrets-and-configs,run-jobs",
+    "docs/ci.md#run-images-without-a-registry",
+    "docs/scheduling.md#top,choose-the-nodes,keep-a-service-available",
+  ].map((page) => ({ page, test: "test/docs/examples/manual.long.test.ts" })),
+  {
+    page: "docs/services.md#run-programs-without-containers",
+    words: "machine1# ",
+    test: "test/docs/examples/manual.long.test.ts",
+  },
   { page: "docs/tutorial.md", test: "test/docker/lab/tutorial.test.ts" },
   { page: "README.md", words: "swarm node add", test: "test/docker/lab/tutorial.test.ts" },
   { page: "docs/hosts.md", test: "test/docker/lab/add-nodes.test.ts" },
@@ -30,8 +46,10 @@ export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
   { page: "docs/off-site.md", test: "test/docker/lab/off-site.test.ts" },
   { page: "docs/notifications.md", test: "test/system/notifications.long.test.ts" },
   { page: "docs/teams.md", test: "test/system/teams.long.test.ts" },
-  { page: "docs/ci.md", test: "test/system/access.long.test.ts" },
-  { page: "docs/stacks.md", words: "docker --context", test: "test/system/access.long.test.ts" },
+  {
+    page: "docs/ci.md#top,deploy-from-a-ci-job,follow-a-git-branch",
+    test: "test/system/access.long.test.ts",
+  },
   ...["swarm invite", "swarm whoami", "login --renew"].map((words) => ({
     page: "docs/access.md",
     words,
@@ -43,24 +61,12 @@ export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
   { page: "docs/https.md", test: "test/docker/lab/sites/floating.test.ts" },
   { page: "docs/https-in-front.md", test: "test/docker/lab/story/chapters/in-front.ts" },
   { page: "docs/own-proxy.md", test: "test/docker/lab/proxies.test.ts" },
-  ...["networks", "processes", "scheduler"].map((name) => ({
+  ...["networks"].map((name) => ({
     page: `docs/${name}.md`,
     words: "machine1# ",
     test: "test/docs/examples/manual.long.test.ts",
   })),
-  ...[
-    "services",
-    "jobs",
-    "secrets",
-    "volumes",
-    "moving-data",
-    "images",
-    "production",
-    "probes",
-    "planned-stops",
-    "quotas",
-    "api",
-  ].map((name) => ({
+  ...["volumes", "moving-data", "production", "quotas", "api"].map((name) => ({
     page: `docs/${name}.md`,
     test: "test/docs/examples/manual.long.test.ts",
   })),

@@ -1,4 +1,4 @@
-/** The images of the example in docs/sidecars.md, from this machine's nginx and PostgreSQL. */
+/** The images of the example with sidecars in docs/services.md, from this machine's nginx and PostgreSQL. */
 import { makePostgresTar, postgresProgram } from "./data-lab.ts";
 import type { LabImage } from "./lab.ts";
 import type { Machine } from "./machine.ts";

@@ -118,7 +118,7 @@ describeInOwnNetwork("the recipes for access and CI", import.meta.url, sandboxRe
 
   it("deploys with the docker CLI", async function () {
     skipWhere(this, spawnSync("docker", ["--version"]).error ? "docker is not installed" : "");
-    const { text } = blockWith("docs/stacks.md", "docker --context");
+    const { text } = blockWith("docs/ci.md", "docker --context");
     // The project demo is in Compose mode, which the docker CLI would take from it.
     assert.match(await sh("job", text.replace(/ demo$/m, " plain")), /Creating service plain_web/);
     await sh("admin", "swarm stack rm plain");

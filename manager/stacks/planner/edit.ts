@@ -1,4 +1,4 @@
-/** Applies an edit of a stack's kept files to what is deployed (docs/stacks.md, "Editing kept files"). */
+/** Applies an edit of a stack's kept files to what is deployed (docs/deploying.md, "See the deployed files"). */
 import { isDeepStrictEqual } from "node:util";
 import type { Stack } from "../../../compose/load.ts";
 import type { StackFile } from "../../../compose/objects.ts";

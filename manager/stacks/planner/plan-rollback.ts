@@ -1,4 +1,4 @@
-/** Plans the return of a stack to the release that last served well (docs/stacks.md, "Rolling back"). */
+/** Plans the return of a stack to the release that last served well (docs/deploying.md, "Roll back"). */
 import { hash } from "node:crypto";
 import { SCHEDULE_LABEL } from "../../../contract/api/labels.ts";
 import type { Service, ServiceRequest, ServiceSpec } from "../../../contract/api/service-types.ts";

@@ -102,7 +102,7 @@ export function projectOf(cases: readonly Case[]): Project {
 
 const tagged = (form: Form, tag: string): Form => ({ ...form, text: `${tag} ${form.text}` });
 
-/** Where a later file contradicts an earlier one in these ways, Skep follows the later one (docs/application-reference.md). */
+/** Where a later file contradicts an earlier one in these ways, Skep follows the later one (compose/README.md). */
 function isContradiction(first: Form, later: Form): boolean {
   if (first.key === "gpus") return first.text === "all" && later.text !== "all";
   return first.text.startsWith("{ external: { name") && /false|name: (?!old)/.test(later.text);

@@ -8,7 +8,7 @@ import { NGINX_CONF, SHOP_IMAGES } from "../../lab/shop-images.ts";
 import { Visitor } from "../../lab/visitor.ts";
 import { until } from "../../system/until.ts";
 
-const PAGE = "docs/sidecars.md";
+const PAGE = "docs/services.md#add-sidecars-init-steps-and-hooks";
 const PASSWORD = "correct-horse-battery";
 const SETTLE_MS = 180_000;
 
@@ -20,7 +20,7 @@ const compose = () =>
     .replace("replicas: 3", "$&\n      placement: { constraints: [node.role == worker] }")
     .replace("tcp:5432", "$&\n      placement: { constraints: [node.role == manager] }");
 
-describe("docs/sidecars.md on whole machines", function () {
+describe("the sidecars of docs/services.md on whole machines", function () {
   this.timeout(400_000);
   const lab = useLab({ managers: 1, workers: 2, image: SHOP_IMAGES, timeoutFactor: 3 });
   const m1 = () => lab.member("m1").host;

@@ -57,14 +57,14 @@ describe("the examples for several machines", function () {
     await untilPrints(m1, "swarm node ls", /(?: Ready [^]*){3}/);
   });
 
-  it("cli.md, scheduler.md: draining a node, and moving tasks back", async () => {
+  it("cli.md, scheduling.md: draining a node, and moving tasks back", async () => {
     await addService(m1, "web", 3, "--update-monitor 100ms nginx:1.26");
     assert.equal(await nodesOf("web"), "machine1 machine2 machine3");
     const drain = example("docs/cli.md", "swarm node drain");
     await m1.run(drain.next());
     assert.equal(await m3.run("docker ps --quiet --filter name=web"), "");
     await m1.run(drain.next());
-    const rebalance = example("docs/scheduler.md", "swarm service rebalance");
+    const rebalance = example("docs/scheduling.md", "swarm service rebalance");
     assert.match(await m1.run(rebalance.next()), /web\.\d.*machine3/);
     assert.doesNotMatch(await nodesOf("web"), /machine3/);
     await m1.run(rebalance.next());
@@ -72,13 +72,13 @@ describe("the examples for several machines", function () {
     await removeServices(m1);
   });
 
-  it("stacks.md: a plan", async () => {
+  it("deploying.md: a plan", async () => {
     m1.write("/root/compose.yaml", shop("nginx:1.26"));
     await m1.run("swarm stack deploy --detach demo");
     await untilRunning(m1, "demo_web", 3);
     await addImage(m1, "nginx:1.27");
     m1.write("/root/compose.yaml", shop("nginx:1.27"));
-    const plan = example("docs/stacks.md", "~ service demo_web").rest();
+    const plan = example("docs/deploying.md", "~ service demo_web").rest();
     // Which of two equal nodes gets the third task depends on their ids.
     assertShows(
       await m1.run("swarm stack deploy --plan demo"),

@@ -35,8 +35,8 @@ describe("the example of scaling by CPU", function () {
     return out;
   }
 
-  it("scaling.md: starts with the minimum number of tasks, and explains why", async () => {
-    const scaling = example("docs/scaling.md", "min=2,max=20,cpu=70%");
+  it("scheduling.md: starts with the minimum number of tasks, and explains why", async () => {
+    const scaling = example("docs/scheduling.md", "min=2,max=20,cpu=70%");
     await shell(scaling.next());
     await cluster.running("web", 2);
     assert.match(await shell(scaling.next()), /cpu=70%/);

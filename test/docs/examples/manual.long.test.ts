@@ -19,17 +19,17 @@ import {
 const PAGES = [
   "operations.md",
   "production.md",
-  "services.md",
-  "jobs.md",
-  "secrets.md",
+  "services.md#top,update-and-roll-back",
+  "services.md#run-jobs",
+  "services.md#use-secrets-and-configs",
   "volumes.md",
   "moving-data.md",
-  "images.md",
-  "probes.md",
-  "planned-stops.md",
-  "processes.md",
+  "ci.md#run-images-without-a-registry",
+  "services.md#check-health",
+  "scheduling.md#keep-a-service-available",
+  "services.md#run-programs-without-containers",
   "networks.md",
-  "scheduler.md",
+  "scheduling.md#top,choose-the-nodes",
   "quotas.md",
   "dashboard-login.md",
   "api.md",
@@ -37,9 +37,8 @@ const PAGES = [
 /** Other tests run all but the first example of these. */
 const FIRST_ONLY = new Set([
   "operations.md",
-  "processes.md",
+  "services.md#run-programs-without-containers",
   "networks.md",
-  "scheduler.md",
   "dashboard-login.md",
 ]);
 /** These come first, and need the service `web` of the set-up. */

@@ -11,7 +11,7 @@ import { useExamples } from "../example.ts";
 
 const TOOLS = ["age", "cosign", "docker-registry", "jq", "openssl"];
 
-describe("docs/recipes.md", function () {
+describe("docs/ci.md: encrypted secrets and signed images", function () {
   this.timeout(180_000);
   before(function () {
     const missing = TOOLS.filter((tool) => spawnSync("which", [tool]).status !== 0);
@@ -92,10 +92,10 @@ describe("docs/recipes.md", function () {
 
   it("deploys an encrypted secret, rolls out a new value, and stops without the key", async () => {
     await push(`${host}/shop:1`, 600);
-    await sh(example("docs/recipes.md", "age-keygen").rest());
-    const encrypt = example("docs/recipes.md", "age --armor").rest();
-    compose(example("docs/recipes.md", "name: shop").rest().replace("shop:1", `${host}/shop:1`));
-    const apply = example("docs/recipes.md", "age --decrypt").rest();
+    await sh(example("docs/ci.md", "age-keygen").rest());
+    const encrypt = example("docs/ci.md", "age --armor").rest();
+    compose(example("docs/ci.md", "name: shop").rest().replace("shop:1", `${host}/shop:1`));
+    const apply = example("docs/ci.md", "age --decrypt").rest();
     for (const version of ["shop_db-password", "shop_db-password.2"]) {
       await sh(encrypt);
       assert.ok((await sh(apply)).includes(version));
@@ -112,14 +112,14 @@ describe("docs/recipes.md", function () {
 
   it("deploys the signed digest, but no image without that key's signature", async () => {
     const digest = await push(`${host}/web:1`, 601);
-    const keys = example("docs/recipes.md", "generate-key-pair").rest();
-    const sign = example("docs/recipes.md", "cosign sign --key").next({
+    const keys = example("docs/ci.md", "generate-key-pair").rest();
+    const sign = example("docs/ci.md", "cosign sign --key").next({
       REGISTRY: host,
       DIGEST: digest,
     });
     await sh(keys + sign);
-    compose(example("docs/recipes.md", "name: site").rest().replace("REGISTRY", host));
-    const apply = example("docs/recipes.md", "cosign verify").rest().replace("REGISTRY", host);
+    compose(example("docs/ci.md", "name: site").rest().replace("REGISTRY", host));
+    const apply = example("docs/ci.md", "cosign verify").rest().replace("REGISTRY", host);
     await sh(apply);
     const other = await push(`${host}/web:1`, 602);
     assert.match(await sh(apply, true), /no signatures found/);

@@ -42,15 +42,15 @@ describe("the examples of releases, scaling and stacks", function () {
   });
   afterEach(() => removeServices(m));
 
-  it("releases.md: steps and a gate", async () => {
+  it("services.md: steps and a gate", async () => {
     const prometheus = terminal(m, "node prometheus.js");
     await prometheus.shows(/listening/);
     await addService(m, "demo-web", 3, "--update-monitor 100ms web:1");
     const images =
       "swarm service ps --filter desired-state=running --format '{{.Image}}' demo-web | sort | xargs";
-    const release = example("docs/releases.md", "--update-steps");
+    const release = example("docs/services.md", "--update-steps");
     const update = terminal(m, release.next());
-    const proceed = example("docs/releases.md", "--continue").next();
+    const proceed = example("docs/services.md", "--continue").next();
     await untilPrints(
       m,
       "swarm service inspect --format '{{.UpdateStatus.Message}}' demo-web",
@@ -70,9 +70,9 @@ describe("the examples of releases, scaling and stacks", function () {
     );
   });
 
-  it("scaling.md: by a metric", async () => {
+  it("scheduling.md: by a metric", async () => {
     await terminal(m, "node prometheus.js").shows(/listening/);
-    const flag = example("docs/scaling.md", "metric=http").next();
+    const flag = example("docs/scheduling.md", "metric=http").next();
     await m.run(`swarm service create --detach --name worker ${flag} nginx`);
     await untilPrints(
       m,
@@ -81,10 +81,10 @@ describe("the examples of releases, scaling and stacks", function () {
     );
   });
 
-  it("stacks.md: the life of a stack", async () => {
-    m.write("/root/compose.yaml", example("docs/stacks.md", "8080:80").rest());
-    const life = example("docs/stacks.md", "swarm stack logs");
-    const apply = terminal(m, example("docs/stacks.md", "swarm apply").next());
+  it("deploying.md: the life of a stack", async () => {
+    m.write("/root/compose.yaml", example("docs/deploying.md", "8080:80").rest());
+    const life = example("docs/deploying.md", "swarm stack logs");
+    const apply = terminal(m, example("docs/deploying.md", "swarm apply").next());
     await apply.shows(/\+ service demo_web[^]*\[y\/N\]/);
     apply.type("y");
     await apply.succeeds();
@@ -99,8 +99,8 @@ describe("the examples of releases, scaling and stacks", function () {
     assert.equal(await m.run("swarm service ls --quiet"), "");
   });
 
-  it("processes.md: a Compose file", async () => {
-    m.write("/root/compose.yaml", example("docs/processes.md", "image: process").rest());
+  it("services.md: a process in a Compose file", async () => {
+    m.write("/root/compose.yaml", example("docs/services.md", "image: process").rest());
     await m.run("swarm stack deploy -c compose.yaml plain");
     await untilPrints(m, "swarm stack logs plain", /(?:server\.js listens[^]*){3}/);
   });

@@ -19,10 +19,10 @@ describe("the example of scaling to zero, with its cool-down", function () {
   const site = useSite(LAN);
   const example = useExamples();
 
-  it("scaling.md: stops the idle task, and answers the request that starts the next", async () => {
+  it("scheduling.md: stops the idle task, and answers the request that starts the next", async () => {
     const m = await bootMachine(site(), "machine1");
     await Promise.all([m.run("swarm init"), addImage(m, "wiki", { delay: 2 })]);
-    await m.run(example("docs/scaling.md", "min=0").next());
+    await m.run(example("docs/scheduling.md", "min=0").next());
     await untilRunning(m, "wiki", 1);
     await untilPrints(m, "docker ps --quiet", /^$/, IDLE_MAX_MS);
     assert.equal(await m.run(get("127.0.0.1:8080")), "wiki");

@@ -87,7 +87,7 @@ describe("the examples of services and networks", function () {
   });
 
   it("api.md: a process service by Docker's client", async () => {
-    const create = example("docs/processes.md", "docker service create").next();
+    const create = example("docs/services.md", "docker service create").next();
     await m.run(`export DOCKER_HOST=unix:///run/swarm/swarm.sock; ${create}`);
     await untilRunning(m, "web", 1);
     await untilPrints(m, "swarm service logs web", /server\.js listens/);
@@ -143,9 +143,9 @@ describe("the examples of services and networks", function () {
     );
   });
 
-  it("scheduler.md: a service for an external scheduler", async () => {
+  it("scheduling.md: a service for an external scheduler", async () => {
     await m.run(
-      example("docs/scheduler.md", "--scheduler gang").next({ "…": "--detach --name web nginx" }),
+      example("docs/scheduling.md", "--scheduler gang").next({ "…": "--detach --name web nginx" }),
     );
     await untilPrints(
       m,

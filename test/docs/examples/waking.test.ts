@@ -59,8 +59,8 @@ describe("the example of scaling to zero", function () {
     );
   });
 
-  it("scaling.md: holds clients until the task listens, on every data plane and runtime", async () => {
-    const create = example("docs/scaling.md", "min=0").next();
+  it("scheduling.md: holds clients until the task listens, on every data plane and runtime", async () => {
+    const create = example("docs/scheduling.md", "min=0").next();
     const wake = async (
       node: Node,
       runtime: keyof typeof PROGRAMS,

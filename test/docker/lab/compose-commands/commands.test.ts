@@ -126,8 +126,8 @@ async function compare(
 }
 
 describe("the accepted differences from Compose", () => {
-  it("are those in the reference", () => {
-    const page = path.join(import.meta.dirname, "../../../../docs/application-reference.md");
+  it("are those in the manual", () => {
+    const page = path.join(import.meta.dirname, "../../../../docs/deploying.md");
     const section = /^### Differences in daily use$[^]*?^#/m.exec(fs.readFileSync(page, "utf8"));
     assert.deepEqual(
       section?.[0].match(/(?<=^- ).*/gm),

@@ -1,4 +1,4 @@
-/** Where `swarm compose` differs from Compose on purpose. docs/application-reference.md has the same list. */
+/** Where `swarm compose` differs from Compose on purpose. docs/deploying.md has the same list. */
 import type { Outcome } from "./player.ts";
 import { ONE_SHOT, type Step } from "./sequences.ts";
 

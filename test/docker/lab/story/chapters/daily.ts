@@ -5,7 +5,7 @@ import { useTerminals } from "../../../../docs/terminal.ts";
 import { until } from "../../../../system/until.ts";
 import { PROJECT, type Story } from "../story.ts";
 
-const PAGE = "docs/project.md";
+const PAGE = "docs/deploying.md";
 
 /** The targets that projects usually have, as they were written for Compose. */
 const MAKEFILE = `COMPOSE = docker compose
@@ -25,7 +25,7 @@ start: ; $(COMPOSE) start
 down: ; $(COMPOSE) down --remove-orphans
 `;
 
-/** The examples of the guide "Working with a project", while the customer keeps writing. */
+/** The daily commands of the guide to deploying, while the customer keeps writing. */
 export function daily(story: Story): void {
   /** Types each line of the only example with these words. Resolves to what they have printed. */
   async function follow(words: string): Promise<readonly string[]> {
