@@ -1,4 +1,7 @@
-/** Tells the leader when the engine ends this node's tasks while swarmd is stopped. */
+/**
+ * Tells the leader when the engine ends this node's tasks within ten minutes after swarmd has stopped, so that the node is Down at
+ * once. No report is sent after a power cut, on a manager with autolock, or if a task is a process or has not started.
+ */
 import { readdirSync, readFileSync } from "node:fs";
 import { selfCaller } from "../ca/identity.ts";
 import { KeyStore } from "../ca/key-store.ts";

@@ -43,8 +43,8 @@ describe("swarm status", () => {
     return runSwarm(words(line), api, { clock });
   }
 
-  it("prints what docs/status.md shows", async () => {
-    const blocks = blocksOf("docs/status.md");
+  it("prints what docs/monitoring.md shows", async () => {
+    const blocks = blocksOf("docs/monitoring.md#top,check-one-project");
     const cases = [[MORNING, 0] as const, [BAD_MORNING, 2] as const];
     assert.equal(blocks.length, cases.length);
     for (const [n, [facts, expected]] of cases.entries()) {

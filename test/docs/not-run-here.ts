@@ -6,29 +6,52 @@ export interface Blocks {
   readonly words?: string;
 }
 
+/** The sections that test/docker/lab/operations.test.ts follows on one swarm, in this order. */
+export const OPERATIONS: readonly string[] = [
+  "docs/cluster.md#top",
+  "docs/cluster.md#run-a-service",
+  "docs/cluster.md#save-the-state-before-a-repair",
+  "docs/machines.md#upgrade-by-hand",
+  "docs/machines.md#reboot-by-hand",
+  "docs/machines.md#patch-by-hand",
+  "docs/cluster.md#replace-a-lost-manager",
+  "docs/cluster.md#recover-from-the-loss-of-most-managers",
+  "docs/troubleshooting.md#a-certificate-has-expired",
+  "docs/troubleshooting.md#a-disk-is-full",
+  "docs/machines.md#change-a-workers-address",
+  "docs/cluster.md#recover-from-the-loss-of-all-managers",
+];
+
 /** Examples that another test reads from the page and runs. */
 export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
   { page: "README.md", words: "/tmp/skep-tour", test: "test/system/quick-tour.long.test.ts" },
-  { page: "docs/operations.md", test: "test/docker/lab/operations.test.ts" },
+  ...OPERATIONS.map((page) => ({ page, test: "test/docker/lab/operations.test.ts" })),
+  { page: "docs/cluster.md#check-the-swarm", test: "test/docs/examples/manual.long.test.ts" },
   { page: "docs/dashboard-login.md", test: "test/dashboard/login.long.test.ts" },
   { page: "docs/install.md", test: "test/package/server.test.ts" },
   { page: "docs/swarmd.md", words: "backup-every: 1h", test: "test/node/config-file.test.ts" },
   { page: "docs/migrating.md", test: "test/docker/lab/migrate.test.ts" },
-  { page: "docs/status.md", test: "test/cli/status.test.ts" },
+  { page: "docs/monitoring.md#top,check-one-project", test: "test/cli/status.test.ts" },
   { page: "docs/up.md", test: "test/cli/up.long.test.ts" },
   { page: "docs/project.md", test: "test/docker/lab/story/chapters/daily.ts" },
   { page: "docs/sidecars.md", test: "test/docker/lab/sidecars.test.ts" },
   { page: "docs/tutorial.md", test: "test/docker/lab/tutorial.test.ts" },
   { page: "README.md", words: "swarm node add", test: "test/docker/lab/tutorial.test.ts" },
-  { page: "docs/hosts.md", test: "test/docker/lab/add-nodes.test.ts" },
+  {
+    page: "docs/machines.md#top,add-a-machine,upgrade-skep,log-in-over-ssh,retire-a-machine",
+    test: "test/docker/lab/add-nodes.test.ts",
+  },
   ...["node reboot --all", "etcd"].map((words) => ({
-    page: "docs/hosts.md",
+    page: "docs/machines.md",
     words,
     test: "test/docker/lab/reboot.test.ts",
   })),
   { page: "docs/volume-backups.md", test: "test/docker/lab/volume-backups.test.ts" },
   { page: "docs/off-site.md", test: "test/docker/lab/off-site.test.ts" },
-  { page: "docs/notifications.md", test: "test/system/notifications.long.test.ts" },
+  {
+    page: "docs/monitoring.md#get-notified-in-a-chat",
+    test: "test/system/notifications.long.test.ts",
+  },
   { page: "docs/teams.md", test: "test/system/teams.long.test.ts" },
   { page: "docs/ci.md", test: "test/system/access.long.test.ts" },
   { page: "docs/stacks.md", words: "docker --context", test: "test/system/access.long.test.ts" },
@@ -37,7 +60,10 @@ export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
     words,
     test: "test/system/access.long.test.ts",
   })),
-  { page: "docs/addresses.md", test: "test/docker/lab/addresses.test.ts" },
+  {
+    page: "docs/machines.md#change-the-managers-addresses",
+    test: "test/docker/lab/addresses.test.ts",
+  },
   { page: "docs/tunnels.md", test: "test/docker/lab/tunnels.test.ts" },
   // sites.test.ts beside it runs the first two, and covers the labels.
   { page: "docs/https.md", test: "test/docker/lab/sites/floating.test.ts" },

@@ -37,13 +37,14 @@ describe("notifications of real managers", function () {
     heart.close();
   });
 
-  it("are set up as docs/notifications.md says", async () => {
+  it("are set up as docs/monitoring.md says", async () => {
     writeFileSync(join(cluster.root, "webhook-url.txt"), `${hook.url}\n`);
     writeFileSync(join(cluster.root, "heartbeat-url.txt"), heart.url);
     const define = `swarm() { "${process.execPath}" "${SWARM}" -H "unix://${cluster.node("m2").socket}" "$@"; }`;
-    const script = [define, ...blocksOf("docs/notifications.md").map(({ text }) => text)].join(
-      "\n",
-    );
+    const script = [
+      define,
+      ...blocksOf("docs/monitoring.md#get-notified-in-a-chat").map(({ text }) => text),
+    ].join("\n");
     const { stdout } = await promisify(execFile)("sh", ["-ec", script], { cwd: cluster.root });
     assert.match(
       stdout,

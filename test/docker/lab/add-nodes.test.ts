@@ -13,11 +13,14 @@ const MAKE_NEXT = `dpkg-deb --raw-extract skep_*.deb /tmp/next &&
   sed -i 's/^Version: .*/Version: 99.0.0/' /tmp/next/DEBIAN/control &&
   dpkg-deb -Znone --build /tmp/next /tmp/next.deb && rm -r /tmp/next`;
 
-describe("docs/hosts.md, on four machines with only Docker and sshd", function () {
+describe("docs/machines.md, on four machines with only Docker and sshd", function () {
   this.timeout(400_000);
   const site = useSite(LAN);
   const machine = (n: number): Machine => site().machine(`machine${n}`);
-  const page = new PageRunner("docs/hosts.md", site);
+  const page = new PageRunner(
+    "docs/machines.md#top,add-a-machine,upgrade-skep,log-in-over-ssh,patch-and-reboot-all-machines,retire-a-machine",
+    site,
+  );
   const nodes = (): Promise<string> =>
     machine(1).run(
       "swarm node ls --format '{{.Hostname}} {{.Status}} {{.ManagerStatus}}' | sed 's/Leader/Reachable/; s/ $//'",
@@ -88,9 +91,9 @@ describe("docs/hosts.md, on four machines with only Docker and sshd", function (
     assert.match(await page.next(), /machine3[^]*web/);
     // reboot.test.ts runs these.
     const reboots = ["node reboot --all", "etcd"].map(
-      (words) => blockWith("docs/hosts.md", words).text,
+      (words) => blockWith("docs/machines.md", words).text,
     );
-    assert.deepEqual(page.left, [...reboots, blockWith("docs/hosts.md", "node retire").text]);
+    assert.deepEqual(page.left, [...reboots, blockWith("docs/machines.md", "node retire").text]);
     assert.equal(
       await machine(4).run("echo piped | swarm --context prod service exec -i web busybox cat"),
       "piped",
@@ -138,7 +141,9 @@ describe("docs/hosts.md, on four machines with only Docker and sshd", function (
   });
 
   it("retires a machine, which can then leave", async () => {
-    const command = blockWith("docs/hosts.md", "node retire").text.replace("machine1# ", "").trim();
+    const command = blockWith("docs/machines.md", "node retire")
+      .text.replace("machine1# ", "")
+      .trim();
     assert.match(await machine(1).run(`${command} --yes`), /^Node machine4 is retired/m);
     assert.doesNotMatch(await nodes(), /machine4/);
     await machine(4).run("swarm leave");

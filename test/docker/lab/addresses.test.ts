@@ -13,11 +13,11 @@ import {
 
 const ALL = [1, 2, 3, 4];
 
-describe("docs/addresses.md, on three managers and a worker", function () {
+describe("changing addresses as in docs/machines.md, on three managers and a worker", function () {
   this.timeout(300_000);
   const site = useSite(LAN);
   const machine = (n: number): Machine => site().machine(`machine${n}`);
-  const page = new PageRunner("docs/addresses.md", site);
+  const page = new PageRunner("docs/machines.md#change-the-managers-addresses", site);
   let containers: readonly string[];
 
   const readdress = (n: number, last: number): Promise<string> =>

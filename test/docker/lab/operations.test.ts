@@ -1,6 +1,8 @@
 import assert from "node:assert/strict";
 import fs from "node:fs";
 import path from "node:path";
+import { anchorOf, ROOT } from "../../docs/blocks.ts";
+import { OPERATIONS } from "../../docs/not-run-here.ts";
 import { TIMEOUT_FACTOR } from "../../fakes/timeouts.ts";
 import type { Machine } from "../../lab/machine.ts";
 import { REGISTRY } from "../../lab/site-services.ts";
@@ -11,14 +13,17 @@ import { run } from "../../system/swarm-process.ts";
 import { TestSwarm, type NodeInfo } from "../../system/test-swarm.ts";
 import { until } from "../../system/until.ts";
 
-const ROOT = path.join(import.meta.dirname, "..", "..", "..");
-const PAGE = fs.readFileSync(path.join(ROOT, "docs", "operations.md"), "utf8");
 const MACHINES = 6;
 const REPLICAS = 4;
 const PORT = 8080;
 const SETTLE_MS = 120_000;
 /** Sections after which the containers must be those that ran before. */
-const UNDISTURBED = ["Back up", "Upgrade", "Certificates have expired", "A disk is full"];
+const UNDISTURBED = [
+  "docs/cluster.md#save-the-state-before-a-repair",
+  "docs/machines.md#upgrade-by-hand",
+  "docs/troubleshooting.md#a-certificate-has-expired",
+  "docs/troubleshooting.md#a-disk-is-full",
+];
 
 /** Pushes the page's image, a web server that answers with its host name, and leaves no trace of it on the machine. */
 const PUSH_IMAGE = `set -e
@@ -32,7 +37,16 @@ const PUSH_IMAGE = `set -e
   docker logout ${REGISTRY.host}
   docker image rm $image`;
 
-describe("docs/operations.md, on machines with ufw and without Node.js", function () {
+/** The lines of `PAGE#ANCHOR`, including the comments that describe events. */
+function linesOf(section: string): readonly string[] {
+  const [file = "", anchor] = section.split("#");
+  const [top, ...parts] = fs.readFileSync(path.join(ROOT, file), "utf8").split(/^## /m);
+  const text =
+    anchor === "top" ? top : parts.find((part) => anchorOf(part.split("\n")[0] ?? "") === anchor);
+  return text?.split("\n") ?? assert.fail(`there is no ${section}`);
+}
+
+describe("cluster.md, machines.md and troubleshooting.md, on machines with ufw and without Node.js", function () {
   this.timeout(300_000);
   const site = useSite({ layout: { subnet: "10.0.0", gateway: 254, firstHost: 1 } });
   const swarm = new TestSwarm<SwarmdService>();
@@ -136,26 +150,25 @@ describe("docs/operations.md, on machines with ufw and without Node.js", functio
     return until("the service answers on every node", look, SETTLE_MS);
   }
 
-  const [install = "", ...sections] = PAGE.split(/^## /m).slice(1);
+  const [install = "", ...sections] = OPERATIONS;
 
-  it("Install", async () => {
-    for (const line of install.split("\n")) await follow(line);
+  it(install, async () => {
+    for (const line of linesOf(install)) await follow(line);
     const states = (await swarm.list()).map(({ Spec, Status }) => `${Spec.Role} ${Status.State}`);
     assert.deepEqual(states.toSorted(), [...Array(3).fill("manager ready"), "worker ready"]);
   });
 
   for (const section of sections) {
-    const [title = "", ...lines] = section.split("\n");
-    it(title, async () => {
-      for (const line of lines) await follow(line);
+    it(section, async () => {
+      for (const line of linesOf(section)) await follow(line);
       const before = containers;
       containers = await serving();
-      if (UNDISTURBED.includes(title)) assert.deepEqual(containers, before);
+      if (UNDISTURBED.includes(section)) assert.deepEqual(containers, before);
     });
   }
 
   it("has the expected sections, and restarted swarmd for the upgrade", () => {
-    for (const title of UNDISTURBED) assert.ok(PAGE.includes(`\n## ${title}\n`), title);
+    for (const section of UNDISTURBED) assert.ok(sections.includes(section), section);
     assert.equal(
       swarm
         .node("machine2")

@@ -16,7 +16,7 @@ import { allowSsh } from "../../lab/ssh.ts";
 import { run } from "../../system/swarm-process.ts";
 import { until } from "../../system/until.ts";
 
-const PAGE = "docs/hosts.md";
+const PAGE = "docs/machines.md";
 const NAMES = ["m1", "m2", "m3"];
 /** From Debian's packages `etcd-server` and `etcd-client`. */
 const ETCD = ["/usr/bin/etcd", "/usr/bin/etcdctl"];

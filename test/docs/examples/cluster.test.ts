@@ -88,18 +88,18 @@ describe("the examples for several machines", function () {
     await m1.run("swarm stack rm demo");
   });
 
-  it("join-tokens.md: a limited token", async () => {
-    const tokens = example("docs/join-tokens.md", "swarm join-token create");
+  it("cluster.md: a limited token", async () => {
+    const tokens = example("docs/cluster.md", "swarm join-token create");
     assert.match(await m1.run(tokens.next()), /swarm join --token SWMTKN-/);
     assert.match(await m1.run(tokens.next()), /SWMTKN-/);
     assert.match(await m1.run(tokens.next()), /rack7 .*20/);
-    await m1.run(example("docs/join-tokens.md", "join-token rm").next());
+    await m1.run(example("docs/cluster.md", "join-token rm").next());
     assert.doesNotMatch(await m1.run("swarm join-token ls"), /rack7/);
   });
 
-  it("ca-rotation.md: rotating the root certificate", async () => {
+  it("cluster.md: rotating the root certificate", async () => {
     const old = await m1.run("swarm ca");
-    await m1.run(example("docs/ca-rotation.md", "swarm ca --rotate").next());
+    await m1.run(example("docs/cluster.md", "swarm ca --rotate").next());
     assert.notEqual(await m3.run("swarm ca"), old);
     await untilPrints(m1, "swarm node ls", /(?: Ready [^]*){3}/);
   });
@@ -128,7 +128,7 @@ describe("the examples for several machines", function () {
     // A clean stop would be announced, and the node would not be marked down for minutes.
     await m3.run("systemctl kill --signal=KILL swarmd && systemctl stop swarmd");
     await untilPrints(m1, "swarm node ls", /machine3 +Down +Active +Unreachable/);
-    const doctor = example("docs/troubleshooting.md", "swarm doctor");
+    const doctor = example("docs/troubleshooting.md#top", "swarm doctor");
     const { code, out } = await m1.try(doctor.next());
     assertShows(
       out,

@@ -219,14 +219,14 @@ describe("the examples of swarmd", function () {
     assert.match(await m.run("swarm config ls"), / saved /);
   });
 
-  it("autolock.md: unlocking, and rotating the key", async () => {
+  it("cluster.md: unlocking, and rotating the key", async () => {
     const first = await start("swarmd");
-    const autolock = example("docs/autolock.md", "--autolock=true");
+    const autolock = example("docs/cluster.md", "--autolock=true");
     const keyIn = (output: string): string => /SWMKEY-\S+/.exec(output)?.[0] ?? assert.fail(output);
     const key = keyIn(await m.run(autolock.next()));
     await first.interrupt();
     await start("swarmd", "info | grep locked");
-    const later = example("docs/autolock.md", "swarm unlock-key");
+    const later = example("docs/cluster.md", "swarm unlock-key");
     const unlock = terminal(m, later.next());
     await unlock.shows(/key: ?$/i);
     unlock.type(key);

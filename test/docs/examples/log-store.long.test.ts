@@ -9,7 +9,7 @@ import { SystemCluster, until } from "../../system/cluster.ts";
 import { run } from "../../system/swarm-process.ts";
 import { useExamples } from "../example.ts";
 
-describe("docs/log-store.md", function () {
+describe("keeping logs as in docs/monitoring.md", function () {
   this.timeout(180_000);
   before(function () {
     skipWhere(this, spawnSync("which", ["rsyslogd"]).status ? "rsyslog is not installed" : "");
@@ -48,11 +48,11 @@ describe("docs/log-store.md", function () {
         .replaceAll("5140", `${nodePort}`)
         .replaceAll("/var/log/swarm", file("logs"));
 
-    startRsyslog("node", local(example("docs/log-store.md", "imudp").rest()));
+    startRsyslog("node", local(example("docs/monitoring.md", "imudp").rest()));
     await until("the node's rsyslog listens", async () => {
       return (await run("ss", ["-Hlun", `sport = ${nodePort}`])).out || undefined;
     });
-    const logging = local(example("docs/log-store.md", "driver: syslog").rest());
+    const logging = local(example("docs/monitoring.md", "driver: syslog").rest());
     fs.writeFileSync(
       file("compose.yaml"),
       `networks: { default: { name: host, external: true } }
@@ -69,8 +69,8 @@ ${logging.replaceAll(/^/gm, "    ")}\n`,
     });
     await swarm("stack", "rm", "shop");
 
-    startRsyslog("store", local(example("docs/log-store.md", "imtcp").rest()));
-    const search = local(example("docs/log-store.md", "grep --no-filename").rest());
+    startRsyslog("store", local(example("docs/monitoring.md", "imtcp").rest()));
+    const search = local(example("docs/monitoring.md", "grep --no-filename").rest());
     const found = await until("the store has the line", async () => {
       return (await run("sh", ["-c", search])).out || undefined;
     });

@@ -17,7 +17,7 @@ import {
 } from "../setting.ts";
 
 const PAGES = [
-  "operations.md",
+  "cluster.md#check-the-swarm",
   "production.md",
   "services.md",
   "jobs.md",
@@ -35,15 +35,9 @@ const PAGES = [
   "api.md",
 ];
 /** Other tests run all but the first example of these. */
-const FIRST_ONLY = new Set([
-  "operations.md",
-  "processes.md",
-  "networks.md",
-  "scheduler.md",
-  "dashboard-login.md",
-]);
+const FIRST_ONLY = new Set(["processes.md", "networks.md", "scheduler.md", "dashboard-login.md"]);
 /** These come first, and need the service `web` of the set-up. */
-const WITH_WEB = new Set(["operations.md", "production.md"]);
+const WITH_WEB = new Set(["cluster.md#check-the-swarm", "production.md"]);
 /** Commands that show state, and are repeated until it has settled. */
 const READS = / (?:ls|ps|why|logs|--dry-run)\b/;
 

@@ -83,7 +83,7 @@ describe("the files for Prometheus and Grafana", () => {
   });
 
   it("have documentation that lists exactly the swarm's metrics", async () => {
-    const page = await read("docs/operations-reference.md");
+    const page = await read("docs/monitoring.md");
     const rows = page.split("\n").filter((line) => line.startsWith("| `swarm_"));
     const listed = rows.flatMap((row) => row.split("|")[1]?.match(/swarm_\w+/g) ?? []);
     const own = [...served].filter((name) => name.startsWith("swarm_"));
