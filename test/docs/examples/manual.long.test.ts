@@ -17,7 +17,7 @@ import {
 } from "../setting.ts";
 
 const PAGES = [
-  "operations.md",
+  "cluster.md#check-the-swarm",
   "production.md",
   "services.md",
   "jobs.md",
@@ -45,13 +45,12 @@ const PAGES = [
 ];
 /** Other tests run all but the first example of these. */
 const FIRST_ONLY = new Set([
-  "operations.md",
   "services.md#run-programs-without-containers",
   "networks.md",
   "dashboard-login.md",
 ]);
 /** These come first, and need the service `web` of the set-up. */
-const WITH_WEB = new Set(["operations.md", "production.md"]);
+const WITH_WEB = new Set(["cluster.md#check-the-swarm", "production.md"]);
 /** Commands that show state, and are repeated until it has settled. */
 const READS = / (?:ls|ps|why|logs|--dry-run)\b/;
 
