@@ -22,7 +22,7 @@ const WAIT_MS = 60_000;
 /** The path of Caddy, which is then between the browser and the managers. */
 const CADDY = process.env["SKEP_CADDY"];
 const PICTURES = process.env["SKEP_PICTURES"];
-const MANUAL = "docs/dashboard-login.md";
+const MANUAL = "docs/access.md";
 const ADA = { email: "ada@example.com", email_verified: true, groups: ["developers"] };
 
 describe(`the dashboard's login in a browser${CADDY ? ", behind Caddy" : ""}`, function () {

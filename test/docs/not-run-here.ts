@@ -10,7 +10,7 @@ export interface Blocks {
 export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
   { page: "README.md", words: "/tmp/skep-tour", test: "test/system/quick-tour.long.test.ts" },
   { page: "docs/operations.md", test: "test/docker/lab/operations.test.ts" },
-  { page: "docs/dashboard-login.md", test: "test/dashboard/login.long.test.ts" },
+  { page: "docs/access.md", words: "oidc set", test: "test/dashboard/login.long.test.ts" },
   { page: "docs/install.md", test: "test/package/server.test.ts" },
   { page: "docs/swarmd.md", words: "backup-every: 1h", test: "test/node/config-file.test.ts" },
   { page: "docs/migrating.md", test: "test/docker/lab/migrate.test.ts" },
@@ -29,13 +29,17 @@ export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
   { page: "docs/volume-backups.md", test: "test/docker/lab/volume-backups.test.ts" },
   { page: "docs/off-site.md", test: "test/docker/lab/off-site.test.ts" },
   { page: "docs/notifications.md", test: "test/system/notifications.long.test.ts" },
-  { page: "docs/teams.md", test: "test/system/teams.long.test.ts" },
+  { page: "docs/access.md#set-up-teams", test: "test/system/teams.long.test.ts" },
   { page: "docs/ci.md", test: "test/system/access.long.test.ts" },
   { page: "docs/stacks.md", words: "docker --context", test: "test/system/access.long.test.ts" },
   ...["swarm invite", "swarm whoami", "login --renew"].map((words) => ({
     page: "docs/access.md",
     words,
     test: "test/system/access.long.test.ts",
+  })),
+  ...["access.md#set-quotas", "dashboard.md#let-colleagues-log-in", "api.md#top"].map((page) => ({
+    page: `docs/${page}`,
+    test: "test/docs/examples/manual.long.test.ts",
   })),
   { page: "docs/addresses.md", test: "test/docker/lab/addresses.test.ts" },
   { page: "docs/tunnels.md", test: "test/docker/lab/tunnels.test.ts" },
@@ -58,8 +62,6 @@ export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
     "production",
     "probes",
     "planned-stops",
-    "quotas",
-    "api",
   ].map((name) => ({
     page: `docs/${name}.md`,
     test: "test/docs/examples/manual.long.test.ts",

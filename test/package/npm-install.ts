@@ -93,7 +93,7 @@ export class Installation {
     return version;
   }
 
-  /** Checks that the example of docs/client.md deploys a stack with the installed library. */
+  /** Checks that the example of docs/api.md deploys a stack with the installed library. */
   async #checkExample(host: string): Promise<void> {
     const program = path.join(this.#prefix, "lib", "deploy-stack.mjs");
     const file = path.join(this.#prefix, "compose.yaml");

@@ -7,7 +7,7 @@ import { skipWhere } from "../skip-where.ts";
 import { useCluster } from "./cluster.ts";
 import { run, SWARM } from "./swarm-process.ts";
 
-const example = (words: string): string => blockWith("docs/teams.md", words).text;
+const example = (words: string): string => blockWith("docs/access.md#set-up-teams", words).text;
 
 const COMPOSE = `
 version: "3.8"

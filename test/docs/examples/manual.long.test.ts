@@ -30,18 +30,12 @@ const PAGES = [
   "processes.md",
   "networks.md",
   "scheduler.md",
-  "quotas.md",
-  "dashboard-login.md",
-  "api.md",
+  "access.md#set-quotas",
+  "dashboard.md#let-colleagues-log-in",
+  "api.md#top",
 ];
 /** Other tests run all but the first example of these. */
-const FIRST_ONLY = new Set([
-  "operations.md",
-  "processes.md",
-  "networks.md",
-  "scheduler.md",
-  "dashboard-login.md",
-]);
+const FIRST_ONLY = new Set(["operations.md", "processes.md", "networks.md", "scheduler.md"]);
 /** These come first, and need the service `web` of the set-up. */
 const WITH_WEB = new Set(["operations.md", "production.md"]);
 /** Commands that show state, and are repeated until it has settled. */
@@ -96,8 +90,8 @@ describe("the topics of the manual, on three machines", function () {
       }
     });
 
-  it("client.md: a program scales a service", async () => {
-    const program = example("docs/client.md", "Client.open");
+  it("api.md: a program scales a service", async () => {
+    const program = example("docs/api.md", "Client.open");
     first().write("/root/scale.mjs", program.rest());
     await first().run(`mkdir node_modules && ln -s ${CHECKOUT} node_modules/skep`);
     await addService(first(), "web", 1, "nginx:1.26");
