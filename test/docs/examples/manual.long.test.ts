@@ -19,36 +19,23 @@ import {
 const PAGES = [
   "cluster.md#check-the-swarm",
   "production.md",
-  "services.md",
-  "jobs.md",
-  "secrets.md",
   "data.md#top,choose-between-copies-of-a-volume,delete-data",
   "data.md#move-a-replica-with-its-data",
-  "images.md",
-  "probes.md",
-  "planned-stops.md",
-  "processes.md",
   "services.md#top,update-and-roll-back",
   "services.md#run-jobs",
   "services.md#use-secrets-and-configs",
-  "volumes.md",
-  "moving-data.md",
   "ci.md#run-images-without-a-registry",
   "services.md#check-health",
   "scheduling.md#keep-a-service-available",
   "services.md#run-programs-without-containers",
   "networks.md",
   "scheduling.md#top,choose-the-nodes",
-  "quotas.md",
-  "dashboard-login.md",
-  "api.md",
+  "access.md#set-quotas",
+  "dashboard.md#let-colleagues-log-in",
+  "api.md#top",
 ];
 /** Other tests run all but the first example of these. */
-const FIRST_ONLY = new Set([
-  "services.md#run-programs-without-containers",
-  "networks.md",
-  "dashboard-login.md",
-]);
+const FIRST_ONLY = new Set(["services.md#run-programs-without-containers", "networks.md"]);
 /** These come first, and need the service `web` of the set-up. */
 const WITH_WEB = new Set(["cluster.md#check-the-swarm", "production.md"]);
 /** Commands that show state, and are repeated until it has settled. */
@@ -103,8 +90,8 @@ describe("the topics of the manual, on three machines", function () {
       }
     });
 
-  it("client.md: a program scales a service", async () => {
-    const program = example("docs/client.md", "Client.open");
+  it("api.md: a program scales a service", async () => {
+    const program = example("docs/api.md", "Client.open");
     first().write("/root/scale.mjs", program.rest());
     await first().run(`mkdir node_modules && ln -s ${CHECKOUT} node_modules/skep`);
     await addService(first(), "web", 1, "nginx:1.26");
