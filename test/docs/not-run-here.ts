@@ -6,23 +6,48 @@ export interface Blocks {
   readonly words?: string;
 }
 
+/** The sections that test/docker/lab/operations.test.ts follows on one swarm, in this order. */
+export const OPERATIONS: readonly string[] = [
+  "docs/cluster.md#top",
+  "docs/cluster.md#run-a-service",
+  "docs/cluster.md#save-the-state-before-a-repair",
+  "docs/machines.md#upgrade-by-hand",
+  "docs/machines.md#reboot-by-hand",
+  "docs/machines.md#patch-by-hand",
+  "docs/cluster.md#replace-a-lost-manager",
+  "docs/cluster.md#recover-from-the-loss-of-most-managers",
+  "docs/troubleshooting.md#a-certificate-has-expired",
+  "docs/troubleshooting.md#a-disk-is-full",
+  "docs/machines.md#change-a-workers-address",
+  "docs/cluster.md#recover-from-the-loss-of-all-managers",
+];
+
 /** Examples that another test reads from the page and runs. */
 export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
   { page: "README.md", words: "/tmp/skep-tour", test: "test/system/quick-tour.long.test.ts" },
-  { page: "docs/operations.md", test: "test/docker/lab/operations.test.ts" },
+  ...OPERATIONS.map((page) => ({ page, test: "test/docker/lab/operations.test.ts" })),
   { page: "docs/access.md", words: "oidc set", test: "test/dashboard/login.long.test.ts" },
   { page: "docs/install.md", test: "test/package/server.test.ts" },
   { page: "docs/swarmd.md", words: "backup-every: 1h", test: "test/node/config-file.test.ts" },
   { page: "docs/migrating.md", test: "test/docker/lab/migrate.test.ts" },
-  { page: "docs/status.md", test: "test/cli/status.test.ts" },
-  { page: "docs/up.md", test: "test/cli/up.long.test.ts" },
-  { page: "docs/project.md", test: "test/docker/lab/story/chapters/daily.ts" },
-  { page: "docs/sidecars.md", test: "test/docker/lab/sidecars.test.ts" },
+  { page: "docs/monitoring.md#top,check-one-project", test: "test/cli/status.test.ts" },
+  { page: "docs/deploying.md#top", test: "test/cli/up.long.test.ts" },
+  {
+    page: "docs/deploying.md#run-daily-commands,run-staging-beside-production,upgrade-postgresql-to-a-new-major-version",
+    test: "test/docker/lab/story/chapters/daily.ts",
+  },
+  {
+    page: "docs/services.md#add-sidecars-init-steps-and-hooks",
+    test: "test/docker/lab/sidecars.test.ts",
+  },
   { page: "docs/tutorial.md", test: "test/docker/lab/tutorial.test.ts" },
   { page: "README.md", words: "swarm node add", test: "test/docker/lab/tutorial.test.ts" },
-  { page: "docs/hosts.md", test: "test/docker/lab/add-nodes.test.ts" },
+  {
+    page: "docs/machines.md#top,add-a-machine,upgrade-skep,log-in-over-ssh,retire-a-machine",
+    test: "test/docker/lab/add-nodes.test.ts",
+  },
   ...["node reboot --all", "etcd"].map((words) => ({
-    page: "docs/hosts.md",
+    page: "docs/machines.md",
     words,
     test: "test/docker/lab/reboot.test.ts",
   })),
@@ -34,21 +59,24 @@ export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
     page: "docs/backups.md#keep-copies-off-site,rebuild-the-swarm-after-losing-all-machines",
     test: "test/docker/lab/off-site.test.ts",
   },
-  { page: "docs/notifications.md", test: "test/system/notifications.long.test.ts" },
+  {
+    page: "docs/monitoring.md#get-notified-in-a-chat",
+    test: "test/system/notifications.long.test.ts",
+  },
   { page: "docs/access.md#set-up-teams", test: "test/system/teams.long.test.ts" },
-  { page: "docs/ci.md", test: "test/system/access.long.test.ts" },
-  { page: "docs/stacks.md", words: "docker --context", test: "test/system/access.long.test.ts" },
+  {
+    page: "docs/ci.md#top,deploy-from-a-ci-job,follow-a-git-branch",
+    test: "test/system/access.long.test.ts",
+  },
   ...["swarm invite", "swarm whoami", "login --renew"].map((words) => ({
     page: "docs/access.md",
     words,
     test: "test/system/access.long.test.ts",
   })),
-  ...["access.md#set-quotas", "dashboard.md#let-colleagues-log-in", "api.md#top"].map((page) => ({
-    page: `docs/${page}`,
-    test: "test/docs/examples/manual.long.test.ts",
-  })),
-  { page: "docs/addresses.md", test: "test/docker/lab/addresses.test.ts" },
-  { page: "docs/networks.md#top", test: "test/docs/examples/manual.long.test.ts" },
+  {
+    page: "docs/machines.md#change-the-managers-addresses",
+    test: "test/docker/lab/addresses.test.ts",
+  },
   { page: "docs/networks.md#connect-nodes-behind-nat", test: "test/docker/lab/tunnels.test.ts" },
   // sites.test.ts beside it runs the first two, and covers the labels.
   {
@@ -60,24 +88,23 @@ export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
     test: "test/docker/lab/story/chapters/in-front.ts",
   },
   { page: "docs/https.md#run-a-proxy-of-your-own", test: "test/docker/lab/proxies.test.ts" },
-  ...["processes", "scheduler"].map((name) => ({
-    page: `docs/${name}.md`,
+  {
+    page: "docs/services.md#run-programs-without-containers",
     words: "machine1# ",
     test: "test/docs/examples/manual.long.test.ts",
-  })),
+  },
   ...[
-    "services",
-    "jobs",
-    "secrets",
-    "data",
-    "images",
-    "production",
-    "probes",
-    "planned-stops",
-  ].map((name) => ({
-    page: `docs/${name}.md`,
-    test: "test/docs/examples/manual.long.test.ts",
-  })),
+    "cluster.md#check-the-swarm",
+    "production.md",
+    "data.md",
+    "services.md#top,update-and-roll-back,check-health,use-secrets-and-configs,run-jobs",
+    "ci.md#run-images-without-a-registry",
+    "scheduling.md#top,choose-the-nodes,keep-a-service-available",
+    "networks.md#top",
+    "access.md#set-quotas",
+    "dashboard.md#let-colleagues-log-in",
+    "api.md#top",
+  ].map((page) => ({ page: `docs/${page}`, test: "test/docs/examples/manual.long.test.ts" })),
 ];
 
 /** Commands for working on Skep itself. The accounting checks that each one names a script of package.json. */
