@@ -1,25 +1,24 @@
 /** The sections of `swarm --help`, which must fit one screen: a new command displaces another. */
 export const DAILY_COMMANDS: Readonly<Record<string, Readonly<Record<string, string>>>> = {
+  "Form a swarm and run services": {
+    init: "Start a swarm, with this machine as its first manager",
+    join: "Add this machine, with a token from 'swarm join-token'",
+    node: "List and manage nodes; 'node add' sets up machines over SSH",
+    service: "Create, update, scale and roll back services",
+  },
   "Work with the Compose project in this folder": {
     up: "Deploy it; --plan only shows what would change",
     logs: "Show the output of its services",
     exec: "Run a command in a service",
-    restart: "Stop services, and start them again",
-    stop: "Stop services until 'swarm start'",
     down: "Remove its services, but not their data",
-    compose: "Use the other commands of docker compose, such as run and ps",
+    compose: "Use the other commands of docker compose, such as stop and run",
+    "proxy enable": "Serve HTTPS, with Let's Encrypt",
   },
   "Watch and protect": {
     status: "See each project's health, release and last backup",
     dashboard: "See the swarm and its logs in a browser",
     doctor: "Find out what is wrong, and what to do",
     backup: "List, make and restore backups",
-  },
-  "Set up": {
-    "node add": "Set up machines over SSH; --init forms a new swarm",
-    "proxy enable": "Serve HTTPS, with Let's Encrypt",
-    invite: "Let a colleague or CI work on a project",
-    login: "Use a swarm to which you were invited",
   },
 };
 

@@ -21,6 +21,8 @@ describe("help", () => {
     const lines = out.trimEnd().split("\n");
     assert.ok(lines.length <= 24 && lines.every(({ length }) => length <= 80), out);
     assert.match(lines.at(-1) ?? "", /'swarm help all'/);
+    for (const name of ["init", "join", "service", "up", "compose"])
+      assert.ok(out.includes(`\n  ${name} `), name);
     for (const args of [[], ["help"]]) assert.equal((await runSwarm(args, undefined)).out, out);
     for (const name of Object.values(DAILY_COMMANDS).flatMap(Object.keys)) {
       assert.ok(out.includes(`\n  ${name} `), name);
