@@ -16,7 +16,7 @@ export interface AuditEntry {
   /** Id of the session, the same for its begin and its end. */
   readonly id: string;
   readonly event: "begin" | "end";
-  /** One of the actions listed in docs/cli.md. */
+  /** The kind of access to a task, or the command on volumes, images or backups. */
   readonly action: string;
   /** Node id of the manager that received the request, as proven by its certificate. */
   readonly manager: string;

@@ -12,7 +12,7 @@ import { FakeDockerApi } from "../fakes/docker-api.ts";
 import { contextOf, runSwarm } from "./harness.ts";
 import { fillSwarm, service, task } from "./objects.ts";
 
-/** Exit statuses that docs/cli.md documents. */
+/** Exit statuses that docs/configuration.md documents. */
 const STATUSES = [0, 1, 125, 126, 127, 130];
 /** Texts that only programming errors produce. */
 const INTERNAL =

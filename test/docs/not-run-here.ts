@@ -11,15 +11,34 @@ export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
   { page: "README.md", words: "/tmp/skep-tour", test: "test/system/quick-tour.long.test.ts" },
   { page: "docs/operations.md", test: "test/docker/lab/operations.test.ts" },
   { page: "docs/dashboard-login.md", test: "test/dashboard/login.long.test.ts" },
-  { page: "docs/install.md", test: "test/package/server.test.ts" },
-  { page: "docs/swarmd.md", words: "backup-every: 1h", test: "test/node/config-file.test.ts" },
-  { page: "docs/migrating.md", test: "test/docker/lab/migrate.test.ts" },
+  {
+    page: "docs/install.md#install-the-deb,install-the-rpm,install-the-targz,install-with-npm,build-the-packages",
+    test: "test/package/server.test.ts",
+  },
+  { page: "docs/install.md", words: "git+", test: "test/package/npm-release.test.ts" },
+  {
+    page: "docs/install.md#prepare-for-production",
+    test: "test/docs/examples/manual.long.test.ts",
+  },
+  {
+    page: "docs/configuration.md",
+    words: "backup-every: 1h",
+    test: "test/node/config-file.test.ts",
+  },
+  {
+    page: "docs/docker.md#top,move-a-swarm-to-skep,go-back-to-docker",
+    test: "test/docker/lab/migrate.test.ts",
+  },
   { page: "docs/status.md", test: "test/cli/status.test.ts" },
   { page: "docs/up.md", test: "test/cli/up.long.test.ts" },
   { page: "docs/project.md", test: "test/docker/lab/story/chapters/daily.ts" },
   { page: "docs/sidecars.md", test: "test/docker/lab/sidecars.test.ts" },
   { page: "docs/tutorial.md", test: "test/docker/lab/tutorial.test.ts" },
-  { page: "README.md", words: "swarm node add", test: "test/docker/lab/tutorial.test.ts" },
+  { page: "README.md", words: "swarm proxy enable", test: "test/docker/lab/tutorial.test.ts" },
+  {
+    page: "README.md#form-a-swarm,run-and-update-a-service,lose-the-leader",
+    test: "test/docker/lab/readme.test.ts",
+  },
   { page: "docs/hosts.md", test: "test/docker/lab/add-nodes.test.ts" },
   ...["node reboot --all", "etcd"].map((words) => ({
     page: "docs/hosts.md",
@@ -55,7 +74,6 @@ export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
     "volumes",
     "moving-data",
     "images",
-    "production",
     "probes",
     "planned-stops",
     "quotas",
@@ -68,7 +86,6 @@ export const RUN_ELSEWHERE: readonly (Blocks & { readonly test: string })[] = [
 
 /** Commands for working on Skep itself. The accounting checks that each one names a script of package.json. */
 export const DEVELOPER_COMMANDS: readonly Blocks[] = [
-  { page: "README.md", words: "npm ci" },
   { page: "README.md", words: "npm start" },
   { page: "CONTRIBUTING.md" },
   { page: "docs/testing.md" },

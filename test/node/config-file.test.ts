@@ -10,7 +10,7 @@ import { run } from "../system/swarm-process.ts";
 import { withEnv } from "../with-env.ts";
 
 const DEFAULTS = { stateDir: SYSTEM_STATE, socket: SYSTEM_SOCKET, hostname: "a", version: "1" };
-const EXAMPLE = blockWith("docs/swarmd.md", "backup-every: 1h").text;
+const EXAMPLE = blockWith("docs/configuration.md", "backup-every: 1h").text;
 
 describe("the configuration file of swarmd", () => {
   let dir: string;

@@ -70,10 +70,10 @@ export class Installation {
     return created;
   }
 
-  /** Installs a tarball or a git URL. */
-  async install(source: string): Promise<void> {
+  /** Installs a tarball or a git URL. `args` are that source and further flags. */
+  async install(...args: readonly string[]): Promise<void> {
     const flags = ["--global", "--prefix", this.#prefix, "--prefer-offline", "--no-audit"];
-    await outputOf(run("env", [`PATH=${this.#tools}`, "npm", "install", ...flags, source]));
+    await outputOf(run("env", [`PATH=${this.#tools}`, "npm", "install", ...flags, ...args]));
   }
 
   /** Runs `node`, `swarm` or `swarmd` of this installation. */

@@ -3,6 +3,7 @@ import { lstat, mkdir, mkdtemp, realpath, rm, symlink } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { packageVersion } from "../../lib/package-root.ts";
+import { blockWith } from "../docs/blocks.ts";
 import { PACKAGED_NODE } from "../lab/node-build.ts";
 import { run } from "../system/swarm-process.ts";
 import { Installation, outputOf, pack, ROOT, type Toolchain } from "./npm-install.ts";
@@ -53,7 +54,10 @@ describe("the npm package", function () {
 
       it("is installed from git, and names its commit", async () => {
         const commit = await outputOf(run("git", ["-C", ROOT, "rev-parse", "--short=8", "HEAD"]));
-        await installed.install(`git+file://${ROOT}#${commit}`);
+        const { text } = blockWith("docs/install.md", "git+");
+        const [, flags = ""] =
+          /^npm install --global (.+) git\+\S+$/.exec(text) ?? assert.fail(text);
+        await installed.install(...flags.split(" "), `git+file://${ROOT}#${commit}`);
         assert.ok((await lstat(installed.root)).isDirectory());
         assert.equal(await installed.version(), `${packageVersion(ROOT)}+${commit}`);
         await installed.checkSwarm();

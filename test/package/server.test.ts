@@ -72,14 +72,14 @@ const DEB_KIND: Kind = {
   name: "deb",
   home: "/usr/lib/skep",
   programs: "/usr/libexec/skep/bin",
-  install: script("deb", 0),
+  install: script("Install the .deb", 0),
   upgrade: `
     dpkg-deb --raw-extract ${DEB} /tmp/next && ${SET_NEXT} /tmp/next/usr/lib/skep/package.json &&
     sed -i 's/^Version: .*/Version: ${NEXT}/' /tmp/next/DEBIAN/control &&
     dpkg-deb -Znone --build /tmp/next /tmp/next.deb && rm -r /tmp/next &&
     dpkg -i /tmp/next.deb && rm /tmp/next.deb`,
   remove: "apt remove -y skep",
-  purge: script("deb", 1),
+  purge: script("Install the .deb", 1),
 };
 
 const TAR_KIND: Kind = {
@@ -87,9 +87,9 @@ const TAR_KIND: Kind = {
   home: "/usr/local/lib/skep",
   programs: "/usr/local/libexec/skep/bin",
   // Unpacked for root alone, as with a strict umask.
-  install: `tar() { command tar "$@" --no-same-permissions; }; umask 077 && ${script("tar.gz", 0)}`,
+  install: `tar() { command tar "$@" --no-same-permissions; }; umask 077 && ${script("Install the .tar.gz", 0)}`,
   upgrade: `tar -xf ${TARBALL} && ${SET_NEXT} ${UNPACKED}/package.json && ${UNPACKED}/bin/swarm install && rm -r ${UNPACKED}`,
-  remove: script("tar.gz", 1),
+  remove: script("Install the .tar.gz", 1),
   purge: "swarm uninstall --purge",
 };
 
@@ -231,7 +231,7 @@ describe("the packages for servers", function () {
     // The default of RPM 6.
     await machine.run("mkdir -p /etc/rpm && echo '%_pkgverify_level all' >/etc/rpm/macros");
     assert.match((await machine.try(`rpm --upgrade ${RPM}`)).err, /does not verify: no signature/);
-    await machine.run(script("rpm", 0));
+    await machine.run(script("Install the .rpm", 0));
     await startTasks(machine);
     const before = [await swarmOn(machine), await programsOn(machine)];
     await machine.run(`${SET_NEXT} /usr/lib/skep/package.json && systemctl restart swarmd`);
@@ -240,7 +240,7 @@ describe("the packages for servers", function () {
     assert.equal((await machine.try("dpkg --status skep")).code, 1);
     assert.deepEqual([await swarmOn(machine), await programsOn(machine)], before);
     await machine.run(
-      `${script("rpm", 1)} && test ! -e /usr/lib/skep && test ! -e /usr/libexec/skep && test -e /var/lib/skep/node.json`,
+      `${script("Install the .rpm", 1)} && test ! -e /usr/lib/skep && test ! -e /usr/libexec/skep && test -e /var/lib/skep/node.json`,
     );
     assert.equal((await machine.try("systemctl is-active swarmd")).out, "inactive\n");
   });
@@ -395,7 +395,7 @@ describe("the packages for servers", function () {
 
     it("the .tar.gz and dpkg name the package to install, and change nothing", async () => {
       const before = await pathsOn(first);
-      const ofTar = await first.try(script("tar.gz", 0));
+      const ofTar = await first.try(script("Install the .tar.gz", 0));
       assert.equal(ofTar.code, 1);
       assert.match(ofTar.err, /needs the library libatomic.so.1. Next: apt install libatomic1,/);
       const ofDpkg = await first.try(`dpkg --install ${DEB}`);
@@ -422,7 +422,7 @@ describe("the packages for servers", function () {
   });
 
   describe("on a machine with an installation by npm", () => {
-    const [install = [], remove = []] = documented("npm");
+    const [install = [], remove = []] = documented("Install with npm");
 
     /** Machines reach no npm registry, so npm runs here, on the machine's disk. */
     async function type(machine: Machine, lines: readonly string[]): Promise<void> {

@@ -76,9 +76,9 @@ const POINTERS = TESTED_ELSEWHERE.trim()
     });
   });
 
-/** The settings in the first column of the table in docs/docker-parity.md. `A` after `B.C` or `B C` is one of `B`. */
+/** The settings in the first column of the table in docs/docker.md. `A` after `B.C` or `B C` is one of `B`. */
 function listedSettings(): readonly string[] {
-  const page = readFileSync(path.join(ROOT, "docs/docker-parity.md"), "utf8");
+  const page = readFileSync(path.join(ROOT, "docs/docker.md"), "utf8");
   const section =
     page.split(/^## /m).find((text) => text.startsWith("Settings without an effect")) ?? "";
   return [...section.matchAll(/^\| (`.+?) \|.*\| \S.* \|$/gm)].flatMap(([, cell = ""]) => {

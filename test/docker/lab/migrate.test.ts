@@ -64,12 +64,12 @@ async function assertOnDocker(swarm: DockerSwarm, expected: Application): Promis
     assert.match(await machine.run("swarm info"), /^Swarm: inactive$/m);
 }
 
-describe("docs/migrating.md, on three managers of which one has the package", function () {
+describe("docs/docker.md, on three managers of which one has the package", function () {
   this.timeout(LIMIT_MS);
   const site = useSite();
   let swarm: DockerSwarm;
   let original: Application;
-  const page = new PageRunner("docs/migrating.md", site);
+  const page = new PageRunner("docs/docker.md#top,move-a-swarm-to-skep,go-back-to-docker", site);
 
   before(async () => {
     swarm = await DockerSwarm.open(site(), 3, 3);

@@ -84,9 +84,8 @@ describe("docs/tutorial.md, from a laptop on three machines without Docker", fun
   });
 
   it("has the commands that README.md shows", () => {
-    const commands = [...take("node add").lines, ...take("proxy enable").lines];
-    const { text, output = "" } = blockWith("README.md", "swarm node add");
-    assert.deepEqual(text.split("\n"), commands);
+    const { text, output = "" } = blockWith("README.md", "swarm proxy enable");
+    assert.deepEqual(text.split("\n"), take("proxy enable").lines);
     assertHasExcerpt(take("proxy enable").output, output);
   });
 

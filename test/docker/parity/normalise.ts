@@ -55,7 +55,7 @@ function isAddressUse(name: string, value: unknown): boolean {
   return name === "Status" && typeof value === "object" && value !== null && "IPAM" in value;
 }
 
-/** Skep warns that a service's replicas will wait for their data, or get separate copies of it (docs/docker-parity.md). */
+/** Skep warns that a service's replicas will wait for their data, or get separate copies of it (docs/docker.md). */
 function isAboutData(warning: unknown): boolean {
   return typeof warning === "string" && /keeps its data on one node|separate cop/.test(warning);
 }

@@ -13,7 +13,7 @@ import { play, type Player } from "./play.ts";
 
 /**
  * A table of requests that are sent to both Docker and Skep: statuses, bodies and errors must be the same.
- * docs/docker-parity.md lists the intended differences.
+ * docs/docker.md lists the intended differences.
  */
 describe("Skep compared with Docker", function () {
   this.timeout(180_000);

@@ -57,10 +57,10 @@ describe("the examples for several machines", function () {
     await untilPrints(m1, "swarm node ls", /(?: Ready [^]*){3}/);
   });
 
-  it("cli.md, scheduler.md: draining a node, and moving tasks back", async () => {
+  it("configuration.md, scheduler.md: draining a node, and moving tasks back", async () => {
     await addService(m1, "web", 3, "--update-monitor 100ms nginx:1.26");
     assert.equal(await nodesOf("web"), "machine1 machine2 machine3");
-    const drain = example("docs/cli.md", "swarm node drain");
+    const drain = example("docs/configuration.md", "swarm node drain");
     await m1.run(drain.next());
     assert.equal(await m3.run("docker ps --quiet --filter name=web"), "");
     await m1.run(drain.next());

@@ -83,8 +83,8 @@ describe("the examples of swarmd", function () {
     await swarmd.interrupt();
   });
 
-  it("swarmd.md: several nodes on one machine", async () => {
-    const nodes = example("docs/swarmd.md", "/tmp/n1");
+  it("configuration.md: several nodes on one machine", async () => {
+    const nodes = example("docs/configuration.md", "/tmp/n1");
     const [, token = "", port = ""] =
       /--token (\S+) 127\.0\.0\.1:(\d+)/.exec(await m.run(nodes.next())) ?? [];
     await m.run(nodes.next({ "SWMTKN-1-…": token, PORT: port }));
@@ -95,8 +95,11 @@ describe("the examples of swarmd", function () {
       );
   });
 
-  it("swarmd.md, monitoring.md: TCP, and Prometheus as its client", async () => {
-    await start(example("docs/swarmd.md", "tcp://0.0.0.0:2376").next(), `${as("eve")} node ls`);
+  it("configuration.md, monitoring.md: TCP, and Prometheus as its client", async () => {
+    await start(
+      example("docs/configuration.md", "tcp://0.0.0.0:2376").next(),
+      `${as("eve")} node ls`,
+    );
     assert.match(
       (await m.try(get("--cacert ca.pem https://10.0.0.1:2376/nodes"))).err,
       /certificate required/,
@@ -143,11 +146,11 @@ describe("the examples of swarmd", function () {
     assert.deepEqual(granted, ["adminSeesTokens", "operatorCreates", "teamCreatesItsOwn"]);
   });
 
-  it("cli.md, dashboard.md: contexts, and the dashboard served by the command", async () => {
+  it("configuration.md, dashboard.md: contexts, and the dashboard served by the command", async () => {
     await start(
       "swarmd -H unix:///run/swarm/swarm.sock -H tcp://0.0.0.0:2376 --tlscacert ca.pem --tlscert cert.pem --tlskey key.pem",
     );
-    const contexts = example("docs/cli.md", "swarm context create");
+    const contexts = example("docs/configuration.md", "swarm context create");
     await m.run(contexts.next());
     await m.run(contexts.next());
     assert.match(await m.run("swarm info"), /tcp:\/\/10\.0\.0\.1:2376/);
@@ -235,8 +238,8 @@ describe("the examples of swarmd", function () {
     await m.run("swarm update --autolock=false");
   });
 
-  it("cli.md: setting up a machine, with groups for both sockets", async () => {
-    const setUp = example("docs/cli.md", "swarm install --dry-run");
+  it("configuration.md: setting up a machine, with groups for both sockets", async () => {
+    const setUp = example("docs/configuration.md", "swarm install --dry-run");
     const unit = "/etc/systemd/system/swarmd.service";
     assert.ok((await m.run(setUp.next())).includes(unit));
     assert.equal(fs.existsSync(m.file(unit)), false);

@@ -18,7 +18,7 @@ import {
 
 const PAGES = [
   "operations.md",
-  "production.md",
+  "install.md#prepare-for-production",
   "services.md",
   "jobs.md",
   "secrets.md",
@@ -43,7 +43,7 @@ const FIRST_ONLY = new Set([
   "dashboard-login.md",
 ]);
 /** These come first, and need the service `web` of the set-up. */
-const WITH_WEB = new Set(["operations.md", "production.md"]);
+const WITH_WEB = new Set(["operations.md", "install.md#prepare-for-production"]);
 /** Commands that show state, and are repeated until it has settled. */
 const READS = / (?:ls|ps|why|logs|--dry-run)\b/;
 

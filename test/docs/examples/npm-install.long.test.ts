@@ -16,10 +16,10 @@ describe("the example of installing with npm", function () {
   before(() => (dir = fs.mkdtempSync(path.join(os.tmpdir(), "skep-readme-"))));
   after(() => fs.rmSync(dir, { recursive: true }));
 
-  it("README.md: installs this version", async () => {
+  it("install.md: installs this version", async () => {
     // `npm pack` builds, so it gets a copy of the sources.
     const copy = `git -C "$1" ls-files -z | tar -C "$1" --null -T - -c | tar -x; ln -s "$1/node_modules" .`;
-    const install = example("README.md", "npm pack");
+    const install = example("docs/install.md", "npm pack");
     const steps = [
       'cd "$2"',
       copy,

@@ -3,7 +3,7 @@ import path from "node:path";
 import type { Machine } from "../../lab/machine.ts";
 import { useSite } from "../../lab/site.ts";
 import { ROOT } from "../blocks.ts";
-import { useExamples } from "../example.ts";
+import { assertHasExcerpt, useExamples } from "../example.ts";
 import {
   addImage,
   addService,
@@ -35,9 +35,9 @@ describe("the examples of services and networks", function () {
   afterEach(() => removeServices(m));
 
   // The other tests use the swarm that this one creates.
-  it("cli.md: the first steps", async () => {
-    const steps = example("docs/cli.md", "# starts swarmd in the background");
-    assert.match(await m.run(steps.next()), /Swarm initialized/);
+  it("configuration.md: the first steps", async () => {
+    const steps = example("docs/configuration.md", "# starts swarmd in the background");
+    assertHasExcerpt(await m.run(steps.next()), steps.output);
     await m.run(steps.next());
     assert.equal(await m.run(get("127.0.0.1:8080")), "nginx");
     await m.run(steps.next());
@@ -45,22 +45,20 @@ describe("the examples of services and networks", function () {
     assert.match(await m.run(steps.next()), /swarm join --token SWMTKN-1-\S+ 10\.0\.0\.1:2377/);
   });
 
-  it("README.md: containers, and Docker's client", async () => {
-    const cache = example("README.md", "redis:7");
-    const run = (command: string): Promise<string> =>
-      m.run(`export SWARM_HOST=unix:///run/swarm/swarm.sock; ${command}`);
-    await run(cache.next({ "npx ": "" }));
-    assert.match(await run(cache.next()), / cache +replicated +([1-9])\/\1 /);
-    assert.match(await run(cache.next()), / cache\.1\./);
+  it("docker.md: containers, and Docker's client", async () => {
+    const cache = example("docs/docker.md", "redis:7");
+    await m.run(cache.next());
+    assert.match(await m.run(cache.next()), / cache +replicated +([1-9])\/\1 /);
+    assert.match(await m.run(cache.next()), / cache\.1\./);
     assert.equal(await m.run(get("10.0.0.1:6379")), "redis:7");
   });
 
-  it("cli.md: access to running tasks", async () => {
+  it("configuration.md: access to running tasks", async () => {
     await Promise.all([
       addService(m, "web", 2, "--env 'SLOT={{.Task.Slot}}' nginx"),
       addService(m, "db", 1, "postgres"),
     ]);
-    const access = example("docs/cli.md", "swarm service port-forward");
+    const access = example("docs/configuration.md", "swarm service port-forward");
     assert.match(await m.run(access.next()), /^d.* www$/m);
     const shell = terminal(m, access.next());
     await shell.shows(/# /);
