@@ -18,7 +18,7 @@ import {
 
 const PAGES = [
   "cluster.md#check-the-swarm",
-  "production.md",
+  "install.md#prepare-for-production",
   "data.md#top,choose-between-copies-of-a-volume,delete-data",
   "data.md#move-a-replica-with-its-data",
   "services.md#top,update-and-roll-back",
@@ -37,7 +37,7 @@ const PAGES = [
 /** Other tests run all but the first example of these. */
 const FIRST_ONLY = new Set(["services.md#run-programs-without-containers", "networks.md"]);
 /** These come first, and need the service `web` of the set-up. */
-const WITH_WEB = new Set(["cluster.md#check-the-swarm", "production.md"]);
+const WITH_WEB = new Set(["cluster.md#check-the-swarm", "install.md#prepare-for-production"]);
 /** Commands that show state, and are repeated until it has settled. */
 const READS = / (?:ls|ps|why|logs|--dry-run)\b/;
 
