@@ -6834,7 +6834,7 @@ export const descriptor = JSON.parse(`{
          "type": "VolumeClaim",
          "id": 8
         },
-        "startedReplicas": {
+        "unstartedReplicas": {
          "rule": "repeated",
          "type": "string",
          "id": 1672

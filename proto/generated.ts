@@ -3272,8 +3272,8 @@ export interface VolumeCopy {
   readonly hostname: string;
   readonly state: VolumeCopyState;
   readonly claims: readonly VolumeClaim[];
-  /** The replicas among `claims` that have started a task on it, as `SERVICE.SLOT`. A claim can be older than the first start. */
-  readonly startedReplicas: readonly string[];
+  /** The replicas that have claimed it ahead of their first start on it, as `SERVICE.SLOT`. Any other claim means earlier use. */
+  readonly unstartedReplicas: readonly string[];
   /** The stack, or otherwise the service, that used it first. */
   readonly owner: string;
   /** Lineage id, shared by all copies and backups derived from the same data. An empty new volume gets a new one. */

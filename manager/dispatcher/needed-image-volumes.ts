@@ -31,8 +31,8 @@ function mountsOf({ spec }: Task): readonly Mount[] {
 }
 
 /**
- * The targets of the named volumes that the task's replica has run on, also in a service that was removed since. A claim is not
- * enough: after `swarm run`, the engine has filled the volume from the image, also below the image's own volumes.
+ * The targets of the named volumes that the task's replica has run on, also in a service that was removed since. A claim ahead
+ * of the first start does not count: the engine fills a new volume from the image, also below the image's own volumes.
  */
 function claimedTargets(task: Task, { volumes }: Context): readonly string[] {
   const named = mountsOf(task).filter(({ type }) => type === MountType.VOLUME);
@@ -41,7 +41,8 @@ function claimedTargets(task: Task, { volumes }: Context): readonly string[] {
   const replica = replicaOfTask(task);
   const claimed = [...volumes.claimedBy(replica)]
     .filter(
-      (copy) => copy.nodeId === task.nodeId && copy.startedReplicas.includes(replicaKey(replica)),
+      (copy) =>
+        copy.nodeId === task.nodeId && !copy.unstartedReplicas.includes(replicaKey(replica)),
     )
     .map(({ name }) => name);
   return named

@@ -4,7 +4,7 @@ import { failedPrecondition } from "../../lib/errors.ts";
 import { bindSourcesOf, parentsOf } from "../../model/data/bind-sources.ts";
 import { nodeFits } from "../../model/constraint.ts";
 import { containersOf } from "../../model/containers.ts";
-import { holdsData, isOutdated, usedBy } from "../../model/data/copy-state.ts";
+import { claimedAhead, holdsData, isOutdated } from "../../model/data/copy-state.ts";
 import { linkedServices } from "../../model/data/linked-services.ts";
 import { newestOf } from "../../model/newest-task.ts";
 import { labelOf, nameOf } from "../../model/owner.ts";
@@ -138,6 +138,6 @@ export function claimForReplica(
     );
   const owner = labelOf(service.spec, STACK_LABEL) || replica.service;
   for (const copy of copies.filter((one) => !isUsedBy(one, replica)))
-    draft.put(usedBy({ ...copy, owner: copy.owner || owner }, replica));
+    draft.put(claimedAhead({ ...copy, owner: copy.owner || owner }, replica));
   draft.write(tx);
 }

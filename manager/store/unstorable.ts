@@ -23,7 +23,7 @@ const LEADERS_OWN: ReadonlySet<string> = new Set([
   "StackRelease",
   "Service.formerSites",
   "Stack.formerSites",
-  "VolumeCopy.startedReplicas",
+  "VolumeCopy.unstartedReplicas",
 ]);
 
 /** What this manager can store but others of `members` cannot, according to their descriptions in `view`. */

@@ -8,7 +8,7 @@ import {
   type VolumeClaim,
   type VolumeCopy,
 } from "../../proto/generated.ts";
-import { claimOf, isSameReplica, volumeKey, type Replica } from "./volume-copies.ts";
+import { claimOf, isSameReplica, replicaKey, volumeKey, type Replica } from "./volume-copies.ts";
 
 export type Role =
   /** No replica has claimed it, as a volume that a user has filled. A replica without a copy may take it. */
@@ -153,6 +153,15 @@ function withClaim(copy: VolumeCopy, { service, slot }: Replica, hasLeft: boolea
 
 export function usedBy(copy: VolumeCopy, replica: Replica): VolumeCopy {
   return withClaim(copy, replica, false);
+}
+
+/** {@link usedBy} before the replica has started. Unless it has had a claim, nothing in the copy is its own data yet. */
+export function claimedAhead(copy: VolumeCopy, replica: Replica): VolumeCopy {
+  const claimed = usedBy(copy, replica);
+  if (claimOf(copy, replica)) return claimed;
+  const keys = new Set([...copy.unstartedReplicas, replicaKey(replica)]);
+  const unstartedReplicas = claimed.claims.map(replicaKey).filter((key) => keys.has(key));
+  return { ...claimed, unstartedReplicas };
 }
 
 /** The replica goes on with another copy. Its claim stays, so that this one is reported and not pruned. */

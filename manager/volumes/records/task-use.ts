@@ -1,6 +1,7 @@
 /** How a task's life cycle changes the records of its local volumes. */
 import { STACK_LABEL } from "../../../contract/api/labels.ts";
 import {
+  claimedAhead,
   isDeleted,
   isOutdated,
   leftBy,
@@ -118,7 +119,7 @@ class MountUse {
     const copy = this.#copy();
     const isFirst = this.#elsewhere().length === 0 && leftVolumesOf(this.#task) === null;
     if (isFirst && !isOutdated(copy) && !claimOf(copy, this.#replica))
-      this.#draft.put(usedBy(copy, this.#replica));
+      this.#draft.put(claimedAhead(copy, this.#replica));
   }
 
   #noteUnused(): void {
@@ -155,10 +156,8 @@ class MountUse {
           teamId: this.#task.volumeAccess?.teamId ?? "",
         }
       : {};
-    const claimed = usedBy(copy, replica);
-    const started = new Set([...copy.startedReplicas, replicaKey(replica)]);
-    const startedReplicas = claimed.claims.map(replicaKey).filter((key) => started.has(key));
-    draft.put({ ...claimed, ...fresh, startedReplicas, lastUsedAtMs: nowMs });
+    const unstartedReplicas = copy.unstartedReplicas.filter((key) => key !== replicaKey(replica));
+    draft.put({ ...usedBy(copy, replica), ...fresh, unstartedReplicas, lastUsedAtMs: nowMs });
   }
 
   /** The recorded start has failed, so the replica's data is still where it was. */
