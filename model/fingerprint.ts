@@ -11,10 +11,11 @@ const ROLLBACK: readonly (UpdateStatusState | undefined)[] = [
 
 /** `spec` changes with the revision, a stop and a start. `step` also changes with the step of an update and the run of a job. */
 export function fingerprintsOf(service: Service): { readonly spec: string; readonly step: string } {
-  const { id, revisions, updateStatus: status, jobStatus } = service;
-  // A rollback after a failure changes the spec without a new revision.
+  const { id, revisions, starts, updateStatus: status, jobStatus } = service;
+  // A rollback after a failure changes the spec without a new revision. A start erases that status, so starts count too.
   const flags = [ROLLBACK.includes(status?.state), service.spec?.stopped];
-  const spec = [id, revisions.at(-1)?.number ?? 1, ...flags.map(Boolean).map(Number)].join(".");
+  const revision = revisions.at(-1)?.number ?? 1;
+  const spec = [id, revision, starts, ...flags.map(Boolean).map(Number)].join(".");
   const { state = 0, startedAtMs = 0, release } = status ?? {};
   const run = jobStatus?.jobIteration?.index ?? 0;
   return { spec, step: [spec, state, startedAtMs, release?.step ?? 0, run].join(".") };
