@@ -11,8 +11,8 @@ import { onAbort } from "../../lib/abort.ts";
 /** The only address that the command listens on: other machines cannot reach it. */
 const ADDRESS = "127.0.0.1";
 
-/** Limit for simultaneous connections; a browser opens six. */
-const CONNECTIONS_MAX = 64;
+/** Limit for simultaneous connections; a browser opens six, and up to three WebSockets for each tab. */
+const CONNECTIONS_MAX = 512;
 
 export interface ServeModules extends DashboardModules, Omit<Visitor, "origin"> {
   readonly signal: AbortSignal;

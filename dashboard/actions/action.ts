@@ -23,8 +23,8 @@ export type Values = (name: string) => string;
 export interface ActionWork extends Retrying {
   readonly api: Requests;
   readonly clock: Pick<Clock, "after" | "monotonic">;
-  /** Runs an operation on data, and shows its steps until it ends. */
-  readonly operate: (call: Call) => Promise<void>;
+  /** Runs an operation on data, and shows its steps until it ends. If the managers store it, and so its result, the dialog can be closed earlier. */
+  readonly operate: (call: Call, options?: { readonly isStored: boolean }) => Promise<void>;
   /** The label that the user is limited to, which new objects need; empty if there is none. */
   readonly ownLabel: string;
   /** Adds a line that the user should read. The dialog then stays open. */

@@ -12,13 +12,16 @@ import { swarmLine, type Action } from "./action.ts";
 
 export const RESTORE = "POST /skep/v1/volume-backups/restore";
 
+const STORED = { isStored: true } as const;
+const GOES_ON =
+  "It goes on if you close this page, as long as your session lasts. Its result appears under Backups.";
+
 const BACKUP = {
   label: "Back up now",
   affects: [
     "This makes the same kind of backup as a schedule. If that stops or pauses a service, so does this.",
-    "Closing this page cancels the backup.",
+    GOES_ON,
   ],
-  isCancellable: true,
 } as const;
 
 /** Makes a set of backups of the service's volumes on the nodes, as its schedule does. */
@@ -30,7 +33,7 @@ export function backUpNow(service: Service): Action {
     title: `Back up the volumes of ${name}`,
     needs,
     command: () => swarmLine("backup create", name),
-    run: (_, work) => work.operate(callTo(needs, { id: service.ID, body: {} })),
+    run: (_, work) => work.operate(callTo(needs, { id: service.ID, body: {} }), STORED),
   };
 }
 
@@ -58,7 +61,7 @@ function restore(name: string, body: RestoreDataRequest, warnings: readonly stri
     affects: [
       ...warnings,
       "What was written since is kept only in volume NAME.skep-replaced-TIME, until you remove that.",
-      "Closing this page cancels the restore, unless the exchange has begun.",
+      GOES_ON,
     ],
     async forecast(api) {
       plan ??= await send(api, "POST /skep/v1/volume-backups/plan-restore", { body });
@@ -73,9 +76,9 @@ function restore(name: string, body: RestoreDataRequest, warnings: readonly stri
     async run(values, work) {
       if (values("name").trim() !== name) throw invalid(`Type ${name} to confirm.`);
       if (!plan) throw failedPrecondition("Nothing was restored, as there is no plan.");
-      // A set that is made while the user reads the plan does not count.
+      // The restore is tied to the plan's time, so a backup made while the user reads the plan does not change it.
       const time = body.Set ? {} : { At: plan.CreatedAt };
-      await work.operate(callTo(RESTORE, { body: { ...body, ...time, Planned: plan.ID } }));
+      await work.operate(callTo(RESTORE, { body: { ...body, ...time, Planned: plan.ID } }), STORED);
     },
   };
 }
@@ -103,7 +106,7 @@ export function stackBackupActions(name: string, hasSets: boolean): readonly Act
     title: `Back up the volumes of stack ${name}`,
     needs,
     command: () => swarmLine("backup create", `project/${name}`),
-    run: (_, work) => work.operate(callTo(needs, { name, body: {} })),
+    run: (_, work) => work.operate(callTo(needs, { name, body: {} }), STORED),
   };
   const restoreAll = { ...restore(name, { Stack: name }), label: "Restore all" };
   return hasSets ? [backUp, restoreAll] : [backUp];

@@ -4,7 +4,7 @@ import { callTo, type ApiStreams, type Call } from "../../client/api.ts";
 import { LogReader, type Line } from "../../client/logs/log-lines.ts";
 import { CLIENT_HEADER } from "../../contract/api/extensions.ts";
 import type { RouteKey } from "../../contract/routes/table.ts";
-import { onAbort } from "../../lib/abort.ts";
+import { linked, onAbort } from "../../lib/abort.ts";
 import { invalid, isSwarmError, messageOf } from "../../lib/errors.ts";
 import { JOINED, JOINED_LOGS_MAX } from "../core/joined-logs.ts";
 
@@ -31,7 +31,7 @@ export async function passJoinedLogs(
   {
     api,
     client,
-    signal,
+    signal: parent,
   }: { readonly api: ApiStreams; readonly client: string; readonly signal: AbortSignal },
 ): Promise<void> {
   const ids = (path.split("/").at(-2) ?? "").split(/,|%2C/i);
@@ -39,10 +39,14 @@ export async function passJoinedLogs(
   if (!ids.every((id) => /^\w+$/.test(id)))
     throw invalid("a log of several services needs their IDs");
   const bodies: Readable[] = [];
+  using link = linked(parent);
+  const { signal } = link;
   onAbort(signal, () => bodies.forEach((body) => body.destroy()));
   sink.open();
-  const write = (service: string, lines: readonly Line[]): Promise<unknown> =>
-    sink.write(lines.map((line) => `${JSON.stringify({ ...line, service })}\n`).join(""));
+  const write = async (service: string, lines: readonly Line[]): Promise<void> => {
+    const text = lines.map((line) => `${JSON.stringify({ ...line, service })}\n`).join("");
+    if (!signal.aborted) await sink.write(text);
+  };
   const broken = Promise.withResolvers<void>();
   const pass = async (id: string): Promise<void> => {
     try {
@@ -53,11 +57,12 @@ export async function passJoinedLogs(
       const reader = new LogReader();
       for await (const chunk of body) await write(id, reader.push(chunk as Buffer));
     } catch (error) {
-      if (!signal.aborted)
-        await write(id, [{ key: 0, time: "", taskId: "", text: messageOf(error) }]);
-      if (isSwarmError(error, "denied") || isSwarmError(error, "not-found")) return;
+      await write(id, [{ key: 0, time: "", taskId: "", text: messageOf(error) }]);
+      if (isSwarmError(error, "denied", "not-found")) return;
     }
     if ("follow" in query) broken.resolve();
   };
   await Promise.race([Promise.all([...new Set(ids)].map(pass)), broken.promise]);
+  // The caller ends the answer now, and a write to an HTTP response after its end would be an uncaught error.
+  link.abort();
 }

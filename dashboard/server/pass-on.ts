@@ -126,7 +126,10 @@ export async function passOn(
     await passJoinedLogs(call, sink, { ...asker, signal: link.signal });
     return void response.end();
   }
-  const passOperation = key === "POST /skep/v1/volumes/:name/backup" ? passBytes : passSteps;
-  const pass = ROUTES[key].traits.includes("upgrades") ? passOperation : passAnswer;
+  const isDownload = key === "POST /skep/v1/volumes/:name/backup";
+  // A reload or a sleeping laptop must not cancel a backup, a restore or a move, so these end only with the session.
+  if (ROUTES[key].traits.includes("upgrades") && !isDownload)
+    return await passSteps(call, response, asker);
+  const pass = isDownload ? passBytes : passAnswer;
   await pass(call, response, { ...asker, signal: link.signal });
 }

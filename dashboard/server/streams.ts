@@ -55,7 +55,7 @@ export class Streams {
   /** Takes over a connection whose origin has been checked. A refusal is a message, because a page cannot read the status of a handshake. */
   open(asked: Asked, request: IncomingMessage, connection: Duplex, head: Buffer): void {
     this.#server.handleUpgrade(request, connection, head, (socket) => {
-      // It closes after an error, which is all that matters.
+      // An error closes the socket, and the listener for `close` cleans up.
       socket.on("error", () => {});
       const tell = (message: StreamMessage): void => socket.send(JSON.stringify(message));
       const sink: Sink = {

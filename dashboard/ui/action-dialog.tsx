@@ -19,6 +19,8 @@ interface Run {
   readonly phase: "asking" | "running" | "done";
   /** The managers finish it without the page. */
   readonly isStored?: boolean;
+  /** An operation has begun, which the page's server follows to its end, and whose result the managers keep. */
+  readonly hasBegun?: boolean;
   readonly step?: string;
   readonly notes?: readonly string[];
   readonly next?: string;
@@ -91,7 +93,8 @@ export function ActionDialog(props: {
   useEffect(() => () => closing.abort(), [closing]);
   const { affects, isComplete } = useAffects(action, values);
   const isRunning = run.phase === "running";
-  const canClose = !isRunning || run.isStored || action.isCancellable;
+  const goesOn = run.isStored || run.hasBegun;
+  const canClose = !isRunning || goesOn || action.isCancellable;
   // A question belongs to the screen on which it was asked.
   const [screen] = useState(location.hash);
   useEffect(() => {
@@ -107,7 +110,8 @@ export function ActionDialog(props: {
     const note = (more: Partial<Run>): void => setRun((before) => ({ ...before, ...more }));
     const work: ActionWork = {
       api: changeApi(signal),
-      operate: (call) => followOperation(call, work),
+      operate: (call, options) =>
+        followOperation(call, work, options?.isStored ? () => note({ hasBegun: true }) : undefined),
       ownLabel,
       clock: browserClock,
       // A single user's retries need no jitter.
@@ -187,7 +191,7 @@ export function ActionDialog(props: {
         <footer>
           {canClose && (
             <button type="button" autofocus={isDestructive} onClick={onClose}>
-              {run.phase === "done" || run.isStored ? "Close" : "Cancel"}
+              {run.phase === "done" || goesOn ? "Close" : "Cancel"}
             </button>
           )}
           {run.phase !== "done" && (

@@ -2,16 +2,21 @@ import assert from "node:assert/strict";
 import { once } from "node:events";
 import { existsSync, readFileSync, statSync } from "node:fs";
 import http from "node:http";
-import { Readable } from "node:stream";
+import { duplexPair, Readable, type Duplex } from "node:stream";
+import { setImmediate } from "node:timers/promises";
 import { gunzipSync } from "node:zlib";
+import { WebSocket } from "ws";
 import type { Call, Api } from "../../client/api.ts";
 import type { Line } from "../../client/logs/log-lines.ts";
 import { openBrowser } from "../../cli/dashboard/open-browser.ts";
 import { serveDashboard } from "../../cli/dashboard/serve.ts";
+import { passJoinedLogs } from "../../dashboard/server/joined-logs.ts";
 import { DashboardServer, OWN_SESSIONS_MAX, SESSIONS_MAX } from "../../dashboard/server/server.ts";
 import { LINK_LIFETIME_MS, Session } from "../../dashboard/server/session.ts";
+import type { StreamMessage } from "../../dashboard/server/stream-messages.ts";
 import { SESSION_IDLE_MS, SESSION_LIFETIME_MS } from "../../contract/dashboard-login.ts";
 import { SwarmError } from "../../lib/errors.ts";
+import { encodeFrame, EXEC_FRAMES } from "../../lib/frames.ts";
 import { SeededRandom } from "../../lib/random.ts";
 import { SimClock } from "../fakes/sim-clock.ts";
 import { until } from "../system/cluster.ts";
@@ -29,6 +34,8 @@ describe("the server of the dashboard", () => {
   let calls: Call[];
   let time: SimClock;
   let reply: () => Promise<Readable>;
+  /** The server's end and swarmd's end of an operation's connection. */
+  let operation: [Duplex, Duplex];
 
   beforeEach(async () => {
     closing = new AbortController();
@@ -40,7 +47,8 @@ describe("the server of the dashboard", () => {
       return reply();
     };
     const page = new Map([["index.html", { type: "text/html", gzip: Buffer.from("page") }]]);
-    const api = { stream } as Partial<Api> as Api;
+    operation = duplexPair();
+    const api = { stream, upgrade: async () => operation[0] } as Partial<Api> as Api;
     const served = await serveDashboard({
       api,
       clock: time,
@@ -185,6 +193,88 @@ describe("the server of the dashboard", () => {
     response.on("error", () => {});
     request.destroy();
     await until("the stream is closed", async () => events.destroyed || undefined);
+  });
+
+  it("follows an operation after the browser has gone, until the session ends", async () => {
+    const { path, Cookie } = await login();
+    const [own, far] = operation;
+    const step = encodeFrame(EXEC_FRAMES.progress, Buffer.from('{"Step":"copying"}'));
+    far.write(step);
+    const headers = { Cookie, Origin: url.origin };
+    const restore = `${url.origin}${path}api/skep/v1/volume-backups/restore`;
+    const request = http.request(restore, { method: "POST", headers, agent: false });
+    const [response] = (await once(request.end("{}"), "response")) as [http.IncomingMessage];
+    response.on("error", () => {}).resume();
+    // The server has closed its side when this side is closed.
+    await once(response.socket.end(), "close");
+    await ask(`${path}api/nodes`, { Cookie });
+    far.write(step);
+    await ask(`${path}api/nodes`, { Cookie });
+    assert.equal(own.destroyed, false);
+    await ask(`${path}logout`, headers, "POST");
+    assert.equal(own.destroyed, true);
+  });
+
+  it("writes nothing more after one of the followed logs that it joins has ended", async () => {
+    const details = ["node", "service", "task"].map((key) => `com.docker.swarm.${key}.id=t`).join();
+    const line = Buffer.from(`2026-01-01T00:00:00Z ${details} hello\n`);
+    const written = new Set<string>();
+    const { signal } = closing;
+    const chatty: Readable = new Readable({ read: () => void chatty.push(line) });
+    const bodies = [Readable.from([line]), chatty];
+    const api = { stream: async () => bodies.shift() } as Partial<Api> as Api;
+    const write = async (data: string | Buffer): Promise<void> => {
+      written.add(String(data));
+      await setImmediate();
+    };
+    const call = { method: "GET", path: "/services/a,b/logs", query: { follow: "1" } } as const;
+    await passJoinedLogs(call, { open() {}, write }, { api, client: "ada", signal });
+    written.clear();
+    await setImmediate();
+    assert.deepEqual([chatty.destroyed, written.size], [true, 0]);
+  });
+
+  describe("a stream", () => {
+    const connect = (path: string, headers: Record<string, string>): WebSocket =>
+      new WebSocket(`ws://${url.host}${path}`, { headers });
+
+    async function firstMessage(socket: WebSocket): Promise<StreamMessage> {
+      const [data] = (await once(socket, "message")) as [Buffer];
+      return JSON.parse(data.toString()) as StreamMessage;
+    }
+
+    it("is refused to other sites, without the session, and for other routes", async () => {
+      const { path, Cookie } = await login();
+      const Origin = url.origin;
+      const foreign: Record<string, string>[] = [{}, { Origin: "http://127.0.0.1:1" }];
+      for (const origin of foreign)
+        await assert.rejects(
+          firstMessage(connect(`${path}stream/events`, { Cookie, ...origin })),
+          /403/,
+        );
+      for (const [rest, cookie, code] of [
+        ["events", `${Cookie}x`, "unauthenticated"],
+        ["heartbeat", `${Cookie}x`, "unauthenticated"],
+        ["secrets", Cookie, "denied"],
+        ["containers/web/logs", Cookie, "denied"],
+      ] as const) {
+        const socket = connect(`${path}stream/${rest}`, { Cookie: cookie, Origin });
+        assert.partialDeepStrictEqual(await firstMessage(socket), { kind: "error", code });
+      }
+      assert.deepEqual(calls, []);
+    });
+
+    it("works in thirty tabs, and ends with the session", async () => {
+      const { path, Cookie } = await login();
+      const headers = { Cookie, Origin: url.origin };
+      reply = async () => new Readable({ read: () => {} });
+      const sockets = Array.from({ length: 90 }, () => connect(`${path}stream/events`, headers));
+      for (const message of await Promise.all(sockets.map(firstMessage)))
+        assert.deepEqual(message, { kind: "open" });
+      const ended = sockets.map((socket) => once(socket, "close"));
+      await ask(`${path}logout`, headers, "POST");
+      await Promise.all(ended);
+    });
   });
 
   it("ends a session without its user's input, however often the page reads", async () => {
