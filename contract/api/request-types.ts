@@ -154,7 +154,7 @@ export type RemovalTerms = {
   /** Removes it even if an existing service needs its data, or if only its record is left. */
   readonly force?: boolean;
   /** Removes it only if it still has this class, or is outdated. */
-  readonly prune?: PruneClass;
+  readonly prune?: PruneClass | undefined;
 };
 
 export interface ChooseRequest extends ForceStop {

@@ -1,4 +1,9 @@
-import { copyLines, isRecoverable, readNodeData } from "../../client/calls/node-data.ts";
+import {
+  copyLines,
+  isRecoverable,
+  readNodeData,
+  type NodeData,
+} from "../../client/calls/node-data.ts";
 import { forecastChange, type NodeChange } from "../../client/calls/node-forecast.ts";
 import { readNode, writeNode } from "../../client/calls/nodes.ts";
 import { readModifyWrite } from "../../client/calls/read-modify-write.ts";
@@ -6,9 +11,10 @@ import { movableReplicas, outageLines } from "../../client/views/node-forecast.t
 import { nodeName, type Swarm } from "../../contract/views/swarm.ts";
 import { capitalize } from "../../lib/ago.ts";
 import { counted } from "../../lib/counted.ts";
+import type { NodeVolume } from "../../contract/api/data-types.ts";
 import type { JoinToken } from "../../contract/api/skep-types.ts";
 import type { Node, NodeSpec } from "../../contract/api/types.ts";
-import { failedPrecondition } from "../../lib/errors.ts";
+import { failedPrecondition, messageOf } from "../../lib/errors.ts";
 import { NS_PER_MS } from "../../lib/units.ts";
 import { changesOf, editable, linesText } from "../core/pairs.ts";
 import { jsonWithoutBidi } from "../core/text.ts";
@@ -27,7 +33,7 @@ function edit(
   return readModifyWrite(async () => {
     const node = await readNode(work.api, seen.ID);
     const fields = change(node.Spec);
-    // The page's copy has escapes.
+    // In what the page has read, bidirectional control characters are escaped. The comparison needs the same form.
     const present = JSON.parse(jsonWithoutBidi(JSON.stringify(node.Spec))) as NodeSpec;
     const keys = Object.keys(fields) as (keyof NodeSpec)[];
     if (keys.some((key) => JSON.stringify(present[key]) !== JSON.stringify(seen.Spec[key])))
@@ -99,8 +105,7 @@ function editLabels(node: Node): Action {
 }
 
 /** The data that leaves the swarm with the node. */
-async function dataOf(node: Node, api: Requests): Promise<readonly string[]> {
-  const { copies, failure } = await readNodeData(api, node.ID);
+function dataLines(node: Node, { copies, failure }: NodeData): readonly string[] {
   if (failure !== "") return [`Its local volumes could not be listed: ${failure}.`];
   const next = `Afterwards, "${swarmLine("backup recover", nodeName(node))}" restores them on other nodes from their backups.`;
   return [
@@ -109,8 +114,11 @@ async function dataOf(node: Node, api: Requests): Promise<readonly string[]> {
   ];
 }
 
+/** Without `force`, the managers refuse it if the node has come back. The page refuses it if more data is at stake than it has shown. */
 function remove(node: Node): Action {
   const name = nodeName(node);
+  const keyOf = ({ Name, IsProtected }: NodeVolume): string => `${Name} ${IsProtected === true}`;
+  let shown: readonly string[] = [];
   const force = node.Status.State !== "down";
   return {
     label: "Remove",
@@ -121,10 +129,26 @@ function remove(node: Node): Action {
       `${force ? "The node is not down. " : ""}Its certificate is revoked, so it can only join again as a new node.`,
       "Its local volumes stay on its disk, where no replica can reach them.",
     ],
-    forecast: async (api) =>
-      (await Promise.all([lossOf(node, { remove: true }, api), dataOf(node, api)])).flat(),
+    async forecast(api) {
+      const [loss, data] = await Promise.all([
+        lossOf(node, { remove: true }, api).catch((error: unknown) => [
+          `There is no forecast: ${messageOf(error)}`,
+        ]),
+        readNodeData(api, node.ID),
+      ]);
+      shown = data.copies.map(keyOf);
+      return [...loss, ...dataLines(node, data)];
+    },
     command: () => swarmLine(force ? "node rm --force" : "node rm", name),
-    run: (_, { api }) => send(api, "DELETE /nodes/:id", { id: node.ID, query: { force } }),
+    async run(_, { api }) {
+      const { copies } = await readNodeData(api, node.ID);
+      const changed = copies.find((one) => !shown.includes(keyOf(one)));
+      if (changed)
+        throw failedPrecondition(
+          `nothing was done, because volume ${changed.Name} on node ${name} was created or changed since you looked at it. Look at it again first`,
+        );
+      await send(api, "DELETE /nodes/:id", { id: node.ID, query: { force } });
+    },
     leadsTo: "#/nodes",
   };
 }

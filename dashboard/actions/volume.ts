@@ -36,7 +36,7 @@ function move(
       ...(sharing.length > 0
         ? [`Those that share the volume are stopped and moved too: ${namesText(sharing)}.`]
         : []),
-      "Closing this page cancels the move, unless the other node has taken over.",
+      "It goes on if you close this page, as long as your session lasts. Only this dialog says if it fails.",
     ],
     command: (values) =>
       swarmLine(`service move${values("overwrite") && " --overwrite"} --to`, values("to"), replica),
@@ -127,7 +127,8 @@ export function volumeActions(volume: NodeVolume, swarm: Swarm): readonly Action
         : []),
     ],
     command: () => swarmLine("volume rm --node", node, name),
-    run: (_, { api }) => removeVolume(api, ref),
+    // The managers refuse it if the volume is no longer as dispensable as the dialog has said.
+    run: (_, { api }) => removeVolume(api, ref, { prune: volume.Prune }),
   };
   return [
     ...(user && isMovable ? [move(user, sharing, others, seen)] : []),

@@ -11,6 +11,7 @@ import {
 } from "../../dashboard/actions/access.ts";
 import type { Action, ActionWork } from "../../dashboard/actions/action.ts";
 import { findingActions, isExplainedByLog } from "../../dashboard/actions/finding.ts";
+import { retireActions } from "../../dashboard/actions/node.ts";
 import { createObject } from "../../dashboard/actions/objects.ts";
 import { rollBackStack } from "../../dashboard/actions/service.ts";
 import { adviceParts } from "../../dashboard/core/advice.ts";
@@ -141,15 +142,56 @@ describe("the rollback of a stack in the dashboard", () => {
   });
 });
 
+type VolumeActions = (volume: object, lists: Swarm) => readonly Action[];
+
+async function loadVolumeActions(): Promise<VolumeActions> {
+  // The page reads its session when it is loaded.
+  Object.assign(globalThis, { localStorage: { getItem: () => null } });
+  // The compiler must not follow this path, because the tests have no types of the browser.
+  const file = "../../dashboard/actions/volume.ts";
+  const { volumeActions } = (await import(file).finally(() =>
+    Reflect.deleteProperty(globalThis, "localStorage"),
+  )) as { volumeActions: VolumeActions };
+  return volumeActions;
+}
+
+describe("a removal in the dashboard", () => {
+  const volume = { Name: "data", NodeID: "a", IsLocal: true, Size: 1, Users: [] };
+  let Volumes: readonly object[];
+  let removals: Call[];
+  const api: Requests = {
+    request<T>(call: Call): Promise<T> {
+      if (call.method === "DELETE") removals.push(call);
+      return Promise.resolve({ Volumes, SkippedNodes: [], Services: [] } as T);
+    },
+  };
+  const run = (action?: Action) => action?.run(() => "", { api } as ActionWork);
+  beforeEach(() => void (removals = []));
+
+  it("deletes a volume that was shown as outdated only if it still is", async () => {
+    const actions = (await loadVolumeActions())({ ...volume, Prune: "outdated" }, swarm({}));
+    await run(actions.find(({ label }) => label === "Remove"));
+    assert.equal(removals[0]?.query?.["prune"], "outdated");
+  });
+
+  it("keeps a node with data that the dialog has not named as needed", async () => {
+    const [action] = retireActions(node("a"), swarm({}));
+    Volumes = [volume];
+    await action?.forecast?.(api, () => "");
+    for (const later of [{ Name: "new" }, { IsProtected: true }]) {
+      Volumes = [{ ...volume, ...later }];
+      await assert.rejects(async () => run(action), /volume \w+ on node a was created or changed/);
+    }
+    assert.equal(removals.length, 0);
+    Volumes = [volume];
+    await run(action);
+    assert.equal(removals.length, 1);
+  });
+});
+
 describe("the download of a volume in the dashboard", () => {
   it("says beforehand that a running replica may change files, and how to prevent that", async () => {
-    // The page reads its session when it is loaded.
-    Object.assign(globalThis, { localStorage: { getItem: () => null } });
-    // The compiler must not follow this path, because the tests have no types of the browser.
-    const file = "../../dashboard/actions/volume.ts";
-    const { volumeActions } = (await import(file).finally(() =>
-      Reflect.deleteProperty(globalThis, "localStorage"),
-    )) as { volumeActions: (volume: object, lists: Swarm) => readonly Action[] };
+    const volumeActions = await loadVolumeActions();
     const [used, unused] = ["t1", ""].map((TaskID) => {
       const Users = [{ Service: "db", Slot: 1, TaskID }];
       const volume = { Name: "data", NodeID: "a", IsLocal: true, Size: 1, Users };
