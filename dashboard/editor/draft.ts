@@ -88,12 +88,19 @@ export function textIn(files: Draft["files"], path: string, isSingle: boolean): 
   return files.find((file) => isSingle || file.path === path)?.text ?? "";
 }
 
-/** The draft with the changes of a later deployment merged in. */
-export async function rebased(draft: Draft, base: KeptStack): Promise<Draft> {
-  if (base.Files.length === 0) return { ...draft, base };
+type Merge = (base: string, mine: string, theirs: string) => string;
+
+/** Fetches the code that merges files. */
+export async function loadMerge(): Promise<Merge> {
   const { mergeYaml } = await import("../core/merge-yaml.ts").catch((cause: unknown) => {
     throw new Error(ENDED, { cause });
   });
+  return mergeYaml;
+}
+
+/** The draft with the changes of a later deployment merged in. */
+export function rebased(draft: Draft, base: KeptStack, mergeYaml: Merge): Draft {
+  if (base.Files.length === 0) return { ...draft, base };
   const old = draftOf(draft.name, draft.base);
   const theirs = draftOf(draft.name, base);
   const isSingle = [old, theirs, draft].every(({ files }) => files.length === 1);

@@ -16,6 +16,7 @@ import {
   deployLine,
   draftOf,
   hasFilesOf,
+  loadMerge,
   readBase,
   rebased,
   review,
@@ -83,15 +84,18 @@ export function StackEditorScreen({
     setReviewed(undefined);
     setUploads((count) => count + 1);
   };
+  /** `own` with what the user has typed while a request was under way. */
+  const latest = (own: Draft): Draft => drafts.get(name)?.draft ?? own;
   const merge = async (own: Draft, base: KeptStack): Promise<void> => {
-    const merged = await rebased(own, base);
+    const mergeYaml = await loadMerge();
+    const merged = rebased(latest(own), base, mergeYaml);
     drafts.set(name, merged);
     replace(merged);
   };
   /** A deployment of the draft's own files is no conflict: the answer to it may have been lost. */
   const meet = async (own: Draft, base: KeptStack): Promise<void> => {
     setReviewed(undefined);
-    if (!hasFilesOf(own, base)) return setNewer(base);
+    if (!hasFilesOf(latest(own), base)) return setNewer(base);
     await merge(own, base);
     setNote(
       "The files of your draft have been deployed already. Review the plan to see whether anything is left to do.",
@@ -176,6 +180,8 @@ export function StackEditorScreen({
     orConflict(async () => {
       // Navigating to another screen does not abort it.
       await deploy(draft, plan, new AbortController().signal).finally(() => setReviewed(undefined));
+      if (latest(draft) !== draft)
+        return setNote("The plan was deployed. What you have edited since is still a draft.");
       drafts.delete(name);
       if (!signal.aborted) location.hash = stackLink(draft.name);
     });

@@ -315,6 +315,23 @@ describe("the stack editor with two people", function () {
     assert.equal(await ann.getByRole("heading", { name: "Conflict" }).count(), 0);
   });
 
+  it("keeps what is typed while a deployment is under way", async () => {
+    await deployFile("typed", BOTH);
+    const sent = BOTH.replace("info", "debug");
+    await edit(ann, "typed", sent);
+    await click(ann, "Review the plan");
+    await ann.getByRole("heading", { name: "Plan" }).waitFor();
+    const typed = Promise.withResolvers<void>();
+    await ann.route(/v1\/stacks\/typed/, (route) => typed.promise.then(() => route.continue()), {
+      times: 1,
+    });
+    await click(ann, "Deploy this plan");
+    await fileIn(ann).fill(`${sent}# later`);
+    typed.resolve();
+    await ann.getByText("is still a draft").waitFor();
+    assert.equal(await download(ann), `${sent}# later`);
+  });
+
   it("offers to deploy the files again after an aborted release", async () => {
     const text = (level: string): string => `services:
   web:
