@@ -85,6 +85,8 @@ export function TerminalScreen(props: {
   const [shell, setShell] = useState<string>(SHELLS[0]);
   const [end, setEnd] = useState<EndMessage>();
   const [attempt, setAttempt] = useState(0);
+  const { caller, may } = usePage();
+  const isDenied = caller !== undefined && !may(EXEC);
   useEffect(() => {
     const closing = new AbortController();
     const { signal } = closing;
@@ -120,7 +122,8 @@ export function TerminalScreen(props: {
       <Command
         text={`swarm task exec -it ${container && `--container ${container} `}${taskId} ${shell}`}
       />
-      {end && (
+      {end && isDenied && <p role="status">You do not have the right to use a terminal.</p>}
+      {end && !isDenied && (
         <p role="status">
           {task?.Status.State === "running" ? (
             <>

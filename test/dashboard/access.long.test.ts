@@ -215,8 +215,7 @@ describe("access in the dashboard, with two people and three managers", function
     for (const tab of [bob, other])
       assert.equal(await tab.locator(".terminal > [role=status]").count(), 0);
     await giveShopTo("blue");
-    for (const tab of [bob, other])
-      await tab.getByText(/closed before the command ended|no longer have access/).waitFor();
+    for (const tab of [bob, other]) await tab.getByText("no longer have access").waitFor();
     await other.close();
   });
 
