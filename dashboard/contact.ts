@@ -45,7 +45,7 @@ async function watch(show: (contact: Contact) => void, signal: AbortSignal): Pro
         rights = line;
       }
     } catch {
-      // Each end of the heartbeat means the same.
+      // However the heartbeat has ended, the server counts as lost until the next one.
     }
     cancel();
     if (signal.aborted) return;

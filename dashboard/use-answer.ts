@@ -15,8 +15,8 @@ export interface Answer<T> {
 }
 
 /**
- * Reads `route` from the server when a screen opens, and again when `key` or the revision of the contact changes. The previous response is shown until
- * a new one arrives.
+ * Reads `route` from the server when a screen opens. It reads again when `key` changes, the server is back, or the user's
+ * rights have changed. The previous response is shown until a new one arrives.
  */
 export function useAnswer<K extends RouteKey>(
   route: K,

@@ -38,7 +38,7 @@ function stoppedDependencies({ Spec }: Service, { services }: Swarm): readonly S
 export function findingActions({ Code, Subject, Next }: Finding, swarm: Swarm): readonly Action[] {
   const service = swarm.services.find(({ ID }) => ID === Subject.ID);
   const node = swarm.nodes.find(({ ID }) => ID === Subject.ID);
-  // A start clears the status of a rollback, and the previous spec may then be the release that was left.
+  // Without an update status, the previous spec may be a bad release: a start erases the status that says it was rolled back.
   const back = service?.UpdateStatus && mayGoBack(service) ? [rollBack(service)] : [];
   switch (Code) {
     case "update-waits":
