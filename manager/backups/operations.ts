@@ -62,7 +62,7 @@ interface Failure {
 }
 
 /** A client that waits for its operation. */
-interface Follower extends Extras {
+interface Waiter extends Extras {
   readonly client: Client;
   readonly settle: (failure: Failure | undefined) => void;
 }
@@ -71,7 +71,7 @@ export class Operations {
   readonly table: OperationTable;
   readonly #modules: DataModules;
   readonly #handler: Handler;
-  readonly #followers = new Map<string, Follower>();
+  readonly #waiters = new Map<string, Waiter>();
   /** The team whose service each running operation is about, by the operation's id. */
   readonly #running = new Map<string, string>();
   /** On the monotonic clock, for operations whose delay could not be stored. */
@@ -142,7 +142,7 @@ export class Operations {
     try {
       await this.begin(fields, client.signal, (given) => {
         id = given;
-        this.#followers.set(id, { ...extras, client, settle: resolve });
+        this.#waiters.set(id, { ...extras, client, settle: resolve });
       });
       // A running attempt cleans up before the client hears of its end.
       const failure = await abortable(promise, client.signal).catch((error: unknown) =>
@@ -150,7 +150,7 @@ export class Operations {
       );
       if (failure) throw failure.error;
     } finally {
-      if (!this.#isUnfinished(id)) this.#followers.delete(id);
+      if (!this.#isUnfinished(id)) this.#waiters.delete(id);
       this.#wake();
     }
   }
@@ -161,7 +161,7 @@ export class Operations {
    */
   isUnderWay(fields: Fields<DataOperation>): boolean {
     return this.#openAlike(make("DataOperation", fields)).some(
-      ({ id }) => this.#running.has(id) || this.#followers.has(id),
+      ({ id }) => this.#running.has(id) || this.#waiters.has(id),
     );
   }
 
@@ -209,7 +209,7 @@ export class Operations {
     const { view } = this.#modules.store;
     const isOfSwarm = ({ id, backup, serviceId }: DataOperation): boolean =>
       Boolean(backup) &&
-      !this.#followers.has(id) &&
+      !this.#waiters.has(id) &&
       !view.service.get(serviceId)?.spec?.volumeBackup;
     if (!isOfSwarm(operation)) return true;
     const running = [...this.#running.keys()].flatMap((id) => this.table.get(id) ?? []);
@@ -224,10 +224,10 @@ export class Operations {
   async #run(operation: DataOperation, life: AbortSignal): Promise<void> {
     const { clock, log } = this.#modules;
     const { id } = operation;
-    const follower = this.#followers.get(id);
+    const waiter = this.#waiters.get(id);
     let failure: Failure | undefined;
     try {
-      await this.#attempt(operation, follower, life);
+      await this.#attempt(operation, waiter, life);
     } catch (error) {
       failure = { error };
     }
@@ -243,7 +243,7 @@ export class Operations {
       }
       await this.table.change(
         id,
-        (one) => afterAttempt(one, failure, !this.#followers.has(id), clock.now()),
+        (one) => afterAttempt(one, failure, !this.#waiters.has(id), clock.now()),
         life,
       );
     } catch (error) {
@@ -255,29 +255,29 @@ export class Operations {
     } finally {
       this.#running.delete(id);
       if (this.#isUnfinished(id)) this.#notBeforeMs.set(id, clock.monotonic() + AGAIN_MS);
-      else this.#followers.delete(id);
-      follower?.settle(failure);
+      else this.#waiters.delete(id);
+      waiter?.settle(failure);
       this.#wake();
     }
   }
 
   async #attempt(
     operation: DataOperation,
-    follower: Follower | undefined,
+    waiter: Waiter | undefined,
     life: AbortSignal,
   ): Promise<void> {
     const { clock, store, backupPassphrase } = this.#modules;
     const limitMs = ATTEMPT_HOURS_MAX * 60 * MINUTE_MS;
     const late = new SwarmError("deadline", `it has taken more than ${ATTEMPT_HOURS_MAX} hours`);
     using link = deadline(clock, limitMs, life, late);
-    const client = follower?.client;
+    const client = waiter?.client;
     const forget = client && onAbort(client.signal, () => link.abort(client.signal.reason));
     try {
       link.signal.throwIfAborted();
       const team = store.view.team.get(operation.teamId);
       if (operation.teamId !== "" && !team) throw new SwarmError("denied", "its team was removed");
       const isLate = Math.abs(clock.now() - operation.dueAtMs) > RECOVERY_MINUTES_MAX * MINUTE_MS;
-      if (operation.recovery && !follower && isLate) {
+      if (operation.recovery && !waiter && isLate) {
         const text = `it is not continued more than ${RECOVERY_MINUTES_MAX} minutes after its command. If you still want it, run the command again`;
         const cause = operation.error || "it was interrupted";
         throw new SwarmError("cancelled", `${text}. The last attempt: ${cause}`);
@@ -295,7 +295,7 @@ export class Operations {
         (one) => ({ ...one, ...begun, attempts: one.attempts + 1 }),
         life,
       );
-      const passphrase = follower?.passphrase;
+      const passphrase = waiter?.passphrase;
       const modules: DataModules = {
         ...this.#modules,
         team,
@@ -304,7 +304,7 @@ export class Operations {
       };
       const leaveClient = (): void => {
         forget?.();
-        this.#followers.delete(operation.id);
+        this.#waiters.delete(operation.id);
       };
       await using attempt = new Attempt(operation.id, this.table, {
         clock,
@@ -312,7 +312,7 @@ export class Operations {
         client,
         leaveClient,
       });
-      await (follower?.handler ?? this.#handler)(operation, modules, attempt, this);
+      await (waiter?.handler ?? this.#handler)(operation, modules, attempt, this);
     } catch (error) {
       link.signal.throwIfAborted();
       throw error;

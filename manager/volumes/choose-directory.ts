@@ -109,13 +109,13 @@ function replicasOn(
     throw failedPrecondition(
       `several replicas have their own ${path}: name one with --replica SERVICE.SLOT`,
     );
-  return [...single, ...followersOf(view, path, writers)].flatMap((service) =>
+  return [...single, ...dependentsOf(view, path, writers)].flatMap((service) =>
     replicasIn(view, service),
   );
 }
 
 /** The other services with one copy that mount the directory or a part of it. They would go on with the old copy. */
-function followersOf(
+function dependentsOf(
   view: StoreView,
   path: string,
   writers: readonly Service[],
