@@ -13,13 +13,13 @@ import { operate, type DataWork } from "../calls/operation.ts";
 import { isBackedUp } from "../../contract/views/backups.ts";
 import { serviceName } from "../../contract/views/swarm.ts";
 import { needsNoBackup, outsideBackups } from "../../contract/views/unsaved-data.ts";
-import { hostnameOf, successions, toPromote } from "./heirs.ts";
+import { hostnameOf, successions, toPromote } from "./replacement-nodes.ts";
 import { changeNode, listNodes } from "./membership.ts";
 import { until, type HostWork } from "./until.ts";
 import { isImageVolume } from "../../contract/image-volume.ts";
 
 /** On a new node: the ID of the lost node whose place it has taken. */
-const HEIR_LABEL = "skep.replaces";
+const REPLACES_LABEL = "skep.replaces";
 
 /** How long services may take to run once their data is there. They have to pull their images. */
 const START_MS = 5 * 60_000;
@@ -37,25 +37,25 @@ export async function replaceLostNodes(
   const lost = nodes.filter((node) => isOld(node) && node.Status.State !== "ready");
   const fresh = nodes.filter((node) => !isOld(node));
   const isSettled = ({ Spec }: Node): boolean =>
-    Spec.Labels?.[HEIR_LABEL] !== undefined &&
-    !lost.some(({ ID }) => ID === Spec.Labels?.[HEIR_LABEL]);
+    Spec.Labels?.[REPLACES_LABEL] !== undefined &&
+    !lost.some(({ ID }) => ID === Spec.Labels?.[REPLACES_LABEL]);
   const pairs = successions(
     lost,
     fresh.filter((node) => !isSettled(node)),
   );
   const promoted = toPromote(pairs, fresh);
-  for (const { lost: old, heir } of pairs) {
-    if (!heir) {
+  for (const { lost: old, replacement } of pairs) {
+    if (!replacement) {
       work.onWarning(
         `no new machine takes the place of ${hostnameOf(old)}, so its labels are gone, and its tasks go to the others`,
       );
       continue;
     }
-    work.onStep(`takes the place of ${hostnameOf(old)}`, hostnameOf(heir));
-    await changeNode(work, api, heir.ID, (spec) => ({
+    work.onStep(`takes the place of ${hostnameOf(old)}`, hostnameOf(replacement));
+    await changeNode(work, api, replacement.ID, (spec) => ({
       ...spec,
-      Role: promoted.includes(heir) ? "manager" : spec.Role,
-      Labels: { ...spec.Labels, ...old.Spec.Labels, [HEIR_LABEL]: old.ID },
+      Role: promoted.includes(replacement) ? "manager" : spec.Role,
+      Labels: { ...spec.Labels, ...old.Spec.Labels, [REPLACES_LABEL]: old.ID },
     }));
   }
   for (const { ID: id } of lost)
@@ -99,11 +99,11 @@ export async function restoreImages(
   return failuresOf(data, operate(data, "POST /skep/v1/offsite/restore-images", {}));
 }
 
-/** Recovers the volumes of all removed nodes, each on its heir. Returns what has failed. */
+/** Recovers the volumes of all removed nodes, each on its replacement node. Returns what has failed. */
 export async function recoverVolumes(work: DataWork, api: Api): Promise<readonly string[]> {
   const nodes = await listNodes(api);
-  const heirOf = (id: string): Node | undefined =>
-    nodes.find(({ Spec }) => Spec.Labels?.[HEIR_LABEL] === id);
+  const replacementFor = (id: string): Node | undefined =>
+    nodes.find(({ Spec }) => Spec.Labels?.[REPLACES_LABEL] === id);
   const disposable = new Set(
     (await send(api, "GET /services")).filter(needsNoBackup).map(serviceName),
   );
@@ -119,18 +119,18 @@ export async function recoverVolumes(work: DataWork, api: Api): Promise<readonly
   const failures: string[] = [];
   const attempt = async (step: Promise<void>): Promise<void> =>
     void failures.push(...(await failuresOf(work, step)));
-  // A node that was removed before the loss has no heir. Its old data must not take the place of a lost node's.
+  // A node that was removed before the loss has no replacement node. Its old data must not take the place of a lost node's.
   const ids = [...new Set([...awaited, ...ofImages].map(({ NodeID }) => NodeID))];
-  for (const id of ids.toSorted((a, b) => Number(!heirOf(a)) - Number(!heirOf(b))))
+  for (const id of ids.toSorted((a, b) => Number(!replacementFor(a)) - Number(!replacementFor(b))))
     await attempt(
       operate(work, "POST /skep/v1/nodes/:id/recover-volumes", {
         id,
-        body: { To: heirOf(id)?.ID },
+        body: { To: replacementFor(id)?.ID },
       }),
     );
   for (const { Name: name, Runtime: runtime, NodeID, Users } of awaited) {
     if (!Users.every(({ Service: service, Slot }) => disposable.has(service) && Slot > 0)) continue;
-    const query = { runtime, node: (heirOf(NodeID) ?? nodes[0])?.ID };
+    const query = { runtime, node: (replacementFor(NodeID) ?? nodes[0])?.ID };
     const body = { Service: Users[0]?.Service, Slot: Users[0]?.Slot, Empty: true };
     await attempt(operate(work, "POST /skep/v1/volumes/:name/choose", { name, query, body }));
   }
@@ -145,7 +145,7 @@ export async function retiredNodes(api: Api, restoredAtMs: number): Promise<Read
   const nodes = await listNodes(api);
   const hasBegun = nodes.some(
     ({ CreatedAt, Spec }) =>
-      Date.parse(CreatedAt) >= restoredAtMs && Spec.Labels?.[HEIR_LABEL] !== undefined,
+      Date.parse(CreatedAt) >= restoredAtMs && Spec.Labels?.[REPLACES_LABEL] !== undefined,
   );
   if (hasBegun) return new Set();
   const present = new Set(nodes.map(({ ID }) => ID));

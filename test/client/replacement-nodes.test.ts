@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { hostnameOf, successions, toPromote } from "../../client/hosts/heirs.ts";
+import { hostnameOf, successions, toPromote } from "../../client/hosts/replacement-nodes.ts";
 import type { Node } from "../../contract/api/types.ts";
 
 /** A name that ends with `*` is a manager's. */
@@ -12,7 +12,7 @@ const nodes = (names: string) =>
 function plan(lost: string, fresh: string): readonly [string, string] {
   const pairs = successions(nodes(lost), nodes(fresh));
   const text = pairs.map(
-    (pair) => `${hostnameOf(pair.lost)}>${pair.heir ? hostnameOf(pair.heir) : "-"}`,
+    (pair) => `${hostnameOf(pair.lost)}>${pair.replacement ? hostnameOf(pair.replacement) : "-"}`,
   );
   return [text.join(" "), toPromote(pairs, nodes(fresh)).map(hostnameOf).join(" ")];
 }
