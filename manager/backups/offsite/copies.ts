@@ -121,10 +121,12 @@ const LABEL_FIELDS: readonly (keyof StoredBackup)[] = [
 export function backupLabel(
   writer: Writer,
   file: StoredBackup,
-  way?: { readonly tree: true } | { readonly detour: string },
+  way?: { readonly tree: true } | { readonly fallbackReason: string },
 ): SnapshotLabel {
   const backup = Object.fromEntries(LABEL_FIELDS.map((field) => [field, file[field]]));
-  return labelOf(writer, fileNameOf(file), { backup, ...way });
+  // `detour` is the key under which repositories store the reason.
+  const format = way && "fallbackReason" in way ? { detour: way.fallbackReason } : way;
+  return labelOf(writer, fileNameOf(file), { backup, ...format });
 }
 
 /** The complete copies of backups. */

@@ -43,7 +43,7 @@ import {
   type Site,
 } from "./copies.ts";
 import { copyImages, neededImageIds } from "./copy-images.ts";
-import { DirectCopies, type Detour } from "./direct-copy.ts";
+import { DirectCopies, type Fallback } from "./direct-copy.ts";
 import { expiredCopies, lackingLatestSets, minAgeMsIn, setsToCopy } from "./plan.ts";
 import { tryOnManagers } from "./settings.ts";
 import { RunStatus } from "./status.ts";
@@ -96,7 +96,7 @@ class CopyRun {
         const saved: Saved[] = [];
         for (const files of set) {
           const result = await direct.copy(files);
-          saved.push("detour" in result ? await this.#copyArchive(files, result) : result);
+          saved.push("fallbackReason" in result ? await this.#copyArchive(files, result) : result);
         }
         direct.add(await markWhole(this.#site, saved, signal));
       } catch (error) {
@@ -104,7 +104,7 @@ class CopyRun {
         // A set may have expired since it was listed.
         if (!isSwarmError(error.cause, "not-found")) problems.push(error.message);
       }
-    const fullCopies = direct.detours(catalog.backups);
+    const fullCopies = direct.fallbacks(catalog.backups);
     const lackingServiceIds = lackingLatestSets(before, [...catalog.backups, ...copies]);
     await status.note({ fullCopies, snapshotCount: entries.length, lackingServiceIds });
     return problems.join("; ");
@@ -205,13 +205,13 @@ class CopyRun {
   }
 
   /** Copies the first of a backup's files that can be read. */
-  async #copyArchive(files: readonly StoredBackup[], detour: Detour): Promise<Saved> {
+  async #copyArchive(files: readonly StoredBackup[], fallback: Fallback): Promise<Saved> {
     const { repository, writer } = this.#site;
     let failure: unknown;
     for (const file of files)
       try {
         return await repository.save(
-          backupLabel(writer, file, detour),
+          backupLabel(writer, file, fallback),
           this.#archiveIn(file),
           this.#attempt.signal,
         );

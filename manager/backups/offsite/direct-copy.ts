@@ -16,8 +16,8 @@ const REASON_CHARS_MAX = 400;
 const REASONS_MAX = 20;
 
 /** Why a backup must go through the leader, as an archive. */
-export interface Detour {
-  readonly detour: string;
+export interface Fallback {
+  readonly fallbackReason: string;
 }
 
 export class DirectCopies {
@@ -48,7 +48,7 @@ export class DirectCopies {
   }
 
   /** Copies the first of a backup's files that its node can copy. */
-  async copy(files: readonly StoredBackup[]): Promise<Saved | Detour> {
+  async copy(files: readonly StoredBackup[]): Promise<Saved | Fallback> {
     const { nodes, nodeId: leaderId } = this.#modules;
     const { signal } = this.#reporter;
     const trees = files.filter(({ isIncremental }) => isIncremental);
@@ -66,20 +66,20 @@ export class DirectCopies {
           reasons.push(error.message);
         }
     }
-    const detour = reasons.join("; ") || "no node has it as an incremental set";
-    return { detour: detour.slice(0, REASON_CHARS_MAX) };
+    const fallbackReason = reasons.join("; ") || "no node has it as an incremental set";
+    return { fallbackReason: fallbackReason.slice(0, REASON_CHARS_MAX) };
   }
 
   /** The volumes whose latest copy has gone through the leader, each with the reason. Those that no node has any more are left out. */
-  detours(onNodes: readonly StoredBackup[]): readonly string[] {
+  fallbacks(onNodes: readonly StoredBackup[]): readonly string[] {
     const present = new Set(onNodes.map(directoryOf));
     const copies = this.#entries.flatMap((entry) =>
-      backupsAmong([entry]).map((copy) => ({ copy, detour: entry.about["detour"] })),
+      backupsAmong([entry]).map((copy) => ({ copy, fallbackReason: entry.about["detour"] })),
     );
     copies.sort((a, b) => (a.copy.id < b.copy.id ? -1 : 1));
-    return [...new Map(copies.map(({ copy, detour }) => [directoryOf(copy), detour]))]
-      .flatMap(([name, detour]) =>
-        present.has(name) && typeof detour === "string" ? [`${name}: ${detour}`] : [],
+    return [...new Map(copies.map(({ copy, fallbackReason }) => [directoryOf(copy), fallbackReason]))]
+      .flatMap(([name, fallbackReason]) =>
+        present.has(name) && typeof fallbackReason === "string" ? [`${name}: ${fallbackReason}`] : [],
       )
       .slice(0, REASONS_MAX);
   }

@@ -52,7 +52,7 @@ describe("off-site copies of later sets, and those that go wrong,", function () 
     await world.mustCopy(await world.save());
   });
 
-  const detours: Record<string, readonly [prepare: () => unknown, reason: RegExp]> = {
+  const fallbacks: Record<string, readonly [prepare: () => unknown, reason: RegExp]> = {
     "restic skips a file": [() => world.around(`set -- "$@" --exclude=rows`), /has saved 1 files/],
     "restic ends with status 3": [() => world.around("", "exit 3"), /restic failed/],
     "restic could not give an attribute back": [
@@ -72,7 +72,7 @@ describe("off-site copies of later sets, and those that go wrong,", function () 
       /address .*leader/,
     ],
   };
-  for (const [name, [prepare, reason]] of Object.entries(detours))
+  for (const [name, [prepare, reason]] of Object.entries(fallbacks))
     it(`go through the leader, and say why, if ${name}`, async () => {
       await open("m1");
       prepare();
