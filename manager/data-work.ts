@@ -29,7 +29,7 @@ import { releaseBackups } from "./backups/release.ts";
 import { runWithdrawals } from "./backups/withdrawals.ts";
 import { ImageCopies } from "./images/images.ts";
 import { recordedVolumes, shownVolumes } from "./volumes/inventory.ts";
-import { ImageKeeper } from "./images/keep-images.ts";
+import { ImageReplicator } from "./images/keep-images.ts";
 import type { Client } from "./node-work/client.ts";
 import type { DataModules } from "./volumes/modules.ts";
 import { planMoves } from "./volumes/moves/move-survey.ts";
@@ -133,7 +133,7 @@ export class DataWork {
   }
 
   keepImages(signal: AbortSignal): Promise<void> {
-    return new ImageKeeper({ ...this.#modules, images: this.#images }).run(signal);
+    return new ImageReplicator({ ...this.#modules, images: this.#images }).run(signal);
   }
 
   sendImagesAhead(signal: AbortSignal): Promise<void> {

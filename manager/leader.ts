@@ -19,7 +19,7 @@ import { Converter } from "./conversions/converter.ts";
 import { createObjects, type BootstrapObject } from "./control/bootstrap.ts";
 import type { SwarmState } from "./backups/back-up-service.ts";
 import { Operations } from "./backups/operations.ts";
-import { runKeeperSearch } from "./backups/rejoined-nodes.ts";
+import { runRejoinedNodeSearch } from "./backups/rejoined-nodes.ts";
 import { handlerOf } from "./backups/requests.ts";
 import { runDrillSchedules } from "./backups/drill-schedule.ts";
 import { runSchedule } from "./backups/schedule-loop.ts";
@@ -272,7 +272,7 @@ export class Leader implements StandbyApi {
       volumeRecords: inTurn((inner) => runController(records, modules, inner)),
       dataOperations: (inner) => operations.run(inner),
       volumeBackups: (inner) => runSchedule(dueBackups, operations, data, inner),
-      backupKeepers: (inner) => runKeeperSearch(data, inner),
+      backupKeepers: (inner) => runRejoinedNodeSearch(data, inner),
       backupWithdrawals: (inner) => work.withdrawBackups(inner),
       backupRepairs: (inner) => runRepairs(data, inner),
       offsiteCopies: (inner) => runSchedule(dueCopies, operations, data, inner),

@@ -97,7 +97,7 @@ function coverageJson(coverage: BackupCoverage | null): Docker.Service["BackupCo
   };
 }
 
-function setOfKeepers({ backupId }: BackupKeepers): string {
+function latestSetName({ backupId }: BackupKeepers): string {
   const name = parseBackupId(backupId);
   return name ? setIdOf(name) : backupId;
 }
@@ -113,7 +113,7 @@ function backupStatusJson({ backupStatus: status }: Service): Docker.Service["Ba
     IsOverDefaultLimit: status.isOverDefaultLimit || undefined,
     NotCopied: some(status.notCopied),
     Keepers: some(Object.values(status.keepers).map(({ nodeIds }) => nodeIds)),
-    LatestSets: some(Object.values(status.keepers).map(setOfKeepers)),
+    LatestSets: some(Object.values(status.keepers).map(latestSetName)),
   };
 }
 

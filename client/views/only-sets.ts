@@ -24,8 +24,8 @@ export function setsOnlyOn(
 ): readonly string[] {
   const setOf = (backup: VolumeBackup): string => backup.Set ?? backup.ID;
   const listed = new Set(backups.map(setOf));
-  const isAlone = (keepers: readonly string[] = []): boolean =>
-    keepers.filter((id) => nodeIds.includes(id)).join() === nodeId;
+  const isAlone = (backupNodes: readonly string[] = []): boolean =>
+    backupNodes.filter((id) => nodeIds.includes(id)).join() === nodeId;
   const unlisted = services.flatMap(({ BackupStatus: status }) =>
     (status?.LatestSets ?? []).filter(
       (set, at) => !listed.has(set) && isAlone(status?.Keepers?.[at]),

@@ -34,7 +34,7 @@ export interface Head {
   readonly size: number;
   readonly mtime: string;
   readonly sum: string;
-  /** On the keeper, as restic has recorded it. */
+  /** On the backup node, as restic has recorded it. */
   readonly inode: string;
   /** For a hard link: the first name of its file. */
   readonly linksTo?: string | undefined;
@@ -190,7 +190,7 @@ async function* joinedTar(
 }
 
 /**
- * The snapshot `id` as the archive that its keeper would give. It needs no room on a disk.
+ * The snapshot `id` as the archive that its backup node would give. It needs no room on a disk.
  * @throws SwarmError `invalid` before the archive's end, if the copy is damaged
  */
 export async function* treeArchive(

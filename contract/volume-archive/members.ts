@@ -32,7 +32,7 @@ const SUM_BYTES = 24;
 const HARD_LINK = "1";
 const ZEROS = Buffer.alloc(1 << 20);
 const ZEROS_PER_TURN = 64 << 10;
-/** The keeper's own policy sets this attribute. */
+/** The backup node's own policy sets this attribute. */
 const LABEL = "SCHILY.xattr.security.selinux";
 
 export type Member = {

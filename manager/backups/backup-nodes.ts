@@ -13,7 +13,7 @@ export function isTrusted({ node, hasBackupDir }: BackupNode): boolean {
  * drained node may be about to leave, so it comes last in its class.
  */
 export function rankBackupNodes(
-  keepers: readonly BackupNode[],
+  backupNodes: readonly BackupNode[],
   leaderId: string,
 ): readonly BackupNode[] {
   const rank = (backupNode: BackupNode): number => {
@@ -21,15 +21,15 @@ export function rankBackupNodes(
     const isDrained = backupNode.node.spec?.availability === NodeAvailability.DRAIN;
     return (isTrusted(backupNode) ? 2 : 4) + Number(isDrained);
   };
-  return keepers.toSorted((a, b) => rank(a) - rank(b) || (a.node.id < b.node.id ? -1 : 1));
+  return backupNodes.toSorted((a, b) => rank(a) - rank(b) || (a.node.id < b.node.id ? -1 : 1));
 }
 
 /** Finds, for a file on one node, the sound copies on other nodes that could take its place. */
 export function substitutesIn({
   backups,
-  keepers,
+  backupNodes,
 }: Catalog): (file: StoredBackup) => readonly StoredBackup[] {
-  const withDir = new Set(keepers.flatMap((one) => (one.hasBackupDir ? one.node.id : [])));
+  const withDir = new Set(backupNodes.flatMap((one) => (one.hasBackupDir ? one.node.id : [])));
   const byId = groupBy(backups, ({ id }) => id);
   return (file) =>
     (byId.get(file.id) ?? []).filter(

@@ -48,7 +48,7 @@ export interface BackupNode {
 export interface Catalog {
   /** One entry for each node that has the file. */
   readonly backups: readonly StoredBackup[];
-  readonly keepers: readonly BackupNode[];
+  readonly backupNodes: readonly BackupNode[];
   readonly unasked: readonly UnaskedNode[];
 }
 
@@ -91,13 +91,13 @@ export async function listNode(
     if (signal.aborted || !isSwarmError(error)) throw error;
     return unasked(limit.signal.aborted ? `node ${hostname}: ${error.message}` : error.message);
   }
-  return { backups, keepers: [{ node, hasBackupDir }] };
+  return { backups, backupNodes: [{ node, hasBackupDir }] };
 }
 
 function joined(parts: readonly Partial<Catalog>[]): Catalog {
   return {
     backups: parts.flatMap(({ backups = [] }) => backups),
-    keepers: parts.flatMap(({ keepers = [] }) => keepers),
+    backupNodes: parts.flatMap(({ backupNodes = [] }) => backupNodes),
     unasked: parts.flatMap(({ unasked = [] }) => unasked),
   };
 }

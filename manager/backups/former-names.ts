@@ -18,7 +18,7 @@ export async function underAllNames(
   const unasked = new Map(catalogs.flatMap((one) => one.unasked).map((one) => [one.nodeId, one]));
   return {
     backups: catalogs.flatMap(({ backups }) => backups),
-    keepers: catalogs[0]?.keepers ?? [],
+    backupNodes: catalogs[0]?.backupNodes ?? [],
     unasked: [...unasked.values()],
   };
 }

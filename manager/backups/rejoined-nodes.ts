@@ -24,7 +24,7 @@ function note(tx: Transaction, serviceId: string, file: StoredBackup): void {
 }
 
 /** Asks each node once for the latest sets whose backup nodes were all removed. Only the files tell: the machine may have no volumes. */
-export async function runKeeperSearch(modules: DataModules, signal: AbortSignal): Promise<void> {
+export async function runRejoinedNodeSearch(modules: DataModules, signal: AbortSignal): Promise<void> {
   const { store, clock } = modules;
   /** For each backup that is missed: the nodes that have answered. */
   let answered = new Map<string, Set<string>>();

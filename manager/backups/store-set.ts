@@ -35,11 +35,11 @@ export interface DueSet {
 }
 
 /** Of the nodes with a `--backup-dir`, those with trees come first, whichever leads: another would need everything. */
-function destinationsFor({ keepers, backups }: Catalog, leaderId: string): readonly BackupNode[] {
+function destinationsFor({ backupNodes, backups }: Catalog, leaderId: string): readonly BackupNode[] {
   const withTrees = new Set(backups.flatMap((one) => (one.isIncremental ? one.nodeId : [])));
   const hasTrees = ({ node, hasBackupDir }: BackupNode): number =>
     Number(hasBackupDir && withTrees.has(node.id));
-  return rankBackupNodes(keepers, leaderId).toSorted((a, b) => hasTrees(b) - hasTrees(a));
+  return rankBackupNodes(backupNodes, leaderId).toSorted((a, b) => hasTrees(b) - hasTrees(a));
 }
 
 /** Deletes a file that is not needed. A failure is only a warning. */

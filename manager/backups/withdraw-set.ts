@@ -38,7 +38,7 @@ const isReadable = (copy: Copy): boolean => copy.every(isPlain);
 
 /** The sound copies that could take the place of the exposed one, and that are not exposed themselves. */
 function otherCopies({ files, readers }: ExposedSet, catalog: Catalog): readonly Copy[] {
-  const allowed = catalog.keepers.flatMap(({ node }) => (readers.includes(node) ? node.id : []));
+  const allowed = catalog.backupNodes.flatMap(({ node }) => (readers.includes(node) ? node.id : []));
   const substitutesFor = substitutesIn(catalog);
   // Asked for an encrypted file, it also names the encrypted copies.
   const found = files
@@ -50,17 +50,17 @@ function otherCopies({ files, readers }: ExposedSet, catalog: Catalog): readonly
 }
 
 /** Keeps `BackupStatus.keepers` true if the set is a replica's latest. */
-function noteKeepers(
+function recordBackupNodes(
   tx: Transaction,
   { node, files: [file], serviceId }: ExposedSet,
-  keeperIds: readonly string[],
+  backupNodeIds: readonly string[],
 ): void {
   const service = tx.view.service.get(serviceId);
   const place = parseBackupId(file.id)?.slot ?? "";
   const kept = service?.backupStatus?.keepers[place];
   const latest = kept && parseBackupId(kept.backupId);
   if (!service?.backupStatus || !latest || setIdOf(latest) !== setOf(file)) return;
-  const nodeIds = [...new Set([...kept.nodeIds.filter((id) => id !== node.id), ...keeperIds])];
+  const nodeIds = [...new Set([...kept.nodeIds.filter((id) => id !== node.id), ...backupNodeIds])];
   const keepers = { ...service.backupStatus.keepers, [place]: { ...kept, nodeIds } };
   tx.update("service", { ...service, backupStatus: { ...service.backupStatus, keepers } });
 }
@@ -92,7 +92,7 @@ export async function withdrawSet(
   const areEnough = (copies: readonly Copy[]): boolean =>
     copies.length >= countMin && copies.some(([{ nodeId }]) => isAway(nodeId));
 
-  const ranked = rankBackupNodes(catalog.keepers, modules.nodeId);
+  const ranked = rankBackupNodes(catalog.backupNodes, modules.nodeId);
   const hasDir = ranked.some((one) => one.node.id === node.id && one.hasBackupDir);
   const advice = `If another node has the set on a disk of its own, run "swarm backup rm --node ${shellWord(file.hostname)} ${shellWord(setOf(file))}"`;
   const dirIds = ranked.flatMap((one) => (hasDir && one.hasBackupDir ? one.node.id : []));
@@ -144,9 +144,9 @@ export async function withdrawSet(
     if (!left.some(isReadable) || !(staysEncrypted || areEnough(left)))
       throw failedPrecondition("another copy of it has gone meanwhile");
     beforeDeletion();
-    const keeperIds = [...left.map(([one]) => one.nodeId), ...(staysEncrypted ? [node.id] : [])];
+    const backupNodeIds = [...left.map(([one]) => one.nodeId), ...(staysEncrypted ? [node.id] : [])];
     await modules.store.update(
-      (tx) => noteKeepers(tx, set, keeperIds),
+      (tx) => recordBackupNodes(tx, set, backupNodeIds),
       decidedBy("a set on a node that may not read it", signal),
     );
     // The encrypted files have the names of the plain ones, so they are drafts until those are gone.

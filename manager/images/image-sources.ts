@@ -20,7 +20,7 @@ export function withCommonId(image: NodeImage, reference: string): NodeImage {
 }
 
 /**
- * The kept image that `reference` refers to. Its copies do not match the reference: they get neither the original's tag
+ * The replicated image that `reference` refers to. Its copies do not match the reference: they get neither the original's tag
  * nor its manifest digest. For a tag, this is the image that had the tag last.
  */
 export function keptFor(reference: string, all: Iterable<KeptImage>): KeptImage | undefined {

@@ -73,7 +73,7 @@ export class ImageCopies {
     this.#restore = restore;
   }
 
-  /** The images of all nodes, or their copies of one. Kept copies are found even if the newest image lost the name. */
+  /** The images of all nodes, or their copies of one. Replicated copies are found even if the newest image lost the name. */
   async list(reference: string, signal: AbortSignal): Promise<Inventory> {
     const { store } = this.#modules;
     const found = await listImages(this.#modules, reference, engineNodes(store.view), signal);
@@ -160,7 +160,7 @@ export class ImageCopies {
   }
 
   /** The nodes that can take an image which none has, the best first. */
-  keepersFor(image: NodeImage): readonly Node[] {
+  targetNodesFor(image: NodeImage): readonly Node[] {
     return targetsFor(image, engineNodes(this.#modules.store.view), { images: [], unasked: [] });
   }
 

@@ -22,7 +22,7 @@ import {
 import type { WithNodes } from "../node-work/node-calls.ts";
 import { imagesOf } from "../../model/containers.ts";
 
-/** The interval between rounds, between checks of a kept image, and between checks of other images that may change. */
+/** The interval between rounds, between checks of a replicated image, and between checks of other images that may change. */
 const ROUND_MS = 3_000;
 const KEPT_PERIOD_MS = 15_000;
 const OTHER_PERIOD_MS = 600_000;
@@ -36,7 +36,7 @@ const RETRY_MS = 300_000;
 const TAG_LIMIT_MS = 10_000;
 const ERROR_CHARS_MAX = 500;
 
-type KeeperModules = WithNodes & { readonly images: Pick<ImageCopies, "keepOn" | "tagOwn"> };
+type ReplicatorModules = WithNodes & { readonly images: Pick<ImageCopies, "keepOn" | "tagOwn"> };
 
 /** The images of all services and of their rollbacks, each with a service that names it. */
 function referencesIn(view: StoreView): ReadonlyMap<string, string> {
@@ -58,8 +58,8 @@ function runnersOf(view: StoreView, serviceId: string, reference: string): reado
 }
 
 /** Runs while this manager leads. It writes to the store only when the holders of an image change. */
-export class ImageKeeper {
-  readonly #modules: KeeperModules;
+export class ImageReplicator {
+  readonly #modules: ReplicatorModules;
   /** By reference: when it was examined, monotonic, and how long after that it is due again. */
   readonly #visits = new Map<string, { readonly atMs: number; readonly waitMs: number }>();
   /** By reference: the last copy that failed. */
@@ -67,7 +67,7 @@ export class ImageKeeper {
   readonly #copying = new Set<string>();
   readonly #isolation: Isolation;
 
-  constructor(modules: KeeperModules) {
+  constructor(modules: ReplicatorModules) {
     this.#modules = modules;
     this.#isolation = new Isolation({ loop: "keptImages", kind: "image" }, modules);
   }
@@ -166,7 +166,7 @@ export class ImageKeeper {
       const done = new Set([...named.images, ...named.unasked].map(({ nodeId }) => nodeId));
       const rest = nodes.filter(({ id }) => !done.has(id));
       const copies = await listImages(this.#modules, copiesOf(kept), rest, signal);
-      // After a new build, the kept copies are of the old image.
+      // After a new build, the replicated copies are of the old image.
       const isOutdated = named.images.some(({ id }) => id !== kept.imageId) && !pinnedId(reference);
       return isOutdated ? named : joined(named, copies);
     };

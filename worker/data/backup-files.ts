@@ -38,7 +38,7 @@ import {
 import { draftPrefixOf, removeLeftovers, UNFINISHED } from "./backup-drafts.ts";
 import { inDataProcess } from "./process/data-process.ts";
 import { DamageMarks } from "./trees/damage-marks.ts";
-import { TreeStore, type Keeper, type TreeDirs } from "./trees/tree-store.ts";
+import { TreeStore, type ParentCalls, type TreeDirs } from "./trees/tree-store.ts";
 
 const ARCHIVES = "volumes";
 const INDEX = "volume-index";
@@ -79,7 +79,7 @@ export class BackupFiles implements BackupStore {
   readonly #dirs: readonly string[];
   readonly #modules: ProvedFileModules;
   readonly #treeDirs: TreeDirs;
-  readonly #keeper: Keeper;
+  readonly #parentCalls: ParentCalls;
   readonly #trees: TreeStore;
 
   constructor({ stateDir, chosenDir }: BackupFilesOptions, modules: ProvedFileModules) {
@@ -94,8 +94,8 @@ export class BackupFiles implements BackupStore {
       await this.#mustHaveInodes(count);
     };
     this.#treeDirs = { dir: this.dir, dirs: this.#dirs };
-    this.#keeper = { mustHaveRoom, marks: new DamageMarks(stateDir) };
-    this.#trees = new TreeStore(this.#treeDirs, { ...modules, ...this.#keeper });
+    this.#parentCalls = { mustHaveRoom, marks: new DamageMarks(stateDir) };
+    this.#trees = new TreeStore(this.#treeDirs, { ...modules, ...this.#parentCalls });
   }
 
   async list(service: string): Promise<readonly StoredBackup[]> {
@@ -253,7 +253,7 @@ export class BackupFiles implements BackupStore {
   }
 
   async *#readTree(id: string, signal: AbortSignal): AsyncIterable<Uint8Array> {
-    const modules = { keeper: this.#keeper, clock: this.#modules.clock, signal };
+    const modules = { parent: this.#parentCalls, clock: this.#modules.clock, signal };
     for await (const output of inDataProcess("readTree", [this.#treeDirs, id], modules))
       if (output.kind === "stdout") yield output.stdout;
   }
@@ -275,7 +275,7 @@ export class BackupFiles implements BackupStore {
     input: AsyncIterable<Uint8Array>,
     signal: AbortSignal,
   ): AsyncIterable<AccessOutput> {
-    const modules = { input, keeper: this.#keeper, clock: this.#modules.clock, signal };
+    const modules = { input, parent: this.#parentCalls, clock: this.#modules.clock, signal };
     return inDataProcess("treeStep", [this.#treeDirs, work], modules);
   }
 

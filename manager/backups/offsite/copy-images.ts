@@ -46,7 +46,7 @@ export function pinnedReference({ id, imageId }: KeptImage): string {
   return pinnedTo(nameIn(id), imageId);
 }
 
-/** The references in the services' present specs. Other kept images are needed only by rollbacks. */
+/** The references in the services' present specs. Other replicated images are needed only by rollbacks. */
 export function presentReferences(view: StoreView): ReadonlySet<string> {
   return new Set([...view.service.all()].flatMap(({ spec }) => imagesOf(spec?.task)));
 }

@@ -21,7 +21,7 @@ const FAILURES_MAX = 1_000;
 /** The reason of an error whose message has none of restic's words. */
 const NO_COPY = "no-offsite-copy";
 
-type Images = Pick<ImageCopies, "list" | "keepersFor" | "loadArchive">;
+type Images = Pick<ImageCopies, "list" | "targetNodesFor" | "loadArchive">;
 
 export class ImageRestorer {
   readonly #modules: DataModules;
@@ -57,7 +57,7 @@ export class ImageRestorer {
     }
   }
 
-  /** Brings back every kept image that no node has. Throws at the end if a service lacks its own. */
+  /** Brings back every replicated image that no node has. Throws at the end if a service lacks its own. */
   async restoreAll(reporter: Reporter): Promise<void> {
     const { store } = this.#modules;
     const { signal } = reporter;
@@ -94,7 +94,7 @@ export class ImageRestorer {
     let failure: SwarmError | undefined;
     for (const copy of copies.filter(({ image }) => image.id === kept.imageId)) {
       const image = make("NodeImage", { ...copy.image, nodeId: OFFSITE });
-      const targets = this.#images.keepersFor(image);
+      const targets = this.#images.targetNodesFor(image);
       reason = `its off-site copy is for ${image.os}/${image.architecture}, which no node is ready to run`;
       for (const { id: nodeId } of targets.slice(0, TARGETS_MAX))
         try {

@@ -71,7 +71,7 @@ describe("the off-site copies of images", () => {
   const give = async (nodeId: "m1" | "w1", { id, files }: Build) =>
     void engines[nodeId].archives.set(id, await buffer(archiveOf(files)));
 
-  /** Leaves the records as the keeper does. */
+  /** Leaves the records as the image replicator does. */
   async function release(
     now: Build,
     before?: Build,

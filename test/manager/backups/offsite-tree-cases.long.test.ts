@@ -9,7 +9,7 @@ const { signal } = new AbortController();
 describe("off-site copies of later sets, and those that go wrong,", function () {
   this.timeout(180_000);
   let world: OffsiteTreeWorld;
-  const open = (...keepers: readonly string[]) => (world = new OffsiteTreeWorld()).open(...keepers);
+  const open = (...backupNodes: readonly string[]) => (world = new OffsiteTreeWorld()).open(...backupNodes);
   const packs = () => world.sh("ls -S repository/data/*/*", world.path()).trim().split("\n");
   const stored = () => Number.parseInt(world.sh("du -sb repository", world.path()));
 
@@ -18,7 +18,7 @@ describe("off-site copies of later sets, and those that go wrong,", function () 
   });
   afterEach(() => world.close());
 
-  it("read and add only what has changed, also from another keeper", async () => {
+  it("read and add only what has changed, also from another backup node", async () => {
     await open("m1", "m2");
     const write = (at: number) => fs.writeFileSync(`${world.volume}/f${at}`, randomBytes(100_000));
     for (let at = 0; at < 100; at++) write(at);
@@ -28,13 +28,13 @@ describe("off-site copies of later sets, and those that go wrong,", function () 
     await world.save();
     await world.copyOffsite();
     assert.ok(read() > 10e6 && stored() > 10e6);
-    for (const keeper of ["m1", "m2"]) {
+    for (const nodeId of ["m1", "m2"]) {
       const before = stored();
       write(7);
       await world.save();
-      if (keeper === "m2") world.sh("rm -r m1/backups", world.path());
-      await world.mustCopy((await world.sets(keeper)).at(-1)!);
-      assert.equal(world.trusted.at(-1), keeper);
+      if (nodeId === "m2") world.sh("rm -r m1/backups", world.path());
+      await world.mustCopy((await world.sets(nodeId)).at(-1)!);
+      assert.equal(world.trusted.at(-1), nodeId);
       assert.ok(read() > 100_000 && read() < 500_000, `read ${read()}`);
       assert.ok(stored() - before < 500_000, `added ${stored() - before}`);
     }
@@ -59,7 +59,7 @@ describe("off-site copies of later sets, and those that go wrong,", function () 
       () => world.sh(`python3 -c 'import os; os.setxattr("rows", "user.a=b", b"c")'`),
       /"rows" .*attributes/,
     ],
-    "the keeper has another repository at that address": [
+    "the backup node has another repository at that address": [
       () => {
         world.sh("cp -r repository other", world.path());
         world.onWork = (_, work) =>

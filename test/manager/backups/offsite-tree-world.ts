@@ -30,11 +30,11 @@ export class OffsiteTreeWorld extends TreeWorld {
   readonly trusted: string[] = [];
   copyOffsite: () => Promise<void> = () => assert.fail("the world is not open");
 
-  override async open(...keepers: readonly string[]): Promise<this> {
-    await super.open(...keepers);
+  override async open(...backupNodes: readonly string[]): Promise<this> {
+    await super.open(...backupNodes);
     await this.store.update((tx) => {
       tx.create("cluster", make("Cluster", { id: "c1" }));
-      for (const node of keepers.map((id) => tx.view.node.resolve(id)))
+      for (const node of backupNodes.map((id) => tx.view.node.resolve(id)))
         tx.update("node", { ...node, spec: { ...node.spec!, desiredRole: NodeRole.MANAGER } });
     });
     this.sh(`tar -xzf '${GOLDEN}' repository/config repository/keys`, this.path());
@@ -63,7 +63,7 @@ export class OffsiteTreeWorld extends TreeWorld {
     fs.writeFileSync(this.path("bin/restic"), script, { mode: 0o755 });
   }
 
-  /** Copies a set, which must then be a tree that gives the keeper's archive, byte for byte. */
+  /** Copies a set, which must then be a tree that gives the backup node's archive, byte for byte. */
   async mustCopy(set: StoredBackup, archive?: Buffer): Promise<StoredBackup> {
     const wanted = archive ?? (await this.archiveOf(set));
     await this.copyOffsite();

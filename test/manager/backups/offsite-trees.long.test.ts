@@ -11,7 +11,7 @@ const { signal } = new AbortController();
 describe("off-site copies of incremental sets", function () {
   this.timeout(180_000);
   let world: OffsiteTreeWorld;
-  const open = (...keepers: readonly string[]) => (world = new OffsiteTreeWorld()).open(...keepers);
+  const open = (...backupNodes: readonly string[]) => (world = new OffsiteTreeWorld()).open(...backupNodes);
 
   before(function () {
     skipWhere(this, process.getuid?.() === 0 ? "" : "only root can keep the owners of files");
@@ -56,7 +56,7 @@ os.setxattr("rows", "user.a", b"\0\xff\n"); os.setxattr("d/big", "system.posix_a
   });
 
   for (const when of ["before", "while"])
-    it(`take no file that is damaged on the keeper ${when} restic runs`, async () => {
+    it(`take no file that is damaged on the backup node ${when} restic runs`, async () => {
       await open("m1");
       const set = await world.save();
       if (when === "before") world.sh(rewrite("rows"), world.dataOf(set));

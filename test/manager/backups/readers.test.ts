@@ -449,11 +449,11 @@ describe("who can read the sets of a service", () => {
         on("w4", { isSealed: true }),
         on("m1"),
       ];
-      const keepers = ["w1", "w2"].map((id) => ({
+      const backupNodes = ["w1", "w2"].map((id) => ({
         node: make("Node", { id }),
         hasBackupDir: true,
       }));
-      const found = substitutesIn({ backups, keepers, unasked: [] })(backups[0]!);
+      const found = substitutesIn({ backups, backupNodes, unasked: [] })(backups[0]!);
       assert.deepEqual(found, [on("m1")]);
     });
   });

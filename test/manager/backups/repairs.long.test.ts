@@ -37,9 +37,9 @@ describe("a damaged set", function () {
     });
   const setState = (id: string, state: NodeState) =>
     setNode(id, ({ status }) => ({ status: { ...status!, state } }));
-  async function open(keepers: readonly string[], empty = new TreeWorld()): Promise<void> {
-    world = await empty.open(...keepers);
-    for (const id of keepers)
+  async function open(backupNodes: readonly string[], empty = new TreeWorld()): Promise<void> {
+    world = await empty.open(...backupNodes);
+    for (const id of backupNodes)
       await setNode(id, ({ description }) => ({
         description: { ...description!, ...ownCapabilities() },
       }));

@@ -37,8 +37,8 @@ describe("incremental sets", function () {
   const inode = (file: StoredBackup, name: string) => fs.lstatSync(world.dataOf(file, name)).ino;
   const drafts = (nodeId = "m1") =>
     fs.readdirSync(world.path(nodeId, "backups/volume-trees/.unfinished"));
-  const open = async (...keepers: readonly string[]) =>
-    (world = await new TreeWorld().open(...keepers));
+  const open = async (...backupNodes: readonly string[]) =>
+    (world = await new TreeWorld().open(...backupNodes));
   afterEach(() => world.close());
 
   it("move whole from a demoted manager to one that has newer sets", async () => {

@@ -37,9 +37,9 @@ export class TreeWorld extends BackupWorld {
   isImpatient = true;
   readonly volume = this.path("w1/volumes/data/_data");
 
-  async open(...keepers: readonly string[]): Promise<this> {
-    await this.addNodes(...keepers, "w1");
-    for (const id of [...keepers, "w1"]) this.withRsync.add(id);
+  async open(...backupNodes: readonly string[]): Promise<this> {
+    await this.addNodes(...backupNodes, "w1");
+    for (const id of [...backupNodes, "w1"]) this.withRsync.add(id);
     await this.addService("db", ["data"]);
     await this.fill("w1", "data", "row 1", "db");
     let isMarked = false;

@@ -24,8 +24,8 @@ describe("incremental sets, in rarer cases", function () {
   const inode = (file: StoredBackup, name: string) => fs.lstatSync(world.dataOf(file, name)).ino;
   const drafts = (nodeId = "m1") =>
     fs.readdirSync(world.path(nodeId, "backups/volume-trees/.unfinished"));
-  const open = async (...keepers: readonly string[]) =>
-    (world = await new TreeWorld().open(...keepers));
+  const open = async (...backupNodes: readonly string[]) =>
+    (world = await new TreeWorld().open(...backupNodes));
   afterEach(() => world.close());
 
   it("never change the attributes of a shared file, and may be empty", async () => {
@@ -140,7 +140,7 @@ describe("incremental sets, in rarer cases", function () {
     }
   });
 
-  it("stay with their keeper if a pass is interrupted", async () => {
+  it("stay with their backup node if a pass is interrupted", async () => {
     await open("m1", "m2");
     let passes = 0;
     world.onWork = (_, work) => {
@@ -151,7 +151,7 @@ describe("incremental sets, in rarer cases", function () {
     assert.equal(passes, 1);
   });
 
-  it("go to another keeper if the last attempt has failed too", async () => {
+  it("go to another backup node if the last attempt has failed too", async () => {
     await open("m1", "m2");
     await world.store.update((tx) => {
       const backupStatus = make("BackupStatus", { error: "gone" });
@@ -165,7 +165,7 @@ describe("incremental sets, in rarer cases", function () {
     assert.deepEqual([(await world.sets()).length, (await world.sets("m2")).length], [0, 1]);
   });
 
-  it("do not count as a transfer while the keeper reads files", async () => {
+  it("do not count as a transfer while the backup node reads files", async () => {
     await open("m1");
     const steps: unknown[] = [];
     world.onWork = (_, work) => {

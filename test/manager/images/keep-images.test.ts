@@ -3,7 +3,7 @@ import { pinnedId } from "../../../contract/api/image.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import { silentLog } from "../../../lib/log.ts";
 import { SeededRandom } from "../../../lib/random.ts";
-import { ImageKeeper } from "../../../manager/images/keep-images.ts";
+import { ImageReplicator } from "../../../manager/images/keep-images.ts";
 import type { DataModules } from "../../../manager/volumes/modules.ts";
 import { NodeCalls, type OpenSession } from "../../../manager/node-work/node-calls.ts";
 import { Store } from "../../../manager/store/store.ts";
@@ -92,7 +92,7 @@ describe("an image that exists only on nodes", () => {
     });
     const modules = { ...base, store, nodes: new NodeCalls(store, open) } as unknown as DataModules;
     const abort = new AbortController();
-    const run = new ImageKeeper({ ...modules, images: { keepOn, tagOwn } }).run(abort.signal);
+    const run = new ImageReplicator({ ...modules, images: { keepOn, tagOwn } }).run(abort.signal);
     stop = () => (abort.abort(), run);
   });
   afterEach(() => stop());

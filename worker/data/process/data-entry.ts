@@ -6,7 +6,7 @@ import { buildVersion } from "../../../lib/version.ts";
 import type { AccessOutput } from "../../../proto/generated.ts";
 import { withActivity } from "../activity.ts";
 import { endToolsWithProcess } from "../tool.ts";
-import type { Keeper } from "../trees/tree-store.ts";
+import type { ParentCalls } from "../trees/tree-store.ts";
 import { machineMs, type JobRequest, type ProcessCalls, type SwarmdCalls } from "./calls.ts";
 import { Channel, type Message } from "./channel.ts";
 import { JOBS, type JobContext } from "./jobs.ts";
@@ -29,7 +29,7 @@ async function* inputOf(id: number, signal: AbortSignal): AsyncIterable<Uint8Arr
   for (let chunk; (chunk = await abortable(swarmd.call("input", id), signal));) yield chunk;
 }
 
-function keeperOf(id: number): Keeper {
+function parentOf(id: number): ParentCalls {
   return {
     mustHaveRoom: (bytes, count) => swarmd.call("mustHaveRoom", id, bytes, count),
     marks: {
@@ -56,7 +56,7 @@ function start(id: number, { version, name, args, searchPath, originMs }: JobReq
   const link = linked(new AbortController().signal);
   const { signal } = link;
   const clock = { ...systemClock, monotonic: () => machineMs() - originMs };
-  const context: JobContext = { input: inputOf(id, signal), clock, keeper: keeperOf(id), signal };
+  const context: JobContext = { input: inputOf(id, signal), clock, parent: parentOf(id), signal };
   const outputs: AsyncIterable<AccessOutput> = Reflect.apply(JOBS[name], null, [context, ...args]);
   jobs.set(id, { outputs: withActivity(outputs, clock, signal)[Symbol.asyncIterator](), link });
 }

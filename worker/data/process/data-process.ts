@@ -15,7 +15,7 @@ import { spawn } from "../../../lib/spawn.ts";
 import { buildVersion } from "../../../lib/version.ts";
 import type { AccessOutput } from "../../../proto/generated.ts";
 import { activityOf } from "../activity.ts";
-import type { Keeper } from "../trees/tree-store.ts";
+import type { ParentCalls } from "../trees/tree-store.ts";
 import { machineMs, type ArgumentsOf, type JobName } from "./calls.ts";
 import type { ProcessCalls, SwarmdCalls } from "./calls.ts";
 import { Channel, type Message } from "./channel.ts";
@@ -29,14 +29,14 @@ export interface JobModules {
   /** @default none */
   readonly input?: AsyncIterable<Uint8Array>;
   /** Needed by the jobs on stored sets. */
-  readonly keeper?: Keeper;
+  readonly parent?: ParentCalls;
   readonly clock: Clock;
   readonly signal: AbortSignal;
 }
 
 interface Job extends Pick<JobModules, "signal"> {
   readonly input: AsyncIterator<Uint8Array> | undefined;
-  readonly keeper: Keeper | undefined;
+  readonly parent: ParentCalls | undefined;
 }
 
 function startChild(): ChildProcess {
@@ -76,11 +76,11 @@ class DataProcess {
   async *run(
     name: JobName,
     args: readonly unknown[],
-    { input, keeper, clock, signal }: JobModules,
+    { input, parent, clock, signal }: JobModules,
   ): AsyncIterable<AccessOutput> {
     const id = ++this.#lastId;
     clearTimeout(this.#idleTimer);
-    this.#jobs.set(id, { input: input?.[Symbol.asyncIterator](), keeper, signal });
+    this.#jobs.set(id, { input: input?.[Symbol.asyncIterator](), parent, signal });
     // In this order, a delay between the two readings only gives fewer stamps (`settledBeforeMs`).
     const originMs = machineMs() - clock.monotonic();
     const searchPath = process.env["PATH"];
@@ -127,15 +127,15 @@ class DataProcess {
   }
 
   #answers(): SwarmdCalls {
-    const keeperOf = (id: number): Keeper => this.#jobOf(id).keeper ?? gone();
+    const parentOf = (id: number): ParentCalls => this.#jobOf(id).parent ?? gone();
     return {
       input: async (id) => {
         const next = await this.#jobOf(id).input?.next();
         return next?.done ? undefined : next?.value;
       },
       noteActivity: (id) => activityOf(this.#jobOf(id).signal)?.step(),
-      mustHaveRoom: (id, bytes, count) => keeperOf(id).mustHaveRoom(bytes, count),
-      marks: (id, method, dir, text) => keeperOf(id).marks[method](dir, text),
+      mustHaveRoom: (id, bytes, count) => parentOf(id).mustHaveRoom(bytes, count),
+      marks: (id, method, dir, text) => parentOf(id).marks[method](dir, text),
     };
   }
 

@@ -7,20 +7,20 @@ import { dataOf } from "../data-outputs.ts";
 import { copyInSteps } from "../local-copies.ts";
 import { merge, type Merging } from "../merge.ts";
 import { sendVolume, type TreeSource } from "../trees/send.ts";
-import { TreeStore, type Keeper, type TreeDirs } from "../trees/tree-store.ts";
+import { TreeStore, type ParentCalls, type TreeDirs } from "../trees/tree-store.ts";
 
 export interface JobContext {
   readonly input: AsyncIterable<Uint8Array>;
   /** Its monotonic time is that of swarmd, which takes the marks of volumes. */
   readonly clock: Clock;
-  readonly keeper: Keeper;
+  readonly parent: ParentCalls;
   readonly signal: AbortSignal;
 }
 
 type Outputs = AsyncIterable<AccessOutput>;
 
-function storeOf(dirs: TreeDirs, { keeper, clock }: JobContext): TreeStore {
-  return new TreeStore(dirs, { ...keeper, clock, random: systemRandom });
+function storeOf(dirs: TreeDirs, { parent, clock }: JobContext): TreeStore {
+  return new TreeStore(dirs, { ...parent, clock, random: systemRandom });
 }
 
 export const JOBS = {

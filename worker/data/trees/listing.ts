@@ -55,7 +55,7 @@ export interface Entry {
 
 export interface Offered {
   readonly entry: Entry;
-  /** In the sender's list, which may be in any order. The keeper asks for a file by it. */
+  /** In the sender's list, which may be in any order. The backup node asks for a file by it. */
   readonly position: number;
 }
 
@@ -69,7 +69,7 @@ export interface Listing extends List<Offered> {
 
 /** A sender that answers {@link SUMS_REQUEST} adds this to the first entry of its list. Nodes of 0.6.0 neither do nor ask. */
 const SUMS_OFFER = { offersSums: true } as const;
-/** The keeper may send a list with only this value before the positions that it wants. It gets the checksums of small files. */
+/** The backup node may send a list with only this value before the positions that it wants. It gets the checksums of small files. */
 export const SUMS_REQUEST = "sums";
 
 type Lines = AsyncIterable<readonly string[]>;
@@ -238,7 +238,7 @@ export async function offeredIn(list: Lines, spool: Spool): Promise<Listing> {
       return textOf(lines);
     }),
   );
-  // Other fields would pass for the keeper's own.
+  // Other fields would pass for the backup node's own.
   const own = picked(
     sent,
     ({ path, type, size, usedBytes, mtime, group, stamp, sum }, position) => ({
@@ -247,7 +247,7 @@ export async function offeredIn(list: Lines, spool: Spool): Promise<Listing> {
     }),
   );
   const root = await firstIn(sent);
-  // A keeper of 0.6.0 copies the offer into a set's index, but the sender of a stored set answers no request for checksums.
+  // A backup node of 0.6.0 copies the offer into a set's index, but the sender of a stored set answers no request for checksums.
   const offersSums = root !== undefined && "offersSums" in root && root.sum === undefined;
   const facts = { length: sent.length, unstamped, offersSums };
   // A replica may be waiting, so only a list in another order, as from 0.6.0, is sorted and checked again.

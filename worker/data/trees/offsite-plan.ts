@@ -38,7 +38,7 @@ export async function obstacleIn(index: List<Entry>): Promise<string> {
 }
 
 /**
- * The checksums say what has changed. restic gets the weakest test that finds all of that, so a parent from another keeper
+ * The checksums say what has changed. restic gets the weakest test that finds all of that, so a parent from another backup node
  * serves too. Inode numbers are compared, not trusted, because they are used again.
  * @param inodes the present inode of each path
  * @param parent the files of the parent snapshot; empty if there is none

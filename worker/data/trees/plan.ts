@@ -14,29 +14,29 @@ import {
 } from "./spool.ts";
 import { isSmall, MANY_FILES, type Summed } from "./sums.ts";
 
-/** A file of the volume that the keeper has. It is in the previous set, or in the directory of the pass that fetched it. */
+/** A file of the volume that the backup node has. It is in the previous set, or in the directory of the pass that fetched it. */
 export interface Held extends Entry {
   /** 0 = the previous set. */
   readonly pass: number;
   /** Its path there, if that is another. */
   readonly at?: string | undefined;
-  /** Its checksum, if the keeper has read it in the directory of its pass. */
+  /** Its checksum, if the backup node has read it in the directory of its pass. */
   readonly readSum?: string | undefined;
 }
 
 export interface Wanted extends Offered {
-  /** What the keeper has at that path before the pass. */
+  /** What the backup node has at that path before the pass. */
   readonly old: Held | undefined;
 }
 
 interface Match extends Wanted {
-  /** The keeper's file that is known to be the same as the entry, at this or another path. */
+  /** The backup node's file that is known to be the same as the entry, at this or another path. */
   readonly same: Held | undefined;
 }
 
 /** The flags are by rank in the sender's sorted list. */
 interface Choice extends Pick<Plan, "wanted"> {
-  /** The directories above an entry that the keeper lacks. */
+  /** The directories above an entry that the backup node lacks. */
   readonly isAbove: Uint8Array;
   readonly isFetched: Uint8Array;
 }
@@ -78,7 +78,7 @@ function keptAs(entry: Entry, { sum, readSum, pass, path, at = path }: Held): He
   return { ...entry, sum, readSum, pass, at: at === entry.path ? undefined : at };
 }
 
-/** The checksum of the keeper's file, if it is known, and the file may be the same as `entry`. */
+/** The checksum of the backup node's file, if it is known, and the file may be the same as `entry`. */
 function sumToMatch(old: Held | undefined, entry: Entry): string | undefined {
   if (!old || !isSmall(entry) || !looksSame(old, entry)) return undefined;
   return old.pass === 0 ? old.sum : old.readSum;
@@ -101,7 +101,7 @@ export async function needsSums(
   return false;
 }
 
-/** The held files that some of `lacking` are under another path. Each serves once: a further use would be a copy on the keeper, which is slower than to fetch the file. */
+/** The held files that some of `lacking` are under another path. Each serves once: a further use would be a copy on the backup node, which is slower than to fetch the file. */
 async function renamedAmong(
   lacking: AsyncIterable<Entry>,
   held: Spooled<Held>,
@@ -217,7 +217,7 @@ export interface Fetched {
   readonly keepsOlder?: boolean;
 }
 
-/** What the keeper has for a wanted entry, of which `file` has arrived. */
+/** What the backup node has for a wanted entry, of which `file` has arrived. */
 function outcomeOf(
   { entry, old }: Step,
   file: Entry | undefined,
@@ -240,7 +240,7 @@ function outcomeOf(
   return { own: { ...old, group: entry.group, stamp: "" }, hasChanged: true };
 }
 
-/** What the keeper has of the sender's list after a pass. Like that list, it is a tree. */
+/** What the backup node has of the sender's list after a pass. Like that list, it is a tree. */
 export async function heldAfter(
   { steps }: Plan,
   fetched: Fetched,

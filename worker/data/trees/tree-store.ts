@@ -53,11 +53,11 @@ export interface TreeDirs {
 }
 
 /** What swarmd does for the data process. A mark that no disk takes must outlast that process. */
-export interface Keeper extends Pick<DraftModules, "mustHaveRoom"> {
+export interface ParentCalls extends Pick<DraftModules, "mustHaveRoom"> {
   readonly marks: Marks;
 }
 
-export interface TreeModules extends DraftModules, Keeper {
+export interface TreeModules extends DraftModules, ParentCalls {
   readonly random: Random;
 }
 

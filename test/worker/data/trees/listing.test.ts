@@ -130,7 +130,7 @@ describe("the lists of an incremental set", () => {
       { numRuns: 300 },
     ));
 
-  it("do not let the sender say where the keeper has a file", async () => {
+  it("do not let the sender say where the backup node has a file", async () => {
     const [, file] = await Array.fromAsync(
       await offered([directory(""), { ...entry("f"), at: "../x" } as Entry]),
     );

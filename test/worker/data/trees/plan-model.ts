@@ -29,7 +29,7 @@ export function planPass(
     );
     if (!same) lacking.push(entry);
     else {
-      // Each further use would be a copy of its own on the keeper, which is slower than to fetch the file.
+      // Each further use would be a copy of its own on the backup node, which is slower than to fetch the file.
       if (same.path !== entry.path) byKey.delete(entry[key]);
       const at = same.at ?? same.path;
       const place = { pass: same.pass, at: at === entry.path ? undefined : at };
@@ -54,7 +54,7 @@ interface Fetched {
   readonly keepsOlder?: boolean;
 }
 
-/** What the keeper has of `listing` after a pass, in the same order. Like the listing, it is a tree. */
+/** What the backup node has of `listing` after a pass, in the same order. Like the listing, it is a tree. */
 export function heldAfter(
   listing: readonly Entry[],
   { kept, wanted }: Plan,

@@ -2,11 +2,11 @@ import assert from "node:assert/strict";
 import fs from "node:fs";
 import { setTimeout } from "node:timers/promises";
 import { CLOCK_LOOK_MS } from "../../../lib/clock.ts";
-import { runKeeperSearch } from "../../../manager/backups/rejoined-nodes.ts";
+import { runRejoinedNodeSearch } from "../../../manager/backups/rejoined-nodes.ts";
 import { make } from "../../../proto/codec.ts";
 import { BackupWorld } from "./backup-world.ts";
 
-describe("the keepers of a latest set", () => {
+describe("the backup nodes of a latest set", () => {
   let world: BackupWorld;
   beforeEach(() => void (world = new BackupWorld()));
   afterEach(() => world.close());
@@ -30,7 +30,7 @@ describe("the keepers of a latest set", () => {
     fs.cpSync(world.path("w1/backups"), world.path("w3/backups"), { recursive: true });
 
     const life = new AbortController();
-    const search = runKeeperSearch(world.modules, life.signal).catch((error: unknown) => error);
+    const search = runRejoinedNodeSearch(world.modules, life.signal).catch((error: unknown) => error);
     await world.clock.advance(CLOCK_LOOK_MS);
     for (let look = 0; look < 500 && keepers()?.includes("w1"); look++) await setTimeout(20);
     life.abort();
