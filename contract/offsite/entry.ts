@@ -6,9 +6,9 @@ export type About = Readonly<Record<string, unknown>>;
 export interface Entry extends Snapshot {
   /** What markers call it. It changes with the writer, the description and the content. */
   readonly name: string;
-  /** `debris` may be cut off, and is never read. A marker that names nothing any more is debris too, except a writer's latest. */
-  readonly kind: "whole" | "marker" | "debris";
-  /** What `labelOf` was given. It is empty for debris. */
+  /** An `incomplete` snapshot may be cut off, and is never read. A marker that names nothing any more is incomplete too, except a writer's latest. */
+  readonly kind: "whole" | "marker" | "incomplete";
+  /** What `labelOf` was given. It is empty for an incomplete snapshot. */
   readonly about: About;
   /** That of its marker, which is above all that the repository had before. Clocks may be wrong, so this gives the order. */
   readonly serial: number;

@@ -12,7 +12,7 @@ const WHOLE_TAG = "whole";
 export function convertedEntry(claim: Entry): Entry {
   const entry = { ...claim, isOrdered: false };
   if (claim.tags.includes(WHOLE_TAG)) return { ...entry, kind: "whole" };
-  return { ...entry, kind: "debris", tags: [FORMAT_1_TAG], about: {}, serial: 0 };
+  return { ...entry, kind: "incomplete", tags: [FORMAT_1_TAG], about: {}, serial: 0 };
 }
 
 /**

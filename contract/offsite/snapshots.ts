@@ -105,10 +105,10 @@ export function entriesOf(snapshots: readonly Snapshot[]): readonly Entry[] {
   const needed = new Set([...latest.values(), ...claims.map(({ name }) => markerOf.get(name))]);
   return claims.map((claim) => {
     if (!claim.isOrdered) return claim;
-    const debris: Entry = { ...claim, kind: "debris", about: {}, serial: 0 };
-    if (claim.kind === "marker") return needed.has(claim) ? claim : debris;
+    const incomplete: Entry = { ...claim, kind: "incomplete", about: {}, serial: 0 };
+    if (claim.kind === "marker") return needed.has(claim) ? claim : incomplete;
     const marker = markerOf.get(claim.name);
-    return marker ? { ...claim, serial: marker.serial } : debris;
+    return marker ? { ...claim, serial: marker.serial } : incomplete;
   });
 }
 

@@ -65,13 +65,13 @@ describe("the copies of a swarm's state in a repository", () => {
     assert.deepEqual(statesOf(all.map((one) => ({ ...one, tree: "shortened" }))), []);
   });
 
-  it("leave their markers as debris, except the latest", () => {
+  it("leave their markers incomplete, except the latest", () => {
     const all: Snapshot[] = [];
     for (const id of ["a", "b"]) write(all, id, 1);
     const left = entriesOf(all.filter(({ id }) => id.startsWith("marker")));
     assert.deepEqual(
       left.map(({ kind }) => kind),
-      ["debris", "marker"],
+      ["incomplete", "marker"],
     );
   });
 

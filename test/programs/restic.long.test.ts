@@ -102,7 +102,7 @@ describe("the golden off-site repository", () => {
         backupsAmong(entries).map(({ id, dataId }) => `${id} ${dataId}`),
         ["db.1/data/20270101T030000Z.tar d1", "db.1/data/20270102T030000Z.tar d1"],
       );
-      assert.equal(entries.filter(({ kind }) => kind === "debris").length, 2);
+      assert.equal(entries.filter(({ kind }) => kind === "incomplete").length, 2);
     } finally {
       fs.rmSync(dir, { recursive: true });
     }

@@ -117,7 +117,7 @@ class CopyRun {
     const { isAppendOnly, deletionTriedAtMs } = status.now;
     if (isAppendOnly && !hasClient && !isDayAgo(deletionTriedAtMs, clock.now())) return;
     const { repository, writer } = this.#site;
-    // If a marker were missing from the list, its snapshots would pass for debris.
+    // If a marker were missing from the list, its snapshots would count as incomplete.
     const all = await listSnapshots(this.#site, signal, true);
     const own = all.filter(({ host }) => host === hostOf(writer));
     const expiredAmong = (entries: readonly Entry[]): readonly string[] => [
@@ -152,7 +152,7 @@ class CopyRun {
     const spared = new Set(
       unmarkedToKeep(store.view, all, unreadable, clock.now()).map(({ id }) => id),
     );
-    const debris = kept.filter(({ kind, id }) => kind === "debris" && !spared.has(id));
+    const incomplete = kept.filter(({ kind, id }) => kind === "incomplete" && !spared.has(id));
     const [unmarked, ...more] = own.filter((one) => spared.has(one.id));
     if (unmarked)
       warn(
@@ -160,7 +160,7 @@ class CopyRun {
         `Snapshot ${unmarked.id.slice(0, 8)} has no marker, so it may be cut off, and is not used. It is kept, because the repository has no other copy of its content.` +
           (more.length > 0 ? ` The same holds for ${more.length} more: restic snapshots` : ""),
       );
-    const ids = [...own.filter(({ id }) => surplus.has(id)), ...debris].map(({ id }) => id);
+    const ids = [...own.filter(({ id }) => surplus.has(id)), ...incomplete].map(({ id }) => id);
     // A user who asks for a copy may just have changed the storage, and is shown what holds now.
     if (ids.length === 0 && deletionTriedAtMs !== 0 && !hasClient) return;
     // Pruning an append-only repository would upload data and free none, so that must be known beforehand.

@@ -18,7 +18,7 @@ function claimedIdOf(entry: Entry): string {
 }
 
 /**
- * The debris that claims to be a backup or an image which has no other copy, and would not have expired. Any of it may be cut
+ * The incomplete snapshots that claim to be a backup or an image which has no other copy, and would not have expired. Any of it may be cut
  * off, so none displaces another: only a copy that succeeds ends it. Damage changes nothing, since most files may be readable.
  * @param unreadable the IDs of the snapshots that do not count as another copy
  */
@@ -31,7 +31,7 @@ export function unmarkedToKeep(
   const entries = all.filter(({ id }) => !unreadable.has(id));
   const present = new Set(["", ...entries.map(claimedIdOf)]);
   const claims = all
-    .filter(({ kind }) => kind === "debris")
+    .filter(({ kind }) => kind === "incomplete")
     .map(claimOf)
     .filter((one) => !present.has(claimedIdOf(one)))
     .sort((a, b) => a.timeMs - b.timeMs);

@@ -130,7 +130,7 @@ export class Upkeep {
     const isOut = isAppendOnly ? found.packs.length === 0 : await repository.repair(found, signal);
     if (!(await this.#survey())) return;
     if (!isAppendOnly) await this.#replaceMarkers().catch(passDamage);
-    if (!isAppendOnly) await this.#forgetDebris().catch(passDamage);
+    if (!isAppendOnly) await this.#forgetIncomplete().catch(passDamage);
     if (!isOut && (isAppendOnly || !(await this.#pruneOut()))) return;
     await copyAgain().catch(passDamage);
     if (!(await this.#survey())) return;
@@ -169,7 +169,7 @@ export class Upkeep {
     const { isSurveyed, readSerial, unreadable } = this.#damage;
     const hasBegun = isSurveyed || readSerial > 0;
     const entries = (await listSnapshots(this.#site, signal))
-      .filter(({ kind, id }) => kind !== "debris" || id in unreadable)
+      .filter(({ kind, id }) => kind !== "incomplete" || id in unreadable)
       .toSorted((a, b) => a.serial - b.serial);
     const bad = entries.filter(({ id }) => id in unreadable);
     const named = (): Record<string, string> =>
@@ -240,7 +240,7 @@ export class Upkeep {
    * A copy that has failed on the damage leaves a snapshot that relies on it. One that may be the only copy of its content
    * stays, and is named among the unreadable ones if it is damaged.
    */
-  async #forgetDebris(): Promise<void> {
+  async #forgetIncomplete(): Promise<void> {
     const { signal } = this.#attempt;
     const all = await listSnapshots(this.#site, signal, true);
     const { store, clock } = this.#modules;
@@ -252,7 +252,7 @@ export class Upkeep {
     }
     const spared = new Set(kept.map(({ id }) => id));
     await this.#forget(
-      all.filter((one) => one.kind === "debris" && this.#isOwn(one) && !spared.has(one.id)),
+      all.filter((one) => one.kind === "incomplete" && this.#isOwn(one) && !spared.has(one.id)),
     );
   }
 

@@ -235,7 +235,7 @@ describe("the off-site copies of images", () => {
     wipe();
     await release(TWO, ONE);
     await assert.rejects(copy(), /is not off-site/);
-    assert.equal(entries().find(({ id }) => id === image?.id)?.kind, "debris");
+    assert.equal(entries().find(({ id }) => id === image?.id)?.kind, "incomplete");
   });
 
   it("come back with their IDs, move no name, and are loaded once if that is repeated", async () => {

@@ -228,7 +228,7 @@ describe("off-site copies", () => {
     assert.deepEqual(offsite().status, { ...status, error: "node m1: the storage is down" });
     await copy();
     assert.deepEqual(copies(), onNodes());
-    assert.ok(world.repository.entries.every(({ kind }) => kind !== "debris"));
+    assert.ok(world.repository.entries.every(({ kind }) => kind !== "incomplete"));
     assert.equal(offsite().status?.error, "");
   });
 
@@ -264,7 +264,7 @@ describe("off-site copies", () => {
     });
 
   describe("that have lost their marker", () => {
-    const unmarked = () => world.repository.entries.filter(({ kind }) => kind === "debris");
+    const unmarked = () => world.repository.entries.filter(({ kind }) => kind === "incomplete");
     beforeEach(async () => {
       await copy();
       world.repository.snapshots.pop();
@@ -297,7 +297,7 @@ describe("off-site copies", () => {
         const later = world.repository.entries.filter(({ file }) => file.startsWith("db"));
         const all = [
           ...older,
-          ...later.map((one) => ({ ...one, kind: "debris" as const, about: {} })),
+          ...later.map((one) => ({ ...one, kind: "incomplete" as const, about: {} })),
         ];
         const unreadable = new Set(isDamaged ? later.map(({ id }) => id) : []);
         const kept = unmarkedToKeep(world.store.view, all, unreadable, world.clock.now());
