@@ -30,7 +30,7 @@ import { untilConfirmed } from "../volumes/records/until-confirmed.ts";
 import { FinalFailure, TEXT_CHARS_MAX, withWarning, type Attempt } from "./attempt.ts";
 import { StillStarting, type Scheduled } from "./back-up.ts";
 import { readCatalog } from "./catalog.ts";
-import { failingSince } from "./doubted-sets.ts";
+import { failingSince } from "./protected-sets.ts";
 import { underAllNames } from "./former-names.ts";
 import { hasEnded } from "./operation-table.ts";
 import { Coverage, ruleOf, type ReplicaVolumes } from "../store/backup-coverage.ts";

@@ -29,7 +29,7 @@ import { listCopies, OFFSITE, readCopy, requireSite, siteOf } from "./offsite/co
 import { minAgeMsIn } from "./offsite/plan.ts";
 import { madeAtMs } from "./retention.ts";
 import { stacksByService } from "./stack-services.ts";
-import { withReasons } from "./standing.ts";
+import { withReasons } from "./retention-state.ts";
 import { noteDeletion } from "./deleted-sets.ts";
 import { forgetDamage, noteDamage } from "./found-damage.ts";
 import { openedBySwarm } from "./swarm-key.ts";

@@ -18,7 +18,7 @@ import {
 import type { StoreView } from "../store/tables.ts";
 import type { DataModules } from "../volumes/modules.ts";
 import { listNode, onFiles, removeFile } from "./catalog.ts";
-import { mayBeLastSound } from "./doubted-sets.ts";
+import { mayBeLastSound } from "./protected-sets.ts";
 import { hasEnded } from "./operation-table.ts";
 import { directoryOf, madeAtMs, newestFirst } from "./retention.ts";
 

@@ -9,7 +9,7 @@ import type { Transaction } from "../store/transaction.ts";
 import type { DataModules } from "../volumes/modules.ts";
 import { OFFSITE } from "./offsite/copies.ts";
 import { madeAtMs } from "./retention.ts";
-import { ownNamesOf } from "./standing.ts";
+import { ownNamesOf } from "./retention-state.ts";
 
 const TEXT_CHARS_MAX = 500;
 /** Damaged trees beyond these are recorded by a later backup, because their nodes have marked them. */

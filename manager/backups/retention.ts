@@ -14,8 +14,8 @@ import {
 } from "../../model/data/volume-copies.ts";
 import type { Service, StoredBackup, VolumeBackup, VolumeCopy } from "../../proto/generated.ts";
 import type { StoreView } from "../store/tables.ts";
-import { mayBeLastSound } from "./doubted-sets.ts";
-import { keptOf, type Dated, type Policy } from "./kept-sets.ts";
+import { mayBeLastSound } from "./protected-sets.ts";
+import { retainedSets, type Dated, type Policy } from "./retained-sets.ts";
 import { ruleOf } from "../store/backup-coverage.ts";
 
 /** When the backup was made, by the leader's clock at that time. */
@@ -139,7 +139,7 @@ function judgeVolume(
   );
   // The new one comes first whatever the dates say, since clocks can be wrong.
   const keptAmong = (files: readonly StoredBackup[]): ReadonlyMap<string, string> =>
-    keptOf(datedAmong([made, ...files]), retention);
+    retainedSets(datedAmong([made, ...files]), retention);
   // A damaged backup displaces no sound one. It stays for its usual time, since most of its files are of use.
   const kept = new Map([...keptAmong(own.filter(({ damage }) => !damage)), ...keptAmong(own)]);
   // Beyond that, the newest of each kind stays that later backups may not replace: with any files,

@@ -16,7 +16,7 @@ import { constraintsFor, mayRead } from "./readers.ts";
 import type { ReplicaVolumes } from "../store/backup-coverage.ts";
 import { expired, retentionOf } from "./retention.ts";
 import { withStallWatch } from "./stall-watch.ts";
-import { ownNamesOf } from "./standing.ts";
+import { ownNamesOf } from "./retention-state.ts";
 import { volumeOf } from "../../model/backup-sets.ts";
 import { SetWriter, type ReadOptions } from "./set-writer.ts";
 import { replicasOn } from "./writers.ts";

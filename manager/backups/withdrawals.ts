@@ -18,7 +18,7 @@ import type { StoreView } from "../store/tables.ts";
 import { listNode } from "./catalog.ts";
 import { isPlain, readersOf } from "./readers.ts";
 import { madeAtMs } from "./retention.ts";
-import { ownNamesOf } from "./standing.ts";
+import { ownNamesOf } from "./retention-state.ts";
 import { withdrawSet, type WithdrawalModules } from "./withdraw-set.ts";
 import { unlessInUse } from "./give-way.ts";
 

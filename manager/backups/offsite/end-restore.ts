@@ -12,7 +12,7 @@ import { decidedBy } from "../../store/asker.ts";
 import { Coverage } from "../../store/backup-coverage.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { madeAtMs } from "../retention.ts";
-import { ownNamesOf } from "../standing.ts";
+import { ownNamesOf } from "../retention-state.ts";
 import type { DataModules } from "../../volumes/modules.ts";
 import { backupsAmong, listSnapshots, requireSite } from "./copies.ts";
 import { neededImageIds } from "./copy-images.ts";

@@ -5,7 +5,7 @@ import { completeAmong, setOf } from "../../../model/backup-sets.ts";
 import type { Service, StoredBackup } from "../../../proto/generated.ts";
 import type { StoreView } from "../../store/tables.ts";
 import { directoryOf, expired, madeAtMs, newestFirst } from "../retention.ts";
-import { retentionsIn } from "../standing.ts";
+import { retentionsIn } from "../retention-state.ts";
 import { OFFSITE } from "./copies.ts";
 
 /** How old a copy must be before it expires. */

@@ -46,7 +46,7 @@ function sharersOf(view: StoreView, saver: Service, file: StoredBackup): readonl
 }
 
 /** {@link failedAtMs} for all replicas that write to the file's data. For one that was stopped, it is the time of the stop. */
-function doubtsOf(
+function failureTimesOf(
   view: StoreView,
   service: Service,
   file: StoredBackup,
@@ -78,7 +78,7 @@ export function failingSince(
     const isFailing =
       files.length === 0
         ? place in noted
-        : files.some((file) => doubtsOf(view, service, file, nowMs).includes(IN_CRASH_LOOP));
+        : files.some((file) => failureTimesOf(view, service, file, nowMs).includes(IN_CRASH_LOOP));
     // A clock that is behind must not date the failures before the last sound set.
     return isFailing ? [[place, noted[place] ?? Math.max(nowMs, madeAtMs)] as const] : [];
   });
@@ -101,7 +101,7 @@ export function mayBeLastSound(
     return true;
   // Until a backup has noted the crash loop, all sets stay.
   const sinceMs = service.backupStatus?.failingSinceMs[name.slot] ?? Infinity;
-  return doubtsOf(view, service, file, nowMs).some(
+  return failureTimesOf(view, service, file, nowMs).some(
     (atMs) => name.madeAtMs <= (atMs === IN_CRASH_LOOP ? sinceMs : atMs),
   );
 }

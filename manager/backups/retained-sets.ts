@@ -67,7 +67,7 @@ function beforeBurst(
 }
 
 /** The IDs of the backups that stay, each with the reason that users are shown. */
-export function keptOf(newestFirst: readonly Dated[], policy: Policy): Map<string, string> {
+export function retainedSets(newestFirst: readonly Dated[], policy: Policy): Map<string, string> {
   const { counts, timeZone, minAgeMs, nowMs } = policy;
   const kept = new Map<string, string>();
   const keep = (one: Dated | undefined, reason: string): void => {

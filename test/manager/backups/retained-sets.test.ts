@@ -2,7 +2,7 @@ import assert from "node:assert/strict";
 import * as fc from "fast-check";
 import { retentionWarnings } from "../../../api/routes/service-data.ts";
 import { DAY_MS, HOUR_MS } from "../../../lib/keep-by-age.ts";
-import { keptOf, type Dated } from "../../../manager/backups/kept-sets.ts";
+import { retainedSets, type Dated } from "../../../manager/backups/retained-sets.ts";
 import { CHANGE_GRACE_MS } from "../../../contract/kept-backups.ts";
 import { countsOf, ruleChangedAtMs } from "../../../model/backup-retention.ts";
 import { withScheduleNoted } from "../../../model/backup-schedule.ts";
@@ -32,7 +32,7 @@ class Sets {
   backUp(afterMs: number, requestedBy = ""): void {
     const nowMs = (this.nowMs += afterMs);
     const all = [{ id: String(nowMs), atMs: nowMs, requestedBy, wasStopped: false }, ...this.all];
-    const kept = keptOf(all, {
+    const kept = retainedSets(all, {
       counts: countsOf(this.service.spec!.volumeBackup!),
       timeZone: "",
       changedAtMs: ruleChangedAtMs(this.service, undefined, nowMs),
