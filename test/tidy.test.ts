@@ -58,7 +58,7 @@ const CORES = [
   "manager/autoscale/plan.ts",
   "manager/volumes/records/task-use.ts",
   "manager/volumes/records/node-report.ts",
-  "manager/volumes/records/handover.ts",
+  "manager/volumes/records/operation-records.ts",
   "manager/volumes/records/listing.ts",
   "manager/orchestrator/plan",
   "manager/scheduler/placer.ts",

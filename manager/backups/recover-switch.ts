@@ -14,7 +14,7 @@ import { LeaseSet } from "../node-work/leases.ts";
 import type { Client } from "../node-work/client.ts";
 import type { DataModules } from "../volumes/modules.ts";
 import { CopyDraft, type PlacedVolume, placeOf } from "../volumes/records/copy-draft.ts";
-import { handOver, noteGivenUp, noteSwitched, noteWithdrawn } from "../volumes/records/handover.ts";
+import { handOver, noteGivenUp, noteSwitched, noteWithdrawn } from "../volumes/records/operation-records.ts";
 import { canBeHeld, leaseReplica, replicaName, untilMoved } from "../volumes/replicas.ts";
 import { untilStored } from "../node-work/until-stored.ts";
 import { isImageVolume } from "../../contract/image-volume.ts";

@@ -32,7 +32,7 @@ import { mustNotBeHalfRestored, putHolds, releaseHolds } from "../volumes/holds.
 import { discardIncoming, leaseVolume } from "../volumes/incoming.ts";
 import type { DataModules } from "../volumes/modules.ts";
 import type { PlacedVolume } from "../volumes/records/copy-draft.ts";
-import { handOver, noteRestoredFor } from "../volumes/records/handover.ts";
+import { handOver, noteRestoredFor } from "../volumes/records/operation-records.ts";
 import { inUseBy } from "../volumes/records/needs.ts";
 import {
   canBeHeld,

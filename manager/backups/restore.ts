@@ -24,7 +24,7 @@ import { type Client, warn, withProgress } from "../node-work/client.ts";
 import type { DataModules } from "../volumes/modules.ts";
 import { volumeWork } from "../node-work/node-calls.ts";
 import { type PlacedVolume, placeOf } from "../volumes/records/copy-draft.ts";
-import { noteRestored } from "../volumes/records/handover.ts";
+import { noteRestored } from "../volumes/records/operation-records.ts";
 import { mustBeHoldable } from "../volumes/replicas.ts";
 import { mustOwnAlone, mustOwnServices } from "../volumes/team-scope.ts";
 import { findCopy } from "./find-copy.ts";

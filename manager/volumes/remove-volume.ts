@@ -24,7 +24,7 @@ import { leaseVolume } from "./incoming.ts";
 import { listVolumes, recordedVolumes, shownVolumes } from "./inventory.ts";
 import type { Client } from "../node-work/client.ts";
 import type { DataModules } from "./modules.ts";
-import { forget } from "./records/handover.ts";
+import { forget } from "./records/operation-records.ts";
 import { described } from "./records/listing.ts";
 import {
   originalOf,

@@ -11,7 +11,7 @@ import type { StoreView } from "../../store/tables.ts";
 import type { Transaction } from "../../store/transaction.ts";
 import { endsOf, mustBeFree, type MovePlan } from "./move-plan.ts";
 import { CopyDraft, type Moment } from "../records/copy-draft.ts";
-import { handOver, noteIncoming, noteSwitched } from "../records/handover.ts";
+import { handOver, noteIncoming, noteSwitched } from "../records/operation-records.ts";
 import { replicaName } from "../replicas.ts";
 import { mayMountImageVolume } from "../../../model/data/image-volumes.ts";
 

@@ -37,7 +37,7 @@ import {
 } from "../../../proto/generated.ts";
 import { dataOf, tasksInSlot, volumeLookupOf } from "../../store/volume-lookup.ts";
 import { placeOf, type CopyDraft, type PlacedVolume } from "./copy-draft.ts";
-import { noteRewound } from "./handover.ts";
+import { noteRewound } from "./operation-records.ts";
 import { tasksWaitingFor } from "./needs.ts";
 import { isImageVolume, replicaInName } from "../../../contract/image-volume.ts";
 import { imageReplicaOf } from "../../../model/data/image-volumes.ts";

@@ -23,7 +23,7 @@ import type { Transaction } from "../../store/transaction.ts";
 import type { Leases } from "../../node-work/leases.ts";
 import { listVolumesWork, type NodeCalls } from "../../node-work/node-calls.ts";
 import { mayHaveAnonymousFiles, noteAnonymousFiles } from "./anonymous-use.ts";
-import { noteLocked } from "./handover.ts";
+import { noteLocked } from "./operation-records.ts";
 import { CopyDraft, type Moment, type PlacedVolume } from "./copy-draft.ts";
 import { identifiesMachine, neededBy } from "./needs.ts";
 import { noteReport, RECORD_CHANGES_MAX, rejoined, type NodeReport } from "./node-report.ts";

@@ -7,7 +7,7 @@ import { substitutesIn } from "../../../manager/backups/backup-nodes.ts";
 import { releaseBackups } from "../../../manager/backups/release.ts";
 import { runWithdrawals, withdrawFrom } from "../../../manager/backups/withdrawals.ts";
 import { Coverage } from "../../../manager/store/backup-coverage.ts";
-import { handOver } from "../../../manager/volumes/records/handover.ts";
+import { handOver } from "../../../manager/volumes/records/operation-records.ts";
 import { CLOCK_LOOK_MS } from "../../../lib/clock.ts";
 import { SwarmError } from "../../../lib/errors.ts";
 import { Faults } from "../../../lib/faults.ts";

@@ -9,7 +9,7 @@ import { readCatalog } from "../../../manager/backups/catalog.ts";
 import { hasEnded } from "../../../manager/backups/operation-table.ts";
 import { planRestore } from "../../../manager/backups/restore-operation.ts";
 import { volumeLookupOf } from "../../../manager/store/volume-lookup.ts";
-import { forget, handOver } from "../../../manager/volumes/records/handover.ts";
+import { forget, handOver } from "../../../manager/volumes/records/operation-records.ts";
 import { setOf } from "../../../model/backup-sets.ts";
 import { ownCapabilities } from "../../../model/capability.ts";
 import { Locator } from "../../../model/data/locator.ts";

@@ -6,7 +6,7 @@ import { dataAt, replicasOn } from "../../../manager/control/replica-data.ts";
 import { dataRulesOf } from "../../../manager/control/volume-forecast.ts";
 import { replicaWaitsOf } from "../../../manager/control/replica-waits.ts";
 import { mustNotHaveRejoined } from "../../../manager/backups/recover-plan.ts";
-import { handOver } from "../../../manager/volumes/records/handover.ts";
+import { handOver } from "../../../manager/volumes/records/operation-records.ts";
 import { withVolumesOf } from "../../../manager/one-off/run-volumes.ts";
 import { leftDirectoriesOf, leftVolumesOf } from "../../../model/data/task-notes.ts";
 import { awaitsComparison } from "../../../model/data/copy-state.ts";

@@ -14,7 +14,7 @@ import {
   noteRestoredFor,
   noteSwitched,
   noteWithdrawn,
-} from "../../../manager/volumes/records/handover.ts";
+} from "../../../manager/volumes/records/operation-records.ts";
 import { noteReport, rejoined } from "../../../manager/volumes/records/node-report.ts";
 import { RestoredRecords } from "../../../manager/volumes/records/restored-records.ts";
 import { noteUse } from "../../../manager/volumes/records/task-use.ts";

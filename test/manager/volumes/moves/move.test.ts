@@ -4,7 +4,7 @@ import { replacedName } from "../../../../contract/local-volume.ts";
 import { planMoves } from "../../../../manager/volumes/moves/move-survey.ts";
 import { noteChoice } from "../../../../manager/volumes/records/choice.ts";
 import { CopyDraft, type PlacedVolume } from "../../../../manager/volumes/records/copy-draft.ts";
-import { handOver } from "../../../../manager/volumes/records/handover.ts";
+import { handOver } from "../../../../manager/volumes/records/operation-records.ts";
 import { make, type Fields } from "../../../../proto/codec.ts";
 import {
   BindSourceState,
