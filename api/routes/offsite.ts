@@ -26,7 +26,7 @@ export function isOnOwnDisk(repository: string, mounts: readonly MountedFileSyst
   return directory !== undefined && !isOnNetwork(directory, mounts);
 }
 
-function upkeepJson({ readAtMs, damage, ...status }: OffsiteStatus): Offsite {
+function checkStatusJson({ readAtMs, damage, ...status }: OffsiteStatus): Offsite {
   const latestMs = Math.max(...readAtMs);
   const lastRead = readAtMs.filter((ms) => ms === latestMs);
   return {
@@ -59,7 +59,7 @@ export async function offsiteStatus({ control, consistency, call }: ApiRequest):
     CopiedAt: timeOf(status?.copiedAtMs ?? 0),
     CheckedAt: timeOf(status?.checkedAtMs ?? 0),
     MinAge: briefDuration(offsiteMinAgeMs(cluster) * 1e6),
-    ...(status && upkeepJson(status)),
+    ...(status && checkStatusJson(status)),
     Error: some(status?.error ?? ""),
     Warning: some(status?.warning ?? ""),
     RestoredAt: timeOf(restoredAtMs.at(-1) ?? 0),

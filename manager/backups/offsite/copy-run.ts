@@ -48,7 +48,7 @@ import { expiredCopies, lackingLatestSets, minAgeMsIn, setsToCopy } from "./plan
 import { tryOnManagers } from "./settings.ts";
 import { RunStatus } from "./status.ts";
 import { unmarkedToKeep } from "./unmarked.ts";
-import { Upkeep } from "./upkeep.ts";
+import { RepositoryCheck } from "./repository-check.ts";
 
 const CHECK_EVERY_MS = 24 * 3_600_000;
 
@@ -269,7 +269,7 @@ async function bringUpToDate(
   modules: DataModules & LeaderParts,
   attempt: Attempt,
 ): Promise<string> {
-  const upkeep = new Upkeep(status, modules, attempt);
+  const repositoryCheck = new RepositoryCheck(status, modules, attempt);
   const beganMs = modules.clock.now();
   let problem: string | undefined;
   const noteCopied = async (): Promise<void> => {
@@ -284,7 +284,7 @@ async function bringUpToDate(
     const run = new CopyRun(modules, attempt);
     problem = await run.copy(status);
     await noteCopied();
-    await upkeep.readNewSnapshots();
+    await repositoryCheck.readNewSnapshots();
     // Until the damage is located, a damaged set could replace a good one.
     if (status.now.damage?.isSurveyed !== false) await run.expire(status);
   } catch (error) {
@@ -299,7 +299,7 @@ async function bringUpToDate(
     const copyAgain = async (): Promise<void> => {
       problem = await new CopyRun(modules, attempt, status.unreadable).copy(status);
     };
-    await upkeep.check(copyAgain, isSuspect);
+    await repositoryCheck.check(copyAgain, isSuspect);
     await noteCopied();
   }
   return problem;

@@ -33,7 +33,7 @@ function contentOf(entry: Entry): string {
   return backupsAmong([claimOf(entry)])[0]?.id ?? entry.file;
 }
 
-export class Upkeep {
+export class RepositoryCheck {
   readonly #site: Site;
   readonly #status: RunStatus;
   readonly #modules: DataModules;
