@@ -34,7 +34,7 @@ export interface LastBackup {
 type Saved = readonly string[] | "none" | "not-needed" | "unknown";
 
 /** The services whose sets have the volumes of `service`. With the swarm's schedule, they may be others. */
-function saversOf(service: Service, named: ReadonlyMap<string, Service>): readonly Service[] {
+function coveringServicesOf(service: Service, named: ReadonlyMap<string, Service>): readonly Service[] {
   const { Schedule, SavedWith = [] } = service.BackupCoverage ?? {};
   if (Schedule) return SavedWith.flatMap((name) => named.get(name) ?? []);
   return isBackedUp(service) || service.BackupStatus?.LastSuccessAt ? [service] : [];
@@ -55,17 +55,17 @@ function savedOf(
   const scheduled = users.filter(isBackedUp);
   if (scheduled.length === 0 && users.some(needsNoBackup)) return "not-needed";
   const times = (scheduled.length > 0 ? scheduled : users).flatMap((user) => {
-    const all = saversOf(user, named).map(({ BackupStatus }) => BackupStatus?.LastSuccessAt ?? "");
+    const all = coveringServicesOf(user, named).map(({ BackupStatus }) => BackupStatus?.LastSuccessAt ?? "");
     return all.some((at) => at === "" || isAddedAfter(at, volume, user)) ? [] : all;
   });
   if (times.length > 0) return times;
-  return scheduled.some((user) => saversOf(user, named).length === 0) ? "unknown" : "none";
+  return scheduled.some((user) => coveringServicesOf(user, named).length === 0) ? "unknown" : "none";
 }
 
-/** When all of `savers` will have made their first backup; nothing if one has tried already, or has a schedule of its own. */
-function firstDue(savers: readonly Service[]): Pick<LastBackup, "FirstDueAt"> {
-  const times = savers.flatMap(({ BackupCoverage }) => BackupCoverage?.FirstDueAt ?? []);
-  const isKnown = times.length > 0 && times.length === savers.length;
+/** When all of `coveringServices` will have made their first backup; nothing if one has tried already, or has a schedule of its own. */
+function firstDue(coveringServices: readonly Service[]): Pick<LastBackup, "FirstDueAt"> {
+  const times = coveringServices.flatMap(({ BackupCoverage }) => BackupCoverage?.FirstDueAt ?? []);
+  const isKnown = times.length > 0 && times.length === coveringServices.length;
   return isKnown ? { FirstDueAt: times.toSorted(byTime).at(-1) } : {};
 }
 
@@ -92,16 +92,16 @@ export function lastBackups(
       ...volumes.flatMap(({ name, saved }) => (saved === "none" ? `the volume ${name}` : [])),
       ...outsideBackups(services, []),
     ];
-    const savers = services.flatMap((service) => saversOf(service, named));
-    if (savers.some((one) => isLastBackupLost(one, nodes, offsite)))
+    const coveringServices = services.flatMap((service) => coveringServicesOf(service, named));
+    if (coveringServices.some((one) => isLastBackupLost(one, nodes, offsite)))
       return { State: "lost", Unsaved };
     const times = volumes.flatMap(({ saved }) => (typeof saved === "string" ? [] : saved));
     const [At] = times.toSorted(byTime);
-    const isLacking = savers.some(({ ID }) => offsite?.LackingServiceIDs?.includes(ID));
+    const isLacking = coveringServices.some(({ ID }) => offsite?.LackingServiceIDs?.includes(ID));
     const IsOffsite = At && offsite ? times.every(isCopied) && !isLacking : undefined;
     const last = { At, IsOffsite, Unsaved };
     if (Unsaved.length > 0 && At) return { State: "partial", ...last };
-    if (Unsaved.length > 0) return { State: "none", ...last, ...firstDue(savers) };
+    if (Unsaved.length > 0) return { State: "none", ...last, ...firstDue(coveringServices) };
     if (volumes.some(({ saved }) => saved === "unknown")) return { State: "unknown", Unsaved };
     return { State: At ? "saved" : "not-needed", ...last };
   };

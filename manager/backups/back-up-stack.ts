@@ -14,7 +14,7 @@ import type { Attempt } from "./attempt.ts";
 import { execFor, type LeaderParts } from "./back-up-service.ts";
 import { readCatalog } from "./catalog.ts";
 import type { Operations } from "./operations.ts";
-import { saversOf } from "./savers.ts";
+import { coveringServicesOf } from "./covering-services.ts";
 import { backupOf } from "./schedule.ts";
 import { isRemoved, servicesWithRemoved, unsavedDataOf } from "./stack-services.ts";
 import { ScheduledSet } from "./store-set.ts";
@@ -26,7 +26,7 @@ const LOOK_AGAIN_MS = 500;
 
 interface StackSets {
   /** The present services under whose names the sets are made. */
-  readonly savers: readonly Service[];
+  readonly coveringServices: readonly Service[];
   /** The sets of removed services, with the volumes that no other set has. */
   readonly ofRemoved: readonly PlannedSet[];
   readonly uncovered: readonly string[];
@@ -40,14 +40,14 @@ export function stackSetsOf(stack: string, modules: DataModules): StackSets {
   const wanted = all.filter(({ spec }) => spec?.volumeBackup || !spec?.needsNoBackup);
   const present = wanted.filter((service) => !isRemoved(view, service));
   const seen = new Set<string>();
-  const savers = new Set<Service>();
+  const coveringServices = new Set<Service>();
   for (const service of present) {
     const ids = replicaVolumesOf(view, service).flatMap(({ nodeId, volumes }) =>
       volumes.map((volume) => copyId(nodeId, volume)),
     );
     for (const id of ids) seen.add(id);
     if (ids.some((id) => !view.volumeCopy.get(id)?.isRemote))
-      for (const saver of saversOf(service, modules)) savers.add(saver);
+      for (const covering of coveringServicesOf(service, modules)) coveringServices.add(covering);
   }
   const ofRemoved = wanted
     .filter((service) => isRemoved(view, service))
@@ -62,14 +62,14 @@ export function stackSetsOf(stack: string, modules: DataModules): StackSets {
     });
   const isDown = all.every((service) => isRemoved(view, service));
   const uncovered = (isDown ? wanted : present).flatMap((one) => unsavedDataOf(view, one));
-  if (savers.size + ofRemoved.length === 0)
+  if (coveringServices.size + ofRemoved.length === 0)
     throw failedPrecondition(
       [`no service of ${stack} has a local volume, so no backup was made`, ...uncovered].join(
         "\n  ",
       ),
       { details: { reason: "no-such-copy", name: stack } },
     );
-  return { savers: [...savers], ofRemoved, uncovered };
+  return { coveringServices: [...coveringServices], ofRemoved, uncovered };
 }
 
 async function saveRemoved(
@@ -100,7 +100,7 @@ export async function backUpStack(
   attempt: Attempt,
 ): Promise<void> {
   const { store, clock, team } = modules;
-  const { savers, ofRemoved, uncovered } = stackSetsOf(subject, modules);
+  const { coveringServices, ofRemoved, uncovered } = stackSetsOf(subject, modules);
   const requestedBy = team ? "team" : "user";
   const lacking = [...uncovered];
   const noteFailure = (service: Service) => (error: unknown) => {
@@ -108,13 +108,13 @@ export async function backUpStack(
     lacking.push(`${nameOf(service)}: ${error.message}`);
   };
   attempt.mustFinish();
-  for (const saver of savers) {
-    const backup = { ...backupOf(saver, requestedBy), isForced };
+  for (const covering of coveringServices) {
+    const backup = { ...backupOf(covering, requestedBy), isForced };
     // The new leader continues the backup that the previous one had begun.
     while (operations.isUnderWay(backup)) await sleep(clock, LOOK_AGAIN_MS, attempt.signal);
-    const madeAtMs = store.view.service.get(saver.id)?.backupStatus?.madeAtMs ?? 0;
+    const madeAtMs = store.view.service.get(covering.id)?.backupStatus?.madeAtMs ?? 0;
     if (attempts > 0 && madeAtMs >= dueAtMs) continue;
-    await operations.perform(backup, attempt).catch(noteFailure(saver));
+    await operations.perform(backup, attempt).catch(noteFailure(covering));
   }
   for (const own of ofRemoved)
     await saveRemoved(own, requestedBy, modules, attempt).catch(noteFailure(own.service));

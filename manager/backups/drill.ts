@@ -134,7 +134,7 @@ class Drill {
     const { view } = this.#modules.store;
     const all = newestFirst(completeAmong(backups), this.#modules.clock.now());
     const filesOf = (volume: string): readonly StoredBackup[] => {
-      const saver = this.#replicas.find(
+      const covering = this.#replicas.find(
         (one) => one.nodeId === own.nodeId && one.volumes.some(({ name }) => name === volume),
       );
       // A removed service of the same name may have left backups, which may be another team's.
@@ -144,7 +144,7 @@ class Drill {
         const isOwn = dataId !== "" && dataId === copy?.dataId;
         // The data of a global service may have been saved on the node whose place this one has taken.
         return (
-          isOwn && name?.volume === volume && (own.slot === 0 || name.slot === (saver ?? own).place)
+          isOwn && name?.volume === volume && (own.slot === 0 || name.slot === (covering ?? own).place)
         );
       });
     };

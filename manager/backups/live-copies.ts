@@ -4,7 +4,7 @@
  */
 import { parseBackupId } from "../../contract/backup-id.ts";
 import type { StoredBackup, VolumeCopy } from "../../proto/generated.ts";
-import { liveSaversOf } from "../store/backup-coverage.ts";
+import { liveCopyingServicesOf } from "../store/backup-coverage.ts";
 import type { StoreView } from "../store/tables.ts";
 
 /** Those of the copy's backups that may have been read while another service could write. */
@@ -13,10 +13,10 @@ export function liveAmong(
   copy: VolumeCopy | undefined,
   files: readonly StoredBackup[],
 ): ReadonlySet<StoredBackup> {
-  const savers = copy && liveSaversOf(view, copy);
+  const coveringServices = copy && liveCopyingServicesOf(view, copy);
   return new Set(
     files.filter(
-      ({ id, wasAtRest }) => !wasAtRest && savers?.has(parseBackupId(id)?.service ?? ""),
+      ({ id, wasAtRest }) => !wasAtRest && coveringServices?.has(parseBackupId(id)?.service ?? ""),
     ),
   );
 }

@@ -29,15 +29,15 @@ function failedAtMs(view: StoreView, service: Service, slot: number, nowMs: numb
 }
 
 /** The replicas of the team's other services that write to the file's data, and have no schedule of their own. */
-function sharersOf(view: StoreView, saver: Service, file: StoredBackup): readonly CopyUse[] {
+function sharersOf(view: StoreView, covering: Service, file: StoredBackup): readonly CopyUse[] {
   const key = volumeKey({ runtime: file.runtime, name: volumeOf(file) });
   return [...view.volumeCopy.by("volume", key)]
     .filter(({ dataId }) => dataId === file.dataId)
     .flatMap((copy) =>
       [...new Set(activeClaims(copy).map(({ service }) => service))]
         .flatMap((name) => [...view.service.named(name)])
-        .filter(({ id, spec, isOneOff }) => id !== saver.id && !isOneOff && !spec?.volumeBackup)
-        .filter(({ spec }) => ownerOf(spec) === ownerOf(saver.spec))
+        .filter(({ id, spec, isOneOff }) => id !== covering.id && !isOneOff && !spec?.volumeBackup)
+        .filter(({ spec }) => ownerOf(spec) === ownerOf(covering.spec))
         .flatMap((service) => usesOf(view, service))
         .filter(
           (use) => use.isWritten && use.nodeId === copy.nodeId && volumeKey(use.volume) === key,

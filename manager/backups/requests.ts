@@ -25,7 +25,7 @@ import {
 import { recoverNode } from "./recover.ts";
 import { continueRestore, performRestore } from "./restore-operation.ts";
 import { restoreVolume } from "./restore.ts";
-import { saversOf } from "./savers.ts";
+import { coveringServicesOf } from "./covering-services.ts";
 import { backupOf } from "./schedule.ts";
 
 /** The work of the operations that any leader can make an attempt at. */
@@ -132,10 +132,10 @@ export async function performWork(
       const service = view.service.resolve(work.backUpService.service);
       mustOwnServices(modules, [service]);
       // It runs with the rights of the schedule, which the caller could set anyway.
-      for (const saver of saversOf(service, modules))
+      for (const covering of coveringServicesOf(service, modules))
         await operations.perform(
           {
-            ...backupOf(saver, modules.team ? "team" : "user"),
+            ...backupOf(covering, modules.team ? "team" : "user"),
             isForced: work.backUpService.force,
           },
           client,

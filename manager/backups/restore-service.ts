@@ -17,7 +17,7 @@ import type {
 } from "../../proto/generated.ts";
 import {
   Coverage,
-  liveSaversOf,
+  liveCopyingServicesOf,
   replicaVolumesOf,
   type PlannedSet,
   type ReplicaVolumes,
@@ -63,7 +63,7 @@ export async function restorableOf(
   // The consistent backups of a volume that the service only reads have the name of its writer.
   const { view } = modules.store;
   const savesLive = [...view.volumeCopy.by("service", nameOf(service))].some((copy) =>
-    liveSaversOf(view, copy).has(nameOf(service)),
+    liveCopyingServicesOf(view, copy).has(nameOf(service)),
   );
   const { backups, unasked } =
     service.spec?.volumeBackup && !savesLive

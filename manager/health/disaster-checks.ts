@@ -59,16 +59,16 @@ function volumeLosses(facts: Facts, contents: OffsiteContents): readonly Loss[] 
   // Volumes without a schedule are in `volumes-without-backup`.
   return services.flatMap((service) => {
     const { ImageVolumes = [], SavedWith = [] } = service.BackupCoverage ?? {};
-    const savers = isScheduled(service)
+    const coveringServices = isScheduled(service)
       ? [service]
       : SavedWith.flatMap((name) => byName.get(name) ?? []);
-    if (savers.length === 0) return [];
+    if (coveringServices.length === 0) return [];
     const volumes = [...localVolumes(service.Spec), ...ImageVolumes].filter(
       (one) => !judged.has(one),
     );
     for (const one of volumes) judged.add(one);
-    const [loss] = savers.flatMap(
-      (saver) => (!told.has(saver.ID) && backupLoss(saver, facts, contents)) || [],
+    const [loss] = coveringServices.flatMap(
+      (covering) => (!told.has(covering.ID) && backupLoss(covering, facts, contents)) || [],
     );
     if (!loss) return [];
     const user = `${serviceName(service)}: ${loss.text}`;

@@ -60,8 +60,8 @@ export function mayHaveBackups(view: StoreView, service: Service | undefined): b
   return rule !== DEFAULT_RULE || (service?.backupStatus?.madeAtMs ?? 0) > 0;
 }
 
-function setOf(saver: CopyUse, uses: readonly CopyUse[]): PlannedSet {
-  const { service, slot, nodeId } = saver;
+function setOf(covering: CopyUse, uses: readonly CopyUse[]): PlannedSet {
+  const { service, slot, nodeId } = covering;
   const place = slot === 0 ? nodeId : String(slot);
   return { service, slot, place, nodeId, volumes: uses.map(({ volume }) => volume) };
 }
@@ -92,7 +92,7 @@ function hasOwnSchedule(users: readonly CopyUse[]): boolean {
 }
 
 /** The readers and other teams' services whose own schedules copy the files while the owners, who have backups too, write them. */
-export function liveSaversOf(view: StoreView, copy: VolumeCopy): ReadonlySet<string> {
+export function liveCopyingServicesOf(view: StoreView, copy: VolumeCopy): ReadonlySet<string> {
   const users = claimantsOf(copy).flatMap(({ service: name, slot }) =>
     [...view.service.named(name)].flatMap((service) => usesClaimed(view, service, slot, copy)),
   );

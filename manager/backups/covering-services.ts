@@ -7,7 +7,7 @@ import { mustOwnServices } from "../volumes/team-scope.ts";
 import { writersOf } from "./writers.ts";
 
 /** The services whose backups save the volumes of `service`. Throws unless the caller may interrupt all that those do. */
-export function saversOf(service: Service, modules: DataModules): readonly Service[] {
+export function coveringServicesOf(service: Service, modules: DataModules): readonly Service[] {
   const { view } = modules.store;
   if (service.spec?.volumeBackup) return [service];
   const coverage = new Coverage(view, { isRequested: true });
@@ -17,14 +17,14 @@ export function saversOf(service: Service, modules: DataModules): readonly Servi
         ? `service ${nameOf(service)} has the label skep.backup.none. Remove that, or use swarm backup volume save`
         : `service ${nameOf(service)} runs one task on the volumes of another service: back up that service`,
     );
-  const savers = [...new Set(coverage.setsWith(service).map((set) => set.service))];
-  if (savers.length === 0)
+  const coveringServices = [...new Set(coverage.setsWith(service).map((set) => set.service))];
+  if (coveringServices.length === 0)
     throw failedPrecondition(`no replica of service ${nameOf(service)} has a local volume`);
-  const sets = savers.flatMap((saver) => coverage.setsOf(saver));
+  const sets = coveringServices.flatMap((covering) => coverage.setsOf(covering));
   const volumes = sets
     .filter(({ nodeId }) => view.node.get(nodeId))
     .flatMap(({ nodeId, volumes: own }) => own.map((volume) => ({ nodeId, volume })));
   const writers = writersOf(modules, volumes).map(({ serviceId }) => view.service.get(serviceId));
-  mustOwnServices(modules, [...savers, ...writers]);
-  return savers;
+  mustOwnServices(modules, [...coveringServices, ...writers]);
+  return coveringServices;
 }
