@@ -26,7 +26,7 @@ import type { LeaderParts } from "./backups/back-up-service.ts";
 import { RECOVERY_MINUTES_MAX, type Operations } from "./backups/operations.ts";
 import { type OperationWork, performWork } from "./backups/requests.ts";
 import { releaseBackups } from "./backups/release.ts";
-import { runWithdrawals } from "./backups/withdrawals.ts";
+import { runRelocations } from "./backups/relocations.ts";
 import { ImageCopies } from "./images/images.ts";
 import { recordedVolumes, shownVolumes } from "./volumes/inventory.ts";
 import { ImageReplicator } from "./images/keep-images.ts";
@@ -157,8 +157,8 @@ export class DataWork {
     return this.#releases.run(() => releaseBackups(nodeId, this.#modules, signal), signal);
   }
 
-  withdrawBackups(signal: AbortSignal): Promise<void> {
-    return runWithdrawals({ ...this.#modules, releases: this.#releases }, signal);
+  relocateBackups(signal: AbortSignal): Promise<void> {
+    return runRelocations({ ...this.#modules, releases: this.#releases }, signal);
   }
 
   unneededImages({ images }: UnneededImagesRequest): UnneededImagesResponse {

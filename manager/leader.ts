@@ -273,7 +273,7 @@ export class Leader implements StandbyApi {
       dataOperations: (inner) => operations.run(inner),
       volumeBackups: (inner) => runSchedule(dueBackups, operations, data, inner),
       backupKeepers: (inner) => runRejoinedNodeSearch(data, inner),
-      backupWithdrawals: (inner) => work.withdrawBackups(inner),
+      backupWithdrawals: (inner) => work.relocateBackups(inner),
       backupRepairs: (inner) => runRepairs(data, inner),
       offsiteCopies: (inner) => runSchedule(dueCopies, operations, data, inner),
       drills: (inner) => runDrillSchedules(operations, data, inner),

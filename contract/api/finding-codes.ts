@@ -136,4 +136,4 @@ export type FindingCode =
 export const NODES_AND_SERVICES = "nodes and services";
 
 /** The leader's loop whose faults are shown as `volume-backup-exposed`. */
-export const WITHDRAWAL_LOOP = "backupWithdrawals";
+export const RELOCATION_LOOP = "backupWithdrawals";

@@ -14,7 +14,7 @@ import type { StoreView } from "../store/tables.ts";
 import type { DataModules } from "../volumes/modules.ts";
 import { findBackups, readFile, type Catalog } from "./catalog.ts";
 import { isCopyOf, noteRepair } from "./found-damage.ts";
-import { areInUse, unlessInUse } from "./give-way.ts";
+import { areInUse, unlessInUse } from "./background-work.ts";
 import { OFFSITE } from "./offsite/copies.ts";
 import { needsConversion } from "./old-backups.ts";
 import { repairFile } from "./repair-file.ts";

@@ -1,4 +1,4 @@
-import { WITHDRAWAL_LOOP } from "../../contract/api/finding-codes.ts";
+import { RELOCATION_LOOP } from "../../contract/api/finding-codes.ts";
 import type { KnownFinding, LoopFault } from "../../contract/api/skep-types.ts";
 import { humanDuration } from "../../lib/ago.ts";
 import { aboutNode, aboutService, CLUSTER, on, SHOW_LOG, type Check } from "./check.ts";
@@ -6,7 +6,7 @@ import type { Facts } from "./facts.ts";
 
 function findingOf(facts: Facts, nodeId: string, fault: LoopFault): KnownFinding {
   const { Loop, Kind, ID, Since, Times, Error: error = "an admin can see the error" } = fault;
-  if (Loop === WITHDRAWAL_LOOP) {
+  if (Loop === RELOCATION_LOOP) {
     // Only admins of the whole swarm are told the ID.
     const Subject = ID ? aboutNode(facts, ID) : CLUSTER;
     const Cause = `${ID ? `node ${Subject.Name}` : "a node"} may still have readable backups of a service that it cannot run`;

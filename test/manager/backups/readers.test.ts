@@ -5,7 +5,7 @@ import { redactCluster } from "../../../manager/control/redact.ts";
 import { readCatalog, readFile } from "../../../manager/backups/catalog.ts";
 import { substitutesIn } from "../../../manager/backups/backup-nodes.ts";
 import { releaseBackups } from "../../../manager/backups/release.ts";
-import { runWithdrawals, withdrawFrom } from "../../../manager/backups/withdrawals.ts";
+import { runRelocations, relocateFrom } from "../../../manager/backups/relocations.ts";
 import { Coverage } from "../../../manager/store/backup-coverage.ts";
 import { handOver } from "../../../manager/volumes/records/operation-records.ts";
 import { CLOCK_LOOK_MS } from "../../../lib/clock.ts";
@@ -164,8 +164,8 @@ describe("who can read the sets of a service", () => {
 
   describe("a node that may no longer read its sets", () => {
     const modules = () => ({ ...world.modules, nodeId: "m1", releases: new Limit(1) });
-    const withdraw = (id: string) =>
-      withdrawFrom(world.store.view.node.resolve(id), modules(), signal);
+    const relocate = (id: string) =>
+      relocateFrom(world.store.view.node.resolve(id), modules(), signal);
     const demote = (id: string) => setNode(id, () => ({ role: NodeRole.WORKER }));
     const removeService = () =>
       world.store.update((tx) => tx.remove("service", tx.view.service.resolve("db")));
@@ -185,7 +185,7 @@ describe("who can read the sets of a service", () => {
     it("gets them back encrypted if no other machine can have them, once a manager has them too", async () => {
       await onlyCopyOnExcludedWorker();
       const before = await readOn("w1");
-      assert.equal(await withdraw("w1"), true);
+      assert.equal(await relocate("w1"), true);
       assert.deepEqual([shown("m1"), shown("w1")], [[true], [false]]);
       assert.deepEqual([await readOn("m1"), await readOn("w1")], [before, before]);
     });
@@ -195,7 +195,7 @@ describe("who can read the sets of a service", () => {
       await database("m1", ON_MANAGERS);
       await backUpNow();
       await demote("m2");
-      await withdraw("m2");
+      await relocate("m2");
       assert.deepEqual(["m1", "m2", "m3"].map(shown), [[true], [], [true]]);
       const kept = world.store.view.service.resolve("db").backupStatus?.keepers["1"];
       assert.deepEqual(kept?.nodeIds.toSorted(), ["m1", "m3"]);
@@ -208,7 +208,7 @@ describe("who can read the sets of a service", () => {
       await constrain(ON_MANAGERS);
       const trees = () => fs.readdirSync(world.path("w1/backups/volume-trees/db.1/data"));
       assert.equal(trees().length, 2);
-      await withdraw("w1");
+      await relocate("w1");
       assert.deepEqual([trees(), shown("w1")], [[], [false, false]]);
     }).timeout(30_000);
 
@@ -218,7 +218,7 @@ describe("who can read the sets of a service", () => {
       await world.backUp("db", "m1", "data");
       await removeService();
       await demote("m2");
-      await withdraw("m2");
+      await relocate("m2");
       assert.deepEqual(["m1", "m2", "w1"].map(shown), [[true], [false], []]);
     });
 
@@ -226,12 +226,12 @@ describe("who can read the sets of a service", () => {
       await database("m1", []);
       await world.backUp("db", "m1", "data");
       await removeService();
-      await withdraw("w1");
+      await relocate("w1");
       assert.deepEqual(shown("w1"), [true]);
       const index = `${world.backupsOn("w1")[0]!.replace("/volumes/", "/volume-index/")}.json`;
       const facts = JSON.parse(fs.readFileSync(index, "utf8"));
       fs.writeFileSync(index, JSON.stringify({ ...facts, knowsConstraints: undefined }));
-      await withdraw("w1");
+      await relocate("w1");
       assert.deepEqual(shown("w1"), [false]);
     });
 
@@ -240,14 +240,14 @@ describe("who can read the sets of a service", () => {
       await world.backUp("db", "w1", "data");
       fs.cpSync(world.path("m1/backups"), world.path("w1/backups"), { recursive: true });
       await constrain(ON_MANAGERS);
-      await withdraw("w1");
+      await relocate("w1");
       assert.deepEqual(shown("w1"), [true]);
     });
 
     it("keeps the only copy while no node can take it", async () => {
       await onlyCopyOnExcludedWorker();
       onStep(Step.CHECK_ROOM, (nodeId) => nodeId === "m1" && noRoom());
-      await assert.rejects(withdraw("w1"), { code: "failed-precondition" });
+      await assert.rejects(relocate("w1"), { code: "failed-precondition" });
       assert.deepEqual([shown("m1"), shown("w1")], [[], [true]]);
     });
 
@@ -257,7 +257,7 @@ describe("who can read the sets of a service", () => {
       await world.backUp("db", "m1", "data");
       await constrain(ON_MANAGERS);
       await world.backUp("db", "m1", "data");
-      await assert.rejects(withdraw("w1"), { message: /swarm backup rm --node w1 / });
+      await assert.rejects(relocate("w1"), { message: /swarm backup rm --node w1 / });
       assert.deepEqual(shown("w1"), [true, false]);
     });
 
@@ -271,7 +271,7 @@ describe("who can read the sets of a service", () => {
       const keepers = () => world.store.view.service.resolve("db").backupStatus?.keepers;
       const before = [["m1", "w2", "w3"].map(shown), keepers()];
       assert.deepEqual(shown("m1"), [true]);
-      await assert.rejects(withdraw("w1"), { message: /node m1 .* may share it/ });
+      await assert.rejects(relocate("w1"), { message: /node m1 .* may share it/ });
       assert.deepEqual([["m1", "w2", "w3"].map(shown), keepers()], before);
     });
 
@@ -282,7 +282,7 @@ describe("who can read the sets of a service", () => {
       const facts = JSON.parse(fs.readFileSync(index, "utf8"));
       fs.writeFileSync(index, JSON.stringify({ ...facts, ...foreign }));
       await removeService();
-      assert.equal(await withdraw("w1"), true);
+      assert.equal(await relocate("w1"), true);
       assert.deepEqual([shown("m1"), shown("w1")], [[], [true]]);
     });
 
@@ -292,13 +292,13 @@ describe("who can read the sets of a service", () => {
         for (const task of tx.view.task.all()) tx.remove("task", task);
         for (const copy of tx.view.volumeCopy.all()) tx.remove("volumeCopy", copy);
       });
-      await withdraw("w1");
+      await relocate("w1");
       assert.deepEqual([shown("m1"), shown("w1")], [[true], []]);
     });
 
     it("is reported if it cannot list them", async () => {
       onStep(Step.LIST, () => Promise.reject(new SwarmError("internal", "bad disk")));
-      await assert.rejects(withdraw("w1"), { code: "failed-precondition", message: /bad disk/ });
+      await assert.rejects(relocate("w1"), { code: "failed-precondition", message: /bad disk/ });
     });
 
     it("is given up if it runs release 0.6.0 and hangs", async () => {
@@ -315,7 +315,7 @@ describe("who can read the sets of a service", () => {
         hung.resolve();
         return released.promise;
       };
-      const failed = assert.rejects(withdraw("w1"), { message: /no answer within/ });
+      const failed = assert.rejects(relocate("w1"), { message: /no answer within/ });
       await hung.promise;
       await world.clock.advance(700_000);
       await failed;
@@ -328,7 +328,7 @@ describe("who can read the sets of a service", () => {
       await onlyCopyOnExcludedWorker();
       const lose = async (): Promise<void> => fs.rmSync(world.backupsOn("m1")[0]!);
       onStep(Step.WRITE_DRAFT, () => onStep(Step.LIST, (nodeId) => nodeId === "m1" && lose()));
-      await assert.rejects(withdraw("w1"), { code: "failed-precondition" });
+      await assert.rejects(relocate("w1"), { code: "failed-precondition" });
       assert.deepEqual(shown("w1"), [true]);
     });
 
@@ -339,7 +339,7 @@ describe("who can read the sets of a service", () => {
       onStep(Step.WRITE_DRAFT, () =>
         world.store.update((tx) => tx.create("dataOperation", operation)),
       );
-      for (const _ of [1, 2]) await assert.rejects(withdraw("w1"), { message: /restore needs it/ });
+      for (const _ of [1, 2]) await assert.rejects(relocate("w1"), { message: /restore needs it/ });
       assert.deepEqual(shown("w1"), [true]);
     });
 
@@ -348,7 +348,7 @@ describe("who can read the sets of a service", () => {
       await world.backUp("db", "m1", "data");
       const faults = new Faults(world.clock);
       const life = new AbortController();
-      const loop = runWithdrawals({ ...modules(), faults }, life.signal).catch(() => {});
+      const loop = runRelocations({ ...modules(), faults }, life.signal).catch(() => {});
       const runUntil = (what: string, isSo: () => boolean) =>
         eventually(what, async () => {
           if (world.openSessions === 0) await world.clock.advance(CLOCK_LOOK_MS);

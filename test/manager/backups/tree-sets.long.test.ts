@@ -9,7 +9,7 @@ import { END, paxMember, tarMember } from "../../../contract/volume-archive/tar-
 import { systemClock } from "../../../lib/clock.ts";
 import { Limit } from "../../../lib/limit.ts";
 import { systemRandom } from "../../../lib/random.ts";
-import { withdrawFrom } from "../../../manager/backups/withdrawals.ts";
+import { relocateFrom } from "../../../manager/backups/relocations.ts";
 import { make } from "../../../proto/codec.ts";
 import { NodeRole, VolumeWorkStep, type StoredBackup } from "../../../proto/generated.ts";
 import { BackupFiles } from "../../../worker/data/backup-files.ts";
@@ -59,7 +59,7 @@ describe("incremental sets", function () {
     world.sh("echo row 3 >rows");
     const latest = await world.save();
     const modules = { ...world.modules, nodeId: "m1", releases: new Limit(1) };
-    await withdrawFrom(world.store.view.node.resolve("m2"), modules, new AbortController().signal);
+    await relocateFrom(world.store.view.node.resolve("m2"), modules, new AbortController().signal);
     const [oldest, ...later] = await world.sets();
     assert.deepEqual([await world.sets("m2"), later.length], [[], 2]);
     await world.mustRestore(oldest!, before);

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
 import { unknownNodeError } from "../../../ca/removed-node.ts";
-import { WITHDRAWAL_LOOP } from "../../../contract/api/finding-codes.ts";
+import { RELOCATION_LOOP } from "../../../contract/api/finding-codes.ts";
 import type { Manager } from "../../../contract/api/skep-types.ts";
 import type { Node } from "../../../contract/api/types.ts";
 import { diagnose } from "../../../manager/health/diagnose.ts";
@@ -698,7 +698,7 @@ describe("the doctor's view of Skep's own faults", () => {
   });
 
   it("warns of a node whose sets the leader cannot withdraw", () => {
-    const failing = { ...fault, Loop: WITHDRAWAL_LOOP, Kind: "node", ID: "m3", Error: "no room" };
+    const failing = { ...fault, Loop: RELOCATION_LOOP, Kind: "node", ID: "m3", Error: "no room" };
     const all = [manager("m1", { Faults: [failing] }), manager("m2"), manager("m3")];
     const { codes, steps } = found({ managers: all });
     assert.deepEqual(
@@ -708,7 +708,7 @@ describe("the doctor's view of Skep's own faults", () => {
   });
 
   it("gives the same warning to those who are not told which node it is", () => {
-    const failing = { Loop: WITHDRAWAL_LOOP, Since: fault.Since, Times: 3 };
+    const failing = { Loop: RELOCATION_LOOP, Since: fault.Since, Times: 3 };
     const all = [manager("m1", { Faults: [failing] }), manager("m2"), manager("m3")];
     const { codes, steps } = found({ managers: all });
     assert.match(codes.join(), /^volume-backup-exposed[^,]*$/);

@@ -1,6 +1,6 @@
 /** Takes sets from the nodes that may no longer read them, whether or not their services still exist or are backed up. */
 import { parseBackupId } from "../../contract/backup-id.ts";
-import { WITHDRAWAL_LOOP } from "../../contract/api/finding-codes.ts";
+import { RELOCATION_LOOP } from "../../contract/api/finding-codes.ts";
 import { CLOCK_LOOK_MS, sleep } from "../../lib/clock.ts";
 import { failedPrecondition, isSwarmError } from "../../lib/errors.ts";
 import type { Work } from "../../lib/faults.ts";
@@ -19,8 +19,8 @@ import { listNode } from "./catalog.ts";
 import { isPlain, readersOf } from "./readers.ts";
 import { madeAtMs } from "./retention.ts";
 import { ownNamesOf } from "./retention-state.ts";
-import { withdrawSet, type WithdrawalModules } from "./withdraw-set.ts";
-import { unlessInUse } from "./give-way.ts";
+import { relocateSet, type RelocationModules } from "./relocate-set.ts";
+import { unlessInUse } from "./background-work.ts";
 
 /** The delay before a node with unfinished work is examined again doubles up to this. A failed attempt may read whole sets. */
 const RETRY_MS_MAX = 600_000;
@@ -49,12 +49,12 @@ function nodeKey(view: StoreView, { id, meta }: Node): string {
 }
 
 /**
- * Withdraws the sets that the node may not read. Returns false if it has to be examined again.
- * @throws SwarmError `failed-precondition` if its sets could not be listed, or one could not be withdrawn
+ * Relocates the sets that the node may not read. Returns false if it has to be examined again.
+ * @throws SwarmError `failed-precondition` if its sets could not be listed, or one could not be relocated
  */
-export async function withdrawFrom(
+export async function relocateFrom(
   node: Node,
-  modules: WithdrawalModules,
+  modules: RelocationModules,
   signal: AbortSignal,
 ): Promise<boolean> {
   const { store, log } = modules;
@@ -85,7 +85,7 @@ export async function withdrawFrom(
     try {
       const set = { node, files, readers, serviceId };
       await unlessInUse(set, modules, signal, (watched, client, commit) =>
-        withdrawSet(set, watched, client, commit),
+        relocateSet(set, watched, client, commit),
       );
       log.info(
         { set: setOf(file), nodeId: node.id },
@@ -112,14 +112,14 @@ interface Examination {
 }
 
 /** Examines each worker when it is first ready under this leader, and after each change that may exclude it. Only the files tell which sets it has. */
-export async function runWithdrawals(
-  modules: WithdrawalModules,
+export async function runRelocations(
+  modules: RelocationModules,
   signal: AbortSignal,
 ): Promise<void> {
   const { store, clock, log, faults } = modules;
   const examined = new Map<string, Examination>();
   const workFor = (id: string): Work => ({
-    loop: WITHDRAWAL_LOOP,
+    loop: RELOCATION_LOOP,
     kind: "node",
     id,
     everyMs: ROUND_MS_MAX,
@@ -143,7 +143,7 @@ export async function runWithdrawals(
       let delayMs = Infinity;
       const retryMs = isSame ? Math.min(RETRY_MS_MAX, 2 * last.delayMs) : CLOCK_LOOK_MS;
       try {
-        if (!(await withdrawFrom(node, modules, signal))) delayMs = retryMs;
+        if (!(await relocateFrom(node, modules, signal))) delayMs = retryMs;
         faults?.passed(workFor(node.id));
       } catch (error) {
         if (signal.aborted || !isSwarmError(error, "failed-precondition")) throw error;

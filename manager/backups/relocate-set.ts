@@ -27,7 +27,7 @@ export interface ExposedSet {
   readonly serviceId: string;
 }
 
-export interface WithdrawalModules extends DataModules {
+export interface RelocationModules extends DataModules {
   /** This manager. */
   readonly nodeId: string;
   /** Runs one at a time whatever deletes a copy because another node has one too. */
@@ -71,9 +71,9 @@ function recordBackupNodes(
  * encrypted copy is lost with the swarm's state.
  * @param beforeDeletion throws if the files have to stay for now. Once it has returned, the work should not be aborted
  */
-export async function withdrawSet(
+export async function relocateSet(
   set: ExposedSet,
-  modules: WithdrawalModules,
+  modules: RelocationModules,
   client: Client,
   beforeDeletion: () => void,
 ): Promise<void> {
