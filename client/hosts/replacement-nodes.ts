@@ -30,14 +30,19 @@ export function successions(lost: readonly Node[], fresh: readonly Node[]): read
     return found;
   };
   return inOrder(lost)
-    .map((node) => ({ lost: node, replacement: take((one) => hostnameOf(one) === hostnameOf(node)) }))
+    .map((node) => ({
+      lost: node,
+      replacement: take((one) => hostnameOf(one) === hostnameOf(node)),
+    }))
     .map((pair) => ({ ...pair, replacement: pair.replacement ?? take(() => true) }));
 }
 
 /** The replacement nodes that are promoted. There are no more managers than before, and an odd number, since one more would tolerate no further failure. */
 export function toPromote(pairs: readonly Succession[], fresh: readonly Node[]): readonly Node[] {
   const ofManagers = pairs.filter(({ lost }) => isManager(lost));
-  const candidates = ofManagers.flatMap(({ replacement }) => (replacement && !isManager(replacement) ? [replacement] : []));
+  const candidates = ofManagers.flatMap(({ replacement }) =>
+    replacement && !isManager(replacement) ? [replacement] : [],
+  );
   const present = fresh.filter(isManager).length;
   const possible = Math.min(ofManagers.length, present + candidates.length);
   const wanted = possible % 2 === 0 ? possible - 1 : possible;

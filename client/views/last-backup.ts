@@ -34,7 +34,10 @@ export interface LastBackup {
 type Saved = readonly string[] | "none" | "not-needed" | "unknown";
 
 /** The services whose sets have the volumes of `service`. With the swarm's schedule, they may be others. */
-function coveringServicesOf(service: Service, named: ReadonlyMap<string, Service>): readonly Service[] {
+function coveringServicesOf(
+  service: Service,
+  named: ReadonlyMap<string, Service>,
+): readonly Service[] {
   const { Schedule, SavedWith = [] } = service.BackupCoverage ?? {};
   if (Schedule) return SavedWith.flatMap((name) => named.get(name) ?? []);
   return isBackedUp(service) || service.BackupStatus?.LastSuccessAt ? [service] : [];
@@ -55,11 +58,15 @@ function savedOf(
   const scheduled = users.filter(isBackedUp);
   if (scheduled.length === 0 && users.some(needsNoBackup)) return "not-needed";
   const times = (scheduled.length > 0 ? scheduled : users).flatMap((user) => {
-    const all = coveringServicesOf(user, named).map(({ BackupStatus }) => BackupStatus?.LastSuccessAt ?? "");
+    const all = coveringServicesOf(user, named).map(
+      ({ BackupStatus }) => BackupStatus?.LastSuccessAt ?? "",
+    );
     return all.some((at) => at === "" || isAddedAfter(at, volume, user)) ? [] : all;
   });
   if (times.length > 0) return times;
-  return scheduled.some((user) => coveringServicesOf(user, named).length === 0) ? "unknown" : "none";
+  return scheduled.some((user) => coveringServicesOf(user, named).length === 0)
+    ? "unknown"
+    : "none";
 }
 
 /** When all of `coveringServices` will have made their first backup; nothing if one has tried already, or has a schedule of its own. */

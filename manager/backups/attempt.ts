@@ -18,7 +18,7 @@ export const TEXT_CHARS_MAX = 1_000;
 /** How long a transfer may make no progress. */
 const STALL_MINUTES_MAX = 30;
 
-/** The steps that last, and so may hang. Others only tell a client of a result. */
+/** The progress steps that take time, and so may hang. All other steps only report a result to the client. */
 const LASTING_STEPS: ReadonlySet<string> = new Set([
   "command",
   "stop",
@@ -35,7 +35,7 @@ const LASTING_STEPS: ReadonlySet<string> = new Set([
   "offsite-repair",
 ]);
 
-/** The lasting steps in which a node sends data. */
+/** The steps of {@link LASTING_STEPS} in which a node sends data. They are aborted when they stall. */
 const TRANSFERS: ReadonlySet<string> = new Set(["backup", "copy", "restore"]);
 
 /** A failure after which the operation is not tried again. */
@@ -60,11 +60,14 @@ interface Parts {
   readonly leaveClient: () => void;
 }
 
-/** One attempt at an operation, as the client of its work. It stores the step that the work is in, for the doctor. */
+/**
+ * One attempt at a data operation, such as a backup or a restore. The work reports its progress here as it would to a
+ * client, and the current step is stored in the operation, so that `swarm doctor` can show where it hangs.
+ */
 export class Attempt implements Client, AsyncDisposable {
   readonly signal: AbortSignal;
   readonly inputs: AsyncIterable<AccessInput>;
-  /** Whether a user waits for it. Otherwise it comes from a schedule, or follows an attempt that has failed. */
+  /** Whether a user waits for this attempt. If not, a schedule began it, or it retries a failed attempt. */
   readonly hasClient: boolean;
   warning = "";
   readonly #id: string;
@@ -101,7 +104,7 @@ export class Attempt implements Client, AsyncDisposable {
         link.abort(new SwarmError("deadline", text)),
       );
     }
-    // Users must see the pause for as long as it lasts, rather than the volume that is being read.
+    // While tasks are paused, the stored step stays "pause". That matters more to users than which volume is being read.
     if (step === "pause" || step === "resume") this.#isPausing = step === "pause";
     else if (this.#isPausing) return;
     const key = [step, subject, node].join("\0");
@@ -117,15 +120,15 @@ export class Attempt implements Client, AsyncDisposable {
     });
   };
 
-  /** A node that reports its activity is watched more closely by `stall-watch.ts`. */
+  /** Cancels the stall timer. A node that reports its activity is covered by the shorter timeout of `stall-watch.ts`. */
   readonly onActivity = (): void => this.#endStallWatch();
 
-  /** Whether the user has stopped waiting. After {@link mustFinish}, `signal` does not tell. */
+  /** Whether the user has disconnected. After {@link mustFinish}, that no longer aborts `signal`. */
   get hasClientLeft(): boolean {
     return this.#parts.client?.signal.aborted ?? false;
   }
 
-  /** From now on, the operation does not end with its client, and is tried again after a failure. */
+  /** Detaches the operation from its client: it goes on if the client disconnects, and is retried after a failure. */
   mustFinish(): void {
     this.#parts.leaveClient();
   }
@@ -145,7 +148,7 @@ export class Attempt implements Client, AsyncDisposable {
     await this.#writes;
   }
 
-  /** The work does not wait for these writes, or fail with them: they only inform. */
+  /** Stores progress in the background. It is only informational, so the work neither waits for the write nor fails with it. */
   #note(fields: Partial<DataOperation>): void {
     const write = (): Promise<void> =>
       this.#table.change(this.#id, (one) => ({ ...one, ...fields }), this.signal);

@@ -1,4 +1,4 @@
-/** One attempt at the backup of a service: a set for each replica, one after the other. */
+/** One attempt at the backup of a service. Each replica in turn gets a backup set: one backup of all its volumes. */
 import { ID_PRECISION_MS } from "../../contract/backup-id.ts";
 import { sleep } from "../../lib/clock.ts";
 import {
@@ -41,12 +41,12 @@ const STARTING_WAIT_MS = 15 * 60_000;
 
 export interface SwarmState {
   readonly backUp: (signal: AbortSignal) => Promise<AsyncIterable<Uint8Array>>;
-  /** Throws unless a backup can be restored. */
+  /** Verifies a backup of the swarm's state, and throws if it cannot be restored. */
   readonly prove: (backup: AsyncIterable<Uint8Array>, signal: AbortSignal) => Promise<unknown>;
 }
 
 export interface LeaderParts {
-  /** This manager. */
+  /** The node ID of this manager. */
   readonly nodeId: string;
   /** Runs commands in tasks, and records them in the audit log. */
   readonly taskAccess: Pick<ReachApi, "open">;
@@ -70,7 +70,7 @@ function mustHaveNode(view: StoreView, { nodeId, volumes: [volume] }: ReplicaVol
   throw failedPrecondition(text);
 }
 
-/** Whether a restore of the service may make another attempt, which needs the set that it began with. */
+/** Whether a restore of the service is unfinished. Its next attempt needs the same backup set, so no set may expire. */
 function isBeingRestored(view: StoreView, { id }: Service): boolean {
   const isListed = ({ restore }: DataOperation): boolean =>
     restore?.volumes.some(({ serviceId }) => serviceId === id) ?? false;
@@ -83,7 +83,7 @@ function isAtLimit(failure: unknown): boolean {
   return hasReason(failure, "pause-too-long") || isSwarmError(failure, "exhausted");
 }
 
-/** Makes the sets that the operation lacks. A replica that fails does not keep the others from being saved. */
+/** Makes the backup sets that earlier attempts have not made. If one replica fails, the others are still backed up. */
 export async function backUpService(
   operation: DataOperation,
   modules: DataModules & LeaderParts,
@@ -100,7 +100,7 @@ export async function backUpService(
       `service ${operation.subject} or its backup schedule was removed`,
     );
   const triedAtMs = clock.now();
-  // A user may have made the backup while this one waited for another attempt.
+  // Skip this retry if a user's backup has succeeded since the operation became due.
   const lastMs = service.backupStatus?.madeAtMs ?? 0;
   if (operation.attempts > 0 && operation.dueAtMs < lastMs && lastMs <= triedAtMs) return;
   await untilConfirmed(service, modules, attempt.signal);
@@ -113,7 +113,7 @@ export async function backUpService(
   const made: ScheduledSet[] = [];
   const keepers: Record<string, BackupKeepers> = {};
   const failures: unknown[] = [];
-  // What an earlier attempt has said about its sets still holds.
+  // This attempt skips the replicas that an earlier one has backed up, so it carries over that attempt's status.
   const earlier = doneBefore.length > 0 ? service.backupStatus : null;
   let notCopied = earlier?.notCopied ?? "";
   if (replicas.length === 0)
@@ -140,7 +140,8 @@ export async function backUpService(
     );
     try {
       mustHaveNode(store.view, own);
-      // While a stand-in runs, a replica has data on two nodes. Their sets must not get the same ID.
+      // While a task on an unreachable node is being replaced, one slot has data on two nodes. Backup IDs contain the slot
+      // and the time, so wait until the second set gets another ID.
       if (doneSlots.includes(own.place)) await sleep(clock, ID_PRECISION_MS, attempt.signal);
       const why = await set.make();
       notCopied ||= why;
@@ -149,7 +150,7 @@ export async function backUpService(
       doneSlots.push(own.place);
       if (set.startError) {
         failures.push(set.startError);
-        // Unlike the error, this outlasts the next attempt, which has nothing left to do.
+        // The next attempt has nothing left to do, and clears the error. This warning stays in the status.
         const message = `${nameOf(service)}.${own.place} did not start again, so its set may hold damaged data`;
         warn(attempt, message);
       }
@@ -157,7 +158,7 @@ export async function backUpService(
       attempt.signal.throwIfAborted();
       const isStuck =
         error instanceof StillStarting && triedAtMs - operation.dueAtMs > STARTING_WAIT_MS;
-      // Another attempt would pause the replica again.
+      // The default schedule pauses a replica only once, so a failure after the pause is not retried.
       if (scheduled.isUnasked && set.hasPaused) failures.unshift(new FinalFailure(error));
       else failures.push(isStuck ? failedPrecondition(error.message) : error);
     }
@@ -172,7 +173,8 @@ export async function backUpService(
       keepers: Object.fromEntries(latest.filter(([place]) => places.includes(place))),
       notCopied,
     };
-    // A volume that another operation has in use is tried again in a moment. That attempt skips the sets of this one.
+    // Another operation is using a volume, and a retry follows soon. Record only the sets that were made, since the retry
+    // skips them.
     if (failure instanceof Busy) {
       const backupStatus = make("BackupStatus", { triedAtMs, ...now.backupStatus, ...ofSets });
       if (made.length > 0) tx.update("service", { ...now, backupStatus });
@@ -196,7 +198,8 @@ export async function backUpService(
     };
     tx.update("service", { ...now, backupStatus: make("BackupStatus", status) });
   };
-  // Old sets expire only now. If this write is refused, the attempt is repeated, and each repetition would displace one.
+  // Record the new sets before old ones expire. If the write fails, the attempt is repeated, and each repetition would
+  // otherwise push out another old set.
   await attempt.record(noteStatus, { backup: { doneSlots, requestedBy } });
   for (const set of made) await set.noteDamage();
   const { warning: noted } = attempt;

@@ -25,14 +25,14 @@ export const STACK_BACKUP = "stack-backup";
 const LOOK_AGAIN_MS = 500;
 
 interface StackSets {
-  /** The present services under whose names the sets are made. */
+  /** The existing services that are backed up. Together, their backup sets cover the volumes of the stack. */
   readonly coveringServices: readonly Service[];
-  /** The sets of removed services, with the volumes that no other set has. */
+  /** The backup sets to make for removed services. They contain only volumes that no other set covers. */
   readonly ofRemoved: readonly PlannedSet[];
   readonly uncovered: readonly string[];
 }
 
-/** Throws unless the stack has data, and the caller may back it up. */
+/** Plans the backup sets of a stack. Throws unless the stack has local volumes, and the caller may back them up. */
 export function stackSetsOf(stack: string, modules: DataModules): StackSets {
   const { view } = modules.store;
   const all = servicesWithRemoved(view, stack);
@@ -92,7 +92,10 @@ async function saveRemoved(
     warn(attempt, `The set of ${service} is only on the node of its volumes: ${notCopied}`);
 }
 
-/** One attempt. It replaces nothing, so it goes on without its user. A service that fails does not hold up the others. */
+/**
+ * One attempt at the backup of a stack. It overwrites no data, so it continues if the client disconnects. If one
+ * service fails, the others are still backed up.
+ */
 export async function backUpStack(
   { subject, dueAtMs, isForced, attempts }: DataOperation,
   operations: Operations,
@@ -110,7 +113,7 @@ export async function backUpStack(
   attempt.mustFinish();
   for (const covering of coveringServices) {
     const backup = { ...backupOf(covering, requestedBy), isForced };
-    // The new leader continues the backup that the previous one had begun.
+    // After a change of leader, the service's backup from the previous attempt may still be running.
     while (operations.isUnderWay(backup)) await sleep(clock, LOOK_AGAIN_MS, attempt.signal);
     const madeAtMs = store.view.service.get(covering.id)?.backupStatus?.madeAtMs ?? 0;
     if (attempts > 0 && madeAtMs >= dueAtMs) continue;

@@ -1,4 +1,4 @@
-/** Brings volumes to one moment, at which they are read. */
+/** Makes volumes consistent for a backup, by a dump command or by pausing or stopping the tasks that write to them. */
 import { abortable } from "../../lib/abort.ts";
 import { deadline } from "../../lib/deadline.ts";
 import { DEFAULTS } from "../../contract/defaults.ts";
@@ -46,11 +46,14 @@ const UNASKED_PAUSE_NS_MAX = 9_500 * NS_PER_MS;
 /** The schedule that requests a backup. */
 export interface Scheduled {
   readonly replica: ServiceSlot;
-  /** Runs the command, and records it in the audit log. */
+  /** Runs the backup command in a task, and records it in the audit log. */
   readonly exec: (ask: AccessRequest, signal: AbortSignal) => AsyncIterable<AccessOutput>;
-  /** The swarm's schedule has rights over all services. That of a team's service has them only over the team's. */
+  /**
+   * Whether it is the swarm-wide schedule, which may interrupt any service. A service's own schedule may interrupt only
+   * its team's.
+   */
   readonly isOfSwarm?: boolean;
-  /** No user has set the schedule. Its backup never stops a task, and pauses it once, for at most 10 s. */
+  /** Whether it is the default schedule, which no user has set. It never stops a task, and pauses one once, for at most 10 s. */
   readonly isUnasked?: boolean;
 }
 
@@ -62,7 +65,7 @@ export interface BackupOptions
   readonly commandTaskIds?: UserVolumeWork["commandTaskIds"];
 }
 
-/** A replica is not ready, which unlike other causes of {@link Busy} may never end. */
+/** A replica is still starting. Unlike other causes of {@link Busy}, that may never end. */
 export class StillStarting extends Busy {}
 
 /**
@@ -80,9 +83,15 @@ export class Backup implements Disposable {
   readonly #leases = new LeaseSet();
   readonly #stopped: StoppedReplicas;
   readonly #paused: PausedReplicas;
-  /** Undefined while other tasks may write, as after a dump or once the volumes are cloned. */
+  /**
+   * Detects tasks that start on the volumes during the backup. Undefined when writes do no harm: after a dump, or once
+   * the volumes are cloned.
+   */
   #late: LateWriters | undefined;
-  /** The volumes that no stop or pause protects, with their fingerprints from before they were read. */
+  /**
+   * The volumes that no stop or pause protects, each with its fingerprint from before it was read. {@link verify}
+   * compares them.
+   */
   readonly #unheld = new Map<FoundVolume, string>();
 
   constructor(
@@ -106,7 +115,10 @@ export class Backup implements Disposable {
     return this.#paused.hasAsked;
   }
 
-  /** Leases the volumes, and checks them, so that no replica is disturbed for a backup that cannot be made. */
+  /**
+   * Reserves the volumes against other operations, and checks them, so that no replica is disturbed for a backup that
+   * cannot be made.
+   */
   async begin(): Promise<void> {
     for (const found of this.#volumes) this.#leases.add(leaseVolume(this.#modules, found));
     if (holdsWritersFor(this.#options)) this.#mustBeAbleToHold();
@@ -119,7 +131,7 @@ export class Backup implements Disposable {
    */
   async quiesce({ isArchive }: { readonly isArchive: boolean }): Promise<readonly Source[]> {
     const holdsWriters = holdsWritersFor(this.#options);
-    // Hours may have passed since the backup began.
+    // Check again: hours may have passed since `begin`.
     if (holdsWriters) this.#mustBeAbleToHold();
     const hasDump = this.#options.command !== "" && (await this.#runCommand());
     if (holdsWriters || !hasDump) return await this.#holdWriters(isArchive);
@@ -150,7 +162,7 @@ export class Backup implements Disposable {
     this.#leases[Symbol.dispose]();
   }
 
-  /** Stops or pauses once for all volumes. */
+  /** Stops or pauses the tasks that write to any of the volumes, once for all volumes. */
   async #holdWriters(mayCopy: boolean): Promise<readonly Source[]> {
     const { pauseLimitNs = 0, scheduled } = this.#options;
     const modules = this.#modules;
@@ -172,10 +184,12 @@ export class Backup implements Disposable {
     await this.#stopped.stop(toStop);
     const limitNs = scheduled?.isUnasked ? UNASKED_PAUSE_NS_MAX : pauseLimitNs;
     const freezeId = await this.#paused.pause(toPause, this.#volumes, { limitNs, mayCopy });
-    // Where no task had to be held, the writer may be a standalone container or a program of the node.
+    // If no task was paused or stopped, a standalone container or a host process may still write. A fingerprint detects
+    // that.
     for (const source of freezeId ? [] : sources)
       if (!source.requireUnmounted) this.#unheld.set(source, await this.#fingerprint(source));
-    // Nothing writes to a clone once it is made.
+    // The node has cloned the volumes and resumed the tasks. Later writes cannot reach the clones, so stop watching for
+    // them.
     if (freezeId !== undefined && !this.#paused.isPaused) {
       using late = this.#late;
       this.#late = undefined;
@@ -184,11 +198,12 @@ export class Backup implements Disposable {
     return sources.map((source) => ({ ...source, freezeId }));
   }
 
-  /** A job or a one-off run cannot begin again, so it is paused instead. */
+  /** Whether the task is stopped rather than paused. A job or a one-off run cannot be restarted, so it is always paused. */
   #stops(task: Task): boolean {
     const { stop, scheduled } = this.#options;
     if (scheduled?.isUnasked || !canBeHeld(this.#modules.store, task)) return false;
-    // Whoever has set the swarm's schedule for a node of 0.6.0 was told that it stops processes.
+    // A node of 0.6.0 cannot pause a process. Users who set a swarm-wide schedule were told that it stops such tasks
+    // instead.
     return stop || (Boolean(scheduled?.isOfSwarm) && !this.#canBePaused(task));
   }
 
@@ -203,7 +218,8 @@ export class Backup implements Disposable {
     if (!task) return;
     const node = this.#modules.nodes.nameOf(task.nodeId);
     const { scheduled } = this.#options;
-    // A default backup never stops a service, and the label needs a schedule of the service's own.
+    // The default schedule never stops a service, and `skep.backup.stop` takes effect only with the service's own
+    // schedule.
     const labels = scheduled?.isUnasked ? "labels skep.backup.schedule and" : "label";
     const remedy = scheduled
       ? `give the service the ${labels} skep.backup.stop=true`
@@ -219,7 +235,10 @@ export class Backup implements Disposable {
     if (this.#options.scheduled) this.#mustHaveStarted();
   }
 
-  /** A team must not be able to interrupt another's service by mounting its volume. */
+  /**
+   * Throws unless the caller may interrupt all writers. A team must not be able to pause another team's service by
+   * mounting its volume.
+   */
   #mustHaveRights(): void {
     const { stop, scheduled } = this.#options;
     const modules = this.#modules;
@@ -234,7 +253,7 @@ export class Backup implements Disposable {
     throw new SwarmError("denied", text);
   }
 
-  /** A database that is interrupted while it sets itself up may stay broken for good. */
+  /** Throws while a writer is starting: a database that is interrupted during its initialization may stay broken for good. */
   #mustHaveStarted(): void {
     const writers = writersOf(this.#modules, this.#volumes);
     const starting = writers.find((task) => stateOf(task) === TaskState.STARTING);
@@ -243,7 +262,7 @@ export class Backup implements Disposable {
     throw new StillStarting("failed-precondition", text);
   }
 
-  /** Changes with any file of the volume. tar and rsync notice only a file that changes while that one file is read. */
+  /** A value that changes with any file of the volume. tar and rsync only notice a change to the file that they are reading. */
   async #fingerprint({ nodeId, volume }: FoundVolume): Promise<string> {
     const work = volumeWork({ step: VolumeWorkStep.FINGERPRINT, volume });
     let text = "";
@@ -268,7 +287,7 @@ export class Backup implements Disposable {
     throw failedPrecondition(text);
   }
 
-  /** Returns whether there was a task to run it in. */
+  /** Runs the backup command. Returns false if a scheduled backup finds no running task to run it in. */
   async #runCommand(): Promise<boolean> {
     const { command, scheduled, commandTaskIds, timeoutNs } = this.#options;
     const { nodes, store, clock, team } = this.#modules;
@@ -279,7 +298,8 @@ export class Backup implements Disposable {
     );
     const task = taskForCommand(users, scheduled?.replica);
     if (!task && scheduled) {
-      // The files of a stopped service are at rest, and need no dump. Its directories are in no set, though.
+      // A stopped service needs no dump, since nothing writes to its volumes. With bind mounts it gets the warning,
+      // because only a dump would back those up.
       const spec = store.view.service.get(scheduled.replica.serviceId)?.spec;
       if (spec?.stopped && storageOf(spec.task).directories.length === 0) return false;
       this.#warn(this.#volumes, "its replica does not run, so the command was not run");
@@ -343,7 +363,8 @@ export async function backUpVolume(
     await abortable(client.send({ kind: "stdout", stdout }), limit.signal);
   };
   await backup.begin();
-  // The manifest is sent last of all, so the archive of a failed backup never passes for complete.
+  // The last chunk ends the manifest. It is held back until `verify` passes, so the archive of a failed backup never looks
+  // complete.
   let last: Uint8Array | undefined;
   for (const source of await backup.quiesce({ isArchive: true }))
     for await (const chunk of archiveOf(source, modules, client)) {

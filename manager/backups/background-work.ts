@@ -1,4 +1,4 @@
-/** Work that the leader does on stored sets by itself gives way to backups and restores. */
+/** Makes the leader's background work on backup sets (repairs and relocations) yield to backups and restores. */
 import { abortable } from "../../lib/abort.ts";
 import { deadline } from "../../lib/deadline.ts";
 import { failedPrecondition } from "../../lib/errors.ts";
@@ -9,11 +9,17 @@ import type { DataModules } from "../volumes/modules.ts";
 import { hasEnded } from "./operation-table.ts";
 import { withStallWatch } from "./stall-watch.ts";
 
-/** The time for one set: this much, and a millisecond for each kB. The stall watch does not cover nodes of release 0.6.0. */
+/**
+ * The time limit for one set is this, plus a millisecond per kB. It is needed because stalls on nodes of 0.6.0 are not
+ * detected.
+ */
 const SET_MS_MIN = 600_000;
 const BYTES_PER_MS = 1_000;
 
-/** Whether an operation may read or write the sets of the service. A further attempt at a restore needs the set that it began with. */
+/**
+ * Whether an operation may read or write the service's backup sets. A restore that waits for a retry counts, since it
+ * needs the same set again.
+ */
 export function areInUse(view: StoreView, serviceId: string): boolean {
   return [...view.dataOperation.all()].some((one) =>
     one.restore || one.recovery
@@ -23,8 +29,8 @@ export function areInUse(view: StoreView, serviceId: string): boolean {
 }
 
 /**
- * Runs `work` on a set, and limits its time. It is aborted when an operation needs the service's sets, until it has called
- * `commit`, which throws if it is too late.
+ * Runs `work` on a backup set, with a time limit. The work is aborted as soon as an operation needs the service's sets.
+ * Calling `commit` ends that possibility; it throws if the work was aborted already.
  */
 export async function unlessInUse<Modules extends DataModules>(
   set: { readonly serviceId: string; readonly files: readonly StoredBackup[] },
@@ -53,7 +59,7 @@ export async function unlessInUse<Modules extends DataModules>(
       link.signal.throwIfAborted();
       unsubscribe();
     });
-    // A node that hangs may not even end its session.
+    // Do not wait for the work after an abort: a node that hangs may never close its session.
     await abortable(done, link.signal);
   } finally {
     unsubscribe();

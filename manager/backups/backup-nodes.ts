@@ -1,4 +1,4 @@
-/** Which nodes should store backups. Changes nothing. */
+/** Chooses the backup nodes: the nodes that store backups. Pure. */
 import { groupBy } from "../../lib/group-by.ts";
 import { NodeAvailability, NodeRole, type StoredBackup } from "../../proto/generated.ts";
 import type { BackupNode, Catalog } from "./catalog.ts";
@@ -36,9 +36,9 @@ export function substitutesIn({
       (other) =>
         other.nodeId !== file.nodeId &&
         other.damage === "" &&
-        // An encrypted copy is lost with the swarm's state.
+        // An encrypted copy cannot replace a plain one, because its key is lost with the swarm's state.
         (file.isSealed || !other.isSealed) &&
-        // Two nodes with a `--backup-dir` may list one file on a file server.
+        // Two nodes with a `--backup-dir` may share a file server, and then list the very same file.
         !(withDir.has(file.nodeId) && withDir.has(other.nodeId)),
     );
 }

@@ -1,4 +1,7 @@
-/** The scheduled backups on all nodes. The files are the only record of them, so they outlive the cluster's state. */
+/**
+ * Lists, reads and deletes the stored backups on all nodes and off-site. The files are the only record of them, so
+ * backups outlive the cluster's state.
+ */
 import { parseBackupId, parseSetId } from "../../contract/backup-id.ts";
 import { APPEND_ONLY } from "../../contract/offsite/repository.ts";
 import { deadline } from "../../lib/deadline.ts";
@@ -46,13 +49,13 @@ export interface BackupNode {
 }
 
 export interface Catalog {
-  /** One entry for each node that has the file. */
+  /** A backup appears once for each node that stores it. */
   readonly backups: readonly StoredBackup[];
   readonly backupNodes: readonly BackupNode[];
   readonly unasked: readonly UnaskedNode[];
 }
 
-/** What a member is told who misses a backup. It does not reveal whether others have any. */
+/** A hint for a team member whose backup was not found. It does not reveal whether such a backup exists. */
 export function hiddenFrom(team: Team | undefined): string {
   return team
     ? ". Your team does not see backups from before it got the volume. An admin can list and restore those"
@@ -115,7 +118,7 @@ export async function readCatalog(
     ),
   );
   const catalog = joined(all);
-  // Readers take the first copy, and an encrypted one has to pass through the leader.
+  // Plain copies first: readers take the first copy, and an encrypted one has to pass through the leader for decryption.
   const backups = catalog.backups.toSorted((a, b) => Number(a.isSealed) - Number(b.isSealed));
   return { ...catalog, backups };
 }
@@ -134,7 +137,7 @@ async function listOffsite(
     (service === "" || parseBackupId(id)?.service === service) && (!team || teamId === team.id);
   const list = async (isStrict: boolean): Promise<readonly StoredBackup[]> => {
     const copies = (await listCopies(site, limit.signal, isStrict)).filter(isWanted);
-    // A backup that was copied again is read from its intact copy.
+    // A damaged snapshot may have an intact duplicate. Readers take the first, so the intact one comes first.
     return copies.toSorted((a, b) => Number(a.isDamaged) - Number(b.isDamaged));
   };
   const unaskedFor = (error: unknown, what: string): readonly UnaskedNode[] => {
@@ -158,7 +161,10 @@ async function listOffsite(
   }
 }
 
-/** Like {@link readCatalog}, with the off-site copies after the nodes' files. Making a backup never waits for that repository. */
+/**
+ * Like {@link readCatalog}, with the off-site copies after the nodes' files. Making a backup uses `readCatalog`, so
+ * that it never waits for the repository.
+ */
 export async function findBackups(
   modules: DataModules,
   service: string,
@@ -172,7 +178,7 @@ export async function findBackups(
   return joined(await Promise.all(parts));
 }
 
-/** Reads the file of a backup. Throws at the end if it has changed. */
+/** Reads the file of a backup. Throws `invalid` at the end if the file is damaged, and records that damage. */
 export async function* readFile(
   modules: DataModules,
   backup: StoredBackup,
@@ -185,7 +191,8 @@ export async function* readFile(
       if (output.kind === "stdout") yield output.stdout;
   }
   try {
-    // The content decides, not `isSealed`, which is lost with the file's index entry.
+    // The content shows whether the swarm's key encrypted the file. `isSealed` is unreliable, since the index entry may be
+    // lost.
     const hasPassphrase = parseBackupId(backup.id)?.isEncrypted;
     yield* hasPassphrase ? stored() : openedBySwarm(stored(), modules);
   } catch (error) {
@@ -300,9 +307,10 @@ export async function removeBackup(
   client: Client,
 ): Promise<void> {
   const { files, silent } = await filesOf(request, modules, client);
-  // After a rehearsal of a restore, the original swarm still relies on the copies from before it.
+  // An inherited copy was written by the swarm that this one was restored from. If that restore was a rehearsal, the
+  // original swarm still needs it.
   const isInherited = (file: StoredBackup): boolean => file.isInherited && request.node !== OFFSITE;
-  // One wrong command must not delete a set everywhere.
+  // An off-site copy below the minimum age stays, so that one mistaken command cannot delete a set everywhere.
   const minAgeMs = minAgeMsIn(modules.store.view);
   const isYoung = (file: StoredBackup): boolean =>
     file.nodeId === OFFSITE &&
@@ -314,7 +322,7 @@ export async function removeBackup(
   for (const file of going)
     await removeFile(modules, file, client.signal).catch((cause: unknown) => {
       if (!hasReason(cause, APPEND_ONLY)) throw cause;
-      // The nodes' files come first.
+      // The files on nodes are deleted before the off-site copy, so they are gone by now.
       const done = going.some(({ nodeId }) => nodeId !== OFFSITE)
         ? "is deleted on the nodes, but "
         : "";

@@ -73,7 +73,8 @@ export function wordsOf(command: string): readonly string[] {
 }
 
 /**
- * Runs `command` in a container of `task`. `runCommand` would not do: it mixes standard output, perhaps a dump, into its text.
+ * Runs `command` in a container of `task`. Unlike `runCommand`, it keeps standard output, which may be a dump, out of
+ * its errors.
  * @throws SwarmError `failed-precondition` unless it ends with exit code 0
  */
 export async function runBackupCommand(

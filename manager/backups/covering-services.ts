@@ -6,7 +6,10 @@ import type { DataModules } from "../volumes/modules.ts";
 import { mustOwnServices } from "../volumes/team-scope.ts";
 import { writersOf } from "./writers.ts";
 
-/** The services whose backups save the volumes of `service`. Throws unless the caller may interrupt all that those do. */
+/**
+ * The services whose backups include the volumes of `service`: itself, or others that share those volumes. Throws
+ * unless the caller may interrupt every service that those backups pause.
+ */
 export function coveringServicesOf(service: Service, modules: DataModules): readonly Service[] {
   const { view } = modules.store;
   if (service.spec?.volumeBackup) return [service];

@@ -1,4 +1,8 @@
-/** Keeps `BackupStatus.keepers` and `OffsiteStatus.lacking_service_ids` true when a user or a node that leaves deletes a backup. Retention never deletes the latest set. */
+/**
+ * Updates the status when a service's latest backup set is deleted, by a user or because a node leaves:
+ * `BackupStatus.keepers` (the nodes that store the set) and `OffsiteStatus.lacking_service_ids`. Retention never
+ * deletes the latest set.
+ */
 import { parseBackupId, setIdOf } from "../../contract/backup-id.ts";
 import { setOf } from "../../model/backup-sets.ts";
 import type { BackupKeepers, StoredBackup } from "../../proto/generated.ts";
@@ -28,7 +32,10 @@ function note(tx: Transaction, file: StoredBackup): void {
   tx.update("service", { ...service, backupStatus: { ...service.backupStatus, keepers } });
 }
 
-/** Notes that the place of `file` is about to lose a part of that set. If the deletion then fails, the doctor errs on the safe side. */
+/**
+ * Records that `file` is about to be deleted from its node or the off-site repository. If the deletion then fails,
+ * `swarm doctor` counts too few copies, which is the safe error.
+ */
 export async function noteDeletion(
   file: StoredBackup,
   { store }: DataModules,

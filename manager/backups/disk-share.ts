@@ -1,6 +1,7 @@
 /**
- * The share of a node's disk for the sets of the default schedule: together they take no more than they leave free, apart from
- * the node's reserve. So they use at most half of the space that would be free without them.
+ * Limits the disk space that backup sets of the default schedule take on a node (their "share"). They may take no more
+ * than they leave free, apart from the node's reserve: at most half of the space that would be free without them. A
+ * "tree" is an incremental backup, which shares unchanged files with the previous one by hard links.
  */
 import { namesText } from "../../lib/counted.ts";
 import { isSwarmError, SwarmError } from "../../lib/errors.ts";
@@ -25,7 +26,7 @@ import { directoryOf, madeAtMs, newestFirst } from "./retention.ts";
 /** The last set of a removed service stays at least this long, however full the disk is. */
 const REMOVED_SERVICE_MS = 30 * 86_400_000;
 
-/** Half the interval of the default schedule. What is dated more recently belongs to the present round of backups. */
+/** Half the interval of the default schedule. A set that is younger than this belongs to the current round of backups. */
 const ROUND_MS = 12 * 3_600_000;
 
 /** Estimates the space of `files`. A tree shares the files that it has not added with the next older one. */
@@ -41,7 +42,10 @@ export function spaceOf(files: readonly StoredBackup[]): number {
   return bytes;
 }
 
-/** Estimates what `set` adds to a node that has `stored`: a tree adds what its volume has grown, or as much as the last one. */
+/**
+ * Estimates the space that `set` adds to a node that has `stored`. A tree adds the growth of its volume, or as much as
+ * the previous tree added if that is more.
+ */
 function growthOf(set: readonly StoredBackup[], stored: readonly StoredBackup[]): number {
   const growths = set.map((file) => {
     const earlier = stored.filter((one) => directoryOf(one) === directoryOf(file));
@@ -57,7 +61,10 @@ function lastMadeMs(service: Service | undefined): number {
   return (service?.backupStatus?.madeAtMs || Infinity) - ID_PRECISION_MS;
 }
 
-/** The latest date of a set or a service from before the present round. Unlike the clock, it does not jump when that is set forward. */
+/**
+ * A lower bound of the current time: the latest timestamp of a set or a service from before the current round. It does
+ * not jump when the clock is set forward.
+ */
 function confirmedNowMs(view: StoreView, stored: readonly StoredBackup[], nowMs: number): number {
   const created = [...view.service.all()].map(({ meta }) => meta?.createdAtMs ?? 0);
   return [...stored.map(madeAtMs), ...created]
@@ -72,13 +79,13 @@ function isRecordedLatest(service: Service | undefined, file: StoredBackup): boo
   );
 }
 
-/** The sets of the default schedule among a node's files that may give way to a new one, the oldest first. */
+/** The sets of the default schedule among a node's files that may be evicted for a new one, the oldest first. */
 export function evictableSets(
   view: StoreView,
   stored: readonly StoredBackup[],
   nowMs: number,
 ): readonly (readonly StoredBackup[])[] {
-  // A further attempt at a restore needs the set that it began with.
+  // An unfinished restore or recovery may be retried, and then needs the same set again.
   const operations = [...view.dataOperation.all()];
   if (operations.some((one) => (one.restore || one.recovery) && !hasEnded(one))) return [];
   const sound = completeAmong(stored).filter(({ damage, isEmpty }) => !damage && !isEmpty);
@@ -89,9 +96,11 @@ export function evictableSets(
     const [service] = view.service.named(parseBackupId(file.id)?.service ?? "");
     if (!service && confirmedMs - madeAtMs(file) > REMOVED_SERVICE_MS) return true;
     if (service && mayBeLastSound(view, service, file, nowMs)) return false;
-    // A set from a clock that was ahead gives way to one that was made since, or it could block backups for years.
+    // A set that is dated in the future can be replaced by one that was made since. Otherwise it could block backups for
+    // years.
     const isAhead = madeAtMs(file) > nowMs;
-    // If a clock that was behind has dated the latest set, older ones look later. So it gives way only to one of this round.
+    // If the latest set was dated by a clock that was behind, older sets look newer. So only a set of the current round
+    // can replace it.
     const earliestMs = isRecordedLatest(service, file) ? nowMs - ROUND_MS : 0;
     const isLater = (other: StoredBackup): boolean =>
       other.dataId === file.dataId &&
@@ -101,7 +110,7 @@ export function evictableSets(
     return soundByVolume.get(directoryOf(file))?.some(isLater) ?? false;
   };
   const sets = [...groupBy(newestFirst(stored, Infinity).toReversed(), setOf).values()];
-  // An empty volume must not keep its set, nor go without a later set to replace it.
+  // A set is evictable if newer backups replace all its non-empty volumes, and at least one volume.
   const isReplaced = (set: readonly StoredBackup[]): boolean =>
     set.some(mayGo) && set.every((file) => mayGo(file) || file.isEmpty);
   return sets.filter(isReplaced);
@@ -158,8 +167,8 @@ export async function makeRoomInShare(
 }
 
 /**
- * What a tree adds is known only once it is stored. If that was more than its estimate, old sets give way now. If that is not
- * enough, or fails, the next backup reports it.
+ * Evicts old sets after a new tree was stored, since its real size is known only then and may exceed the estimate. If
+ * that fails or frees too little, the next backup reports it.
  * @returns as {@link makeRoomInShare}
  */
 export async function returnToShare(

@@ -1,4 +1,4 @@
-/** Runs the check of a drill in a one-off task, as `swarm run` does. */
+/** Runs the check command of a restore drill in a one-off task, as `swarm run` does. */
 import { deadline } from "../../lib/deadline.ts";
 import { DEFAULTS } from "../../contract/defaults.ts";
 import { SwarmError } from "../../lib/errors.ts";
@@ -49,7 +49,7 @@ export async function runCheck(
   signal: AbortSignal,
 ): Promise<Fields<DrillFailure> | undefined> {
   const { leases, nodes, clock } = modules;
-  // The one-off service is removed when this ends.
+  // The leader removes the one-off service when this lease ends.
   using _ = leases.take(site.id, "the service");
   const taskIds = [await startTask(service, site, modules, signal)];
   const limitNs = service.spec?.volumeBackup?.timeoutNs || DEFAULTS.backupCommandMs * NS_PER_MS;

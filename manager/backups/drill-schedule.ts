@@ -25,7 +25,10 @@ export function drillOf(service: Service): Run {
   return { kind: "drill", subject: nameOf(service), serviceId: service.id };
 }
 
-/** A user's drill follows one that is running, which the schedule may just have begun, perhaps for an earlier set. */
+/**
+ * Waits until no drill of the service runs. A user's drill cannot use a running one's result, which may be for an
+ * earlier backup set.
+ */
 export async function untilNoDrillRuns(
   service: Service,
   { store, clock }: DataModules,
@@ -44,7 +47,7 @@ async function beginDrill(
   { store, clock }: DataModules,
   signal: AbortSignal,
 ): Promise<void> {
-  // Noted even if the drill has to wait, so that the doctor can tell when it is overdue.
+  // Record the due time even if the drill has to wait, so that `swarm doctor` can tell when it is overdue.
   if (drillStatusOf(service).dueSinceMs === 0)
     await store.update(
       (tx) => noteDrill(tx, service, (status) => ({ ...status, dueSinceMs: clock.now() })),
@@ -53,7 +56,7 @@ async function beginDrill(
   const open = operations.table.all().filter((one) => one.kind === "drill" && !hasEnded(one));
   const underWay = open.filter(({ phase, attempts }) => phase === Phase.RUNNING || attempts === 0);
   if (underWay.length >= UNDER_WAY_MAX) return;
-  // A drill that waits for another attempt keeps its delay, unless the check has changed.
+  // A drill that waits for its retry is left waiting, unless the check command has changed.
   const kept = service.drillStatus?.check === drillStatusOf(service).check ? open : underWay;
   if (!kept.some(({ serviceId }) => serviceId === service.id))
     await operations.begin(drillOf(service), signal);
@@ -76,7 +79,7 @@ export async function runDrillSchedules(
       isolation.attempt(one.id, () => isDrillDue(one, clock.now())),
     );
     for (const { id } of due.sort((a, b) => dueSince(a) - dueSince(b))) {
-      // Its drill may have ended while those before it were stored.
+      // Read the service again: its drill may have ended while this loop stored the drills of other services.
       const service = store.view.service.get(id);
       if (!service || !isDrillDue(service, clock.now())) continue;
       if (awaitsOffsiteCopy(service, store, clock.now())) continue;

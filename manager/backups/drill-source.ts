@@ -1,15 +1,18 @@
-/** When a scheduled drill reads its sets from the off-site repository. Changes nothing. */
+/** Decides when a scheduled restore drill reads its backup sets from the off-site repository. Pure. */
 import type { Service } from "../../proto/generated.ts";
 import type { Store } from "../store/store.ts";
 import { drillStatusOf } from "./drill-status.ts";
 
 const HOUR_MS = 3_600_000;
-/** Reading from there costs traffic, so it is done once a week. */
+/** Reading from the repository costs traffic, so it is done once a week. */
 const EVERY_MS = 7 * 24 * HOUR_MS;
-/** How long after a backup its drill waits for the copy. */
+/** How long after a backup its drill waits for the off-site copy. */
 const COPY_WAIT_MS = 2 * HOUR_MS;
 
-/** A drill that is urgent, because none has passed or the last has failed, takes the nodes' files. */
+/**
+ * Whether the next drill reads off-site. It reads the nodes' files instead if no drill has passed yet, or the last has
+ * failed.
+ */
 export function isOffsiteTurn(service: Service, { view }: Store, nowMs: number): boolean {
   const [offsite] = view.offsite.all();
   const { passedAtMs, failure, offsiteAtMs } = drillStatusOf(service);
@@ -17,7 +20,10 @@ export function isOffsiteTurn(service: Service, { view }: Store, nowMs: number):
   return Math.abs(nowMs - offsiteAtMs) >= EVERY_MS;
 }
 
-/** A backup makes both its drill and its copy due. Without waiting, the drill would always come first. */
+/**
+ * Whether the drill waits for the off-site copy of the latest backup. Both become due together, and the drill would
+ * always be first.
+ */
 export function awaitsOffsiteCopy(service: Service, store: Store, nowMs: number): boolean {
   const [offsite] = store.view.offsite.all();
   const madeAtMs = service.backupStatus?.madeAtMs ?? 0;

@@ -1,4 +1,4 @@
-/** The one-off service in which a drill runs its check. Changes nothing. */
+/** Builds the spec of the one-off service in which a restore drill runs its check command. Pure. */
 import { isDeclaredData, isSystemPath } from "../../contract/bind-mount.ts";
 import { nameOf } from "../../model/owner.ts";
 import { taskScope } from "../../model/task-scope.ts";
@@ -26,22 +26,22 @@ export interface DrillSite {
   /** The id of the one-off service. */
   readonly id: string;
   readonly nodeId: string;
-  /** The replica that it stands in for, and that replica's node. */
+  /** The slot of the replica whose data is tested, and that replica's node. */
   readonly slot: number;
   readonly home: Node | undefined;
-  /** The names of the scratch volumes, by the sources of the mounts that they replace. */
+  /** The scratch volumes, which hold the restored data: their names, by the source of the mount that each replaces. */
   readonly volumes: ReadonlyMap<string, string>;
-  /** The paths of those among them that only the image declares. */
+  /** The mount paths of the volumes that only the image declares, by volume name. */
   readonly imagePaths?: ReadonlyMap<string, string>;
   readonly bridgeId: string;
 }
 
-/** The text as the replica sees it. What the leader cannot expand cheaply is left to the node. */
+/** Expands a template as for the tested replica. A template that the leader cannot expand cheaply is left to the node. */
 function expanded(text: string, scope: TemplateScope): string {
   return expandName(text, scope) ?? text;
 }
 
-/** What the check gets in place of a mount. Nothing that it gets leads to live data or to another program. */
+/** The mounts that the check gets in place of `mount`. None gives write access to live data, or access to another program. */
 function mountsFor(mount: Mount, { volumes }: DrillSite, scope: TemplateScope): readonly Mount[] {
   const { type, readOnly, volume } = mount;
   const source = expanded(mount.source, scope);
@@ -52,7 +52,8 @@ function mountsFor(mount: Mount, { volumes }: DrillSite, scope: TemplateScope): 
     return [{ ...mount, source: scratch, target, volume: options }];
   }
   if (type === MountType.BIND) {
-    // A read-only mount of a socket still accepts connections, and the check's node may not have reported on the path.
+    // Sockets are excluded by name: a read-only mount still accepts connections, and the node may not have reported the
+    // file's type.
     const isSafe = readOnly && !isSystemPath(source) && !/\.sock(?:et)?$/.test(source);
     return isSafe ? [{ ...mount, source, target }] : [];
   }
@@ -61,8 +62,8 @@ function mountsFor(mount: Mount, { volumes }: DrillSite, scope: TemplateScope): 
 }
 
 /**
- * The service's main container, with its check as the command. The one-off service belongs to no team: it is free like the
- * surge of an update, and members cannot change it.
+ * The service's main container, with the check as its command. The one-off service belongs to no team, so it counts
+ * against no quota, and team members cannot change it.
  */
 export function drillSpec(service: Service, site: DrillSite): ServiceSpec {
   const { id, nodeId, slot, home, bridgeId } = site;
@@ -80,7 +81,8 @@ export function drillSpec(service: Service, site: DrillSite): ServiceSpec {
     type === MountType.BIND &&
     !readOnly &&
     isDeclaredData(target, original.task?.dataTargets ?? []);
-  // A changed file comes from the backup too. Any other is read-only, or the check could leave a volume behind.
+  // A writable secret or config that the backup contains is mounted from its scratch volume. All others become read-only,
+  // or the check could create a volume that stays behind.
   const files = writableFilesOf(replica, own).flatMap(({ volume, target }) => {
     const source = site.volumes.get(volume);
     const options = make("MountVolumeOptions", { noCopy: true, subpath: FILE_SUBPATH });
@@ -106,12 +108,13 @@ export function drillSpec(service: Service, site: DrillSite): ServiceSpec {
       // A check that is stopped must not get the chance to exit with 0.
       stopSignal: "SIGKILL",
     },
-    // With the replica's reservation a second time, it might never fit.
+    // Drop the reservations: in addition to the running replica's, they might never fit on the node.
     resources: base.task?.resources ? { ...base.task.resources, reservations: null } : null,
     restart: base.task?.restart ?? null,
     logDriver: base.task?.logDriver ?? null,
     placement: make("Placement", { constraints: [`node.id==${nodeId}`] }),
-    // Nodes of every version hand this name to their engine. The target only has to exist, and to be no overlay.
+    // No network. Nodes of every version pass `nodeNetwork` to their engine; `target` only has to name an existing network
+    // that is not an overlay.
     networks: [make("NetworkAttachmentConfig", { target: bridgeId, nodeNetwork: "none" })],
   });
   const annotations = make("Annotations", { name: oneOffName(nameOf(service), "drill", id) });

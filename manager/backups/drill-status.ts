@@ -5,17 +5,20 @@ import type { DrillStatus, Service } from "../../proto/generated.ts";
 import type { Transaction } from "../store/transaction.ts";
 
 const HOUR_MS = 3_600_000;
-/** The shortest time between two scheduled drills: after one that has passed, and after one that could not be made. */
+/** The minimum time until the next scheduled drill: after one that passed, and after one that could not be run. */
 const PAUSE_MS = { passed: 24 * HOUR_MS, notMade: HOUR_MS };
 
-/** The results of the service's present check. Another check does not make a failed set sound, so those stay. */
+/**
+ * The drill status for the service's current check command. A new command resets it, except for the list of failed
+ * backup sets.
+ */
 export function drillStatusOf({ spec, drillStatus }: Service): DrillStatus {
   const check = spec?.volumeBackup?.check ?? "";
   if (drillStatus?.check === check) return drillStatus;
   return make("DrillStatus", { check, failedSets: drillStatus?.failedSets ?? [] });
 }
 
-/** Whether the schedule wants a drill. A set that has a result is not tested again. */
+/** Whether a scheduled drill is due. A backup set that has passed or failed is not tested again. */
 export function isDrillDue(service: Service, nowMs: number): boolean {
   const { check, triedAtMs, backupAtMs, error, failure } = drillStatusOf(service);
   const madeAtMs = service.backupStatus?.madeAtMs ?? 0;
@@ -27,7 +30,7 @@ export function isDrillDue(service: Service, nowMs: number): boolean {
   return isDue({ rule: { everyMs }, lastMs: triedAtMs }, nowMs);
 }
 
-/** Changes the status, unless the service was removed or has got another check since it was `seen`. */
+/** Updates the drill status, unless the service was removed or its check command has changed since `seen` was read. */
 export function noteDrill(
   tx: Transaction,
   seen: Service,

@@ -1,4 +1,7 @@
-/** One attempt at a restore drill: the latest set of each replica is restored into scratch volumes, and checked there. */
+/**
+ * One attempt at a restore drill: the latest backup set of each replica is restored into temporary (scratch) volumes,
+ * and the service's check command runs on them.
+ */
 import { ID_PRECISION_MS, parseBackupId } from "../../contract/backup-id.ts";
 import { failedPrecondition, isSwarmError, messageOf, SwarmError } from "../../lib/errors.ts";
 import { shellWord } from "../../lib/words.ts";
@@ -44,7 +47,7 @@ interface Result {
 class Drill {
   /** Whether each set that was tested came from the off-site repository. */
   wasOffsite: boolean;
-  /** As in `DrillStatus`. Teams read it, so it has none of restic's messages, which name the repository. */
+  /** Why an off-site copy failed. Teams can read this, so it omits restic's messages, which name the repository. */
   offsiteFailure = "";
   readonly #service: Service;
   readonly #replicas: readonly ReplicaVolumes[];
@@ -52,7 +55,7 @@ class Drill {
   readonly #attempt: Attempt;
 
   constructor(service: Service, modules: DataModules, attempt: Attempt) {
-    // A user's drill is how a failure off-site is tested again.
+    // A drill that a user starts reads off-site only to retest an earlier off-site failure.
     const mayBeOffsite = !attempt.hasClient || drillStatusOf(service).offsiteFailure !== "";
     this.wasOffsite = mayBeOffsite && isOffsiteTurn(service, modules.store, modules.clock.now());
     this.#service = service;
@@ -61,7 +64,7 @@ class Drill {
     this.#attempt = attempt;
   }
 
-  /** Throws if there is no result. A replica that cannot be tested does not hide the failure of another. */
+  /** Tests every replica. Throws if one could not be tested, unless another's set has failed: that failure is the result. */
   async make(): Promise<Result> {
     const { signal, report } = this.#attempt;
     if (this.#replicas.length === 0) throw failedPrecondition("none of its replicas has a volume");
@@ -82,7 +85,7 @@ class Drill {
       try {
         const volumes = this.#volumesOf(own);
         const files = this.#latestFiles(own, [...new Set(volumes.values())], catalog);
-        // Besides its own set, a replica may mount a volume that is saved with another one.
+        // A shared volume may be in another replica's set. The result is reported under the replica's own set.
         const ownFile = files.find(
           ({ id }) => own.slot === 0 || parseBackupId(id)?.slot === own.place,
         );
@@ -113,7 +116,7 @@ class Drill {
     );
   }
 
-  /** The names of the replica's volumes, by the sources of its mounts. The volume of an image stands for itself. */
+  /** The names of the replica's volumes, by mount source. A volume without a mount in the spec uses its name as the key. */
   #volumesOf(own: ReplicaVolumes): ReadonlyMap<string, string> {
     const { slot, nodeId } = own;
     const task = replicaOf(this.#service, slot);
@@ -125,7 +128,10 @@ class Drill {
     ]);
   }
 
-  /** A file for each of `volumes`. An older set never stands in for the latest one. */
+  /**
+   * The latest backup of each of `volumes`. Throws rather than test an older one if the latest may be on an unreachable
+   * node.
+   */
   #latestFiles(
     own: ReplicaVolumes,
     volumes: readonly string[],
@@ -137,14 +143,17 @@ class Drill {
       const covering = this.#replicas.find(
         (one) => one.nodeId === own.nodeId && one.volumes.some(({ name }) => name === volume),
       );
-      // A removed service of the same name may have left backups, which may be another team's.
+      // Match by data ID: a removed service of the same name, perhaps another team's, may have left backups.
       const copy = view.volumeCopy.get(copyId(own.nodeId, { runtime: "docker", name: volume }));
       return all.filter(({ id, dataId }) => {
         const name = parseBackupId(id);
         const isOwn = dataId !== "" && dataId === copy?.dataId;
-        // The data of a global service may have been saved on the node whose place this one has taken.
+        // For a global service (slot 0), any node's backup of this data counts: this node may have replaced the one that
+        // made it.
         return (
-          isOwn && name?.volume === volume && (own.slot === 0 || name.slot === (covering ?? own).place)
+          isOwn &&
+          name?.volume === volume &&
+          (own.slot === 0 || name.slot === (covering ?? own).place)
         );
       });
     };
@@ -160,7 +169,10 @@ class Drill {
     });
   }
 
-  /** The replica's node, then those that store the set, may read it and could run the service. So no further node gets the data. */
+  /**
+   * The nodes on which the drill may run: the replica's node, then those that store the set. Each must be allowed to
+   * read the set and able to run the service. No other node gets the data.
+   */
   #nodesFor(own: ReplicaVolumes, files: readonly StoredBackup[]): readonly string[] {
     const { store, nodes } = this.#modules;
     const constraints = this.#service.spec?.task?.placement?.constraints ?? [];
@@ -179,8 +191,8 @@ class Drill {
   }
 
   /**
-   * Tests the set's off-site copies. Returns why they have failed, which says nothing about the set itself; empty if they have
-   * passed.
+   * Tests the off-site copies of a set. Returns why they failed, or "" if they passed. The copies on nodes may still be
+   * sound.
    */
   async #testOffsite(
     own: ReplicaVolumes,
@@ -264,7 +276,7 @@ class Drill {
 }
 
 /**
- * Makes the drill, and stores its outcome with the service.
+ * Runs the drill, and stores its outcome in the service.
  * @throws SwarmError with the reason `drill-failed` if a set has failed. Any other error means that there is no result.
  */
 export async function drillService(
@@ -294,7 +306,7 @@ export async function drillService(
   const source = {
     wasOffsite,
     ...(wasOffsite && { offsiteAtMs: clock.now() }),
-    // A drill that has not read off-site leaves an earlier failure there standing.
+    // A drill that has not read off-site keeps an earlier off-site failure in the status.
     ...((wasOffsite || offsiteFailure !== "") && { offsiteFailure }),
   };
   const done = {

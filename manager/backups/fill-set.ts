@@ -11,8 +11,9 @@ import { inconsistencyOf } from "./live-copies.ts";
 import { warnOfConversion } from "./old-backups.ts";
 
 /**
- * Unpacks backups that fit together beside the volumes, and returns the file of each. If one is damaged, the choice is made
- * again without it. Other errors may be transient, and never lead to an older set.
+ * Chooses matching backups for the volumes, and unpacks each beside its volume. Returns the backup that each volume
+ * got. If one is damaged, the choice is repeated without it. Other errors may be transient, so they never lead to an
+ * older backup set.
  * @param candidates see {@link chooseFiles}, also for `live`
  */
 export async function fillFromSets(

@@ -37,7 +37,7 @@ function ambiguous(name: string, places: readonly (readonly [string, string])[])
 }
 
 /**
- * The only copy in use, or else the only current copy, or else the only copy. Undefined if there is none.
+ * Picks the only copy in use, or else the only current copy, or else the only copy. Undefined if there is no copy.
  * @throws SwarmError `invalid` with the users of each copy, if the choice is ambiguous
  */
 function currentAmong(copies: readonly VolumeCopy[], namesUsers: boolean): VolumeCopy | undefined {
@@ -116,7 +116,8 @@ export async function findCopy(
 }
 
 /**
- * Like {@link findCopy}, with its size, for a volume that must exist. The share of a disk for default backups depends on that size.
+ * Like {@link findCopy}, for a volume that must exist. It also measures the size, which the disk limit of default
+ * backups needs.
  * @param modules with a stall watch, which ends the measuring if it hangs
  */
 export async function existingCopy(

@@ -1,4 +1,4 @@
-/** Backups are stored under the name of their service, so those of a renamed service are under several. */
+/** Backups are stored under the name of their service, so a renamed service has backups under several names. */
 import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { namesOf } from "../../model/former-names.ts";
 import { labelOf } from "../../model/owner.ts";
@@ -6,7 +6,10 @@ import type { Service } from "../../proto/generated.ts";
 import type { DataModules } from "../volumes/modules.ts";
 import type { Catalog } from "./catalog.ts";
 
-/** The backups under all names that the service has had. Any operator can claim a former name, so callers must check the lineage. */
+/**
+ * Lists the backups under all names that the service has had. Any operator can declare a former name, so callers must
+ * check each backup's `dataId` before they trust it.
+ */
 export async function underAllNames(
   { store }: DataModules,
   service: Service,

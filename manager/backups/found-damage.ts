@@ -1,4 +1,4 @@
-/** The only writer of `Service.backup_damage`, which has the damaged backups until they are repaired or gone. */
+/** The only writer of `Service.backup_damage`, which lists damaged backups until they are repaired or deleted. */
 import { ID_PRECISION_MS, parseBackupId } from "../../contract/backup-id.ts";
 import { invalid, messageOf, type SwarmError } from "../../lib/errors.ts";
 import { ownerOf } from "../../model/owner.ts";
@@ -12,7 +12,7 @@ import { madeAtMs } from "./retention.ts";
 import { ownNamesOf } from "./retention-state.ts";
 
 const TEXT_CHARS_MAX = 500;
-/** Damaged trees beyond these are recorded by a later backup, because their nodes have marked them. */
+/** Limits the list. Further damaged incremental backups stay marked on their nodes, so a later backup records them. */
 const COPIES_MAX = 64;
 
 export function isCopyOf(copy: DamagedCopy, { id, nodeId }: StoredBackup): boolean {
@@ -40,7 +40,10 @@ function add(tx: Transaction, file: StoredBackup, damage: string): void {
   write(tx, service, [...known, { backupId: file.id, nodeId: file.nodeId, text, obstacle: "" }]);
 }
 
-/** The service that has made the backup, under any of its names. A removed one of that name may have been another team's. */
+/**
+ * The service that made the backup, under any of its names. Undefined if the backup is from another team's removed
+ * service of that name.
+ */
 function makerOf(view: StoreView, file: StoredBackup): Service | undefined {
   const name = parseBackupId(file.id)?.service ?? "";
   const service = [...view.service.all()].find((one) => ownNamesOf(view, one).includes(name));
@@ -53,8 +56,9 @@ function makerOf(view: StoreView, file: StoredBackup): Service | undefined {
 }
 
 /**
- * Notes at its service that `file` is damaged, and returns the error for the reader. A refused write does not throw, because the
- * reader may still find a sound copy. The off-site repository has its own status, and the doctor says nothing of a removed service.
+ * Records in its service that `file` is damaged, and returns the error to throw. A failed write does not throw, because
+ * the reader may still find a sound copy. Nothing is recorded for a removed service, or for an off-site copy, whose
+ * repository has its own status.
  */
 export async function noteDamage(
   file: StoredBackup,
@@ -62,7 +66,7 @@ export async function noteDamage(
   { store, log }: DataModules,
   signal: AbortSignal,
 ): Promise<SwarmError> {
-  // The readers of one restore are nested, and the innermost comes first.
+  // One error passes through several nested readers. Only the innermost records it.
   if (file.nodeId === OFFSITE || cause.details.reason === "damage-seen") return cause;
   const note = (tx: Transaction): void => add(tx, file, cause.message);
   const seen = { cause, details: { reason: "damage-seen" } } as const;
@@ -90,7 +94,7 @@ export async function noteMarks(
     await store.update((tx) => add(tx, file, file.damage), decidedBy("a damaged backup", signal));
 }
 
-/** Stores why `copy` could not be repaired. Without an `obstacle`, it is sound or gone, and is forgotten. */
+/** Stores why `copy` could not be repaired. An empty `obstacle` means that it is sound or gone, and removes its record. */
 export async function noteRepair(
   serviceId: string,
   copy: DamagedCopy,
@@ -112,7 +116,7 @@ export async function noteRepair(
   await store.update(note, decidedBy("the repair of a backup", signal));
 }
 
-/** Ends the finding about `file`, if there is one. The file was deleted. */
+/** Removes the damage record of a deleted `file`, if there is one. */
 export async function forgetDamage(
   file: StoredBackup,
   modules: DataModules,

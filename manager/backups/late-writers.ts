@@ -1,4 +1,4 @@
-/** Notices the tasks that start on volumes while their other writers are held for a backup. */
+/** Detects tasks that start writing to volumes during a backup, after the known writers were paused or stopped. */
 import { failedPrecondition } from "../../lib/errors.ts";
 import { stateOf } from "../../model/task-state.ts";
 import { TaskState, type Task } from "../../proto/generated.ts";
@@ -9,7 +9,10 @@ import { writersOf } from "./writers.ts";
 
 export class LateWriters implements Disposable {
   readonly #modules: DataModules;
-  /** The writers that are not held. A short run may have ended, and be removed, before the volumes are read. */
+  /**
+   * All writers seen that were not paused or stopped. They are collected at every commit, since a short task may be
+   * gone by the end.
+   */
   readonly #seen = new Map<string, Task>();
   readonly #unsubscribe: () => void;
 
@@ -25,7 +28,7 @@ export class LateWriters implements Disposable {
     look();
   }
 
-  /** Throws if one may have written since this was made. */
+  /** Throws if one of those tasks may have started since this object was created. */
   mustBeNone(): void {
     for (const task of this.#seen.values()) {
       const now = this.#modules.store.view.task.get(task.id);

@@ -1,6 +1,7 @@
 /**
- * A reader's backups of a shared volume may be inconsistent: 0.6.0 paused no other service for them, and a dump command
- * pauses none. Changes nothing.
+ * Identifies "live" backups: those of a shared volume that were read while another service could write to it, and so
+ * may be inconsistent. They come from the schedule of a service that only reads the volume: a dump command pauses no
+ * other service, and 0.6.0 never did. Pure.
  */
 import { parseBackupId } from "../../contract/backup-id.ts";
 import type { StoredBackup, VolumeCopy } from "../../proto/generated.ts";
@@ -21,7 +22,7 @@ export function liveAmong(
   );
 }
 
-/** The warning for whoever gets a live backup. */
+/** The warning for a user who restores or reads a live backup. */
 export function inconsistencyOf({ id }: StoredBackup): string {
   return `Backup ${id} was made while another service could write to the volume, so it may be inconsistent: check the data.`;
 }

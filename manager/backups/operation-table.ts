@@ -5,9 +5,9 @@ import { decidedBy } from "../store/asker.ts";
 import type { Transaction } from "../store/transaction.ts";
 import type { DataModules } from "../volumes/modules.ts";
 
-/** How many ended operations are kept: of one kind and subject, and in all. */
+/** How many ended operations stay in the store: per kind and subject, and in total. */
 const ENDED_MAX = { alike: 3, all: 1_000 };
-/** How many restores are kept beyond that. */
+/** How many restores stay beyond those limits, so that they can be undone. */
 const UNDOABLE_MAX = 200;
 
 /** Whether the operation will make no further attempt. */
@@ -19,14 +19,14 @@ export function isAlike(a: DataOperation, b: DataOperation): boolean {
   return a.kind === b.kind && a.subject === b.subject && a.restore?.slot === b.restore?.slot;
 }
 
-/** The ended operations that make room for `added`. */
+/** The ended operations to delete when `added` is stored. */
 function surplusOf(
   all: readonly DataOperation[],
   added: DataOperation,
 ): ReadonlySet<DataOperation> {
   const ended = all.filter(hasEnded).sort((a, b) => b.untilMs - a.untilMs);
   const alike = ended.filter((one) => isAlike(one, added));
-  // An undo goes by the last restore that has replaced data, however many others have failed since.
+  // An undo needs the last restore that replaced data, however many restores have failed since.
   const replacing = ended.filter(({ restore }) => restore?.volumes.length);
   const undoable = new Set(
     replacing
@@ -37,7 +37,7 @@ function surplusOf(
   return new Set(surplus.filter((one) => !undoable.has(one)));
 }
 
-/** The stored operations on data. */
+/** The data operations (backups, restores, recoveries and others) in the store. */
 export class OperationTable {
   readonly #modules: Pick<DataModules, "store" | "random">;
 

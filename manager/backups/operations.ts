@@ -28,9 +28,9 @@ const ATTEMPT_HOURS_MAX = 12;
 const ATTEMPTS_MAX = 10;
 /** Each of these attempts pauses a service for the whole limit, and the volume will hardly be read faster next time. */
 const LONG_PAUSE_ATTEMPTS_MAX = 2;
-/** A recovery replaces data. Hours later, its node may have come back, and be away for a mere reboot. */
+/** A recovery replaces data, so it gets few attempts. Hours later, the lost node may have come back and be merely rebooting. */
 const RECOVERY_ATTEMPTS_MAX = 3;
-/** Counting attempts does not bound the time, because the swarm may be without a leader in between. */
+/** A recovery also has a time limit, because the swarm may be without a leader between two attempts. */
 export const RECOVERY_MINUTES_MAX = 15;
 /** The delay after a failure doubles from the first of these to the second. */
 const RETRY_MS = { first: 30_000, max: 60 * MINUTE_MS };
@@ -49,11 +49,11 @@ export type Handler = (
   operations: Operations,
 ) => Promise<void>;
 
-/** What the client of an operation adds to it. None of it is stored. */
+/** Inputs that only the waiting client provides. They are not stored, so a later attempt lacks them. */
 export interface Extras {
-  /** For encrypted backups, instead of the leader's. */
+  /** The passphrase for encrypted backups, used instead of the leader's. */
   readonly passphrase?: string;
-  /** Does the work of a download or an upload. */
+  /** Replaces the default handler, for work that needs the client, such as a download or an upload. */
   readonly handler?: Handler;
 }
 
@@ -74,7 +74,10 @@ export class Operations {
   readonly #waiters = new Map<string, Waiter>();
   /** The team whose service each running operation is about, by the operation's id. */
   readonly #running = new Map<string, string>();
-  /** On the monotonic clock, for operations whose delay could not be stored. */
+  /**
+   * The earliest next attempt, by operation ID, on the monotonic clock. It applies even if the retry delay could not be
+   * stored.
+   */
   readonly #notBeforeMs = new Map<string, number>();
   #wake: () => void = () => {};
 
@@ -118,7 +121,7 @@ export class Operations {
         `the ${wanted.kind} operation on ${wanted.subject} is under way already. Next: swarm backup operations`,
       );
     for (const old of this.#openAlike(wanted)) {
-      // A user's backup is not tried again, so the schedule's keeps its further attempts.
+      // A user's backup is never retried, so it must not cancel the retries of a scheduled one.
       if (onId && wanted.backup) continue;
       const error = old.error || "a later operation has replaced it";
       await this.table.change(
@@ -132,9 +135,9 @@ export class Operations {
   }
 
   /**
-   * Stores an operation, and passes its progress and its result on to `client`. A failure is then final, because a person
-   * can decide what to do. If the client leaves, the operation is cancelled, unless it has to be finished: see
-   * {@link Attempt.mustFinish}. If the leader changes, it goes on alone.
+   * Stores an operation, and passes its progress and result to `client`. A failure is not retried, since the user can
+   * decide what to do. If the client disconnects, the operation is cancelled, unless it has called
+   * {@link Attempt.mustFinish}. After a change of leader, it continues without the client.
    */
   async perform(fields: Fields<DataOperation>, client: Client, extras: Extras = {}): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<Failure | undefined>();
@@ -144,7 +147,7 @@ export class Operations {
         id = given;
         this.#waiters.set(id, { ...extras, client, settle: resolve });
       });
-      // A running attempt cleans up before the client hears of its end.
+      // If the client aborts while an attempt runs, wait until that attempt has cleaned up.
       const failure = await abortable(promise, client.signal).catch((error: unknown) =>
         this.#running.has(id) ? promise : { error },
       );
@@ -156,8 +159,8 @@ export class Operations {
   }
 
   /**
-   * Whether {@link begin} would refuse such an operation now. The stored phase does not tell: an attempt has begun before
-   * RUNNING is stored, and is not over when its result is.
+   * Whether {@link begin} would refuse such an operation now. The stored phase is not enough: an attempt starts before
+   * RUNNING is stored, and ends after its result is stored.
    */
   isUnderWay(fields: Fields<DataOperation>): boolean {
     return this.#openAlike(make("DataOperation", fields)).some(
@@ -182,7 +185,8 @@ export class Operations {
     const open = this.table.all().filter((one) => !hasEnded(one) && !this.#running.has(one.id));
     for (const operation of open.sort((a, b) => a.dueAtMs - b.dueAtMs)) {
       const { id, phase, untilMs, serviceId } = operation;
-      // RUNNING is what an earlier leader has left. A time too far ahead is from a clock that was wrong.
+      // An operation that is stored as RUNNING was left by an earlier leader, and is due at once. So is one whose delay
+      // exceeds the maximum, which only a wrong clock causes.
       const storedMs = phase === Phase.WAITING ? untilMs - clock.now() : 0;
       const waitMs = Math.max(
         storedMs > RETRY_MS.max ? 0 : storedMs,
@@ -199,7 +203,10 @@ export class Operations {
     return nextMs === Infinity ? undefined : nextMs;
   }
 
-  /** A schedule's further attempt waits for a user's backup. Together they could give two sets the same ID. */
+  /**
+   * Whether an operation of the same kind and subject runs. A scheduled retry beside a user's backup could give two
+   * sets one ID.
+   */
   #runsAlike(operation: DataOperation): boolean {
     const running = [...this.#running.keys()].flatMap((id) => this.table.get(id) ?? []);
     return !isStream(operation) && running.some((one) => isAlike(one, operation));
@@ -208,9 +215,7 @@ export class Operations {
   #hasTurn(operation: DataOperation): boolean {
     const { view } = this.#modules.store;
     const isOfSwarm = ({ id, backup, serviceId }: DataOperation): boolean =>
-      Boolean(backup) &&
-      !this.#waiters.has(id) &&
-      !view.service.get(serviceId)?.spec?.volumeBackup;
+      Boolean(backup) && !this.#waiters.has(id) && !view.service.get(serviceId)?.spec?.volumeBackup;
     if (!isOfSwarm(operation)) return true;
     const running = [...this.#running.keys()].flatMap((id) => this.table.get(id) ?? []);
     return running.filter(isOfSwarm).length < SWARM_BACKUPS_MAX;
@@ -232,11 +237,12 @@ export class Operations {
       failure = { error };
     }
     try {
-      // A leader that is on its way out records nothing: its successor continues.
+      // A manager that is losing leadership records nothing: the next leader continues the operation.
       if (life.aborted || isSwarmError(failure?.error, "not-leader")) return;
       if (failure) {
         const { kind, subject } = operation;
-        // What a failed check has printed follows the first line, and may contain the application's data.
+        // Log only the first line of a drill's error. The rest is the check's output, which may contain the application's
+        // data.
         const [first] = messageOf(failure.error).split("\n");
         const reason = kind === "drill" ? first : messageOf(failure.error);
         log.error({ kind, subject, reason }, "an operation on volumes has failed");
@@ -282,7 +288,7 @@ export class Operations {
         const cause = operation.error || "it was interrupted";
         throw new SwarmError("cancelled", `${text}. The last attempt: ${cause}`);
       }
-      // Nothing is done unless this is stored: a leader with a full disk must not repeat what it cannot record.
+      // Store the attempt before any work, so that a leader with a full disk does not repeat work that it cannot record.
       const begun = {
         phase: Phase.RUNNING,
         untilMs: clock.now() + limitMs,
@@ -344,7 +350,7 @@ function afterAttempt(
       untilMs: nowMs + AGAIN_MS,
       error,
     };
-  // A replica that does not start on its restored data is not helped by another attempt.
+  // Once the data is restored, a retry does not help a replica that fails to start.
   const isDone = operation.restore?.isDone;
   if (
     !mayRetry ||

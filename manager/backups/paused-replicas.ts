@@ -17,9 +17,9 @@ import { mustStayAvailable, replicaName } from "../volumes/replicas.ts";
 const END_MS_MAX = 300_000;
 
 export interface PauseOptions {
-  /** 0 = the default. */
+  /** The longest allowed pause; 0 = the default. */
   readonly limitNs: number;
-  /** See `FreezeWork`. */
+  /** Whether the node may copy the volumes aside to shorten the pause. See `FreezeWork`. */
   readonly mayCopy: boolean;
 }
 
@@ -33,10 +33,10 @@ export class PausedReplicas implements Disposable {
   readonly #feed = new Feed();
   #outputs: AsyncIterator<AccessOutput> | undefined;
   readonly #forceFlags: string;
-  /** Those that are paused now. */
+  /** The tasks that are paused now. */
   #tasks: readonly Task[] = [];
 
-  /** @param forceFlags what a refusal tells the user to add */
+  /** @param forceFlags the flags that an error suggests if the pause would make a service unavailable */
   constructor(modules: DataModules, client: Client, forceFlags: string) {
     this.#forceFlags = forceFlags;
     this.#modules = modules;
@@ -48,7 +48,10 @@ export class PausedReplicas implements Disposable {
     return this.#tasks.length > 0;
   }
 
-  /** Fixes `volumes` at one moment. Returns the id under which they are read; undefined without `tasks`. */
+  /**
+   * Pauses `tasks`, so that `volumes` can be read in a consistent state. Returns the freeze ID that reads must name;
+   * undefined if there are no tasks.
+   */
   async pause(
     tasks: readonly Task[],
     volumes: readonly PlacedVolume[],
@@ -101,7 +104,7 @@ export class PausedReplicas implements Disposable {
     return freeze.id;
   }
 
-  /** Waits until they run again. A failure is only a warning: the backup is complete, and the node keeps trying. */
+  /** Waits until the tasks run again. A failure is only a warning: the backup is complete, and the node keeps trying. */
   async resume(): Promise<void> {
     if (!this.#outputs) return;
     const cancel = afterAwake(this.#modules.clock, END_MS_MAX, () =>

@@ -1,4 +1,4 @@
-/** Which sets stay because newer ones may hold damaged data. Changes nothing. */
+/** Decides which backup sets are protected from deletion because newer ones may contain damaged data. Pure. */
 import { parseBackupId } from "../../contract/backup-id.ts";
 import { setOf, volumeOf } from "../../model/backup-sets.ts";
 import { activeClaims, volumeKey } from "../../model/data/volume-copies.ts";
@@ -12,10 +12,13 @@ import { usesOf, type CopyUse } from "../store/volume-uses.ts";
 /** For this long after a task has failed, its replica counts as failing. */
 const FAILING_MS = 15 * 60_000;
 
-/** In place of a time: the replica keeps failing. Only `failingSince` knows when that began. */
+/** Stands for the failure time of a replica that keeps failing. Only {@link failingSince} knows when that began. */
 const IN_CRASH_LOOP = Infinity;
 
-/** When the replica has failed for good; -Infinity if it has not. */
+/**
+ * When the replica's last task failed; {@link IN_CRASH_LOOP} if any task failed recently; -Infinity if the replica has
+ * not failed.
+ */
 function failedAtMs(view: StoreView, service: Service, slot: number, nowMs: number): number {
   if (service.spec?.mode !== "replicated") return -Infinity;
   const tasks = [...view.task.by("slot", slotKey({ serviceId: service.id, slot, nodeId: "" }))];
@@ -52,7 +55,8 @@ function failureTimesOf(
   file: StoredBackup,
   nowMs: number,
 ): readonly number[] {
-  // A set records only the stop of the service that it is named after. Another's stop is no later than its last change.
+  // A set's `wasStopped` covers only the service that made it. For another stopped service, use its last update, which is
+  // no earlier than the stop.
   const ofSharers = sharersOf(view, service, file).flatMap(({ service: other, slot }) => [
     failedAtMs(view, other, slot, nowMs),
     other.spec?.stopped ? (other.meta?.updatedAtMs ?? 0) : -Infinity,
@@ -62,8 +66,9 @@ function failureTimesOf(
 }
 
 /**
- * `BackupStatus.failingSinceMs` after a backup. Tasks do not tell when a crash loop began, since only the latest are kept.
- * @param places of all replicas that have sets made
+ * Computes `BackupStatus.failingSinceMs` after a backup. It is stored because the task history is too short to show
+ * when a crash loop began.
+ * @param places the slots (node IDs for a global service) of all replicas that are backed up
  * @param made the files of the new sets
  */
 export function failingSince(
@@ -86,8 +91,9 @@ export function failingSince(
 }
 
 /**
- * The last set that has passed a drill stays, and so do those from before a failure of any replica that writes to the data.
- * Of the sets that are made during a crash loop, only the first is among them.
+ * Whether the file may be the last sound backup of its data, and must be kept. That holds for the last set that passed
+ * a restore drill, and for sets from before a failure of any replica that writes to the data. During a crash loop, only
+ * the first new set is protected too.
  */
 export function mayBeLastSound(
   view: StoreView,

@@ -1,4 +1,7 @@
-/** Which nodes may have a set in plain text. A `--backup-dir` does not count, because any worker can claim to have one. */
+/**
+ * Decides which nodes may store a backup set unencrypted. A `--backup-dir` gives no such right, because any worker can
+ * claim to have one.
+ */
 import { parseBackupId } from "../../contract/backup-id.ts";
 import { volumeOf } from "../../model/backup-sets.ts";
 import { nodeFits } from "../../model/constraint.ts";
@@ -17,7 +20,7 @@ function usersOf(view: StoreView, copies: readonly VolumeCopy[]): readonly Servi
   return copies.flatMap(activeClaims).flatMap(({ service }) => [...view.service.named(service)]);
 }
 
-/** Undefined if an external scheduler places one of the services, because Skep does not know its rules. */
+/** The placement constraints of all `services`. Undefined if one uses an external scheduler, whose rules Skep does not know. */
 function constraintsOf(services: readonly Service[]): readonly string[] | undefined {
   const placements = services.flatMap(({ spec }) => spec?.task?.placement ?? []);
   if (placements.some(({ scheduler }) => scheduler !== "")) return undefined;
@@ -40,7 +43,10 @@ function admits(constraints: readonly string[] | undefined, node: Node): boolean
   return constraints !== undefined && nodeFits(node, constraints);
 }
 
-/** Whether the node may get a new set of `own`: it has the volumes, is a manager, or may run every service that uses them. */
+/**
+ * Whether the node may read a new set of the volumes `own`: it has those volumes, is a manager, or may run every
+ * service that uses them.
+ */
 export function mayRead(
   view: StoreView,
   node: Node,
@@ -50,7 +56,7 @@ export function mayRead(
   return node.id === own.nodeId || admits(constraintsFor(view, serviceId, own), node);
 }
 
-/** The copies from which the set of `file` was made, and those that their data has gone to since. */
+/** The volume copies from which the set of `file` was made, and those to which their data has moved since. */
 function copiesBehind(view: StoreView, file: StoredBackup): readonly VolumeCopy[] {
   return [...new Set([volumeOf(file), ...file.setVolumes])]
     .flatMap((name) => [...view.volumeCopy.named(name)])
@@ -67,8 +73,9 @@ export interface Readers {
 }
 
 /**
- * Who may read the stored set of `file`. The rule is that of {@link mayRead}, with today's constraints and those that the set
- * has recorded. So removing the service neither opens its sets to further nodes, nor moves them.
+ * The nodes that may read the stored set of `file`. The rule is that of {@link mayRead}, with both the current
+ * constraints and those recorded in the set. So removing the service neither exposes its sets to more nodes, nor causes
+ * their relocation.
  * @param service undefined if it was removed
  */
 export function readersOf(

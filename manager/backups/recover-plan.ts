@@ -56,7 +56,7 @@ import { fileVolumeObstacle } from "../../model/data/file-volumes.ts";
 /** Volumes that must be recovered to the same node, because replicas share them. */
 export interface Group {
   readonly copies: readonly VolumeCopy[];
-  /** The replicas, each as its service would create it now. */
+  /** The replicas that use the volumes, each as the task that its service would create now. */
   readonly tasks: readonly Task[];
 }
 
@@ -83,7 +83,7 @@ export function replicasLackingOn(view: StoreView, nodeId: string): readonly Rep
     .flatMap((copy) => inUseBy(view, copy));
 }
 
-/** Throws if the replica still has data on the node, which its set would replace too. */
+/** Throws if the replica still has a volume with data on the node. Restoring its backup set would overwrite that volume too. */
 export function mustLackAll(view: StoreView, nodeId: string, replica: Replica): void {
   const intact = [...view.volumeCopy.by("node", nodeId)].find(
     (copy) =>
@@ -153,7 +153,10 @@ export function sourceOf(view: StoreView, task: Task, copy: VolumeCopy): string 
   return possibleSources(task).find((source) => namesCopy(source, task, copy, lookup));
 }
 
-/** A global service's own data follows no other replica: it goes only to a node that takes the place of its own. */
+/**
+ * The replicas that need the copy. Those of a global service count only if no other replica needs it, because their
+ * data can go only to the node that replaces the lost one.
+ */
 function tasksNeeding(view: StoreView, copy: VolumeCopy): readonly Task[] {
   const lookup = volumeLookupOf(view);
   const all = neededBy(view, copy).flatMap(({ service: name, slot }) => {
@@ -167,7 +170,10 @@ export function isGlobal({ tasks }: Pick<Group, "tasks">): boolean {
   return tasks.every(({ slot }) => slot === 0);
 }
 
-/** Whether the replica has its named volumes on another node only. The volume of its image must not draw it away from them. */
+/**
+ * Whether the replica now has its named volumes only on another node. Recovering its image's volume must not pull it
+ * away from them.
+ */
 function hasGoneOn(view: StoreView, task: Task, copy: VolumeCopy): boolean {
   const replica = replicaOfTask(task);
   const named = [...volumeLookupOf(view).claimedBy(replica)].filter(
@@ -206,7 +212,7 @@ function whySkipped(view: StoreView, copy: VolumeCopy): string {
   return isDone ? `it was recovered to ${successor.hostname} already` : "";
 }
 
-/** The copy on a ready node from which the data of `copy` was last moved away. */
+/** The superseded copy, on a ready node, from which the data of `copy` was last moved. */
 export function predecessorOf(view: StoreView, copy: VolumeCopy): VolumeCopy | undefined {
   const earlier = [...view.volumeCopy.by("volume", volumeKey(copy))].filter(
     (other) =>
@@ -255,7 +261,10 @@ export function placeOn(
   return { nodeId: node.id, volume };
 }
 
-/** The labels that a node gives the volume of an image; none for any other. Without its team's, the task would be refused. */
+/**
+ * The labels that a node puts on a volume that an image declares; none for other volumes. Without the team's labels,
+ * the node would refuse the task.
+ */
 export function imageLabelsOf(
   view: StoreView,
   copy: VolumeCopy | undefined,
@@ -321,8 +330,8 @@ export function obstacleFor(store: Store, group: Group, node: Node): string {
 }
 
 /**
- * The nodes that suit the group, best first: where its replicas have started meanwhile; then those without data under
- * its volume names, and with the fewest tasks.
+ * The nodes that can take the group, best first: those on which its replicas have started meanwhile, then those without
+ * data under its volume names. Ties go to the node with the fewest tasks.
  * @param only the user's choice; empty = any
  * @throws SwarmError `failed-precondition` if there is none
  */

@@ -1,4 +1,4 @@
-/** Which node gets the data that a global service had on a lost one. Changes nothing. */
+/** Chooses the replacement node that gets the data which a global service had on a lost node. Pure. */
 import { parseBackupId } from "../../contract/backup-id.ts";
 import { shellWord } from "../../lib/words.ts";
 import { volumeOf } from "../../model/backup-sets.ts";
@@ -13,17 +13,20 @@ import { madeAtMs } from "./retention.ts";
 
 const BY_HAND = "To use its backups anyway: swarm backup save, and swarm backup volume restore";
 
-/** For this long after a node has joined, what a global service writes there counts as a fresh start. */
+/** For this long after a node has joined, a global service's data there counts as newly initialized, and may be replaced. */
 const NEWCOMER_MS = 24 * 3_600_000;
 
-/** A backup from a lost node that had the host name after the group's own. The host name now stands for that node. */
+/**
+ * A newer backup from another lost node with the same host name, if there is one. The host name then refers to that
+ * later node.
+ */
 function laterNamesake(
   view: StoreView,
   { copies }: Group,
   savedAtMs: number,
   backups: readonly StoredBackup[],
 ): StoredBackup | undefined {
-  // The name of a volume may include the ID of its node, so the service counts too.
+  // A volume's name may contain its node's ID, so a backup also matches by its service.
   const isLike = (file: StoredBackup, copy: VolumeCopy): boolean =>
     file.sourceHostname === copy.hostname &&
     file.sourceNodeId !== copy.nodeId &&
@@ -38,8 +41,9 @@ function laterNamesake(
 }
 
 /**
- * The node that the user has named, or else the one with the lost node's host name; or why there is none. The service starts on
- * a node as soon as that joins, so files there are set aside, but only on a newcomer that has not got another node's data.
+ * The node that the user named, or else the one with the lost node's host name; or a text that says why there is none.
+ * A global service starts on a node as soon as it joins, so the node may have data already. That data is replaced only
+ * if the node is new, and has not received another node's data.
  * @param savedAtMs the time of the lost node's latest backup
  */
 export function successorFor(

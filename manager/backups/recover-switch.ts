@@ -14,7 +14,12 @@ import { LeaseSet } from "../node-work/leases.ts";
 import type { Client } from "../node-work/client.ts";
 import type { DataModules } from "../volumes/modules.ts";
 import { CopyDraft, type PlacedVolume, placeOf } from "../volumes/records/copy-draft.ts";
-import { handOver, noteGivenUp, noteSwitched, noteWithdrawn } from "../volumes/records/operation-records.ts";
+import {
+  handOver,
+  noteGivenUp,
+  noteSwitched,
+  noteWithdrawn,
+} from "../volumes/records/operation-records.ts";
 import { canBeHeld, leaseReplica, replicaName, untilMoved } from "../volumes/replicas.ts";
 import { untilStored } from "../node-work/until-stored.ts";
 import { isImageVolume } from "../../contract/image-volume.ts";
@@ -47,7 +52,7 @@ export function mustStillBeLost(view: StoreView, { copies }: Group): void {
   }
 }
 
-/** Orphans the replica's tasks on lost nodes. Otherwise its next task would wait for them for the grace period. */
+/** Marks the replica's tasks on lost nodes as ORPHANED. Otherwise their successor would wait out the grace period. */
 function orphanLost(tx: Transaction, replica: Task, nowMs: number): void {
   for (const task of tasksInSlot(tx.view, replica)) {
     if (task.nodeId === "" || hasEnded(task) || !task.status) continue;
@@ -58,11 +63,14 @@ function orphanLost(tx: Transaction, replica: Task, nowMs: number): void {
   }
 }
 
-/** Removes the group's claims from the copies that its replicas started on meanwhile. Returns the copies now unused. */
+/**
+ * Removes the group's claims from the copies that its replicas created on other nodes after the loss. Returns the
+ * copies that are now unused.
+ */
 function supersede(tx: Transaction, group: Group, { copy, to }: Refilled): readonly VolumeCopy[] {
   const lookup = volumeLookupOf(tx.view);
   const used = new Set(
-    // The copies of a global service on other nodes are those nodes' own.
+    // A global service's copies on other nodes belong to the replicas there, and stay.
     (isGlobal(group) ? [] : group.tasks).flatMap((task) => {
       const replica = replicaOfTask(task);
       const source = sourceOf(tx.view, task, copy);
@@ -79,7 +87,10 @@ function supersede(tx: Transaction, group: Group, { copy, to }: Refilled): reado
   return noteGivenUp(tx, [...used], (replica) => isIn(group, replica));
 }
 
-/** Gives the group's replicas new volumes on the node in place of `missed`. They would otherwise wait, with their data on two nodes. */
+/**
+ * Assigns the group's replicas new, empty volumes on the target node in place of `missed`, the lost copies without a
+ * backup. Otherwise the replicas would wait forever, with data on two nodes.
+ */
 function startWithout(
   tx: Transaction,
   { tasks }: Group,
@@ -114,7 +125,10 @@ export class Switch implements Disposable {
     this.#client = client;
   }
 
-  /** Stops the replicas. Those that wait for the lost node are held too, so that none starts empty at the last moment. */
+  /**
+   * Stops the replicas with a hold. Those that wait for the lost node get one too, so that none starts empty just
+   * before the switch.
+   */
   async stop(lostId: string): Promise<void> {
     const { store, nodes } = this.#modules;
     for (const replica of this.#holdable()) this.#leases.add(leaseReplica(this.#modules, replica));
@@ -148,8 +162,8 @@ export class Switch implements Disposable {
   }
 
   /**
-   * Marks the volumes that are about to be replaced as superseded, until {@link Switch.handOver}. If the recovery ends
-   * between two of them, no replica then takes that part of a set for its data.
+   * Marks the target volumes as superseded until {@link Switch.handOver}. If the recovery is interrupted between two
+   * volumes, no replica then starts on a partly restored set.
    */
   async withdraw(all: readonly Refilled[]): Promise<void> {
     await this.#modules.store.update(
@@ -162,8 +176,9 @@ export class Switch implements Disposable {
   }
 
   /**
-   * Gives the replicas their recovered volumes and releases them, in one write. The lost copies are marked as left
-   * behind, so nothing deletes their newer data if the node returns. Those of a global service are on a removed node.
+   * Assigns the recovered volumes to the replicas and releases their holds, in one transaction. The lost copies are
+   * marked as left behind, so that their newer data is not deleted if the node returns. A global service's need no
+   * mark, since their node was removed.
    * @param missed the lost copies without a backup, which the user has agreed to start without
    */
   async handOver(all: readonly Refilled[], missed: readonly VolumeCopy[]): Promise<void> {
@@ -180,7 +195,8 @@ export class Switch implements Disposable {
             nodeId: this.#targetId,
             newId: () => newId(random),
           });
-        // Besides those that it has stopped: replicas that wait for a restore which has lost its node.
+        // Also release replicas that `stop` did not hold: an interrupted restore on the lost node may have left them
+        // stopped.
         releaseHolds(tx, isGlobal(this.#group) ? this.#held : this.#holdable(), this.#targetId);
         for (const replica of this.#held) orphanLost(tx, replica, clock.now());
         return all.flatMap((one) => supersede(tx, this.#group, one));
@@ -200,7 +216,7 @@ export class Switch implements Disposable {
     this.#leases[Symbol.dispose]();
   }
 
-  /** A job finds the recovered volume at its next run. */
+  /** The replicas that can be stopped and restarted. Jobs cannot; they use the recovered volume at their next run. */
   #holdable(): readonly Task[] {
     return this.#group.tasks
       .filter((task) => canBeHeld(this.#modules.store, task))

@@ -47,7 +47,10 @@ import { isLost } from "../../model/task-state.ts";
 /** Maximum number of nodes tried for one group, if their disks are too small. */
 const TARGETS_MAX = 3;
 
-/** For the restore of a swarm. A new machine has no cache, so restic must load every snapshot. */
+/**
+ * How long listing the repository may take while the swarm is being restored. A new machine has no cache, so restic
+ * loads every snapshot.
+ */
 const OFFSITE_WAIT_MS = 10 * 60_000;
 
 /** One run of `swarm backup recover`. */
@@ -74,7 +77,7 @@ class Recovery {
     this.#client = client;
   }
 
-  /** Recovers a group. Throws unless all its volumes are recovered, and its replicas run. */
+  /** Recovers a group of volumes that must be on one node. Throws unless all are recovered, and their replicas run. */
   async recover(planned: Group): Promise<void> {
     const whole = { ...planned, copies: planned.copies.filter((copy) => !this.#isOvertaken(copy)) };
     const only = isGlobal(whole) ? this.#successorFor(whole)?.id : this.#request.to;
@@ -106,8 +109,8 @@ class Recovery {
   }
 
   /**
-   * A replica that may start empty leaves the volume of its image behind when it changes its node. If the next node is lost too, the backups from
-   * there are the ones to recover, in whichever order the nodes are named. The user is told.
+   * Whether the copy is an image's volume that its replica abandoned for another node, which is lost too and has newer
+   * backups. Then only those are recovered, in whichever order the user names the nodes. Warns the user if so.
    */
   #isOvertaken(copy: VolumeCopy): boolean {
     if (!isImageVolume(copy.name) || isNodeOwn(copy) || roleOf(copy) === "in-use") return false;
@@ -127,7 +130,10 @@ class Recovery {
     return later !== undefined;
   }
 
-  /** The node for the data of a global service. If there is none, the user is told, and the backups stay. Throws if the named one refuses. */
+  /**
+   * The replacement node for a global service's data. If there is none, warns and keeps the backups; throws instead if
+   * the user named a node that cannot take the data.
+   */
   #successorFor(group: Group): Node | undefined {
     const madeAt = group.copies.flatMap((copy) => this.#filesOf(copy).slice(0, 1)).map(madeAtMs);
     const lost = {
@@ -139,7 +145,8 @@ class Recovery {
     if (typeof successor !== "string") return successor;
     const names = group.copies.map(({ name }) => name).join(", ");
     const text = `${names} of a global service is not placed, because ${successor}`;
-    // While its node may return, --to is meant for the other volumes.
+    // While the lost node is still a member, a global service's data stays with it, and --to applies only to the other
+    // volumes.
     const { to, nodeId } = this.#request;
     if (to !== "" && madeAt.length > 0 && !this.#modules.store.view.node.get(nodeId))
       throw new SwarmError("not-found", `volume ${text}`);
@@ -171,7 +178,7 @@ class Recovery {
       : `volume ${name} may have a backup off-site, but ${this.#doubt}`;
   }
 
-  /** The files that count, the best first. */
+  /** The backups from which the copy should be recovered, the best first. */
   #filesOf(copy: VolumeCopy): readonly StoredBackup[] {
     const all = this.#allFilesOf(copy);
     return preferredAmong(all, liveAmong(this.#modules.store.view, copy, all));
@@ -233,7 +240,8 @@ class Recovery {
         );
         if (misfit !== "") warn(client, misfit);
       }
-      // 2. Unpacking can take long, so the node is judged again. Its list shows whether it is the lost machine itself.
+      // 2. Unpacking can take long, so check the target again. Its volume list shows whether it is the lost machine,
+      // rejoined.
       await refreshRecords(modules, target.id, client);
       mustStillBeLost(modules.store.view, group);
       const obstacle = obstacleFor(
@@ -246,8 +254,8 @@ class Recovery {
           "aborted",
           `node ${hostnameOf(target)} no longer suits. Try again, or ${obstacle}`,
         );
-      // 3. The order matters: stop, withdraw the copies that are replaced, exchange the volumes, and only then hand over.
-      // If the leader is lost in between, the records do not offer a partial set as the replicas' data.
+      // 3. The order matters: stop the replicas, mark the target volumes as superseded, exchange the data, and only then
+      // assign the volumes. If the leader is lost in between, no replica starts on a partly restored set.
       await change.stop(this.#request.nodeId);
       await change.withdraw(all);
       for (const { copy, to } of all) {
@@ -279,7 +287,7 @@ class Recovery {
   }
 }
 
-/** One attempt. It continues after a failed volume, and throws at the end. What is recovered already is left out. */
+/** One attempt at a recovery. It skips what is recovered already, continues after a failed volume, and throws at the end. */
 export async function recoverNode(
   { subject }: DataOperation,
   request: RecoveryOperation,
@@ -295,7 +303,8 @@ export async function recoverNode(
     warn(client, `Volume ${copy.name} is left out, because ${why}.`);
   if (groups.length === 0)
     return warn(client, `Node ${subject} has no volumes that need to be recovered.`);
-  // While nodes have backups, a repository that is down must not hold up their recovery.
+  // Wait long only during a restore of the swarm. Otherwise an unreachable repository would delay a recovery from the
+  // nodes' backups.
   const isRestoring = [...store.view.offsite.all()].some((one) => one.isRestoring);
   const waitMs = isRestoring ? OFFSITE_WAIT_MS : undefined;
   const catalog = await findBackups(modules, "", client.signal, waitMs);
@@ -311,7 +320,7 @@ export async function recoverNode(
     });
   if (failures.length === 0) return;
   const text = `not all volumes of node ${subject} are back:\n${failures.map((one) => `  ${one}\n`).join("")}"swarm backup ls" lists the backups. To try again: swarm backup recover ${shellWord(subject)}`;
-  // Without a backup, no further attempt ends the wait. A place that could not be asked may still have one.
+  // Suggest starting empty only if every node and the repository answered, so that there certainly is no backup.
   const volumes = catalog.unasked.every(({ nodeId }) => nodeId === lostId) ? recovery.unsaved : [];
   const giveUp = emptyStartAdvice({ node: subject, volumes, directories: [] });
   const rest = `\nOnly its machine has the data of ${namesText(volumes)}. ${giveUp}`;

@@ -1,4 +1,7 @@
-/** Keeps `BackupStatus.keepers` true when a removed machine joins again, with its sets, as a new node. */
+/**
+ * Updates `BackupStatus.keepers`, the nodes that store a replica's latest backup set, when a removed machine rejoins as
+ * a new node with its sets.
+ */
 import { CLOCK_LOOK_MS, sleep } from "../../lib/clock.ts";
 import { NodeState, type BackupKeepers, type StoredBackup } from "../../proto/generated.ts";
 import { decidedBy } from "../store/asker.ts";
@@ -7,7 +10,10 @@ import type { Transaction } from "../store/transaction.ts";
 import type { DataModules } from "../volumes/modules.ts";
 import { listNode } from "./catalog.ts";
 
-/** A set that a user has deleted has no backup nodes at all. */
+/**
+ * Whether all nodes that stored the set were removed. An empty list means that a user deleted the set, so it is not
+ * searched for.
+ */
 function isOrphaned(view: StoreView, { nodeIds }: BackupKeepers): boolean {
   return nodeIds.length > 0 && !nodeIds.some((id) => view.node.get(id));
 }
@@ -23,10 +29,16 @@ function note(tx: Transaction, serviceId: string, file: StoredBackup): void {
   tx.update("service", { ...service, backupStatus });
 }
 
-/** Asks each node once for the latest sets whose backup nodes were all removed. Only the files tell: the machine may have no volumes. */
-export async function runRejoinedNodeSearch(modules: DataModules, signal: AbortSignal): Promise<void> {
+/**
+ * Asks each node once for the latest sets whose backup nodes were all removed. Volume records cannot identify the
+ * machine, since it may have no volumes.
+ */
+export async function runRejoinedNodeSearch(
+  modules: DataModules,
+  signal: AbortSignal,
+): Promise<void> {
   const { store, clock } = modules;
-  /** For each backup that is missed: the nodes that have answered. */
+  /** By the ID of each missing backup: the nodes that have answered. */
   let answered = new Map<string, Set<string>>();
   for (;;) {
     await sleep(clock, CLOCK_LOOK_MS, signal);

@@ -4,9 +4,9 @@ import { substitutesIn } from "./backup-nodes.ts";
 import { noteDeletion } from "./deleted-sets.ts";
 
 /**
- * For a node that leaves: deletes its sets of other nodes' volumes, as far as another node has them too.
- * If that is only the node of the volume, the doctor reports it until the next backup.
- * Two calls must not overlap, or each could rely on the copy that the other deletes.
+ * Deletes from a leaving node its backups of other nodes' volumes, where another node has a copy. If the remaining copy
+ * is on the volume's own node, `swarm doctor` reports that until the next backup. Calls must not overlap, or each could
+ * rely on the copy that the other deletes.
  */
 export async function releaseBackups(
   nodeId: string,

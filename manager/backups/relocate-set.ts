@@ -1,4 +1,4 @@
-/** Takes one set from a node that may no longer read it. */
+/** Relocates one backup set from a node that may no longer read it (an "exposed" set): it moves the set or encrypts it. */
 import { parseBackupId, setIdOf } from "../../contract/backup-id.ts";
 import { failedPrecondition, isSwarmError } from "../../lib/errors.ts";
 import type { Limit } from "../../lib/limit.ts";
@@ -28,9 +28,9 @@ export interface ExposedSet {
 }
 
 export interface RelocationModules extends DataModules {
-  /** This manager. */
+  /** The node ID of this manager. */
   readonly nodeId: string;
-  /** Runs one at a time whatever deletes a copy because another node has one too. */
+  /** Serializes all deletions that rely on another node's copy, so that two of them cannot delete each other's. */
   readonly releases: Limit;
 }
 
@@ -38,9 +38,11 @@ const isReadable = (copy: Copy): boolean => copy.every(isPlain);
 
 /** The sound copies that could take the place of the exposed one, and that are not exposed themselves. */
 function otherCopies({ files, readers }: ExposedSet, catalog: Catalog): readonly Copy[] {
-  const allowed = catalog.backupNodes.flatMap(({ node }) => (readers.includes(node) ? node.id : []));
+  const allowed = catalog.backupNodes.flatMap(({ node }) =>
+    readers.includes(node) ? node.id : [],
+  );
   const substitutesFor = substitutesIn(catalog);
-  // Asked for an encrypted file, it also names the encrypted copies.
+  // With `isSealed`, the search also returns encrypted copies.
   const found = files
     .flatMap((file) => substitutesFor({ ...file, isSealed: true }))
     .filter(({ nodeId, isSealed }) => isSealed || allowed.includes(nodeId));
@@ -49,7 +51,7 @@ function otherCopies({ files, readers }: ExposedSet, catalog: Catalog): readonly
   );
 }
 
-/** Keeps `BackupStatus.keepers` true if the set is a replica's latest. */
+/** Updates the list of backup nodes in `BackupStatus.keepers`, if the set is a replica's latest. */
 function recordBackupNodes(
   tx: Transaction,
   { node, files: [file], serviceId }: ExposedSet,
@@ -66,9 +68,9 @@ function recordBackupNodes(
 }
 
 /**
- * The set must outlast the loss of a machine as well as before. So it is copied to a node that may read it, and if that is not
- * enough, its node gets it back encrypted. Its files are deleted only while another node has them in plain text, because an
- * encrypted copy is lost with the swarm's state.
+ * Removes the plain set from its node without losing redundancy. The set is copied to a node that may read it. If that
+ * leaves too few copies, the original node gets an encrypted one. The plain files are deleted only while another node
+ * has a plain copy, because an encrypted one is lost with the swarm's state.
  * @param beforeDeletion throws if the files have to stay for now. Once it has returned, the work should not be aborted
  */
 export async function relocateSet(
@@ -103,7 +105,7 @@ export async function relocateSet(
     throw failedPrecondition(
       `node ${sharer.hostname} has it in a --backup-dir too, and the two nodes may share it. ${advice}`,
     );
-  // A node cannot store a second file of one name.
+  // Skip nodes with an encrypted or damaged copy: a node cannot store two files of one name.
   const blockedIds = catalog.backups.flatMap((one) =>
     setOf(one) === setOf(file) && (one.isSealed || one.damage !== "") ? one.nodeId : [],
   );
@@ -122,7 +124,7 @@ export async function relocateSet(
       if (first) others.push([first, ...rest]);
       break;
     } catch (error) {
-      // No node can store a copy of a damaged set.
+      // `invalid` means that the source is damaged, so trying another target would not help.
       if (signal.aborted || !isSwarmError(error) || error.code === "invalid") throw error;
       refusals.push(error.message);
     }
@@ -144,7 +146,10 @@ export async function relocateSet(
     if (!left.some(isReadable) || !(staysEncrypted || areEnough(left)))
       throw failedPrecondition("another copy of it has gone meanwhile");
     beforeDeletion();
-    const backupNodeIds = [...left.map(([one]) => one.nodeId), ...(staysEncrypted ? [node.id] : [])];
+    const backupNodeIds = [
+      ...left.map(([one]) => one.nodeId),
+      ...(staysEncrypted ? [node.id] : []),
+    ];
     await modules.store.update(
       (tx) => recordBackupNodes(tx, set, backupNodeIds),
       decidedBy("a set on a node that may not read it", signal),

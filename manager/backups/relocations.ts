@@ -1,4 +1,7 @@
-/** Takes sets from the nodes that may no longer read them, whether or not their services still exist or are backed up. */
+/**
+ * The leader's loop that relocates backup sets from nodes that may no longer read them, including the sets of removed
+ * services.
+ */
 import { parseBackupId } from "../../contract/backup-id.ts";
 import { RELOCATION_LOOP } from "../../contract/api/finding-codes.ts";
 import { CLOCK_LOOK_MS, sleep } from "../../lib/clock.ts";
@@ -25,10 +28,10 @@ import { unlessInUse } from "./background-work.ts";
 /** The delay before a node with unfinished work is examined again doubles up to this. A failed attempt may read whole sets. */
 const RETRY_MS_MAX = 600_000;
 
-/** A round that copies sets may last for hours, and its failures must still count as repeated. A success ends the fault. */
+/** How long one examination may last. Copying sets can take hours, and failures that far apart must still count as repeated. */
 const ROUND_MS_MAX = 86_400_000;
 
-/** What `readersOf` takes from the services, as text. */
+/** A fingerprint of the service fields that `readersOf` uses. When it changes, all workers are examined again. */
 function servicesKey(view: StoreView): string {
   const users = new Set(
     [...view.volumeCopy.all()].flatMap(activeClaims).map(({ service }) => service),
@@ -43,7 +46,7 @@ function servicesKey(view: StoreView): string {
   return JSON.stringify(rules);
 }
 
-/** What `readersOf` takes from the node, as text. Every change that constraints can see gives the node a new version. */
+/** A fingerprint of what `readersOf` uses of the node. Any change that affects constraints increases the node's version. */
 function nodeKey(view: StoreView, { id, meta }: Node): string {
   return `${meta?.version?.index} ${view.volumeCopy.by("node", id).size}`;
 }
@@ -58,7 +61,7 @@ export async function relocateFrom(
   signal: AbortSignal,
 ): Promise<boolean> {
   const { store, log } = modules;
-  // A backup that began before the change may still store a set there.
+  // A running backup may have chosen this node before it lost its right to read, so examine the node again afterwards.
   const isDone = ![...store.view.dataOperation.all()].some(
     ({ backup, phase }) => backup && phase === Phase.RUNNING,
   );
@@ -79,7 +82,8 @@ export async function relocateFrom(
     const service = store.view.service.get(serviceId);
     const readers = readersOf(store.view, file, service);
     if (readers.includes(store.view.node.get(node.id) ?? node)) continue;
-    // The node may have brought the set from another swarm, to which it still belongs.
+    // Leave a set alone if this swarm knows neither its service nor its source: the node may have brought it from another
+    // swarm.
     if (!service && readers.homeIds.length === 0 && !store.view.node.get(file.sourceNodeId))
       continue;
     try {
@@ -94,7 +98,7 @@ export async function relocateFrom(
     } catch (error) {
       if (signal.aborted || !isSwarmError(error) || error.code === "not-leader") throw error;
       failures.push(`${setOf(file)} could not be moved or encrypted: ${error.message}`);
-      // The other nodes must not wait for each set of one that hangs.
+      // After a timeout, skip this node's other sets, so that a hanging node does not delay the other nodes.
       if (error.code === "deadline") break;
     }
   }
@@ -106,12 +110,15 @@ export async function relocateFrom(
 interface Examination {
   readonly services: string;
   readonly node: string;
-  /** Monotonic. */
+  /** When to examine the node again, on the monotonic clock. */
   readonly againAtMs: number;
   readonly delayMs: number;
 }
 
-/** Examines each worker when it is first ready under this leader, and after each change that may exclude it. Only the files tell which sets it has. */
+/**
+ * Examines each worker when it is first ready under this leader, and after each change that may affect what it may
+ * read. The store does not record which sets a node has, so the node is asked.
+ */
 export async function runRelocations(
   modules: RelocationModules,
   signal: AbortSignal,

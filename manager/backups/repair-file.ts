@@ -18,7 +18,10 @@ import { discardDraft } from "./transfer.ts";
 import { TreeTransfer } from "./tree-transfer.ts";
 import { upload } from "./upload.ts";
 
-/** An archive shares no files, so one that replaces a tree needs room for this many. The others are for new sets. */
+/**
+ * An incremental backup (tree) shares files, and an archive does not. Replacing a tree by an archive requires room for
+ * this many archives, to leave room for new backups.
+ */
 const ROOM_IN_ARCHIVES = 3;
 
 export interface Repair {
@@ -29,7 +32,7 @@ export interface Repair {
   readonly commit: () => void;
 }
 
-/** The backup as the damaged one's node will have it. That node may have lost its facts too. */
+/** The metadata of the repaired backup. It is taken from the source if the damaged file has lost its own too. */
 function replacementOf({ damaged, source }: Repair): StoredBackup {
   const { nodeId, isSealed, isIncremental, fullReason } = damaged;
   const facts = damaged.sourceNodeId === "" ? source : damaged;
@@ -70,7 +73,7 @@ async function keyFor(
   throw failedPrecondition("the leader has no passphrase to encrypt it");
 }
 
-/** Restic's messages name the repository, which only admins may know. So they are only logged. */
+/** Reads the source. restic's errors name the repository, which only admins may know, so they go only to the log. */
 async function* readSource(
   source: StoredBackup,
   modules: DataModules,
@@ -109,7 +112,7 @@ async function replaceByArchive(
   const progress = { step: "copy", subject: volumeOf(file), node: nodes.nameOf(file.nodeId) };
   const content = (signal: AbortSignal): AsyncIterable<Uint8Array> => {
     const read = withProgress(readSource(source, modules, signal), progress, client);
-    // The checksum of a file shows only that it is as it was stored.
+    // Verify the manifest too: the file's checksum only shows that the file is unchanged since it was stored.
     const archive = isOpaque
       ? read
       : withManifest(verified(read), { volume: volumeOf(file), dataId: file.dataId });
@@ -122,14 +125,16 @@ async function replaceByArchive(
     repair.commit();
     await nodes.call(end(Step.FINISH_DRAFT), client.signal);
   } catch (error) {
-    // A backup that has aborted the repair removes the draft itself, and may have begun its own.
+    // Leave the draft after an abort: the backup that caused it removes the draft, and may have begun its own under that
+    // name.
     if (!client.signal.aborted) await discardDraft(end(Step.DISCARD_DRAFTS), modules, client);
     throw error;
   }
 }
 
 /**
- * The damaged file stays until its replacement is complete and verified, since most of it is of use.
+ * Repairs a backup. The damaged file stays until its replacement is complete and verified, since most of it is still
+ * usable.
  * @throws SwarmError `invalid` if the source is damaged too
  */
 export async function repairFile(
@@ -143,7 +148,7 @@ export async function repairFile(
     try {
       return await replaceByTree(repair, modules, client);
     } catch (error) {
-      // Reading makes the source's node mark its damage, so that this source is not tried again.
+      // Read the whole source, so that its node marks it as damaged and it is not tried again.
       if (isSwarmError(error, "invalid"))
         for await (const _ of readFile(modules, source, client.signal));
       if (!isSwarmError(error, "unimplemented")) throw error;

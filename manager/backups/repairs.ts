@@ -37,7 +37,7 @@ function sourcesFor(
       one.damage === "" &&
       !one.isDamaged &&
       !known.some((copy) => isCopyOf(copy, one)) &&
-      // Such a copy has no checksum.
+      // A backup from 0.3.0, or one without an index entry, has no checksum and cannot be verified.
       !needsConversion(one),
   );
 }
@@ -65,7 +65,7 @@ async function repairCopy(
   const damaged = catalog.backups.find((one) => isCopyOf(copy, one));
   if (!damaged) return catalog.unasked.find(({ nodeId }) => nodeId === copy.nodeId)?.reason ?? "";
   const set = { serviceId, files: [damaged] };
-  // A tree loses its mark when a whole read passes, so the fault may have passed.
+  // The node no longer marks this incremental backup as damaged, so the fault may have been transient. Read it to be sure.
   if (damaged.isIncremental && damaged.damage === "") {
     const read = unlessInUse(set, modules, signal, async (watched, client) => {
       const content = readFile(watched, damaged, client.signal);
@@ -115,14 +115,17 @@ export async function repairBackups(
     const catalog = await findBackups(modules, name, signal);
     for (const copy of own) {
       const obstacle = await repairCopy(serviceId, copy, catalog, modules, signal);
-      // The repair has given way, which is no failure.
+      // The repair has yielded to a backup or restore. That is not a failure, so nothing is recorded.
       if (obstacle !== "" && areInUse(modules.store.view, serviceId)) return;
       await noteRepair(serviceId, copy, obstacle, modules, signal);
     }
   }
 }
 
-/** What may change the result of an attempt, as text: the damage, a backup with its expiry, and the nodes that can be asked. */
+/**
+ * A fingerprint of what may change a repair's result: the damaged copies, the last backup and the ready nodes. A change
+ * resets the backoff.
+ */
 function circumstancesOf(view: StoreView, serviceId: string): string {
   const { backupDamage, backupStatus } = view.service.get(serviceId) ?? {};
   return JSON.stringify([
@@ -134,7 +137,7 @@ function circumstancesOf(view: StoreView, serviceId: string): string {
 
 interface Attempt {
   readonly circumstances: string;
-  /** Monotonic. */
+  /** When to try again, on the monotonic clock. */
   readonly againAtMs: number;
   readonly delayMs: number;
 }

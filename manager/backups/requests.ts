@@ -28,7 +28,7 @@ import { restoreVolume } from "./restore.ts";
 import { coveringServicesOf } from "./covering-services.ts";
 import { backupOf } from "./schedule.ts";
 
-/** The work of the operations that any leader can make an attempt at. */
+/** Dispatches a stored operation to its work. A download or an upload fails here, since it needs its client's connection. */
 export function handlerOf(leader: LeaderParts): Handler {
   return (operation, modules, attempt, operations) => {
     const { backup, restore, recovery } = operation;
@@ -56,7 +56,10 @@ export type OperationWork = SwarmWork & {
     | "drillService";
 };
 
-/** Restores the latest set of each replica that lacks volumes on a node which is up. It continues after a failure. */
+/**
+ * Restores the latest backup set of each replica whose volumes are missing on a node that is up. It continues after a
+ * failure.
+ */
 async function refill(
   { node, to, partial, passphrase }: RecoverWork,
   nodeId: string,
@@ -69,7 +72,8 @@ async function refill(
     throw invalid(`node ${node} is up, so it gets whole sets itself: omit --to and --partial`);
   const failures: string[] = [];
   for (const replica of replicasLackingOn(view, nodeId)) {
-    // A replica may lack several volumes, and several replicas may share one.
+    // Check again: an earlier restore in this loop may have covered the replica's other volumes, or a volume that it
+    // shares.
     if (!replicasLackingOn(view, nodeId).some((one) => isSameReplica(one, replica))) continue;
     const which = make("RestoreOperation", {
       slot: replica.slot,
@@ -103,7 +107,8 @@ export async function performWork(
     case "restore": {
       const request = work.kind === "backup" ? work.backup : work.restore;
       const stream = work.kind === "backup" ? backUpVolume : restoreVolume;
-      // A download is most needed when the managers can store nothing. It needs no record, because the node ends a pause by itself.
+      // A plain download is not stored as an operation, so that it works while the store refuses writes. Nothing needs
+      // cleaning up, because the node ends a pause by itself.
       if (work.kind === "backup" && !request.stop && request.command === "")
         return stream(request, { ...modules, isForced: request.force }, client);
       const fields = { subject: request.volume?.name ?? "", teamId, isForced: request.force };
@@ -131,7 +136,7 @@ export async function performWork(
     case "backUpService": {
       const service = view.service.resolve(work.backUpService.service);
       mustOwnServices(modules, [service]);
-      // It runs with the rights of the schedule, which the caller could set anyway.
+      // The backup runs with the schedule's rights. That grants nothing new, since the caller could set the schedule.
       for (const covering of coveringServicesOf(service, modules))
         await operations.perform(
           {

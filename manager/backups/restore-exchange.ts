@@ -58,7 +58,10 @@ import { commitIncoming, noteRestore, refreshRecords } from "./restore.ts";
 import { serviceOrRemoved } from "./stack-services.ts";
 import { StoppedReplicas, tasksOn } from "./stopped-replicas.ts";
 
-/** The replicas besides `held` that have their data in these volumes. Their `nodeId` is empty unless they wait to start. */
+/**
+ * The replicas besides `held` whose data is in these volumes. `nodeId` is set for those that should run after the
+ * restore, and empty for the others.
+ */
 function idleOn(
   volumes: readonly PlacedVolume[],
   held: readonly Task[],
@@ -84,13 +87,19 @@ function idleOn(
   return [...idle.values()];
 }
 
-/** A global service has one hold. That of a node which is half restored must not be replaced by another node's. */
+/**
+ * Throws if a global service is half restored on another node. The service has only one hold, which must keep
+ * protecting that node.
+ */
 function mustNotBeHeldElsewhere(replicas: readonly Task[], { store }: DataModules): void {
   const global = replicas.filter(({ slot }) => slot === 0);
   mustNotBeHalfRestored(store.view, global);
 }
 
-/** The replicas on these volumes that an earlier attempt has left stopped. */
+/**
+ * The replicas on these volumes that an earlier attempt has left stopped, with a pinned hold (one that outlasts its
+ * operation).
+ */
 function pinnedOn(volumes: readonly PlacedVolume[], { store }: DataModules): readonly Task[] {
   const isRestored = ({ nodeId, volumes: own }: ReplicaVolumes): boolean =>
     volumes.some(
@@ -122,15 +131,15 @@ function mustOwnAll(entries: readonly RestoredVolume[], modules: DataModules): v
   const { view } = modules.store;
   for (const entry of entries) {
     mustOwnAlone(modules, placeOfEntry(entry));
-    // Another team's service may wait for a volume of that name.
+    // The volume does not exist yet, but another team's service may already mount that name.
     if (!view.volumeCopy.get(copyIdOf(entry)))
       mustOwnServices(modules, volumeLookupOf(view).mounting(entry));
   }
 }
 
 /**
- * The volumes that are exchanged at one moment. A global service has one hold, so its nodes follow one by one, and a node
- * that is half restored comes first.
+ * Splits the volumes into turns, each of which is exchanged at once. A global service has only one hold, so each of its
+ * nodes is a turn. A half-restored node comes first.
  */
 function inTurns(
   entries: readonly RestoredVolume[],
@@ -150,7 +159,7 @@ export function mustBeExchangeable({ targets }: Plan, modules: DataModules): voi
   for (const [at, turn] of inTurns(entries, modules).entries()) {
     const volumes = turn.map(placeOfEntry);
     const users = usersOfAll(turn, modules);
-    // An earlier turn may release a hold that is in the way now.
+    // Skip the checks of later turns while a pinned hold exists: an earlier turn may release it.
     if (at > 0 && pinnedOn(entries.map(placeOfEntry), modules).length > 0) continue;
     for (const task of users) mustBeHoldable(modules, task);
     mustNotBeHeldElsewhere(idleOn(volumes, pinnedOn(volumes, modules), modules), modules);
@@ -175,7 +184,7 @@ function labelsFor(view: StoreView, entry: RestoredVolume): Readonly<Record<stri
   };
 }
 
-/** What a node's list shows of a volume and of its earlier data. */
+/** From a node's volume list: whether the volume has files, and which volumes hold data that earlier restores replaced. */
 function diskStateOf(
   { runtime, name }: RestoredVolume,
   listed: readonly NodeVolume[],
@@ -194,7 +203,7 @@ export class Exchange {
   readonly #modules: DataModules;
   readonly #client: Attempt;
   readonly #targets: readonly Target[];
-  /** By the ID of the copy. They are stored with each step that further attempts must know of. */
+  /** The progress of each volume, by copy ID. It is stored after each step that a later attempt must know of. */
   readonly #entries: Map<string, RestoredVolume>;
   readonly #operation: RestoreOperation;
 
@@ -229,7 +238,7 @@ export class Exchange {
       throw error;
     }
     try {
-      // A damaged file shows now, while all replicas still run on their data.
+      // Unpack first, so that a damaged backup is found while all replicas still run on their data.
       if (!this.#operation.isUndo) await this.#unpack();
       for (const { turn, leases } of turns) {
         if (finished > 0 && this.#client.hasClientLeft && this.#operation.stack === "") break;
@@ -299,7 +308,7 @@ export class Exchange {
       const running = usersOfAll(turn, modules);
       const idle = idleOn(volumes, [...pinned, ...running], modules);
       mustNotBeHeldElsewhere(idle, modules);
-      // Another command that holds one of them would start it when it ends.
+      // Lease the replicas that are not running too. Otherwise another command could hold one, and start it when it ends.
       for (const task of [...pinned, ...idle]) leases.add(leaseReplica(modules, task));
       await stopped.stop(running);
       held = [...pinned, ...running, ...idle];
@@ -307,7 +316,8 @@ export class Exchange {
       for (const nodeId of new Set(turn.map((entry) => entry.nodeId)))
         listed.set(nodeId, (await modules.records.refresh(nodeId, client.signal)).volumes);
       const repeated = this.#noteBefore(turn, listed);
-      // A removed service has no hold, so only the locks keep a new deployment off a part of the data.
+      // A removed service cannot have a hold, so only these locks keep a new deployment from starting on half-restored
+      // data.
       for (const placed of volumes) await modules.records.lock(placed, client.signal);
       // If this leader is lost between two volumes, the replicas stay stopped until the next one has restored all.
       client.mustFinish();
@@ -327,7 +337,8 @@ export class Exchange {
     for (const entry of turn) this.#report(this.#latest(entry));
     for (const nodeId of new Set(turn.map((entry) => entry.nodeId)))
       await refreshRecords(modules, nodeId, client);
-    // Once a replica may write again, the restore must never be repeated. So both are one write.
+    // Release the holds and record the progress in one transaction: once a replica may write again, the restore must never
+    // be repeated.
     await this.#record((tx) => releaseHolds(tx, held), isLast);
     for (const task of held.filter(({ nodeId }) => nodeId !== ""))
       await untilRunsAgain(modules, { task, nodeId: task.nodeId }, client).catch(
@@ -343,8 +354,9 @@ export class Exchange {
   }
 
   /**
-   * Notes what the volumes have now. After an unfinished exchange, its notes still hold: an undo must not return to a part
-   * of that restore. Returns the IDs of those copies.
+   * Records each volume's state before the exchange, for an undo. After an unfinished exchange, the earlier record is
+   * kept, so that an undo does not return to half-restored data. Returns the IDs of the copies with such an unfinished
+   * exchange.
    */
   #noteBefore(
     turn: readonly RestoredVolume[],
@@ -364,7 +376,7 @@ export class Exchange {
     return repeated;
   }
 
-  /** Takes the volumes from the unfinished operations that still list them, whose next attempts would overwrite newer data. */
+  /** Removes these volumes from other unfinished restores, whose next attempts would overwrite the newer data. */
   #takeOver(tx: Transaction, turn: readonly RestoredVolume[]): void {
     const ids = new Set(turn.map(copyIdOf));
     for (const other of restoresIn(tx.view)) {
@@ -375,7 +387,11 @@ export class Exchange {
     }
   }
 
-  /** @param isRepeated whether an earlier attempt may have exchanged the volume, before the node made the list `listed` */
+  /**
+   * Exchanges the data of one volume, and updates its records.
+   * @param isRepeated whether an earlier attempt may have exchanged it already
+   * @param listed the node's volumes, listed after any such attempt
+   */
   async #commit(
     entry: RestoredVolume,
     isRepeated: boolean,
@@ -388,7 +404,7 @@ export class Exchange {
     const placed = placeOfEntry(entry);
     const disk = diskStateOf(entry, listed);
     const keptEarlier = disk.replacedNames.find((one) => !before?.replacedNames.includes(one));
-    // The source of an undo is used up by the exchange, so that cannot simply be repeated.
+    // An undo consumes its source volume, so it cannot be repeated. Detect whether an earlier attempt has completed it.
     const isPutBack =
       isRepeated &&
       source !== "" &&

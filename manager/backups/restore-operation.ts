@@ -43,7 +43,7 @@ interface Request extends Scope {
   readonly set: string;
 }
 
-/** An operation that needs the fields which a manager of 0.6.0 would lose. */
+/** A sample operation with a list of volumes, to test whether all managers can store one. A manager of 0.6.0 cannot. */
 const WITH_VOLUMES = make("RestoreOperation", { volumes: [make("RestoredVolume", { name: "x" })] });
 
 function canListVolumes({ store }: DataModules): boolean {
@@ -74,7 +74,8 @@ function requestOf(work: RestoreDataWork, modules: DataModules): Request {
       : undefined;
   const services = service ? [service] : servicesWithRemoved(view, stack);
   mustOwnServices(modules, services);
-  // Only the list of volumes lets another leader finish these.
+  // Another leader can finish these restores only from the stored list of volumes, so all managers must be able to store
+  // it.
   if (isUndo || !service || isRemoved(view, service))
     mustBeStorable("RestoreOperation", WITH_VOLUMES, store.heldBack());
   const which = make("RestoreOperation", {
@@ -103,7 +104,10 @@ function planOf(
   return planServices({ stack, services }, request, modules, client);
 }
 
-/** Says what the request would do. It throws what the request would, as far as that shows without unpacking. */
+/**
+ * Plans the request without changing anything. It throws the errors of the real request, except those that only
+ * unpacking reveals.
+ */
 export async function planRestore(
   work: RestoreDataWork,
   modules: DataModules,
@@ -170,7 +174,7 @@ export function performRestore(
   const { subject, services, which } = request;
   const [service] = services;
   const handler: Handler = async (operation, own, attempt) => {
-    // The user has seen the warnings with the plan.
+    // If the user has confirmed a plan, its warnings were shown already: do not repeat them.
     const planner =
       work.planned === "" ? attempt : { ...client, signal: attempt.signal, report: () => {} };
     const plan = await planOf({ ...requestOf(work, own), which }, own, planner);
@@ -224,7 +228,10 @@ async function giveUp(volumes: readonly PlacedVolume[], modules: DataModules): P
   throw new SwarmError("cancelled", text);
 }
 
-/** The rest of a restore that has no list of volumes, because a manager of 0.6.0 could not store one. */
+/**
+ * Plans the rest of an interrupted restore from its pinned holds. That is needed if a manager of 0.6.0 could not store
+ * its list of volumes.
+ */
 async function restByHolds(
   { serviceId }: DataOperation,
   which: RestoreOperation,
@@ -244,7 +251,7 @@ async function restByHolds(
   return await planService(service, which, modules, attempt, isPinned);
 }
 
-/** The volumes whose exchange has begun, with the backups that it began with. */
+/** Plans the rest of an interrupted restore: the volumes whose exchange has begun, with the same backups as before. */
 async function restOf(
   { volumes, uncovered, isUndo }: RestoreOperation,
   modules: DataModules,
@@ -268,7 +275,10 @@ async function restOf(
   };
 }
 
-/** An attempt without a user. It only finishes what was begun: otherwise it could undo hours of later writes. */
+/**
+ * Continues an interrupted restore without a client. It only finishes the volumes whose exchange has begun, since
+ * restoring others could overwrite hours of later writes.
+ */
 export async function continueRestore(
   operation: DataOperation,
   which: RestoreOperation,

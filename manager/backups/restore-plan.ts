@@ -23,7 +23,7 @@ export type Candidates = Map<PlacedVolume, readonly StoredBackup[]>;
 
 export interface Target {
   readonly entry: RestoredVolume;
-  /** The copies of its backup, and those that may stand in for them. Empty for an undo. */
+  /** The copies of the chosen backup, and of fallbacks in case it is damaged. Empty for an undo. */
   readonly files: readonly StoredBackup[];
 }
 

@@ -1,4 +1,4 @@
-/** Chooses the sets that the replicas of a service get. Changes nothing. */
+/** Chooses the backup set that each replica of a service is restored from. Changes nothing. */
 import { parseBackupId } from "../../contract/backup-id.ts";
 import { isImageVolume } from "../../contract/image-volume.ts";
 import { failedPrecondition, isSwarmError, SwarmError } from "../../lib/errors.ts";
@@ -37,7 +37,10 @@ import { madeAtMs, newestFirst } from "./retention.ts";
 import { unsavedDataOf } from "./stack-services.ts";
 import { isFileVolume } from "../../contract/file-volume.ts";
 
-/** Throws if the node of a replica is down. The nodes of a global service are restored one by one, so they hold up no other. */
+/**
+ * Throws if the replica's node is lost. Global services are exempt: their nodes are restored one by one, and a lost one
+ * is skipped.
+ */
 export function mustNotBeLost(
   { service, slot, nodeId, volumes }: PlannedSet,
   { store, nodes }: DataModules,
@@ -52,15 +55,15 @@ export function mustNotBeLost(
   );
 }
 
-/** The backups of whole sets that may be the service's, the best first. */
+/** The backups in complete sets that may belong to the service, the newest first. */
 export async function restorableOf(
   service: Service,
   modules: DataModules,
   client: Client,
 ): Promise<readonly StoredBackup[]> {
   const read = (name: string): Promise<Catalog> => findBackups(modules, name, client.signal);
-  // The swarm's schedule may have saved a shared volume under the name of any service that had it then.
-  // The consistent backups of a volume that the service only reads have the name of its writer.
+  // Two cases need the backups of all services. The swarm's schedule may have saved a shared volume under the name of any
+  // service that used it. And the consistent backups of a volume that this service only reads are under the writer's name.
   const { view } = modules.store;
   const savesLive = [...view.volumeCopy.by("service", nameOf(service))].some((copy) =>
     liveCopyingServicesOf(view, copy).has(nameOf(service)),
@@ -78,13 +81,16 @@ interface Known {
   readonly view: StoreView;
   /** The team to whose backups `all` is limited. */
   readonly asker?: Team | undefined;
-  /** Is warned of a newer backup that is passed over. */
+  /** Gets a warning if a newer backup is skipped. */
   readonly client?: Client;
   /** The other services of its stack, under whose names a shared volume may have been saved. */
   readonly peers?: ReadonlySet<string>;
 }
 
-/** The files of the one set that a replica gets. A user who names a time must not get an older set because of damage. */
+/**
+ * The candidate files for each volume of a replica, all from one backup set. An older set is a fallback for damage only
+ * with `which.mayFallBack`, and so never if the user named a time.
+ */
 export function filesFor(
   own: ReplicaVolumes,
   service: Service,
@@ -104,16 +110,18 @@ export function filesFor(
     const hasName = [{ service, place: own.place }, ...savedAs].some(
       (one) => name?.service === nameOf(one.service) && name.slot === one.place,
     );
-    // If a name has several copies, only the replica in the ID tells whose backup it is.
+    // Accept a backup from another service of the stack only if no other node has a current copy of the volume. Otherwise
+    // it may be of that copy.
     const isOfPeer =
       name?.service !== nameOf(service) &&
       peers?.has(name?.service ?? "") &&
       copiesOf(view, volume).every((one) => one.nodeId === own.nodeId || !isCurrent(one));
-    // What was saved under any other name may be another service's, unless it has the lineage of this data.
+    // A backup under any other name may be another service's. It counts only if it has this copy's data ID.
     const isOwn =
       ((hasName || isOfPeer) && (isOfOwner || which.isExact)) ||
       (file.dataId !== "" && file.dataId === copy?.dataId);
-    // Backups that belong to no set were not made at one moment, so a replica's other volumes get their latest earlier ones.
+    // Old backups belong to no set, so the times of a replica's volumes differ. For those, take the latest backup up to
+    // the requested time.
     const isInTime =
       which.isExact && file.setVolumes.length > 0
         ? madeAtMs(file) === which.latestMs
@@ -127,7 +135,7 @@ export function filesFor(
     const copy = view.volumeCopy.get(copyId(own.nodeId, volume));
     const live = liveAmong(view, copy, files);
     const preferred = preferredAmong(files, live);
-    // A user who names a set gets it, whoever has made it.
+    // A set that the user names is used even if it was made while another service could write.
     const lacksNamed =
       which.isExact && !preferred.some((file) => madeAtMs(file) === which.latestMs);
     if (lacksNamed) return files;
@@ -147,7 +155,7 @@ export function filesFor(
   const isFound = [...chosen.values()].some(
     (file) => !which.isExact || madeAtMs(file) === which.latestMs,
   );
-  // Off-site is the last resort, so an older set is better than none.
+  // A damaged off-site copy has no other copy to replace it, so keep older sets as fallbacks.
   const mayFallBack =
     which.mayFallBack && [...chosen.values()].some(({ nodeId }) => nodeId === OFFSITE);
   const isPassedOver = (file: StoredBackup | undefined): boolean =>
@@ -157,8 +165,8 @@ export function filesFor(
         file.setVolumes.includes(volume.name) && madeAtMs(other) > madeAtMs(file),
     );
   for (const [to, files] of candidates) {
-    // The chosen set may lack the volume of an image, for example because the image did not declare it then.
-    // It lacks that of a file which no task had changed yet.
+    // The chosen set may lack a volume that did not exist then: one that the image declared later, or that of a mounted
+    // file which no task had changed yet. Such a volume stays as it is.
     const { name } = to.volume;
     if (isFound && (isImageVolume(name) || isFileVolume(name)) && isPassedOver(chosen.get(to))) {
       if (client && isFileVolume(name))
@@ -184,7 +192,7 @@ export function filesFor(
   return candidates;
 }
 
-/** Names the volumes that other services use, and that were saved at one moment with the restored ones. */
+/** Warns of volumes that are in the restored sets but stay unchanged, because other replicas use them. */
 function warnOfRest(
   targets: readonly Target[],
   { store: { view } }: DataModules,
@@ -210,7 +218,7 @@ function warnOfRest(
 }
 
 /**
- * Gives each replica of the service its set.
+ * Plans the restore of each replica of the service.
  * @param isOpen leaves out the replicas for which it is false
  */
 export async function planService(
@@ -256,6 +264,6 @@ export async function planService(
   warnOfRest(targets, modules, client);
   for (const text of unsavedDataOf(store.view, service))
     warn(client, `${text}. It stays as it is.`);
-  // A named set is of one node.
+  // A named set of a global service belongs to one node, so the other nodes do not count as left out.
   return { targets, uncovered: which.place === "" ? lacking : [] };
 }

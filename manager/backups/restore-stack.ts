@@ -44,7 +44,7 @@ import { filesFor, mustNotBeLost } from "./restore-service.ts";
 import { madeAtMs, newestFirst } from "./retention.ts";
 import { isRemoved, serviceOrRemoved, stacksByService, unsavedDataOf } from "./stack-services.ts";
 
-/** Sets that are further apart than this were not made by one run. */
+/** Backup sets that are further apart than this were not made by one backup of the stack, and get a warning. */
 const TOGETHER_MS = 15 * 60_000;
 
 const isOfReplica = ({ id }: StoredBackup, service: Service, place: string): boolean => {
@@ -52,7 +52,7 @@ const isOfReplica = ({ id }: StoredBackup, service: Service, place: string): boo
   return name?.service === nameOf(service) && name.slot === place;
 };
 
-/** The replica as its spec and its backups describe it; undefined if no backup shows where it was. */
+/** Reconstructs a replica's node and volumes from its spec and its backups. Returns `known` if it has no backup. */
 function replicaByBackups(
   view: StoreView,
   { service, slot, place }: Pick<PlannedSet, "service" | "slot" | "place">,
@@ -65,7 +65,7 @@ function replicaByBackups(
       volumeAt(source, task, nodeScopeOf(view.node.get(nodeId), { nodeId, hostname })),
     );
   const own = files.filter((file) => isOfReplica(file, service, place));
-  // The set of a shared volume has the name of only one of its replicas.
+  // A shared volume is backed up under the name of only one of its replicas, so also look under other services' names.
   const isMounted = (file: StoredBackup): boolean =>
     parseBackupId(file.id)?.service !== nameOf(service) &&
     namedOn(file.sourceNodeId, file.sourceHostname).some(({ name }) => name === volumeOf(file));
@@ -85,7 +85,7 @@ function replicaByBackups(
   return { service, slot, place, nodeId, volumes };
 }
 
-/** The replicas of the service. Where no record shows their volumes any more, the backups do. */
+/** The replicas of the service with their volumes. If the volume records are gone, they are reconstructed from the backups. */
 function replicasOfService(
   view: StoreView,
   service: Service,
@@ -114,7 +114,7 @@ function neededSourcesOf({ spec }: Service): readonly string[] {
   return volumeSources(spec?.task).filter((source) => !disposable.includes(source));
 }
 
-/** One line for each volume of the replicas that neither a record nor a backup knows. */
+/** One message for each volume of the service that has neither a record nor a backup. */
 function neverSavedOf(
   service: Service,
   found: readonly PlannedSet[],
@@ -153,7 +153,7 @@ function mayHaveData(
   );
 }
 
-/** The service outside `services` that writes to a copy which those only read. */
+/** The name of a service outside `services` that writes to the copy `id`, if `services` only read it. */
 function foreignWriterOf(
   view: StoreView,
   id: string,
@@ -177,7 +177,7 @@ function closestMs(own: PlannedSet, files: readonly StoredBackup[], atMs: number
   return times.toSorted((a, b) => Math.abs(a - atMs) - Math.abs(b - atMs))[0] ?? atMs;
 }
 
-/** The node that takes the place of a lost one. Its replicas may share volumes, so they stay together. */
+/** Chooses one replacement node for all volumes of a lost node. Their replicas may share volumes, so they stay together. */
 function substituteFor(
   view: StoreView,
   moving: readonly Target[],
@@ -199,7 +199,7 @@ function substituteFor(
       ({ entry }) =>
         node.description?.runtimes.includes(entry.runtime) && isFree(copyId(node.id, entry)),
     );
-  // The names of such volumes would differ on another node.
+  // A volume whose name template includes the node would have another name there.
   if (specs.some((spec) => volumeSources(spec).some(isPerNode))) return undefined;
   const loadOf = ({ id }: Node): number => view.volumeCopy.by("node", id).size;
   return [...view.node.all()]
@@ -207,7 +207,7 @@ function substituteFor(
     .toSorted((a, b) => loadOf(a) - loadOf(b) || (a.id < b.id ? -1 : 1))[0];
 }
 
-/** The targets, with those of lost nodes on other nodes. */
+/** Redirects the targets on lost nodes to replacement nodes. */
 function onPresentNodes(
   targets: readonly Target[],
   services: readonly Service[],
@@ -250,7 +250,10 @@ function warnIfApart(targets: readonly Target[], client: Client): void {
   );
 }
 
-/** The whole sets of the services, the best first. A removed service of the same name may have been another team's. */
+/**
+ * The backups in complete sets of the services, the newest first. It excludes those of another team's removed service
+ * of the same name.
+ */
 async function backupsOf(
   services: readonly Service[],
   stack: string,
@@ -273,7 +276,7 @@ async function backupsOf(
   return newestFirst(completeAmong(backups).filter(isOwn), modules.clock.now());
 }
 
-/** Gives each replica of `services`, which belong to `stack`, its set. A volume that several of them share gets one. */
+/** Plans the restore of each replica of `services`, which belong to `stack`. A volume that several share is restored once. */
 export async function planServices(
   { stack, services }: { readonly stack: string; readonly services: readonly Service[] },
   { which, set }: Pick<RestoreDataWork, "set"> & { readonly which: RestoreOperation },
@@ -295,7 +298,7 @@ export async function planServices(
   function add(own: PlannedSet): void {
     const { service, slot, nodeId } = own;
     const isGone = isRemoved(view, service);
-    // A service that has taken over the volume of a removed one knows better where it is.
+    // If an existing service now uses a removed service's volume, restore the volume where the existing service has it.
     const isTakenOver = ({ name }: VolumeName): boolean =>
       isGone && [...targets.values()].some(({ entry }) => entry.name === name && entry.serviceId);
     const open = own.volumes
@@ -315,7 +318,8 @@ export async function planServices(
     };
     for (const volume of open) lack(volume, "has no such backup");
     if (volumes.length === 0) return;
-    // Placing its volumes on another node could fail, and would rule out the undo for the services that run.
+    // Skip a removed service on a lost node while the stack runs. Placing its volumes elsewhere could fail, and would make
+    // the whole restore impossible to undo.
     if (isGone && !isDown && isLost(view.node.get(nodeId))) {
       for (const volume of open) lacking.delete(copyId(nodeId, volume));
       const name = nameOf(service);
@@ -342,12 +346,13 @@ export async function planServices(
 
   const replicas = services.flatMap((service) => {
     const found = replicasOfService(view, service, files);
-    // A service that was removed from a stack which is up may have been gone for long.
+    // While the stack runs, missing data of a removed service is no failure: the service may have been removed long ago.
     if (isDown || !isRemoved(view, service))
       uncovered.push(...unsavedDataOf(view, service), ...neverSavedOf(service, found, files));
     return found.filter(({ slot }) => which.slot === 0 || slot === which.slot);
   });
-  // The nodes of a global service are restored after the others, so shared volumes go with the other replicas.
+  // Plan global services last. They are restored last, and a shared volume must be restored with the other replicas that
+  // use it.
   for (const own of replicas.toSorted((a, b) => Number(a.slot === 0) - Number(b.slot === 0)))
     add(own);
   for (const [id, text] of lacking) if (!targets.has(id)) uncovered.push(text);

@@ -34,7 +34,10 @@ function refusal(name: string, why: string): SwarmError {
   });
 }
 
-/** The node that the volume has left may have no record of it any more. A replica of a global service never changes nodes. */
+/**
+ * Whether the volume has moved to another node since the restore. The old node's record may be gone, so other nodes'
+ * copies are checked too. A global service's replica never moves.
+ */
 function hasMovedAway(view: StoreView, entry: RestoredVolume): boolean {
   const copy = view.volumeCopy.get(copyIdOf(entry));
   if (copy && !isCurrent(copy)) return true;
@@ -105,7 +108,7 @@ export async function planUndo(
     [entry, ...activeClaimsOn(entry)].some(
       (user) => byName.has(user.service) && (slot === 0 || user.slot === slot),
     );
-  // Like a backup, the data from before a team got the volume is not the team's.
+  // A team may not get back data from before it owned the volume, just as it cannot see those backups.
   const isVisible = ({ teamId }: RestoredVolume): boolean =>
     !modules.team || modules.team.id === teamId;
   const begunIn = ({ restore }: DataOperation): readonly RestoredVolume[] =>
@@ -132,7 +135,7 @@ export async function planUndo(
     undoneAtMs: last.dueAtMs,
   });
   if (entries.some(isUnfinished)) {
-    // Repeating the command finishes an undo, and must not reverse it.
+    // If the last operation is an unfinished undo, finish it instead of reversing it.
     if (last.restore?.isUndo) return plan(last.restore.volumes.filter(({ isDone }) => !isDone));
     throw refusal(subject, `the restore of ${last.subject} has not ended. Next: swarm doctor`);
   }

@@ -56,8 +56,10 @@ export async function fillIncoming(
 }
 
 /**
- * Commits what {@link fillIncoming} unpacked, or else the data of the volume `source`. The caller holds the lease.
- * @returns the volume that has the old data now, which is also reported; empty if there was none
+ * Replaces the volume's data with what {@link fillIncoming} unpacked, or with that of the volume `source`. The caller
+ * holds the volume's lease.
+ * @returns the name of the volume that now has the old data, which is also reported to the client; empty if there was
+ * none
  */
 export async function commitIncoming(
   placed: PlacedVolume,
@@ -103,7 +105,10 @@ function otherCopies(view: StoreView, { nodeId, volume }: PlacedVolume): readonl
   return all.filter((copy) => copy.nodeId !== nodeId && isCurrent(copy));
 }
 
-/** A volume keeps its team. A new one gets that of all other copies, or else of all services that mount it. */
+/**
+ * The team that owns the volume after the restore. An existing volume keeps its team. A new one gets the team of its
+ * other copies, or else of the services that mount it, if they agree.
+ */
 function teamAfter(view: StoreView, placed: PlacedVolume): string {
   const copy = view.volumeCopy.get(copyId(placed.nodeId, placed.volume));
   if (copy && hasRecordedOwner(copy)) return copy.teamId;
@@ -117,7 +122,10 @@ function teamAfter(view: StoreView, placed: PlacedVolume): string {
   return second === undefined ? only : "";
 }
 
-/** The restored data continues the lineage of its backup (`known`, if not empty), unless another copy continues it. */
+/**
+ * Records the restore. The copy gets `known`, the data ID (lineage) of its backup, or a new ID if that is empty or
+ * another current copy has it.
+ */
 export async function noteRestore(
   placed: PlacedVolume & { readonly teamId: string },
   known: string,
@@ -149,7 +157,10 @@ async function* sentBy({ inputs }: Client): AsyncIterable<Uint8Array> {
   throw new SwarmError("aborted", "the client has not sent all of the archive");
 }
 
-/** A member may only create a volume, as by mounting a new name. Other teams' names are taken even before their volumes exist. */
+/**
+ * Throws unless the volume is new, since a team member may not overwrite one. A name that another team's service mounts
+ * counts as taken.
+ */
 function mustBeNew(
   { stop, overwrite }: UserVolumeWork,
   placed: PlacedVolume,
@@ -179,7 +190,7 @@ export async function restoreVolume(
   const placed = found ?? (recorded ? placeOf(recorded) : newPlace(request, modules));
   const node = modules.nodes.nameOf(placed.nodeId);
   if (team) {
-    // The node may have a volume that it has not reported yet, and that the member's search does not show.
+    // Refresh first: the node may have an unreported volume of that name, which a team member's search does not show.
     await modules.records.refresh(placed.nodeId, client.signal);
     mustBeNew(request, placed, modules);
   }

@@ -1,4 +1,4 @@
-/** Which backups of one volume stay because of their kind and age. Changes nothing. */
+/** Decides which backups of one volume are retained because of their kind and age. Pure. */
 import {
   DAY_MS,
   firstOfEach,
@@ -22,14 +22,17 @@ export interface Dated {
 export interface Policy {
   readonly counts: Counts;
   readonly timeZone: string;
-  /** See `ruleChangedAtMs`. */
+  /** When the retention rule last changed, which starts a grace period. See `ruleChangedAtMs`. */
   readonly changedAtMs: number;
-  /** 0 on nodes. */
+  /** The minimum age before a copy expires. It applies off-site, and is 0 on nodes. */
   readonly minAgeMs: number;
   readonly nowMs: number;
 }
 
-/** During the grace of a change, the first backup of each period stays. These bound what changes without end can pile up. */
+/**
+ * During the grace period after a change of the rule, the first backup of each day or week is retained, this far back.
+ * The limits bound what piles up if the rule keeps changing.
+ */
 const GRACE_PERIODS = [
   { periodMs: DAY_MS, withinMs: 90 * DAY_MS },
   { periodMs: 7 * DAY_MS, withinMs: 3_650 * DAY_MS },
@@ -52,8 +55,8 @@ function inGrace(all: readonly Dated[], { changedAtMs, nowMs }: Policy): readonl
 }
 
 /**
- * Where all backups are requested ones, a burst of requests would leave nothing from before it. So one stays that is a day
- * old, or else the oldest that has lasted an hour.
+ * The backup to retain against a burst of manual backups, which could displace all earlier ones. Unless a backup of at
+ * least a day's age is retained already, it is the newest such backup, or else the oldest that is at least an hour old.
  */
 function beforeBurst(
   all: readonly Dated[],
@@ -75,7 +78,8 @@ export function retainedSets(newestFirst: readonly Dated[], policy: Policy): Map
   };
   for (const [requestedBy, kind] of groupBy(newestFirst, (one) => one.requestedBy)) {
     const own = requestedBy ? { last: counts.last, daily: 0, weekly: 0, monthly: 0 } : counts;
-    // A service may have been stopped because its data is damaged, so the sets of a stop replace only each other.
+    // A service may have been stopped because its data is damaged. So count a second time without the backups of the
+    // stopped service, which then cannot displace the others.
     for (const rivals of [kind, kind.filter(({ wasStopped }) => !wasStopped)])
       for (const [one, count] of keptByCounts(rivals, timeOf, own, timeZone)) keep(one, count);
     if (minAgeMs > 0)

@@ -1,4 +1,4 @@
-/** How the backups in one place stand when no set has just been made: on the nodes, or off-site. Changes nothing. */
+/** Computes the current retention state of the backups on the nodes or off-site, without a new backup set. Pure. */
 import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { ID_PRECISION_MS, parseBackupId } from "../../contract/backup-id.ts";
 import { groupBy } from "../../lib/group-by.ts";
@@ -19,7 +19,10 @@ import {
 } from "./retention.ts";
 import { ruleOf } from "../store/backup-coverage.ts";
 
-/** The names whose backups expire by the service's rule. A former name that another service has taken is that one's. */
+/**
+ * The service's current and former names, whose backups expire by its rule. Former names that another service now uses
+ * are ignored.
+ */
 export function ownNamesOf(view: StoreView, service: Service): readonly string[] {
   return namesOf(service, view.stack.get(labelOf(service.spec, STACK_LABEL))).filter(
     (name) => name === nameOf(service) || [...view.service.named(name)].length === 0,
@@ -31,7 +34,7 @@ export interface Place {
   readonly minAgeMs: number;
 }
 
-/** The files of each service with a schedule, and their retention. Those of other services stay. */
+/** The files of each service that has a schedule, with their retention. Files of other services never expire. */
 export function* retentionsIn(
   view: StoreView,
   { files, minAgeMs }: Place,
@@ -42,7 +45,7 @@ export function* retentionsIn(
     const [service] = view.service.named(name);
     const rule = ruleOf(view, service);
     if (!service || !rule) continue;
-    // A clock that is behind must not take the latest set for the oldest.
+    // If this clock is behind, the latest set looks dated in the future, and must not be ranked as the oldest.
     const latestMs = latestPlausibleMs(view, [service], nowMs);
     // Only a set that this service has made replaces others. Earlier ones are of a removed service, perhaps another team's.
     const sinceMs = (service.meta?.createdAtMs ?? 0) - ID_PRECISION_MS;
@@ -60,7 +63,7 @@ export function* retentionsIn(
   }
 }
 
-/** The files, each with the reason why it is kept. */
+/** The files, each with `keptFor`: the reason why it is retained, or "" if it has expired. */
 export function withReasons(view: StoreView, place: Place, nowMs: number): readonly StoredBackup[] {
   const reasons = new Map<StoredBackup, string>();
   for (const [files, retention] of retentionsIn(view, place, nowMs)) {

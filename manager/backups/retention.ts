@@ -1,4 +1,8 @@
-/** How long backups are kept, and which ones belong to a copy of a volume. Changes nothing. */
+/**
+ * Decides which backups expire, and which belong to a copy of a volume. A backup set has one backup of each volume of a
+ * replica. A lineage (`dataId`) identifies data across moves and restores; a volume that starts empty gets a new one.
+ * Pure.
+ */
 import { ID_PRECISION_MS, parseBackupId } from "../../contract/backup-id.ts";
 import { CHANGE_GRACE_MS } from "../../contract/kept-backups.ts";
 import { groupBy } from "../../lib/group-by.ts";
@@ -23,7 +27,7 @@ export function madeAtMs({ id }: StoredBackup): number {
   return parseBackupId(id)?.madeAtMs ?? 0;
 }
 
-/** A backup that is dated in the future was made by a clock that was ahead, so it is older than those made since. */
+/** Sorts by date, but puts backups that are dated in the future last: a clock that was ahead made them, before the others. */
 export function newestFirst(
   backups: readonly StoredBackup[],
   nowMs: number,
@@ -33,8 +37,8 @@ export function newestFirst(
 }
 
 /**
- * The time beyond which a backup of these services counts as old and wrongly dated. There is none if the last scheduled
- * backup is itself dated in the future: this clock is behind the one that made it, and none was made since.
+ * The latest believable date of a backup of these services; normally now. It is Infinity if their last scheduled backup
+ * is dated in the future, since then this clock is the one that is behind.
  */
 export function latestPlausibleMs(
   view: StoreView,
@@ -50,7 +54,7 @@ export function latestPlausibleMs(
 export interface Retention extends Policy {
   /** A file for each volume of the set that has just been made. They are included in the list of backups. */
   readonly made: readonly StoredBackup[];
-  /** The nodes with a copy of the file's volume that was left behind, lost or deleted. */
+  /** The nodes on which a copy of the file's volume was left behind, lost or deleted. */
   readonly lostOn: (made: StoredBackup) => ReadonlySet<string>;
   /** The files that stay, however many are newer. @default none */
   readonly isKept?: (file: StoredBackup) => boolean;
@@ -75,10 +79,10 @@ export function retentionOf(
     return new Set(lost.map(({ nodeId }) => nodeId));
   };
   const [cluster] = view.cluster.all();
-  // Nobody has asked for the default schedule, so it deletes no set from before its start.
+  // No user has asked for the default schedule, so it must not delete backups from before it began.
   const isDefault = ruleOf(view, service) === DEFAULT_RULE;
   const startMs = isDefault ? cluster?.backupScheduleSetAtMs || Infinity : 0;
-  // Its own sets are known by their mark, since a wrong clock can date them before that start.
+  // The default schedule's own backups are recognized by `isUnasked`, since a wrong clock can date them before its start.
   const isEarlier = (file: StoredBackup): boolean =>
     !file.isUnasked && madeAtMs(file) < startMs - ID_PRECISION_MS;
   // After the clock has gone back, the sets that are dated in the future are the latest ones, whichever time was right.
@@ -91,10 +95,13 @@ export function retentionOf(
   return { ...policy, changedAtMs: ruleChangedAtMs(service, cluster, nowMs), made, lostOn, isKept };
 }
 
-/** The replica and the volume of a backup. */
+/** The directory part of a backup's ID, `SERVICE.SLOT/VOLUME`. */
 export const directoryOf = ({ id }: StoredBackup): string => id.slice(0, id.lastIndexOf("/"));
 
-/** Without a lineage, copies can be distinguished only by their node. A backup that names neither may be of any data. */
+/**
+ * Whether two backups are of the same data. Without data IDs, compare their source nodes. A backup that has neither
+ * matches nothing.
+ */
 function isSameLineage(a: StoredBackup, b: StoredBackup): boolean {
   if (a.runtime !== b.runtime) return false;
   return a.dataId !== "" && b.dataId !== ""
@@ -110,7 +117,7 @@ function isBeforeRename(file: StoredBackup, made: StoredBackup): boolean {
   return isSameData && isSamePlace && file.teamId === made.teamId;
 }
 
-/** A backup on several nodes counts once. Its kind counts if any of them has recorded it. */
+/** Merges the files of one backup on several nodes. `requestedBy` and `wasStopped` count if any file has them. */
 function datedAmong(files: readonly StoredBackup[]): readonly Dated[] {
   return [...groupBy(files, ({ id }) => id)].map(([id, same]) => ({
     id,
@@ -121,8 +128,8 @@ function datedAmong(files: readonly StoredBackup[]): readonly Dated[] {
 }
 
 /**
- * The files of one volume that compete with its new backup, each with the reason why it stays; empty if it expires. The new one
- * replaces only backups of its own lineage.
+ * The backups of the same replica, volume and lineage as the new backup `made`, each with the reason why it is
+ * retained, or "" if it expires.
  */
 function judgeVolume(
   all: readonly StoredBackup[],
@@ -140,10 +147,11 @@ function judgeVolume(
   // The new one comes first whatever the dates say, since clocks can be wrong.
   const keptAmong = (files: readonly StoredBackup[]): ReadonlyMap<string, string> =>
     retainedSets(datedAmong([made, ...files]), retention);
-  // A damaged backup displaces no sound one. It stays for its usual time, since most of its files are of use.
+  // Count twice, with and without damaged backups: a damaged one displaces no sound one, but stays for its usual time,
+  // since most of its files are usable.
   const kept = new Map([...keptAmong(own.filter(({ damage }) => !damage)), ...keptAmong(own)]);
-  // Beyond that, the newest of each kind stays that later backups may not replace: with any files,
-  // stored away from the volume's node, and from each node where data was lost or left.
+  // As a safeguard, also retain the newest backup that is not empty, the newest that is stored away from the volume's
+  // node, and the newest from each node where data was lost or left behind.
   const lasts = [
     own.find((one) => !one.isEmpty),
     own.find((one) => one.nodeId !== made.sourceNodeId),
@@ -154,7 +162,10 @@ function judgeVolume(
   return own.map((one) => [one, kept.get(one.id) ?? (isSafeguard(one) ? "safeguard" : "")]);
 }
 
-/** Each volume is judged alone, and only among complete sets: failed attempts must not push out a usable backup. */
+/**
+ * The reason why each backup is retained, or "". Only complete sets count, so that failed attempts cannot push out a
+ * usable backup.
+ */
 export function judged(
   all: readonly StoredBackup[],
   retention: Retention,
@@ -163,7 +174,7 @@ export function judged(
   return new Map(retention.made.flatMap((made) => judgeVolume(complete, made, retention)));
 }
 
-/** The files that expire because of a new set. A set goes whole or not at all, and an incomplete one does not count. */
+/** The files that expire because of a new set. A complete set expires as a whole or not at all. */
 export function expired(
   all: readonly StoredBackup[],
   retention: Retention,
@@ -174,7 +185,7 @@ export function expired(
   );
   // A restore needs the volumes of one moment, so one file that stays keeps its whole set.
   const kept = new Set([...complete].filter((file) => !surplus.has(file)).map(setOf));
-  // A part of a set may be all there is of a volume. It goes only once the same data has a complete set.
+  // An incomplete set may have the only backup of a volume. It expires only once the same data is in a complete set.
   const isRemnant = (file: StoredBackup): boolean =>
     !complete.has(file) &&
     retention.made.some(

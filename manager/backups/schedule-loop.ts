@@ -9,7 +9,7 @@ import { Isolation } from "../store/isolation.ts";
 
 export type Run = Fields<DataOperation>;
 
-/** A run that could not begin stays due, and does not hold up the others. */
+/** Handles the error of a scheduled operation that could not begin. The operation stays due, and does not hold up the others. */
 export function notBegun(
   error: unknown,
   { kind, subject, serviceId }: Run,

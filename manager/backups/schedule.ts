@@ -10,7 +10,7 @@ import { Coverage, ruleOf } from "../store/backup-coverage.ts";
 import type { Run } from "./schedule-loop.ts";
 import type { Isolation } from "../store/isolation.ts";
 
-/** @param requestedBy as in `StoredBackup` */
+/** @param requestedBy "user" or "team" for a manual backup, and empty for a scheduled one */
 export function backupOf(service: Service, requestedBy: string = ""): Run {
   return {
     kind: "backup",
@@ -36,21 +36,22 @@ export function* dueBackups(
     const isOwn = Boolean(service.spec?.volumeBackup);
     const last = latest.get(service.id);
     if (last?.phase === Phase.RUNNING) return false;
-    // One that waits for its turn keeps its place, or the last in a long queue would never get there.
+    // Do not replace a backup that is still queued. It would lose its place, and the end of a long queue would never run.
     if (!isOwn && last?.phase === Phase.WAITING && last.attempts === 0 && last.error === "")
       return false;
     const lastMs = last?.dueAtMs ?? service.backupStatus?.triedAtMs;
     if (coverage.dueAtMs(service, lastMs, clock.now()) > clock.now()) return false;
-    // One that was created stopped has no data yet, and most services that the swarm's schedule applies to never have any.
+    // Skip a service without volumes to back up, unless it has its own schedule and is not stopped. Most services under
+    // the swarm's schedule have none.
     return (isOwn && !service.spec?.stopped) || coverage.setsOf(service).length > 0;
   };
-  // The store changes between two runs, so all are found before the first begins.
+  // Find all due services before yielding the first, because the store changes while the caller begins each backup.
   yield* scheduled
     .filter((service) => isolation.attempt(service.id, () => needsBackup(service)))
     .map((service) => backupOf(service));
 }
 
-/** By the versions in the store, which no clock affects. */
+/** Compares by store version, which a wrong clock cannot affect. */
 function isLater(one: DataOperation, other: DataOperation | undefined): boolean {
   return (one.meta?.version?.index ?? 0) >= (other?.meta?.version?.index ?? 0);
 }

@@ -1,4 +1,7 @@
-/** The volumes into which a drill restores a set. Their names tell them apart, so any leader can remove those that are left. */
+/**
+ * The temporary volumes into which a restore drill restores a backup set. They are recognized by name, so any leader
+ * can remove leftovers.
+ */
 import { sleep } from "../../lib/clock.ts";
 import { deadline } from "../../lib/deadline.ts";
 import { invalid, isSwarmError, messageOf, SwarmError } from "../../lib/errors.ts";
@@ -42,7 +45,7 @@ export async function removeLeftScratch(modules: DataModules, signal: AbortSigna
 
 /** The scratch volumes for one set. Disposal removes them, even after the client has left. */
 export class ScratchVolumes implements AsyncDisposable {
-  /** Random, so that nobody can prepare a volume of that name to get at the data. */
+  /** Part of the volumes' names. It is random, so that nobody can create such a volume beforehand to get at the data. */
   readonly id: string;
   readonly #modules: DataModules;
   readonly #client: Client;
@@ -74,7 +77,7 @@ export class ScratchVolumes implements AsyncDisposable {
     const reserveBytes = Math.min(RESERVE_BYTES.max, Math.max(RESERVE_BYTES.min, sizeBytes));
     const refusals: string[] = [];
     for (const nodeId of nodeIds) {
-      // Drills that fill volumes at once would each count on the same free space.
+      // One drill at a time per node: concurrent ones would each count on the same free space.
       const turn = `scratch-room/${nodeId}`;
       while (leases.has(turn)) await sleep(clock, LOOK_AGAIN_MS, this.#client.signal);
       using _ = leases.take(turn, "the node");

@@ -41,10 +41,10 @@ export class SetContent {
   readonly #place: VolumePath;
   readonly #modules: DataModules;
   readonly #report: Reporter["report"];
-  /** Each character is one byte. */
+  /** The wanted path, as Latin-1: each character is one byte, since file names need not be UTF-8. */
   readonly #path: string;
   #isFound = false;
-  /** The paths that begin most like the wanted one, the best first. */
+  /** The paths with the longest prefix in common with the wanted one, best first. They are suggested if it is not found. */
   #near: readonly string[] = [];
 
   constructor(file: StoredBackup, place: VolumePath, modules: DataModules, { report }: Reporter) {
@@ -62,7 +62,7 @@ export class SetContent {
         Path: this.#place.shown + textOf(path.slice(this.#path.length)).replace(/^[^/]/, "/$&"),
         Type: TYPES[type] ?? "special",
         Size: type === "f" ? size : undefined,
-        // A task can set a time that no date has.
+        // A task can set an mtime outside the range of `Date`, for which `toJSON` returns null.
         ModifiedAt: new Date(Number(mtime) * 1_000).toJSON() ?? undefined,
         Set: setOf(this.#file),
       };
@@ -78,7 +78,7 @@ export class SetContent {
 
   /** The files as a plain archive. Throws like {@link list}, before the archive's end. */
   async *archive(signal: AbortSignal): AsyncIterable<Uint8Array> {
-    // Only the index has the neighbours of a path that is missing.
+    // Read the index first, so that the error for a missing path can suggest similar ones.
     if (!this.#isFound) await this.neededBytes(signal);
     yield* joined(selectFrom(() => this.#open(signal), this.#path, this));
   }

@@ -1,4 +1,7 @@
-/** Lists a set of a service, and sends or restores one of its files or folders. The replicas keep running. */
+/**
+ * Lists the files in a service's backup set, and downloads or restores one file or directory of it. The replicas keep
+ * running.
+ */
 import { joined } from "../../contract/volume-archive/archive.ts";
 import { invalid, isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { locate, type VolumePath } from "../../model/data/container-paths.ts";
@@ -95,7 +98,7 @@ async function backupsOf(
   return ({ volume }) => found.find(([to]) => to.volume.name === volume.name)?.[1] ?? [];
 }
 
-/** Runs `use` on the first copy that is not damaged, for as long as `mayRepeat`. */
+/** Runs `use` on each copy in turn until one is not damaged. It gives up early if `mayRepeat` returns false. */
 async function withSoundCopy(
   files: readonly StoredBackup[],
   modules: DataModules,

@@ -1,4 +1,4 @@
-/** Writes one set to one backup node: as trees, or where that cannot be done, as archives. */
+/** Writes one backup set to one backup node: as trees (incremental copies of the directories), or else as tar archives. */
 import { failedPrecondition, isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { volumeOf } from "../../model/backup-sets.ts";
 import { keepsArchiveDrafts, keepsSealedSets } from "../../model/capability.ts";
@@ -25,7 +25,7 @@ const REASON_CHARS_MAX = 300;
 export interface ReadOptions {
   /** Encrypts the set, which then consists of archives. */
   readonly passphrase: string | undefined;
-  /** Whether the writers will be held, so that the last pass must be short. */
+  /** Whether the tasks that write will be paused or stopped, so that the last pass must be short. */
   readonly isBrief: boolean;
 }
 
@@ -34,7 +34,10 @@ export class SetWriter implements AsyncDisposable {
   readonly written: StoredBackup[] = [];
   /** The backup node's earlier backups of these volumes that it knows to be damaged. */
   readonly damaged: StoredBackup[] = [];
-  /** Whether {@link prepare} has failed while it copied, for which the sender or the network may be to blame. */
+  /**
+   * Whether {@link prepare} failed during the transfer. The cause may then be the sender or the network, not the backup
+   * node.
+   */
   wasInterrupted = false;
   readonly #nodeId: string;
   readonly #modules: DataModules;
@@ -67,7 +70,7 @@ export class SetWriter implements AsyncDisposable {
     volumes: readonly FoundVolume[],
     { passphrase, isBrief }: ReadOptions,
   ): Promise<void> {
-    // What an interrupted attempt has left may take the room for this one.
+    // Delete the drafts of an interrupted attempt first, since they may take the room that this one needs.
     for (const file of this.#keepsDrafts ? set : [])
       await this.#modules.nodes.call(this.#step(Step.DISCARD_DRAFTS, file), this.#client.signal);
     const reason = passphrase === undefined ? "" : "it is encrypted";
@@ -81,7 +84,7 @@ export class SetWriter implements AsyncDisposable {
     });
   }
 
-  /** Returns when the volume is no longer read. */
+  /** Transfers one volume. Resolves as soon as the volume is no longer being read, so that its tasks can resume. */
   async read(
     source: Source,
     file: StoredBackup,
@@ -102,7 +105,7 @@ export class SetWriter implements AsyncDisposable {
 
   /** Stores what has been read. Until then it is neither listed nor restored. */
   async finish(): Promise<void> {
-    // A pass that ended during the check of another volume would seem to have stalled.
+    // Wait for all passes first. One that ended while another volume was being verified would look stalled.
     for (const tree of this.#trees.values()) await tree.sent();
     for (const file of this.#read.filter(({ isIncremental }) => isIncremental)) {
       await this.#trees.get(volumeOf(file))?.finish(file);
@@ -127,11 +130,11 @@ export class SetWriter implements AsyncDisposable {
       if (this.#trees.size > 0) this.#read.push(...files.map((file) => this.#own(file)));
       await this.finish();
     } catch (error) {
-      // Reading makes the other backup node note which of its sets have the damage, so that it is not shared again.
+      // Read the source in full, so that its node marks the damaged sets and stops sharing their files with new ones.
       if (isSwarmError(error, "invalid"))
         for (const file of files)
           for await (const _ of readFile(this.#modules, file, this.#client.signal));
-      // They are sound, so the fault is on the way or on this backup node.
+      // The source was read without an error, so the fault is in the transfer or on this backup node.
       throw isSwarmError(error, "invalid")
         ? new SwarmError("aborted", error.message, { cause: error })
         : error;
@@ -142,7 +145,10 @@ export class SetWriter implements AsyncDisposable {
     }
   }
 
-  /** Like {@link copy}, for a backup node that must not read the set. It gets archives that the swarm's key encrypts, as drafts until {@link finish}. */
+  /**
+   * Like {@link copy}, for a backup node that must not read the set. It gets archives encrypted with the swarm's key,
+   * which stay drafts until {@link finish}.
+   */
   async copyEncrypted(files: readonly StoredBackup[]): Promise<void> {
     const modules = this.#modules;
     const description = modules.store.view.node.get(this.#nodeId)?.description;
@@ -178,7 +184,10 @@ export class SetWriter implements AsyncDisposable {
     return { ...file, nodeId: this.#nodeId, isIncremental: fullReason === "", fullReason };
   }
 
-  /** Begins a tree for each file and calls `fill` for it, unless there is a `reason` for archives, or one turns up. */
+  /**
+   * Begins a tree for each file and calls `fill` on it. Falls back to archives if `reason` is not empty, or a node
+   * cannot transfer trees.
+   */
   async #tryTrees(
     set: readonly StoredBackup[],
     reason: string,
@@ -197,7 +206,7 @@ export class SetWriter implements AsyncDisposable {
       if (!isSwarmError(error, "unimplemented")) throw error;
       this.#fullReason = error.message.slice(0, REASON_CHARS_MAX);
     }
-    // Of a tree, the backup node learns in each pass how much it needs.
+    // Only archives need this check. For a tree, the backup node checks its space in each pass.
     if (this.#fullReason !== "") await this.#mustHaveRoom(set);
   }
 

@@ -1,4 +1,7 @@
-/** The services whose data belongs to a stack. A removed one is known by its last spec in the stack's record. */
+/**
+ * Whether the service was removed. Such a service is reconstructed from its last spec in the stack's record, to find
+ * its data.
+ */
 import { STACK_LABEL } from "../../contract/api/labels.ts";
 import { SwarmError } from "../../lib/errors.ts";
 import { storageOf } from "../../model/data/task-storage.ts";
@@ -12,7 +15,10 @@ export function isRemoved(view: StoreView, { id }: Service): boolean {
   return view.service.get(id) === undefined;
 }
 
-/** The latest first. Claims on volumes go by names, so they belong to any service that has taken the name since. */
+/**
+ * The stack's removed services, the latest first. Names that are in use again are skipped, since volume claims go by
+ * name and now belong to the new service.
+ */
 function removedIn(view: StoreView, stack: Stack | undefined): readonly Service[] {
   return (stack?.removed ?? [])
     .map((spec) => make("Service", { id: `removed/${nameOf({ spec })}`, spec }))
@@ -35,7 +41,7 @@ export function servicesWithRemoved(view: StoreView, stack: string): readonly Se
   });
 }
 
-/** The service of that name, or else the last one of a stack that had it. */
+/** The service of that name, or else a stack's removed service of that name. */
 export function serviceOrRemoved(view: StoreView, name: string): Service | undefined {
   const [present] = view.service.named(name);
   if (present) return present;
@@ -58,7 +64,7 @@ export function stacksByService(view: StoreView): ReadonlyMap<string, string> {
   ]);
 }
 
-/** One line for each place with data of the service that no set can include. */
+/** One message for each bind mount and shared volume of the service, which backups do not include. */
 export function unsavedDataOf(view: StoreView, service: Service): readonly string[] {
   if (service.spec?.needsNoBackup && !service.spec.volumeBackup) return [];
   const { directories, shared } = storageOf(service.spec?.task);

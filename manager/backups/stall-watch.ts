@@ -1,4 +1,4 @@
-/** Ends the work of nodes on a backup when none of them advances, as when the disk that receives it hangs. */
+/** Aborts a backup when none of its nodes makes progress, as when the backup node's disk hangs. */
 import { abortable, linked } from "../../lib/abort.ts";
 import type { Cancel } from "../../lib/clock.ts";
 import { SwarmError } from "../../lib/errors.ts";
@@ -41,7 +41,7 @@ class StallWatch {
     using link = linked(signal);
     const outputs = open(nodeId, { ...ask, reportsActivity: true }, inputs, link.signal);
     const iterator = outputs[Symbol.asyncIterator]();
-    // A node that hangs may not even end its session.
+    // A separate signal ends the wait, because a node that hangs may not close its session when asked.
     const stalled = new AbortController();
     const stall = (reason: SwarmError): void => {
       stalled.abort(reason);
@@ -77,7 +77,7 @@ class StallWatch {
     const { store, nodes } = this.#modules;
     const nodeIds = [...new Set([...this.#sessions].map(({ nodeId }) => nodeId))];
     const descriptions = nodeIds.flatMap((id) => store.view.node.get(id)?.description ?? []);
-    // A node of 0.6.0 may compare files for hours without a word. The attempt's own limit applies then.
+    // A node of 0.6.0 reports no activity, and may compare files for hours. Only the attempt's time limit applies to it.
     if (!descriptions.every(reportsActivity)) return;
     const names = nodeIds.map((id) => nodes.nameOf(id)).join(" and ");
     const text = `the backup has made no progress for a minute, so it was given up. Check the disks of ${names}, including the backup directory`;

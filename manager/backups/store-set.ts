@@ -1,4 +1,4 @@
-/** One set of a replica's backups: it is made, stored on other nodes, and replaces older ones. */
+/** Makes one backup set (a backup of each volume of a replica), stores it on up to two backup nodes, and expires older sets. */
 import { backupId, parseBackupId } from "../../contract/backup-id.ts";
 import { invalid, isSwarmError, SwarmError } from "../../lib/errors.ts";
 import { copyId } from "../../model/data/volume-copies.ts";
@@ -30,12 +30,18 @@ export interface DueSet {
   /** The service's backups so far. */
   readonly catalog: Catalog;
   readonly leaderId: string;
-  /** As in `StoredBackup`. */
+  /** "user" or "team" for a manual backup, and empty for a scheduled one. */
   readonly requestedBy: string;
 }
 
-/** Of the nodes with a `--backup-dir`, those with trees come first, whichever leads: another would need everything. */
-function destinationsFor({ backupNodes, backups }: Catalog, leaderId: string): readonly BackupNode[] {
+/**
+ * Ranks the backup nodes. One with a `--backup-dir` and incremental backups of the service comes first, even before the
+ * leader, because any other would need a full copy.
+ */
+function destinationsFor(
+  { backupNodes, backups }: Catalog,
+  leaderId: string,
+): readonly BackupNode[] {
   const withTrees = new Set(backups.flatMap((one) => (one.isIncremental ? one.nodeId : [])));
   const hasTrees = ({ node, hasBackupDir }: BackupNode): number =>
     Number(hasBackupDir && withTrees.has(node.id));
@@ -56,7 +62,7 @@ async function discard(
 }
 
 export class ScheduledSet {
-  /** Why the replica does not run again. The set counts all the same: repeating it would displace older ones. */
+  /** Why the replica did not start again. The set still counts, since repeating the backup would displace older sets. */
   startError: SwarmError | undefined;
   readonly #due: DueSet;
   readonly #modules: DataModules;
@@ -74,7 +80,7 @@ export class ScheduledSet {
     this.#client = client;
   }
 
-  /** Whether a task was paused for the set, also in vain. */
+  /** Whether a task was paused for the set, even if the backup then failed. */
   get hasPaused(): boolean {
     return this.#backup?.hasPaused ?? false;
   }
@@ -90,7 +96,7 @@ export class ScheduledSet {
     return { nodeIds, backupId: this.files[0]?.id ?? "" };
   }
 
-  /** Returns why the set exists only on the volumes' own machine; empty if another machine has it. */
+  /** Makes and stores the set. Returns why it exists only on the volumes' own node, or "" if another node has it. */
   async make(): Promise<string> {
     const { own, catalog, leaderId } = this.#due;
     const modules = this.#modules;
@@ -128,7 +134,7 @@ export class ScheduledSet {
     await noteMarks(damaged, this.#modules, this.#client.signal);
   }
 
-  /** Removes the sets that this one replaces. The caller has recorded that it exists. */
+  /** Deletes the sets that expire because of this one. The caller must have recorded this set in the store first. */
   async expireOlder(): Promise<void> {
     const { rule, scheduled } = this.#due;
     const { store, clock } = this.#modules;
@@ -183,10 +189,10 @@ export class ScheduledSet {
     await using writer = ahead.writer;
     try {
       const sources = await backup.quiesce(writer);
-      // The volumes are leased by now, so no restore is changing them.
+      // The volumes are leased by now, so no restore can start after this check.
       const sharers = replicasOn(modules.store.view, volumes);
       mustNotBeHalfRestored(modules.store.view, [scheduled.replica, ...sharers]);
-      // A set is dated by the moment that it holds.
+      // Describe the set again, so that its date is the moment of the consistent state.
       const set = this.#describe(volumes, passphrase !== undefined);
       for (const source of sources)
         for (const file of set.filter((one) => volumeOf(one) === source.volume.name))
@@ -230,8 +236,8 @@ export class ScheduledSet {
         await writer.prepare(planned, volumes, how);
         return { destination, writer };
       } catch (error) {
-        // Another node would need the whole volume, while the next attempt on this one needs only the changes.
-        // A node that fails again may have a bad disk, and must not end the backups.
+        // After an interrupted transfer, retry this node, which needs only the changes, rather than send everything to
+        // another. If the previous attempt failed too, move on: the node may have a bad disk.
         if (writer.wasInterrupted && !status?.error) throw error;
         this.#noteRefusal(destination, error);
       }

@@ -1,4 +1,4 @@
-/** The only writer of `Cluster.backup_key`, which encrypts the sets on nodes that must not read them. */
+/** The only writer of `Cluster.backup_key`, which encrypts backup sets for nodes that must not read them. */
 import { createHmac } from "node:crypto";
 import { unsealed } from "../../contract/sealed-stream.ts";
 import { failedPrecondition, invalid, isSwarmError } from "../../lib/errors.ts";
@@ -10,8 +10,8 @@ import type { DataModules } from "../volumes/modules.ts";
 const KEY_BYTES = 32;
 
 /**
- * The key is derived from that of the CA, so that a backup of the state from before its first use also opens the sets.
- * It is stored all the same, because the CA may be rotated. Empty with an external CA, until one is stored.
+ * The stored key, or else one derived from the CA's key. Deriving lets a state backup from before the first use open
+ * the sets too; storing survives a rotation of the CA. Empty with an external CA until a key is stored.
  */
 function keyOf({ backupKey, rootCa }: Cluster): string {
   if (backupKey !== "" || !rootCa?.caKey) return backupKey;
@@ -47,7 +47,7 @@ export async function storedKey(
 }
 
 /**
- * The bytes of a file as they were before the swarm's key encrypted them. A file that it has not encrypted is unchanged.
+ * Decrypts a file with the swarm's key. A file that is not encrypted passes through unchanged.
  * @throws SwarmError `invalid` if the key does not open it, so that readers go on to another copy
  */
 export async function* openedBySwarm(

@@ -1,4 +1,7 @@
-/** How archives travel between volumes and the nodes that keep them: directly if the two can connect, or else through the leader. */
+/**
+ * Transfers backup archives between volumes and backup nodes: directly if the two nodes can connect, or else through
+ * the leader.
+ */
 import { parseBackupId } from "../../contract/backup-id.ts";
 import { deadline } from "../../lib/deadline.ts";
 import { failedPrecondition, invalid, isSwarmError, SwarmError } from "../../lib/errors.ts";
@@ -27,16 +30,19 @@ import { upload } from "./upload.ts";
 import { OFFSITE } from "./offsite/copies.ts";
 import { convertedArchive, needsConversion } from "./old-backups.ts";
 
-/** The wait for the removal of a draft, which goes on without it. After an abort, this manager may want to stop. */
+/**
+ * How long to wait for a node to delete a draft; it goes on after the timeout. The wait is short after an abort, since
+ * this manager may be shutting down.
+ */
 const DISCARD_MS_MAX = { usual: 60_000, aborted: 2_000 };
 
 /** A volume that is ready to be read. */
 export interface Source extends FoundVolume {
   /** Whether all its tasks are stopped, so that its node must refuse if a container still mounts it. */
   readonly requireUnmounted: boolean;
-  /** Whether a command has written a dump, on which users rely instead of the other files. */
+  /** Whether a backup command has written a dump. Other files may then change while they are read. */
   readonly hasDump?: boolean;
-  /** Set if its node has frozen it. */
+  /** The ID of the pause or clone under which the node reads the volume, if there is one. */
   readonly freezeId?: string;
 }
 
@@ -55,7 +61,7 @@ export function changedMeanwhile({ volume: { name } }: FoundVolume): SwarmError 
   );
 }
 
-/** The node has seen a file change while it was read. Only a dump makes up for that. */
+/** Handles a node's report that a file changed while it was read. That fails the backup, unless it has a dump. */
 export function onChangedFiles(source: Source): void {
   if (!source.hasDump) throw changedMeanwhile(source);
 }
@@ -107,7 +113,7 @@ async function sendDirectly(
 ): Promise<boolean> {
   const subject = progress.subject ?? "";
   const onSent = (doneBytes: number): void => report({ ...progress, doneBytes });
-  // The route is only logged: a set would otherwise print it for each of its files.
+  // Do not report the route to the client, who would see it for every volume of a set. It is still logged.
   const quiet = { signal, report: (): void => {} };
   return (await transferDirectly({ ...transfer, subject, onSent }, modules, quiet)) !== undefined;
 }

@@ -1,4 +1,7 @@
-/** The leader's side of an incremental set: the passes that bring one volume to one backup node (decision 39). */
+/**
+ * The leader's side of an incremental backup, a "tree". It runs the rsync passes that copy one volume to one backup
+ * node (decision 39).
+ */
 import { invalid, SwarmError } from "../../lib/errors.ts";
 import { newId } from "../../lib/ids.ts";
 import { Scope } from "../../lib/scope.ts";
@@ -21,13 +24,19 @@ import { onFiles } from "./catalog.ts";
 import type { FoundVolume } from "./find-copy.ts";
 import { discardDraft, onChangedFiles, type Source } from "./transfer.ts";
 
-/** Passes while the replica runs. Another follows one that was large, and had at most half of the one before. */
+/**
+ * Limits the passes while the replica runs. A pass is repeated only if it was large, and at most half the size of the
+ * previous one.
+ */
 const EARLY_PASSES_MAX = 3;
 const LARGE_BYTES = 64 << 20;
 /** A pass without traffic for this long is comparing files, which may take hours. */
 const QUIET_MS = 60_000;
 
-/** Each method throws `unimplemented` if a node cannot take part, so that an archive has to be made instead. */
+/**
+ * Transfers one tree. Each method throws `unimplemented` if a node cannot take part, and the caller then makes an
+ * archive instead.
+ */
 export class TreeTransfer implements AsyncDisposable {
   readonly #file: StoredBackup;
   readonly #modules: DataModules;
@@ -53,7 +62,7 @@ export class TreeTransfer implements AsyncDisposable {
     this.#scope = new Scope(client.signal);
   }
 
-  /** Returns the backup node's backups of this volume that are known to be damaged. */
+  /** Creates the draft on the backup node. Returns that node's backups of this volume that are known to be damaged. */
   async begin(): Promise<readonly StoredBackup[]> {
     this.#hasDraft = true;
     this.#reportCheck();
@@ -92,7 +101,8 @@ export class TreeTransfer implements AsyncDisposable {
   /** Begins the last pass, and returns as soon as the volume is no longer read. */
   async readRest(source: Source, mayStage: boolean): Promise<void> {
     const { nodeId, volume, requireUnmounted, freezeId } = source;
-    // A new mark would need a sync during the stop. The old one only gives fewer stamps.
+    // Reuse the previous mark (the time of the last filesystem sync): a new one would need a sync during the pause. With
+    // the old one, recently changed files are merely sent again.
     const fields = { volume, requireUnmounted, freezeId, mayStage, mark: this.#mark };
     const sender = { nodeId, work: volumeWork({ step: VolumeWorkStep.SEND_TREE, ...fields }) };
     const released = Promise.withResolvers<void>();
@@ -113,7 +123,7 @@ export class TreeTransfer implements AsyncDisposable {
   }
 
   /**
-   * The only pass of a copy of the tree `from`.
+   * Copies the tree `from` from another backup node, in a single pass.
    * @throws SwarmError `invalid` if that is damaged, as does {@link finish}
    */
   async copyFrom(from: StoredBackup): Promise<void> {
@@ -138,7 +148,10 @@ export class TreeTransfer implements AsyncDisposable {
     this.#hasDraft = false;
   }
 
-  /** Frees the backup node's room, also after the backup was cancelled. Whoever waited for a pass has got its error. */
+  /**
+   * Deletes an unfinished draft, also after a cancellation. The error of a pass is ignored here, since its caller has
+   * received it.
+   */
   async [Symbol.asyncDispose](): Promise<void> {
     await this.#scope.close().catch(() => {});
     if (!this.#hasDraft) return;
@@ -156,18 +169,18 @@ export class TreeTransfer implements AsyncDisposable {
     return this.#modules.nodes.call(this.#onBackupNode(fields), this.#client.signal);
   }
 
-  /** How much will be sent is not known beforehand. */
+  /** The progress has no total, since the size of the changes is not known beforehand. */
   #progress({ nodeId, volume }: FoundVolume): Fields<WorkProgress> {
     return { step: "backup", subject: volume.name, node: this.#modules.nodes.nameOf(nodeId) };
   }
 
-  /** The backup node reads files and sends nothing. That must not count as a transfer that has stalled. */
+  /** Reports that the backup node is reading files. That step has no stall timer, so the silence does not abort the backup. */
   #reportCheck(): void {
     const node = this.#modules.nodes.nameOf(this.#file.nodeId);
     this.#client.report({ step: "check-files", subject: volumeOf(this.#file), node });
   }
 
-  /** A pass for which no replica waits, and which may therefore be quiet for long. */
+  /** Runs a pass during which no replica is paused. It may be silent for long without counting as stalled. */
   async #patientPass(
     sender: End,
     isLast: boolean,
@@ -210,7 +223,8 @@ export class TreeTransfer implements AsyncDisposable {
     const direct = this.#isRelayed
       ? undefined
       : await transferDirectly(transfer, modules, { signal, report: () => {} });
-    // The last pass must not wait for a firewall again.
+    // Remember a failed direct connection, so that the last pass does not wait for the same timeout while tasks are
+    // paused.
     this.#isRelayed = !direct;
     const { treePass } =
       direct ?? (await modules.nodes.relay({ sender, receiver, onProgress }, onSent, signal));

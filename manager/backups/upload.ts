@@ -30,7 +30,7 @@ export async function upload(
     throw error;
   } finally {
     link.abort();
-    // Not awaited: it may wait for a client that sends nothing more.
+    // Not awaited: the generator may be blocked on a client that sends nothing more.
     void inputs.return(undefined);
   }
 }

@@ -1,4 +1,4 @@
-/** Who writes to the volumes of a backup. */
+/** Finds the replicas and tasks that use the volumes of a backup. */
 import { activeClaims, copyId, volumeKey } from "../../model/data/volume-copies.ts";
 import { mayMountImageVolume } from "../../model/data/image-volumes.ts";
 import type { Task } from "../../proto/generated.ts";

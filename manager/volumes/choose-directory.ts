@@ -54,7 +54,10 @@ function slotsOf(view: StoreView, service: Service): number {
   return slots;
 }
 
-/** The service's one replica, or all that share its data. One that was scaled away would otherwise return to the old copy. */
+/**
+ * The service's single replica, or all its replicas if they share data. Scaled-away slots are included, or they would
+ * return to the old copy.
+ */
 function replicasIn(view: StoreView, service: Service): readonly ChosenReplica[] {
   const tasks =
     intendedDataOf(service, volumeLookupOf(view)).length > 0
@@ -64,7 +67,7 @@ function replicasIn(view: StoreView, service: Service): readonly ChosenReplica[]
   return [...slots].map((slot) => ({ service, slot }));
 }
 
-/** Whether the slot only remembers a replica that the service no longer has. */
+/** Whether the slot belongs to a replica that was removed by scaling down. */
 function isScaledAway(view: StoreView, replica: ChosenReplica): boolean {
   const tasks = tasksOf(view, replica);
   if (tasks.length === 0) return replica.slot > Math.max(1, slotCount(replica.service));
@@ -82,7 +85,10 @@ function hasOneCopy(view: StoreView, service: Service): boolean {
   return sharesData(service, volumeLookupOf(view)) && new Set(homes).size <= 1;
 }
 
-/** The named replica, or otherwise all services that write to the directory. They have to stay together. */
+/**
+ * The replicas that the choice applies to: the named one, or else those of all services that write to the directory,
+ * which must stay together.
+ */
 function replicasOn(
   view: StoreView,
   path: string,
@@ -104,7 +110,7 @@ function replicasOn(
     throw invalid(text);
   }
   const single = writers.filter((one) => hasOneCopy(view, one));
-  // A share is the same for all replicas, so it can be given up for all.
+  // A directory on shared storage is one copy for all replicas, so the choice can apply to all of them.
   if (!named && single.length < writers.length && !view.directory.get(path)?.isShared)
     throw failedPrecondition(
       `several replicas have their own ${path}: name one with --replica SERVICE.SLOT`,
@@ -114,7 +120,10 @@ function replicasOn(
   );
 }
 
-/** The other services with one copy that mount the directory or a part of it. They would go on with the old copy. */
+/**
+ * The other single-copy services that mount the directory or a subdirectory. They move too, or they would keep using
+ * the old copy.
+ */
 function dependentsOf(
   view: StoreView,
   path: string,
@@ -139,7 +148,10 @@ function dependentsOf(
   return [...mounting].filter((one) => isSingle(one) && !writers.includes(one));
 }
 
-/** A replica that runs elsewhere on a local volume would start without that. An empty image volume and a disposable one hold nothing. */
+/**
+ * Throws if the replica has a local volume on another node, which it would lose by moving. Disposable volumes and empty
+ * volumes of images do not count.
+ */
 function mustHaveVolumes(view: StoreView, replica: ChosenReplica, node: Node): void {
   const lookup = volumeLookupOf(view);
   const copies = [...view.volumeCopy.by("replica", chosenName(replica))]
@@ -175,7 +187,7 @@ function isJobElsewhere(view: StoreView, replica: ChosenReplica, nodeId: string)
   );
 }
 
-/** Makes the node the only one that the replicas' tasks and the directory's record name. */
+/** Records the chosen node as the only location of the directory, in the directory's record and in the replicas' tasks. */
 function forgetOthers(
   tx: Transaction,
   path: string,
@@ -205,7 +217,8 @@ function forgetOthers(
       recordReplicas(tx, one, name, places);
     }
     const tasks = tasksOf(tx.view, replica);
-    // The next task of a stopped replica would follow the last one. Without that, it goes by the record.
+    // A stopped replica's next task would go to the node of its last task. Removing the ended tasks makes it follow the
+    // record.
     if (slotCount(replica.service) === 0 || isScaledAway(tx.view, replica))
       for (const task of tasks.filter(hasEnded)) tx.remove("task", task);
     else
@@ -213,7 +226,8 @@ function forgetOthers(
         const origin = make("TaskOrigin", { ...task.origin, writtenNodes: [chosen] });
         if (isWanted(task) && (task.nodeId === nodeId || task.nodeId === ""))
           tx.update("task", { ...task, origin });
-        // A job's next run would follow its last one. That task has to stay, or the job would run again.
+        // A job's next run would also follow its last task. That task must stay, or the job would run again, so it is
+        // marked instead.
         else if (isJob(replica.service.spec) && hasStarted(task))
           tx.update("task", { ...task, origin, hasOutdatedDirectories: true });
       }
@@ -261,13 +275,14 @@ export async function chooseDirectory(
     modules,
     moving.flatMap((one) => tasksOf(store.view, one).filter(isWanted)),
   );
-  // The scheduler would refuse the directory as a missing mount.
+  // Clear the shared-storage record before the placement check, which would otherwise reject the directory as a missing
+  // mount.
   const share = store.view.directory.get(path);
   if (share?.isShared) await store.update((tx) => forgetOthers(tx, path, replicas, node), signal);
   try {
     for (const replica of moving) mustFit(modules, replica, node.id);
   } catch (error) {
-    // A command that is refused must not give up the share.
+    // Restore the shared-storage record, since a refused command must change nothing.
     if (share?.isShared)
       await store.update(
         (tx) =>

@@ -55,13 +55,13 @@ export function tasksOf(view: StoreView, { service, slot }: ChosenReplica): read
 function isElsewhere(view: StoreView, replica: ChosenReplica, nodeId: string): boolean {
   return tasksOf(view, replica).some((task) => {
     if (task.nodeId === nodeId || hasEnded(task)) return false;
-    // The orchestrator rebinds a task that waits for its data.
+    // A pending task that is bound to its data's node need not stop: the orchestrator binds it again after the choice.
     if (task.nodeId === "") return isWanted(task) && !isBound(task);
     return isWanted(task) || !isLost(view.node.get(task.nodeId));
   });
 }
 
-/** Whether the holds of the replicas have taken effect. */
+/** Whether the replicas have stopped for their holds. */
 export function haveStopped(
   view: StoreView,
   replicas: readonly ChosenReplica[],
@@ -111,7 +111,7 @@ export function mustFit({ store }: DataModules, replica: ChosenReplica, nodeId: 
   );
 }
 
-/** Throws if a database server with a copy of its own would come to that of another. */
+/** Throws if the choice would put two replicas of a database server on one directory. */
 export function mustJoinNoServers(
   view: StoreView,
   replicas: readonly ChosenReplica[],
@@ -130,7 +130,7 @@ export function mustJoinNoServers(
   }
 }
 
-/** Adds the holds of replicas, or releases them for `nodeId`. */
+/** Stops the replicas with a hold if `nodeId` is undefined. Otherwise releases their holds, so that they start on that node. */
 export function setHolds(
   tx: Transaction,
   replicas: readonly ChosenReplica[],
@@ -144,7 +144,10 @@ export function setHolds(
   putHolds(tx, held, nodeId === undefined ? "held" : "released");
 }
 
-/** {@link noteChoice}, if it concerns only what the caller owns. Its errors name replicas, so some checks come first. */
+/**
+ * Runs {@link noteChoice}, and throws unless the caller owns all that it affects. Some checks come first, because its
+ * errors could reveal other teams' replicas.
+ */
 function ownChoice(choice: Choice, draft: CopyDraft, modules: DataModules): Outcome {
   const { view } = draft;
   for (const copy of copiesOf(view, choice.volume)) mustOwnAlone(modules, placeOf(copy));

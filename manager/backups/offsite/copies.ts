@@ -1,4 +1,4 @@
-/** The copies of volumes' backups in the off-site repository, as files of the catalog. */
+/** Presents the snapshots of volume backups in the off-site restic repository as `StoredBackup`s, like the files on nodes. */
 import { parseBackupId } from "../../../contract/backup-id.ts";
 import { isSwarmError, SwarmError } from "../../../lib/errors.ts";
 import { listEntries } from "../../../contract/offsite/entries.ts";
@@ -15,14 +15,14 @@ import type { DataModules } from "../../volumes/modules.ts";
 import { inheritanceOf, visibleTo } from "./inheritance.ts";
 import { noteStatus, UNREADABLE_MAX } from "./status.ts";
 
-/** In place of a node's ID and name. No node has this ID. */
+/** The `nodeId` and `hostname` of an off-site copy. No node has this ID. */
 export const OFFSITE = "off-site";
 
-/** The swarm's repository. */
+/** The swarm's off-site repository, and the identity under which the swarm writes to it. */
 export interface Site {
   readonly repository: Repository;
   readonly writer: Writer;
-  /** The original swarm first, and `writer` last. */
+  /** A restored swarm is a new writer. These are all writers of this swarm: the original first, and `writer` last. */
   readonly line: readonly Writer[];
   readonly store: Store;
   /** The IDs of snapshots that are treated as missing. */
@@ -53,7 +53,10 @@ export function requireSite(modules: DataModules): Site {
   );
 }
 
-/** Stores what a restored swarm inherits, if that is still open. Afterwards, nothing that its ancestors write concerns it. */
+/**
+ * After a restore of the swarm, stores once which snapshots it inherits from its ancestors, the swarms it was restored
+ * from. Snapshots that they write later stay invisible to it.
+ */
 export async function settleInheritance(
   { repository, line, store }: Site,
   signal: AbortSignal,
@@ -61,7 +64,7 @@ export async function settleInheritance(
   const [seen] = store.view.offsite.all();
   if (!seen || seen.inherited.length >= line.length - 1) return;
   try {
-    // A snapshot that is missing from the list would be hidden for good.
+    // List strictly: a snapshot that the list omits would never be inherited.
     const all = await listEntries(repository, signal, true);
     await store.update(
       (tx) => {
@@ -73,7 +76,7 @@ export async function settleInheritance(
       decidedBy("a restore of the swarm", signal),
     );
   } catch (error) {
-    // Backups must be readable in spite of damage, or of a store that takes no writes. The next listing tries again.
+    // Backups must stay readable if the repository is damaged or the store refuses writes. The next listing tries again.
     if (signal.aborted || !isSwarmError(error)) throw error;
   }
 }
@@ -94,12 +97,15 @@ export async function listSnapshots(
   return visibleTo(site.writer, inherited, all).filter(({ id }) => !site.ignored?.has(id));
 }
 
-/** Some versions of restic cannot save a file in a directory from standard input. Only restic encrypts the archive. */
+/**
+ * The file name in the snapshot. It is flat, since some versions of restic cannot save standard input into a directory.
+ * It has no `.enc`, since the archive is stored decrypted and only restic encrypts it.
+ */
 function fileNameOf({ id }: StoredBackup): string {
   return id.replaceAll("/", "_").replace(/\.enc$/, "");
 }
 
-/** What a label has of a backup. */
+/** The fields of a backup that its snapshot's label stores. */
 const LABEL_FIELDS: readonly (keyof StoredBackup)[] = [
   "id",
   "sizeBytes",
@@ -117,7 +123,7 @@ const LABEL_FIELDS: readonly (keyof StoredBackup)[] = [
   "isUnasked",
 ];
 
-/** @param way that the snapshot is a tree, or else why it is an archive */
+/** @param way says that the snapshot is a directory tree, or else why it had to be an archive */
 export function backupLabel(
   writer: Writer,
   file: StoredBackup,
@@ -129,7 +135,7 @@ export function backupLabel(
   return labelOf(writer, fileNameOf(file), { backup, ...format });
 }
 
-/** The complete copies of backups. */
+/** The volume backups among `snapshots`. Incomplete snapshots have no description, and so are left out. */
 export function backupsAmong(snapshots: readonly Entry[]): readonly StoredBackup[] {
   return snapshots.flatMap((snapshot) => {
     const backup = snapshot.about["backup"] as Fields<StoredBackup> | undefined;
@@ -144,7 +150,7 @@ export function backupsAmong(snapshots: readonly Entry[]): readonly StoredBackup
 }
 
 /**
- * The copies of backups as the catalog has them.
+ * Lists the off-site copies of volume backups, and flags the damaged and the inherited ones.
  * @param isStrict see {@link Repository.list}
  */
 export async function listCopies(
@@ -176,7 +182,10 @@ export function archiveOf(
     : repository.read({ id: file.snapshotId, file: fileNameOf(file) }, signal);
 }
 
-/** Throws `invalid` if the copy is damaged. That is a finding from then on, and the next run repairs it. */
+/**
+ * Reads an off-site copy. If it is damaged, throws `invalid` and records that, so that `swarm doctor` reports it and
+ * the next off-site run repairs it.
+ */
 export async function* readCopy(
   modules: DataModules,
   file: StoredBackup,

@@ -1,6 +1,6 @@
 /**
- * Copies the images that no registry has to the repository. Each archive is whole, and has the layers as the engine stores them,
- * without further compression. So restic finds the layers of earlier builds in it, and stores them once.
+ * Copies the images that no registry has to the off-site repository. Each snapshot is a full image archive whose layers
+ * are not compressed again, so restic deduplicates the layers that earlier builds share.
  */
 import { Readable } from "node:stream";
 import { nameIn, pinnedTo } from "../../../contract/api/image.ts";
@@ -19,16 +19,22 @@ import type { StoreView } from "../../store/tables.ts";
 import type { DataModules } from "../../volumes/modules.ts";
 import { listSnapshots, type Site } from "./copies.ts";
 
-/** How long a copy may make no progress. The state waits meanwhile. An engine sends nothing until it has read the whole image. */
+/**
+ * How long a copy may make no progress. It delays the copy of the swarm's state, but an engine sends nothing until it
+ * has read the whole image.
+ */
 const STALL_MINUTES_MAX = 15;
 
-/** An append-only repository is thinned out by age, so an image that is still needed is saved again. That takes no room. */
+/**
+ * An append-only repository is pruned by age from outside, so a needed image is saved again after this time.
+ * Deduplication makes that free.
+ */
 const RENEW_AFTER_MS = 30 * 24 * 3_600_000;
 
 export interface CopiedImages {
   /** Of the images that the swarm needs, those that the repository has. */
   readonly imageIds: readonly string[];
-  /** Why it lacks the others. */
+  /** Why each of the other images is missing. */
   readonly problems: readonly string[];
 }
 
@@ -41,7 +47,7 @@ export function shownName({ id }: KeptImage): string {
   return nameIn(id) || id;
 }
 
-/** A reference by which nodes find the image, wherever its name has moved. */
+/** A reference that is pinned to the image's ID, so that nodes find the image even if its tag has moved. */
 export function pinnedReference({ id, imageId }: KeptImage): string {
   return pinnedTo(nameIn(id), imageId);
 }
@@ -95,14 +101,14 @@ async function copyFrom(
   }
 }
 
-/** Returns why no node's copy got there; empty if one did. */
+/** Copies the image from the first node that can send it. Returns why none could, or "" on success. */
 async function copyImage(
   kept: KeptImage,
   site: Site,
   modules: DataModules,
   reporter: Reporter,
 ): Promise<string> {
-  // Nodes may compress a layer differently, so it is always the same one that is asked first.
+  // Always ask the nodes in the same order: they may compress a layer differently, which defeats deduplication.
   const holders = kept.nodeIds.toSorted().flatMap((id) => modules.store.view.node.get(id) ?? []);
   const work: NodeWork = { kind: "listImages", listImages: { reference: pinnedReference(kept) } };
   const query = { work, waitMs: LIST_WAIT_MS };
@@ -137,13 +143,14 @@ export async function copyImages(
   for (const [imageId, records] of byId) {
     const found = copies.filter(({ image }) => image.id === imageId);
     const kept = records.find(({ nodeIds }) => nodeIds.length > 0) ?? records[0];
-    // An ancestor that still runs lets its copies expire, so a restored swarm makes its own, which take no further room.
+    // A restored swarm makes its own copy, because the original swarm may still run and expire the inherited one.
     const isOwn = found.some(
       ({ host, timeMs }) => host === hostOf(site.writer) && timeMs > sinceMs,
     );
     const reason = isOwn ? "" : await copyImage(kept, site, modules, reporter);
     if (reason === "" || found.length > 0) imageIds.push(imageId);
-    // Nobody can bring back the lost image of an earlier release, and a restored swarm runs without it.
+    // An image that no node has and only a rollback needs is not reported: it cannot be recovered, and services run
+    // without it.
     else if (kept.nodeIds.length > 0 || records.some(({ id }) => present.has(id)))
       problems.push(`the image ${shownName(kept)} is not off-site: ${reason}`);
   }

@@ -1,4 +1,7 @@
-/** One attempt to bring the off-site repository up to date. */
+/**
+ * One attempt to bring the off-site repository up to date. A snapshot counts as complete only once a "marker", a small
+ * snapshot that is written after it, names it.
+ */
 import { ID_PRECISION_MS, parseBackupId } from "../../../contract/backup-id.ts";
 import {
   failedPrecondition,
@@ -52,7 +55,7 @@ import { RepositoryCheck } from "./repository-check.ts";
 
 const CHECK_EVERY_MS = 24 * 3_600_000;
 
-/** A time in the future is from a clock that was wrong. */
+/** Whether a day has passed. A time more than a day ahead comes from a wrong clock, and counts too. */
 function isDayAgo(timeMs: number, nowMs: number): boolean {
   return Math.abs(nowMs - timeMs) >= CHECK_EVERY_MS;
 }
@@ -76,7 +79,7 @@ class CopyRun {
     this.#attempt = attempt;
   }
 
-  /** Copies the state, its images and the new sets. Returns why something is not off-site; empty if all is. */
+  /** Copies the swarm's state, its images and the new backup sets. Returns why something is not off-site, or "" if all is. */
   async copy(status: RunStatus): Promise<string> {
     const { store, clock } = this.#modules;
     const { signal } = this.#attempt;
@@ -87,7 +90,7 @@ class CopyRun {
     const entries = await listSnapshots(this.#site, signal);
     const copies = backupsAmong(entries);
     const direct = new DirectCopies(this.#site, entries, this.#modules, this.#attempt);
-    // A set that is made from here on may not be in the catalog.
+    // Read the services before the catalog, so that every latest set that they record is old enough to be listed.
     const before = [...store.view.service.all()];
     const catalog = await readCatalog(this.#modules, "", signal);
     const problems = [...imageProblems, ...this.#outOfReach(catalog, copies)];
@@ -110,14 +113,14 @@ class CopyRun {
     return problems.join("; ");
   }
 
-  /** Forgets what this swarm has written and no longer keeps, and what its failed attempts have left. */
+  /** Runs `restic forget` on this swarm's expired snapshots, and on the incomplete ones that failed attempts have left. */
   async expire(status: RunStatus): Promise<void> {
     const { store, clock } = this.#modules;
     const { signal, hasClient } = this.#attempt;
     const { isAppendOnly, deletionTriedAtMs } = status.now;
     if (isAppendOnly && !hasClient && !isDayAgo(deletionTriedAtMs, clock.now())) return;
     const { repository, writer } = this.#site;
-    // If a marker were missing from the list, its snapshots would count as incomplete.
+    // List strictly: if a marker were missing from the list, its snapshots would count as incomplete and be deleted.
     const all = await listSnapshots(this.#site, signal, true);
     const own = all.filter(({ host }) => host === hostOf(writer));
     const expiredAmong = (entries: readonly Entry[]): readonly string[] => [
@@ -129,7 +132,8 @@ class CopyRun {
         clock.now() - minAgeMsIn(store.view),
       ).map(({ id }) => id),
     ];
-    // An unreadable snapshot replaces none. If it has a backup, it expires only once a readable one is at least as new.
+    // An unreadable snapshot makes no other expire. An unreadable backup itself expires only once a readable one is at
+    // least as new.
     const { unreadable } = status;
     const good = all.filter(({ id }) => !unreadable.has(id));
     const usable = completeAmong(backupsAmong(good));
@@ -148,7 +152,8 @@ class CopyRun {
     for (const { id } of expiredImages(imagesAmong(own), states, neededImageIds(store.view)))
       surplus.add(id);
     const kept = entriesOf(own.filter(({ id }) => !surplus.has(id)));
-    // Judged without the surplus, so that its markers go with it.
+    // `kept` is classified without the expired snapshots, so markers that name only those count as incomplete and are
+    // deleted too.
     const spared = new Set(
       unmarkedToKeep(store.view, all, unreadable, clock.now()).map(({ id }) => id),
     );
@@ -161,9 +166,10 @@ class CopyRun {
           (more.length > 0 ? ` The same holds for ${more.length} more: restic snapshots` : ""),
       );
     const ids = [...own.filter(({ id }) => surplus.has(id)), ...incomplete].map(({ id }) => id);
-    // A user who asks for a copy may just have changed the storage, and is shown what holds now.
+    // With nothing to delete, test for append-only storage only the first time, or for a user, who may just have changed
+    // the storage.
     if (ids.length === 0 && deletionTriedAtMs !== 0 && !hasClient) return;
-    // Pruning an append-only repository would upload data and free none, so that must be known beforehand.
+    // Test deletion with a dummy snapshot. Pruning an append-only repository would upload data and free none.
     if (ids.length === 0)
       ids.push(
         (await saveNote(repository, labelOf(writer, "probe", {}), "Can this be deleted?", signal))
@@ -178,19 +184,22 @@ class CopyRun {
     }
   }
 
-  /** The images go first, so that the latest state can run. Returns why some are missing. */
+  /**
+   * Copies the images before the state, so that a restored state finds the images that it needs. Returns why some are
+   * missing.
+   */
   async #copyStateWithImages(status: RunStatus): Promise<readonly string[]> {
     const needed = (): string => neededImageIds(this.#modules.store.view).join();
     const before = needed();
     let images = await copyImages(this.#site, this.#modules, this.#attempt);
     await this.#copyState();
-    // The state may have a release that came meanwhile.
+    // A deployment during the copy may have added images that the saved state needs.
     if (needed() !== before) images = await copyImages(this.#site, this.#modules, this.#attempt);
     await status.note({ imageIds: images.imageIds });
     return images.problems;
   }
 
-  /** The copy counts only when it has been read back, and restored in memory. */
+  /** Copies the swarm's state. The snapshot gets its marker only after it was read back and restored in memory. */
   async #copyState(): Promise<void> {
     const { store, clock, state } = this.#modules;
     const { repository, writer } = this.#site;
@@ -204,7 +213,7 @@ class CopyRun {
     await markWhole(this.#site, [saved], signal);
   }
 
-  /** Copies the first of a backup's files that can be read. */
+  /** Copies a backup as an archive through the leader, from the first node whose file can be read. */
   async #copyArchive(files: readonly StoredBackup[], fallback: Fallback): Promise<Saved> {
     const { repository, writer } = this.#site;
     let failure: unknown;
@@ -222,7 +231,7 @@ class CopyRun {
     throw failure;
   }
 
-  /** Decrypted, so that the repository's password is all that a restore needs, and restic stores unchanged files once. */
+  /** The backup's archive, decrypted: a restore then needs only the repository's password, and restic can deduplicate. */
   async *#archiveIn(file: StoredBackup): AsyncIterable<Uint8Array> {
     const { signal } = this.#attempt;
     const progress = {
@@ -274,7 +283,8 @@ async function bringUpToDate(
   let problem: string | undefined;
   const noteCopied = async (): Promise<void> => {
     const { damage, copiedAtMs } = status.now;
-    // A copy may rely on damaged data until that is out of the repository.
+    // A new snapshot may share damaged data by deduplication, so it does not count until the damage is located and
+    // removed.
     const isDoubtful = damage && (!damage.isSurveyed || damage.packs.length > 0);
     if (problem === "" && !isDoubtful && copiedAtMs !== beganMs)
       await status.note({ copiedAtMs: beganMs });
@@ -285,12 +295,13 @@ async function bringUpToDate(
     problem = await run.copy(status);
     await noteCopied();
     await repositoryCheck.readNewSnapshots();
-    // Until the damage is located, a damaged set could replace a good one.
+    // Expire nothing until the damaged snapshots are known, or a damaged one could replace a good one.
     if (status.now.damage?.isSurveyed !== false) await run.expire(status);
   } catch (error) {
-    // Damage can make a copy fail, and only the check leads to its repair.
+    // Damage can make a copy fail. Go on to the check, which is what repairs it.
     if (!isSwarmError(error, "invalid")) throw error;
-    // A failure that lasts must not have all data read at every retry.
+    // Read all data at most once a day unless a user asks, so that a lasting failure does not cause a full read at every
+    // retry.
     isSuspect = attempt.hasClient || isDayAgo(Math.min(...status.now.readAtMs), beganMs);
     problem = error.message;
   }

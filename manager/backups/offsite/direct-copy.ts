@@ -1,4 +1,7 @@
-/** Lets the manager that keeps an incremental set copy it off-site by itself. */
+/**
+ * Lets a manager that stores an incremental backup (a "tree") run restic on it itself, so that the data need not pass
+ * through the leader.
+ */
 import type { Saved } from "../../../contract/offsite/repository.ts";
 import type { Entry } from "../../../contract/offsite/entry.ts";
 import { failedPrecondition, isSwarmError } from "../../../lib/errors.ts";
@@ -11,7 +14,7 @@ import { directoryOf } from "../retention.ts";
 import type { DataModules } from "../../volumes/modules.ts";
 import { backupLabel, backupsAmong, OFFSITE, type Site } from "./copies.ts";
 
-/** A reason is stored in a snapshot's tag, and in the swarm. */
+/** Limits for fallback reasons, which are stored in a snapshot's tag and in the swarm's state. */
 const REASON_CHARS_MAX = 400;
 const REASONS_MAX = 20;
 
@@ -27,7 +30,10 @@ export class DirectCopies {
   /** The complete snapshots, in the order of their markers. */
   readonly #entries: Entry[];
 
-  /** @param entries the repository's snapshots, after this run has written one */
+  /**
+   * @param entries the repository's snapshots, listed after this run has written one. A node proves that it reaches the
+   * same repository by finding the latest
+   */
   constructor(
     site: Site,
     entries: readonly Entry[],
@@ -42,12 +48,12 @@ export class DirectCopies {
       .toSorted((a, b) => a.serial - b.serial);
   }
 
-  /** Takes note of snapshots that have become complete, so that they can be parents. */
+  /** Adds snapshots that have become complete, so that later copies can use them as restic's `--parent`. */
   add(entries: readonly Entry[]): void {
     this.#entries.push(...entries);
   }
 
-  /** Copies the first of a backup's files that its node can copy. */
+  /** Copies a backup from the first node that can do so itself. If none can, returns the reason. */
   async copy(files: readonly StoredBackup[]): Promise<Saved | Fallback> {
     const { nodes, nodeId: leaderId } = this.#modules;
     const { signal } = this.#reporter;
@@ -77,14 +83,21 @@ export class DirectCopies {
       backupsAmong([entry]).map((copy) => ({ copy, fallbackReason: entry.about["detour"] })),
     );
     copies.sort((a, b) => (a.copy.id < b.copy.id ? -1 : 1));
-    return [...new Map(copies.map(({ copy, fallbackReason }) => [directoryOf(copy), fallbackReason]))]
+    return [
+      ...new Map(copies.map(({ copy, fallbackReason }) => [directoryOf(copy), fallbackReason])),
+    ]
       .flatMap(([name, fallbackReason]) =>
-        present.has(name) && typeof fallbackReason === "string" ? [`${name}: ${fallbackReason}`] : [],
+        present.has(name) && typeof fallbackReason === "string"
+          ? [`${name}: ${fallbackReason}`]
+          : [],
       )
       .slice(0, REASONS_MAX);
   }
 
-  /** The repository's password opens the swarm's state. A manager that is being demoted does not get it either. */
+  /**
+   * Why the file's node must not copy it; "" if it may. The repository's password also opens the swarm's state, so only
+   * managers get it, and not one that is being demoted.
+   */
   #refusalOf({ nodeId }: StoredBackup): string {
     const node = this.#modules.store.view.node.get(nodeId);
     if (node?.role !== NodeRole.MANAGER || node.spec?.desiredRole !== NodeRole.MANAGER)
@@ -122,7 +135,10 @@ export class DirectCopies {
     throw failedPrecondition(`node ${nodes.nameOf(file.nodeId)} has not named the new snapshot`);
   }
 
-  /** The volume's latest tree. While there is damage, only one that has been read since may hand on its data. */
+  /**
+   * The snapshot for restic's `--parent`: the volume's latest tree. Restic reuses a parent's data unread, so while the
+   * repository is damaged, only a snapshot that was verified since qualifies.
+   */
   #parentOf(file: StoredBackup): string {
     const [offsite] = this.#modules.store.view.offsite.all();
     const damage = offsite?.status?.damage;

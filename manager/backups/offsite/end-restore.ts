@@ -1,4 +1,7 @@
-/** Brings the records of backups up to date when a lost swarm is back, so that they describe the restored one. */
+/**
+ * Updates the backup status at the end of a swarm's restore from the off-site repository, so that it describes the
+ * restored swarm instead of the lost one.
+ */
 import { ID_PRECISION_MS, parseBackupId } from "../../../contract/backup-id.ts";
 import { imagesAmong } from "../../../contract/offsite/image-snapshots.ts";
 import { statesAmong } from "../../../contract/offsite/snapshots.ts";
@@ -34,7 +37,10 @@ function hasLastSets(view: StoreView, copies: readonly StoredBackup[]): boolean 
   });
 }
 
-/** What the repository has from the lost swarm. The restored state cannot say, because it was saved before its run ended. */
+/**
+ * Derives the off-site status from the repository's content. The restored state's own status is outdated, since it was
+ * saved in the middle of an off-site run.
+ */
 export async function inheritedStatus(
   modules: DataModules,
   signal: AbortSignal,
@@ -43,7 +49,7 @@ export async function inheritedStatus(
     const entries = await listSnapshots(requireSite(modules), signal);
     const there = new Set(imagesAmong(entries).map(({ image }) => image.id));
     const { takenAtMs = 0 } = statesAmong(entries)[0] ?? {};
-    // A run saves the state first, so it may have failed at the sets.
+    // A run saves the state first, so a saved state does not prove that the run's backup sets were copied.
     const copies = completeAmong(backupsAmong(entries));
     const isWhole = hasLastSets(modules.store.view, copies);
     return {
@@ -58,7 +64,10 @@ export async function inheritedStatus(
   }
 }
 
-/** The remarks on the lost swarm's last backups are about its nodes. Warnings may concern the data too, so they are told once more. */
+/**
+ * Clears `warning` and `notCopied` of backups from before the restore, since they describe the lost swarm's nodes. A
+ * warning may also concern the data, so the client is shown it one last time.
+ */
 export async function dropLostRemarks(
   restoredAtMs: number,
   { store }: DataModules,

@@ -1,14 +1,16 @@
-/** Which snapshots of its ancestors a restored swarm may read. An ancestor may still run, and write more. Changes nothing. */
+/**
+ * Decides which off-site snapshots a restored swarm inherits from its ancestors: the swarms that it was restored from.
+ * An ancestor may still run, and its later snapshots must stay invisible. Pure.
+ */
 import type { Entry } from "../../../contract/offsite/entry.ts";
 import { hostOf, statesAmong, type Writer } from "../../../contract/offsite/snapshots.ts";
 import type { OffsiteInheritance } from "../../../proto/generated.ts";
 
 /**
- * What `ancestor` wrote before it was restored. At the first listing after a restore, that is all it has: also the sets that
- * are newer than the restored state.
- *
- * If that listing was not stored, the ancestor may have written more since. That shows in the order of the states. Only then
- * do clocks decide, because not every snapshot has a serial. They cannot hide the last sets of a swarm that was really lost.
+ * The snapshots that `ancestor` wrote before a successor was restored from it. Normally these are all its snapshots,
+ * including backup sets that are newer than the restored state. The exception is an ancestor that has saved a state
+ * after its successor's first, and so still runs. Only then is the list cut by time, since not every snapshot has a
+ * serial number. So a wrong clock cannot hide the last sets of a swarm that was really lost.
  */
 function writtenBefore(
   ancestor: Writer,
@@ -28,7 +30,8 @@ function writtenBefore(
 }
 
 /**
- * Adds to `settled` the ancestors that it lacks. One without snapshots stays open, since this may be the wrong repository.
+ * Adds an inheritance for each ancestor that `settled` lacks. Ancestors without snapshots are skipped for now, since
+ * this may be the wrong repository.
  * @param line the original swarm first, and this one last
  */
 export function inheritanceOf(

@@ -15,8 +15,9 @@ export function minAgeMsIn(view: StoreView): number {
 }
 
 /**
- * The copies that newer ones in the repository replace, by the rules for nodes and the minimum age. What the nodes have or lack plays no part, so
- * losing their files deletes nothing here. The copies of a service without a schedule stay.
+ * The off-site copies that have expired, by the service's retention rule and the minimum age. Only newer copies in the
+ * repository count, so losing files on nodes deletes nothing off-site. Copies of a service without a schedule never
+ * expire.
  */
 export function expiredCopies(
   view: StoreView,
@@ -27,7 +28,7 @@ export function expiredCopies(
   return [...retentions].flatMap(([files, retention]) => expired(files, retention));
 }
 
-/** A damaged file cannot be copied. That is a failure only until its volume has a later sound set. */
+/** Drops the damaged files whose volume has a later sound backup. The others stay, so that their copy fails and is reported. */
 function withoutReplacedDamage(files: readonly StoredBackup[]): readonly StoredBackup[] {
   const sound = groupBy(completeAmong(files.filter(({ damage }) => damage === "")), directoryOf);
   const isReplaced = (file: StoredBackup): boolean =>
@@ -35,7 +36,10 @@ function withoutReplacedDamage(files: readonly StoredBackup[]): readonly StoredB
   return files.filter((file) => file.damage === "" || !isReplaced(file));
 }
 
-/** The files on nodes that the repository lacks and would keep: for each set its backups, and for each backup its files. The newest set is first. */
+/**
+ * The backups on nodes that the repository lacks and that would not expire there at once. They are grouped by backup
+ * set, the newest first, then by backup; the innermost list has that backup's file on each node.
+ */
 export function setsToCopy(
   view: StoreView,
   onNodes: readonly StoredBackup[],

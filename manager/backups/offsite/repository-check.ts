@@ -1,4 +1,7 @@
-/** Checks the repository by reading it, and repairs damage as far as that is possible from here. */
+/**
+ * Checks the off-site repository by reading it, and repairs damage where possible. A "survey" reads each snapshot to
+ * find the unreadable ones. A "marker" is a small snapshot that declares other snapshots complete.
+ */
 import { saveNote } from "../../../contract/offsite/entries.ts";
 import type { Damage, Part } from "../../../contract/offsite/repository.ts";
 import type { Entry } from "../../../contract/offsite/entry.ts";
@@ -18,17 +21,20 @@ import { unmarkedToKeep } from "./unmarked.ts";
 /** After this long, a run leaves the search for unreadable snapshots to the next one, so that new backups are copied meanwhile. */
 const SURVEY_MS_MAX = 3_600_000;
 
-/** For a step that damage may stop. The damage stays in the status, and the other steps must still be done. */
+/** Swallows an error that is caused by damage. The damage stays in the status, and the remaining repair steps must still run. */
 function passDamage(error: unknown): void {
   if (!isSwarmError(error, "invalid")) throw error;
 }
 
-/** What Skep does not list as a backup can only be removed by its snapshot's ID. */
+/** The name by which a user can remove the snapshot: its backup ID, or its snapshot ID if Skep does not list it as a backup. */
 function shownName(entry: Entry): string {
   return backupsAmong([entry])[0]?.id ?? `${contentOf(entry)} (snapshot ${entry.id.slice(0, 8)})`;
 }
 
-/** The same for duplicates, although one may be a tree and the other an archive, or lack its marker. */
+/**
+ * A key that is equal for snapshots of the same content, even if one is a tree and the other an archive, or lacks its
+ * marker.
+ */
 function contentOf(entry: Entry): string {
   return backupsAmong([claimOf(entry)])[0]?.id ?? entry.file;
 }
@@ -59,17 +65,17 @@ export class RepositoryCheck {
     const checkedAtMs = this.#modules.clock.now();
     const { damage: known, readAtMs } = status.now;
     const part = nextPart(readAtMs, await repository.countPacks(signal), checkedAtMs);
-    // An earlier run has read the data, and has begun to locate the damage.
+    // An earlier run has read the data and left its survey unfinished: continue that.
     if (known && !known.isSurveyed && known.readSerial > 0) return this.#repair(copyAgain, part);
     const needsAll = known ? hasClient || !known.isSurveyed : isSuspect;
     await this.#read(needsAll ? EVERYTHING : part);
-    // Stored first, so that a step that keeps failing does not have the data read at every retry.
+    // Store the time first, so that a prune or repair that keeps failing does not repeat the read at every retry.
     await status.note({ checkedAtMs });
     if (!status.now.damage && !status.now.isAppendOnly) await this.#prune();
     if (status.now.damage) await this.#repair(copyAgain, part);
   }
 
-  /** While there is damage, a new snapshot may rely on it. So each is read before it counts as good. */
+  /** While the repository is damaged, reads each new snapshot before it counts as good, since it may share the damaged data. */
   async readNewSnapshots(): Promise<void> {
     if (this.#status.now.damage?.isSurveyed) await this.#survey();
   }
@@ -78,7 +84,7 @@ export class RepositoryCheck {
     return make("OffsiteDamage", { ...this.#status.now.damage });
   }
 
-  /** Repacking reads data of any part, so it may meet damage that the check has not. */
+  /** Prunes the repository. Repacking may find damage outside the part that was checked; then all data is checked. */
   async #prune(): Promise<void> {
     try {
       await this.#site.repository.prune(this.#attempt.signal);
@@ -87,7 +93,7 @@ export class RepositoryCheck {
     }
   }
 
-  /** Returns what restic has found, and updates the status. */
+  /** Runs `restic check` on a part of the data, updates the status, and returns the damage found. */
   async #read(part: Part): Promise<Damage | undefined> {
     const status = this.#status;
     const nowMs = this.#modules.clock.now();
@@ -106,7 +112,8 @@ export class RepositoryCheck {
         ...(!isKnown && { isSurveyed: false, readSerial: 0 }),
       });
     } else if (known && part === EVERYTHING) {
-      // Restic can find a copy whole that Skep cannot restore.
+      // restic's check can pass for a snapshot that Skep cannot restore, so test the unreadable ones before clearing the
+      // damage.
       await this.#retryUnreadable();
       if (status.unreadable.size === 0) await status.note({ damage: null, repairedAtMs: nowMs });
       else {
@@ -118,7 +125,7 @@ export class RepositoryCheck {
     return found;
   }
 
-  /** @param part what is read to see whether reading everything is worth it */
+  /** @param part a part of the data that is checked first, to decide whether a full check is worthwhile */
   async #repair(copyAgain: () => Promise<void>, part: Part): Promise<void> {
     const { repository } = this.#site;
     const { signal, report } = this.#attempt;
@@ -126,7 +133,8 @@ export class RepositoryCheck {
     const found = this.#damage;
     warn(this.#attempt, `The repository is damaged: ${found.cause}`);
     report({ step: "offsite-repair" });
-    // Restic stores nothing that it believes it has. Until the damaged data is out, a new copy would be damaged too.
+    // restic does not upload data that it believes it has. Until the damaged packs are removed, a new copy would be
+    // damaged too.
     const isOut = isAppendOnly ? found.packs.length === 0 : await repository.repair(found, signal);
     if (!(await this.#survey())) return;
     if (!isAppendOnly) await this.#replaceMarkers().catch(passDamage);
@@ -134,10 +142,10 @@ export class RepositoryCheck {
     if (!isOut && (isAppendOnly || !(await this.#pruneOut()))) return;
     await copyAgain().catch(passDamage);
     if (!(await this.#survey())) return;
-    // The data that was stored again also heals the older snapshots that have it.
+    // Data that was uploaded again also repairs the older snapshots that share it.
     await this.#retryUnreadable();
     if (!isAppendOnly) await this.#forgetReplaced().catch(passDamage);
-    // Reading everything is costly, so it needs the prospect of a new result.
+    // A full check is costly, so run it only if its result may have changed.
     const hasProspect =
       found.packs.length > 0 ||
       (this.#status.unreadable.size === 0 && (part === EVERYTHING || !(await this.#read(part))));
@@ -164,7 +172,7 @@ export class RepositoryCheck {
     const { signal, report } = this.#attempt;
     const { clock } = this.#modules;
     const untilMs = clock.now() + SURVEY_MS_MAX;
-    // This also ends the watch over the last transfer.
+    // Reporting a step also cancels the stall timer of the previous transfer.
     report({ step: "offsite-repair" });
     const { isSurveyed, readSerial, unreadable } = this.#damage;
     const hasBegun = isSurveyed || readSerial > 0;
@@ -185,7 +193,7 @@ export class RepositoryCheck {
     return true;
   }
 
-  /** Reads a snapshot from the storage, and a tree also as a restore does. */
+  /** Whether the snapshot is intact. A tree must also convert to an archive, as in a restore. */
   async #isRestorable(entry: Entry): Promise<boolean> {
     const { repository } = this.#site;
     const { signal } = this.#attempt;
@@ -200,7 +208,7 @@ export class RepositoryCheck {
     }
   }
 
-  /** Takes the snapshots off the list that are gone, or can be restored now. */
+  /** Removes from the list of unreadable snapshots those that are gone, or can be restored now. */
   async #retryUnreadable(): Promise<void> {
     const { bad } = await this.#sorted();
     await this.#unlist(
@@ -237,8 +245,8 @@ export class RepositoryCheck {
   }
 
   /**
-   * A copy that has failed on the damage leaves a snapshot that relies on it. One that may be the only copy of its content
-   * stays, and is named among the unreadable ones if it is damaged.
+   * Forgets incomplete snapshots, since a copy that failed on the damage leaves one that refers to damaged data. One
+   * that may be the only copy of its content stays, and is listed as unreadable if it is damaged.
    */
   async #forgetIncomplete(): Promise<void> {
     const { signal } = this.#attempt;
@@ -256,7 +264,10 @@ export class RepositoryCheck {
     );
   }
 
-  /** A marker works without its content, but no check would pass. Its successor has the same tags, and so the same serial. */
+  /**
+   * Replaces damaged markers. Only their tags matter, but their content would fail every check. The replacement has the
+   * same tags, and so the same serial number.
+   */
   async #replaceMarkers(): Promise<void> {
     const { signal } = this.#attempt;
     const { bad } = await this.#sorted();
@@ -268,8 +279,9 @@ export class RepositoryCheck {
   }
 
   /**
-   * Before 0.17, only pruning takes damaged data out, and only once no snapshot has it. None is deleted for that: no replacement
-   * can be made first, and most of a damaged snapshot can usually be restored.
+   * Removes damaged packs with restic before 0.17, where only a prune does that, and only if no snapshot uses them.
+   * Returns false if some still do. Those are not deleted: they cannot be replaced first, and most of their files can
+   * usually be restored.
    */
   async #pruneOut(): Promise<boolean> {
     if (this.#status.unreadable.size > 0) {
@@ -283,7 +295,10 @@ export class RepositoryCheck {
     return true;
   }
 
-  /** Forgets the unreadable snapshots whose duplicate has just been restored; a state's must be newer. The others stay until they expire. */
+  /**
+   * Forgets each unreadable snapshot that has a restorable duplicate. For the swarm's state, the duplicate must be
+   * newer. Other unreadable snapshots stay until they expire.
+   */
   async #forgetReplaced(): Promise<void> {
     const { good, bad } = await this.#sorted();
     const whole = good

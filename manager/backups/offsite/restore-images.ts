@@ -1,4 +1,4 @@
-/** Gives nodes the images that only the repository has. */
+/** Loads images onto nodes from the off-site repository, when neither a node nor a registry has them. */
 import { imagesAmong, type ImageSnapshot } from "../../../contract/offsite/image-snapshots.ts";
 import { BoundedMap } from "../../../lib/bounded-map.ts";
 import { deadline } from "../../../lib/deadline.ts";
@@ -14,11 +14,11 @@ import { pinnedReference, presentReferences, shownName } from "./copy-images.ts"
 /** How many nodes are tried for one copy, and how long an image may take. */
 const TARGETS_MAX = 3;
 const IMAGE_LIMIT_MS = 6 * 3_600_000;
-/** Failing tasks ask every few seconds, and each start of restic is expensive. */
+/** How long a failure is cached. Failing tasks ask every few seconds, and each start of restic is expensive. */
 const RETRY_MS = 60_000;
 const FAILURES_MAX = 1_000;
 
-/** The reason of an error whose message has none of restic's words. */
+/** Marks an error whose message contains no output of restic, and so may be shown to teams. */
 const NO_COPY = "no-offsite-copy";
 
 type Images = Pick<ImageCopies, "list" | "targetNodesFor" | "loadArchive">;
@@ -26,7 +26,7 @@ type Images = Pick<ImageCopies, "list" | "targetNodesFor" | "loadArchive">;
 export class ImageRestorer {
   readonly #modules: DataModules;
   readonly #images: Images;
-  /** By the image's id. The times are monotonic. */
+  /** The latest failure, by image ID. The times are from the monotonic clock. */
   readonly #failures = new BoundedMap<string, { error: SwarmError; atMs: number }>(FAILURES_MAX);
 
   constructor(modules: DataModules, images: Images) {
@@ -34,7 +34,7 @@ export class ImageRestorer {
     this.#images = images;
   }
 
-  /** For a task whose image no node has. Undefined if the swarm has no repository. */
+  /** Restores an image that a task needs and no node has. Undefined if the swarm has no repository. */
   async forTask(kept: KeptImage, signal: AbortSignal): Promise<NodeImage | undefined> {
     const { clock } = this.#modules;
     const site = siteOf(this.#modules);
@@ -57,7 +57,10 @@ export class ImageRestorer {
     }
   }
 
-  /** Brings back every replicated image that no node has. Throws at the end if a service lacks its own. */
+  /**
+   * Restores every replicated image that no node has. Throws at the end if a service's current image is missing; a
+   * rollback's is a warning.
+   */
   async restoreAll(reporter: Reporter): Promise<void> {
     const { store } = this.#modules;
     const { signal } = reporter;
@@ -81,7 +84,7 @@ export class ImageRestorer {
       throw failedPrecondition(`not all images are back:${failures.join("")}`);
   }
 
-  /** One node is enough: the backup node makes the second copy, and other nodes fetch theirs. */
+  /** Loads the image onto one node. The image replicator then makes the second copy, and other nodes fetch theirs on demand. */
   async #restore(
     kept: KeptImage,
     { repository }: Site,

@@ -1,15 +1,18 @@
 /** Which part of the repository's data a daily check reads. Changes nothing. */
 import type { Part } from "../../../contract/offsite/repository.ts";
 
-/** Checks are 24 to 25 hours apart, so all parts are read within 30 days. The number is fixed, or data would change its part. */
+/**
+ * Checks are 24 to 25 hours apart, so all parts are read within 30 days. The number is fixed, so that a pack always
+ * belongs to the same part.
+ */
 const PARTS = 28;
 
-/** So few packs have at most about 1 GiB, and each check reads them all. */
+/** A repository with this few packs has at most about 1 GiB, and each check reads all of it. */
 const SMALL_PACKS_MAX = 64;
 
 export const EVERYTHING: Part = { number: 1, count: 1 };
 
-/** A time in the future is from a clock that was wrong, and must not spare its part. */
+/** When each part was last read. A time in the future comes from a wrong clock, and counts as never. */
 function timesOf(readAtMs: readonly number[], nowMs: number): readonly number[] {
   return Array.from({ length: PARTS }, (_, at) => readAtMs[at] ?? 0).map((ms) =>
     ms > nowMs ? 0 : ms,

@@ -20,12 +20,15 @@ export const OFFSITE_RUN = { kind: "offsite", subject: "the swarm" } as const;
 const EVERY_MS = 3_600_000;
 /** Nothing expires in an append-only repository, and each snapshot makes every listing slower. The doctor warns after six hours. */
 const APPEND_ONLY_EVERY_MS = 4 * EVERY_MS;
-/** A release is copied after this time, so that it does not compete with its own rollout. */
+/** The delay between a deployment and its off-site copy, so that the copy does not compete with the rollout. */
 const RELEASE_DELAY_MS = 60_000;
-/** How often a client looks whether the run before its own has ended. */
+/** How often a user's request polls for the end of a run that is under way. */
 const WAIT_LOOK_MS = 250;
 
-/** A run is due after each backup and release, after a new setting, and after `everyMs`. One that has failed is repeated by its own delays. */
+/**
+ * A run is due after each backup, deployment and change of the settings, and at least every `everyMs`. None is due
+ * while another is unfinished, since a failed run has its own retries.
+ */
 export function isRunDue(
   operations: readonly DataOperation[],
   setAtMs: number,

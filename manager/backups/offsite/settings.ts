@@ -11,7 +11,7 @@ import { dropLostRemarks, inheritedStatus } from "./end-restore.ts";
 
 const MANAGER_WAIT_MS = 60_000;
 
-/** A warning if some manager could not make the copies as the leader; otherwise empty. */
+/** Opens the repository on every other manager, since any may become the leader. Returns their errors, or "" if all succeed. */
 export async function tryOnManagers(
   spec: OffsiteSpec,
   { store, nodes, clock }: DataModules,
@@ -41,7 +41,10 @@ export async function tryOnManagers(
   return reasons.flat().join("; ");
 }
 
-/** Opens the repository, or creates it, and then stores its settings. With null, the repository is left as it is, and forgotten. */
+/**
+ * Opens or creates the repository, and then stores its settings. A null `spec` removes the settings, and leaves the
+ * repository untouched.
+ */
 export async function setOffsite(
   spec: OffsiteSpec | null,
   modules: DataModules,
@@ -80,9 +83,10 @@ export async function setOffsite(
       const [old] = tx.view.offsite.all();
       if (!spec && !old?.spec)
         throw new SwarmError("not-found", "this swarm has no off-site repository");
-      // A new repository at the old address has neither its copies nor its damage.
+      // Keep the status only for the same repository. A new one at the old address has neither the old copies nor their
+      // damage.
       const isSamePlace = !isNew && old?.spec?.repository === spec?.repository && !old?.isRestoring;
-      // New credentials may have other rights.
+      // `deletionTriedAtMs` is reset, because new credentials may differ in their right to delete.
       const status = make("OffsiteStatus", {
         ...(isSamePlace ? old?.status : inherited),
         // The restore may have met damage.
@@ -91,7 +95,7 @@ export async function setOffsite(
         deletionTriedAtMs: 0,
       });
       const fields: Partial<Offsite> = { spec, status, setAtMs: clock.now(), isRestoring: false };
-      // The object outlives its settings, because it knows which snapshots are this swarm's.
+      // The object stays when the settings are removed, because it records which snapshots belong to this swarm.
       if (old) tx.update("offsite", { ...old, ...fields });
       else tx.create("offsite", make("Offsite", { id, ...fields }));
     },

@@ -4,17 +4,17 @@ import type { Offsite, OffsiteStatus } from "../../../proto/generated.ts";
 import type { Transaction } from "../../store/transaction.ts";
 import type { Attempt } from "../attempt.ts";
 
-/** How many snapshots the status names as unreadable. Beyond that, restores find out by themselves. */
+/** The maximum number of unreadable snapshots in the status. A restore discovers further ones when it reads them. */
 export const UNREADABLE_MAX = 2_000;
 
-/** Stores a change, unless the repository has been set again since it was `seen`. */
+/** Updates the status, unless the repository's settings have changed since `seen` was read. */
 export function noteStatus(tx: Transaction, seen: Offsite, change: Partial<OffsiteStatus>): void {
   const [now] = tx.view.offsite.all();
   const status = make("OffsiteStatus", { ...now?.status, ...change });
   if (now?.setAtMs === seen.setAtMs) tx.update("offsite", { ...now, status });
 }
 
-/** The status as one run knows it. */
+/** The off-site status during one run: a local copy, whose changes are also written to the store. */
 export class RunStatus {
   now: OffsiteStatus;
   readonly #offsite: Offsite;

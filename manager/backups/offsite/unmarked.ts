@@ -1,6 +1,7 @@
 /**
- * Which snapshots without a marker are kept. One may be cut off, so it is never read. But it may also be whole and have lost
- * its marker, and then it can be the only copy of its content. Changes nothing.
+ * Decides which incomplete off-site snapshots are kept. A snapshot is incomplete if no marker (a later, small snapshot)
+ * names it. It may be truncated, so it is never read. But it may also have merely lost its marker, and be the only copy
+ * of its content. Pure.
  */
 import { expiredImages, imagesAmong } from "../../../contract/offsite/image-snapshots.ts";
 import type { Entry } from "../../../contract/offsite/entry.ts";
@@ -18,8 +19,9 @@ function claimedIdOf(entry: Entry): string {
 }
 
 /**
- * The incomplete snapshots that claim to be a backup or an image which has no other copy, and would not have expired. Any of it may be cut
- * off, so none displaces another: only a copy that succeeds ends it. Damage changes nothing, since most files may be readable.
+ * The incomplete snapshots of a backup or an image that has no other copy, and would not have expired. Any of them may
+ * be truncated, so they do not replace each other; only a successful copy does. Damaged ones are kept too, since most
+ * of their files may be readable.
  * @param unreadable the IDs of the snapshots that do not count as another copy
  */
 export function unmarkedToKeep(

@@ -9,7 +9,8 @@ const { signal } = new AbortController();
 describe("off-site copies of later sets, and those that go wrong,", function () {
   this.timeout(180_000);
   let world: OffsiteTreeWorld;
-  const open = (...backupNodes: readonly string[]) => (world = new OffsiteTreeWorld()).open(...backupNodes);
+  const open = (...backupNodes: readonly string[]) =>
+    (world = new OffsiteTreeWorld()).open(...backupNodes);
   const packs = () => world.sh("ls -S repository/data/*/*", world.path()).trim().split("\n");
   const stored = () => Number.parseInt(world.sh("du -sb repository", world.path()));
 

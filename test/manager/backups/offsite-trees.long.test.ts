@@ -11,7 +11,8 @@ const { signal } = new AbortController();
 describe("off-site copies of incremental sets", function () {
   this.timeout(180_000);
   let world: OffsiteTreeWorld;
-  const open = (...backupNodes: readonly string[]) => (world = new OffsiteTreeWorld()).open(...backupNodes);
+  const open = (...backupNodes: readonly string[]) =>
+    (world = new OffsiteTreeWorld()).open(...backupNodes);
 
   before(function () {
     skipWhere(this, process.getuid?.() === 0 ? "" : "only root can keep the owners of files");

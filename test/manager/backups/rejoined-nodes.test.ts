@@ -30,7 +30,9 @@ describe("the backup nodes of a latest set", () => {
     fs.cpSync(world.path("w1/backups"), world.path("w3/backups"), { recursive: true });
 
     const life = new AbortController();
-    const search = runRejoinedNodeSearch(world.modules, life.signal).catch((error: unknown) => error);
+    const search = runRejoinedNodeSearch(world.modules, life.signal).catch(
+      (error: unknown) => error,
+    );
     await world.clock.advance(CLOCK_LOOK_MS);
     for (let look = 0; look < 500 && keepers()?.includes("w1"); look++) await setTimeout(20);
     life.abort();
